@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { PingFeature } from '../../src/features/ping/speaker/ping-feature.ts'
 import { ReturnPath } from '../../src/features/return-path/speaker/feature.ts'
-import { createTrafficMetrics } from '../../src/features/traffic/speaker/setup.ts'
+import { TrafficFeature } from '../../src/features/traffic/speaker/traffic-feature.ts'
 import { systemClock as clock } from '../../src/lib/clock.ts'
 import type { NftablesAgentClient } from '../../src/nftables-agent/agent-client.ts'
 import { SERVICE_TABLES } from '../../src/nftables-agent/agent-protocol.ts'
@@ -38,7 +38,7 @@ function createSpeaker(agent: NftablesAgentClient) {
         openSocket: () => new SimArpProbeSocket((frame) => [buildArpReply(GATEWAY_LINK, GATEWAY, frame) ?? []].flat()),
         kernel: { isStrict: () => false, lookUpDefaultRoute: () => null, listPermanentNeighbors: () => new Map() },
       })
-      return [new PingFeature(context), returnPath, createTrafficMetrics(context)]
+      return [new PingFeature(context), returnPath, new TrafficFeature(context)]
     },
   })
 }

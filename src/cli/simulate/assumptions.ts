@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lists the facts on which the result of `simulate` depends, but which the manifests and flags do not contain. */
+
+import type { AllocationErrorCode } from '../../ipam/allocation-error.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
@@ -128,7 +130,7 @@ function findServicesWithOpenFamilies({ cluster, model, services }: AssumptionIn
 
 function findDanglingReferences({ problems, services }: AssumptionInput): readonly string[] {
   const objects = problems.filter(({ transient, severity }) => transient && severity === 'error')
-  const codes = new Set(['noPools', 'unknownPool', 'unknownReservation'])
+  const codes = new Set<AllocationErrorCode>(['noPools', 'unknownPool', 'unknownReservation'])
   return [
     ...objects.map(({ object }) => `${object.kind} ${object.name}`),
     ...listKeys(services.filter(({ error }) => error && codes.has(error.code))).map((key) => `Service ${key}`),

@@ -104,14 +104,8 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
   if (!snapshot) throw createUsageError('no simulation steps were given')
   const before = snapshots.at(-2) ?? null
   const configured = ![...configErrors, ...activeConfig.problems].some(({ severity }) => severity === 'error')
-  const isExcludeFlagSet = settings.ignoreExcludeLabel !== null
-  const skippedKinds = findUnrenderedTemplateKinds([...cluster.documentProblems.values()].flat())
-  const modelProblems = activeConfig.problems.filter((problem) => {
-    if (isExcludeFlagSet && problem.code === 'allNodesExcluded') return false
-    return problem.severity === 'error' || !mayReferToUnrenderedTemplate(problem, skippedKinds)
-  })
   const problems = collectProblems(cluster, [
-    ...modelProblems,
+    ...omitInapplicableProblems(activeConfig.problems, cluster, settings),
     ...featureProblems,
     ...allocator.getReservationProblems(),
   ])
@@ -133,6 +127,19 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
       settings,
     }),
   }
+}
+
+/** Omits the problems of the configuration that a flag settles, or that an unrendered template may have caused. */
+function omitInapplicableProblems(
+  problems: readonly Problem[],
+  { documentProblems }: SimulatedCluster,
+  { ignoreExcludeLabel }: SimulationSettings,
+): readonly Problem[] {
+  const skippedKinds = findUnrenderedTemplateKinds([...documentProblems.values()].flat())
+  return problems.filter((problem) => {
+    if (ignoreExcludeLabel !== null && problem.code === 'allNodesExcluded') return false
+    return problem.severity === 'error' || !mayReferToUnrenderedTemplate(problem, skippedKinds)
+  })
 }
 
 function applyDeletions(cluster: SimulatedCluster, deletions: readonly ObjectDeletion[]): SimulatedCluster {
@@ -184,11 +191,7 @@ function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings 
 /**
  * Allocation error codes for a pool that does not exist, which may instead have been skipped as an unrendered template.
  */
-const MISSING_POOL_CODES: ReadonlySet<string> = new Set<AllocationErrorCode>([
-  'noPools',
-  'unknownPool',
-  'addressInNoPool',
-])
+const MISSING_POOL_CODES: ReadonlySet<AllocationErrorCode> = new Set(['noPools', 'unknownPool', 'addressInNoPool'])
 
 /**
  * Returns a message about the first IPAddressPool that was skipped as an unrendered template, or null if there is none.

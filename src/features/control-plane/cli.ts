@@ -10,14 +10,12 @@ import { VERSION } from '../../lib/version.ts'
 import { CONTROL_PLANE_KEY_DIRECTORY, CONTROL_PLANE_PORTS } from '../../model/node/control-plane.ts'
 import type { ManifestOptions } from './cli/manifest.ts'
 import type { ControlPlaneStatusOptions } from './cli/status.ts'
-import { CONTROL_PLANE_FLAGS } from './flags.ts'
+import { CONTROL_PLANE_FLAGS, MAX_PROXY_PORT } from './flags.ts'
 
 /** tools/bundle.ts defines it in a build. */
 declare const RELEASE_REGISTRY: string | undefined
 const DEFAULT_REGISTRY = (typeof RELEASE_REGISTRY === 'string' && RELEASE_REGISTRY) || 'localhost'
 const MANIFEST_EXAMPLE = 'control-plane manifest --address 192.0.2.10 --peers 192.0.2.11,192.0.2.12,192.0.2.13'
-/** The daemon's limit for --proxy-port, so that the ports that follow it are valid too. */
-const MAX_PROXY_PORT = 65_500
 
 const MANIFEST_HELP: CommandHelp = {
   summary: 'Print the static Pod that provides the VIP',

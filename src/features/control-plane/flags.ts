@@ -16,6 +16,9 @@ import {
   CONTROL_PLANE_STATE_DIRECTORY,
 } from '../../model/node/control-plane.ts'
 
+/** Leaves room for the proxies of the VIP's other ports, which use the following numbers. */
+export const MAX_PROXY_PORT = 65_500
+
 export const CONTROL_PLANE_FLAGS = {
   address: defineStringFlag({ help: 'the VIP: an unused IP address in the network of the nodes', defaultValue: '' }),
   peers: defineStringListFlag({
@@ -56,7 +59,7 @@ export const CONTROL_PLANE_FLAGS = {
     help: 'first TCP port of the proxy to the API servers of other nodes; each further port of the VIP uses the next one',
     defaultValue: CONTROL_PLANE_PORTS.proxy,
     min: 1,
-    max: 65_500,
+    max: MAX_PROXY_PORT,
   }),
   port: defineIntegerFlag({
     help: 'port for /metrics and /status; 0 disables it',

@@ -188,37 +188,18 @@ function buildServiceFinding(
   const { service, address, port, outcome, from } = first
   const nodes = [...new Set(failures.map(({ node }) => node))].toSorted()
   const symptom = describeDataPathFailure({ port, node: formatList(nodes) }, outcome, from)
-  const others =
-    outcome === 'reset' && successes.paths.has(getPathKey(first))
-      ? 'it connects in the other IP family, so check that the Pods listen on both 0.0.0.0 and ::'
-      : describeLikelyCauses(outcome, nodes.length === 1 ? first.node : 'each')
-  const policyHint = choosePolicyHint(first, facts)
   const verdict = facts.getPolicyVerdict(first)
-  const unread = nameUnreadPolicy(first, facts)
   const isIsolated = outcome !== 'reset' && nodes.every((node) => successes.nodes.has(node))
-  const suspect = verdict?.policy ? `the NetworkPolicy ${verdict.policy}` : isIsolated && unread
-  const isAlwaysIsolated = isIsolated && outcome !== 'intermittent'
-  // A host firewall sees the source of a probe before kube-proxy masquerades it.
-  const mayBeFirewall = isAlwaysIsolated && !verdict?.policy && !facts.hasSilentPods(service)
-  const hint = isAlwaysIsolated ? `; ${ENDPOINTS_HINT}` : ''
-  const firewallHint = mayBeFirewall ? FIREWALL_HINT : ''
   const causes =
-    describePolicyCause(verdict, facts) ??
-    (suspect
-      ? `check first whether ${suspect} blocks the Pods (${policyHint}); otherwise ${others}`
-      : others + describeAlternative(unread, policyHint) + hint)
-  // A filter that can tell the probe from a client may drop or reject it on purpose.
-  const blocksClients = verdict?.type === 'noClients' && !facts.mayHavePluginPolicies
-  const mayBeIntended =
-    mayBeFirewall ||
-    verdict?.type === 'outsideOnly' ||
-    (facts.keepsClientAddress(service) && outcome !== 'intermittent' && !blocksClients)
+    describePolicyCause(verdict, facts) ?? describeServiceCauses(first, { nodes, isIsolated, successes }, facts)
+  // A host firewall sees the source of a probe before kube-proxy masquerades it.
+  const mayBeFirewall = isIsolated && outcome !== 'intermittent' && !verdict?.policy && !facts.hasSilentPods(service)
   const concerns = [`Service ${service}`] as const
   return [
     {
       ...BASE,
-      severity: mayBeIntended ? 'warning' : 'error',
-      message: `${address}: ${symptom}; ${causes}${firewallHint}`,
+      severity: mayBeFirewall || mayAdmitOnlyClients(first, facts) ? 'warning' : 'error',
+      message: `${address}: ${symptom}; ${causes}${mayBeFirewall ? FIREWALL_HINT : ''}`,
       ...(failures.every((one) => one.outcome === 'intermittent') && {
         sharedMessage: `some connections through ${formatList(nodes)} fail; ${causes}`,
         // With the policy Cluster, the lossy link may also be that of a Pod's node, which can be any.
@@ -230,6 +211,37 @@ function buildServiceFinding(
       ...(facts.hasClosedTargetPort(service) && { causedBy: [{ code: 'targetPortClosed', objects: concerns }] }),
     },
   ]
+}
+
+/** Reports whether a filter can tell the probe from a client, and so may drop or reject it on purpose. */
+function mayAdmitOnlyClients(failure: Failure, facts: DataPathServiceFacts): boolean {
+  const verdict = facts.getPolicyVerdict(failure)
+  if (verdict?.type === 'outsideOnly') return true
+  const blocksClients = verdict?.type === 'noClients' && !facts.mayHavePluginPolicies
+  return facts.keepsClientAddress(failure.service) && failure.outcome !== 'intermittent' && !blocksClients
+}
+
+/**
+ * Lists what to check for a Service that fails through `nodes`, the likeliest cause first. With `isIsolated`, its probes
+ * are lost although others get through these nodes.
+ */
+function describeServiceCauses(
+  failure: Failure,
+  { nodes, isIsolated, successes }: Readonly<{ nodes: readonly string[]; isIsolated: boolean; successes: Successes }>,
+  facts: DataPathServiceFacts,
+): string {
+  const { outcome, node } = failure
+  const others =
+    outcome === 'reset' && successes.paths.has(getPathKey(failure))
+      ? 'it connects in the other IP family, so check that the Pods listen on both 0.0.0.0 and ::'
+      : describeLikelyCauses(outcome, nodes.length === 1 ? node : 'each')
+  const policyHint = choosePolicyHint(failure, facts)
+  const named = facts.getPolicyVerdict(failure)?.policy
+  const unread = nameUnreadPolicy(failure, facts)
+  const suspect = named ? `the NetworkPolicy ${named}` : isIsolated && unread
+  if (suspect) return `check first whether ${suspect} blocks the Pods (${policyHint}); otherwise ${others}`
+  const endpointsHint = isIsolated && outcome !== 'intermittent' ? `; ${ENDPOINTS_HINT}` : ''
+  return others + describeAlternative(unread, policyHint) + endpointsHint
 }
 
 /** Describes a NetworkPolicy that is known to block the probe. Returns null if there is none. */

@@ -27,7 +27,7 @@ const DATA_PATH_SKIP_LABELS: Readonly<Record<DataPathSkipReason, string>> = {
 }
 
 /** Says why a result with a skip reason is not checked. */
-export function describeSkipReason(reason: DataPathSkipReason, networkPolicy: string | undefined): string {
+export function describeSkipReason(reason: DataPathSkipReason, networkPolicy?: string): string {
   if (networkPolicy === undefined) return DATA_PATH_SKIP_LABELS[reason]
   return `the NetworkPolicy ${networkPolicy} admits outside clients but not the probing node; ${DATA_PATH_PROBE_ANNOTATION}=false on the Service stops the Events and the alert about its probes`
 }

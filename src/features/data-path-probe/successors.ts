@@ -23,7 +23,9 @@ export function omitOwnerFaults(results: Results, throughOwners: Results): Resul
   const faults = throughOwners.filter(({ outcome }) => outcome !== 'ok')
   return results.filter(
     (result) =>
-      !['noTcpPort', 'turnedOff'].includes(result.outcome) && !faults.some((one) => isThroughOwner(one, result)),
+      result.outcome !== 'noTcpPort' &&
+      result.outcome !== 'turnedOff' &&
+      !faults.some((one) => isThroughOwner(one, result)),
   )
 }
 
@@ -42,7 +44,7 @@ export function evaluateSuccessors(
     const path = `${service} through ${node}`
     if (outcome === 'noPeerOnLink')
       unchecked.push({ path, reason: 'the current node cannot probe that one on a shared link' })
-    else if (isDataPathSkipReason(outcome)) unchecked.push({ path, reason: describeSkipReason(outcome, undefined) })
+    else if (isDataPathSkipReason(outcome)) unchecked.push({ path, reason: describeSkipReason(outcome) })
     if (!isDataPathFailure(outcome)) continue
     if (throughOwners.find((one) => isThroughOwner(one, result))?.outcome === 'ok')
       failures.push({ ...result, outcome })

@@ -2,7 +2,7 @@
 /** Merges the results of the speakers' data path probes into the status response, and explains them for a Service. */
 
 import { DATA_PATH_FAILED_CODE, DATA_PATH_SKIP_REASONS, isDataPathFailure } from '../../diagnostics/data-path-result.ts'
-import { buildLimitStep, type ExplainFact, type ExplainStep } from '../../diagnostics/explain-response.ts'
+import { buildFact, buildLimitStep, type ExplainFact, type ExplainStep } from '../../diagnostics/explain-response.ts'
 import {
   type ClusterOverview,
   type DataPathSummary,
@@ -114,7 +114,7 @@ export function explainDataPath(
     ...(unprobed === null ? [] : [`not checked: ${unprobed}; ${UNPROBED_PORTS_REASON}`]),
   ]
   return [
-    { title: 'Data path', facts: [...facts, ...notes.map((text) => ({ ok: null, subject: '', text }))] },
+    { title: 'Data path', facts: [...facts, ...notes.map((text) => buildFact('note', text))] },
     ...(facts.some(({ ok }) => ok) ? [buildLimitStep(PROBE_LIMITS)] : []),
   ]
 }
@@ -128,16 +128,14 @@ function buildResultFact(
   const origin = `${from} ${formatApproximateAge(probedAtMs, nowMs)} ago`
   if (isDataPathFailure(outcome))
     return {
-      ok: false,
-      subject,
-      text: describeDataPathFailure(result, outcome, origin),
+      ...buildFact('problem', describeDataPathFailure(result, outcome, origin), subject),
       restates: DATA_PATH_FAILED_CODE,
     }
-  if (outcome === 'closed') return { ok: null, subject, text: describeClosedPort(port), restates: 'targetPortClosed' }
-  if (outcome === 'ok')
-    return { ok: true, subject, text: `port ${port} connects through ${node} (probed from ${origin})` }
+  if (outcome === 'closed')
+    return { ...buildFact('note', describeClosedPort(port), subject), restates: 'targetPortClosed' }
+  if (outcome === 'ok') return buildFact('ok', `port ${port} connects through ${node} (probed from ${origin})`, subject)
   const reason = isDataPathSkipReason(outcome)
     ? describeSkipReason(outcome, result.networkPolicy)
     : explainPendingDataPaths(summary)
-  return { ok: null, subject, text: `not checked through ${node}: ${reason}` }
+  return buildFact('note', `not checked through ${node}: ${reason}`, subject)
 }

@@ -2,7 +2,7 @@
 /** Summarizes which speakers answer ping, and explains whether the addresses of a Service do. */
 
 import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from '../../diagnostics/catalogue.ts'
-import type { ExplainStep } from '../../diagnostics/explain-response.ts'
+import { buildFact, type ExplainStep } from '../../diagnostics/explain-response.ts'
 import {
   findUnreadableReason,
   type NodeStatusRow,
@@ -49,7 +49,7 @@ export function explainPing(
   const lines = status.ping
     ? describeEnabledPing(service, endpoints, status.ping)
     : ['no speaker reports that it answers ping; test a port instead, or set speaker.ping=true in the chart']
-  return [{ title: 'Ping', facts: lines.map((text) => ({ ok: null, subject: '', text })) }]
+  return [{ title: 'Ping', facts: lines.map((text) => buildFact('note', text)) }]
 }
 
 function describeEnabledPing(

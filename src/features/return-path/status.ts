@@ -2,7 +2,7 @@
 /** Summarizes `status.returnPath` of the speakers' ConfigurationStates, and explains the return path of a Service. */
 
 import * as v from 'valibot'
-import type { ExplainFact, ExplainStep } from '../../diagnostics/explain-response.ts'
+import { buildFact, type ExplainFact, type ExplainStep } from '../../diagnostics/explain-response.ts'
 import { hasOutdatedCrd, parseSpeakerFinding } from '../../diagnostics/speaker-findings.ts'
 import { findNodesWithDeadSpeaker } from '../../diagnostics/speaker-liveness.ts'
 import type {
@@ -21,7 +21,8 @@ import { parseIp } from '../../net/ip.ts'
 import { ASYMMETRY_CODES } from './codes.ts'
 
 /** The limit of `status.returnPath.gateways` in the ConfigurationState CRD. */
-const MAX_REPORTED_GATEWAYS = 32
+export const MAX_REPORTED_GATEWAYS = 32
+const RETURN_PATH_STEP_TITLE = 'Return path'
 const REPORTED_STATES = ['Reachable', 'Unreachable', 'NotOnLink'] as const
 const METHODS = ['Duplicate', 'PolicyRouting'] as const
 const MISSING_RULES_CODES = ['nftablesAgentMissing', 'returnPathDisabled'] as const
@@ -90,12 +91,10 @@ export function explainServiceReturnPath(row: ServiceStatusRow, status: StatusRe
     const gateway = gateways.find((one) => parseIp(one)?.family === parseIp(address)?.family)
     if (gateway) return describeGateway(gateway, status, { isRelevant, isBgpOnly })
     const text = `replies from ${address} follow the node's routing table, because pool ${row.pool} has no gateway for it`
-    return [{ ok: null, subject: '', text }]
+    return [buildFact('note', text)]
   })
   return facts.length === 0 ? [] : [{ title: RETURN_PATH_STEP_TITLE, facts }]
 }
-
-const RETURN_PATH_STEP_TITLE = 'Return path'
 
 /**
  * Returns the step of `metallb explain` about the gateways of a pool, if it has any. `ads` are the pool's
@@ -119,10 +118,11 @@ function describeGateway(
 ): readonly ExplainFact[] {
   const facts = gateways.flatMap((row) => {
     const nodes = row.address === address ? row.nodes.filter(isRelevant) : []
-    const ok = row.state === 'Unknown' ? null : row.state === 'Reachable' && !row.mayLackRules
-    return nodes.length === 0 ? [] : { ok, subject: formatList(nodes), text: describeReport(row, isBgpOnly) }
+    const verdict = row.state === 'Reachable' && !row.mayLackRules ? 'ok' : 'problem'
+    const result = row.state === 'Unknown' ? 'note' : verdict
+    return nodes.length === 0 ? [] : buildFact(result, describeReport(row, isBgpOnly), formatList(nodes))
   })
-  return facts.length > 0 ? facts : [{ ok: null, subject: '', text: `no speaker has reported on gateway ${address}` }]
+  return facts.length > 0 ? facts : [buildFact('note', `no speaker has reported on gateway ${address}`)]
 }
 
 function describeReport(

@@ -92,6 +92,7 @@ export class AddressUsageTracker {
 export function chooseControlAddresses(network: Cidr, peers: readonly Ip[], excluded: readonly Ip[]): string[] {
   const { family, first, last } = convertCidrToRange(network)
   const isAllowed = (ip: Ip) => isIpInCidrPrefix(network, ip) && !excluded.some(({ bits }) => bits === ip.bits)
+  // The order puts the most distant sevenths of the network first, because only the first few are used.
   const spread = [1n, 6n, 3n, 5n, 2n, 4n]
     .map((sevenths) => ({ family, bits: first + ((last - first) * sevenths) / 7n }))
     .filter(({ bits }) => bits !== first)

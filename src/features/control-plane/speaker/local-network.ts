@@ -23,30 +23,46 @@ export function findLocalNetwork(
   { address: vip, peers }: Pick<ControlPlaneSettings, 'address' | 'peers'>,
   allLinks: readonly Link[],
 ): LocalNetworkResult {
-  const text = formatIp(vip)
-  const links = allLinks
-    .filter(({ name }) => name !== IPVS_INTERFACE)
-    .map((link) => ({
-      ...link,
-      addresses: link.addresses.filter(({ address }) => address !== text),
-    }))
+  const links = omitVip(vip, allLinks)
   const listedIp = peers.find((peer) => links.some((link) => hasAddress(link, formatIp(peer))))
-  const hasListedIp = (link: Link) => Number(listedIp !== undefined && hasAddress(link, formatIp(listedIp)))
-  const ethernet = links
-    .filter((link) => [null, 'down'].includes(explainUnusableLink(link, 'arp')))
-    .toSorted((a, b) => hasListedIp(b) - hasListedIp(a))
+  const ethernet = listEthernetLinks(links, listedIp)
   const match = findOnLinkInterface(vip, ethernet)
-  const [network] = listAttachedNetworks(match ? [match.link] : [])
-    .filter((one) => isIpInCidrPrefix(one, vip))
-    .toSorted((a, b) => b.prefixBits - a.prefixBits)
+  const network = match && findLongestPrefix(vip, match.link)
   if (!match || !network) return { ok: false, message: describeMissingNetwork(vip, ethernet) }
-  const { first, last } = convertCidrToRange(network)
-  if (last - first > 1n && (vip.bits === first || (vip.bits === last && vip.family === 'ipv4'))) {
-    const message = `the VIP ${text} is reserved in the network ${formatCidr(network)} of ${match.link.name}; set --address to a host address`
+  if (isReservedAddress(vip, network)) {
+    const message = `the VIP ${formatIp(vip)} is reserved in the network ${formatCidr(network)} of ${match.link.name}; set --address to a host address`
     return { ok: false, message }
   }
   const [besidePeer] = peers.flatMap((peer) => findOnLinkInterface(peer, ethernet)?.localIp ?? [])
   return { ok: true, link: match.link, network, localIp: listedIp ?? besidePeer ?? match.localIp }
+}
+
+/** Returns the links without the VIP, and without kube-proxy's interface. */
+function omitVip(vip: Ip, links: readonly Link[]): readonly Link[] {
+  const text = formatIp(vip)
+  return links
+    .filter(({ name }) => name !== IPVS_INTERFACE)
+    .map((link) => ({ ...link, addresses: link.addresses.filter(({ address }) => address !== text) }))
+}
+
+/** Returns the links that can use ARP once they are up. The one with this node's address in --peers comes first. */
+function listEthernetLinks(links: readonly Link[], listedIp: Ip | undefined): readonly Link[] {
+  const isListed = (link: Link) => listedIp !== undefined && hasAddress(link, formatIp(listedIp))
+  return links
+    .filter((link) => (explainUnusableLink(link, 'arp') ?? 'down') === 'down')
+    .toSorted((a, b) => Number(isListed(b)) - Number(isListed(a)))
+}
+
+function findLongestPrefix(ip: Ip, link: Link): Cidr | undefined {
+  return listAttachedNetworks([link])
+    .filter((network) => isIpInCidrPrefix(network, ip))
+    .toSorted((a, b) => b.prefixBits - a.prefixBits)[0]
+}
+
+/** Reports whether an address is the network or the IPv4 broadcast address. A point-to-point link has neither (RFC 3021). */
+function isReservedAddress({ family, bits }: Ip, network: Cidr): boolean {
+  const { first, last } = convertCidrToRange(network)
+  return last - first > 1n && (bits === first || (bits === last && family === 'ipv4'))
 }
 
 /**

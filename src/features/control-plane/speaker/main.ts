@@ -63,21 +63,23 @@ function waitForNewAddress({ settings, links, findNetwork, log }: ControlPlaneHo
 
 function parseSettings(flags: ControlPlaneFlags): ControlPlaneSettings {
   const result = parseControlPlaneSettings(flags)
-  const message = result.ok ? findPortConflict(flags, result.settings) : result.message
-  if (result.ok && message === null) return result.settings
-  throw new OperationalError({ code: 'badFlag' }, message ?? '')
+  if (!result.ok) throw new OperationalError({ code: 'badFlag' }, result.message)
+  const conflict = findPortConflict(flags, result.settings)
+  if (conflict !== null) throw new OperationalError({ code: 'badFlag' }, conflict)
+  return result.settings
 }
 
 /** A listener of ours on a target port would keep the API server from starting, and the proxy would connect to itself. */
 function findPortConflict(flags: ControlPlaneFlags, { ports }: ControlPlaneSettings): string | null {
   const used = new Map(ports.map(({ targetPort }) => [targetPort, 'ports']))
-  const own = (['ml-bindport', 'l2-bfd-port', 'port', 'health-probe-port'] as const).map(
-    (flag) => [flags[flag], flag] as const,
-  )
-  for (const [port, flag] of [
-    ...own,
-    ...ports.map((_, index) => [flags['proxy-port'] + index, 'proxy-port'] as const),
-  ]) {
+  const listeners = [
+    ...(['ml-bindport', 'l2-bfd-port', 'port', 'health-probe-port'] as const).map((flag) => ({
+      flag,
+      port: flags[flag],
+    })),
+    ...ports.map((_, index) => ({ flag: 'proxy-port', port: flags['proxy-port'] + index })),
+  ]
+  for (const { flag, port } of listeners) {
     if (port !== 0 && used.has(port))
       return `--${flag} and --${used.get(port)} both use port ${port}; change one of them`
     used.set(port, flag)
@@ -96,7 +98,9 @@ async function createSpeakerWhenPossible(
   for (; !stopping.signal.aborted; await sleep(clock, RETRY_INTERVAL_MS, stopping.signal)) {
     const result = await acquireResources(host, () => progress.speaker?.forwarder.listCandidates() ?? [])
     progress.problem = result.ok ? null : result.problem
-    if (result.ok) return (progress.speaker = new ControlPlaneSpeaker(host, result))
+    if (!result.ok) continue
+    progress.speaker = new ControlPlaneSpeaker(host, result)
+    return progress.speaker
   }
   return null
 }
@@ -140,18 +144,14 @@ function registerObservability(daemon: DaemonContext, host: ControlPlaneHost, pr
   readiness.markReady('files')
   readiness.setCheck('vip', () => {
     const { phase, problems } = readStatus()
-    return phase === 'Active' || phase === 'Standby'
-      ? null
-      : `is ${phase}${phase === 'Blocked' ? `: ${problems[0]?.message}` : ''}`
+    if (phase === 'Active' || phase === 'Standby') return null
+    return phase === 'Blocked' ? `is Blocked: ${problems[0]?.message}` : `is ${phase}`
   })
-  logChanges(daemon, readStatus, null)
+  logChanges(daemon, readStatus)
 }
 
-function logChanges(
-  daemon: DaemonContext,
-  readStatus: () => ControlPlaneStatus,
-  before: ControlPlaneStatus | null,
-): void {
+/** Logs periodically how the phase and the problems differ from the status `before`. */
+function logChanges(daemon: DaemonContext, readStatus: () => ControlPlaneStatus, before?: ControlPlaneStatus): void {
   const { clock, log } = daemon
   clock.after(LOG_INTERVAL_MS, () => {
     const status = readStatus()

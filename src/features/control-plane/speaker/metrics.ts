@@ -10,58 +10,63 @@ export type ControlPlaneMetricSources = Readonly<{
   readCounters(): Readonly<{ changes: number; resets: number; proxyConnections: number }>
 }>
 
+type VipMetric = Readonly<{
+  type: 'gauge' | 'counter'
+  name: string
+  help: string
+  read(status: ControlPlaneStatus, counters: ReturnType<ControlPlaneMetricSources['readCounters']>): number
+}>
+
+/** The metrics whose only label is the VIP. */
+const VIP_METRICS: readonly VipMetric[] = [
+  {
+    type: 'gauge',
+    name: 'metallb_control_plane_owner',
+    help: 'Whether this node answers ARP or NDP for the VIP of the API server.',
+    read: ({ owner, node }) => Number(owner === node),
+  },
+  {
+    type: 'gauge',
+    name: 'metallb_control_plane_active',
+    help: 'Whether this node forwards connections to the VIP and takes part in the election.',
+    read: ({ phase }) => Number(phase === 'Active'),
+  },
+  {
+    type: 'gauge',
+    name: 'metallb_control_plane_members',
+    help: 'Live members of the control-plane memberlist, including this node.',
+    read: ({ members }) => members.length,
+  },
+  {
+    type: 'gauge',
+    name: 'metallb_control_plane_proxy_connections',
+    help: 'Open connections through this node’s proxy to the API servers of other nodes.',
+    read: (_, { proxyConnections }) => proxyConnections,
+  },
+  {
+    type: 'counter',
+    name: 'metallb_control_plane_backend_changes_total',
+    help: 'Times that this node has selected another API server.',
+    read: (_, { changes }) => changes,
+  },
+  {
+    type: 'counter',
+    name: 'metallb_control_plane_backend_resets_total',
+    help: 'Times that this node has reset its connections to a failed API server.',
+    read: (_, { resets }) => resets,
+  },
+]
+
 export function registerControlPlaneMetrics(
   metrics: MetricRegistry,
   { readStatus, readCounters }: ControlPlaneMetricSources,
 ): void {
-  const register = (
-    type: 'gauge' | 'counter',
-    [name, help]: readonly [string, string],
-    read: (status: ControlPlaneStatus) => number,
-  ) =>
+  for (const { type, name, help, read } of VIP_METRICS) {
     metrics[type](name, help, ['address']).setCollector(() => {
       const status = readStatus()
-      return [[{ address: status.address }, read(status)]]
+      return [[{ address: status.address }, read(status, readCounters())]]
     })
-  register(
-    'gauge',
-    ['metallb_control_plane_owner', 'Whether this node answers ARP or NDP for the VIP of the API server.'],
-    ({ owner, node }) => Number(owner === node),
-  )
-  register(
-    'gauge',
-    [
-      'metallb_control_plane_active',
-      'Whether this node forwards connections to the VIP and takes part in the election.',
-    ],
-    ({ phase }) => Number(phase === 'Active'),
-  )
-  register(
-    'gauge',
-    ['metallb_control_plane_members', 'Live members of the control-plane memberlist, including this node.'],
-    ({ members }) => members.length,
-  )
-  register(
-    'gauge',
-    [
-      'metallb_control_plane_proxy_connections',
-      'Open connections through this node’s proxy to the API servers of other nodes.',
-    ],
-    () => readCounters().proxyConnections,
-  )
-  register(
-    'counter',
-    ['metallb_control_plane_backend_changes_total', 'Times that this node has selected another API server.'],
-    () => readCounters().changes,
-  )
-  register(
-    'counter',
-    [
-      'metallb_control_plane_backend_resets_total',
-      'Times that this node has reset its connections to a failed API server.',
-    ],
-    () => readCounters().resets,
-  )
+  }
   registerLabelledMetrics(metrics, readStatus)
 }
 

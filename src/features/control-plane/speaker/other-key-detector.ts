@@ -47,13 +47,13 @@ export class OtherKeyDetector {
   #probe(host: string): void {
     this.#probing.add(host)
     const socket = connect({ host, port: this.#options.port, timeout: CONNECT_TIMEOUT_MS }).unref()
-    const finish = (isListening: boolean) => {
+    const finish = ({ isListening }: Readonly<{ isListening: boolean }>) => {
       socket.destroy()
       this.#probing.delete(host)
       if (isListening) this.#listening.add(host)
       else this.#listening.delete(host)
     }
-    socket.on('connect', () => finish(true))
-    for (const event of ['error', 'timeout']) socket.on(event, () => finish(false))
+    socket.on('connect', () => finish({ isListening: true }))
+    for (const event of ['error', 'timeout']) socket.on(event, () => finish({ isListening: false }))
   }
 }

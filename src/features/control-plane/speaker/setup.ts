@@ -59,6 +59,7 @@ export function openHost(options: Pick<ControlPlaneHost, 'flags' | 'settings' | 
     if (cache?.links !== links.list()) cache = { links: links.list(), result: findLocalNetwork(settings, links.list()) }
     return cache.result
   }
+  // Like RegExp's own search, it returns -1 for no match and otherwise the position of the match.
   const searchOtherInterface = (name: string) => {
     const network = findNetwork()
     return network.ok && network.link.name === name ? -1 : 0

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the NetworkPolicies of the Services whose probes have failed, and applies them to the results. */
 
+import * as v from 'valibot'
 import type { StatusSources } from '../../../cluster-state/diagnostics/status-sources.ts'
 import type { ServiceBackends, TargetPortProbe } from '../../../diagnostics/backend-checks.ts'
 import { isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
 import type { ClusterOverview, ObservedDataPathResult } from '../../../diagnostics/status-response.ts'
 import { getTenantOfKey } from '../../../lib/tenant-fair-share.ts'
-import { getNestedField, getNestedList, getNestedString } from '../../../lib/unstructured.ts'
 import { parseReportedNetworks } from '../../../model/node/node-network.ts'
+import { ServiceSpecFields } from '../../../model/object-schemas.ts'
 import { type Ip, parseIp } from '../../../net/ip.ts'
 import { isIpInCidrPrefix, parseCidr } from '../../../net/prefix.ts'
 import { evaluateNetworkPolicies, type PolicyVerdict } from '../policies.ts'
@@ -75,10 +76,8 @@ function isRefused({ result }: TargetPortProbe): boolean {
 }
 
 function findTargetPort({ service, port }: ObservedDataPathResult, view: StatusSources['view']): number | string {
-  const entry = getNestedList(view.services.get(service)?.object.spec, 'ports').find(
-    (one) => getNestedField(one, 'port') === port && (getNestedString(one, 'protocol') || 'TCP') === 'TCP',
-  )
-  return getNestedString(entry, 'targetPort') || Number(getNestedField(entry, 'targetPort') ?? port)
+  const { ports } = v.parse(ServiceSpecFields, view.services.get(service)?.object.spec)
+  return ports.find((one) => one.port === port && (one.protocol || 'TCP') === 'TCP')?.targetPort ?? port
 }
 
 /** Returns the addresses that a probe may have had as its source: those in the network of the target, or the Node's. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Adds the results of the speakers' data path probes to the cluster overview, and prepares them for the doctor check. */
 
+import * as v from 'valibot'
 import type { StatusSources } from '../../../cluster-state/diagnostics/status-sources.ts'
 import { explainsFailedConnections } from '../../../diagnostics/backend-checks.ts'
 import type { FullSnapshot } from '../../../diagnostics/checks/check.ts'
@@ -8,10 +9,9 @@ import { type ClusterFacts } from '../../../diagnostics/cluster-facts.ts'
 import { readLastWriteMs } from '../../../diagnostics/rollout.ts'
 import { compareServiceRows, type ObservedDataPathResult } from '../../../diagnostics/status-response.ts'
 import { ANNOUNCED_CONDITION } from '../../../ipam/service-status.ts'
-import { findCondition } from '../../../lib/kube-object.ts'
-import { getNestedString } from '../../../lib/unstructured.ts'
 import { type ConfigurationState } from '../../../model/configuration-state.ts'
 import { formatList } from '../../../model/message-format.ts'
+import { LoadBalancerStatusFields } from '../../../model/object-schemas.ts'
 import { type DataPathServiceFacts, diagnoseDataPath, reviseClosedPorts } from '../diagnosis.ts'
 import { describeUnprobedPorts, UNPROBED_PORTS_REASON } from '../messages.ts'
 import { MAX_DATA_PATH_REPORT_AGE_MS, parseDataPathReport } from '../report.ts'
@@ -110,8 +110,9 @@ function listStalledProbes(
   }
   if (started.length > 0 || speakerStates.length === 0 || !speakerStates.every(isSettledWithoutReport)) return []
   const isLongAnnounced = Iterator.from(view.services.values()).some(({ object }) => {
-    const condition = findCondition(object, ANNOUNCED_CONDITION)
-    return condition['status'] === 'True' && isOld(Date.parse(getNestedString(condition, 'lastTransitionTime')))
+    const { conditions } = v.parse(LoadBalancerStatusFields, object.status)
+    const condition = conditions.find(({ type }) => type === ANNOUNCED_CONDITION)
+    return condition?.status === 'True' && isOld(Date.parse(condition.lastTransitionTime))
   })
   return isLongAnnounced
     ? [`no speaker has reported a data path probe, although Services have been announced ${advice}`]

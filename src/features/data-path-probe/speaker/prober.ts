@@ -21,6 +21,7 @@ import {
   type DataPathTarget,
   type DataPathTargetSpec,
   DataPathTargetTable,
+  isSkipped,
 } from './target-table.ts'
 import type { DataPathTransport } from './transport.ts'
 
@@ -119,40 +120,55 @@ export class DataPathProber {
     { service }: OnDemandDataPathRequest,
     timeoutMs = ON_DEMAND_DATA_PATH_TIMEOUT_MS,
   ): Promise<OnDemandDataPathResult> {
-    const [{ clock }, { flaps }] = [this.#options, this.#table]
-    const named = service?.split(',', MAX_ON_DEMAND_DATA_PATH_TARGETS)
-    for (const key of named ?? []) this.#syncService(key)
-    const all =
-      named?.flatMap((key) => this.#table.get(key)) ?? [...this.#table.values()].filter(({ port }) => port !== 0)
+    const { clock } = this.#options
+    const all = this.#listRequestedTargets(service)
     const chosen = all.toSorted(compareByUrgency).slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
     const [startMs, startWallMs] = [clock.monotonicMs(), clock.wallMs()]
-    for (const target of chosen) if (service !== null && target.outcome === 'ok') flaps.observe(target)
+    for (const target of chosen) if (service !== null && target.outcome === 'ok') this.#table.flaps.observe(target)
     this.#addOnDemand(chosen)
-    const isCurrent = (target: DataPathTarget) => this.#table.get(target.service).includes(target)
-    const isFresh = ({ port, outcome, probedAtMs }: DataPathTarget) =>
-      port === 0 || outcome === 'noPeerOnLink' || probedAtMs >= startWallMs
-    const isInSeries = (target: DataPathTarget) => target.outcome === 'ok' && flaps.isObserved(target)
-    const mayBeRepaired = (target: DataPathTarget) =>
-      (flaps.isFlapping(target) || flaps.isSuspected(target)) && !this.#table.isFailing(target)
-    const isDone = (target: DataPathTarget) => isFresh(target) && !isInSeries(target) && !mayBeRepaired(target)
-    while (this.#isRunning && !chosen.filter(isCurrent).every(isDone) && clock.monotonicMs() - startMs < timeoutMs) {
-      this.#addOnDemand(chosen.filter(isInSeries))
-      for (const target of chosen.filter(mayBeRepaired))
+    const isDone = (target: DataPathTarget) =>
+      !this.#table.has(target) ||
+      (isFresh(target, startWallMs) && !this.#isInSeries(target) && !this.#mayBeRepaired(target))
+    while (this.#isRunning && !chosen.every(isDone) && clock.monotonicMs() - startMs < timeoutMs) {
+      this.#addOnDemand(chosen.filter((one) => this.#isInSeries(one)))
+      for (const target of chosen.filter((one) => this.#mayBeRepaired(one)))
         if (!this.#inFlight.has(target)) runInBackground('probing the data path', this.#probe(target))
       await sleep(clock, ON_DEMAND_POLL_INTERVAL_MS)
     }
-    const results = chosen.filter(isCurrent).flatMap((target): readonly DataPathResult[] => {
-      const isUnconfirmed = this.#isRetrying(target) || (isInSeries(target) && flaps.isSuspected(target))
-      if (isUnconfirmed) return [{ ...target, outcome: 'pending', probedAtMs: 0 }]
-      return isFresh(target) ? [target] : []
-    })
+    const results = chosen.flatMap((target) => this.#getOnDemandResult(target, startWallMs) ?? [])
     return { results, omitted: all.length - results.length }
+  }
+
+  #listRequestedTargets(service: OnDemandDataPathRequest['service']): readonly DataPathTarget[] {
+    if (service === null) return [...this.#table.values()].filter((target) => !isSkipped(target))
+    const named = service.split(',', MAX_ON_DEMAND_DATA_PATH_TARGETS)
+    for (const key of named) this.#syncService(key)
+    return named.flatMap((key) => this.#table.get(key))
+  }
+
+  #getOnDemandResult(target: DataPathTarget, startWallMs: number): DataPathResult | null {
+    if (!this.#table.has(target)) return null
+    const isUnconfirmed =
+      this.#isRetrying(target) || (this.#isInSeries(target) && this.#table.flaps.isSuspected(target))
+    if (isUnconfirmed) return { ...target, outcome: 'pending', probedAtMs: 0 }
+    return isFresh(target, startWallMs) ? target : null
+  }
+
+  /** Reports whether a working target is in a series of probes that looks for intermittent failures. */
+  #isInSeries(target: DataPathTarget): boolean {
+    return target.outcome === 'ok' && this.#table.flaps.isObserved(target)
+  }
+
+  /** Reports whether a target has failed repeatedly, but has passed its last probe. */
+  #mayBeRepaired(target: DataPathTarget): boolean {
+    const { flaps } = this.#table
+    return (flaps.isFlapping(target) || flaps.isSuspected(target)) && !this.#table.isFailing(target)
   }
 
   #addOnDemand(targets: readonly DataPathTarget[]): void {
     for (const target of targets) {
       // A retry keeps its delay, or frequent requests would confirm a failure within a moment.
-      if (target.port !== 0 && !this.#isRetrying(target) && !this.#inFlight.has(target))
+      if (!isSkipped(target) && !this.#isRetrying(target) && !this.#inFlight.has(target))
         this.#table.schedule.addOnDemand(target)
     }
     this.#probeNext()
@@ -198,7 +214,7 @@ export class DataPathProber {
     const target = this.#isRunning ? this.#table.schedule.take(clock.monotonicMs()) : undefined
     // The Service may have opted out, or its address may have been released, since its targets were last updated.
     if (target && this.#planned.has(target.service)) this.#syncService(target.service)
-    if (target && this.#table.get(target.service).includes(target)) await this.#probe(target)
+    if (target && this.#table.has(target)) await this.#probe(target)
     else this.#probeNext()
   }
 
@@ -206,7 +222,7 @@ export class DataPathProber {
     const { clock, transport } = this.#options
     this.#inFlight.add(target)
     this.#probeNext()
-    const outcome = await transport.probe(target, this.#table.isFailing(target))
+    const outcome = await transport.probe(target, { verifiesLink: this.#table.isFailing(target) })
     this.#inFlight.delete(target)
     if (!this.#isRunning) return
     if (outcome !== 'pending') this.#progressMs = clock.monotonicMs()
@@ -228,6 +244,11 @@ export class DataPathProber {
     }
     for (const listener of this.#listeners) listener(previous, current)
   }
+}
+
+/** Reports whether a target has been probed since the given time, or cannot be probed. */
+function isFresh(target: DataPathTarget, sinceWallMs: number): boolean {
+  return isSkipped(target) || target.outcome === 'noPeerOnLink' || target.probedAtMs >= sinceWallMs
 }
 
 /** Orders failed targets first, and the others by the age of their results. */

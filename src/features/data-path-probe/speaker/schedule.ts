@@ -12,6 +12,8 @@ export type ScheduledTarget = Readonly<{ service: string; node: string; address:
 /** Limits the priority of bulk changes. Further targets wait for their periodic probe. */
 const MAX_CHANGED_TARGETS = 32
 export const MAX_SUSPECT_TARGETS = 64
+/** Time in which each target of a periodic queue is probed once, if it has at most MAX_TARGETS_PER_ROUND. */
+const ROUND_MS = { failed: 8000, healthy: 15_000 } as const
 /** Interval between periodic probes with more targets. It bounds the CPU usage, and still finds a fault of a node. */
 const LARGE_CLUSTER_GAP_MS = 2000
 /** Even a single target is probed this often, so that a fault of its node is reported within 20 s. */
@@ -69,7 +71,10 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
   readonly #onDemand = new Set<Target>()
   readonly #changed = new Set<Target>()
   readonly #suspect = new Set<Target>()
-  readonly #periodic = { failed: new PeriodicQueue<Target>(8000), healthy: new PeriodicQueue<Target>(15_000) }
+  readonly #periodic = {
+    failed: new PeriodicQueue<Target>(ROUND_MS.failed),
+    healthy: new PeriodicQueue<Target>(ROUND_MS.healthy),
+  }
   #wasPeriodic = false
 
   /** The monotonic time at which the next probe is due, or infinity if there are no targets. */

@@ -6,7 +6,7 @@ import { type Clock, sleep } from '../../../lib/clock.ts'
 import { interleaveByTenant } from '../../../lib/tenant-fair-share.ts'
 import { MAX_ON_DEMAND_DATA_PATH_TARGETS, type OnDemandDataPathResult } from '../report.ts'
 import { SERVICES_PER_BATCH } from './prober.ts'
-import { ATTEMPTS_TO_CONFIRM, type DataPathTargetSpec, RETRY_DELAY_MS } from './target-table.ts'
+import { ATTEMPTS_TO_CONFIRM, type DataPathTargetSpec, isSkipped, RETRY_DELAY_MS } from './target-table.ts'
 import type { DataPathTransport } from './transport.ts'
 
 export type SuccessorProbeOptions = Readonly<{
@@ -33,18 +33,18 @@ export async function probeSuccessorPaths(
     if ((index + 1) % SERVICES_PER_BATCH === 0) await sleep(options.clock, 1)
   }
   const chosen = interleaveByTenant(targets, ({ node, address }) => `${node} ${address.includes(':')}/`)
-    .toSorted((a, b) => Number(a.port === 0) - Number(b.port === 0))
+    .toSorted((a, b) => Number(isSkipped(a)) - Number(isSkipped(b)))
     .slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
   const results = await Promise.all(chosen.map((target) => probeWithRetries(target, options)))
   return { results, omitted: targets.length - chosen.length }
 }
 
 async function probeWithRetries(target: Target, { transport, clock }: SuccessorProbeOptions): Promise<DataPathResult> {
-  if (target.port === 0) return { ...target, probedAtMs: 0 }
-  let outcome = await transport.probe(target, true)
+  if (isSkipped(target)) return { ...target, probedAtMs: 0 }
+  let outcome = await transport.probe(target, { verifiesLink: true })
   for (let attempts = 1; attempts < ATTEMPTS_TO_CONFIRM && isDataPathFailure(outcome); attempts++) {
     await sleep(clock, RETRY_DELAY_MS)
-    outcome = await transport.probe(target, true)
+    outcome = await transport.probe(target, { verifiesLink: true })
   }
   return { ...target, outcome, probedAtMs: clock.wallMs() }
 }

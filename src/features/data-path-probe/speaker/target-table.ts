@@ -64,6 +64,11 @@ export class DataPathTargetTable {
     return this.#targets.get(service) ?? []
   }
 
+  /** Reports whether a target has been neither replaced nor removed. */
+  has(target: DataPathTarget): boolean {
+    return this.get(target.service).includes(target)
+  }
+
   *values(): Generator<DataPathTarget> {
     for (const targets of this.#targets.values()) yield* targets
   }
@@ -85,15 +90,15 @@ export class DataPathTargetTable {
       this.#onChange(target, null)
     }
     for (const target of targets.filter((one) => !before.includes(one))) {
-      if (target.port !== 0 && isChange) this.schedule.addChanged(target)
-      else if (target.port !== 0) this.schedule.addPeriodic(target, 'healthy')
+      if (!isSkipped(target) && isChange) this.schedule.addChanged(target)
+      else if (!isSkipped(target)) this.schedule.addPeriodic(target, 'healthy')
       this.#onChange(null, target)
     }
   }
 
   /** Records a single probe and schedules the next one. It is ignored if the target has been replaced meanwhile. */
   record(target: DataPathTarget, outcome: DataPathAttemptOutcome, time: ProbeTime): void {
-    if (!this.get(target.service).includes(target)) return
+    if (!this.has(target)) return
     if (isDataPathFailure(outcome)) return this.#recordFailure(target, outcome, time)
     if (outcome === 'ok') return this.#recordPass(target, time)
     this.#recordInconclusive(target, outcome, outcome === 'noReplyWithEbpf' ? time.wallMs : 0)
@@ -180,6 +185,11 @@ export class DataPathTargetTable {
   }
 }
 
+/** Reports whether a target only records a skip reason. */
+export function isSkipped({ port }: Pick<DataPathTargetSpec, 'port'>): boolean {
+  return port === 0
+}
+
 function isCompleteFailure(outcome: DataPathOutcome): boolean {
   return isDataPathFailure(outcome) && outcome !== 'intermittent'
 }
@@ -215,5 +225,5 @@ function isSameTarget(target: DataPathTarget, spec: DataPathTargetSpec): boolean
     'revision',
     'hasUnprobedPort',
   ] as const
-  return fields.every((field) => target[field] === spec[field]) && (spec.port !== 0 || target.outcome === spec.outcome)
+  return fields.every((field) => target[field] === spec[field]) && (!isSkipped(spec) || target.outcome === spec.outcome)
 }

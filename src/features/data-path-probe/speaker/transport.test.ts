@@ -123,7 +123,7 @@ for (const {
 } of CASES) {
   test(`DataPathTransport returns ${expected} if ${name}`, async () => {
     const { transport, sent } = createTransport(replies, arpReplies, isEbpf)
-    assert.equal(await transport.probe({ ...TARGET, nextHop }, false), expected)
+    assert.equal(await transport.probe({ ...TARGET, nextHop }), expected)
     assert.deepEqual(sent, expectedSyns)
   })
 }
@@ -131,33 +131,33 @@ for (const {
 test('DataPathTransport does not confirm a failure if the node no longer answers ARP', async () => {
   const arpReplies = ['mac-a']
   const { transport, clock } = createTransport([synAckFrom('mac-a')], arpReplies)
-  assert.equal(await transport.probe(TARGET, false), 'ok')
+  assert.equal(await transport.probe(TARGET), 'ok')
   arpReplies.length = 0
   await clock.advance(10_000)
-  assert.equal(await transport.probe(TARGET, false), 'timeout')
-  assert.equal(await transport.probe(TARGET, true), 'noPeerOnLink')
+  assert.equal(await transport.probe(TARGET), 'timeout')
+  assert.equal(await transport.probe(TARGET, { verifiesLink: true }), 'noPeerOnLink')
 })
 
 test('DataPathTransport resolves a successor whose first reply to ARP is lost', async () => {
   const { transport, probeQueue } = createTransport([synAckFrom('mac-a')], [])
   const arpReplies = [[], ['mac-a']]
   probeQueue.probe = () => Promise.resolve(new Set(arpReplies.shift()))
-  assert.equal(await transport.probe({ ...TARGET, nodeAddress: TARGET.nextHop }, true), 'ok')
+  assert.equal(await transport.probe({ ...TARGET, nodeAddress: TARGET.nextHop }, { verifiesLink: true }), 'ok')
 })
 
 for (const senderMac of ['mac-c', 'router']) {
   test(`DataPathTransport does not accept a SYN-ACK from ${senderMac} if the node no longer answers ARP`, async () => {
     const arpReplies = ['mac-a']
     const { transport, clock } = createTransport(['mac-a', senderMac, senderMac].map(synAckFrom), arpReplies)
-    assert.equal(await transport.probe(TARGET, false), 'ok')
+    assert.equal(await transport.probe(TARGET), 'ok')
     arpReplies.length = 0
     await clock.advance(10_000)
-    assert.equal(await transport.probe(TARGET, false), 'noPeerOnLink')
+    assert.equal(await transport.probe(TARGET), 'noPeerOnLink')
   })
 }
 
 test('DataPathTransport probes a balanced address with a TTL of 3', async () => {
   const { transport, sent } = createTransport([synAckFrom('mac-a')], ['mac-a'])
-  assert.equal(await transport.probe({ ...TARGET, isBalanced: true }, false), 'ok')
+  assert.equal(await transport.probe({ ...TARGET, isBalanced: true }), 'ok')
   assert.deepEqual(sent, ['mac-a 3'])
 })

@@ -73,17 +73,17 @@ export class DataPathTransport {
    */
   async probe(
     target: Destination & Readonly<{ port: number }>,
-    verifiesLink: boolean,
+    { verifiesLink = false } = {},
   ): Promise<DataPathAttemptOutcome> {
     const { sender, probeQueue, findNode, isEbpf } = this.#options
     const path = this.findPath(target)
-    const mac = path && (await this.#resolveMac(target, path.link, verifiesLink))
+    const mac = path && (await this.#resolveMac(target, path.link, { mustBeRecent: verifiesLink }))
     if (!path || !mac) return 'noPeerOnLink'
     const request = { ...path, mac, port: target.port, bypassesTc: isEbpf() }
     let result = await sender.send(target.isBalanced ? { ...request, ttl: DIRECT_PATH_TTL } : request)
     // A switch floods a frame for a node that it cannot reach, and another node's bridge may pass it to kube-proxy.
     const isIndirect = result.type === 'synAck' && findNode(result.senderMac) !== target.node
-    if (isIndirect && !(await this.#resolveMac(target, path.link, true))) return 'noPeerOnLink'
+    if (isIndirect && !(await this.#resolveMac(target, path.link, { mustBeRecent: true }))) return 'noPeerOnLink'
     // Another node replies with direct server return. It also replies if the probed node has no rules for the Service
     // and routes the SYN to a router, which passes it to another announcing node. Only the second path is too long.
     if (result.type === 'synAck' && (findNode(result.senderMac) ?? target.node) !== target.node) {
@@ -104,7 +104,7 @@ export class DataPathTransport {
   async #resolveMac(
     { node, nextHop, nodeAddress }: Destination,
     link: Link,
-    mustBeRecent: boolean,
+    { mustBeRecent }: Readonly<{ mustBeRecent: boolean }>,
   ): Promise<string | null> {
     const { probeQueue, findNode, clock } = this.#options
     // A node that ignores ARP for its Node address on this link still answers for the addresses that it announces.

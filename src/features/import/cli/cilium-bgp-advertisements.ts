@@ -74,7 +74,8 @@ function areDisjoint(a: Selector, b: Selector): boolean {
 function hasContradiction(first: Selector, second: Selector): boolean {
   return first.requirements.some(({ key, operator, values }) => {
     const others = second.requirements.filter((other) => other.key === key)
-    if (operator === 'DoesNotExist') return others.some((other) => /^(?:In|Exists)$/.test(other.operator))
+    if (operator === 'DoesNotExist')
+      return others.some((other) => other.operator === 'In' || other.operator === 'Exists')
     const isRejected = (value: string): boolean =>
       others.some((other) => other.operator === (other.values.includes(value) ? 'NotIn' : 'In'))
     return operator === 'In' && values.every(isRejected)

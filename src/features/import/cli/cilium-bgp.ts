@@ -13,6 +13,13 @@ const POD_ROUTES_MESSAGE =
   "only load balancer addresses are advertised; if the routers need these routes, keep Cilium's sessions, and give ours another peer or source address"
 const PER_NODE_MESSAGE = 'set routerID and sourceAddress in a BGPPeer that selects only this node'
 
+const BGP_PORT = 179
+/** Cilium's defaults. */
+const DEFAULT_HOLD_SECONDS = 90
+const DEFAULT_BFD = { intervalMs: 100, multiplier: 3 }
+/** The Restart Time has 12 bits (RFC 4724 §3). */
+const MAX_RESTART_SECONDS = 4095
+
 /** The names that Cilium accepts for the IANA's well-known communities. */
 const WELL_KNOWN_COMMUNITIES = new Map(
   Object.entries({
@@ -120,7 +127,7 @@ function translateClusterConfigs(translation: Translation): void {
     const nodes = readSelector(spec.get('nodeSelector'))
     const routers = spec.get('bgpInstances').getItems()
     const found = routers.flatMap((router) => {
-      router.get('name')
+      router.get('name') // Marks the name as read: it has no effect that could be lost.
       const peers = router.get('peers').getItems()
       return peers.flatMap((peer) => translateInstancePeer(translation, { router, peer, nodes }, configs) ?? [])
     })
@@ -217,16 +224,16 @@ function addPeer(translation: Translation, session: Session): string {
   const isMultihop = multihopTtl.getInteger(1, 255, 1) > 1 && peerASN !== myASN
   if (isMultihop) translation.review(multihopTtl, 'became ebgpMultiHop: true, which does not limit the number of hops')
   const [hold, keepalive] = [timers.get('holdTimeSeconds'), timers.get('keepAliveTimeSeconds')]
-  const holdSeconds = hold.getInteger(3, 65_535, 90)
+  const holdSeconds = hold.getInteger(3, 65_535, DEFAULT_HOLD_SECONDS)
   const restart = config.get('gracefulRestart')
-  const restartTime = readSeconds(restart.get('restartTimeSeconds'), 4095)
+  const restartTime = readSeconds(restart.get('restartTimeSeconds'), MAX_RESTART_SECONDS)
   const secret = config.get('authSecretRef')
   if (!/^[a-z0-9.-]*$/.test(secret.getString())) secret.fail('expected the name of a Secret')
   return translation.add('BGPPeer', session.name, peer, {
     myASN,
     ...(peerASN === 0 ? { dynamicASN: 'external' } : { peerASN }),
     peerAddress: formatIp(address),
-    peerPort: port.getInteger(1, 65_535, 179) === 179 ? undefined : port.value,
+    peerPort: port.getInteger(1, 65_535, BGP_PORT) === BGP_PORT ? undefined : port.value,
     ebgpMultiHop: isMultihop || undefined,
     holdTime: hold.isSet || keepalive.isSet ? `${holdSeconds}s` : undefined,
     keepaliveTime: readSeconds(keepalive, holdSeconds),
@@ -245,9 +252,9 @@ function readSeconds(field: SourceField, max: number): string | undefined {
 
 function addBfdProfile(translation: Translation, bfd: SourceField): string | undefined {
   const spec = {
-    transmitInterval: bfd.get('transmitIntervalMilliseconds').getInteger(1, MAX_UINT32, 100),
-    receiveInterval: bfd.get('receiveIntervalMilliseconds').getInteger(1, MAX_UINT32, 100),
-    detectMultiplier: bfd.get('detectionMultiplier').getInteger(1, 255, 3),
+    transmitInterval: bfd.get('transmitIntervalMilliseconds').getInteger(1, MAX_UINT32, DEFAULT_BFD.intervalMs),
+    receiveInterval: bfd.get('receiveIntervalMilliseconds').getInteger(1, MAX_UINT32, DEFAULT_BFD.intervalMs),
+    detectMultiplier: bfd.get('detectionMultiplier').getInteger(1, 255, DEFAULT_BFD.multiplier),
   }
   if (!bfd.get('enabled').getBoolean()) return undefined
   return translation.add('BFDProfile', bfd.object.metadata.name, bfd, spec)

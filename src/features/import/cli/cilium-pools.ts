@@ -43,7 +43,7 @@ function readPool(translation: Translation, root: SourceField): PoolDraft {
   const ranges = blocks.map((block): IpRange => {
     const [cidr, start, stop] = [block.get('cidr'), block.get('start'), block.get('stop')]
     if (cidr.isSet && !start.isSet && !stop.isSet)
-      return readCidrRange(cidr, cidr.getString(), skipsEnds && !avoidBuggyIPs)
+      return readCidrRange(cidr, cidr.getString(), { skipsEnds: skipsEnds && !avoidBuggyIPs })
     if (cidr.isSet || !start.isSet) block.fail('expected either cidr, or start and an optional stop')
     return buildRange(block, start.getIp(), (stop.isSet ? stop : start).getIp())
   })
@@ -90,7 +90,7 @@ function shouldSkipEnds(translation: Translation, spec: SourceField, blocks: rea
   const minor = findCiliumMinorVersion(translation)
   if (minor !== null) return minor < FIRST_MINOR_WITH_ENDS
   const ends = cidrs.flatMap((cidr) => {
-    const { family, first, last } = readCidrRange(cidr, cidr.getString(), false)
+    const { family, first, last } = readCidrRange(cidr, cidr.getString())
     return last - first > 1n ? [first, last].map((bits) => ({ family, first: bits, last: bits })) : []
   })
   const addresses = translation.services.flatMap((service) => service.addresses)
@@ -127,9 +127,10 @@ function joinDualStackPools(translation: Translation): void {
     translation.review(second.source, `joined with pool ${first.name}, because a dual-stack Service needs one pool`)
   }
   if (listFamilies(translation.pools).size > 1 && translation.pools.every((pool) => listFamilies([pool]).size < 2))
-    translation.review(null, 'no pool has both IPv4 and IPv6 addresses; join two before you add a dual-stack Service')
+    translation.reviewInput('no pool has both IPv4 and IPv6 addresses; join two before you add a dual-stack Service')
 }
 
+/** Returns a sort key: pools without a conflict come first, then older ones, and last those without a creation time. */
 function getRank({ object }: SourceField): string {
   const types = ['cilium.io/PoolConflict', 'io.cilium/conflict']
   const isConflicting = types.some((type) => findCondition(object, type)['status'] === 'True')

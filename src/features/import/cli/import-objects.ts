@@ -1,16 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Translates the objects of Cilium, kube-vip and k3s ServiceLB, and reports what the switch would change. */
 
+import * as v from 'valibot'
 import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
 import type { CliFeature } from '../../../cli/feature.ts'
-import { getNestedList } from '../../../lib/unstructured.ts'
 import { formatList } from '../../../model/message-format.ts'
+import { NodeSpecFields } from '../../../model/object-schemas.ts'
 import { COMPATIBILITY_MODES, KUBE_VIP_IGNORE_ANNOTATION } from '../../../model/service/compatibility.ts'
 import { translateCiliumBgp } from './cilium-bgp.ts'
 import { translateCiliumL2Policies } from './cilium-l2.ts'
 import { translateCiliumPools } from './cilium-pools.ts'
 import type { AnnouncementChange } from './compare-announcements.ts'
-import { INTERFACE_ANNOTATION, translateKubeVipAnnouncements, translateKubeVipPools } from './kube-vip.ts'
+import {
+  INTERFACE_ANNOTATION,
+  type KubeVipSetup,
+  translateKubeVipAnnouncements,
+  translateKubeVipPools,
+} from './kube-vip.ts'
 import { describeKubeVipSetting } from './kube-vip-workloads.ts'
 import { type AddressChange, simulateSwitch } from './simulate-switch.ts'
 import type { ImportInput } from './source-field.ts'
@@ -65,37 +71,14 @@ export function importObjects(input: ImportInput, features: readonly CliFeature[
   noteMissingInput(translation, services)
   const compatibility = COMPATIBILITY_MODES.filter((mode) => tools.has(mode))
   const { changes, unannounced, widened, needsExcludedNodes } = simulateSwitch(translation, { compatibility, features })
-  // The addresses of these two are on the nodes' interfaces.
-  const answersPing = tools.has('kube-vip') || tools.has('k3s')
-  if (answersPing)
-    translation.review(
-      null,
-      'the addresses stop answering ping without speaker.ping=true, which needs a container with NET_ADMIN',
-    )
-  const rejectsUnusedPorts = kubeVip.workloads.some((one) => one.servesServices && one.isEnabled('bgp_enable'))
-  if (rejectsUnusedPorts)
-    translation.review(
-      null,
-      'packets for unused ports loop between a node and its router without speaker.rejectUnusedPorts=true',
-    )
-  if (kubeVip.workloads.some((one) => one.servesServices && one.isEnabled('vip_arp')))
-    translation.review(
-      null,
-      'periodic gratuitous ARP stops; speaker.extraArgs={--gratuitous-arp-interval=3} restores it',
-    )
-  if (translation.oldAnnouncements.some(({ protocol }) => protocol === 'layer2'))
-    translation.review(
-      null,
-      'an address now moves back to a recovered node; speaker.layer2.failback=manual prevents that',
-    )
+  const speakerValues = noteSpeakerDifferences(translation, kubeVip)
   return {
     tools: IMPORT_TOOLS.filter((tool) => tools.has(tool)),
     helmValues: {
       ...(compatibility.length > 0 && { compatibility }),
       ...(translation.classes.length > 0 && { loadBalancerClass: translation.classes.join() }),
       ...(needsExcludedNodes && { 'speaker.ignoreExcludeLB': true }),
-      ...(answersPing && { 'speaker.ping': true }),
-      ...(rejectsUnusedPorts && { 'speaker.rejectUnusedPorts': true }),
+      ...speakerValues,
     },
     manifests: translation.listManifests(),
     services,
@@ -103,6 +86,34 @@ export function importObjects(input: ImportInput, features: readonly CliFeature[
     unannounced,
     widened,
     notes: translation.listNotes(),
+  }
+}
+
+/** Notes what the old load balancer did and our speakers do not by default. Returns the Helm values to set for that. */
+function noteSpeakerDifferences(translation: Translation, { workloads }: KubeVipSetup): ImportResult['helmValues'] {
+  const { tools } = translation
+  // The addresses of kube-vip and k3s are on the nodes' interfaces.
+  const answersPing = tools.has('kube-vip') || tools.has('k3s')
+  if (answersPing)
+    translation.reviewInput(
+      'the addresses stop answering ping without speaker.ping=true, which needs a container with NET_ADMIN',
+    )
+  const rejectsUnusedPorts = workloads.some((one) => one.servesServices && one.isEnabled('bgp_enable'))
+  if (rejectsUnusedPorts)
+    translation.reviewInput(
+      'packets for unused ports loop between a node and its router without speaker.rejectUnusedPorts=true',
+    )
+  if (workloads.some((one) => one.servesServices && one.isEnabled('vip_arp')))
+    translation.reviewInput(
+      'periodic gratuitous ARP stops; speaker.extraArgs={--gratuitous-arp-interval=3} restores it',
+    )
+  if (translation.oldAnnouncements.some(({ protocol }) => protocol === 'layer2'))
+    translation.reviewInput(
+      'an address now moves back to a recovered node; speaker.layer2.failback=manual prevents that',
+    )
+  return {
+    ...(answersPing && { 'speaker.ping': true }),
+    ...(rejectsUnusedPorts && { 'speaker.rejectUnusedPorts': true }),
   }
 }
 
@@ -129,25 +140,23 @@ function noteMissingInput(translation: Translation, services: number): void {
   const { tools, pools, nodes, input } = translation
   if (tools.size === 0) return
   const tainted = nodes
-    .filter(({ spec }) => getNestedList(spec, 'taints').length > 0)
+    .filter(({ spec }) => v.parse(NodeSpecFields, spec).taints.length > 0)
     .map(({ metadata }) => metadata.name)
   if (tainted.length > 0)
-    translation.review(
-      null,
+    translation.reviewInput(
       `the taints of ${formatList(tainted)} were not compared; speakers tolerate those of the control plane, and others only with speaker.tolerations`,
     )
   if (pools.length === 0 && !input.objects.some(({ kind }) => kind === 'IPAddressPool')) {
     const advice = tools.has('k3s')
       ? 'write an IPAddressPool with free addresses and an L2Advertisement, and add them to the input to see the new addresses'
       : "add the old load balancer's pools and Services"
-    translation.review(null, `the input has no pool; ${advice}`)
+    translation.reviewInput(`the input has no pool; ${advice}`)
   }
   for (const name of input.serviceGenerators ?? [])
-    translation.review(
-      null,
+    translation.reviewInput(
       `${name} may create a LoadBalancer Service, which was not compared and may be in no pool unless it is in the input; add the rendered Service, or import from the cluster`,
     )
-  if (services === 0) translation.review(null, 'the input has no LoadBalancer Service, so no address was compared')
+  if (services === 0) translation.reviewInput('the input has no LoadBalancer Service, so no address was compared')
   else if (nodes.length === 0)
-    translation.review(null, 'the input has no Nodes, so each node selector is assumed to match one that may announce')
+    translation.reviewInput('the input has no Nodes, so each node selector is assumed to match one that may announce')
 }

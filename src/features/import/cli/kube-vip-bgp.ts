@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Translates kube-vip's BGP variables. They contain passwords, so no message shows a part of their values. */
-import { formatIp, parseIp } from '../../../net/ip.ts'
+import { formatIp, type IpFamily, parseIp } from '../../../net/ip.ts'
 import { formatWorkloadNodes, type KubeVipWorkload } from './kube-vip-workloads.ts'
 import type { PoolDraft } from './pool-draft.ts'
 import { MAX_UINT32, type SourceField } from './source-field.ts'
@@ -31,29 +31,7 @@ export function translateKubeVipBgp(
   }>,
 ): void {
   const families = new Set(workloads.flatMap(listPools).flatMap(({ ranges }) => ranges.map(({ family }) => family)))
-  const sessions = workloads.flatMap((workload) => {
-    const readSeconds = (name: string): string | undefined => {
-      const seconds = readNumber(workload.get(name), 65_535)
-      return seconds === undefined ? undefined : `${seconds}s`
-    }
-    const myASN = readNumber(workload.get('bgp_as'), MAX_UINT32) ?? DEFAULT_ASN
-    const timers = { holdTime: readSeconds('bgp_hold_time'), keepaliveTime: readSeconds('bgp_keepalive_interval') }
-    const peers = readPeers(translation, workload)
-    if (peers.length === 0) translation.review(workload.container, 'names no BGP peer; write the BGPPeers yourself')
-    return peers.map(({ source, endpoint, asn, hasPassword, isMultihop, port }) => {
-      const family = 'peerAddress' in endpoint ? parseIp(endpoint.peerAddress)?.family : undefined
-      const spec = {
-        myASN,
-        ...(asn === 0 ? { dynamicASN: 'external' } : { peerASN: asn }),
-        ...endpoint,
-        peerPort: port,
-        ebgpMultiHop: (isMultihop && asn !== myASN) || undefined,
-        ...timers,
-        dualStackAddressFamily: (family && [...families].some((other) => other !== family)) || undefined,
-      }
-      return { source, spec, workload, hasPassword, name: `kube-vip-${Object.values(endpoint).join()}` }
-    })
-  })
+  const sessions = workloads.flatMap((workload) => readSessions(translation, workload, families))
   const groups = Map.groupBy(sessions, ({ spec, hasPassword }) => JSON.stringify([spec, hasPassword]))
   const named = [...groups.values()].flatMap((group) =>
     group.slice(0, 1).flatMap(({ name, source, spec, hasPassword }) => {
@@ -79,6 +57,31 @@ export function translateKubeVipBgp(
       nodeSelectors: byPools.size > 1 ? formatWorkloadNodes(translation, users) : undefined,
     })
   }
+}
+
+/** Returns the BGPPeer spec for each peer of a workload. `families` are those of the announced addresses. */
+function readSessions(translation: Translation, workload: KubeVipWorkload, families: ReadonlySet<IpFamily>) {
+  const readSeconds = (name: string): string | undefined => {
+    const seconds = readNumber(workload.get(name), 65_535)
+    return seconds === undefined ? undefined : `${seconds}s`
+  }
+  const myASN = readNumber(workload.get('bgp_as'), MAX_UINT32) ?? DEFAULT_ASN
+  const timers = { holdTime: readSeconds('bgp_hold_time'), keepaliveTime: readSeconds('bgp_keepalive_interval') }
+  const peers = readPeers(translation, workload)
+  if (peers.length === 0) translation.review(workload.container, 'names no BGP peer; write the BGPPeers yourself')
+  return peers.map(({ source, endpoint, asn, hasPassword, isMultihop, port }) => {
+    const family = 'peerAddress' in endpoint ? parseIp(endpoint.peerAddress)?.family : undefined
+    const spec = {
+      myASN,
+      ...(asn === 0 ? { dynamicASN: 'external' } : { peerASN: asn }),
+      ...endpoint,
+      peerPort: port,
+      ebgpMultiHop: (isMultihop && asn !== myASN) || undefined,
+      ...timers,
+      dualStackAddressFamily: (family && [...families].some((other) => other !== family)) || undefined,
+    }
+    return { source, spec, workload, hasPassword, name: `kube-vip-${Object.values(endpoint).join()}` }
+  })
 }
 
 function readNumber(field: SourceField | undefined, max: number, text = field?.getString() ?? ''): number | undefined {

@@ -49,16 +49,14 @@ export function translateKubeVipConfigMap(
       const preferred = [`cidr-${scope}`, 'cidr-global'].find((other) => type === 'range' && data.get(other).isSet)
       if (preferred)
         translation.review(field, `the cloud provider prefers ${preferred}, so this pool has autoAssign: false`)
-      const ranges = readRanges(field, type === 'cidr', skipsEnds)
+      const ranges = readRanges(field, { isCidr: type === 'cidr', skipsEnds })
       pools.push({
         name: `kube-vip-${scope}${preferred === `cidr-${scope}` ? '-range' : ''}`,
         source: field,
         ranges,
         autoAssign: preferred === undefined,
         // The cloud provider never chooses an address that ends in .0 or .255.
-        avoidBuggyIPs: ranges.some(
-          ({ family, first, last }) => family === 'ipv4' && (first - 1n) >> 8n !== (last + 1n) >> 8n,
-        ),
+        avoidBuggyIPs: ranges.some(hasAvoidedAddress),
         namespaces: scope === GLOBAL_SCOPE ? undefined : [scope],
       })
     } else if (key !== 'skip-end-ips-in-cidr') translation.drop(field, 'this key is not translated')
@@ -67,11 +65,14 @@ export function translateKubeVipConfigMap(
   return interfaces
 }
 
-function readRanges(field: SourceField, isCidr: boolean, skipsEnds: boolean): readonly IpRange[] {
+function readRanges(
+  field: SourceField,
+  { isCidr, skipsEnds }: Readonly<{ isCidr: boolean; skipsEnds: boolean }>,
+): readonly IpRange[] {
   const texts = field.getString().split(',')
   const ranges = texts.flatMap((text) => {
     if (text.trim() === '') return []
-    if (isCidr) return readCidrRange(field, text, skipsEnds && !text.includes(':'))
+    if (isCidr) return readCidrRange(field, text, { skipsEnds: skipsEnds && !text.includes(':') })
     const [start = '', end, extra] = text.split('-')
     if (end === undefined || extra !== undefined) return field.reject(text, 'a range such as 192.0.2.10-192.0.2.20')
     return buildRange(field, field.getIp(start), field.getIp(end))
@@ -133,8 +134,7 @@ export function deriveStaticPools(
   if (!first) return
   const ranges = normalizeRanges([...pinned].flatMap(({ addresses }) => addresses.map(convertIpToRange)))
   translation.pools.push({ name: 'kube-vip-static', source: first.root, ranges, autoAssign: false })
-  translation.review(
-    null,
+  translation.reviewInput(
     'pool kube-vip-static has the addresses of Services that no pool of the cloud provider covers; check them, and add an address to it before a new Service requests it',
   )
 }
@@ -152,8 +152,7 @@ function deriveClassPools(
     for (const pool of translation.pools) removeRanges(pool, ranges)
     if (users[0]) translation.pools.push({ name: `kube-vip-${name}`, source: users[0].root, ranges, autoAssign: false })
   }
-  translation.review(
-    null,
+  translation.reviewInput(
     'each class of kube-vip gets a pool with the addresses in use; new Services must request their pool with metallb.io/address-pool, after you have added free addresses to it',
   )
 }
@@ -176,4 +175,9 @@ function getRank({ autoAssign, namespaces }: PoolDraft): number {
 /** Returns whether an address ends in .0 or .255. */
 function isAvoided({ family, bits }: Ip): boolean {
   return family === 'ipv4' && (bits + 1n) % 256n < 2n
+}
+
+/** Returns whether a range has an address that ends in .0 or .255. Its outer neighbors are then in different /24s. */
+function hasAvoidedAddress({ family, first, last }: IpRange): boolean {
+  return family === 'ipv4' && (first - 1n) >> 8n !== (last + 1n) >> 8n
 }

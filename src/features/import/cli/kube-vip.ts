@@ -39,8 +39,7 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
   for (const { object } of [...configMaps, ...workloads.map(({ container }) => container)]) {
     const { uid, namespace, name } = object.metadata
     if (uid === undefined || namespace === 'kube-system') continue
-    translation.review(
-      null,
+    translation.reviewInput(
       `${object.kind} ${namespace}/${name} is outside of kube-system; check that no tenant wrote it`,
     )
   }
@@ -96,18 +95,16 @@ export function translateKubeVipAnnouncements(translation: Translation, setup: K
   const isIdle = (workload: KubeVipWorkload) =>
     listPools(workload).length === 0 && (setup.isPerClass || translation.pools.length > 0)
   if (pool && serving.length === 0 && translation.oldAnnouncements.length === 0) {
-    translation.review(null, 'the input has no kube-vip DaemonSet or Pod with svc_enable, so ARP mode is assumed')
-    recordAnnouncements(translation, setup, null)
+    translation.reviewInput('the input has no kube-vip DaemonSet or Pod with svc_enable, so ARP mode is assumed')
+    recordAnnouncements(translation, setup)
     addL2Advertisements(translation, setup, { pools, source: pool.source, device: '', nodeSelectors: undefined })
   }
   for (const workload of serving) {
     if (isIdle(workload)) translation.review(workload.container, 'has no addresses, so it gets no advertisement')
     recordAnnouncements(translation, { ...setup, services: listServed(workload, setup.services) }, workload)
   }
-  for (const group of Map.groupBy(
-    arp,
-    (workload) => `${readDevice(workload)} ${workload.readClasses().join()}`,
-  ).values()) {
+  const alike = Map.groupBy(arp, (workload) => `${readDevice(workload)} ${workload.readClasses().join()}`)
+  for (const group of alike.values()) {
     const [first] = group
     if (!first || isIdle(first)) continue
     const nodeSelectors = formatWorkloadNodes(translation, group)
@@ -150,14 +147,14 @@ function listServed(workload: KubeVipWorkload, services: readonly SourceService[
 }
 
 /** Records where a workload announces the Services of `setup`. Without one, all nodes are assumed to use ARP. */
-function recordAnnouncements(translation: Translation, setup: KubeVipSetup, workload: KubeVipWorkload | null): void {
+function recordAnnouncements(translation: Translation, setup: KubeVipSetup, workload?: KubeVipWorkload): void {
   const namespace = workload?.get('svc_namespace')
   if (namespace) translation.drop(namespace, 'svc_namespace: the Services of all namespaces are announced')
   const keys = new Set(setup.services.map(({ service }) => service.key))
   const selects = (service: Service) => keys.has(service.key) && (!namespace || namespace.value === service.namespace)
   const nodes = workload?.readNodeSelectors() ?? []
-  const record = (protocol: OldAnnouncement['protocol'], listTargets: OldAnnouncement['listTargets']) =>
-    translation.oldAnnouncements.push({ addresses: 'loadBalancer', selects, nodes, protocol, listTargets })
+  const record = (how: Pick<OldAnnouncement, 'protocol' | 'listTargets'>) =>
+    translation.oldAnnouncements.push({ addresses: 'loadBalancer', selects, nodes, ...how })
   const isArp = workload?.isEnabled('vip_arp') ?? true
   if (isArp) {
     const device = workload ? readDevice(workload) : ''
@@ -167,12 +164,12 @@ function recordAnnouncements(translation: Translation, setup: KubeVipSetup, work
       setup.interfaces.values().some(readInterface) ||
       setup.services.some(({ service }) => findInterface(setup, service, ''))
     const unknown = hasOther ? "the interface of kube-vip's choice" : ALL_INTERFACES
-    record('layer2', (service) => [findInterface(setup, service, device) || unknown])
+    record({ protocol: 'layer2', listTargets: (service) => [findInterface(setup, service, device) || unknown] })
   }
   if (workload?.isEnabled('bgp_enable')) {
     const peers = readPeers(translation, workload).flatMap(({ endpoint }) => Object.values(endpoint))
-    record('bgp', () => peers)
-  } else if (!isArp) record(null, () => [])
+    record({ protocol: 'bgp', listTargets: () => peers })
+  } else if (!isArp) record({ protocol: null, listTargets: () => [] })
 }
 
 type L2Settings = Readonly<{ pools: readonly PoolDraft[]; source: SourceField; device: string; nodeSelectors: unknown }>
@@ -189,7 +186,7 @@ function addL2Advertisements(
     const future = scopes.map((namespace) => ({ namespace, annotations: {} }))
     const names = new Set([...current, ...future].map((service) => findInterface(setup, service, device)))
     if (names.size > 1)
-      translation.review(null, `the Services of pool ${pool.name} use different interfaces, and now each uses all`)
+      translation.reviewInput(`the Services of pool ${pool.name} use different interfaces, and now each uses all`)
     return names.has('') ? '' : [...names].toSorted().join() || device
   }
   for (const [scope, field] of setup.interfaces) {
@@ -204,8 +201,7 @@ function addL2Advertisements(
       nodeSelectors,
     })
     if (names === '')
-      translation.review(
-        null,
+      translation.reviewInput(
         `kube-vip chose the interface itself, and L2Advertisement ${name} uses all interfaces; set its spec.interfaces, because that choice was not compared`,
       )
   }

@@ -28,7 +28,7 @@ export type PoolDraft = {
 }
 
 /** Parses a CIDR in `field`. With `skipsEnds`, one of more than two addresses loses its first and last. */
-export function readCidrRange(field: SourceField, text: string, skipsEnds: boolean): IpRange {
+export function readCidrRange(field: SourceField, text: string, { skipsEnds = false } = {}): IpRange {
   const range = convertCidrToRange(parseCidr(text.trim()) ?? field.reject(text, 'a CIDR such as 192.0.2.0/24'))
   const { family, first, last } = range
   return skipsEnds && last - first > 1n ? { family, first: first + 1n, last: last - 1n } : range

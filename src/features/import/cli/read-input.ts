@@ -14,6 +14,7 @@ import {
   DEPLOYMENTS,
   defineResource,
   ENDPOINT_SLICES,
+  formatApiVersion,
   NAMESPACES,
   NODES,
   PODS,
@@ -21,9 +22,9 @@ import {
 } from '../../../kube/api-resources.ts'
 import { listObjects } from '../../../kube/objects.ts'
 import type { Problem } from '../../../lib/config-problem.ts'
+import type { AnyObject } from '../../../lib/kube-json.ts'
 import type { KubeObject } from '../../../lib/kube-object.ts'
 import { DNS_SUBDOMAIN } from '../../../lib/object-names.ts'
-import { asRecord } from '../../../lib/unstructured.ts'
 import { getApiGroup } from '../../../manifests/kinds.ts'
 import { mergeManifestFiles } from '../../../manifests/merge-objects.ts'
 import { parseKubeObject } from '../../../manifests/type-meta.ts'
@@ -74,15 +75,15 @@ function isFatal({ severity, code, object: { kind } }: Problem): boolean {
  * if a list is forbidden, because the result would otherwise look complete.
  */
 export async function readCluster(api: KubeApi, namespace: string): Promise<ImportInput> {
-  const list = async (resource: ApiResource, filter = {}): Promise<readonly KubeObject[] | null> => {
+  const list = async (resource: ApiResource<AnyObject>, filter = {}): Promise<readonly KubeObject[] | null> => {
     const items = await ignoreNotFound(listObjects(api, resource, filter))
-    const typeMeta = { apiVersion: [resource.group, resource.version].filter(Boolean).join('/'), kind: resource.kind }
-    const parsed = items?.map((item) => parseKubeObject({ ...asRecord(item), ...typeMeta }, namespace))
+    const typeMeta = { apiVersion: formatApiVersion(resource), kind: resource.kind }
+    const parsed = items?.map((item) => parseKubeObject({ ...item, ...typeMeta }, namespace))
     const validated = parsed?.flatMap((result) => (result.ok ? validateAgainstCrdSchema(result.object) : []))
     return validated?.flatMap((result) => (result.ok ? result.object : [])) ?? null
   }
   const listCilium = async ([kind, plural]: readonly [string, string]) => {
-    const listVersion = (version: string) => list(defineResource(`cilium.io/${version}`, plural, kind))
+    const listVersion = (version: string) => list(defineResource<AnyObject>(`cilium.io/${version}`, plural, kind))
     return (await listVersion('v2')) ?? (await listVersion('v2alpha1'))
   }
   const listConfigMaps = async () => {

@@ -140,7 +140,7 @@ function listSimulatedObjects(translation: Translation): readonly KubeObject[] {
     const { kind, metadata, spec } = object
     const replacement = generated.find((one) => getObjectKey(one) === getObjectKey(object))
     if (replacement && !isDeepStrictEqual(replacement.spec, spec))
-      translation.review(null, `${kind} ${metadata.name} exists with another spec, which the output replaces`)
+      translation.reviewInput(`${kind} ${metadata.name} exists with another spec, which the output replaces`)
   }
   const config = [...new Map([...existing, ...generated].map((object) => [getObjectKey(object), object])).values()]
   const secrets = config.flatMap(({ spec }) => {
@@ -275,7 +275,7 @@ function compareAddresses(
   if (old.size === 0 && now.length === 0)
     translation.review(root, 'keeps its address, but nothing in the input announces it; add an advertisement')
   else if (translation.oldAnnouncements.length === 0)
-    translation.review(null, 'the input does not say where the old load balancer announces, so that was not compared')
+    translation.reviewInput('the input does not say where the old load balancer announces, so that was not compared')
   return null
 }
 

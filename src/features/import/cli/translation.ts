@@ -34,6 +34,8 @@ export type OldAnnouncement = Readonly<{
 export const ALL_INTERFACES = 'all interfaces'
 export const HOSTNAME_LABEL = 'kubernetes.io/hostname'
 
+/** Leaves room for a numeric suffix within the 63 characters of a DNS label. */
+const MAX_BASE_NAME_LENGTH = 58
 const KIND_ORDER = ['IPAddressPool', 'L2Advertisement', 'BFDProfile', 'BGPPeer', 'BGPAdvertisement']
 
 /** The result of the translation while it is being built. */
@@ -70,7 +72,7 @@ export class Translation {
   /** Adds an object and returns its name, which is `wanted` made valid and unique. Undefined fields are omitted. */
   add(kind: string, wanted: string, source: SourceField, spec: object): string {
     const words = wanted.toLowerCase().match(/[a-z0-9]+/g) ?? []
-    const base = words.join('-').slice(0, 58).replace(/-$/, '')
+    const base = words.join('-').slice(0, MAX_BASE_NAME_LENGTH).replace(/-$/, '')
     let name = base
     for (let count = 2; this.#generated.has(`${kind}/${name}`); count++) name = `${base}-${count}`
     const apiVersion = `metallb.io/${kind === 'BGPPeer' ? 'v1beta2' : 'v1beta1'}`
@@ -78,8 +80,7 @@ export class Translation {
     const manifest = { apiVersion, kind, metadata, spec: JSON.parse(JSON.stringify(spec)) }
     this.#generated.set(`${kind}/${name}`, { manifest, source })
     if (JSON.stringify(manifest.spec.nodeSelectors ?? []).includes(HOSTNAME_LABEL))
-      this.review(
-        null,
+      this.reviewInput(
         `${kind} ${name} selects nodes by ${HOSTNAME_LABEL}; use a label that a replacement node has too`,
       )
     return name
@@ -102,7 +103,7 @@ export class Translation {
   /** Names a setting that is lost. */
   drop(field: SourceField, message: string): void {
     field.skip()
-    this.#addNote('noEquivalent', field, message)
+    this.#addNote('noEquivalent', message, field)
   }
 
   /** Names each nested field that no translator has read. */
@@ -110,12 +111,17 @@ export class Translation {
     for (const unread of field.listUnread()) this.drop(unread, 'this field is not translated')
   }
 
-  /** Adds a note about a field, or about the whole input if `field` is null. */
-  review(field: SourceField | null, message: string): void {
-    this.#addNote('review', field, message)
+  /** Adds a note about a field. */
+  review(field: SourceField, message: string): void {
+    this.#addNote('review', message, field)
   }
 
-  #addNote(type: ImportNote['type'], field: SourceField | null, message: string): void {
+  /** Adds a note about the input as a whole. */
+  reviewInput(message: string): void {
+    this.#addNote('review', message)
+  }
+
+  #addNote(type: ImportNote['type'], message: string, field?: SourceField): void {
     const note = { type, object: field ? describeObject(field.object) : '', field: field?.path ?? '', message }
     // kube-vip's static Pods repeat their settings on each node, so only the first one is named.
     const key = Object.values(field?.object.kind === 'Pod' ? { ...note, object: 'Pod' } : note).join('\0')

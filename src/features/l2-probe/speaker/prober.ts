@@ -22,6 +22,7 @@ import {
   classifyProbeReplies,
   formatProxyArpWarning,
   type L2ProbeOutcome,
+  type ProbeReplies,
   type ProberMemberlistView,
 } from './classify-replies.ts'
 import { NextProbeTargetSelector } from './probe-order.ts'
@@ -56,6 +57,9 @@ export type L2ProberOptions = Readonly<{
  * immediately, and changes in progress every minute.
  */
 export type L2ProbeListener = Readonly<{ probeReport(report: L2ProbeReport): void; event(event: EventWrite): void }>
+
+/** `result` is the failure to report if the owner replies for its Node's address, and `silentOwnerFailure` otherwise. */
+type MissingReply = Readonly<{ result: L2ProbeOutcome; silentOwnerFailure: L2ProbeOutcome; isOwnerSilent: boolean }>
 
 /** Delay between planning a Service and its first probe, so that a failover completes first. */
 const FIRST_PROBE_DELAY_MS = 2000
@@ -187,7 +191,7 @@ export class L2Prober {
       macs.length === 0
         ? result === 'unverified' || isUnresponsive(result)
         : result === 'ok' && macs.every((mac) => macResolver.findNode(mac) === owner)
-    if (!isUnchanged) await this.#probeTarget(address, false)
+    if (!isUnchanged) await this.#probeTarget(address)
   }
 
   /** Starts the named timer unless it is already pending. */
@@ -238,11 +242,11 @@ export class L2Prober {
       }
       const address = this.#targets.get(ip)
       const isRoutine = address?.result === 'ok' || address?.result === 'unverified'
-      if (address) runInBackground('probing an address', this.#probeTarget(address, isRoutine))
+      if (address) runInBackground('probing an address', this.#probeTarget(address, { isRoutine }))
     }
   }
 
-  async #probeTarget(address: ProbeTargetState, isRoutine: boolean): Promise<void> {
+  async #probeTarget(address: ProbeTargetState, { isRoutine = false } = {}): Promise<void> {
     this.#probesInFlight++
     this.#isRoutineProbeRunning ||= isRoutine
     const result = await this.#runProbe(address, isRoutine)
@@ -257,40 +261,55 @@ export class L2Prober {
   }
 
   async #runProbe(address: ProbeTargetState, isRoutine: boolean): Promise<L2ProbeOutcome> {
-    const { node, macResolver, memberlist, findLink, doesKernelReply, listOtherHosts } = this.#options
+    const { node, macResolver, memberlist, findLink, doesKernelReply } = this.#options
     const { ip, owner } = address
     const link = findLink(address)
     if (!link || !macResolver.canProbe(ip, link)) return 'skipped'
     const hasLocalKernelReply = doesKernelReply(ip, link)
     const isHostAddress = hasLocalKernelReply && this.#options.isHostAddress(ip)
     const context = { node, link: link.name, owner, hasLocalKernelReply, isHostAddress, interfaces: address.interfaces }
-    const classify = (responders: ProbeResponders, isOwnerSilent = false) =>
-      classifyProbeReplies({ ...responders, ...context, isOwnerSilent }, memberlist)
-    const isOwnerResponding = () => macResolver.isNodeResponding(owner, link, ip.includes(':') ? 'ipv6' : 'ipv4')
-    const silentOwnerFailure = classify({ nodes: [], externalHosts: [] }, true)
+    const classify = (replies: ProbeResponders & Pick<ProbeReplies, 'isOwnerSilent'>) =>
+      classifyProbeReplies({ ...replies, ...context }, memberlist)
+    const silentOwnerFailure = classify({ nodes: [], externalHosts: [], isOwnerSilent: true })
     // If the owner was silent the last time, one probe of its Node's address shows whether that has changed.
     const wasOwnerSilent = address.result === 'unverified' || isDeepStrictEqual(address.result, silentOwnerFailure)
-    const isOwnerSilent = wasOwnerSilent && owner !== node && !(await isOwnerResponding())
+    const isOwnerSilent = wasOwnerSilent && owner !== node && !(await this.#isOwnerResponding(address, link))
     const needsConfirmation = (responders: ProbeResponders) => {
       const one = classify(responders)
       const isNewFailure = isFailure(one) && !isDeepStrictEqual(one, address.result)
-      return (address.isSuspected = isNewFailure && !(isOwnerSilent && isUnresponsive(one)))
+      address.isSuspected = isNewFailure && !(isOwnerSilent && isUnresponsive(one))
+      return address.isSuspected
     }
     const responders = await macResolver.probeAndConfirm(ip, link, { isRoutine, needsConfirmation })
-    const [result, [host]] = [classify(responders), responders.externalHosts]
+    const result = classify(responders)
+    const [host] = responders.externalHosts
     if (host && macResolver.isMigrating && isFailure(result) && result.code === 'addressConflict') {
       this.#options.conflicts?.noteClaim({ ip, mac: host, link: link.name })
       return 'unverified'
     }
     if (!isUnresponsive(result)) return result
-    const isOwnerReachable = !isOwnerSilent && (await isOwnerResponding())
+    return await this.#verifyMissingReply(address, link, { result, isOwnerSilent, silentOwnerFailure })
+  }
+
+  /** A missing reply is a failure only if this node's own link works, which the owner or another host must show. */
+  async #verifyMissingReply(
+    address: ProbeTargetState,
+    link: Link,
+    { result, isOwnerSilent, silentOwnerFailure }: MissingReply,
+  ): Promise<L2ProbeOutcome> {
+    const { macResolver, listOtherHosts } = this.#options
+    const isOwnerReachable = !isOwnerSilent && (await this.#isOwnerResponding(address, link))
     if (!isOwnerReachable && !(await macResolver.isAnyResponding(listOtherHosts(address, link), link)))
       return 'unverified'
     // This node's own link may have recovered just now. A reply can also be that of a proxy between isolated ports.
-    const macs = await macResolver.probe(ip, link)
-    if (macs.some((mac) => macResolver.findNode(mac) === owner)) return 'pending'
+    const macs = await macResolver.probe(address.ip, link)
+    if (macs.some((mac) => macResolver.findNode(mac) === address.owner)) return 'pending'
     if (isOwnerReachable) return result
     return macs.length === 0 ? silentOwnerFailure : 'unverified'
+  }
+
+  #isOwnerResponding({ ip, owner }: ProbeTargetState, link: Link): Promise<boolean> {
+    return this.#options.macResolver.isNodeResponding(owner, link, ip.includes(':') ? 'ipv6' : 'ipv4')
   }
 
   #recordResult(address: ProbeTargetState, result: L2ProbeOutcome): void {

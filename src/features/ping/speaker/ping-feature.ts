@@ -6,7 +6,7 @@ import { createFinding } from '../../../diagnostics/finding.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { MetricRegistry } from '../../../lib/metric-registry.ts'
 import { findUnsupportedDataPlane } from '../../../net/data-plane.ts'
-import { formatIp, type Ip, type IpFamily } from '../../../net/ip.ts'
+import { formatIp, IP_FAMILY_NAMES, type Ip, type IpFamily } from '../../../net/ip.ts'
 import type { LinkMonitor } from '../../../net/links.ts'
 import type { NftablesAgentClient } from '../../../nftables-agent/agent-client.ts'
 import type { PingCounters } from '../../../nftables-agent/agent-protocol.ts'
@@ -130,7 +130,7 @@ export class PingFeature implements NftablesFeature {
     const problems: string[] = []
     const [ip] = this.#withoutTarget.values()
     if (ip) {
-      const family = ip.family === 'ipv4' ? 'IPv4' : 'IPv6'
+      const family = IP_FAMILY_NAMES[ip.family]
       problems.push(
         `this node answers no ping for ${family} addresses such as ${formatIp(ip)}, because it has no ${family} address of its own other than link-local and loopback ones; assign one to any interface`,
       )

@@ -54,6 +54,8 @@ export type AsymmetricPool = Readonly<{ pool: Pool; paths: readonly AsymmetricPa
 
 /** Maximum number of pools in one message and command. After the command has run, the next ones are reported. */
 const MAX_DESCRIBED_POOLS = 3
+/** A rule for a slightly wider prefix is still meant for the pool, but one for a whole private range includes the Pods. */
+const MIN_POOL_RULE_PREFIX_BITS = { ipv4: 20, ipv6: 56 } as const
 
 /** Returns the pools with an asymmetric path on this node, each with at most one path per family. */
 export function findAsymmetricPools(input: AsymmetryInput): readonly AsymmetricPool[] {
@@ -105,8 +107,7 @@ function findPath(pool: Pool, range: IpRange, context: Context): AsymmetricPath 
 function mayMatchPods(source: Cidr | null, local: readonly IpRange[]): boolean {
   if (!source) return true
   const range = convertCidrToRange(source)
-  // A rule for a slightly wider prefix is still meant for the pool, but one for a whole private range includes the Pods.
-  const isWide = source.prefixBits < (source.family === 'ipv4' ? 20 : 56)
+  const isWide = source.prefixBits < MIN_POOL_RULE_PREFIX_BITS[source.family]
   return isWide || !local.some((one) => doRangesOverlap(one, range))
 }
 

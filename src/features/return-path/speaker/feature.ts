@@ -11,6 +11,7 @@ import type { ConfigModel } from '../../../model/config/config-model.ts'
 import { findUnsupportedDataPlane } from '../../../net/data-plane.ts'
 import { formatIp, type Ip, parseIp } from '../../../net/ip.ts'
 import type { NftablesAgentClient } from '../../../nftables-agent/agent-client.ts'
+import type { TableEntry } from '../../../nftables-agent/agent-protocol.ts'
 import { findServiceAdvertisements, resolveAssignedAddresses } from '../../../plan/eligibility.ts'
 import type { ClusterState, PlanContext } from '../../../plan/planner-input.ts'
 import type { GatewayResults } from '../../../speaker/membership/last-resort-tracker.ts'
@@ -19,21 +20,16 @@ import type { GatewayStatus } from '../../../speaker/node-checks/checks.ts'
 import type { ServicePlans } from '../../../speaker/planner.ts'
 import type { CachedService } from '../../../speaker/service-cache.ts'
 import { listPoolGateways, type PoolGateway } from '../plan.ts'
+import { MAX_REPORTED_GATEWAYS } from '../status.ts'
 import { Gateway, type GatewayOptions } from './gateway.ts'
-import { getProbeIntervalMs } from './gateway-monitor.ts'
+import { type GatewayObservation, getProbeIntervalMs } from './gateway-monitor.ts'
 import {
   type GatewayRoute,
   listAddressEntries,
   listGatewayEntries,
   MAX_GATEWAYS_PER_FAMILY,
 } from './nftables-entries.ts'
-import {
-  buildGatewayStatus,
-  findGatewayProblem,
-  type GatewaySnapshot,
-  listGatewayFindings,
-  MAX_REPORTED_GATEWAYS,
-} from './status.ts'
+import { buildGatewayStatus, findGatewayProblem, type GatewaySnapshot, listGatewayFindings } from './status.ts'
 
 export type ReturnPathOptions = Omit<GatewayOptions, 'countSpeakers' | 'onChange'> &
   Readonly<{
@@ -55,7 +51,7 @@ export class ReturnPath implements NftablesFeature {
   #model: ConfigModel | null = null
   #speakerCount = 1
   #unsupportedDataPlane: string | null = null
-  /** The messages of the current problems, which have been logged, by gateway address. */
+  /** The messages of the current problems, which have been logged, by gateway address, or under '' if they concern all. */
   #logged: ReadonlyMap<string, string> = new Map()
   readonly #replanListeners: (() => void)[] = []
   readonly #firstResults = Promise.withResolvers<void>()
@@ -192,7 +188,7 @@ export class ReturnPath implements NftablesFeature {
       if (wanted.has(address)) continue
       gateway.close()
       this.#gateways.delete(address)
-      this.#setGatewayEntries(gateway, null)
+      this.#setGatewayEntries(gateway, [])
     }
     const keptCount = this.#gateways.size
     for (const [address, config] of wanted) {
@@ -200,7 +196,7 @@ export class ReturnPath implements NftablesFeature {
       if (!gateway) continue
       this.#gateways.set(address, gateway)
       gateway.update(config, model)
-      this.#setGatewayEntries(gateway, gateway.route)
+      this.#setGatewayEntries(gateway, gateway.route ? listGatewayEntries(gateway.route) : [])
     }
     return this.#gateways.size > keptCount
   }
@@ -214,8 +210,8 @@ export class ReturnPath implements NftablesFeature {
     return new Gateway(config, slot, { ...this.#options, ...hooks })
   }
 
-  #setGatewayEntries({ ip, slot }: Gateway, route: GatewayRoute | null): void {
-    this.#options.agent.setEntries('returnPath', `gateway-${ip.family}-${slot}`, route ? listGatewayEntries(route) : [])
+  #setGatewayEntries({ ip, slot }: Gateway, entries: readonly TableEntry[]): void {
+    this.#options.agent.setEntries('returnPath', `gateway-${ip.family}-${slot}`, entries)
   }
 
   /** Returns a value that changes when the Services need other entries, or connection forwarding other interfaces. */
@@ -236,11 +232,14 @@ export class ReturnPath implements NftablesFeature {
   /** Without an address on the link, only the owner can probe, so its result cannot be compared with that of others. */
   #reportResults(): void {
     const onLink = this.#readGateways().filter(({ isOnLink }) => isOnLink)
-    const [answering = new Set<string>(), silent = new Set<string>()] = ['answering', 'silent'].map(
-      (state) => new Set(onLink.flatMap(({ address, observation }) => (observation?.state === state ? address : []))),
-    )
+    const select = (state: GatewayObservation['state']) =>
+      new Set(onLink.flatMap(({ address, observation }) => (observation?.state === state ? address : [])))
     const intervalMs = getProbeIntervalMs(this.#speakerCount)
-    this.#options.membership?.lastResort.setGateways({ answering, silent, intervalMs })
+    this.#options.membership?.lastResort.setGateways({
+      answering: select('answering'),
+      silent: select('silent'),
+      intervalMs,
+    })
   }
 
   #logChanges(): void {

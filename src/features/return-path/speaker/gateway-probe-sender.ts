@@ -85,6 +85,7 @@ export class GatewayProbeSender implements GatewayProbeTransport {
 
   /** A group address in a neighbour entry would send the replies of Services to every host on the link. */
   #isOtherHost(mac: string): boolean {
+    // The lowest bit of the first byte marks a group address (IEEE 802).
     const isUnicast = Number.parseInt(mac.slice(0, 2), 16) % 2 === 0 && mac !== '00:00:00:00:00:00'
     return isUnicast && !this.#options.links.list().some((link) => link.mac === mac)
   }

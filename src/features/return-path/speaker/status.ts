@@ -23,9 +23,6 @@ export type GatewaySnapshot = Readonly<{
   route: GatewayRoute | null
 }>
 
-/** The limit of the CRD. */
-export const MAX_REPORTED_GATEWAYS = 32
-
 /** Builds the status of a gateway. A result that this node can no longer confirm is reported as `Unknown`. */
 export function buildGatewayStatus(gateway: GatewaySnapshot): GatewayStatus {
   const { address, links, observation, route } = gateway

@@ -15,6 +15,7 @@ import {
   CONFIGURATION_STATES,
   DAEMON_SETS,
   DEPLOYMENTS,
+  formatApiVersion,
   GLOBAL_SERVICES,
   NAMESPACES,
   NODES,
@@ -26,9 +27,8 @@ import {
 } from '../../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../../kube/objects.ts'
 import { OperationalError } from '../../../lib/errors.ts'
-import type { Json } from '../../../lib/kube-json.ts'
+import type { AnyObject, Json } from '../../../lib/kube-json.ts'
 import type { KubeObject } from '../../../lib/kube-object.ts'
-import { asRecord } from '../../../lib/unstructured.ts'
 import { parseKubeObject } from '../../../manifests/type-meta.ts'
 import { parseLabelSelectors } from '../../../model/config/parse-selector.ts'
 import { matchesAnySelector } from '../../../model/label-selector.ts'
@@ -44,10 +44,9 @@ export async function listIfServed<T>(api: KubeApi, resource: ApiResource<T>, na
   return (await ignoreNotFound(listObjects(api, resource, namespace === undefined ? {} : { namespace }))) ?? []
 }
 
-function toKubeObjects({ group, version, kind }: ApiResource, items: readonly unknown[]): KubeObject[] {
-  const apiVersion = group === '' ? version : `${group}/${version}`
+function toKubeObjects(resource: ApiResource, items: readonly (AnyObject | null)[]): KubeObject[] {
   return items.flatMap((item) => {
-    const parsed = parseKubeObject({ ...asRecord(item), apiVersion, kind }, '')
+    const parsed = parseKubeObject({ ...item, apiVersion: formatApiVersion(resource), kind: resource.kind }, '')
     return parsed.ok ? parsed.object : []
   })
 }
@@ -55,7 +54,7 @@ function toKubeObjects({ group, version, kind }: ApiResource, items: readonly un
 /** Reads the input of the preflight. Of the Secrets, it reads only those that BGPPeers name. */
 export async function readPreflightObjects({ api, namespace }: Installation): Promise<readonly KubeObject[]> {
   const lists = await Promise.all([
-    ...[SERVICES, NODES, NAMESPACES, GLOBAL_SERVICES].map(async (resource: ApiResource) =>
+    ...[SERVICES, NODES, NAMESPACES, GLOBAL_SERVICES].map(async (resource: ApiResource<AnyObject>) =>
       toKubeObjects(resource, await listIfServed(api, resource)),
     ),
     ...[...CONFIG_RESOURCES, ADDRESS_RESERVATIONS].map(async (resource) =>
@@ -65,7 +64,7 @@ export async function readPreflightObjects({ api, namespace }: Installation): Pr
   const objects = lists.flat()
   const peers = objects.filter(({ kind }) => kind === 'BGPPeer')
   const secretNames = new Set(peers.flatMap(({ spec }) => v.parse(PeerPasswordFields, spec).passwordSecret.name || []))
-  const read = async (resource: ApiResource, name: string) =>
+  const read = async (resource: ApiResource<AnyObject>, name: string) =>
     toKubeObjects(resource, [await getObject(api, resource, { namespace, name })])
   const named = await Promise.all([
     read(CONFIG_MAPS, 'bgpextras'),
@@ -121,7 +120,7 @@ export async function listDaemonPods(api: KubeApi, daemonSet: Json<V1DaemonSet>)
   const pods = await listSelectedPods(api, daemonSet)
   return pods
     .filter((pod) => isOwnedBy(pod, daemonSet.metadata?.uid ?? ''))
-    .map((pod) => summarizePod(pod, pod.metadata?.labels?.['pod-template-generation'] === generation))
+    .map((pod) => summarizePod(pod, { isUpdated: pod.metadata?.labels?.['pod-template-generation'] === generation }))
     .filter(({ node }) => node !== '')
 }
 
@@ -159,7 +158,7 @@ async function listControllerPods(
   const name = (speakerDaemonSet.metadata?.name ?? '').replace(/speaker$/, 'controller')
   const deployment = await getObject(api, DEPLOYMENTS, { namespace, name })
   if (!deployment || !isRolledOut(deployment)) return []
-  const pods = (await listSelectedPods(api, deployment)).map((pod) => summarizePod(pod, true))
+  const pods = (await listSelectedPods(api, deployment)).map((pod) => summarizePod(pod, { isUpdated: true }))
   return pods.filter(({ isReady, isTerminating }) => isReady && !isTerminating)
 }
 

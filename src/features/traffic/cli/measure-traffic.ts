@@ -7,7 +7,6 @@ import { LiveApiError, listSpeakerNodes, requestTrafficRates } from '../../../cl
 import { hasKubeErrorCode } from '../../../kube/api.ts'
 import { sleep } from '../../../lib/clock.ts'
 import { OperationalError } from '../../../lib/errors.ts'
-import { getNestedString } from '../../../lib/unstructured.ts'
 import { MAX_TRAFFIC_NODES } from '../../../server/live-protocol.ts'
 import { type ServiceSelector, type SummedTrafficRates, TrafficRateSum } from '../rates.ts'
 
@@ -26,7 +25,7 @@ export async function measureTraffic(
   cluster: Cluster,
   { namespace, name, intervalMs }: TrafficQuery,
 ): Promise<SummedTrafficRates> {
-  const nodes = await listSpeakerNodes(cluster, (pod) => getNestedString(pod, 'spec', 'nodeName') !== '')
+  const nodes = await listSpeakerNodes(cluster, (pod) => Boolean(pod.spec?.nodeName))
   if (nodes.length === 0)
     throw new OperationalError({ code: 'unread' }, 'the traffic is unknown, because no node has a speaker Pod')
   const request = async (batch: readonly string[], retries = 0): Promise<unknown> => {

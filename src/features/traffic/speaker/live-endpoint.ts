@@ -5,14 +5,14 @@ import { buildJsonResponse, buildTextResponse, type HttpResponse } from '../../.
 import { parseTrafficIntervalMs } from '../../../server/live-protocol.ts'
 import type { SpeakerContext } from '../../../speaker/feature.ts'
 import { buildUnknownRates, computeNodeRates } from '../rates.ts'
-import type { TrafficMetrics } from './setup.ts'
+import type { TrafficFeature } from './traffic-feature.ts'
 
 /**
  * Serves the live API's endpoint `traffic`. It takes both samples within one request, so that the response omits idle
  * Services and no state outlives it. `traffic` is null if traffic metrics are off.
  */
 export async function measureTraffic(
-  traffic: Pick<TrafficMetrics, 'read'> | null,
+  traffic: Pick<TrafficFeature, 'read'> | null,
   params: URLSearchParams,
   { clock, signal }: Pick<SpeakerContext, 'clock' | 'signal'>,
 ): Promise<HttpResponse> {

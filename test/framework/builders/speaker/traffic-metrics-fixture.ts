@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the speaker's traffic metrics without a speaker. */
 
-import { createTrafficMetrics, type TrafficMetricsOptions } from '../../../../src/features/traffic/speaker/setup.ts'
+import { TrafficFeature, type TrafficFeatureOptions } from '../../../../src/features/traffic/speaker/traffic-feature.ts'
 import type { Link } from '../../../../src/net/links.ts'
 import { buildClusterState, buildPool, buildService } from '../plan/cluster-state-fixture.ts'
 
 /** Returns the feature, its warnings, and functions that plan a Service and replace the node's interfaces. */
-export function buildTrafficMetrics(options: Pick<TrafficMetricsOptions, 'agent' | 'clock'>) {
+export function buildTrafficMetrics(options: Pick<TrafficFeatureOptions, 'agent' | 'clock'>) {
   const clusterState = buildClusterState({ pools: [buildPool('a', '10.0.0.0/8', '192.0.2.0/24', '2001:db8::/32')] })
   const warnings: string[] = []
   const listeners: (() => void)[] = []
   let links: readonly Link[] = []
-  const feature = createTrafficMetrics({
+  const feature = new TrafficFeature({
     ...options,
     log: { warn: (message) => warnings.push(message) },
     links: { list: () => links, onChange: (listener) => listeners.push(listener) },
