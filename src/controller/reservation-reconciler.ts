@@ -6,6 +6,7 @@
  * During a leadership term, the allocator is the source of truth and the objects follow it. A separate write queue
  * keeps these writes from delaying Services.
  */
+
 import { isDeepStrictEqual } from 'node:util'
 import type { CachedService, ServiceCache } from '../cluster-state/service-cache.ts'
 import { StatusWriteQueue } from '../daemon/status-write-queue.ts'
@@ -22,6 +23,7 @@ import {
   parseRetentionRecordName,
   type RetentionRecord,
 } from '../model/pool/reservation.ts'
+import type { AddressReservationStatus } from '../model/resources.generated.ts'
 
 export type ReservationReconcilerOptions = Readonly<{
   reservationStore: ReservationStore
@@ -43,6 +45,7 @@ const EXPIRY_CHECK_INTERVAL_MS = { min: 1000, max: 3_600_000 }
 const MIN_CLOCK_JUMP_MS = 60_000
 /** Interval at which one retention record is retried while the AddressReservation CRD is missing. */
 const MISSING_CRD_RETRY_MS = 10_000
+const MAX_LOGGED_SERVICES = 10
 
 /**
  * Keeps the AddressReservation objects in sync with the allocator's reserved addresses and the addresses that it
@@ -158,7 +161,7 @@ export class ReservationReconciler {
     if (services.length > 0)
       this.#options.log.warn(
         `retainFor restarts for ${services.length} retained addresses: it expired while there was no leader, or the system clock jumped`,
-        { services: services.slice(0, 10) },
+        { services: services.slice(0, MAX_LOGGED_SERVICES) },
       )
     for (const { service } of stored) if (this.#options.services.get(service)) this.#allocator.requeue(service)
   }
@@ -185,14 +188,16 @@ export class ReservationReconciler {
     if (!state || !stored) return
     const history = this.#allocator.reservations.buildHistory(name, (key) => services.get(key)?.current.ips ?? [])
     const desired = { ...state, ...history }
-    const before = this.#pending.get(name) ?? stored.status
-    if (Object.entries(desired).every(([field, value]) => isDeepStrictEqual(before[field], value))) return
-    const since = before['service'] === state.service ? before['since'] : undefined
+    const current = this.#pending.get(name) ?? stored.status
+    if (Object.entries(desired).every(([field, value]) => isDeepStrictEqual(current[field], value))) return
+    const before: Partial<Record<keyof AddressReservationStatus, unknown>> = current
+    const since = before.service === state.service ? before.since : undefined
     this.#send(name, { ...desired, since: since ?? new Date(clock.wallMs()).toISOString() })
-    if (state.message === '' || state.message === before['message']) return
-    const [object, { uid }, { message }] = [{ kind: RESERVATION_KIND, namespace, name }, stored, state]
+    if (state.message === '' || state.message === before.message) return
+    const { uid } = stored
+    const { message } = state
     this.#writer.enqueueEvent({
-      object,
+      object: { kind: RESERVATION_KIND, namespace, name },
       ...createWarningEvent('reservationRejected', message),
       ...(uid === undefined ? {} : { uid }),
     })

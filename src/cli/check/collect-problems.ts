@@ -4,6 +4,7 @@
  * positions.
  */
 
+import * as v from 'valibot'
 import { Acknowledgements } from '../../diagnostics/acknowledgements.ts'
 import { formatObjectLabel } from '../../diagnostics/finding.ts'
 import { lintAcknowledgedCodes } from '../../diagnostics/lint/acknowledged-codes.ts'
@@ -16,9 +17,9 @@ import { AllocationTable } from '../../ipam/allocation-table.ts'
 import { buildExcludedAddresses, listInfrastructureAddresses } from '../../ipam/infrastructure-addresses.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
 import { loadConfig } from '../../model/config/load-config.ts'
+import { ServiceSpecFields } from '../../model/object-schemas.ts'
 import { validateReservationObject } from '../../model/pool/reservation.ts'
 import { type CompatibilityMode } from '../../model/service/compatibility.ts'
 import { isHandledLoadBalancerClass, parseService, type Service } from '../../model/service/service.ts'
@@ -138,8 +139,9 @@ function parseServices(
   const problems: Problem[] = []
   for (const object of objects) {
     if (object.kind !== 'Service' || object.apiVersion !== 'v1') continue
-    const isLoadBalancer = getNestedString(object.spec, 'type') === 'LoadBalancer'
-    if (!isLoadBalancer && getNestedList(object.spec, 'externalIPs').length === 0) continue
+    const { type, externalIPs } = v.parse(ServiceSpecFields, object.spec)
+    const isLoadBalancer = type === 'LoadBalancer'
+    if (!isLoadBalancer && externalIPs.length === 0) continue
     const parsed = parseService(object, { fillDefaults: true, compatibility })
     if (parsed.ok) services.push(parsed.service)
     else if (isLoadBalancer) problems.push(...parsed.problems)

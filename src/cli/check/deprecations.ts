@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks for deprecated API versions and annotations, the unsupported legacy ConfigMap, and unknown annotations. */
 
+import * as v from 'valibot'
 import { buildLintWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { formatFieldPath } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import { quoteUserString } from '../../model/message-format.ts'
+import { ServiceSpecFields, StringMap } from '../../model/object-schemas.ts'
 import { BGP_PEER_API_V1BETA1, BGP_PEER_API_V1BETA2 } from '../../model/peer/convert-bgp-peer-version.ts'
 import {
   ANNOTATION_PREFIX,
@@ -31,20 +32,26 @@ export function* checkDeprecations(subject: LintContext): Generator<Problem> {
     yield buildLintWarning(object, { field: 'apiVersion', code: 'deprecatedVersion', message })
   }
   for (const object of subject.objects) {
-    if (object.kind === 'ConfigMap' && LEGACY_CONFIG_PATTERN.test(getNestedString(object['data'], 'config'))) {
+    if (object.kind === 'ConfigMap' && LEGACY_CONFIG_PATTERN.test(v.parse(StringMap, object['data'])['config'] ?? '')) {
       yield buildLintWarning(object, { field: 'data.config', code: 'obsoleteKind', message: LEGACY_CONFIG_MESSAGE })
     }
     if (object.kind !== 'Service') continue
-    const type = getNestedString(object.spec, 'type') || 'ClusterIP'
-    yield* type === 'LoadBalancer' ? checkServiceAnnotations(object) : checkServiceType(object, type)
+    const spec = v.parse(ServiceSpecFields, object.spec)
+    yield* spec.type === 'LoadBalancer' ? checkServiceAnnotations(object) : checkServiceType(object, spec)
   }
 }
 
 /** A Service without ports is a patch, such as one for Kustomize, whose base may set the type. */
-function checkServiceType(object: KubeObject, type: string): readonly Problem[] {
-  const externalIps = getNestedList(object.spec, 'externalIPs')
-  const message = describeIneffectiveRequest({ ...object.metadata, type, externalIps })
-  if (message === null || getNestedList(object.spec, 'ports').length === 0) return []
+function checkServiceType(
+  object: KubeObject,
+  { type, externalIPs, ports }: v.InferOutput<typeof ServiceSpecFields>,
+): readonly Problem[] {
+  const message = describeIneffectiveRequest({
+    ...object.metadata,
+    type: type || 'ClusterIP',
+    externalIps: externalIPs,
+  })
+  if (message === null || ports.length === 0) return []
   return [buildLintWarning(object, { field: 'spec.type', code: 'notLoadBalancer', message })]
 }
 

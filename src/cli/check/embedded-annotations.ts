@@ -17,7 +17,7 @@ import {
 } from './unsatisfiable-address-requests.ts'
 
 /** The errors that do not depend on the namespace, labels or spec of the generated Service, which are unknown. */
-const CERTAIN_ERROR_CODES: ReadonlySet<string> = new Set<AllocationErrorCode>([
+const CERTAIN_ERROR_CODES: ReadonlySet<AllocationErrorCode> = new Set([
   'invalidRequest',
   'unknownPool',
   'poolMismatch',

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the facts on which the result of `check` depends, but which the manifests do not contain. */
+import * as v from 'valibot'
 import type { ClusterNetwork, LintContext } from '../../diagnostics/lint/lint-context.ts'
 import { loadAndLintReservations } from '../../diagnostics/lint/reservations.ts'
 import { buildObjectKey, getObjectKey, RESERVATION_KIND } from '../../lib/kube-object.ts'
-import { getNestedList } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
+import { ServiceCidrSpecFields } from '../../model/object-schemas.ts'
 import { RESERVATION_ANNOTATION } from '../../model/pool/reservation.ts'
 import type { Service } from '../../model/service/service.ts'
 import type { IpFamily } from '../../net/ip.ts'
@@ -37,7 +38,8 @@ function findClusterFamilies({ objects }: LintContext, flagNetworks: readonly Cl
   const fromFlags = flagNetworks.filter(({ use }) => use === 'Service').map(({ range }) => range.family)
   if (fromFlags.length > 0) return [...new Set(fromFlags)]
   const serviceCidr = objects.find(({ kind, metadata }) => kind === 'ServiceCIDR' && metadata.name === 'kubernetes')
-  return getNestedList(serviceCidr?.spec, 'cidrs').flatMap((text) => parseCidr(String(text))?.family ?? [])
+  const { cidrs } = v.parse(ServiceCidrSpecFields, serviceCidr?.spec)
+  return cidrs.flatMap((text) => parseCidr(String(text))?.family ?? [])
 }
 
 /** Describes what could not be checked, each as a phrase that follows "not checked:". */

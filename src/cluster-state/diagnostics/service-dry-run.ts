@@ -162,7 +162,10 @@ function applyConfigEdits(
  * Builds the cluster state for the announcement planner. `speakers` lists the nodes with a running speaker; null
  * assumes one on every reachable node.
  */
-export function buildAnnouncementPlannerInput(model: ConfigModel, speakers: RunningSpeakers | null): ClusterState {
+export function buildAnnouncementPlannerInput(
+  model: ConfigModel,
+  speakers: RunningSpeakers | null = null,
+): ClusterState {
   const available = model.nodes
     .values()
     .filter(({ name, isUnreachable }) => !isUnreachable && (speakers?.has(name) ?? true))

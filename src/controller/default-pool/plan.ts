@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides which write brings the default pool and its L2Advertisement closer to `--addresses`, and what to warn about. */
 
+import * as v from 'valibot'
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import type { DefaultPoolWarning } from '../../diagnostics/catalogue.ts'
 import { type ApiResource, IP_ADDRESS_POOLS, L2_ADVERTISEMENTS } from '../../kube/api-resources.ts'
 import { formatProblem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { asRecord, getNestedList } from '../../lib/unstructured.ts'
+import { asRecord } from '../../lib/unstructured.ts'
 import { isManagedByController, MANAGED_BY } from '../../model/config/managed-by.ts'
 import { formatList } from '../../model/message-format.ts'
+import { L2AdvertisementSpecFields, PoolSpecFields } from '../../model/object-schemas.ts'
 import { parseAddressBlock } from '../../model/pool/parse-pool.ts'
 import type { AddressBlock } from '../../model/pool/pool.ts'
 import { formatIp } from '../../net/ip.ts'
@@ -59,7 +61,7 @@ export function planDefaultPool(input: DefaultPoolInput): DefaultPoolPlan {
       `there are no pools, and creating one would take ${formatIp(stranded.ip)} away from ${stranded.user}. Restore the pool of that address, add the address to the value, or recreate the Service`,
     )
 
-  const current = readList(pool, 'addresses')
+  const current = readAddresses(pool)
   const kept = findRangesToKeep(input, desired, current)
   const addresses = [...desired, ...kept].map(({ text }) => text)
   const warnings = kept.map(describeKeptRange)
@@ -100,9 +102,9 @@ function planAdvertisement({ configuration }: DefaultPoolInput, warnings: readon
       'L2Advertisement default was not created from it and does not select pool default. Add the pool to its spec.ipAddressPools, or rename it'
     return { write: null, warnings: [buildNotAppliedWarning(reason), ...warnings] }
   }
-  const pools = readList(advertisement, 'ipAddressPools')
-  const selectsAllPools =
-    pools.length === 0 && getNestedList(advertisement, 'spec', 'ipAddressPoolSelectors').length === 0
+  const spec = v.parse(L2AdvertisementSpecFields, advertisement?.spec)
+  const pools = spec.ipAddressPools.filter((name) => typeof name === 'string')
+  const selectsAllPools = pools.length === 0 && spec.ipAddressPoolSelectors.length === 0
   if (advertisement && (selectsAllPools || pools.includes(DEFAULT_POOL_NAME))) return { write: null, warnings }
   return {
     write: buildWrite(L2_ADVERTISEMENTS, advertisement, { ipAddressPools: [...pools, DEFAULT_POOL_NAME] }),
@@ -178,9 +180,7 @@ function findBlockingError(
   const known = new Set(configuration.problems.map(formatProblem))
   const added = problems.find((problem) => problem.severity === 'error' && !known.has(formatProblem(problem)))
   if (added) return added.message
-  const removesRange = parseValidBlocks(readList(pool, 'addresses')).some(
-    (old) => subtractBlocks(old, blocks).length > 0,
-  )
+  const removesRange = parseValidBlocks(readAddresses(pool)).some((old) => subtractBlocks(old, blocks).length > 0)
   if (!removesRange || !staleParts.some(({ part }) => part === 'pools')) return undefined
   return `no range is removed until the pools are valid again: ${formatStaleConfigCause('pools', problems)}`
 }
@@ -197,7 +197,7 @@ function contains({ range }: AddressBlock, { ip }: AddressInUse): boolean {
   return doRangesOverlap(range, convertIpToRange(ip))
 }
 
-/** Returns a list of strings from the spec of an object that may not exist. */
-export function readList(object: KubeObject | undefined, field: string): readonly string[] {
-  return getNestedList(object, 'spec', field).filter((entry) => typeof entry === 'string')
+/** Returns spec.addresses of a pool that may not exist. */
+export function readAddresses(pool: KubeObject | undefined): readonly string[] {
+  return v.parse(PoolSpecFields, pool?.spec).addresses.filter((entry) => typeof entry === 'string')
 }

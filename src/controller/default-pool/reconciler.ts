@@ -21,7 +21,7 @@ import {
   findDefaultObject,
   type KeyedWarning,
   planDefaultPool,
-  readList,
+  readAddresses,
 } from './plan.ts'
 
 export type DefaultPoolOptions = Readonly<{
@@ -100,7 +100,7 @@ class DefaultPoolReconciler {
     const { namespace } = view.configuration
     const { resource, spec, resourceVersion } = write
     const object = `${resource.kind}/${namespace}/${DEFAULT_POOL_NAME}`
-    const before = readList(findDefaultObject(view.configuration, resource), 'addresses')
+    const before = readAddresses(findDefaultObject(view.configuration, resource))
     try {
       await writeObject(api, write, { namespace, timeoutMs: WRITE_TIMEOUT_MS, signal })
       log.info(`${resourceVersion === null ? 'created' : 'updated'} from --addresses`, { object, details: spec })

@@ -36,6 +36,8 @@ export const MAX_POD_CHECKED_SERVICES_PER_QUERY = 30
 /** Limits of the diagnostic check of one Service: the number of Pods that are read and probed, and of their ports. */
 const MAX_PODS = 10
 const MAX_PORTS = 4
+/** Many images listen on this port without declaring it. */
+const HTTP_PORT = 80
 /** A Pod without a readiness probe is ready before it listens, which must not make every rollout a finding. */
 const LISTEN_GRACE_MS = 20_000
 /** Maximum number of concurrent Pod lists. Very many or very large Pods make a list slow. */
@@ -237,7 +239,7 @@ async function probePort(
   // Some CNI plugins refuse connections to enforce a NetworkPolicy. Another open port on the same Pod makes a
   // wrong targetPort the likelier cause. Policies apply per port, so the diagnostics still compare other evidence.
   const { address, ports } = refusing
-  const others = [...new Set([...ports.slice(0, MAX_PORTS).map(({ port }) => port), servicePort.port, 80])]
+  const others = [...new Set([...ports.slice(0, MAX_PORTS).map(({ port }) => port), servicePort.port, HTTP_PORT])]
   const results = await Promise.all(others.map((port) => probeTcpPort(address, port)))
   const instead = others[results.indexOf('open')]
   return { target, result: 'refused', ...(instead !== undefined && { openPort: instead }) }

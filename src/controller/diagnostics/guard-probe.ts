@@ -18,6 +18,7 @@ export async function probeGuardPolicy({ api, namespace, log }: GuardProbeDeps):
   try {
     await createObject(api, COMMUNITIES, { namespace, query: { dryRun: 'All' }, object })
   } catch (error) {
+    // A ValidatingAdmissionPolicy denies with 422, whereas RBAC denies with 403.
     if (error instanceof KubeError && error.kind.status === 422) return true
     throw error
   }

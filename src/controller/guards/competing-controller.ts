@@ -6,6 +6,7 @@
  * has been disabled.
  */
 
+import * as v from 'valibot'
 import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import { describeCompetingLoadBalancer } from '../../diagnostics/competing-load-balancers.ts'
 import type { ServiceCondition } from '../../ipam/service-status.ts'
@@ -15,7 +16,7 @@ import { OperationalError } from '../../lib/errors.ts'
 import type { EventWrite, KubeObject } from '../../lib/kube-object.ts'
 import { toObjectRef } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
-import { getNestedString } from '../../lib/unstructured.ts'
+import { ServiceSpecFields } from '../../model/object-schemas.ts'
 
 /** Number of overwrites after which a Service is yielded, each within OVERWRITE_WINDOW_MS of the previous one. */
 const MAX_OVERWRITES = 3
@@ -106,7 +107,7 @@ export class CompetingControllerGuard {
     const { recordEvent, writeCondition, log } = this.#options
     const writer = await this.#findWriter(service)
     if (!this.isYielded(key)) return
-    const hasClass = getNestedString(service, 'spec', 'loadBalancerClass') !== ''
+    const hasClass = v.parse(ServiceSpecFields, service.spec).loadBalancerClass !== ''
     const { message } = describeCompetingLoadBalancer(writer, hasClass)
     const { uid } = service.metadata
     const target = { object: toObjectRef(service), ...(uid === undefined ? {} : { uid }) }

@@ -68,8 +68,7 @@ export class MissingPoolGracePeriod {
   /** Marks the end of a reconcile pass, and logs a warning if the grace period has begun. */
   onPassComplete(): void {
     if (!this.#hasWarned && this.#keys.size > 0) {
-      const message =
-        'Services have addresses outside all pools; they keep them until the pools have been stable for 10 s'
+      const message = `Services have addresses outside all pools; they keep them until the pools have been stable for ${POOL_STABILIZATION_MS / 1000} s`
       this.#options.log.warn(`${this.#keys.size} ${message}`)
     }
     this.#hasWarned = this.#keys.size > 0

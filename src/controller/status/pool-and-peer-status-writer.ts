@@ -6,6 +6,7 @@ import type { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import type { AllocationTable, PoolCounters } from '../../ipam/allocation-table.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { toLosslessJsonInt64 } from '../../lib/stringify-int64.ts'
+import type { BGPPeerStatus, IPAddressPoolStatus } from '../../model/resources.generated.ts'
 
 /**
  * Minimum interval between status writes of one object. The counters are informational, and every write wakes all
@@ -105,7 +106,7 @@ export function* buildPeerStatuses(
 ): Generator<DesiredPoolOrPeerStatus> {
   for (const name of peers) {
     const count = sessions.get(name)
-    if (!count && statuses.get('BGPPeer', name)?.['sessions'] === undefined) continue
+    if (!count && statuses.get('BGPPeer', name)?.['sessions' satisfies keyof BGPPeerStatus] === undefined) continue
     const { up, configured } = count ?? { up: 0, configured: 0 }
     yield { kind: 'BGPPeer', name, fields: { sessions: `${up}/${configured}` } }
   }
@@ -127,7 +128,11 @@ export function buildPoolStatuses(
     .map(buildPoolStatus)
     .map((status) => {
       const { kind, name, fields } = status
-      if (!table.pool(name)?.retainMs && statuses.get(kind, name)?.['retained'] === undefined) return status
+      if (
+        !table.pool(name)?.retainMs &&
+        statuses.get(kind, name)?.['retained' satisfies keyof IPAddressPoolStatus] === undefined
+      )
+        return status
       return {
         kind,
         name,

@@ -108,6 +108,7 @@ function listImpactWarnings({ object, oldObject }: AdmissionRequest, context: We
 
 /** Maximum number of warnings of one kind; further ones usually have the same cause. */
 const MAX_WARNINGS = 10
+const MAX_QUOTED_VERSION_CHARS = 64
 
 /** Converts BGPPeers between v1beta1 and v1beta2. */
 function convertBgpPeers({ desiredApiVersion, objects }: ConversionRequest): ConversionResult {
@@ -115,7 +116,7 @@ function convertBgpPeers({ desiredApiVersion, objects }: ConversionRequest): Con
   if (version === undefined) {
     return {
       ok: false,
-      message: `BGPPeer has no version ${desiredApiVersion.slice(0, 64)}, only ${VERSIONS.join(', ')}`,
+      message: `BGPPeer has no version ${desiredApiVersion.slice(0, MAX_QUOTED_VERSION_CHARS)}, only ${VERSIONS.join(', ')}`,
     }
   }
   const unsupported = objects.find(({ apiVersion, kind }) => {
