@@ -4,12 +4,13 @@
  * of the same name; `bgpPeer`, `peerLocation`, `addressFamilies`, `message` and the timers are extensions. Performs no I/O;
  * bgp-session-state-reconciler.ts writes the objects.
  */
+
 import { createHash } from 'node:crypto'
 import { toCapabilityIds } from '../../bgp/capability-fallback.ts'
 import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
-import { getNestedList, getNestedString } from '../../lib/unstructured.ts'
 import type { Peer } from '../../model/peer/peer.ts'
+import type { BGPSessionStateStatus } from '../../model/resources.generated.ts'
 import { formatIp, type Ip } from '../../net/ip.ts'
 import { type BgpPeerStats, describeSessionLimits, selectRepresentativeSessions } from '../bgp/peer-stats.ts'
 
@@ -66,8 +67,8 @@ export function buildSessionStates(stats: BgpPeerStats): ReadonlyMap<string, Bgp
 }
 
 /** Parses the status of an existing BGPSessionState. Returns null if it has none. */
-export function parseBgpSessionStateStatus(status: unknown): BgpSessionStatus | null {
-  const texts = FIELDS.map((field) => [field, getNestedString(status, field)] as const)
+export function parseBgpSessionStateStatus(status: BGPSessionStateStatus): BgpSessionStatus | null {
+  const texts = FIELDS.map((field) => [field, status[field] ?? ''] as const)
   const state = {
     node: '',
     peer: '',
@@ -80,7 +81,7 @@ export function parseBgpSessionStateStatus(status: unknown): BgpSessionStatus | 
     message: '',
   }
   if (texts.every(([, text]) => text === '')) return null
-  const omittedCapabilities = getNestedList(status, 'omittedCapabilities').filter((id) => typeof id === 'string')
+  const { omittedCapabilities = [] } = status
   return {
     ...state,
     ...NO_TIMERS,

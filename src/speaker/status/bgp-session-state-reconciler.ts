@@ -73,7 +73,7 @@ export class SessionStateReconciler {
   onEvent({ type, object }: ObjectWatchEvent): boolean {
     if (object.kind !== 'BGPSessionState') return false
     const entry = this.#getOrAddEntry(object.metadata.name)
-    const observed = type === 'applied' ? parseBgpSessionStateStatus(object['status']) : null
+    const observed = type === 'applied' ? parseBgpSessionStateStatus(object.status ?? {}) : null
     // Ignore the creation event, which arrives after the status was written.
     if (type === 'deleted' || observed || !entry.written) entry.written = observed
     this.#enqueueDue()
