@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Computes the responses of `status` and `doctor` from API objects. */
 
+import { hasSharedService } from '../../cluster-state/diagnostics/cluster-overview.ts'
 import {
   buildDoctorResponse,
   buildStatusResponse,
-  hasSharedService,
 } from '../../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import type { StatusSources } from '../../cluster-state/diagnostics/status-sources.ts'
 import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'

@@ -20,7 +20,8 @@ import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
 import { parseAddressConflictEvents } from './collect-facts.ts'
-import { buildServiceRow, buildStatusResponse } from './status-and-doctor-responses.ts'
+import { buildServiceRow } from './service-status-rows.ts'
+import { buildStatusResponse } from './status-and-doctor-responses.ts'
 
 const buildService = (name: string, annotations: Record<string, string> = {}) =>
   buildCoreObject(

@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Builds the rows of the nodes, pools, Services and BGP sessions, on which the doctor checks then run. */
+
+import { STALE_CONFIG_CODE } from '../../daemon/config-problem-logger.ts'
+import { getLeaderPodName } from '../../daemon/self-pod.ts'
+import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
+import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
+import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
+import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
+import {
+  markDeadSpeakerBgpSessionsUnknown,
+  markDeadSpeakerServicesNotAnnounced,
+} from '../../diagnostics/speaker-liveness.ts'
+import { canNodeAnnounce } from '../../diagnostics/status-findings.ts'
+import {
+  type AddressConflictRow,
+  type ClusterOverview,
+  compareServiceRows,
+  findUnreadableReason,
+  type NodeStatusRow,
+  type PoolStatusRow,
+  type PoolUtilization,
+  type ServiceStatusRow,
+  type StaleConfigSection,
+} from '../../diagnostics/status-response.ts'
+import type { PoolCounters } from '../../ipam/allocation-table.ts'
+import { getPoolCapacity } from '../../ipam/free-ranges.ts'
+import { compareStrings } from '../../lib/compare.ts'
+import { VERSION } from '../../lib/version.ts'
+import { getConfigPart } from '../../model/config/config-error-scope.ts'
+import { isFleetManaged } from '../../model/fleet/fleet-annotations.ts'
+import { isNodeDrained, isNodeExcluded, type Node } from '../../model/node/node.ts'
+import { listGatewayAddresses, type Pool } from '../../model/pool/pool.ts'
+import type { IPAddressPoolStatus } from '../../model/resources.generated.ts'
+import type { EntriesOf } from '../../model/schema.ts'
+import { formatIp } from '../../net/ip.ts'
+import { findLastResortReason } from '../../plan/last-resort.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import { DIAGNOSTICS_FEATURES } from './features.ts'
+import { buildReservationRows } from './reservation-status-rows.ts'
+import { buildAnnouncementPlannerInput, getDrainOnCordonPolicy } from './service-dry-run.ts'
+import { type AnnouncersByService, buildServiceRows } from './service-status-rows.ts'
+import type { StatusSources } from './status-sources.ts'
+import { markUnannouncedAddress } from './unannounced-addresses.ts'
+
+/** Builds the overview. Each Service has the code of its own condition, and no root cause yet. */
+export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): ClusterOverview {
+  const { speakers, notRunningSpeakers: stalled, rollout, sessions, conflicts, states } = cluster
+  const globalServices = hasSharedService(view) ? cluster.globalServices : []
+  const { configuration } = view
+  const announcers = view.listAnnouncers()
+  // Without the Nodes, the reports of live speakers cannot be distinguished from those that dead speakers have left behind.
+  const hasReports = findUnreadableReason(view, 'Node', 'ConfigurationState') === undefined
+  const nodeRows = buildNodeRows(view, { speakers, stalled, announcers })
+  const nodes = addNodeMaintenance(nodeRows, { rollout, states: states ?? [], nowMs })
+  const rows = markDeadSpeakerServicesNotAnnounced(buildServiceRows(view, announcers), nodes)
+  const bgp = {
+    view,
+    sessions: Map.groupBy(sessions ?? [], ({ node }) => node),
+    isSampled: mayBgpStatusesBeSampled({ services: rows, nodes }),
+  }
+  const hasPeers = findUnreadableReason(view, 'Node', 'BGPPeer') === undefined
+  const services = rows.map((row) => (hasPeers ? markUnannouncedAddress(row, bgp) : row)).toSorted(compareServiceRows)
+  const reports = { nodes, services, states: states ?? [], model: configuration.model, speakers }
+  const summaries: Partial<ClusterOverview> = {}
+  if (hasReports) for (const feature of DIAGNOSTICS_FEATURES) Object.assign(summaries, feature.summarize?.(reports))
+  const staleParts = listStaleConfigParts(configuration)
+  const reservationRows = buildReservationRows(view.reservationStore)
+  const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
+  return {
+    at: new Date(nowMs).toISOString(),
+    version: VERSION,
+    isLeader: view.isLeader(),
+    leader: getLeaderPodName(leader()),
+    configured: configuration.model !== null,
+    staleConfig: staleParts,
+    warnings: configuration.problems.filter(
+      (problem) =>
+        problem.code !== STALE_CONFIG_CODE &&
+        !blockingErrors.has(problem) &&
+        !(problem.code === 'unknownPeer' && view.unreadable?.BGPPeer !== undefined),
+    ),
+    nodes,
+    pools: (configuration.model?.pools ?? []).map((pool) => buildPoolRow(pool, view)),
+    services,
+    sessions: sessions && markDeadSpeakerBgpSessionsUnknown(sessions, nodes, states ?? []),
+    conflicts: conflicts && filterCurrentConflicts(conflicts, services),
+    // In the JSON output, this key precedes `reservations`.
+    ...(summaries.l2Probe && { l2Probe: summaries.l2Probe }),
+    ...(reservationRows.length > 0 && { reservations: reservationRows }),
+    ...summaries,
+    globalServices: globalServices?.toSorted((a, b) => compareStrings(a.service, b.service)) ?? null,
+    ...(view.unreadable && { unreadable: view.unreadable }),
+  }
+}
+
+/** Reports whether a Service is shared with other clusters. Only then do GlobalServices matter. */
+export function hasSharedService({ services }: ClusterView): boolean {
+  return Iterator.from(services.values()).some(({ service }) => isFleetManaged(service))
+}
+
+/**
+ * Returns only the conflicts about an address that the Service currently has. Events outlive a Service, and a tenant
+ * can forge them.
+ */
+function filterCurrentConflicts(
+  conflicts: readonly AddressConflictRow[],
+  services: readonly ServiceStatusRow[],
+): readonly AddressConflictRow[] {
+  const addressesByService = new Map(services.map(({ service, addresses }) => [service, addresses]))
+  return conflicts.filter(({ service, address }) => addressesByService.get(service)?.includes(address))
+}
+
+function listStaleConfigParts({ staleParts, problems }: ClusterView['configuration']): readonly StaleConfigSection[] {
+  const errors = problems.filter(({ severity }) => severity === 'error')
+  return staleParts.flatMap((one) => {
+    const [warning] = buildStaleConfigWarnings([one])
+    const partErrors = errors.filter(({ object }) => (getConfigPart(object) ?? one.part) === one.part)
+    return partErrors.length === 0
+      ? []
+      : { part: one.part, nodes: one.nodes, message: warning?.message ?? '', errors: partErrors }
+  })
+}
+
+/** Builds a status row for every node, with those that cannot announce first. */
+function buildNodeRows(
+  { configuration: { model } }: ClusterView,
+  {
+    speakers,
+    stalled,
+    announcers,
+  }: Readonly<{
+    speakers: RunningSpeakers | null
+    stalled: ReadonlyMap<string, string> | null
+    announcers: AnnouncersByService
+  }>,
+): readonly NodeStatusRow[] {
+  if (!model) return []
+  const counts = Map.groupBy([...(announcers?.values() ?? [])].flat(), ({ node }) => node)
+  const clusterState = buildAnnouncementPlannerInput(model, speakers)
+  // The label makes no difference if all nodes have it.
+  const isLabelRelevant = model.nodes.values().some(({ excluded }) => !excluded)
+  const buildRow = (node: Node): NodeStatusRow => {
+    const { name, isUnreachable, leaving, drain, networkUnavailable, addresses } = node
+    const announcements = counts.get(name) ?? []
+    const layer2 = announcements.filter(({ protocol }) => protocol === 'layer2').length
+    const pod = stalled?.get(name)
+    const lastResort = findLastResortReason(name, clusterState)
+    return {
+      name,
+      ready: !isUnreachable,
+      speaker: speakers?.has(name) ?? null,
+      excluded: isNodeExcluded(node, clusterState.ignoreExcludeLabel),
+      ...(lastResort && (lastResort === 'notReady' || isLabelRelevant) && { lastResort }),
+      leaving,
+      drained: drain ?? (isNodeDrained(node, getDrainOnCordonPolicy(node, speakers)) ? 'cordoned' : null),
+      networkUnavailable,
+      ...(node.outOfService && { outOfService: true }),
+      ...(pod !== undefined && { pod }),
+      addresses: addresses.map(formatIp),
+      announces: announcers && { layer2, bgp: announcements.length - layer2 },
+    }
+  }
+  return [...model.nodes.values()].map(buildRow).toSorted((a, b) => {
+    return Number(canNodeAnnounce(a)) - Number(canNodeAnnounce(b)) || compareStrings(a.name, b.name)
+  })
+}
+
+/** Number of free addresses of each IP family that the row of a pool lists. */
+const MAX_NEXT_ADDRESSES = 3
+
+/**
+ * Builds the status row of a pool. The leader uses its allocation table; followers use the counters in the pool's
+ * status.
+ */
+function buildPoolRow(pool: Pool, view: ClusterView): PoolStatusRow {
+  const { name, blocks, autoAssign, avoidBuggyIps } = pool
+  const counted = view.getPoolCounters().find((counters) => counters.name === name)
+  const stored: EntriesOf<IPAddressPoolStatus> = view.statuses.get('IPAddressPool', name) ?? {}
+  const gateways = listGatewayAddresses(pool)
+  const isCounted = counted !== undefined || stored.assignedIPv4 !== undefined
+  const getCount = (field: keyof Omit<PoolCounters, 'name'>): number => Number(counted?.[field] ?? stored[field] ?? 0)
+  return {
+    name,
+    addresses: blocks.map(({ text }) => text),
+    autoAssign,
+    avoidBuggyIps,
+    ...(gateways.length > 0 && { gateways }),
+    ipv4: isCounted
+      ? toPoolUsage(getCount('assignedIPv4'), getCount('availableIPv4'), getPoolCapacity(pool, 'ipv4'))
+      : null,
+    ipv6: isCounted
+      ? toPoolUsage(getCount('assignedIPv6'), getCount('availableIPv6'), getPoolCapacity(pool, 'ipv6'))
+      : null,
+    next: (['ipv4', 'ipv6'] as const).flatMap((family) =>
+      Array.from(Iterator.from(view.listFreeAddresses(name, family)).take(MAX_NEXT_ADDRESSES), formatIp),
+    ),
+  }
+}
+
+/** Pool counters saturate at the int64 maximum, which stands for any larger value. */
+const MAX_COUNT = Number(2n ** 63n - 1n)
+
+function toPoolUsage(used: number, free: number, capacity: bigint): PoolUtilization | null {
+  const total = Number(capacity)
+  if (total === 0) return null
+  const unavailable = Number.isSafeInteger(total) ? total - used - free : 0
+  return { used, total: total >= MAX_COUNT ? null : total, ...(unavailable > 0 && { unavailable }) }
+}
+
+/** Reports whether the cluster is so large that only one of the nodes that announce a Service by BGP may report it. */
+export function mayBgpStatusesBeSampled({ services, nodes }: Pick<ClusterOverview, 'services' | 'nodes'>): boolean {
+  return services.length * nodes.length > MAX_PER_NODE_BGP_STATUSES / 2
+}

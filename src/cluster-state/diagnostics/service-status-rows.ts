@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Derives the state of each Service from its conditions and its announcing nodes. */
+
+import type { V1Condition } from '@kubernetes/client-node'
+import * as v from 'valibot'
+import { type FindingCode, OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
+import { adoptFindingCode, formatRemediation } from '../../diagnostics/finding.ts'
+import type { ServiceAnnouncer, ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import { INFRASTRUCTURE_ADDRESS_PROBLEM_CODE } from '../../ipam/infrastructure-addresses.ts'
+import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION, type ServiceCondition } from '../../ipam/service-status.ts'
+import { findCondition } from '../../lib/kube-object.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
+import { type EntriesOf, lenientObject, RawText } from '../../model/schema.ts'
+import type { Service } from '../../model/service/service.ts'
+import { parseIp } from '../../net/ip.ts'
+import { checkAdvertisedExternally, isIntentionallyNotAnnounced } from '../../plan/not-announced-reason.ts'
+import type { ClusterView } from '../cluster-view.ts'
+import type { CachedService } from '../service-cache.ts'
+import { checkNonServiceAddressConflict } from './non-service-addresses.ts'
+
+/** The announcing nodes by `namespace/name`, or null if they are unknown. */
+export type AnnouncersByService = ReadonlyMap<string, readonly ServiceAnnouncer[]> | null
+
+/** Reasons of the AddressAssigned condition that concern the whole Service, and not one of its addresses. */
+const WHOLE_SERVICE_REASONS: ReadonlySet<FindingCode> = new Set([
+  'invalidRequest',
+  'conflictingRequest',
+  'objectTooLarge',
+  OTHER_LOAD_BALANCER_REASON,
+])
+
+/** The states, by reason of the Announced condition, that are no problem and so must not hide a rejected request. */
+const INTENDED_STATES = new Map<FindingCode, ServiceStatusRow['state']>([
+  ['scaledToZero', 'ScaledToZero'],
+  ['advertisedExternally', 'AdvertisedExternally'],
+])
+
+/** Builds a status row for every Service of type LoadBalancer. */
+export function buildServiceRows(view: ClusterView, announcers: AnnouncersByService): readonly ServiceStatusRow[] {
+  const areClassesKnown = view.unreadable?.LoadBalancerClasses === undefined
+  return [...view.services.values()].flatMap((entry) => {
+    // A Service that the controller has not written to may belong to another load balancer.
+    if (!areClassesKnown && !entry.current.condition && !entry.current.pool) return []
+    return entry.service.type === 'LoadBalancer' ? buildCheckedServiceRow(entry, view, announcers) : []
+  })
+}
+
+/**
+ * Builds the status row of a Service with its most severe problem. An address that another host uses comes first,
+ * because it harms that host, unless another load balancer has written it.
+ */
+function buildCheckedServiceRow(
+  entry: CachedService,
+  view: ClusterView,
+  announcers: AnnouncersByService,
+): ServiceStatusRow {
+  const { model } = view.configuration
+  const current = updateStatusFromConfig(entry, model)
+  const row = buildServiceRow({ ...entry, current }, announcers)
+  const problem =
+    row.state === 'Pending' || row.code === OTHER_LOAD_BALANCER_REASON
+      ? null
+      : checkNonServiceAddressConflict(entry.service, view.getExcludedAddresses(), model)
+  return problem
+    ? {
+        ...row,
+        state: 'AddressInUse',
+        code: INFRASTRUCTURE_ADDRESS_PROBLEM_CODE,
+        message: formatRemediation(problem),
+        ...(problem.fix !== '' && { remediation: problem }),
+        since: null,
+      }
+    : row
+}
+
+/**
+ * Corrects what follows from the configuration: whether another program advertises a Service, behind which its condition
+ * lags, and its pool, whose annotation the controller does not restore.
+ */
+function updateStatusFromConfig({ current }: CachedService, model: ConfigModel | null): CachedService['current'] {
+  const ip = parseIp(current.ips[0] ?? '')
+  const pool = ip && model?.poolIndex.find(ip)
+  const external = model && pool && checkAdvertisedExternally(pool, model)
+  const stored = current.announced?.reason === 'advertisedExternally' ? null : current.announced
+  return {
+    ...current,
+    pool: pool && current.condition ? pool.name : current.pool,
+    announced: external ? { status: 'False', ...external } : stored,
+  }
+}
+
+const ConditionFields = lenientObject({ lastTransitionTime: RawText } satisfies EntriesOf<V1Condition>)
+const NO_PROBLEM = { code: null, message: '' }
+
+type ServiceRowInput = Pick<CachedService, 'current' | 'object'> &
+  Readonly<{ service: Pick<Service, 'key'> & Partial<Pick<Service, 'clusterFamilies'>> }>
+
+/** Builds a Service's row of the `metallb status` response from its conditions and announcing nodes. */
+export function buildServiceRow(
+  { service, current, object }: ServiceRowInput,
+  announcers: AnnouncersByService,
+): ServiceStatusRow {
+  const announcements = announcers && (announcers.get(service.key) ?? [])
+  const common = { service: service.key, addresses: current.ips, pool: current.pool, announcers: announcements }
+  const readSince = (type: string) => v.parse(ConditionFields, findCondition(object, type)).lastTransitionTime || null
+  const failure = current.condition && current.condition.reason !== 'Assigned' ? toProblem(current.condition) : null
+  const since = readSince(ADDRESS_ASSIGNED_CONDITION)
+  if (current.ips.length === 0)
+    return {
+      ...common,
+      state: 'Pending',
+      ...(failure ?? NO_PROBLEM),
+      since: since ?? object.metadata.creationTimestamp ?? null,
+    }
+  if (current.announced?.status === 'False') {
+    const problem = toProblem(current.announced)
+    const state = getUnannouncedState(problem.code, failure?.code)
+    if (state) return { ...common, state, ...problem, since: readSince(ANNOUNCED_CONDITION) }
+  }
+  if (!failure) return { ...common, state: announcements?.length ? 'Announced' : 'Assigned', ...NO_PROBLEM, since }
+  const lacksFamily = current.ips.length < (service.clusterFamilies?.length ?? 0)
+  return {
+    ...common,
+    state: 'RequestRejected',
+    ...(lacksFamily && !WHOLE_SERVICE_REASONS.has(failure.code) && { lacksSecondAddress: true }),
+    ...failure,
+    since,
+  }
+}
+
+/** Returns the state of a Service that no node announces, or null if the rejection of its request matters more. */
+function getUnannouncedState(
+  reason: FindingCode,
+  rejection: FindingCode | undefined,
+): ServiceStatusRow['state'] | null {
+  const intended = INTENDED_STATES.get(reason)
+  if (rejection === OTHER_LOAD_BALANCER_REASON || (rejection !== undefined && intended)) return null
+  return intended ?? (isIntentionallyNotAnnounced(reason) ? 'Standby' : 'NotAnnounced')
+}
+
+function toProblem({ reason, message }: ServiceCondition) {
+  return { code: adoptFindingCode(reason), message }
+}
