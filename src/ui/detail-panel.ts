@@ -85,6 +85,10 @@ export function pickClusterPanelData(status: StatusResponse) {
   return { findings, unchecked, notChecked, limits, staleConfig, configured, leader, version, notes, steps }
 }
 
+function buildStep(title: string, summary: string): ExplainStep {
+  return { title, facts: [buildFact('note', summary)] }
+}
+
 /** Returns a step for each of the probes and features that are in use. */
 function listSummarySteps({
   l2Probe,
@@ -92,7 +96,6 @@ function listSummarySteps({
   connectionForwarding,
   globalServices,
 }: StatusResponse): readonly ExplainStep[] {
-  const buildStep = (title: string, summary: string) => ({ title, facts: [buildFact('note', summary)] })
   const shared = (globalServices ?? []).map(({ service, traffic, message }) => {
     const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
     return buildFact('note', [servedBy, message].filter(Boolean).join(': '), service)

@@ -9,7 +9,7 @@ const buildServiceRow = (service: string, ip: string, announcers: ServiceStatusR
   const state = 'Announced'
   return { service, state, addresses: [ip], pool: 'lan', code: null, message: '', since: null, announcers }
 }
-const buildSessionRow = (name: string, state: string): BgpSessionStatusRow => {
+const buildSessionRow = (name: string, state: BgpSessionStatusRow['state']): BgpSessionStatusRow => {
   return { node: name, peer: 'tor', router: '10.0.0.1', vrf: '', state, bfd: 'N/A', message: '' }
 }
 const STATUS: StatusResponse = {

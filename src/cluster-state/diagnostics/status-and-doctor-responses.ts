@@ -14,7 +14,6 @@ import {
 import { formatServiceNotes, isServiceUnhealthy, type StatusResponse } from '../../diagnostics/status-response.ts'
 import { VERSION } from '../../lib/version.ts'
 import { loadConfig } from '../../model/config/load-config.ts'
-import type { Service } from '../../model/service/service.ts'
 import { findAddressConflicts } from './address-conflicts.ts'
 import { buildOverview, mayBgpStatusesBeSampled } from './cluster-overview.ts'
 import { DIAGNOSTICS_FEATURES } from './features.ts'
