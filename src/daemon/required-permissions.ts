@@ -34,7 +34,7 @@ const listControllerRules = (webhookSecret: string): Rules => ({
   cluster: [
     { verbs: 'list watch', resources: 'namespaces' },
     { verbs: 'patch', resources: 'services/status' },
-    { verbs: 'list', resources: 'events endpointslices.discovery.k8s.io servicecidrs.networking.k8s.io' },
+    { verbs: 'list', resources: 'endpointslices.discovery.k8s.io servicecidrs.networking.k8s.io' },
     {
       verbs: 'list watch patch',
       resources: 'validatingwebhookconfigurations.admissionregistration.k8s.io',
@@ -50,6 +50,7 @@ const listControllerRules = (webhookSecret: string): Rules => ({
     { verbs: 'list watch', resources: SPEAKER_STATUSES },
     { verbs: 'patch', resources: 'ipaddresspools/status.metallb.io bgppeers/status.metallb.io' },
     { verbs: 'list watch create patch delete', resources: 'addressreservations.ipam.metallb.io' },
+    { verbs: 'list', resources: 'events' },
     { verbs: 'get', resources: 'configmaps', names: ['config'] },
     { verbs: 'patch', resources: 'configurationstates/status.metallb.io', names: ['controller'] },
     {

@@ -68,7 +68,9 @@ test('the controller and speaker are never denied a request and use every RBAC p
     const uses = listAuditedRequests(`system:serviceaccount:metallb-system:${name}`, server.readAuditEvents())
     return findPermissionMismatches(account, listGrantedPermissions(account, installedObjects), uses)
   })
-  assert.deepEqual(mismatches, [])
+  // The controller reads endpoints only if the BGP sessions of some nodes are down and others are up, and this cluster
+  // has one node. src/controller/status/not-announced-reason.test.ts covers that.
+  assert.deepEqual(mismatches, ['controller may list endpointslices.discovery.k8s.io everywhere and never does'])
   assert.deepEqual([...new Set(getPodListSelectors())], ['app=metallb,component=speaker', 'spec.nodeName=node-1'])
 })
 
@@ -198,8 +200,7 @@ async function withdrawAndReannounce(): Promise<void> {
 }
 
 /**
- * Creates a Service without endpoints, which no node announces. The controller then reads its EndpointSlices and
- * reports the reason.
+ * Creates a Service without endpoints, which no node announces. The controller then reports the reason.
  */
 async function createServiceWithoutEndpoints(): Promise<void> {
   await client.create(buildService('quiet'))
