@@ -17,6 +17,8 @@ import { run } from '../../test/framework/netns/run-command.ts'
 import { assertNoRequestsLost, formatTrafficStats } from '../../test/framework/netns/traffic-generator.ts'
 import type { DemoLogger } from '../run-steps.ts'
 
+const SITE = { path: GLOBAL_SERVICES_PATH, name: SITE_SERVICE }
+
 /** Runs kubectl on the operator's workstation and logs its output. */
 export async function runWorkstationKubectl({ kubectl }: FleetFixture, log: DemoLogger, args: string): Promise<void> {
   log(`$ kubectl ${args}`)
@@ -38,6 +40,7 @@ export async function failBackManually(fixture: FleetFixture, log: DemoLogger): 
       all.map(({ traffic }) => traffic.waitForResponseContaining(formatClusterMarker(cluster), performance.now())),
     )
   await setFailback(fixture, 'manual')
+  await waitUntilOnlyFirstIsActive(fixture)
   log(`set failback: manual in the GlobalService ${SITE_SERVICE}`)
 
   const annotate = `--context a annotate globalservice ${SITE_SERVICE} fleet.metallb.io/drain`
@@ -67,10 +70,19 @@ async function setFailback({ clusters }: FleetFixture, failback: 'manual' | null
   await Promise.all(clusters.map((cluster) => cluster.kubectl(args)))
 }
 
+/**
+ * With immediate failback, every cluster has the rank of an active one (route-rank.ts). The others give it up only
+ * after some seconds, and a drain before that would move the traffic to whichever still has it.
+ */
+async function waitUntilOnlyFirstIsActive({ clusters }: FleetFixture): Promise<void> {
+  const isWaiting = (object: unknown) => Number(getNestedField(object, 'status', 'rank')) > clusters.length
+  for (const { server, name } of clusters.slice(1))
+    await waitForObject(server.client, SITE, isWaiting, `cluster ${name} has the rank of a standby`)
+}
+
 async function waitForMessage({ clusters }: FleetFixture, log: DemoLogger, message: string): Promise<void> {
-  const target = { path: GLOBAL_SERVICES_PATH, name: SITE_SERVICE }
   const hasMessage = (object: unknown) => getNestedField(object, 'status', 'message') === message
   for (const { server, name } of clusters)
-    await waitForObject(server.client, target, hasMessage, `cluster ${name} reports: ${message}`)
+    await waitForObject(server.client, SITE, hasMessage, `cluster ${name} reports: ${message}`)
   log(`all clusters report: ${message}`)
 }
