@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The steps of a take-over from a release of MetalLB's chart and of the revert, each with its assertions. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import type { TestContext } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ensureHelmBinary } from '../../tools/render-chart.ts'
+import type { Manifest } from '../framework/apiserver/api-client.ts'
+import {
+  runKubectl,
+  waitForClusterObject,
+  waitForKubeProxy,
+  waitForLoadBalancerIp,
+  waitForRespondingNode,
+} from '../framework/cluster/e2e-fixture.ts'
+import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
+import { ArpProber } from '../integration/netns/arp-prober.ts'
+import { HttpLoadGenerator } from './http-load-generator.ts'
+import {
+  applyObjects,
+  applyUpstreamSpeakerObjects,
+  BGP_SERVICE,
+  BGP_SERVICE_IP,
+  createUpstreamChart,
+  getNodePortUrl,
+  isRolledOut,
+  L2_SERVICE_IP,
+  MIGRATION_CONFIG,
+  type MigrationFixture,
+  revertToMetallb,
+  runHelm,
+  waitForNextHops,
+} from './take-over-fixture.ts'
+
+const ROOT = join(import.meta.dirname, '../..')
+export const CHART = join(ROOT, 'deploy/helm/metallb')
+export const HELM = ensureHelmBinary()
+/** Longest acceptable outage. Some connections break when a node or a route changes, but never all of them. */
+const MAX_OUTAGE_MS = 2000
+/** Interval of the control requests, which bypass all speakers and measure stalls of the machine itself. */
+const CONTROL_INTERVAL_MS = 50
+const SYSTEM = '/apis/apps/v1/namespaces/metallb-system'
+export const KINDS = 'ipaddresspools,l2advertisements,bgpadvertisements,bgppeers'
+
+export type PreservedState = Readonly<{ objects: Record<string, unknown>; key: string; addresses: readonly string[] }>
+/** `version` is that of MetalLB, before a take-over or after a revert. */
+type MigrationStep = Readonly<{ fixture: MigrationFixture; initialState: PreservedState; version: string }>
+
+/** Installs and configures MetalLB, waits until it announces both Services, and returns the state to preserve. */
+export async function installMetallb(fixture: MigrationFixture, version: string): Promise<PreservedState> {
+  await applyUpstreamSpeakerObjects(fixture)
+  await runHelm(
+    fixture,
+    HELM,
+    'install',
+    'metallb',
+    createUpstreamChart(fixture, version),
+    '--wait',
+    '--timeout',
+    '60s',
+  )
+  await applyObjects(fixture, [...MIGRATION_CONFIG, BGP_SERVICE])
+  const initialState = await readPreservedState(fixture)
+  assert.deepEqual(initialState.addresses, [L2_SERVICE_IP, BGP_SERVICE_IP])
+  await waitForRespondingNode(fixture, L2_SERVICE_IP)
+  await waitForKubeProxy(fixture, [L2_SERVICE_IP, BGP_SERVICE_IP])
+  await waitForNextHops(fixture, 3)
+  return initialState
+}
+
+/** Upgrades MetalLB's release to our chart, and asserts that no request and no state is lost. */
+export async function assertTakeOver(
+  context: TestContext,
+  { fixture, initialState, version }: MigrationStep,
+): Promise<void> {
+  const minNextHops = await runUnderTraffic(fixture, context, `from ${version}`, async () => {
+    await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART, '--wait', '--timeout', '120s')
+    await waitForSpeakerRollout(fixture)
+    await waitForClusterObject(
+      fixture,
+      { path: `${SYSTEM}/daemonsets`, name: 'metallb-frr-k8s' },
+      (item) => !item,
+      'the old FRR DaemonSet is deleted',
+    )
+    await waitForNextHops(fixture, 3)
+  })
+  assert.ok(minNextHops >= 2, 'at most one node at a time may be without routes')
+  assert.partialDeepStrictEqual(await readPreservedState(fixture), initialState)
+}
+
+/** Runs `revert-to-metallb`, and asserts that no request and no state is lost. */
+export async function assertRevert(
+  context: TestContext,
+  { fixture, initialState, version }: MigrationStep,
+): Promise<void> {
+  let output = ''
+  const minNextHops = await runUnderTraffic(fixture, context, `back to ${version}`, async () => {
+    output = await revertToMetallb(fixture, HELM, version)
+    await waitForSpeakerRollout(fixture)
+    await waitForNextHops(fixture, 3)
+  })
+  assert.ok(minNextHops >= 2, 'at most one node at a time may be without routes')
+  assert.equal(output.match(/^node-\d: .*FRR has sent routes to 2 of 2 BGP peers$/gm)?.length, 3, output)
+  assert.match(output, /^node-\d: .*it announces 1 Service on Layer 2/m)
+  assert.doesNotMatch(output, /--connection-\w+ is dropped/)
+  for (const { host } of fixture.nodes) assert.doesNotMatch(await host.run(['nft', 'list', 'tables']), /metallb/)
+  assert.match(output, /kubectl delete crd addressreservations\.ipam\.metallb\.io/)
+  assert.partialDeepStrictEqual(await readPreservedState(fixture), initialState)
+}
+
+/** Prints the Pods, Events and logs that an administrator would check first. */
+export async function printDebugInfo(fixture: MigrationFixture): Promise<void> {
+  for (const command of [
+    'get pods,daemonsets -A -o wide',
+    'get events -n metallb-system --sort-by=.lastTimestamp',
+    'logs -n metallb-system -l app.kubernetes.io/name=metallb --all-containers --prefix --tail=12 --ignore-errors',
+  ]) {
+    const output = await runKubectl(fixture, ...command.split(' ')).catch((error: unknown) => String(error))
+    process.stderr.write(`kubectl ${command}\n${output.trimEnd().split('\n').slice(-70).join('\n')}\n\n`)
+  }
+}
+
+/**
+ * Returns the state that a migration must preserve: the custom resources with all their fields, the Service addresses,
+ * and the memberlist key.
+ */
+export async function readPreservedState(fixture: MigrationFixture): Promise<PreservedState> {
+  const system = ['-n', 'metallb-system', '-o', 'json', 'get']
+  const { items }: { items: Manifest[] } = JSON.parse(await runKubectl(fixture, ...system, KINDS))
+  const { data } = JSON.parse(await runKubectl(fixture, ...system, 'secret', 'metallb-memberlist'))
+  return {
+    objects: Object.fromEntries(
+      items.map(({ kind, metadata, spec }) => [`${kind} ${metadata.name} ${metadata.uid}`, spec]),
+    ),
+    key: data.secretkey,
+    addresses: [await waitForLoadBalancerIp(fixture, 'web'), await waitForLoadBalancerIp(fixture, 'far')],
+  }
+}
+
+async function waitForSpeakerRollout(fixture: MigrationFixture): Promise<void> {
+  const resource = { path: `${SYSTEM}/daemonsets`, name: 'metallb-speaker' }
+  await waitForClusterObject(fixture, resource, isRolledOut, 'all speakers run the new release')
+}
+
+/**
+ * Runs `work` under client traffic and asserts that no request is lost. Returns the lowest number of next hops that a
+ * router had.
+ */
+async function runUnderTraffic(
+  fixture: MigrationFixture,
+  context: TestContext,
+  label: string,
+  work: () => Promise<void>,
+): Promise<number> {
+  const prober = new ArpProber(fixture.probeHost, [L2_SERVICE_IP], 20_000)
+  await prober.waitUntilReady()
+  const [l2Load, bgpLoad] = [L2_SERVICE_IP, BGP_SERVICE_IP].map(
+    (ip) => new HttpLoadGenerator(fixture.client, `http://${ip}/`),
+  )
+  assert(l2Load && bgpLoad)
+  const control = new HttpLoadGenerator(fixture.client, await getNodePortUrl(fixture), CONTROL_INTERVAL_MS)
+  const [mark, startMs] = [fixture.neighbors.mark(), performance.now()]
+  const fromMs = monotonicMs()
+  let outagesMs: readonly number[] = []
+  try {
+    await work()
+    await sleep(3000)
+  } finally {
+    outagesMs = [l2Load, bgpLoad].map(({ outageMs }) => outageMs - control.outageMs)
+    await Promise.all([l2Load.stop(), bgpLoad.stop(), control.stop()])
+  }
+  await prober.flush()
+  const arpGapMs = prober.record.measureMaxReplyGapMs(L2_SERVICE_IP, { fromMs, toMs: monotonicMs() - 100 })
+  await prober.stop()
+  const changes = fixture.routeMonitors.flatMap((router) => router.changes).filter(({ atMs }) => atMs >= startMs)
+  const minNextHops = Math.min(...changes.map(({ count }) => count))
+  const moves = fixture.neighbors.listMacChangeTimes(L2_SERVICE_IP, mark)
+  const seconds = ((monotonicMs() - fromMs) / 1000).toFixed(0)
+  context.diagnostic(
+    `${label}: ${seconds} s; Layer 2: ${l2Load.describe()}, while the address moved ${moves.length} times; ` +
+      `BGP: ${bgpLoad.describe()}, while routes changed ${changes.length} times, through at least ${minNextHops} of 3 nodes; ` +
+      `ARP requests went unanswered for ${arpGapMs.toFixed(0)} ms`,
+  )
+  assert.deepEqual([...l2Load.lost, ...bgpLoad.lost], [])
+  const reroutes = changes.map(({ atMs }) => atMs)
+  assert.deepEqual(
+    [...l2Load.findUnexplainedFailures(moves), ...bgpLoad.findUnexplainedFailures(reroutes)],
+    [],
+    'a connection broke without a path change',
+  )
+  for (const outageMs of outagesMs) assert.ok(outageMs < MAX_OUTAGE_MS, `${outageMs} ms`)
+  return minNextHops
+}
