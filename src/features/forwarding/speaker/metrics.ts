@@ -5,7 +5,7 @@ import type { ForwardingStatus } from './status.ts'
 /** Registers the counters of the forwarding rules on this node. */
 export function registerForwardingMetrics(
   metrics: MetricRegistry,
-  { read }: Readonly<{ read(): ForwardingStatus }>,
+  source: Readonly<{ read(): ForwardingStatus }>,
 ): void {
   metrics
     .counter(
@@ -13,10 +13,10 @@ export function registerForwardingMetrics(
       'Connections to this node whose packets were forwarded by another node.',
       [],
     )
-    .setCollector(() => [[{}, read().counters.found]])
+    .setCollector(() => [[{}, source.read().counters.found]])
   metrics
     .counter('metallb_forwarding_packets_total', 'Packets of unknown connections, by result.', ['result'])
     .setCollector(() =>
-      (['passed', 'limited', 'blocked'] as const).map((result) => [{ result }, read().counters[result]]),
+      (['passed', 'limited', 'blocked'] as const).map((result) => [{ result }, source.read().counters[result]]),
     )
 }
