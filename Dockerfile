@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Defines the container images for linux/amd64 and linux/arm64. The targets are controller, speaker,
-# controller-debug and speaker-debug. tools/container-build builds them all; see docs/guides/build-images.md.
+# controller-debug and speaker-debug. tools/build/container-build builds them all; see docs/guides/build-images.md.
 #
 # Every RUN instruction runs on the build platform and cross-compiles, so the host needs no binfmt_misc handler. The
 # stages that change least often come first. The syntax is limited to what buildah 1.28 (Debian 12) understands.
@@ -26,14 +26,14 @@ ARG LIBRARIES_DATE=
 RUN build-step system-layer
 
 FROM dependencies AS debug-tools
-COPY deploy/image/stay.c deploy/image/
+COPY deploy/image/tcpdump-shim.c deploy/image/
 RUN build-step debug-layer
 
 # The C programs: the launcher, the native addon and the nftables agent.
 FROM dependencies AS native
 COPY src/os/native src/os/native
 COPY src/nftables-agent/native src/nftables-agent/native
-COPY tools/build-native tools/
+COPY tools/build/build-native tools/build/
 COPY deploy/image/launcher.c LICENSE ./
 RUN build-step native-programs
 
@@ -42,7 +42,7 @@ COPY . .
 RUN build-step metallb-layer
 
 # The stages below begin with COPY, because buildah 1.28 would share any other first instruction between architectures.
-# tools/container-build adds the OCI labels from package.json.
+# tools/build/container-build adds the OCI labels from package.json.
 
 # Node and its libraries are a layer of their own, so most upgrades download only the second, small layer.
 FROM scratch AS runtime

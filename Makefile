@@ -16,7 +16,7 @@ NODE_TEST := node --test --test-timeout=3600000
 
 .DEFAULT_GOAL := help
 
-# The tests and the cluster demo build the images with buildah, which needs no container registry (see tools/build-images).
+# The tests and the cluster demo build the images with buildah, which needs no container registry (see tools/build/build-images).
 prepare test test-integration test-all test-matrix cluster-demo bench-failover: export CONTAINER_ENGINE ?= buildah
 
 ##@ Everyday
@@ -26,17 +26,17 @@ demo: packages-demo native ## Show Layer 2 and BGP in network namespaces (DEMO=-
 	@node demo/demo.ts $(DEMO)
 
 check: native ## Run the static checks and the unit tests
-	@node tools/run-tests.ts check
+	@node tools/test/run-tests.ts check
 
 test: packages-test native ## Run make check, golden tests and smoke tests (STAGES="lint unit" selects)
-	@node tools/run-tests.ts $(or $(STAGES),test)
+	@node tools/test/run-tests.ts $(or $(STAGES),test)
 
 test-integration: packages-integration native ## Test with routers, an API server, Helm and kubelets (needs root)
-	@node tools/run-tests.ts $(or $(STAGES),test-integration)
+	@node tools/test/run-tests.ts $(or $(STAGES),test-integration)
 
 generate: $(INSTALLED) ## Regenerate *.generated.ts, the reference pages and the chart snapshots
-	@node tools/generate.ts
-	@node tools/render-chart.ts
+	@node tools/generate/generate.ts
+	@node tools/generate/render-chart.ts
 
 help: ## Show this list
 	@awk -F ':.*## ' '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' Makefile
@@ -45,12 +45,12 @@ help: ## Show this list
 .PHONY: cluster-demo fleet-demo quickstart-kind
 
 cluster-demo: packages-cluster native image ## Show a cluster of three nodes with our images (needs root)
-	@tools/build-kubernetes node >/dev/null
-	@tools/build-helm >/dev/null
+	@tools/third-party/build-kubernetes node >/dev/null
+	@tools/third-party/build-helm >/dev/null
 	@node demo/cluster/demo.ts $(DEMO)
 
 fleet-demo: packages-fleet native ## Show one Service in three clusters
-	@tools/build-kubernetes >/dev/null
+	@tools/third-party/build-kubernetes >/dev/null
 	@node demo/fleet/demo.ts $(DEMO)
 
 quickstart-kind: ## Install on a new kind cluster, and show a failover
@@ -60,38 +60,38 @@ quickstart-kind: ## Install on a new kind cluster, and show a failover
 .PHONY: test-all test-matrix test-cli test-hosted bench bench-cluster bench-failover soak
 
 test-all: packages-integration native ## Run make test, make test-integration and the long tests (needs root)
-	@node tools/run-tests.ts $(or $(STAGES),test-all)
+	@node tools/test/run-tests.ts $(or $(STAGES),test-all)
 
 test-matrix: packages-integration native ## Test other versions, kernels and platforms, and a release (STAGES=kernels)
-	@node tools/run-tests.ts $(or $(STAGES),test-matrix)
+	@node tools/test/run-tests.ts $(or $(STAGES),test-matrix)
 
 # The stage `cli` without the test runner, which needs Linux.
 test-cli: cli ## Install and run both packages of the CLI, also on macOS and Windows
 	@$(NODE_TEST) test/matrix/cli-packages.test.ts
 
 test-hosted: $(INSTALLED) image ## Test doctor on kind or k3d (PLATFORM=calico, calico-ebpf, cilium or k3s)
-	@tools/hosted-platform $(PLATFORM)
+	@tools/test/hosted-platform $(PLATFORM)
 
 bench: packages-integration native ## Run the benchmarks (BENCH=--record writes the results to the docs)
 	@node test/bench/run.ts $(BENCH)
 
 bench-cluster: packages-integration native ## Measure 10,000 Services and a fleet of ten clusters
-	@tools/build-kubernetes >/dev/null
+	@tools/third-party/build-kubernetes >/dev/null
 	@test/bench/cluster/run $(BENCH)
 
 bench-failover: packages-cluster native image ## Measure what a client sees during failures (needs root)
-	@tools/build-kubernetes node >/dev/null
-	@tools/build-helm >/dev/null
+	@tools/third-party/build-kubernetes node >/dev/null
+	@tools/third-party/build-helm >/dev/null
 	@node test/bench/client-failover/run.ts $(BENCH)
 
 # SOAK_SECONDS (3600) and SOAK_BUSY_SECONDS (600) set the durations of the soak tests.
 soak: packages-integration native ## Run the soak tests for hours, or each file of TESTS 20 times
 ifdef TESTS
-	@node tools/detect-flaky-tests.ts $(TESTS)
+	@node tools/test/detect-flaky-tests.ts $(TESTS)
 else
-	@tools/build-kubernetes >/dev/null
-	@test/bench/cluster/alone node test/bench/cluster/soak.ts
-	@test/bench/cluster/alone node test/bench/cluster/helm-drift-soak.ts
+	@tools/third-party/build-kubernetes >/dev/null
+	@test/bench/cluster/run-in-netns node test/bench/cluster/soak.ts
+	@test/bench/cluster/run-in-netns node test/bench/cluster/helm-drift-soak.ts
 	@node test/bench/failover-soak.ts
 	@node test/bench/bfd-soak.ts
 	@node test/e2e/disruption/measure.ts
@@ -104,19 +104,19 @@ endif
 setup: packages-test native ## Install what make test needs, and build the native addon
 
 prepare: packages-integration native ## Install and build what make test-all needs
-	@node tools/prepare-tests.ts
+	@node tools/test/prepare-tests.ts
 
 build: native ## Build dist/: the bundle, its native addon and a launcher
-	@node tools/bundle.ts
+	@node tools/build/bundle.ts
 
 image: packages-image ## Build the container images in build/image/
-	@tools/build-images
+	@tools/build/build-images
 
 image-debug: packages-image ## Also build their -debug variants, with a shell and network tools
-	@tools/build-images --debug
+	@tools/build/build-images --debug
 
 cli: $(INSTALLED) ## Package the CLI in build/cli/, for npm and as an executable
-	@node tools/package-cli.ts
+	@node tools/build/package-cli.ts
 
 clean: ## Delete dist/, build/ and coverage/
 	rm -rf dist build coverage
@@ -131,43 +131,43 @@ docs-serve: docs ## Build the documentation site and serve it on 127.0.0.1:4173
 	@cd site && node_modules/.bin/vite preview --host 127.0.0.1 --outDir ../build/site --base "$${DOCS_BASE:-/}"
 
 recording: packages-cluster image ## Record the README's terminal session (needs root)
-	@tools/build-kubernetes node >/dev/null
-	@tools/build-helm >/dev/null
+	@tools/third-party/build-kubernetes node >/dev/null
+	@tools/third-party/build-helm >/dev/null
 	@node demo/cluster/record.ts
 
 ##@ Release
 .PHONY: release check-tag publish publish-github publish-npm
 
 release: packages-release build ## Build all release artifacts in build/release/ (see docs/dev/release.md)
-	@node tools/release.ts
+	@node tools/release/release.ts
 
 check-tag: ## Check that RELEASE_TAG is the version of package.json and of the chart
-	@tools/publish check-tag
+	@tools/release/publish check-tag
 
 publish: ## Push and sign the images and the chart of build/release/
-	@tools/publish registry
+	@tools/release/publish registry
 
 publish-github: ## Attach the files of build/release/ to the GitHub release of RELEASE_TAG
-	@tools/publish github
+	@tools/release/publish github
 
 publish-npm: ## Publish the CLI of build/release/ to npm, if NPM_TOKEN is set
-	@tools/publish npm
+	@tools/release/publish npm
 
 # The prerequisites of the targets above.
 .PHONY: native packages-demo packages-fleet packages-test packages-integration packages-image packages-cluster packages-release
 
 packages-demo packages-fleet packages-test packages-integration packages-image packages-cluster packages-release:
-	@sh tools/setup $(@:packages-%=%)
+	@sh tools/third-party/setup $(@:packages-%=%)
 
 native: $(INSTALLED)
-	@sh tools/build-native
+	@sh tools/build/build-native
 
 $(INSTALLED): package.json package-lock.json
-	@$(WITH_SYSTEM_NODE) sh tools/install
+	@$(WITH_SYSTEM_NODE) sh tools/third-party/install
 	@touch $@
 
 site/$(INSTALLED): site/package.json site/package-lock.json | $(INSTALLED)
-	@cd site && ../tools/npm install --no-save --ignore-scripts --loglevel=error
+	@cd site && ../tools/third-party/npm install --no-save --ignore-scripts --loglevel=error
 	@touch $@
 
 # The version of the pinned Node, in the format that actions/setup-node reads.

@@ -19,9 +19,9 @@ updates:
       - {dependency-name: "node-linux-*", update-types: ["version-update:semver-major"]}
       - {dependency-name: "@types/node", update-types: ["version-update:semver-major"]}
 
-  # The tools of a release. The other Go modules in tools/ pin the versions that the documentation lists as tested.
+  # The tools of a release. The other Go modules pin the versions that the documentation lists as tested.
   - package-ecosystem: gomod
-    directories: [/tools/actionlint, /tools/cosign, /tools/krew]
+    directories: [/tools/third-party/actionlint, /tools/third-party/cosign, /tools/third-party/krew]
     schedule: {interval: monthly}
     # go.mod marks tools as indirect dependencies, which Dependabot would otherwise skip.
     allow:

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Starts the bundle beside it with the code that V8 compiled when the bundle was made (tools/compile-bundle), and does
-// the same for the CLI's bundle if the command needs it. V8 refuses the code of another version of itself, and then
-// compiles the bundle as always.
+// Starts the bundle beside it with the code that V8 compiled when the bundle was made (tools/build/compile-bundle), and
+// does the same for the CLI's bundle if the command needs it. V8 refuses the code of another version of itself, and
+// then compiles the bundle as always.
 'use strict'
 const { existsSync, readFileSync } = require('node:fs')
 const { createRequire } = require('node:module')

@@ -60,7 +60,7 @@ async function exitWhenDone(running: Promise<void>): Promise<void> {
   process.exit()
 }
 
-/** Runs the CLI, which is a bundle of its own in a build (tools/bundle.ts). */
+/** Runs the CLI, which is a bundle of its own in a build (tools/build/bundle.ts). */
 async function runCliCommand(argv: readonly string[]): Promise<void> {
   const { runCli } = await import('./cli/main.ts')
   await runCli(argv, DAEMONS)

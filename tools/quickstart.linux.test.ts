@@ -53,7 +53,8 @@ function runQuickstart(args: readonly string[], overrides: StandIns = {}, missin
   const state = mkdtempSync(join(scratch, 'run-'))
   const tools = join(state, 'tools')
   mkdirSync(tools)
-  for (const name of ['quickstart', 'quickstart-kind.sh', 'quickstart-client.cjs', 'container-engine.sh'])
+  symlinkSync('.', join(tools, 'build')) // One directory serves as tools/, tools/build/ and PATH.
+  for (const name of ['quickstart', 'quickstart-kind.sh', 'quickstart-client.cjs', 'build/container-engine.sh'])
     copyFileSync(join(import.meta.dirname, name), join(tools, name))
   for (const name of SYSTEM_TOOLS) symlinkSync(`/usr/bin/${name}`, join(tools, name))
   for (const [name, branches] of Object.entries(HEALTHY).filter(([program]) => program !== missing)) {

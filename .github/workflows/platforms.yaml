@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# These jobs have never run: see docs/dev/testing.md. tools/hosted-platform pins the versions of the platforms.
+# These jobs have never run: see docs/dev/testing.md. tools/test/hosted-platform pins the versions of the platforms.
 name: Platforms
 
 on:

@@ -5,7 +5,7 @@ import { getAsset, isSea } from 'node:sea'
 
 /**
  * Returns the text of a shipped file, or undefined if it is missing. A single executable contains the file as the asset
- * `name` (tools/package-cli.ts). Every other build reads the first of `paths` that exists.
+ * `name` (tools/build/package-cli.ts). Every other build reads the first of `paths` that exists.
  */
 export function readBundledFile(name: string, paths: readonly string[]): string | undefined {
   if (isSea()) return getAsset(name, 'utf8')

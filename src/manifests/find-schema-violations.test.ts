@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createSchemaCompiler, toJsonSchema } from '../../tools/emit-crd-validators.ts'
+import { createSchemaCompiler, toJsonSchema } from '../../tools/generate/emit-crd-validators.ts'
 import { formatFieldPath } from '../lib/config-problem.ts'
 import { findSchemaViolations } from './find-schema-violations.ts'
 import type { StructuralSchema } from './prune-and-default.ts'

@@ -2,8 +2,8 @@
 /**
  * Runs a validator that ajv compiled from a structural schema, and converts its errors into schema violations.
  *
- * The validators are compiled by `make generate` (tools/emit-crd-validators.ts), so no program loads ajv's compiler.
- * The schema bounds the recursion depth, so malicious nesting is never followed.
+ * The validators are compiled by `make generate` (tools/generate/emit-crd-validators.ts), so no program loads ajv's
+ * compiler. The schema bounds the recursion depth, so malicious nesting is never followed.
  */
 import type { ErrorObject } from 'ajv'
 import { isRecord } from '../lib/unstructured.ts'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Loads the HTML file of the web UI, which is installed next to the bundle. tools/build-ui.ts builds it from the UI
- * sources.
+ * Loads the HTML file of the web UI, which is installed next to the bundle. tools/build/build-ui.ts builds it from the
+ * UI sources.
  */
 import { join } from 'node:path'
 import { readBundledFile } from '../lib/bundled-file.ts'
@@ -17,7 +17,7 @@ export function readUiHtml(): string | null {
   return readBundledFile('page.html', CANDIDATE_PATHS) ?? null
 }
 
-/** The element of the web UI into which data is embedded. tools/build-ui.ts emits it. */
+/** The element of the web UI into which data is embedded. tools/build/build-ui.ts emits it. */
 const DATA_PLACEHOLDER = '<script type="application/json" id="data"></script>'
 
 /** Embeds JSON data in the HTML of the web UI. `<` is escaped, so that the data cannot close its script element. */

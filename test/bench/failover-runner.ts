@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { join } from 'node:path'
-import { buildBundle } from '../../tools/bundle.ts'
+import { buildBundle } from '../../tools/build/bundle.ts'
 import { createScratchDirectory } from '../framework/apiserver/scratch-directory.ts'
 import { runScriptInSandbox } from '../framework/netns/run-script-in-sandbox.ts'
 import type { FailoverRoundsOptions, FailoverRoundsResult } from './failover-worker.ts'

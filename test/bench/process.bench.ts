@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { buildBundle } from '../../tools/bundle.ts'
+import { buildBundle } from '../../tools/build/bundle.ts'
 import { estimateWorkingSetMb } from '../framework/netns/working-set.ts'
 import { DaemonProcess, LAUNCHER_PATH, UNSHARE_NETNS_ARGS } from '../packaging/daemon-process.ts'
 import { selectByScale } from './bench-scale.ts'

@@ -38,7 +38,7 @@ for (const { name, value, threshold, expected } of CASES) {
     assert.equal(exceedsThreshold(buildMeasurement(value, threshold)), expected))
 }
 
-test('the benchmark report marks failed measurements and ends with the summary line that tools/stage-results.ts parses', () => {
+test('the benchmark report marks failed measurements and ends with the summary line that tools/test/stage-results.ts parses', () => {
   const lines = formatReport([buildMeasurement(10, 20), buildMeasurement(30, 20), buildMeasurement(9, null)]).split(
     '\n',
   )

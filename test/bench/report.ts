@@ -65,7 +65,9 @@ function selectWorse(one: Measurement, other: Measurement): Measurement {
   return one.value >= other.value || Number.isNaN(one.value) ? one : other
 }
 
-/** Formats the measurements as a terminal table, followed by the summary line that tools/stage-results.ts parses. */
+/**
+ * Formats the measurements as a terminal table, followed by the summary line that tools/test/stage-results.ts parses.
+ */
 export function formatReport(measurements: readonly Measurement[]): string {
   const width = Math.max(0, ...measurements.map(({ name }) => name.length))
   const lines = measurements.map((measurement) => {

@@ -7,7 +7,7 @@ import { parse } from 'yaml'
 import { LAN_GOSSIP_CONFIG, WAN_GOSSIP_CONFIG } from '../../src/gossip/config.ts'
 import { asRecord } from '../../src/lib/unstructured.ts'
 import { parseMemberlistConfigFile } from '../../src/speaker/membership/config-file.ts'
-import { listFlagRows } from '../../tools/emit-flags-reference.ts'
+import { listFlagRows } from '../../tools/generate/emit-flags-reference.ts'
 import { findViolations, readRepoFile } from './repo-files.ts'
 
 const FLAGS_DOC = readRepoFile('docs/flags.md')

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { globSync } from 'node:fs'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import { findStages, type TestStage } from '../../tools/test-stages.ts'
+import { findStages, type TestStage } from '../../tools/test/test-stages.ts'
 import { isTest, listRepoFiles, ROOT, readRepoFile } from './repo-files.ts'
 
 type Workflow = Readonly<{ jobs: { test: { strategy: { matrix: { stage: readonly string[] } } } } }>

@@ -16,7 +16,7 @@ const TIMEOUT_MS = 120_000
 const KERNEL_SYSCTLS = ['vm/overcommit_memory', 'kernel/panic', 'kernel/panic_on_oops', 'kernel/keys/root_maxkeys']
 
 /** Builds the images and Helm, which `make cluster-demo` does first. */
-before(() => execFileSync('sh', ['-c', 'make image && tools/build-helm'], { cwd: ROOT, stdio: 'pipe' }))
+before(() => execFileSync('sh', ['-c', 'make image && tools/third-party/build-helm'], { cwd: ROOT, stdio: 'pipe' }))
 
 /** A running e2e cluster demo: its process, its output, and checks for leftovers. */
 export class ClusterDemoProcess {

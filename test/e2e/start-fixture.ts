@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
-import { ensureHelmBinary } from '../../tools/render-chart.ts'
+import { ensureHelmBinary } from '../../tools/generate/render-chart.ts'
 import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import { buildFakeNginxImage } from '../framework/cluster/images.ts'
 import { addHosts } from '../framework/netns/bridge-network.ts'

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ensureHelmBinary } from '../../tools/render-chart.ts'
+import { ensureHelmBinary } from '../../tools/generate/render-chart.ts'
 import type { Manifest } from '../framework/apiserver/api-client.ts'
 import {
   runKubectl,

@@ -6,7 +6,7 @@ import { copyFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { build } from 'esbuild'
-import { buildBundle } from '../../tools/bundle.ts'
+import { buildBundle } from '../../tools/build/bundle.ts'
 import { run } from '../framework/netns/run-command.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -17,11 +17,11 @@ const OUTPUT = 'build/arm64-test'
 async function buildSpeaker(directory: string): Promise<void> {
   await buildBundle(directory)
   if (process.arch === 'arm64') return
-  await run([join(ROOT, 'tools/build-native'), 'aarch64'])
+  await run([join(ROOT, 'tools/build/build-native'), 'aarch64'])
   copyFileSync(join(ROOT, 'build/native/aarch64/metallb.node'), join(directory, 'metallb.node'))
-  const parts = (await run([join(ROOT, 'tools/other-machine'), 'aarch64'])).trim()
+  const parts = (await run([join(ROOT, 'tools/test/fetch-sysroot'), 'aarch64'])).trim()
   const node = ['qemu-aarch64', '-cpu', 'cortex-a72', '-L', join(parts, 'root'), join(parts, 'node/bin/node')]
-  await run([join(ROOT, 'tools/compile-bundle'), directory, ...node])
+  await run([join(ROOT, 'tools/build/compile-bundle'), directory, ...node])
 }
 
 test('the speaker works on an arm64 kernel (arm64-cases.ts, under QEMU)', async () => {
@@ -37,6 +37,9 @@ test('the speaker works on an arm64 kernel (arm64-cases.ts, under QEMU)', async 
   })
   // TAP is ASCII. The serial console delivers single bytes, which the test runner would not join into characters.
   const command = ['--arm64', 'bookworm', 'node', '--test-reporter=tap', cases]
-  const { status } = spawnSync('tools/other-kernel', command, { cwd: ROOT, stdio: ['ignore', 'inherit', 'inherit'] })
+  const { status } = spawnSync('tools/test/run-in-qemu', command, {
+    cwd: ROOT,
+    stdio: ['ignore', 'inherit', 'inherit'],
+  })
   assert.equal(status, 0, 'the cases failed, or the emulated machine did not start; see the output above')
 })

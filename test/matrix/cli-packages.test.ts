@@ -12,8 +12,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import manifest from '../../package.json' with { type: 'json' }
-import { formatArchiveName, formatExecutableName, getHostPlatform } from '../../tools/krew-manifest.ts'
-import { CLI_OUTPUT_DIRECTORY, NPM_TARBALL } from '../../tools/package-cli.ts'
+import { CLI_OUTPUT_DIRECTORY, NPM_TARBALL } from '../../tools/build/package-cli.ts'
+import { formatArchiveName, formatExecutableName, getHostPlatform } from '../../tools/release/krew-manifest.ts'
 
 type Result = Readonly<{ status: number | null; stdout: string; stderr: string }>
 
@@ -33,7 +33,7 @@ const server = createServer(({ url = '' }, response) => {
 before(async () => {
   cpSync(join(import.meta.dirname, '../../examples/basics'), join(home, 'basics'), { recursive: true })
   const tarball = join(CLI_OUTPUT_DIRECTORY, NPM_TARBALL)
-  const npm = PLATFORM.os === 'linux' ? `"${join(import.meta.dirname, '../../tools/npm')}"` : 'npm'
+  const npm = PLATFORM.os === 'linux' ? `"${join(import.meta.dirname, '../../tools/third-party/npm')}"` : 'npm'
   execSync(`${npm} install --global --offline --prefix "${join(home, 'npm')}" "${tarball}"`, { stdio: 'pipe' })
 
   mkdirSync(unpacked)

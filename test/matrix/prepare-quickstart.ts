@@ -18,5 +18,5 @@ runAfterExit('rm -rf "$1"', clone)
 for (const file of listRepoFiles()) cpSync(join(ROOT, file), join(clone, file), { verbatimSymlinks: true })
 process.env['QUICKSTART_CLONE'] = clone
 process.env['CONTAINER_ENGINE'] = 'buildah'
-process.env['BASE_IMAGE'] = runTool('tools/build-base-image')
-runTool(join(clone, 'tools/container-build'), '--archive', join(clone, 'build'))
+process.env['BASE_IMAGE'] = runTool('tools/build/build-base-image')
+runTool(join(clone, 'tools/build/container-build'), '--archive', join(clone, 'build'))

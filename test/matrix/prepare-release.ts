@@ -15,4 +15,4 @@ const env = {
   NPM_PACKAGE: '@some-owner/metallb-ts',
 }
 execFileSync('make', ['release'], { cwd: ROOT, env, stdio: 'pipe' })
-for (const tool of ['cosign', 'krew']) execFileSync(`tools/build-${tool}`, { cwd: ROOT, stdio: 'pipe' })
+for (const tool of ['cosign', 'krew']) execFileSync(`tools/third-party/build-${tool}`, { cwd: ROOT, stdio: 'pipe' })

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parse } from 'yaml'
-import { runHelm } from '../../tools/render-chart.ts'
+import { runHelm } from '../../tools/generate/render-chart.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const RELEASE = join(ROOT, 'build/release')

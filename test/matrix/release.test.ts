@@ -14,8 +14,8 @@ import { json } from 'node:stream/consumers'
 import { before, test } from 'node:test'
 import { parse } from 'yaml'
 import manifest from '../../package.json' with { type: 'json' }
-import { formatArchiveName, getHostPlatform } from '../../tools/krew-manifest.ts'
-import { NPM_TARBALL } from '../../tools/package-cli.ts'
+import { NPM_TARBALL } from '../../tools/build/package-cli.ts'
+import { formatArchiveName, getHostPlatform } from '../../tools/release/krew-manifest.ts'
 import { extractCommands } from '../conventions/doc-commands.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
@@ -44,7 +44,7 @@ before(async () => {
   home = join(directory, 'user')
   mkdirSync(join(home, 'bin'), { recursive: true })
   for (const tool of ['helm', 'cosign', 'krew']) {
-    const path = execFileSync(join(ROOT, `tools/build-${tool}`), { encoding: 'utf8' }).trim()
+    const path = execFileSync(join(ROOT, `tools/third-party/build-${tool}`), { encoding: 'utf8' }).trim()
     symlinkSync(path, join(home, 'bin', tool === 'krew' ? 'kubectl-krew' : tool))
   }
   cluster = await buildE2eCluster(directory, (line) => process.stderr.write(`${line}\n`), { pullsImages: true })
@@ -158,7 +158,7 @@ test('helm install from the registry gives a Service an address that answers', a
 
 test('the npm tarball installs a plugin that reads the cluster', async () => {
   const install = findDocumentedCommand('guides/install-cli.md', /^npm install --global \.\/metallb-cli/)
-  await runInShell(`"${ROOT}"/tools/${install} --offline`)
+  await runInShell(`"${ROOT}"/tools/third-party/${install} --offline`)
   const services = await runInShell(`PATH=${home}/npm/bin:$PATH kubectl metallb get services`)
   assert.ok(services.includes(ADDRESS), services)
 })

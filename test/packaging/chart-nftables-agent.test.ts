@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import type { V1Container } from '@kubernetes/client-node'
 import { parseAllDocuments } from 'yaml'
-import { renderChart } from '../../tools/render-chart.ts'
+import { renderChart } from '../../tools/generate/render-chart.ts'
 
 function renderContainers(values: object, ...flags: readonly string[]): V1Container[] {
   const text = renderChart(JSON.stringify(values), '--show-only=templates/speaker.yaml', ...flags)

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
 import { getNestedField, getNestedList, getNestedString } from '../../src/lib/unstructured.ts'
-import { renderChart } from '../../tools/render-chart.ts'
+import { renderChart } from '../../tools/generate/render-chart.ts'
 
 /** Returns the speaker's flags without --log-level and --connection-*, its declared ports, and all notices about the values. */
 function renderSpeaker(values: string) {

@@ -8,7 +8,7 @@ import { test } from 'node:test'
 import { parse } from 'yaml'
 import { getNestedField, getNestedList } from '../../src/lib/unstructured.ts'
 import { createSelfSignedCertificate } from '../../src/lib/x509.ts'
-import { renderChart } from '../../tools/render-chart.ts'
+import { renderChart } from '../../tools/generate/render-chart.ts'
 
 /** Runs the test Pod's script against a loopback port, with the clock accelerated by the factor `speed`. */
 function runTestPod(speed: number, port = '1') {

@@ -2,7 +2,7 @@
 /** Renders an umbrella chart that depends on this chart, which is how many users keep MetalLB in Git. */
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { CHART_DIRECTORY, runHelm } from '../../tools/render-chart.ts'
+import { CHART_DIRECTORY, runHelm } from '../../tools/generate/render-chart.ts'
 import { createScratchDirectory } from '../framework/apiserver/scratch-directory.ts'
 
 const PARENT = `

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Formats `--help` from the command definitions. tools/emit-command-reference.ts uses the same descriptions. */
+/**
+ * Formats `--help` from the command definitions. tools/generate/emit-command-reference.ts uses the same descriptions.
+ */
 import { type Command, Help, type Option } from 'commander'
 import { DocumentedCommand } from './define-command.ts'
 

@@ -12,7 +12,7 @@ import type { ManifestOptions } from './cli/manifest.ts'
 import type { ControlPlaneStatusOptions } from './cli/status.ts'
 import { CONTROL_PLANE_FLAGS, MAX_PROXY_PORT } from './flags.ts'
 
-/** tools/bundle.ts defines it in a build. */
+/** tools/build/bundle.ts defines it in a build. */
 declare const RELEASE_REGISTRY: string | undefined
 const DEFAULT_REGISTRY = (typeof RELEASE_REGISTRY === 'string' && RELEASE_REGISTRY) || 'localhost'
 const MANIFEST_EXAMPLE = 'control-plane manifest --address 192.0.2.10 --peers 192.0.2.11,192.0.2.12,192.0.2.13'

@@ -14,7 +14,7 @@ import { BirdControlClient } from '../bird-control-client.ts'
 export const ROUTER_ASN = 64_501
 export const LOCAL_ASN = 64_500
 
-/** The far end of the veth pair that test/bench/cluster/alone creates. */
+/** The far end of the veth pair that test/bench/cluster/run-in-netns creates. */
 const ROUTER_INTERFACE = 'nowhere'
 const NODE_INTERFACE = 'node0'
 const POLL_INTERVAL_MS = 5
@@ -143,7 +143,7 @@ async function isLinkMissing(): Promise<boolean> {
   return !(await run(['ip', '-o', 'link', 'show'])).includes(` ${ROUTER_INTERFACE}@`)
 }
 
-/** Creates the veth pair in the same way as test/bench/cluster/alone. */
+/** Creates the veth pair in the same way as test/bench/cluster/run-in-netns. */
 async function createLink(): Promise<void> {
   await run(['ip', 'link', 'add', NODE_INTERFACE, 'type', 'veth', 'peer', 'name', ROUTER_INTERFACE])
   await run(['ip', 'address', 'add', '192.168.1.11/24', 'dev', NODE_INTERFACE])

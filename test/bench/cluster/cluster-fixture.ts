@@ -4,7 +4,7 @@
  * components as local processes.
  */
 import { join } from 'node:path'
-import { buildBundle } from '../../../tools/bundle.ts'
+import { buildBundle } from '../../../tools/build/bundle.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
 import {

@@ -7,7 +7,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { CHART_DIRECTORY, ensureHelmBinary } from '../../../tools/render-chart.ts'
+import { CHART_DIRECTORY, ensureHelmBinary } from '../../../tools/generate/render-chart.ts'
 import { type ApiServer, startApiServer } from '../../framework/apiserver/api-server.ts'
 import { applyManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { createServiceAccountUser, NAMESPACE } from '../../framework/apiserver/credentials.ts'

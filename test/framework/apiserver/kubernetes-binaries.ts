@@ -7,7 +7,7 @@ import { OperationalError } from '../../../src/lib/errors.ts'
 
 export type KubernetesBuildError = OperationalError<{ code: 'notBuilt' }>
 
-const BUILD_SCRIPT = join(import.meta.dirname, '../../../tools/build-kubernetes')
+const BUILD_SCRIPT = join(import.meta.dirname, '../../../tools/third-party/build-kubernetes')
 
 /**
  * Set of Kubernetes binaries: `api` is kube-apiserver, etcd and kubectl; `node` adds kubelet, kube-proxy,
@@ -25,5 +25,8 @@ export async function ensureKubernetesBinaries(level: KubernetesBinarySet = 'api
   child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text))
   const [code] = await once(child, 'close')
   if (code === 0) return output.trim()
-  throw new OperationalError({ code: 'notBuilt' }, `tools/build-kubernetes ${level} failed; see stderr for details`)
+  throw new OperationalError(
+    { code: 'notBuilt' },
+    `tools/third-party/build-kubernetes ${level} failed; see stderr for details`,
+  )
 }

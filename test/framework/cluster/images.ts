@@ -6,8 +6,8 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { OperationalError } from '../../../src/lib/errors.ts'
-import { getHostArchitecture, IMAGE_NAMES } from '../../../tools/images.ts'
-import { computeDigest, createReproducibleTar } from '../../../tools/oci-layout.ts'
+import { getHostArchitecture, IMAGE_NAMES } from '../../../tools/build/images.ts'
+import { computeDigest, createReproducibleTar } from '../../../tools/release/oci-layout.ts'
 import { run } from '../netns/run-command.ts'
 
 export type ImageNotBuiltError = OperationalError<{ code: 'notBuilt' }>

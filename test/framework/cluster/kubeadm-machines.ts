@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, delimiter, dirname, join } from 'node:path'
-import { ensureHelmBinary } from '../../../tools/render-chart.ts'
+import { ensureHelmBinary } from '../../../tools/generate/render-chart.ts'
 import { ensureKubernetesBinaries } from '../apiserver/kubernetes-binaries.ts'
 import type { NetnsHost } from '../netns/netns-host.ts'
 import { run, SEARCH_PATH } from '../netns/run-command.ts'

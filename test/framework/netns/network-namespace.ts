@@ -12,7 +12,7 @@ const ROOT = join(import.meta.dirname, '../../..')
 
 /** Builds the native addon and the C test programs unless they are up to date. */
 export function buildNativePrograms(): void {
-  for (const script of ['tools/build-native', 'tools/build-test-programs'])
+  for (const script of ['tools/build/build-native', 'tools/test/build-test-programs'])
     execFileSync(join(ROOT, script), { stdio: ['ignore', 'ignore', 'inherit'] })
 }
 

@@ -20,20 +20,23 @@ exec setpriv --bounding-set -all,+net_raw --inh-caps -all,+net_raw "$@"`
 
 const REQUIREMENTS: readonly SandboxRequirement[] = [
   { files: 'integration/contract/accept-rate-limit.test.ts', wrapper: ['sh', '-ec', AS_SPEAKER, 'sh'] },
-  { files: 'integration/{apiserver/*,netns/address-in-use.*}', prepare: () => build('tools/build-kubernetes api') },
+  {
+    files: 'integration/{apiserver/*,netns/address-in-use.*}',
+    prepare: () => build('tools/third-party/build-kubernetes api'),
+  },
   {
     files: 'integration/apiserver/gateways.*',
-    prepare: () => (process.env['GATEWAY_API_DEFINITIONS'] = build('tools/build-gateway-api')),
+    prepare: () => (process.env['GATEWAY_API_DEFINITIONS'] = build('tools/third-party/build-gateway-api')),
   },
   {
     files: 'integration/apiserver/{auto-forwarding.*,load-balancing.*,connection-retry*}',
-    prepare: () => build('tools/build-kubernetes node'),
+    prepare: () => build('tools/third-party/build-kubernetes node'),
   },
-  { files: 'integration/interop/fleet-dns.*', prepare: () => build('tools/build-coredns') },
-  { files: '{e2e,matrix}/*', prepare: () => build('tools/build-kubernetes node') },
+  { files: 'integration/interop/fleet-dns.*', prepare: () => build('tools/third-party/build-coredns') },
+  { files: '{e2e,matrix}/*', prepare: () => build('tools/third-party/build-kubernetes node') },
   {
     files: '{e2e,matrix}/!(api-failover.*|guides.*)',
-    prepare: () => build('tools/build-helm'),
+    prepare: () => build('tools/third-party/build-helm'),
   },
   {
     files: '{e2e/!(api-failover.*|guides.*),matrix/@(lifecycle|rolling-updates).*}',
@@ -41,12 +44,12 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
   },
   { files: '{e2e/guides.*,matrix/doc-pages.*}', prepare: () => build('make image-debug') },
   { files: 'e2e/healthy-cluster.*', prepare: () => build('make build') },
-  { files: 'e2e/kubeadm.*', prepare: () => build('tools/build-kubernetes kubeadm') },
-  { files: 'matrix/platforms/*', prepare: () => build('tools/build-kubernetes api') },
-  { files: 'matrix/platforms/network-policies.*', prepare: () => build('tools/build-helm') },
+  { files: 'e2e/kubeadm.*', prepare: () => build('tools/third-party/build-kubernetes kubeadm') },
+  { files: 'matrix/platforms/*', prepare: () => build('tools/third-party/build-kubernetes api') },
+  { files: 'matrix/platforms/network-policies.*', prepare: () => build('tools/third-party/build-helm') },
   {
     files: 'matrix/platforms/kubelets.*',
-    prepare: () => build('tools/build-kubernetes node && tools/build-helm && make image'),
+    prepare: () => build('tools/third-party/build-kubernetes node && tools/third-party/build-helm && make image'),
   },
   { files: 'matrix/quickstart.*', prepare: () => import('../../matrix/prepare-quickstart.ts') },
   { files: 'matrix/release.*', prepare: () => import('../../matrix/prepare-release.ts') },

@@ -2,7 +2,7 @@
 /** Tests which targets Prometheus scrapes with the ServiceMonitors and scrape configurations of the guides. */
 import { suite, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
-import { renderChart } from '../../../tools/render-chart.ts'
+import { renderChart } from '../../../tools/generate/render-chart.ts'
 import { readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'

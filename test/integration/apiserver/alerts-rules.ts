@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { parse, parseAllDocuments } from 'yaml'
 import { getNestedList, getNestedString, isRecord } from '../../../src/lib/unstructured.ts'
-import { renderChart } from '../../../tools/render-chart.ts'
+import { renderChart } from '../../../tools/generate/render-chart.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { readGuideBlock } from './guide-text.ts'
 

@@ -97,7 +97,7 @@ describe('the controller and its informers withstand API server outages and 30 s
   test('30 s of Service churn cause no resource growth and no duplicate or lost address', async (context) => {
     const env = { ...process.env, SOAK_SECONDS: '30' }
     const command = [process.execPath, join(SOAK, 'soak.ts')]
-    const { stdout } = await promisify(execFile)(join(SOAK, 'alone'), command, { env }).catch((error: unknown) =>
+    const { stdout } = await promisify(execFile)(join(SOAK, 'run-in-netns'), command, { env }).catch((error: unknown) =>
       assert.fail(`${String(getNestedField(error, 'stdout'))}${String(getNestedField(error, 'stderr'))}`),
     )
     for (const line of stdout.trimEnd().split('\n')) context.diagnostic(line)

@@ -8,7 +8,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { after, before, test } from 'node:test'
 import { getNestedField, getNestedList } from '../../../src/lib/unstructured.ts'
-import { renderChart } from '../../../tools/render-chart.ts'
+import { renderChart } from '../../../tools/generate/render-chart.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { applyCrds, applyManifests, readManifests } from '../../framework/apiserver/apply-manifests.ts'
 import {

@@ -14,7 +14,7 @@ import { createScratchDirectory } from '../../framework/apiserver/scratch-direct
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { SEARCH_PATH } from '../../framework/netns/run-command.ts'
 
-const BUILD = join(import.meta.dirname, '../../../tools/build-external-dns')
+const BUILD = join(import.meta.dirname, '../../../tools/third-party/build-external-dns')
 const ZONE = 'example.com'
 const KEY = 'external-dns'
 /** BIND listens only on addresses that are assigned to an interface. */

@@ -20,7 +20,7 @@ import { probeAddressOwners } from '../../../src/features/l2-probe/cli/address-o
 import { systemClock } from '../../../src/lib/clock.ts'
 import { getNestedField, getNestedString } from '../../../src/lib/unstructured.ts'
 import { createSelfSignedCertificate } from '../../../src/server/serving-certificate.ts'
-import { buildWebUi } from '../../../tools/build-ui.ts'
+import { buildWebUi } from '../../../tools/build/build-ui.ts'
 import { applyManifests, readInstallManifests } from '../../framework/apiserver/apply-manifests.ts'
 import { writeKubeconfig } from '../../framework/apiserver/credentials.ts'
 import { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'

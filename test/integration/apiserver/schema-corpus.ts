@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
 import { type FieldPath, findSchemaAtPath, type StructuralSchema } from '../../../src/manifests/prune-and-default.ts'
-import { type CrdVersion, readCrds } from '../../../tools/read-crds.ts'
+import { type CrdVersion, readCrds } from '../../../tools/generate/read-crds.ts'
 
 export type SchemaCase = Readonly<{ name: string; object: Readonly<Record<string, unknown>> }>
 

@@ -12,7 +12,7 @@ import { SimNetwork } from '../../framework/fake/network.ts'
 import { SuspendableClock } from '../../framework/fake/suspendable-clock.ts'
 import { type BfdFastPathFixture, defineBfdFastPathTests } from './bfd-fast-path-suite.ts'
 
-execFileSync(join(import.meta.dirname, '../../../tools/build-native'))
+execFileSync(join(import.meta.dirname, '../../../tools/build/build-native'))
 
 const TIMEOUT_MS = 10_000
 

@@ -15,7 +15,7 @@ import { decodeHex } from '../../../src/net/mac-and-hex.ts'
 import { startBfdFastPath } from '../../../src/os/bfd-fast-path.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
 
-execFileSync(join(import.meta.dirname, '../../../tools/build-native'))
+execFileSync(join(import.meta.dirname, '../../../tools/build/build-native'))
 
 const PEER_SCRIPT = join(import.meta.dirname, 'bfd-mesh-peer-process.ts')
 const KEY = '00112233'

@@ -118,7 +118,9 @@ test("a recursive resolver follows the delegation to the fleet's DNS server", as
 })
 
 test('CoreDNS resolves the zone with the server block that `metallb fleet dns` prints', async () => {
-  const printed = execFileSync(join(import.meta.dirname, '../../../tools/build-coredns'), { encoding: 'utf8' })
+  const printed = execFileSync(join(import.meta.dirname, '../../../tools/third-party/build-coredns'), {
+    encoding: 'utf8',
+  })
   const file = join(fixture.directory, 'Corefile')
   writeFileSync(file, formatCoreDnsForwardBlock(ZONE, DNS_CONFIG, 'a').replace(':53 {', ':5353 {'))
   const command = ['setpriv', '--pdeathsig', 'KILL', printed.trimEnd(), '-conf', file]

@@ -16,7 +16,7 @@ const MAX_RUNS_PER_ATTEMPT = 4
 
 /** Makes modprobe fail for the aliases that match a shell pattern, and returns a function that counts these runs. */
 function hideModules(pattern: string): () => number {
-  // The kernel runs it in the initramfs of tools/other-kernel, where this file system is /host.
+  // The kernel runs it in the initramfs of tools/test/run-in-qemu, where this file system is /host.
   const script = `#!/busybox sh\ncase $3 in ${pattern}) echo >>/host/run/failures; exit 1 ;; esac\nexec /modprobe "$@"\n`
   writeFileSync('/run/modprobe', script, { mode: 0o755 })
   writeFileSync('/run/failures', '')

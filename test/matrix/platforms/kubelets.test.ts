@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs check-cluster.ts, the script of the hosted jobs (tools/hosted-platform), against the local cluster with kubelets. */
+/**
+ * Runs check-cluster.ts, the script of the hosted jobs (tools/test/hosted-platform), against the local cluster with
+ * kubelets.
+ */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { ensureHelmBinary } from '../../../tools/render-chart.ts'
+import { ensureHelmBinary } from '../../../tools/generate/render-chart.ts'
 import { buildE2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { runKubectl } from '../../framework/cluster/e2e-fixture.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'

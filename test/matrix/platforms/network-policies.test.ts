@@ -7,7 +7,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
-import { renderChart } from '../../../tools/render-chart.ts'
+import { renderChart } from '../../../tools/generate/render-chart.ts'
 import {
   CLIENT_IP,
   CONTROLLER_POD_IP,

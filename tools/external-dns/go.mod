@@ -1,7 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-// ExternalDNS, which tests of names need. go.sum locks it, and its own go.sum locks what it needs.
-module metallb-ts/tools/external-dns
-
-go 1.26.6
-
-require sigs.k8s.io/external-dns v0.22.0

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Generates docs/configuration.md: the user-settable fields with their CRD descriptions, and examples from
+ * docs/configuration.yaml.
+ */
+import { parse, stringify } from 'yaml'
+import { isRecord } from '../../src/lib/unstructured.ts'
+import type { FieldPath, StructuralSchema } from '../../src/manifests/prune-and-default.ts'
+import {
+  REFERENCE_INTRODUCTION,
+  SERVICE_AND_NODE_SECTIONS,
+  SERVICE_ANNOTATION_DOCS,
+} from './configuration-reference-text.ts'
+import { type CrdVersion, isLabelSelector } from './read-crds.ts'
+
+/** Kinds that users create, in the order in which they typically need them. */
+const KINDS = [
+  'IPAddressPool',
+  'L2Advertisement',
+  'BGPAdvertisement',
+  'BGPPeer',
+  'BFDProfile',
+  'Community',
+  'AddressReservation',
+  'GlobalService',
+]
+
+/** One YAML document of the examples file. `title` is its leading comment. */
+type Example = Readonly<{ title: string; text: string; value: unknown; kind: string }>
+
+/** Renders docs/configuration.md. `examples` is the content of docs/configuration.yaml. */
+export function emitConfigurationReference(crds: readonly CrdVersion[], examples: string): string {
+  const parsedExamples = parseExamples(examples)
+  const sections = KINDS.map((kind) => {
+    const crd = crds.find((candidate) => candidate.kind === kind && candidate.storage)
+    if (!crd) throw new Error(`no CRD found for kind ${kind}`)
+    return renderKindSection(crd, parsedExamples)
+  })
+  const services = parsedExamples.filter(({ kind }) => kind === 'Service')
+  return [REFERENCE_INTRODUCTION, ...sections, renderServiceSection(services)].join('\n')
+}
+
+/** Parses the documents of the examples file, except the first, which is the file header. */
+function parseExamples(file: string): readonly Example[] {
+  let last = ''
+  return file
+    .split(/^---\n/m)
+    .slice(1)
+    .map((document) => {
+      const [, comment = '', text = ''] = /^((?:#.*\n)*)([\s\S]*)$/.exec(document) ?? []
+      const value: unknown = parse(text)
+      const kind = isRecord(value) && typeof value['kind'] === 'string' ? value['kind'] : ''
+      // A Secret is shown with the preceding object, which references it.
+      last = kind === 'Secret' ? last : kind
+      return { title: comment.replaceAll(/^# ?/gm, '').trimEnd(), text, value, kind: last }
+    })
+}
+
+function renderKindSection({ kind, schema }: CrdVersion, examples: readonly Example[]): string {
+  const kindExamples = examples.filter((example) => example.kind === kind)
+  const spec = schema.properties?.['spec']
+  const rows = listFields(spec, []).map(({ path, field }) => {
+    const { description, defaultText } = splitDefault(field.description ?? '')
+    const example = kindExamples
+      .map(({ value }) => getValueAtPath(value, ['spec', ...path]))
+      .find((value) => value !== undefined)
+    const shown = listFields(field, path).length > 0 ? 'see below' : formatInlineYaml(example)
+    return `| \`${formatFieldPath(path)}\` | ${markCodeSpans(description)} | ${markCodeSpans(defaultText)} | ${shown} |`
+  })
+  return [`## ${kind}`, schema.description, ...kindExamples.map(renderExample), renderFieldTable(rows)].join('\n\n')
+}
+
+const renderFieldTable = (rows: readonly string[]) =>
+  `| field of \`spec\` | meaning | default | example |\n|---|---|---|---|\n${rows.join('\n')}\n`
+
+const renderExample = ({ title, text }: Example) => `${title === '' ? '' : `${title}\n\n`}\`\`\`yaml\n${text}\`\`\``
+
+type Field = Readonly<{ path: FieldPath; field: StructuralSchema }>
+
+/** Returns all fields under a schema, except those of label selectors, which are documented once. */
+function listFields(schema: StructuralSchema | undefined, path: FieldPath): readonly Field[] {
+  if (!schema || isLabelSelector(schema)) return []
+  if (schema.items) return listFields(schema.items, [...path, 0])
+  return Object.entries(schema.properties ?? {}).flatMap(([name, field]) => {
+    const entry = { path: [...path, name], field }
+    return [entry, ...listFields(field, entry.path)]
+  })
+}
+
+/** Formats a field path, for example `preferredNodeSelectors[].weight`. */
+function formatFieldPath(path: FieldPath): string {
+  return path
+    .map((part) => (typeof part === 'number' ? '[]' : `.${part}`))
+    .join('')
+    .slice(1)
+}
+
+/** Returns the value at a path, or undefined if there is none. */
+function getValueAtPath(value: unknown, path: FieldPath): unknown {
+  return path.reduce<unknown>((at, part) => {
+    if (typeof part === 'number') return Array.isArray(at) ? at[part] : undefined
+    return isRecord(at) ? at[part] : undefined
+  }, value)
+}
+
+/** Formats a value as single-line YAML in a code span. */
+function formatInlineYaml(value: unknown): string {
+  if (value === undefined) return '–'
+  return `\`${stringify(value, { collectionStyle: 'flow', flowCollectionPadding: false, lineWidth: 0 }).trimEnd()}\``
+}
+
+/** Wraps the field names and flags in a description in code spans. */
+const markCodeSpans = (text: string) => text.replaceAll(/(?<!\S)(?:--[a-z-]+|[a-z]+[A-Z]\w+)/g, '`$&`')
+
+/** Splits off the trailing `Default: …` that descriptions of optional fields include for `kubectl explain`. */
+function splitDefault(description: string): Readonly<{ description: string; defaultText: string }> {
+  const [, meaning = description, initial = '*required*'] = /^(.*?) ?Default: (.*?)\.?$/.exec(description) ?? []
+  return { description: meaning, defaultText: initial }
+}
+
+function renderServiceSection(examples: readonly Example[]): string {
+  const rows = Object.entries(SERVICE_ANNOTATION_DOCS).map(([name, { description, defaultText }]) => {
+    const key = `metallb.io/${name}`
+    const example = examples.map(({ value }) => getValueAtPath(value, ['metadata', 'annotations', key])).find(Boolean)
+    return `| \`${key}\` | ${description} | ${defaultText} | ${formatInlineYaml(example)} |`
+  })
+  const table = `| annotation | meaning | without it | example |\n|---|---|---|---|\n${rows.join('\n')}`
+  return ['## Service', table, ...examples.map(renderExample), SERVICE_AND_NODE_SECTIONS].join('\n\n')
+}
