@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests the translation of structural schemas for ajv, and of ajv's errors into violations. The independent reference
- * for the CRDs is the API server, in test/integration/apiserver/schema.long.test.ts and check-parity.test.ts.
+ * for the CRDs is the API server, in test/integration/apiserver/cli/schema.long.test.ts and check-parity.test.ts.
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

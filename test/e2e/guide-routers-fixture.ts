@@ -17,7 +17,7 @@ import { addHosts } from '../framework/netns/bridge-network.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { readFileIfExists } from '../framework/netns/read-file-if-exists.ts'
 import { BirdRouter } from '../framework/routers/bird.ts'
-import { readGuideBlock, selectYamlDocuments } from '../integration/apiserver/guide-text.ts'
+import { readGuideBlock, selectYamlDocuments } from '../integration/apiserver/guides/guide-text.ts'
 import { applyYaml, METALLB_NAMESPACE_ARGS } from './guide-cluster-fixture.ts'
 import { BIRD_ECMP_CONFIG, buildRouterHostPlan } from './router-hosts.ts'
 

@@ -22,8 +22,8 @@ import {
 import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import type { BirdRouter } from '../framework/routers/bird.ts'
-import { createFakeSleep } from '../integration/apiserver/guide-fake-sleep.ts'
-import { readGuideBlock, replaceOrFail } from '../integration/apiserver/guide-text.ts'
+import { createFakeSleep } from '../integration/apiserver/guides/guide-fake-sleep.ts'
+import { readGuideBlock, replaceOrFail } from '../integration/apiserver/guides/guide-text.ts'
 import { ArpProber } from '../integration/netns/arp-prober.ts'
 import {
   applyYaml,

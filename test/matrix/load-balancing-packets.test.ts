@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests load balancing with ICMP errors, fragments and forged segments on the cluster of
- * test/integration/apiserver/load-balancing.long.test.ts, so that the conntrack rules of kube-proxy take part.
+ * test/integration/apiserver/load-balancing/load-balancing.long.test.ts, so that the conntrack rules of kube-proxy take
+ * part.
  */
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Continues test/integration/apiserver/load-balancing.long.test.ts with more failures, nodes that cannot take part,
- * Services with one bucket, and the other features of the nftables agent.
+ * Continues test/integration/apiserver/load-balancing/load-balancing.long.test.ts with more failures, nodes that cannot
+ * take part, Services with one bucket, and the other features of the nftables agent.
  */
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'

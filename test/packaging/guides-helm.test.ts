@@ -15,7 +15,7 @@ import { getNestedString } from '../../src/lib/unstructured.ts'
 import { CHART_DIRECTORY, ensureHelmBinary, renderChart } from '../../tools/generate/render-chart.ts'
 import { packChart, renderRepositoryIndex } from '../../tools/release/chart-package.ts'
 import { run } from '../framework/netns/run-command.ts'
-import { readGuideBlock } from '../integration/apiserver/guide-text.ts'
+import { readGuideBlock } from '../integration/apiserver/guides/guide-text.ts'
 
 test('0.1, 2.2, 4.4: helm repo add, update and template work with the released chart repository', async (t) => {
   const chart = packChart(CHART_DIRECTORY, 'registry.example.org', [])

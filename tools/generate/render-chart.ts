@@ -45,7 +45,7 @@ const EXAMPLES: readonly [name: string, file: string, ...path: string[]][] = [
   ['prometheus-operator', 'examples/helm/prometheus-operator.yaml'],
   ['argo-cd', 'examples/helm/argo-cd.yaml', 'spec', 'source', 'helm', 'valuesObject'],
   ['flux', 'examples/helm/flux.yaml', 'spec', 'values'],
-  ['enterprise', 'test/integration/apiserver/guides/4.3-values.yaml'],
+  ['enterprise', 'test/integration/apiserver/guides/blocks/4.3-values.yaml'],
   ['metallb', 'test/packaging/metallb-values.yaml'],
 ]
 

@@ -33,7 +33,7 @@ import {
   UPLINK_ROUTER_CONFIGS,
 } from '../../framework/netns/uplink-router-config.ts'
 import { waitForNextHops } from '../../framework/netns/wait-for-bgp.ts'
-import { waitForAddress } from '../../integration/apiserver/controller-fixture.ts'
+import { waitForAddress } from '../../integration/apiserver/controller/controller-fixture.ts'
 import { ArpProber } from '../../integration/netns/arp-prober.ts'
 
 export const NODES = ['node-1', 'node-2', 'node-3'] as const

@@ -21,15 +21,15 @@ exec setpriv --bounding-set -all,+net_raw --inh-caps -all,+net_raw "$@"`
 const REQUIREMENTS: readonly SandboxRequirement[] = [
   { files: 'integration/contract/accept-rate-limit.test.ts', wrapper: ['sh', '-ec', AS_SPEAKER, 'sh'] },
   {
-    files: 'integration/{apiserver/*,netns/address-in-use.*}',
+    files: 'integration/{apiserver/**,netns/address-in-use.*}',
     prepare: () => build('tools/third-party/build-kubernetes api'),
   },
   {
-    files: 'integration/apiserver/gateways.*',
+    files: 'integration/apiserver/guides/gateways.*',
     prepare: () => (process.env['GATEWAY_API_DEFINITIONS'] = build('tools/third-party/build-gateway-api')),
   },
   {
-    files: 'integration/apiserver/{auto-forwarding.*,load-balancing.*,connection-retry*}',
+    files: 'integration/apiserver/load-balancing/*',
     prepare: () => build('tools/third-party/build-kubernetes node'),
   },
   { files: 'integration/interop/fleet-dns.*', prepare: () => build('tools/third-party/build-coredns') },

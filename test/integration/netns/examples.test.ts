@@ -207,7 +207,7 @@ test('every example directory is covered by a test', () => {
   covered.add('helm') // test/packaging/chart.test.ts renders these values and installations.
   covered.add('istio') // test/golden/guide-outputs.test.ts compares its weights.
   covered.add('monitoring') // manifests.test.ts and promtool.test.ts of the API server tests use it.
-  covered.add('failover-test') // test/integration/apiserver/live-api.long.test.ts runs it.
+  covered.add('failover-test') // test/integration/apiserver/cli/live-api.long.test.ts runs it.
   assert.deepEqual([...covered].toSorted(), directories.map(({ name }) => name).toSorted())
 })
 

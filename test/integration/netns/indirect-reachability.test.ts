@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests two speakers between which gossip port 7946 is blocked. test/integration/apiserver/gossip-port-blocked.long.test.ts
- * has the full scenario.
+ * Tests two speakers between which gossip port 7946 is blocked.
+ * test/integration/apiserver/speaker/gossip-port-blocked.long.test.ts has the full scenario.
  */
 import '../../framework/netns/enter-sandbox.ts'
 import { test } from 'node:test'

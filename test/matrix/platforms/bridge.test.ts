@@ -21,9 +21,9 @@ import {
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { NAMESPACE_FLAGS, startDefaultController } from '../../integration/apiserver/controller-fixture.ts'
-import { createControllerPod, PORTS, routeServiceTo, runCli } from '../../integration/apiserver/live-api-fixture.ts'
-import { MemberlistFixture, NODE_NAMES } from '../../integration/apiserver/speaker-memberlist-fixture.ts'
+import { createControllerPod, PORTS, routeServiceTo, runCli } from '../../integration/apiserver/cli/live-api-fixture.ts'
+import { NAMESPACE_FLAGS, startDefaultController } from '../../integration/apiserver/controller/controller-fixture.ts'
+import { MemberlistFixture, NODE_NAMES } from '../../integration/apiserver/speaker/speaker-memberlist-fixture.ts'
 
 const TIMEOUT_MS = 180_000
 const isOwnedByNode1 = (ip: string) => rankL2Candidates({ candidates: NODE_NAMES, ads: [], ip })[0] === 'node-1'

@@ -19,8 +19,8 @@ import {
 import { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { NAMESPACE_FLAGS, startDefaultController } from '../../integration/apiserver/controller-fixture.ts'
-import { MemberlistFixture, NODE_NAMES } from '../../integration/apiserver/speaker-memberlist-fixture.ts'
+import { NAMESPACE_FLAGS, startDefaultController } from '../../integration/apiserver/controller/controller-fixture.ts'
+import { MemberlistFixture, NODE_NAMES } from '../../integration/apiserver/speaker/speaker-memberlist-fixture.ts'
 
 /** Port 80 of `address` leads to port 8080 of the Pod, which has the label `app: NAME` and also listens on port 80. */
 export type TestService = Readonly<{ name: string; address: string; podIp: string; policy: 'Cluster' | 'Local' }>

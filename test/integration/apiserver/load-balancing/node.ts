@@ -12,7 +12,7 @@ import { LoggedProcess } from '../../../framework/netns/logged-process.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../../framework/netns/poll.ts'
 import { AGENT_BINARY, buildNetnsCommand } from '../../netns/conn-forwarding-fixture.ts'
-import { buildSpeakerPod, SPEAKER_LABEL_SELECTOR } from '../speaker-memberlist-fixture.ts'
+import { buildSpeakerPod, SPEAKER_LABEL_SELECTOR } from '../speaker/speaker-memberlist-fixture.ts'
 import { formatAddresses, formatNodeAddresses, POD_CIDRS, POD_NUMBERS, runIn } from './network.ts'
 
 export const PROXY_MODE = process.env['METALLB_PROXY_MODE'] ?? 'nftables'

@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Defines the failure scenarios that should raise an alert, and the alerts that each one fires. */
+import { forEachConcurrently } from '../../../framework/apiserver/apply-manifests.ts'
+import { buildMetallbObject } from '../../../framework/apiserver/object-builders.ts'
+import { SERVICES_PATH } from '../controller/controller-fixture.ts'
+import { waitForBgpSessions } from '../routers/routers-assertions.ts'
+import { type HostName, NODE_NAMES } from '../routers/routers-fixture.ts'
+import type { AlertsFixture } from './alerts-fixture.ts'
+import type { RuleSetName } from './alerts-rules.ts'
+
+const AVAILABLE = 'kube_deployment_status_replicas_available{deployment="controller",namespace="metallb-system"}'
+const UNAVAILABLE = 'kube_daemonset_status_number_unavailable{daemonset="speaker",namespace="metallb-system"}'
+
+/** Values that kube-state-metrics reports for a healthy installation. */
+export const HEALTHY_KUBE_STATE_METRICS = {
+  'kube_deployment_spec_replicas{deployment="controller",namespace="metallb-system"}': 3,
+  [AVAILABLE]: 3,
+  [UNAVAILABLE]: 0,
+} as const
+
+export type FailureScenario = Readonly<{
+  /** Injects the failure. Resolves with a function that repairs it. */
+  inject: () => Promise<() => Promise<unknown>>
+  /** PromQL expression that has a value while the failure is active. */
+  observedExpr: string
+  /** Number of scrape targets that are up during the failure. Defaults to all four. */
+  targets?: number
+  /** Simulated duration of the failure in minutes. */
+  minutes: number
+  /** The complete list of alerts, per rule set, that are firing at the end of the failure. */
+  fires: Readonly<Partial<Record<RuleSetName, readonly string[]>>>
+  /** Values that kube-state-metrics reports during the failure. */
+  kubeStateMetrics?: Readonly<Partial<Record<keyof typeof HEALTHY_KUBE_STATE_METRICS, number>>>
+}>
+
+type Repair = () => Promise<unknown>
+
+export function buildFailureScenarios(fixture: AlertsFixture): Readonly<Record<string, FailureScenario>> {
+  return { ...buildSessionFailures(fixture), ...buildComponentFailures(fixture), ...buildServiceFailures(fixture) }
+}
+
+function buildSessionFailures(fixture: AlertsFixture): Readonly<Record<string, FailureScenario>> {
+  const { routers } = fixture
+  return {
+    'alerts when a router stops': {
+      inject: async () => {
+        await routers.stopRouter('router-1')
+        return async () => await fixture.startRouter('router-1')
+      },
+      observedExpr: 'sum(metallb_bgp_session_up) == 3 and sum(metallb_bfd_session_up) == 3',
+      minutes: 5,
+      fires: {
+        chart: ['MetalLBBGPSessionDown', 'MetalLBBFDSessionDown'],
+        availability: ['MetalLBBGPSessionDown', 'MetalLBBFDSessionDown'],
+        enterprise: ['MetalLBBGPSessionDown'],
+        clusters: ['MetalLBNoActiveEndpoints'],
+      },
+    },
+    'alerts when BFD packets are lost between a node and a router': {
+      inject: async () =>
+        await dropPackets(fixture, 'router-1', `ip saddr ${routers.getAddress('node-1')} udp dport 3784`),
+      // The BGP session goes down with the BFD session, and is then re-established without BFD.
+      observedExpr: 'sum(metallb_bfd_session_up) == 5 and sum(metallb_bgp_session_up) == 6',
+      minutes: 5,
+      fires: { chart: ['MetalLBBFDSessionDown'], availability: ['MetalLBBFDSessionDown'] },
+    },
+    'alerts when BGP sessions flap three times': {
+      inject: async () => {
+        for (let time = 0; time < 3; time++) {
+          await routers.router('router-2').runCommand('clear bgp *')
+          await waitForBgpSessions(routers, { 'router-2': NODE_NAMES })
+        }
+        return async () => {}
+      },
+      observedExpr: 'sum(metallb_bgp_session_up) == 6',
+      minutes: 2,
+      fires: { chart: ['MetalLBBGPSessionFlapping'] },
+    },
+  }
+}
+
+function buildComponentFailures(fixture: AlertsFixture): Readonly<Record<string, FailureScenario>> {
+  const { routers } = fixture
+  return {
+    'alerts when a speaker dies': {
+      inject: async () => {
+        await routers.speaker('node-3').kill()
+        return async () => await fixture.startSpeaker('node-3')
+      },
+      observedExpr: 'sum(metallb_bgp_session_up) == 4',
+      targets: 3,
+      minutes: 5,
+      fires: {
+        chart: ['MetalLBSpeakerDown'],
+        availability: ['MetalLBSpeakerDown'],
+        enterprise: ['MetalLBSpeakerDown'],
+        clusters: ['MetalLBClusterDown'],
+      },
+      kubeStateMetrics: { [UNAVAILABLE]: 1 },
+    },
+    'alerts when a speaker is partitioned from the memberlist': {
+      inject: async () => {
+        const others = ['node-1', 'node-2'] as const
+        const addresses = others.map((node) => routers.host(node).config.address)
+        return await dropPackets(fixture, 'node-3', `ip saddr { ${addresses.join(', ')} }`)
+      },
+      observedExpr: 'min(metallb_speaker_memberlist_members) == 1',
+      minutes: 5,
+      fires: { chart: ['MetalLBSpeakerNotInMemberlist'] },
+    },
+    'alerts when no controller is running': {
+      inject: async () => {
+        await fixture.controller.stop()
+        return async () => await fixture.startController()
+      },
+      observedExpr: 'sum(metallb_bgp_session_up) == 6',
+      targets: 3,
+      minutes: 5,
+      fires: {
+        chart: ['MetalLBControllerDown'],
+        availability: ['MetalLBControllerDown', 'MetalLBControllerCritical'],
+        enterprise: ['MetalLBControllerDown'],
+        clusters: ['MetalLBClusterDown'],
+      },
+      kubeStateMetrics: { [AVAILABLE]: 0 },
+    },
+  }
+}
+
+function buildServiceFailures(fixture: AlertsFixture): Readonly<Record<string, FailureScenario>> {
+  const { cluster } = fixture.routers
+  const create = (poolName: string, count: number) => async (): Promise<Repair> => {
+    const names = Array.from({ length: count }, (_, at) => `${poolName}-${at}`)
+    await forEachConcurrently(names, 8, async (name) => await fixture.createService(name, poolName))
+    return async () =>
+      await forEachConcurrently(
+        names,
+        8,
+        async (name) => void (await cluster.client.request('DELETE', `${SERVICES_PATH}/${name}`)),
+      )
+  }
+  return {
+    'alerts when a pool is exhausted': {
+      inject: create('small', 4),
+      observedExpr: 'metallb_allocator_addresses_in_use_total == metallb_allocator_addresses_total',
+      minutes: 10,
+      fires: {
+        chart: [
+          'MetalLBAddressPoolExhausted',
+          ...[75, 85, 95].map((percent) => `MetalLBAddressPoolUsage${percent}Percent`),
+        ],
+        availability: ['MetalLBPoolExhaustion'],
+        enterprise: ['MetalLBIPPoolExhausted'],
+        clusters: ['MetalLBIPPoolExhausted'],
+      },
+    },
+    'alerts when a BGPPeer references a missing BFD profile': {
+      inject: async () => {
+        const peer = { myASN: 64_512, peerASN: 64_501, peerAddress: '192.168.1.3', bfdProfile: 'missing' }
+        await cluster.client.apply(buildMetallbObject('BGPPeer', 'invalid', peer, 'v1beta2'))
+        return async () => await cluster.kubectl('delete', 'bgppeer', 'invalid', '-n', 'metallb-system')
+      },
+      observedExpr: 'sum(metallb_k8s_client_config_stale_bool) == 4',
+      minutes: 2,
+      fires: { chart: ['MetalLBStaleConfig'] },
+    },
+    'alerts when no advertisement selects the pool of a Service': {
+      inject: create('unadvertised', 1),
+      observedExpr: 'sum(metallb_services_unannounced) == 1',
+      minutes: 5,
+      fires: { chart: ['MetalLBServiceNotAnnounced'] },
+    },
+    'alerts when an external host claims the address of a Service': {
+      inject: async () => {
+        const claiming = [
+          'arping',
+          '-i',
+          'eth0',
+          '-W',
+          '0.5',
+          '-S',
+          await cluster.waitForAddress('local'),
+          '192.168.1.1',
+        ]
+        const externalHost = fixture.routers.host('client').spawn(claiming, 'pipe')
+        return async () => externalHost.kill()
+      },
+      observedExpr: 'sum(metallb_layer2_conflicts_total) > 0',
+      minutes: 1,
+      fires: { chart: ['MetalLBAddressConflict'] },
+    },
+  }
+}
+
+/** Makes a host drop incoming packets that match an nftables rule. Returns a function that removes the rule. */
+async function dropPackets({ routers }: AlertsFixture, host: HostName, rule: string): Promise<Repair> {
+  const table = `table inet lost {
+    chain input { type filter hook input priority 0; ${rule} drop; }
+  }
+`
+  await routers.host(host).run(['nft', '-f', '-'], table)
+  return async () => await routers.host(host).run(['nft', 'delete', 'table', 'inet', 'lost'])
+}

@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests the web UI in a real browser with data from a real API server and controller.
+ * Screenshots are saved in build/test/page/;
+ * review them after every change to the UI, and copy laptop.png to docs/images/page.png.
+ */
+import assert from 'node:assert/strict'
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { createServer, request } from 'node:http'
+import { createRequire } from 'node:module'
+import { dirname, join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { text } from 'node:stream/consumers'
+import { after, before, test } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { type Browser, chromium, type Page } from 'playwright-core'
+import { protectWithSecretPath } from '../../../../src/cli/live/serve-ui.ts'
+import { ROLLOUT_GRACE_MS } from '../../../../src/diagnostics/rollout.ts'
+import { systemClock } from '../../../../src/lib/clock.ts'
+import { asRecord } from '../../../../src/lib/unstructured.ts'
+import { buildJsonResponse, createRequestListener } from '../../../../src/server/http-response.ts'
+import { createUiHandler } from '../../../../src/server/ui-handler.ts'
+import { buildWebUi } from '../../../../tools/build/build-ui.ts'
+import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
+import { LAUNCHER, type MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
+import { buildService } from '../../../framework/apiserver/object-builders.ts'
+import { normalizeCpuMs } from '../../../fuzz/cpu-budget.ts'
+import { NAMESPACE_FLAGS, startController, waitForAddress } from '../controller/controller-fixture.ts'
+import { configureUiCluster, createAnnouncedServices, writeSpeakerConditions, XSS_PAYLOAD } from './ui-fixture.ts'
+
+const PORT = 17_480
+const SCREENSHOT_DIRECTORY = join(import.meta.dirname, '../../../../build/test/page')
+const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
+const VIEWPORTS = [
+  { name: 'phone', width: 360, height: 780, colorScheme: 'light' },
+  { name: 'laptop', width: 1280, height: 900, colorScheme: 'light' },
+  { name: 'dark', width: 1280, height: 900, colorScheme: 'dark' },
+  { name: 'wall', width: 3840, height: 2160, colorScheme: 'light' },
+] as const
+let server: ApiServer
+let controller: MetallbProcess | undefined
+let browser: Browser
+let ui: ChildProcess | undefined
+/** The URL that `ui` has printed, with its secret path. */
+let uiUrl: string
+
+before(async () => {
+  const path = await buildWebUi()
+  assert.ok(readFileSync(path).length < 60_000)
+  mkdirSync(SCREENSHOT_DIRECTORY, { recursive: true })
+  server = await startApiServer()
+  await configureUiCluster(server)
+  controller = startController(server.createKubeconfig('controller'), NAMESPACE_FLAGS)
+  await controller.waitForLog('leading')
+  await createAnnouncedServices(server)
+  const child = spawn(LAUNCHER, ['ui', '--no-browser', `--port=${PORT}`, '--kubeconfig', server.kubeconfig])
+  ui = child
+  const { value: line = await text(child.stderr) } = await createInterface(child.stdout)[Symbol.asyncIterator]().next()
+  uiUrl = /http:\/\/127\.0\.0\.1:\d+\/\S*/.exec(line)?.[0] ?? assert.fail(line)
+  // CI runs as root, where Chromium has no sandbox.
+  browser = await chromium.launch({ executablePath: '/usr/bin/chromium', args: ['--no-sandbox'] })
+})
+after(async () => {
+  await browser?.close()
+  ui?.kill('SIGINT')
+  await controller?.stop()
+  await server?.stop()
+})
+
+type Viewport = Readonly<{ width: number; height: number; colorScheme: 'light' | 'dark' }>
+
+/** Opens the UI, and fails the test on a script error or a Content Security Policy violation. */
+async function openPage(url: string, { width, height, colorScheme }: Viewport = VIEWPORTS[1]): Promise<Page> {
+  const page = await browser.newPage({ viewport: { width, height }, colorScheme })
+  page.on('pageerror', (error) => assert.fail(error))
+  page.on('console', (message) => assert.notEqual(message.type(), 'error', message.text()))
+  await page.goto(url)
+  return page
+}
+
+test('the UI lists unhealthy Services first, and a click shows the cause and a suggested fix', async () => {
+  const page = await openPage(uiUrl)
+  const first = page.locator('#service-list a').first()
+  await first.filter({ hasText: 'default/hostile' }).waitFor()
+  await page
+    .getByRole('link', { name: /default\/late/ })
+    .first()
+    .click()
+  await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
+  assert.match(await page.locator('#answer').innerText(), /has no address.*edge[\s\S]*kubectl/)
+  await page.close()
+})
+
+test("the UI's map shows the path of the selected Service and the BGP session that is down", async () => {
+  const page = await openPage(`${uiUrl}#service/default/api`)
+  await page.locator('#map', { hasText: /tor-b\s*✕ 2 of 3 up/ }).waitFor()
+  await page.locator('#moves', { hasText: /default\/api\s*→ worker-2/ }).waitFor()
+  await page.locator('path.on').nth(1).waitFor({ state: 'attached' })
+  assert.equal(await page.locator('path.on').count(), 2)
+  assert.equal(await page.locator('path.down').count(), 1)
+  await page.close()
+})
+
+test("the UI's timeline has a time axis that starts at the oldest change", async () => {
+  const page = await openPage(uiUrl)
+  await page.locator('.axis').waitFor()
+  const ticks = await page.locator('.axis span').allInnerTexts()
+  assert.equal(ticks.length, 3)
+  assert.ok((await page.locator('.moves time').last().innerText()).endsWith(` ${ticks[0]} UTC`))
+  await page.screenshot({ path: join(SCREENSHOT_DIRECTORY, 'timeline.png'), fullPage: true })
+  await page.close()
+})
+
+test("the UI says that it cannot check a router's import policy", async () => {
+  const page = await openPage(`${uiUrl}#peer/tor-b`)
+  await page.locator('#answer li', { hasText: 'whether the router accepts the routes' }).waitFor()
+  await page.close()
+})
+
+test('the UI groups Services with the same cause into one finding, and shows the Pod state of a missing speaker', async () => {
+  const annotations = { 'metallb.io/address-pool': 'edge' }
+  for (const name of ['later', 'latest']) await server.client.create(buildService(name, {}, { annotations }))
+  const page = await openPage(uiUrl)
+  await page.locator('#answer li', { hasText: '3 Services: default/late, default/later, default/latest' }).waitFor()
+  await page.locator('#answer li', { hasText: 'ImagePullBackOff: load the image on worker-4' }).waitFor()
+  const mainText = await page.locator('main').innerText()
+  assert.equal(mainText.split('pool edge is full').length, 2)
+  await page.screenshot({ path: join(SCREENSHOT_DIRECTORY, 'findings.png') })
+  await page.close()
+})
+
+test('the UI shows ARP/NDP probe results, indirectly reachable speakers and the number of forwarded connections', async () => {
+  const relayed = 'worker-1 and worker-2 reach each other only through worker-3: open port 7946'
+  const results = [{ result: 'OK', node: 'worker-1', addresses: [await waitForAddress(server, 'web')] }]
+  await writeSpeakerConditions(server.client, 'worker-2', {
+    messages: { speakerIndirectOnly: relayed },
+    fields: { l2Probe: { ok: 1, results }, forwardedConnections: 12 },
+  })
+  const page = await openPage(uiUrl)
+  await page.locator('#answer li', { hasText: `${relayed} (speakerIndirectOnly)` }).waitFor()
+  await page.locator('#answer li', { hasText: '1 verified by ARP/NDP, 3 not verified yet' }).waitFor()
+  await page.locator('#answer li', { hasText: 'preserved on 1 of 3 nodes, 12 forwarded to another node' }).waitFor()
+  await page.locator('#service-list a.fine', { hasText: 'default/web' }).waitFor()
+  await page.locator('#service-list a.quiet', { hasText: /default\/api.*worker-2, not verified yet/ }).waitFor()
+  await page.close()
+})
+
+test('the UI shows a new Service without a reload, in the list and in the grid of its pool', async () => {
+  const page = await openPage(uiUrl)
+  await page
+    .getByRole('link', { name: /default\/web/ })
+    .first()
+    .waitFor()
+  await server.client.create(buildService('young'))
+  await page.locator('.cell[title$="default/young"]').waitFor()
+  await page
+    .getByText(/^The next free addresses are /)
+    .first()
+    .waitFor()
+  await page.getByRole('searchbox').fill('young')
+  assert.equal(await page.locator('#service-list li').count(), 1)
+  await page.close()
+})
+
+test('the UI never renders text from the cluster as HTML', async () => {
+  const page = await openPage(`${uiUrl}#service/default/hostile`)
+  await page.locator('#answer .verdict', { hasText: '<img' }).waitFor()
+  assert.ok((await page.locator('#answer').innerText()).includes(XSS_PAYLOAD.slice(0, 10)))
+  assert.equal(await page.locator('img').count(), 0)
+  assert.equal(await page.title(), 'metallb-ts')
+  await page.close()
+})
+
+test('the UI lets the keyboard select a Service and keeps the focus when the data changes', async () => {
+  const page = await openPage(uiUrl)
+  await page.locator('#service-list a').first().waitFor()
+  await page.getByRole('searchbox').focus()
+  await page.keyboard.press('Tab')
+  await page.keyboard.press('Enter')
+  await page.getByRole('heading', { name: 'Service default/hostile' }).waitFor()
+  await server.client.create(buildService('younger'))
+  await page
+    .getByRole('link', { name: /default\/younger/ })
+    .first()
+    .waitFor()
+  assert.equal(await page.evaluate("document.activeElement?.getAttribute('href')"), '#service/default/hostile')
+  await page.close()
+})
+
+for (const viewport of VIEWPORTS) {
+  test(`the UI has no horizontal overflow and no axe accessibility violations in the ${viewport.name} viewport`, async () => {
+    const page = await openPage(`${uiUrl}#service/default/late`, viewport)
+    await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
+    if (viewport.name === 'wall')
+      await page
+        .getByRole('link', { name: /default\/api/ })
+        .first()
+        .click()
+    await page.screenshot({
+      path: join(SCREENSHOT_DIRECTORY, `${viewport.name}.png`),
+      fullPage: viewport.name === 'phone',
+    })
+    assert.equal(await page.evaluate('document.documentElement.scrollWidth'), viewport.width)
+    await page.evaluate(AXE) // This runs through the debugger, to which the Content Security Policy does not apply.
+    const found = await page.evaluate('axe.run().then(({ violations }) => violations)')
+    assert.deepEqual(found, [])
+    await page.close()
+  })
+}
+
+async function sendRequest(
+  path: string,
+  headers: Readonly<Record<string, string>>,
+): Promise<[number | undefined, string]> {
+  const { promise, resolve, reject } = Promise.withResolvers<[number | undefined, string]>()
+  const outgoing = request(
+    { host: '127.0.0.1', port: PORT, path: new URL(`.${path}`, uiUrl).pathname, headers },
+    (response) => {
+      text(response).then((body) => resolve([response.statusCode, body]), reject)
+    },
+  )
+  outgoing.on('error', reject).end()
+  return await promise
+}
+
+test('the UI server rejects DNS rebinding and cross-site requests', async () => {
+  const [status] = await sendRequest('/api/v1/status', {})
+  assert.equal(status, 200)
+  assert.equal((await sendRequest('/api/v1/status', { host: `rebound.example:${PORT}` }))[0], 403)
+  assert.equal((await sendRequest('/', { 'sec-fetch-site': 'cross-site' }))[0], 403)
+  assert.equal((await sendRequest('/api/v1/state', {}))[0], 404)
+})
+
+const fetchFromCli = async (name: string) =>
+  buildJsonResponse(asRecord(await (await fetch(`${uiUrl}api/v1/${name}`)).json()))
+
+test("the UI loads its data below the CLI's secret path, to which the launch URL redirects", async (t) => {
+  const { handler, launchPath } = protectWithSecretPath(createUiHandler(fetchFromCli, systemClock))
+  const proxy = createServer(createRequestListener('a test server', handler)).listen(0, '127.0.0.1')
+  t.after(() => proxy.close().closeAllConnections())
+  await once(proxy, 'listening')
+  const page = await openPage(`http://127.0.0.1:${Number(asRecord(proxy.address())['port'])}${launchPath}`)
+  await page.locator('#service-list a', { hasText: 'default/web' }).waitFor()
+  await page.close()
+})
+
+test('the UI exports to a standalone HTML file that renders 2,000 Services within its CPU budget', async () => {
+  const path = join(dirname(server.kubeconfig), 'page.html')
+  execFileSync(LAUNCHER, ['ui', '-o', path, '--kubeconfig', server.kubeconfig])
+  const html = readFileSync(path, 'utf8')
+  const page = await openPage(`${pathToFileURL(path).href}#service/default/late`)
+  await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
+  assert.match(await page.locator('#answer').innerText(), /has no address.*edge/)
+  assert.match(await page.locator('#freshness').innerText(), /^Snapshot taken /)
+  await page.close()
+
+  const [, json = ''] = /id="data">(.*?)<\/script>/.exec(html) ?? []
+  const data: { status: { services: { service: string; addresses: string[] }[] } } = JSON.parse(json)
+  const { services } = data.status
+  const [model] = services.slice(-1)
+  assert.ok(model)
+  const more = Array.from({ length: 2000 }, (_, index) => {
+    return { ...model, service: `many/service-${index}`, addresses: [`10.9.${index >> 8}.${index & 255}`] }
+  })
+  services.push(...more)
+  writeFileSync(
+    path,
+    html.replace(json, () => JSON.stringify(data).replaceAll('<', '\\u003c')),
+  )
+  // Use the best of a few attempts, because other load on the machine slows down rendering.
+  let seconds = Number.POSITIVE_INFINITY
+  for (let tries = 0; tries < 5 && seconds >= 1; tries++) seconds = Math.min(seconds, await measureRenderSeconds(path))
+  assert.ok(seconds < 1, `${seconds} s`)
+})
+
+/** Returns the normalized CPU time in seconds that the browser needs to render the file with its 2,000 Services. */
+async function measureRenderSeconds(path: string): Promise<number> {
+  const page = await browser.newPage()
+  const session = await page.context().newCDPSession(page)
+  await session.send('Performance.enable', { timeDomain: 'threadTicks' })
+  await page.goto(pathToFileURL(path).href)
+  await page.locator('#service-list li').nth(2000).waitFor({ state: 'attached' })
+  const { metrics } = await session.send('Performance.getMetrics')
+  await page.close()
+  return normalizeCpuMs(1000 * (metrics.find(({ name }) => name === 'TaskDuration')?.value ?? Number.NaN)) / 1000
+}
+
+// This test comes late because the session is only a note while the speaker Pods of the fixture are new.
+test('the UI shows why a BGP session is down once its speaker has had time to open it', async () => {
+  const page = await openPage(uiUrl)
+  const finding = page.locator('#answer li', { hasText: 'the session with router is down' })
+  await finding.waitFor({ timeout: 2 * ROLLOUT_GRACE_MS })
+  assert.match(
+    await finding.innerText(),
+    /worker-2; BGPPeer tor-b\s+the session with router is down: .*a firewall, or another password/,
+  )
+  await page.close()
+})
+
+test('the UI reports that its command has ended, and how to reconnect', async () => {
+  const page = await browser.newPage()
+  await page.goto(uiUrl)
+  await page.locator('#service-list a').first().waitFor()
+  ui?.kill('SIGINT')
+  await page.locator('#freshness', { hasText: 'run kubectl metallb ui again' }).waitFor()
+  assert.ok((await page.locator('#service-list a').count()) > 0)
+  await page.close()
+})

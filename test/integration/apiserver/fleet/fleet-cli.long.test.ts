@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tests `metallb fleet check`, `kubectl metallb fleet secret`, `fleet join` and `fleet failover-test` with two running
+ * clusters and an unreachable one.
+ */
+import assert from 'node:assert/strict'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { delimiter, dirname, join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { after, before, test } from 'node:test'
+import type { ApiClient } from '../../../framework/apiserver/api-client.ts'
+import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
+import { applyCrds, applyManifests, readManifests } from '../../../framework/apiserver/apply-manifests.ts'
+import { createServiceAccountUser } from '../../../framework/apiserver/credentials.ts'
+import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
+import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
+import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+
+const ROOT = join(import.meta.dirname, '../../../..')
+const METALLB = join(ROOT, 'bin/metallb')
+const READER = createServiceAccountUser('metallb-fleet-reader')
+const servers: ApiServer[] = []
+let directory: string
+let kubeconfig: string
+
+type NamedEntry = Record<string, unknown>
+type Kubeconfig = Record<'clusters' | 'users' | 'contexts', readonly NamedEntry[]>
+
+/** Merges the clusters' kubeconfigs into that of an administrator, and adds a context for an unreachable cluster. */
+function mergeKubeconfigs(files: readonly string[]): object {
+  const parts = files.map((file, at): Kubeconfig => {
+    const { clusters, users }: Kubeconfig = JSON.parse(readFileSync(file, 'utf8'))
+    const name = `cluster-${'abc'[at]}`
+    return {
+      clusters: clusters.map((one) => ({ ...one, name })),
+      users: users.map((one) => ({ ...one, name })),
+      contexts: [{ name, context: { cluster: name, user: name } }],
+    }
+  })
+  const gone = { name: 'gone', cluster: { server: 'https://127.0.0.1:1' } }
+  return {
+    clusters: [gone, ...parts.flatMap(({ clusters }) => clusters)],
+    users: parts.flatMap(({ users }) => users),
+    contexts: [{ name: 'gone', context: { cluster: 'gone', user: '' } }, ...parts.flatMap(({ contexts }) => contexts)],
+  }
+}
+
+async function installPool(client: ApiClient, addresses: string): Promise<void> {
+  await applyCrds(client)
+  await applyManifests(client, [buildNamespace(), buildPool('lan', addresses)])
+}
+
+/** Returns an environment with kubectl and the plugin in PATH. */
+function buildEnv(): NodeJS.ProcessEnv {
+  const PATH = [dirname(servers[0]?.kubectl ?? ''), join(ROOT, 'bin'), process.env['PATH']].join(delimiter)
+  return { ...process.env, PATH, KUBECONFIG: kubeconfig }
+}
+
+function runFleetCheck(...args: readonly string[]) {
+  return spawnSync(METALLB, ['fleet', 'check', ...args], { encoding: 'utf8', env: buildEnv() })
+}
+
+function runShell(command: string) {
+  return spawnSync('sh', ['-c', command], { encoding: 'utf8', env: buildEnv() })
+}
+
+/** Writes the token into the Secret from which `fleet secret` reads the token of cluster a. */
+function setToken(token: string): void {
+  const patch = JSON.stringify({ data: { token: Buffer.from(token).toString('base64') } })
+  runShell(`kubectl --context cluster-a -n metallb-system patch secret metallb-fleet-reader -p '${patch}'`)
+}
+
+before(async () => {
+  directory = createScratchDirectory('fleet')
+  const users = [READER]
+  servers.push(await startApiServer({ users }), await startApiServer({ users }))
+  await Promise.all(servers.map(({ client }, at) => installPool(client, `192.0.2.${at * 8}-192.0.2.${at * 8 + 8}`)))
+  kubeconfig = join(directory, 'config')
+  writeFileSync(kubeconfig, JSON.stringify(mergeKubeconfigs(servers.map((server) => server.kubeconfig))))
+})
+after(async () => {
+  for (const server of servers) await server.stop()
+})
+
+test('fleet check reports an address overlap between two live clusters and names both pools', () => {
+  const { status, stdout } = runFleetCheck('--contexts', 'cluster-a,cluster-b')
+  assert.match(
+    stdout,
+    /^context cluster-b: error: IPAddressPool lan spec\.addresses\[0\]: "192\.0\.2\.8-192\.0\.2\.16" overlaps "192\.0\.2\.0-192\.0\.2\.8" of pool lan in context cluster-a;/,
+  )
+  assert.equal(status, 1)
+})
+
+test('fleet check compares the manifests of a planned cluster with a live cluster', () => {
+  const file = join(directory, 'pools.yaml')
+  const spec = { addresses: ['192.0.2.9/32'] }
+  writeFileSync(
+    file,
+    JSON.stringify({ apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata: { name: 'new' }, spec }),
+  )
+  assert.equal(runFleetCheck(file, '--contexts', 'cluster-a').status, 0)
+  assert.equal(runFleetCheck(file, '--contexts', 'cluster-b').status, 1)
+})
+
+test('fleet check lists every unreachable cluster and prints no partial result', () => {
+  const { status, stdout, stderr } = runFleetCheck('--contexts', 'cluster-a,gone,unknown')
+  assert.equal(stdout, '')
+  assert.match(
+    stderr,
+    /^error: cannot read the pools of context gone: .+\nerror: cannot read the pools of context unknown: .+\n$/,
+  )
+  assert.equal(status, 2)
+})
+
+test("fleet secret creates credentials that can read only the cluster's GlobalServices, pools and fleet Lease", async () => {
+  const [a] = servers
+  assert.ok(a)
+  const secretCommand = `kubectl metallb fleet secret a --context cluster-a --server ${a.url}`
+  assert.match(runShell(secretCommand).stderr, /metallb-ts is not installed in context "cluster-a"/)
+  await applyManifests(a.client, readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml')))
+  assert.match(runShell(secretCommand).stderr, /metallb-system has no fleet controller with a cluster name/)
+  runShell('kubectl --context cluster-a -n metallb-system set env deployment/fleet METALLB_CLUSTER=a')
+  assert.match(runShell(secretCommand).stderr, /Kubernetes has not put a token into the Secret/)
+  setToken(READER.token) // Do what the token controller of Kubernetes would do.
+  assert.match(
+    runShell(secretCommand.replace('secret a', 'secret b')).stderr,
+    /context cluster-a belongs to cluster a, not b; select the context/,
+  )
+  assert.match(
+    runShell(secretCommand.replace(/ --server.*/, '')).stderr,
+    /other clusters cannot reach .* pass --server https:/,
+  )
+
+  const { stdout, stderr } = runShell(`${secretCommand} | kubectl --context cluster-b apply -f -`)
+  assert.equal(stdout, 'secret/metallb-fleet-a created\n', stderr)
+  const copy = join(directory, 'copy')
+  const found = 'get secret -n metallb-system -l fleet.metallb.io/cluster=a'
+  const field = "'go-template={{(index .items 0).data.kubeconfig | base64decode}}'"
+  runShell(`kubectl --context cluster-b ${found} -o ${field} >${copy}`)
+  assert.equal(
+    JSON.parse(readFileSync(copy, 'utf8')).kind,
+    'Config',
+    'the kubeconfig is JSON, so the fleet controller needs no YAML parser',
+  )
+  const canI = (what: string) => runShell(`kubectl --kubeconfig ${copy} auth can-i ${what}`).stdout.trim()
+  assert.equal(
+    runShell(`kubectl --kubeconfig ${copy} get ipaddresspools -o name`).stdout,
+    'ipaddresspool.metallb.io/lan\n',
+  )
+  const allowed = ['watch globalservices.fleet.metallb.io -A', 'get lease/metallb-fleet']
+  const forbidden = [
+    'get secrets',
+    'list services',
+    'patch globalservices.fleet.metallb.io',
+    'get lease/metallb-controller',
+  ]
+  assert.deepEqual([...allowed, ...forbidden].map(canI), [...allowed.map(() => 'yes'), ...forbidden.map(() => 'no')])
+})
+
+test('fleet join shares no credentials with a cluster that has a duplicate or invalid name or references an unknown cluster', async () => {
+  const [a, b] = servers
+  assert.ok(a && b)
+  await applyManifests(b.client, readManifests(join(ROOT, 'deploy/manifests/fleet/fleet.yaml')))
+  const inB = 'kubectl --context cluster-b -n metallb-system'
+  const joinCommand = 'kubectl metallb fleet join a --context cluster-a --with cluster-b'
+  const secrets = runShell('kubectl --context cluster-a get secrets -A -o name').stdout
+  runShell(`${inB} set env deployment/fleet METALLB_CLUSTER=a`)
+  assert.match(runShell(joinCommand).stderr, /contexts cluster-b and cluster-a both belong to a cluster named a;/)
+  runShell(`${inB} set env deployment/fleet METALLB_CLUSTER=../b`)
+  assert.match(runShell(joinCommand).stderr, /cannot use context cluster-b, .*METALLB_CLUSTER .* is invalid/)
+  runShell(
+    `${inB} set env deployment/fleet METALLB_CLUSTER=b; ${inB} label secret metallb-fleet-reader fleet.metallb.io/cluster=gone`,
+  )
+  assert.match(runShell(joinCommand).stderr, /cluster b also reads cluster "gone"; add its context to --with/)
+  assert.equal(runShell('kubectl --context cluster-a get secrets -A -o name').stdout, secrets)
+})
+
+const YAML_INJECTION_TOKEN = `x"}}]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: stolen}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
+subjects: [{kind: User, apiGroup: rbac.authorization.k8s.io, name: "system:anonymous"}]
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: x, namespace: default}
+data:
+  x: |`
+
+test('fleet secret rejects a malicious token from a compromised cluster, so nothing is injected into other clusters', () => {
+  const secretCommand = `kubectl metallb fleet secret a --context cluster-a --server ${servers[0]?.url}`
+  for (const token of [
+    YAML_INJECTION_TOKEN,
+    'eyJ\n---\nkind: Pod',
+    'eyJ", "x": "',
+    'eyJ\\',
+    'eyJ\u00e9',
+    '$(id)',
+    '-x',
+  ]) {
+    setToken(token)
+    const { status, stdout, stderr } = runShell(secretCommand)
+    assert.deepEqual([status, stdout], [2, ''], token)
+    assert.match(stderr, /^error: the token in the Secret metallb-fleet-reader is invalid: .*\n$/)
+  }
+  setToken(YAML_INJECTION_TOKEN)
+  runShell(`${secretCommand} | kubectl --context cluster-b apply -f -`)
+  assert.match(runShell('kubectl --context cluster-b get clusterrolebinding stolen').stderr, /"stolen" not found/)
+})
+
+test('fleet failover-test scales a Deployment through the API server, and restores it after two Ctrl-C with a closed stdout', async (t) => {
+  const [a] = servers
+  assert.ok(a)
+  const web = createServer((_, response) => response.end())
+  t.after(() => web.close())
+  await once(web.listen(0, '127.0.0.1'), 'listening')
+  const [metadata, labels] = [{ name: 'shop', namespace: 'default' }, { app: 'shop' }]
+  const template = { metadata: { labels }, spec: { containers: [{ name: 'shop', image: 'none' }] } }
+  const global = { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec: {} }
+  await applyManifests(a.client, [
+    global,
+    buildService('shop'),
+    {
+      apiVersion: 'apps/v1',
+      kind: 'Deployment',
+      metadata,
+      spec: { replicas: 2, selector: { matchLabels: labels }, template },
+    },
+  ])
+  await a.client.patchStatus(global, { cluster: 'a', traffic: 'a', standby: ['b'], endpoints: 2 })
+  const url = `http://127.0.0.1:${String(getNestedField(web.address(), 'port'))}/`
+  const args = ['fleet', 'failover-test', 'shop', '--context', 'cluster-a', '--url', url]
+  const child = spawn(METALLB, args, { env: buildEnv(), stdio: ['ignore', 'pipe', 'pipe'] })
+  t.after(() => child.kill('SIGKILL'))
+  const ended = once(child, 'exit')
+  const target = { path: '/apis/apps/v1/namespaces/default/deployments', name: 'shop' }
+  const waitForReplicas = (count: number) =>
+    waitForObject(
+      a.client,
+      target,
+      (object) => getNestedField(object, 'spec', 'replicas') === count,
+      `${count} replicas`,
+    )
+  await waitForReplicas(0)
+  // The frozen API server keeps the command from finishing until it has handled a second signal.
+  a.pause()
+  child.stdout.destroy()
+  const interrupting = setInterval(() => child.kill('SIGINT'), 50)
+  for await (const line of createInterface(child.stderr)) if (line.startsWith('still cleaning up')) break
+  clearInterval(interrupting)
+  a.resume()
+  assert.deepEqual(await ended, [2, null])
+  await waitForReplicas(2)
+})

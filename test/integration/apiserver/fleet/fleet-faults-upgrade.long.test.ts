@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests faults during the maintenance of one of three clusters. The tests run in order; */
+import '../../../framework/netns/enter-sandbox.ts'
+import { afterEach, beforeEach, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { getNestedList, getNestedString } from '../../../../src/lib/unstructured.ts'
+import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { ANYCAST_ADDRESS, BALANCER, GLOBAL_HOSTNAME } from '../../../framework/fleet/fleet-manifests.ts'
+import { GLOBAL_SERVICES_PATH } from '../../../framework/fleet/fleet-traffic.ts'
+import { FleetTrafficMonitor } from '../../../framework/fleet/traffic-paths.ts'
+import { pollUntil } from '../../../framework/netns/poll.ts'
+import {
+  a,
+  applyToClusters,
+  b,
+  buildGlobalServices,
+  c,
+  waitForGlobalServiceMessage,
+  waitForHealthyFleet,
+  waitForTrafficTarget,
+} from './fleet-faults-shared-fixture.ts'
+import { fixture, TIMEOUT_MS } from './routers-fleet-shared-fixture.ts'
+
+/** Long enough for several evaluations by each fleet controller. */
+const SETTLE_MS = 3000
+const HEALTH_CHECK_FAILED_MESSAGE = 'b serves; a fails the health check (HTTP status 500); c is on standby'
+
+await applyToClusters(fixture.clusters, buildGlobalServices([a, b, c]))
+await waitForHealthyFleet()
+let clients: FleetTrafficMonitor
+beforeEach(async () => void (clients = await FleetTrafficMonitor.start(fixture)))
+afterEach(async () => await clients.stop())
+
+/** Waits until the Ready condition in cluster b has this reason. */
+async function waitForReadyReasonInB(reason: string): Promise<void> {
+  const holds = (object: unknown) =>
+    getNestedString(getNestedList(object, 'status', 'conditions')[0], 'reason') === reason
+  await waitForObject(b.server.client, { path: GLOBAL_SERVICES_PATH, name: 'site' }, holds, `b reports ${reason}`)
+}
+
+async function returnsServfail(): Promise<true | undefined> {
+  return (
+    (await fixture.client.run(['dig', `@${c.config.address}`, GLOBAL_HOSTNAME])).includes('status: SERVFAIL') ||
+    undefined
+  )
+}
+
+test('routes, DNS and balancers stay with the active cluster while its API server is unavailable and its application works', async () => {
+  await clients.waitForCluster(a)
+  await clients.assertServedOnlyBy([a], async () => {
+    await a.server.kill()
+    await waitForReadyReasonInB('ClusterUnreachable')
+    await sleep(SETTLE_MS)
+    await waitForTrafficTarget(a)
+  })
+  await waitForGlobalServiceMessage(b, 'a serves; b and c are on standby')
+})
+
+test('traffic moves to the next cluster when the application fails during an API server outage, and the other clusters report it', async () => {
+  a.toggleFailure()
+  await waitForTrafficTarget(b)
+  for (const cluster of [b, c]) await waitForGlobalServiceMessage(cluster, HEALTH_CHECK_FAILED_MESSAGE)
+  await clients.waitForCluster(b)
+})
+
+test('the fleet ignores the stale status of a recovered API server that shows a failed cluster as active', async () => {
+  await clients.assertServedOnlyBy([b], async () => {
+    await a.server.start()
+    await waitForGlobalServiceMessage(a, HEALTH_CHECK_FAILED_MESSAGE)
+    await waitForReadyReasonInB('Ready')
+    await sleep(SETTLE_MS)
+  })
+  a.toggleFailure()
+  await waitForHealthyFleet()
+})
+
+test('a cluster that is removed as documented stops announcing while its DNS server keeps answering', async () => {
+  await clients.waitForCluster(a)
+  await clients.assertServedOnlyBy([a], async () => {
+    await applyToClusters(fixture.clusters, buildGlobalServices([a, b]))
+    for (const { name, router } of fixture.routers) {
+      const isGone = async () => {
+        const routes = await router.listRoutes()
+        return (
+          !routes.some(({ prefix, asPath }) => prefix === `${ANYCAST_ADDRESS}/32` && asPath.includes(c.config.asn)) ||
+          undefined
+        )
+      }
+      await pollUntil(isGone, () => `${name} still has a route through c`, TIMEOUT_MS)
+    }
+    await c.kubectl(['delete', 'globalservices', 'demo-app', 'site'])
+    // The HAProxy of c is no longer updated. If it kept its routes, it would still send clients to a after the drain below.
+    await waitForGlobalServiceMessage(b, 'a and b serve; c fails the health check', BALANCER.name)
+    await sleep(SETTLE_MS)
+    await waitForTrafficTarget(a)
+  })
+})
+
+test('traffic returns to a drained cluster whose API server is down when the only other member is lost', async () => {
+  await a.kubectl(['metallb', 'fleet', 'drain', 'a'])
+  await waitForTrafficTarget(b)
+  await a.server.kill()
+  await clients.waitForCluster(b)
+  await b.powerOff()
+  await waitForTrafficTarget(a, [a])
+  // Cluster c is not a member and can read neither a nor b. It must not guess, and SERVFAIL makes resolvers query the
+  // DNS server of a.
+  await pollUntil(returnsServfail, () => 'the DNS server of cluster c does not answer SERVFAIL', TIMEOUT_MS)
+  await clients.waitForCluster(a)
+  await clients.assertServedOnlyBy([a])
+})
