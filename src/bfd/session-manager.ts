@@ -92,7 +92,7 @@ export class BfdSessionManager {
    * BGPPeers whose router restarted BFD and is within the grace period. Keyed by name because the session may change
    * meanwhile.
    */
-  readonly #pendingRestarts = new Map<string, Readonly<{ timer: Timer; config: BfdSessionConfig }>>()
+  readonly #pendingRestarts = new Map<string, Readonly<{ timer: Timer; config: BfdSessionConfig; expire(): void }>>()
   #retry: Timer | null = null
   #closed = false
   /** Stall time not yet logged, and the earliest monotonic time for the next log message. */
@@ -246,7 +246,7 @@ export class BfdSessionManager {
     this.#sockets.closeUnused([...open, ...this.#closing.keys()].map(({ shared }) => shared.config))
   }
 
-  #open(peer: SharedBfdSession): boolean {
+  #open(peer: SharedBfdSession): void {
     const { log } = this.#options
     const { config, names } = peer.shared
     const logFields = { event: 'bfdNotOpened', bgpPeers: names }
@@ -255,7 +255,6 @@ export class BfdSessionManager {
       if (peer.lastError !== null)
         log.info(`opened the BFD session with ${describeBfdPeer(config)} after an earlier failure`, logFields)
       peer.lastError = null
-      return true
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
       const { message: errorMessage } = error
@@ -266,7 +265,6 @@ export class BfdSessionManager {
           logFields,
         )
       peer.lastError = errorMessage
-      return false
     }
   }
 
@@ -298,8 +296,11 @@ export class BfdSessionManager {
     const packet = decodeControlPacket(bytes)
     if ('malformed' in packet) return this.#drop(packet.malformed)
     const matched = session === null ? undefined : this.#findSession(session)
-    if (!matched) this.#mismatches.record(arrival, this.#sessionsByKey.values())
-    if (!matched) return this.#isClosing(session) ? undefined : this.#drop('unknownSession')
+    if (!matched) {
+      this.#mismatches.record(arrival, this.#sessionsByKey.values())
+      if (!this.#isClosing(session)) this.#drop('unknownSession')
+      return
+    }
     const peer = this.#resolveSession(matched, packet)
     if (!passesBfdSpoofingCheck(peer.session, packet)) {
       if (packet.state !== 'AdminDown' && packet.diag === 'none') peer.onLivenessHint()
@@ -320,10 +321,9 @@ export class BfdSessionManager {
       ({ shared }) => formatRemoteEndpointKey(shared.config) === endpointKey,
     )
     const existing = all.find(({ session }) => session.remoteId === packet.myId)
-    return (
-      existing ??
-      (matched.session.remoteId === 0 ? matched : (all.find(({ session }) => session.remoteId === 0) ?? matched))
-    )
+    if (existing) return existing
+    if (matched.session.remoteId === 0) return matched
+    return all.find(({ session }) => session.remoteId === 0) ?? matched
   }
 
   #reportTransition(peer: SharedBfdSession, transition: BfdSessionTransition | null): void {
@@ -352,13 +352,13 @@ export class BfdSessionManager {
    */
   #startRestartGrace(name: string, config: BfdSessionConfig, reportDown: () => void): void {
     const expire = () => {
-      if (this.#pendingRestarts.get(name) !== pending) return
+      // `onPeerRestart` may call this after the grace period has ended or another has replaced it.
+      if (this.#pendingRestarts.get(name)?.expire !== expire) return
       this.#cancelRestartGrace([name])
       reportDown()
     }
-    const pending = { timer: this.#options.clock.after(RESTART_GRACE_MS, expire), config }
     this.#cancelRestartGrace([name])
-    this.#pendingRestarts.set(name, pending)
+    this.#pendingRestarts.set(name, { timer: this.#options.clock.after(RESTART_GRACE_MS, expire), config, expire })
     this.#options.onPeerRestart?.(name, expire)
   }
 

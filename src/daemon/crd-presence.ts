@@ -3,7 +3,7 @@
  * Checks that the CRDs of the configuration objects and the daemon's namespace still exist. Deleting one of them
  * cascades to its objects one by one, although no user chose to delete those objects.
  */
-import { type KubeApi, KubeError, type KubeErrorCode } from '../kube/api.ts'
+import { type KubeApi, KubeError } from '../kube/api.ts'
 import {
   type ApiResource,
   CONFIG_RESOURCES,
@@ -40,7 +40,12 @@ type Dependency = Readonly<{
 /**
  * The observed state of a CRD or namespace. `reason` describes why it is no longer usable, or is null if it is intact.
  */
-type DependencyState = Readonly<{ description: string; reason: string | null; creationTimestamp: string }>
+type DependencyState = Readonly<{
+  description: string
+  reason: string | null
+  creationTimestamp: string
+  isDenied?: boolean
+}>
 
 const POOLS_CRD = buildCrdDependency(IP_ADDRESS_POOLS)
 const CRDS_BY_KIND: ReadonlyMap<string, Dependency> = new Map(
@@ -57,12 +62,6 @@ const DENIAL_RETRY_MS = 1000
  * older than that.
  */
 const MAX_CLOCK_SKEW_MS = 60_000
-const FORBIDDEN_REASON = 'can no longer be read (access denied)'
-const REASON_BY_ERROR_CODE: Readonly<Partial<Record<KubeErrorCode, string>>> = {
-  notFound: 'no longer exists',
-  forbidden: FORBIDDEN_REASON,
-  unauthorized: FORBIDDEN_REASON,
-}
 
 /** Returns whether objects of this kind are part of the configuration and are deleted together with their CRD. */
 export function isConfigCrdKind(kind: string): boolean {
@@ -105,9 +104,9 @@ export class CrdPresenceChecker {
     const states = new Map(
       await Promise.all(dependencies.map(async (dependency) => [dependency, await this.#read(dependency)] as const)),
     )
-    for (const [dependency, { reason }] of states) {
+    for (const [dependency, { isDenied }] of states) {
       const probed = dependency === this.#namespaceDependency ? dependency : POOLS_CRD
-      if (reason !== FORBIDDEN_REASON) forbidden.delete(probed)
+      if (!isDenied) forbidden.delete(probed)
       else if (forbidden.has(probed)) states.delete(dependency)
     }
     return (kind, createdAt) => {
@@ -128,7 +127,7 @@ export class CrdPresenceChecker {
   async #isForbidden(dependency: Dependency): Promise<boolean> {
     const { clock, signal } = this.#options
     for (let attempt = 0; attempt < MAX_TRANSIENT_DENIALS; attempt++) {
-      if ((await this.#read(dependency)).reason !== FORBIDDEN_REASON) return false
+      if (!(await this.#read(dependency)).isDenied) return false
       await sleep(clock, DENIAL_RETRY_MS, signal)
     }
     return true
@@ -146,8 +145,10 @@ export class CrdPresenceChecker {
         }
       } catch (error) {
         if (!(error instanceof KubeError)) throw error
-        const reason = REASON_BY_ERROR_CODE[error.kind.code]
-        if (reason !== undefined) return { description, reason, creationTimestamp: '' }
+        const { code } = error.kind
+        if (code === 'notFound') return { description, reason: 'no longer exists', creationTimestamp: '' }
+        if (code === 'forbidden' || code === 'unauthorized')
+          return { description, reason: 'can no longer be read (access denied)', creationTimestamp: '', isDenied: true }
         await sleep(clock, computeRetryDelayMs(failures, error.kind.retryAfterMs, Math.random()), signal)
       }
     }

@@ -66,13 +66,14 @@ export function sendHealthProbe(
   // Reject host names, so that a probe never triggers a DNS lookup.
   if (isIP(host) === 0) return onEnd(`'${host}' is not an IP address`, false)
   let failure: string | null = null
-  const finish = (reason: string): void => {
+  const parser = new HttpStatusParser()
+  let [bytes, isUnresponsive] = [0, true]
+  const socket = dial(server, read).unref()
+  function finish(reason: string): void {
     failure ??= reason
     socket.destroy()
   }
-  const parser = new HttpStatusParser()
-  let [bytes, isUnresponsive] = [0, true]
-  const read = (length: number): boolean => {
+  function read(length: number): boolean {
     const head = failure === null ? parser.read(READ_BUFFER.subarray(0, length)) : null
     if (typeof head === 'number') failure = head === 200 ? '' : `HTTP status ${head}`
     else if (head !== null) finish(HEADER_ERRORS[head])
@@ -80,18 +81,20 @@ export function sendHealthProbe(
     if (bytes > MAX_PROBE_RESPONSE_BYTES) socket.destroy()
     return true
   }
-  const socket: Socket = dial(server, read).unref()
   const timer = setTimeout(() => finish(`no response within ${timeoutMs} ms`), timeoutMs).unref()
   socket.on('connect', () => {
     isUnresponsive = false
     if (path === null) finish('')
     else socket.write(formatRequest(server, path), 'latin1')
   })
-  // Errors that occur after the response headers do not affect the result.
-  socket.on('error', (error) => (failure ??= formatSocketError(error)))
+  socket.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code === 'ECONNREFUSED') isUnresponsive = false
+    // Errors that occur after the response headers do not affect the result.
+    failure ??= formatSocketError(error)
+  })
   socket.on('close', () => {
     clearTimeout(timer)
-    onEnd(failure ?? CONNECTION_CLOSED_REASON, isUnresponsive && failure !== CONNECTION_REFUSED_REASON)
+    onEnd(failure ?? CONNECTION_CLOSED_REASON, isUnresponsive)
   })
 }
 
@@ -122,11 +125,9 @@ function formatRequest({ host, port, serverName }: HealthProbeRequestConfig, pat
 }
 
 const HEADER_ERRORS = { notHttp: 'the response is not HTTP', tooLarge: 'the response headers are too large' }
-/** Failure message of a health probe whose connection was refused. */
-export const CONNECTION_REFUSED_REASON = 'connection refused'
 const CONNECTION_CLOSED_REASON = 'the connection was closed without a response'
 const REASONS: Readonly<Record<string, string>> = {
-  ECONNREFUSED: CONNECTION_REFUSED_REASON,
+  ECONNREFUSED: 'connection refused',
   ECONNRESET: CONNECTION_CLOSED_REASON,
   EPIPE: CONNECTION_CLOSED_REASON,
 }

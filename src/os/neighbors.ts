@@ -22,6 +22,9 @@ import { lookUpDefaultRoute } from './routes.ts'
 const NETLINK_ROUTE = 0
 const RTM_GETNEIGH = 30
 const NDMSG_BYTES = 12
+const NDMSG_INDEX_OFFSET = 4
+const NDMSG_STATE_OFFSET = 8
+const CACHEINFO_UPDATED_OFFSET = 8
 const NDA_DST = 1
 const NDA_LLADDR = 2
 const NDA_CACHEINFO = 3
@@ -51,7 +54,9 @@ export function listUnresolvedGateways(links: readonly Link[]) {
     const { gateway, link = '' } = lookUpDefaultRoute(family, links) ?? {}
     const index = links.find(({ name }) => name === link)?.index
     const entry = gateway && listEntries(gateway).find((one) => one.index === index && !one.isPermanent)
-    const ticks = readUint32(entry?.attributes.get(NDA_CACHEINFO)?.subarray(8, 12))
+    const ticks = readUint32(
+      entry?.attributes.get(NDA_CACHEINFO)?.subarray(CACHEINFO_UPDATED_OFFSET, CACHEINFO_UPDATED_OFFSET + 4),
+    )
     return gateway && ticks !== null ? { gateway, link, attemptAgeMs: ticks * CLOCK_TICK_MS } : []
   })
 }
@@ -63,10 +68,10 @@ function listEntries(ip: Ip) {
   const request = encodeNetlinkRequest({ type: RTM_GETNEIGH, isDump: true }, header)
   const reply = loadNativeAddon().netlinkRequest(NETLINK_ROUTE, request)
   return [...(typeof reply === 'number' ? [] : splitNetlinkMessages(reply))].flatMap(({ body }) => {
-    const index = readUint32(body.subarray(4, 8))
+    const index = readUint32(body.subarray(NDMSG_INDEX_OFFSET, NDMSG_STATE_OFFSET))
     const attributes = decodeNetlinkAttributes(body.subarray(NDMSG_BYTES))
     const address = readIpAttribute(attributes.get(NDA_DST), ip.family)
-    const isPermanent = ((readUint32(body.subarray(8, 12)) ?? 0) & NUD_PERMANENT) !== 0
+    const isPermanent = ((readUint32(body.subarray(NDMSG_STATE_OFFSET, NDMSG_BYTES)) ?? 0) & NUD_PERMANENT) !== 0
     return index && address && isSameIp(address, ip) ? { index, isPermanent, attributes } : []
   })
 }

@@ -248,11 +248,12 @@ async function probePort(
 function probeTcpPort(host: string, port: number): Promise<ConnectResult> {
   if (!(port >= 1 && port <= 65_535)) return Promise.resolve('timeout')
   return new Promise((resolve) => {
+    const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS })
     const finish = (outcome: ConnectResult) => {
       socket.destroy()
       resolve(outcome)
     }
-    const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS }, () => finish('open'))
+    socket.on('connect', () => finish('open'))
     socket.on('timeout', () => finish('timeout'))
     socket.on('error', ({ code }: NodeJS.ErrnoException) => finish(code === 'ECONNREFUSED' ? 'refused' : 'timeout'))
   })

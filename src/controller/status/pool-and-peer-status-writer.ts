@@ -63,6 +63,7 @@ export class PoolAndPeerStatusWriter {
   drop(): void {
     this.#isClosed = true
     this.#timer?.cancel()
+    this.#timer = null
   }
 
   #write(): void {

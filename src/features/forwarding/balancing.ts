@@ -18,7 +18,10 @@ const SEARCH_DELAY_MS = 1000
 /** Time until a new Pod gets flows. All nodes search its node by then, and kube-proxy knows it. */
 const WEIGHT_DELAY_MS = 2000
 
-/** Maximum numbers of balanced addresses on one node. Their buckets use half of the agent's entries for one IP family. */
+/**
+ * Maximum numbers of balanced addresses on one node. Their buckets use half of the agent's entries for one IP family.
+ * One namespace may use seven eighths, which leaves 32 addresses for the others.
+ */
 export const MAX_BALANCED_ADDRESSES = { perNode: 256, perNamespace: 224 } as const
 
 /**
@@ -72,6 +75,7 @@ export function findBalancingTargets(
 ): ReadonlySet<string> {
   const assigned = resolveAssignedAddresses(service, state.model)
   if (!assigned.ok) return new Set()
+  // Failback only delays announcing, and `draining` is about this speaker, whereas all nodes must find the same targets.
   const clusterState = { ...state, failback: undefined, draining: false }
   const { model, speakers, drained, noBgpSession } = clusterState
   const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, clusterState)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import { CONNECTION_REFUSED_REASON, sendHealthProbe } from '../../../../health/probe.ts'
+import { sendHealthProbe } from '../../../../health/probe.ts'
 import type { Clock, Timer } from '../../../../lib/clock.ts'
 
 export type WitnessProbeOptions = Readonly<{
@@ -42,10 +42,10 @@ export class WitnessProbe {
   #probe(): void {
     const { address, port, clock } = this.#options
     this.#timer = clock.after(INTERVAL_MS, () => this.#probe())
-    sendHealthProbe({ host: address, port, path: null, timeoutMs: INTERVAL_MS }, (reason) => {
+    sendHealthProbe({ host: address, port, path: null, timeoutMs: INTERVAL_MS }, (_failure, isUnresponsive) => {
       if (this.#timer === null) return
       const wasReachable = this.isReachable
-      this.#failures = reason === '' || reason === CONNECTION_REFUSED_REASON ? 0 : this.#failures + 1
+      this.#failures = isUnresponsive ? this.#failures + 1 : 0
       if (this.isReachable !== wasReachable) this.#options.onChange()
     })
   }
