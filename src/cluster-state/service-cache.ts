@@ -116,7 +116,9 @@ export class ServiceCache {
     this.#problems.delete(key)
     const isHandled =
       parsed.service.type !== 'LoadBalancer' || isHandledLoadBalancerClass(this.#classes, parsed.service)
-    return isHandled ? this.#store(object, parsed.service, true) : this.#storeForeign(object, parsed.service)
+    return isHandled
+      ? this.#store(object, parsed.service, { readable: true })
+      : this.#storeForeign(object, parsed.service)
   }
 
   /** Discards all pending writes and reverts to the stored statuses. Called when leadership is lost. */
@@ -150,7 +152,7 @@ export class ServiceCache {
 
   #storePlaceholder(object: KubeObject, service: Service): ServiceCacheChange {
     return isHandledLoadBalancerClass(this.#classes, service)
-      ? this.#store(object, service, false)
+      ? this.#store(object, service, { readable: false })
       : this.#storeForeign(object, service)
   }
 
@@ -160,7 +162,7 @@ export class ServiceCache {
     return { key, type: this.#entries.delete(key) ? 'gone' : 'foreign' }
   }
 
-  #store(object: KubeObject, service: Service, readable: boolean): ServiceCacheChange {
+  #store(object: KubeObject, service: Service, { readable }: Pick<CachedService, 'readable'>): ServiceCacheChange {
     const { key } = service
     const cached = this.#findSameObject(key, object)
     const current = parseServiceStatus(object)

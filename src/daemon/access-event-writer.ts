@@ -46,7 +46,7 @@ export class AccessEventWriter {
    * Writes the Event if it is needed, or was needed earlier for these problems. `isStateOwner` is false for a controller
    * that does not hold the Lease, and for a fleet controller. A failed write is repeated by the next call.
    */
-  async update(problems: readonly AccessProblem[], isStateOwner = true): Promise<void> {
+  async update(problems: readonly AccessProblem[], { isStateOwner = true } = {}): Promise<void> {
     const { clock, log } = this.#options
     const affectsState = problems.some(({ subject }) => subject.includes(CONFIGURATION_STATES.plural))
     const isNeeded = this.#written.length > 0 || (problems.length > 0 && (affectsState || !isStateOwner))

@@ -57,7 +57,7 @@ for (const { name, invalid, expected } of REPORTER_CASES) {
     for (const object of [buildNodeObject('n1'), buildNodeObject('n2'), a, invalid])
       configuration.apply({ type: 'applied', object })
     configuration.reload()
-    const reporters = [null, 'n1', 'n2'].filter(
+    const reporters = [undefined, 'n1', 'n2'].filter(
       (nodeName) => formatConfigErrorSummary(configuration.listReportedProblems(nodeName)) !== '',
     )
     assert.equal(reporters.map((nodeName) => nodeName ?? 'controller').join(' '), expected)

@@ -339,11 +339,11 @@ for (const { name, invalid, staleMessage, unavailableMessage } of STALE_PART_CAS
   test(`ConfigStore warns about an invalid ${name} and returns a blocking error only if there is no last valid version`, () => {
     const first = () => configuration.problems[0]?.message
     let configuration = new ConfigStore(NAMESPACE)
-    assert.equal(configuration.getBlockingError('n1', [part]), '', 'nothing has been loaded yet')
+    assert.equal(configuration.getBlockingError({ node: 'n1', parts: [part] }), '', 'nothing has been loaded yet')
     applyAndReload(configuration, ...VALID_OBJECTS, ...NODES)
     applyAndReload(configuration, invalid)
     assert.deepEqual(
-      [first(), configuration.getBlockingError('n1', [part])],
+      [first(), configuration.getBlockingError({ node: 'n1', parts: [part] })],
       [`${staleMessage}, because of an error`, null],
     )
 
@@ -351,15 +351,15 @@ for (const { name, invalid, staleMessage, unavailableMessage } of STALE_PART_CAS
     applyAndReload(configuration, ...VALID_OBJECTS, ...NODES, invalid)
     assert.equal(first(), `${unavailableMessage}, because of an error`)
     assert.match(
-      configuration.getBlockingError('n1', [part]) ?? '',
+      configuration.getBlockingError({ node: 'n1', parts: [part] }) ?? '',
       new RegExp(`^${invalid.kind} ${invalid.metadata.name} `),
     )
     const others = (['pools', 'layer2', 'bgp'] as const).filter((other) => other !== part)
     assert.deepEqual(
-      others.map((other) => configuration.getBlockingError('n1', [other])),
+      others.map((other) => configuration.getBlockingError({ node: 'n1', parts: [other] })),
       [null, null],
     )
-    assert.equal(configuration.getBlockingError('n2') === null, name === 'BGPPeer for one node')
+    assert.equal(configuration.getBlockingError({ node: 'n2' }) === null, name === 'BGPPeer for one node')
   })
 }
 

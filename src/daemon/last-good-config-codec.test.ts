@@ -83,13 +83,13 @@ for (const { name, steps } of CASES) {
     }
     const started = new ConfigStore(NAMESPACE)
     applyAndReload(started, [...objects.values()])
-    assert.notEqual(started.getBlockingError(null), null)
+    assert.notEqual(started.getBlockingError(), null)
     const text = serializeLastGoodConfig(running.lastGood)
     assert.doesNotMatch(text, /open|sesame|c2VzYW1l/)
     started.restoreLastGood(text)
     assert.equal(started.needsReload, true)
     assert.deepEqual(started.reload(), running.model)
-    assert.equal(started.getBlockingError(null), null)
+    assert.equal(started.getBlockingError(), null)
     assert.equal(serializeLastGoodConfig(started.lastGood), text)
   })
 }
@@ -125,7 +125,7 @@ test('serializeLastGoodConfig is independent of object order, so that a restart 
 test('restoring the last known good configuration never fails on arbitrary text, and restores nothing from invalid content', () => {
   const started = new ConfigStore(NAMESPACE)
   applyAndReload(started, [...INITIAL_OBJECTS, buildPoolObject('b', [])])
-  const initialError = started.getBlockingError(null)
+  const initialError = started.getBlockingError()
   check(
     property(jsonValue({ maxDepth: 5 }), (value) => {
       started.restoreLastGood(JSON.stringify(value))
@@ -140,6 +140,6 @@ test('restoring the last known good configuration never fails on arbitrary text,
   ]) {
     started.restoreLastGood(text)
     started.reload()
-    assert.equal(started.getBlockingError(null), initialError)
+    assert.equal(started.getBlockingError(), initialError)
   }
 })

@@ -5,10 +5,8 @@ import type { UnusableInterface, UnusableInterfaceReason } from '../lib/unusable
 import { hasVirtualMac, type Link } from '../net/links.ts'
 import type { NeighborProtocol } from '../net/neighbor-fast-path.ts'
 
-/**
- * A regular expression, or an equivalent object, that returns the position of its match in an interface name, or -1.
- */
-export type InterfaceNamePattern = Readonly<{ [Symbol.search](name: string): number }>
+/** A predicate on interface names, such as a regular expression. */
+export type InterfaceNamePattern = Readonly<{ test(name: string): boolean }>
 
 /**
  * Returns, by name, the links that match no exclude pattern and have no virtual MAC address, whether they are up or
@@ -22,7 +20,7 @@ export function filterExcludedLinks(
 }
 
 function checkExclusion(link: Link, exclude: readonly InterfaceNamePattern[]): UnusableInterfaceReason | null {
-  if (exclude.some((pattern) => link.name.search(pattern) >= 0)) return 'excluded'
+  if (exclude.some((pattern) => pattern.test(link.name))) return 'excluded'
   return hasVirtualMac(link) ? 'virtualMac' : null
 }
 

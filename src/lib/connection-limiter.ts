@@ -69,7 +69,7 @@ export class ConnectionLimiter<Key> {
    */
   update(key: Key, change: Partial<TrackedConnection>): readonly Key[] {
     const connection = this.#connections.get(key)
-    return connection === undefined ? [] : this.#put(key, { ...connection, ...change }, null)
+    return connection === undefined ? [] : this.#put(key, { ...connection, ...change })
   }
 
   keys(): Iterable<Key> {
@@ -92,7 +92,7 @@ export class ConnectionLimiter<Key> {
     if (group.keys.size === 0) this.#groups.delete(getGroupKey(connection))
   }
 
-  #put(key: Key, connection: TrackedConnection, protectedKey: Key | null): readonly Key[] {
+  #put(key: Key, connection: TrackedConnection, protectedKey: Key | null = null): readonly Key[] {
     this.remove(key)
     this.#used += connection.size
     this.#connections.set(key, connection)

@@ -72,8 +72,8 @@ class RandomSpeakerFixture {
       ['dialBlocker', 1, () => this.#configure(at, withDialBlocked(buildPeerConfig(name, `10.0.1.${at + 1}`)))],
       ['removed', 1, () => speaker.configure(this.peerConfigs.filter((setup) => setup.name !== name))],
       ['configured', 2, () => speaker.configure(this.peerConfigs)],
-      ['drain', 1, () => speaker.drain(true)],
-      ['no drain', 1, () => speaker.drain(false)],
+      ['drain', 1, () => speaker.setDraining(true)],
+      ['no drain', 1, () => speaker.setDraining(false)],
       ['planned', 1, () => speaker.markPlanned()],
       ['addresses', 1, () => speaker.addressesChanged()],
     ]
@@ -87,7 +87,7 @@ class RandomSpeakerFixture {
   /** Restores the normal configuration and waits until all sessions have converged. */
   async converge(): Promise<void> {
     const { speaker } = this.node
-    speaker.drain(false)
+    speaker.setDraining(false)
     speaker.markPlanned()
     speaker.configure(NAMES.map((name, at) => buildPeerConfig(name, `10.0.1.${at + 1}`)))
     const isUp = () => NAMES.every((name) => this.node.isUp(name))

@@ -113,17 +113,17 @@ for (const { asn, localPref, drained } of [
     await sim.clock.advance(50)
     const before = routerSession.routes.get(PREFIX_A)
     assert.equal(before?.attributes.localPref, localPref)
-    node.speaker.drain(true)
+    node.speaker.setDraining(true)
     node.speaker.set('b', buildPeerRoutes(['tor'], PREFIX_B))
     await sim.clock.advance(50)
     const during = routerSession.routes.get(PREFIX_A)?.attributes
     assert.deepEqual([during?.communities, during?.localPref], [[7, GRACEFUL_SHUTDOWN], drained])
     assert.deepEqual(routerSession.routes.get(PREFIX_B)?.attributes.communities, [GRACEFUL_SHUTDOWN])
-    node.speaker.drain(false)
+    node.speaker.setDraining(false)
     await sim.clock.advance(50)
     assert.deepEqual(routerSession.routes.get(PREFIX_A), before)
     const updates = routerSession.updates.length
-    node.speaker.drain(false)
+    node.speaker.setDraining(false)
     await sim.clock.advance(50)
     assert.equal(routerSession.updates.length, updates)
   })
@@ -132,7 +132,7 @@ for (const { asn, localPref, drained } of [
 test('a BGP session established during a drain carries GRACEFUL_SHUTDOWN from its first UPDATE', async () => {
   const { sim, node, routerSession } = await startWithRouter()
   node.speaker.set('a', buildPeerRoutes(['tor'], PREFIX_A))
-  node.speaker.drain(true)
+  node.speaker.setDraining(true)
   await sim.clock.advance(50)
   node.speaker.peerDown('tor', 'BFD')
   await sim.waitUntil(

@@ -50,7 +50,7 @@ for (const { name, steps } of POOL_EDITS) {
       cluster.configure(configuration.reload()?.pools ?? [])
       assert.deepEqual(listAddresses(cluster), before)
     }
-    assert.equal(configuration.getBlockingError(null), null)
+    assert.equal(configuration.getBlockingError(), null)
     assert.notEqual(cluster.table.findPool({ family: 'ipv4', bits: 0xc0000200n })?.name, 'a')
   })
 }
@@ -103,9 +103,9 @@ test('a stored last valid configuration that is nested too deeply is ignored', (
     const started = new ConfigStore(NAMESPACE)
     started.apply({ type: 'applied', object: buildPoolObject('b', []) })
     started.reload()
-    const before = started.getBlockingError(null)
+    const before = started.getBlockingError()
     started.restoreLastGood(text)
     assert.equal(started.reload(), null)
-    assert.equal(started.getBlockingError(null), before)
+    assert.equal(started.getBlockingError(), before)
   }
 })

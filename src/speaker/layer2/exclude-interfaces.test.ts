@@ -22,7 +22,7 @@ function writeExcludeFile(text: string): string {
 const NAMES = ['eth0', 'docker0', 'lo', 'cali12', 'true', '12', 'a#b', 'a b']
 const listRemaining = async (text: string) => {
   const patterns = await readExcludedInterfaces(writeExcludeFile(text))
-  return NAMES.filter((name) => !patterns.some((pattern) => name.search(pattern) >= 0))
+  return NAMES.filter((name) => !patterns.some((pattern) => pattern.test(name)))
 }
 const omitNames = (...excluded: readonly string[]) => NAMES.filter((name) => !excluded.includes(name))
 
@@ -137,7 +137,7 @@ const PATTERNS: Readonly<{ source: string; matching: readonly string[]; nonMatch
 for (const { source, matching, nonMatching } of PATTERNS) {
   test(`readExcludedInterfaces matches interface names against the Go regular expression ${source}`, async () => {
     const [pattern] = await readExcludedInterfaces(writeExcludeFile(`announcedInterfacesToExclude: ['${source}']`))
-    const matched = [...matching, ...nonMatching].filter((name) => pattern && name.search(pattern) >= 0)
+    const matched = [...matching, ...nonMatching].filter((name) => pattern?.test(name))
     assert.deepEqual(matched, matching)
   })
 }

@@ -41,8 +41,7 @@ async function compilePattern(source: string, path: string): Promise<InterfaceNa
   if (PORTABLE_PATTERN.test(source)) return new RegExp(source)
   const { RE2JS, RE2JSException } = await import('re2js')
   try {
-    const pattern = RE2JS.compile(source)
-    return { [Symbol.search]: (name) => (pattern.test(name) ? 0 : -1) }
+    return RE2JS.compile(source)
   } catch (thrown) {
     if (!(thrown instanceof RE2JSException)) throw thrown
     throw createFileError(path, `the regular expression ${JSON.stringify(source)} cannot be used: ${thrown.message}`)

@@ -59,12 +59,11 @@ export function openHost(options: Pick<ControlPlaneHost, 'flags' | 'settings' | 
     if (cache?.links !== links.list()) cache = { links: links.list(), result: findLocalNetwork(settings, links.list()) }
     return cache.result
   }
-  // Like RegExp's own search, it returns -1 for no match and otherwise the position of the match.
-  const searchOtherInterface = (name: string) => {
+  const isOtherInterface = (name: string) => {
     const network = findNetwork()
-    return network.ok && network.link.name === name ? -1 : 0
+    return !network.ok || network.link.name !== name
   }
-  const excludeInterfaces = [{ [Symbol.search]: searchOtherInterface }]
+  const excludeInterfaces = [{ test: isOtherInterface }]
   const pauseMs = getProcessPauseThresholdMs({ bfd: buildBfdConfig(flags) })
   const layer2 = createLayer2Responder({ log, links, excludeInterfaces, repeatSeconds: 0, pauseMs })
   return { ...options, ...layer2, findNetwork, excludeInterfaces }
@@ -81,30 +80,44 @@ export async function acquireResources(
   const { flags, settings } = host
   if (host.l2Disabled)
     return fail('layer2Disabled', 'cannot answer ARP or NDP for the VIP; give the container the capability NET_RAW')
-  const proxies = settings.ports.map(({ targetPort }) => new TcpProxy({ targetPort, listCandidates }))
-  let binding = ''
+  let key: GossipKey
   try {
-    const key = await readGossipKey(flags['key-dir'], settings.address)
-    const hasJoined = await hasJoinedBefore(flags['state-dir'], key)
-    const local = host.findNetwork()
-    if (!local.ok) return fail('noLocalNetwork', local.message)
-    for (const [index, proxy] of proxies.entries()) {
-      binding = `${flags['proxy-port'] + index}/TCP for the proxy (--proxy-port)`
-      await proxy.listen(formatIp(local.localIp), flags['proxy-port'] + index)
+    key = await readGossipKey(flags['key-dir'], settings.address)
+  } catch (thrown) {
+    if (!(thrown instanceof OperationalError)) throw thrown
+    return fail('keyUnusable', thrown.message)
+  }
+  const hasJoined = await hasJoinedBefore(flags['state-dir'], key)
+  const local = host.findNetwork()
+  if (!local.ok) return fail('noLocalNetwork', local.message)
+
+  const proxies = settings.ports.map(({ targetPort }) => new TcpProxy({ targetPort, listCandidates }))
+  for (const [index, proxy] of proxies.entries()) {
+    const port = flags['proxy-port'] + index
+    try {
+      await proxy.listen(formatIp(local.localIp), port)
+    } catch (thrown) {
+      return handleBindError(thrown, `port ${port}/TCP for the proxy (--proxy-port)`, proxies)
     }
-    binding = `${flags['ml-bindport']} for the memberlist (--ml-bindport)`
-    const probeSources = new ProbeSenderAddressPolicy({ isEnabled: true })
+  }
+
+  const probeSources = new ProbeSenderAddressPolicy({ isEnabled: true })
+  try {
     const membership = await createMembership(host, { key, local, probeSources })
     return { ok: true, key, hasJoined, local, proxies, membership, probeSources }
   } catch (thrown) {
-    if (!(thrown instanceof OperationalError)) throw thrown
-    for (const proxy of proxies) proxy.close()
-    if (thrown.kind.code === 'keyUnusable') return fail('keyUnusable', thrown.message)
-    if (thrown.kind.code !== 'addressInUse') return fail('noLocalNetwork', `port ${binding}: ${thrown.message}`)
-    const fix =
-      'find it with "ss -tulpn" and stop it, or choose a free port on all nodes; a node can run only one control-plane speaker'
-    return fail('portInUse', `port ${binding} is in use by another program; ${fix}`)
+    return handleBindError(thrown, `port ${flags['ml-bindport']} for the memberlist (--ml-bindport)`, proxies)
   }
+}
+
+/** Closes the proxies and returns the problem of a port that cannot be bound. Rethrows all but an OperationalError. */
+function handleBindError(thrown: unknown, portDescription: string, proxies: readonly TcpProxy[]): AcquireResult {
+  if (!(thrown instanceof OperationalError)) throw thrown
+  for (const proxy of proxies) proxy.close()
+  if (thrown.kind.code !== 'addressInUse') return fail('noLocalNetwork', `${portDescription}: ${thrown.message}`)
+  const fix =
+    'find it with "ss -tulpn" and stop it, or choose a free port on all nodes; a node can run only one control-plane speaker'
+  return fail('portInUse', `${portDescription} is in use by another program; ${fix}`)
 }
 
 function fail(code: ControlPlaneProblem['code'], message: string): AcquireResult {
