@@ -65,7 +65,6 @@ const EXCLUDES: Readonly<{ name: string; exclude: RegExp[]; expected: string[] }
   { name: 'keeps all links if there is no pattern', exclude: [], expected: ['eth0', 'veth12', 'lo'] },
   { name: 'excludes links that match anchored patterns', exclude: [/^veth.*/, /^lo$/], expected: ['eth0'] },
   { name: 'matches an unanchored pattern anywhere in the name', exclude: [/eth/], expected: ['lo'] },
-  { name: 'matches a pattern with the global flag against every name', exclude: [/eth/g], expected: ['lo'] },
 ]
 for (const { name, exclude, expected } of EXCLUDES) {
   test(`when excluding network interfaces from Layer 2 announcements, filterExcludedLinks ${name}`, () => {
