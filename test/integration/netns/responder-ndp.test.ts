@@ -58,7 +58,11 @@ test('the responder replies to every unreachability probe, so a Linux client los
   await startResponder([VIP])
   const tap = await startTap('near')
   const states = new Set<string>()
-  const watching = setInterval(() => states.add(client.showNeighbor(VIP).trim().split(' ').at(-1) ?? ''), 50)
+  const watching = setInterval(() => {
+    const state = client.showNeighbor(VIP).trim().split(' ').at(-1) ?? ''
+    // Every entry is INCOMPLETE until its first resolution.
+    if (state !== 'INCOMPLETE' || states.has('REACHABLE')) states.add(state)
+  }, 50)
   cleanUps.push(() => clearInterval(watching))
   const senderScript = `const s = require('node:dgram').createSocket('udp6'); let n = 0
     const t = setInterval(() => { s.send('x', 9, '${VIP}', () => { if (n === 300) s.close() }); if (++n === 300) clearInterval(t) }, 20)`
