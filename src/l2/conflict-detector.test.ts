@@ -161,3 +161,10 @@ test('AddressConflictDetector reports no conflict for two conflicting ARP/NDP fr
   assert.deepEqual([detector.observe(claim, 1000), detector.observe(claim, 3_602_000)], ['noted', 'noted'])
   assert.equal(detector.observe(claim, 3_605_000), 'report')
 })
+
+test('AddressConflictDetector.listActive ignores a single frame long after an earlier conflict', () => {
+  const detector = new AddressConflictDetector({ isMember: () => false })
+  detector.track(IP)
+  for (const atMs of [1000, 4000, 7_200_000]) detector.observe({ ip: IP, mac: EXTERNAL_MAC, link: 'eth0' }, atMs)
+  assert.deepEqual([...detector.listActive(7_200_000)], [])
+})

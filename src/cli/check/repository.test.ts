@@ -165,6 +165,16 @@ const CASES: readonly Readonly<{ name: string; files: Files; expected: readonly 
     skippedCount: 0,
   },
   {
+    name: 'check does not mistake a namespace that starts with metallb-system for it',
+    files: {
+      'a.yaml':
+        buildManifest('IPAddressPool', 'name: a, namespace: metallb-system-staging', '{addresses: [192.0.2.0/28]}') +
+        L2,
+    },
+    expected: ['a.yaml:3 warning wrongNamespace'],
+    skippedCount: 0,
+  },
+  {
     name: 'check only warns about another namespace when a policy merely mentions metallb-system',
     files: {
       'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2,
