@@ -110,7 +110,7 @@ function parseAll(
  * Matches a `namespace: metallb-system` field in an object of any kind. A bare mention of the name, such as in a
  * policy, does not match.
  */
-const DEFAULT_NAMESPACE_PATTERN = new RegExp(`namespace["']?\\s*:\\s*["']?${DEFAULT_METALLB_NAMESPACE}\\b`, 'i')
+const DEFAULT_NAMESPACE_PATTERN = new RegExp(`namespace["']?\\s*:\\s*["']?${DEFAULT_METALLB_NAMESPACE}(?![\\w-])`, 'i')
 
 /**
  * Infers from the manifests the namespace in which MetalLB is installed. Never returns `default`, because objects end

@@ -79,7 +79,8 @@ export class AddressConflictDetector {
   /** Yields the conflicts observed within the last minute. */
   *listActive(nowMs: number): Generator<ActiveConflict> {
     for (const { conflict, sinceMs, lastMs, count } of this.#owned.values()) {
-      if (conflict && count > 0 && nowMs - lastMs <= ACTIVE_WINDOW_MS) yield { ...conflict, sinceMs, lastMs, count }
+      const isConfirmed = lastMs - sinceMs > MIN_CONFLICT_DURATION_MS
+      if (conflict && isConfirmed && nowMs - lastMs <= ACTIVE_WINDOW_MS) yield { ...conflict, sinceMs, lastMs, count }
     }
   }
 
