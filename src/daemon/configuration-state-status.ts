@@ -7,7 +7,7 @@ import { type Finding, formatRemediation } from '../diagnostics/finding.ts'
 import { buildSpeakerFindingsStatus } from '../diagnostics/speaker-findings.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
 import { formatApiTime } from '../lib/time-format.ts'
-import type { UnstructuredObject } from '../lib/unstructured.ts'
+import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
 import type { ExactStatus, StatusField, StatusFields } from '../model/configuration-state.ts'
 import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
 
@@ -57,10 +57,12 @@ export function buildConfigurationStateStatus<Fields extends StatusFields>({
     reason: isValid ? 'Reconciled' : 'ConfigurationError',
     message: isValid ? '' : `configuration error: ${summary}`,
   }
+  // With --manifests, no API server has validated the status.
+  const currentConditions = getNestedList(currentStatus, 'conditions').map(asRecord)
   const conditions = [mainCondition, ...findings.map(buildFindingCondition), ...otherConditions].map((condition) => {
-    const existing = currentStatus?.conditions?.find((candidate) => candidate.type === condition.type)
-    const since = existing?.status === condition.status ? existing.lastTransitionTime : undefined
-    const lastTransitionTime = since ?? formatApiTime(wallMs)
+    const existing = currentConditions.find((candidate) => candidate['type'] === condition.type)
+    const since = existing?.['status'] === condition.status ? existing['lastTransitionTime'] : undefined
+    const lastTransitionTime = typeof since === 'string' ? since : formatApiTime(wallMs)
     return { ...condition, lastTransitionTime }
   })
   const next = {
