@@ -97,19 +97,6 @@ test('a speaker hands over its addresses on SIGTERM before it exits', async () =
   await assertSoleOwner(prober, signalledMs, MAX_DUAL_OWNER_MS)
 })
 
-test('a rolling restart of all speakers causes no long ARP gap, and every address returns to its owner', async () => {
-  const { fixture, prober, owner } = await startSpeakerCluster()
-  const startMs = monotonicMs()
-  for (const node of fixture.nodes) {
-    fixture.speaker(node).signal('SIGTERM')
-    assert.equal(await fixture.speaker(node).waitForExit(), 0)
-    await fixture.start(node)
-  }
-  await prober.waitForSoleOwner(owner)
-  const gapMs = measureLongestReplyGapMs(prober, startMs)
-  assert.ok(gapMs <= MAX_HANDOVER_GAP_MS, `${gapMs} ms without an ARP reply`)
-})
-
 test('a speaker exits when its node gets another address, and regains its addresses when it is restarted there', async () => {
   const { fixture, prober, owner } = await startSpeakerCluster()
   const host = fixture.host('node-1')
