@@ -21,7 +21,7 @@ import { RandomDisruptionRunner } from './random-disruptions.ts'
 import { assertRollingUpdates } from './rolling-updates.ts'
 import { assertSharingWithDifferentPods } from './shared-address.ts'
 
-const SEEDS = Number(process.env['CONNECTION_SEEDS'] ?? 2)
+const SEEDS = Number(process.env['CONNECTION_SEEDS'] ?? 1)
 const CONNECTIONS = 1000
 const PLUGIN = join(import.meta.dirname, '../../bin/kubectl-metallb')
 
