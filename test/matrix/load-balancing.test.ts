@@ -7,6 +7,7 @@ import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { before, type TestContext, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { DATA_PATH_PROBE_ANNOTATION } from '../../src/diagnostics/data-path-result.ts'
 import { POLL_INTERVAL_MS } from '../../src/features/traffic/speaker/counter-poller.ts'
 import { runIp } from '../framework/netns/network-namespace.ts'
 import { waitUntil } from '../framework/netns/poll.ts'
@@ -34,7 +35,6 @@ const LONG_AGENT_OUTAGE_MS = 70_000
 let cluster: BalancingCluster
 
 before(async () => {
-  process.env['METALLB_DATA_PATH_PROBES'] = 'false' // The traffic metrics would count their packets too.
   cluster = await createBalancingCluster('load-balancing-matrix')
 })
 
@@ -246,6 +246,11 @@ test('a balanced address answers each ping once', async (t) => {
 
 test('traffic metrics count each packet of a balanced Service once, also if it is searched for', async (t) => {
   const workload = await Workload.deploy(t, cluster, { podCounts: [1, 1, 1] })
+  // The speakers would count the packets of data path probes, which the Pods' counters below leave out.
+  for (const { name } of workload.services) {
+    const metadata = { name, namespace: 'default', annotations: { [DATA_PATH_PROBE_ANNOTATION]: 'false' } }
+    await cluster.api.apply({ apiVersion: 'v1', kind: 'Service', metadata })
+  }
   // The clients send more packets than arrive, because a search that fails during the hold drops its packet.
   const rules = workload.services.flatMap(({ pool, client }) => {
     const count = (name: string, hook: string, address: string, port: string) => `counter ${name} {}

@@ -41,6 +41,7 @@ export type DmzSetup = DmzLink &
 
 /** The node that announces all Layer 2 addresses, so that one drain or one failure moves all of them. */
 export const OWNER = 'node-3'
+/** The tests of traffic metrics scrape this port, which serves plain HTTP. */
 export const METRICS_PORT = 7472
 const NODES = ['node-1', 'node-2', OWNER]
 
@@ -105,7 +106,7 @@ const BGP_OBJECTS = [
   formatPool('routed', ['192.0.2.', '2001:db8:ff::'], DMZ_GATEWAYS),
   formatResource('BGPAdvertisement', 'routed', { ipAddressPools: ['routed'] }),
   ...DMZ_GATEWAYS.map((peerAddress, index) =>
-    formatResource('BGPPeer', `firewall-${index}`, { myASN: 64_500, peerASN: 64_501, peerAddress, connectTime: '1s' }),
+    formatResource('BGPPeer', `firewall-${index}`, { myASN: 64_500, peerASN: 64_501, peerAddress }),
   ),
   formatService('routed'),
 ]

@@ -219,6 +219,7 @@ const ADVERTISEMENTS = [
     buildMetallbObject(
       'BGPPeer',
       name,
+      // Without BFD, the bound on an interruption needs a short hold time.
       { myASN: CLUSTER_ASN, peerASN: ROUTER_ASN, peerAddress, holdTime: '9s' },
       'v1beta2',
     ),

@@ -47,7 +47,7 @@ export class MetallbProcess {
   ) {
     this.#command = `metallb ${args.join(' ')}`
     const [executable = '', ...rest] = withParentDeathSignal([...wrapperCommand, launcher, ...args])
-    // Most fixtures have no kube-proxy, so every data path probe would fail. A flag or `env` turns the probes on.
+    // Without kube-proxy, every data path probe would fail. A fixture that runs it turns them on by a flag or `env`.
     const fullEnv = { ...process.env, METALLB_DATA_PATH_PROBES: 'false', ...env }
     this.#process = spawn(executable, rest, { env: fullEnv, stdio: ['ignore', 'pipe', 'pipe'] })
     this.#process.stderr?.setEncoding('utf8').on('data', (text: string) => this.#appendOutput(text))

@@ -60,7 +60,8 @@ export async function createBalancingCluster(
   await createNetwork()
   const server = await startApiServer({ address: API_SERVER_ADDRESS, audit: false })
   await applyCrds(server.client)
-  const session = { ...AS_NUMBERS, holdTime: '9s', connectTime: '1s' }
+  // The cases with a power loss are about the hold time, after which the router drops the dead node's routes.
+  const session = { ...AS_NUMBERS, holdTime: '9s' }
   await applyManifests(server.client, [
     buildNamespace(),
     ...readInstallManifests('rbac'),

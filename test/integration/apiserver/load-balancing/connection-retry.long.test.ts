@@ -38,7 +38,7 @@ async function assertRequestsSucceed(t: TestContext, { client, targets }: TestSe
 }
 
 test(`connection retry with kube-proxy in ${PROXY_MODE} mode`, async (parent) => {
-  const featureFlags = ['--connection-forwarding=auto', '--connection-retry']
+  const featureFlags = ['--connection-forwarding=auto']
   const cluster = await createBalancingCluster('connection-retry', { nodeCount: 3, featureFlags })
   const lost = cluster.getNode(3)
   const survivors = cluster.nodes.filter((node) => node !== lost)

@@ -29,6 +29,7 @@ export class BalancingNode {
   readonly pods: readonly string[]
   isOn = false
   isDrained = false
+  /** By default, the features that load balancing needs or is tested with. */
   featureFlags: readonly string[] = ['--connection-forwarding', '--return-path', '--ping', '--traffic-metrics']
   readonly #server: ApiServer
   readonly #kubeconfig: string
@@ -168,7 +169,7 @@ export class BalancingNode {
       `--nftables-agent-socket=${this.#runDirectory}/agent`,
       `--ml-bindaddr=${formatNodeAddresses(this.number)[0]}`,
       `--ml-labels=${SPEAKER_LABEL_SELECTOR}`,
-      '--l2-bfd-interval=1s', // With the default, a busy machine would move addresses by itself.
+      '--connection-retry', // The chart's default.
       ...this.featureFlags,
     ])
     await this.#waitForLog('speaker', /"msg":"ready"/)
