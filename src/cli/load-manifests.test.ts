@@ -119,6 +119,26 @@ test('loadManifests uses the last definition of a duplicate object and reports b
     },
   ))
 
+const NAMESPACE = 'apiVersion: v1\nkind: Namespace\nmetadata: { name: shop }\n'
+const LABELED_NAMESPACE = NAMESPACE.replace('shop', 'shop, labels: { team: a }')
+for (const { name, files, expected } of [
+  { name: 'equal in one directory', files: { 'a.yaml': NAMESPACE, 'b.yaml': NAMESPACE }, expected: [] },
+  {
+    name: 'different in two directories',
+    files: { 'a/a.yaml': NAMESPACE, 'b/b.yaml': LABELED_NAMESPACE },
+    expected: ['duplicateObject'],
+  },
+]) {
+  test(`loadManifests judges a repeated Namespace by its content: ${name}`, () =>
+    withTempFiles(files, async (dir) => {
+      const { problems } = await readPaths([dir], OPTIONS)
+      assert.deepEqual(
+        problems.map(({ code }) => code),
+        expected,
+      )
+    }))
+}
+
 test('loadManifests prefers a valid object to an invalid one with the same name', () =>
   withTempFiles(
     {

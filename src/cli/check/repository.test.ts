@@ -231,6 +231,8 @@ for (const { name, files, expected, skippedCount } of CASES) {
 }
 
 const CLUSTER_IP_SERVICE = 'apiVersion: v1\nkind: Service\nmetadata: {name: db}\nspec: {ports: [{port: 5432}]}\n'
+const PASSWORD_SECRET =
+  'apiVersion: v1\nkind: Secret\nmetadata: {name: pw, namespace: metallb-system}\ntype: kubernetes.io/basic-auth\nstringData: {password: x}\n'
 const VERDICT_CASES = [
   {
     name: 'overlapping pools',
@@ -251,6 +253,16 @@ const VERDICT_CASES = [
       CLUSTER_IP_SERVICE,
     ],
     expected: { status: 0, problems: ['warning unknownBfdProfile'] },
+  },
+  {
+    name: "a peer's Secret that is defined twice, first with a wrong key",
+    documents: [
+      LAN + buildManifest('BGPAdvertisement', 'name: all', '{}'),
+      buildPeerYaml('router').replace('myASN', 'passwordSecret: {name: pw}, myASN'),
+      PASSWORD_SECRET.replace('password:', 'pass:'),
+      PASSWORD_SECRET,
+    ],
+    expected: { status: 1, problems: ['error duplicateObject'] },
   },
 ]
 const LAYOUTS: Readonly<Record<string, (documents: readonly string[]) => Files>> = {
