@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges the objects of several manifest files into one set, as if they were applied to one cluster. */
-import { dirname } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import type { ObjectRef, Problem } from '../lib/config-problem.ts'
 import { buildObjectKey } from '../lib/kube-object.ts'
 import type { EmbeddedAnnotations } from './embedded-annotations.ts'
@@ -85,16 +85,15 @@ function selectEffective(occurrences: readonly Occurrence[]): Occurrence {
 }
 
 /**
- * Reports whether repeated definitions of an object are an error. Different directories may each define a shared object
- * such as a Namespace, but not a Service or MetalLB object.
+ * Reports whether repeated definitions of an object are an error. A shared object such as a Namespace may be repeated
+ * unchanged, but not a Service or MetalLB object.
  */
 function isInvalidDuplicate(occurrences: readonly Occurrence[]): boolean {
   const [first, ...others] = occurrences
   if (!first || others.length === 0) return false
   const { kind } = first.entry.ref
-  return (
-    kind === 'Service' || METALLB_KINDS.has(kind) || others.some(({ file }) => dirname(file) === dirname(first.file))
-  )
+  if (kind === 'Service' || METALLB_KINDS.has(kind)) return true
+  return others.some(({ entry }) => !isDeepStrictEqual(entry.object, first.entry.object))
 }
 
 function createDuplicateProblem(
