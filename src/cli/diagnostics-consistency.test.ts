@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { INSTALLED_FACTS } from '../../test/framework/builders/diagnostics/cluster-snapshot.ts'
-import { startController } from '../../test/framework/builders/diagnostics/controller.ts'
+import { buildStatusSources, startController } from '../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildBgpAdvertisement,
   buildCoreObject,
@@ -223,10 +223,9 @@ function buildFacts(scenarios: readonly FailureScenario[]): ClusterFacts {
 async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promise<readonly Finding[]> {
   const controller = await startController([...HEALTHY, ...scenarios.flatMap(({ objects = [] }) => objects)])
   const sources = {
-    view: controller.view,
+    ...(await buildStatusSources(controller)),
     cluster: buildFacts(scenarios),
     leader: () => 'controller-7c9f6d5b4-x2x8k',
-    nowMs: 0,
     history: { findEntries: () => [{ service: 'shop/c', msg: 'no speaker runs (noSpeakerOnEligibleNodes)' }] },
   }
   const [status, doctor] = [await buildStatusResponse(sources), await buildDoctorResponse(sources)]

@@ -40,7 +40,7 @@ export type DownBgpSessions = Readonly<{
 /** A running watch on the speaker status objects. It ends when `stop` is called. */
 export type SpeakerStatusWatch = Pick<
   AnnouncementIndex,
-  'isAnnounced' | 'getDownSessions' | 'getSessionCounts' | 'all' | 'setLostNodes'
+  'isAnnounced' | 'getDownSessions' | 'getSessionCounts' | 'setLostNodes'
 > &
   Readonly<{
     /** Resolves when the initial list of status objects has been read. */

@@ -17,7 +17,6 @@ const buildPeer = (myASN = 64500) =>
 /** Stubs for the parts of the speaker status watch that these tests do not use. */
 const EMPTY_WATCH = {
   isAnnounced: () => false,
-  all: () => new Map(),
   getDownSessions: () => ({ all: [], hasOnlyInactiveStatuses: false }),
   setLostNodes: () => {},
 }

@@ -33,7 +33,6 @@ import { type KubeObject, toObjectRef } from '../lib/kube-object.ts'
 import type { LogFields } from '../lib/log-fields.ts'
 import type { ConfigModel } from '../model/config/config-model.ts'
 import type { Service } from '../model/service/service.ts'
-import type { Ip, IpFamily } from '../net/ip.ts'
 import { isIntentionallyNotAnnounced } from '../plan/not-announced-reason.ts'
 import type { AllocationCounters } from './allocation-counters.ts'
 import { CompetingControllerGuard } from './guards/competing-controller.ts'
@@ -132,11 +131,6 @@ export class ServiceReconciler {
   /** Returns the address counters of each pool. */
   getPoolCounters(): readonly PoolCounters[] {
     return this.#allocator.table.getCounters()
-  }
-
-  listFreeAddresses(pool: string, family: IpFamily): Iterable<Ip> {
-    const { table } = this.#allocator
-    return table.pool(pool) ? table.listFree(pool, family) : []
   }
 
   /** Handles a change of a cached Service. */

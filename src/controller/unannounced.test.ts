@@ -65,7 +65,6 @@ async function startLeader(
         const has = () => speakerState.isAnnounced
         return {
           isAnnounced: has,
-          all: () => new Map(),
           getDownSessions: () => NO_SESSIONS,
           getSessionCounts: () => new Map(),
           setLostNodes: () => {},

@@ -9,7 +9,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { INSTALLED_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
-import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -79,8 +79,8 @@ const OBJECTS = [
 async function runCommand(command: string): Promise<string> {
   const controller = await startController(OBJECTS, clock)
   const announced = [{ node: 'worker-2', protocol: 'layer2' } as const]
-  const announcers = () => new Map(['shop/api', 'shop/cart'].map((name) => [name, announced]))
-  const view = { ...controller.view, listAnnouncers: announcers }
+  const announcers = new Map(['shop/api', 'shop/cart'].map((name) => [name, announced]))
+  const sources = await buildStatusSources(controller, announcers)
   const speakers = new Map(['worker-1', 'worker-2'].map((name) => [name, { drainsOnCordon: false }]))
   const cluster = {
     ...INSTALLED_FACTS,
@@ -93,14 +93,11 @@ async function runCommand(command: string): Promise<string> {
   const [, , subcommand, kind = '', name = ''] = command.split(' ')
   if (subcommand === 'status') {
     return renderClusterStatus(
-      await buildStatusResponse({ view, cluster, leader: getLeader, nowMs: QUERY_TIME_MS }),
+      await buildStatusResponse({ ...sources, cluster, leader: getLeader, nowMs: QUERY_TIME_MS }),
       layout,
     ).text.replace(VERSION, 'VERSION')
   }
-  const response = await explain(
-    { view, cluster, history: { findEntries: () => [] } },
-    { kind, name, nowMs: QUERY_TIME_MS },
-  )
+  const response = await explain({ ...sources, cluster }, { kind, name, nowMs: QUERY_TIME_MS })
   return renderExplanation(response, loadErrorCodeDocs().get(response.code ?? '') ?? [], layout)
 }
 

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Fills the controller's caches from listed objects, to obtain the view that a leading controller has. */
+/** Builds the view that the diagnostics read, by filling caches like the controller's from listed objects. */
 
 import * as v from 'valibot'
 import { type ClusterView, findLostNodes } from '../../cluster-state/cluster-view.ts'
-import { ConfigObjectStatusCache } from '../../cluster-state/config-object-status-cache.ts'
 import type { ControllerReport } from '../../cluster-state/controller-report.ts'
 import { buildAllocationTable } from '../../cluster-state/diagnostics/service-dry-run.ts'
 import { NodeNetworkIndex } from '../../cluster-state/node-networks.ts'
@@ -42,7 +41,6 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
     compatibility: report?.compatibility,
     fillDefaults: false,
   })
-  const statuses = new ConfigObjectStatusCache(namespace)
   const reservationStore = new ReservationStore(namespace)
   const networks = new NodeNetworkIndex({ namespace, clock, onChange: () => {} })
   const trimmer = new ObjectTrimmer(CONFIGURATION_STATES)
@@ -50,7 +48,7 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
   for (const object of [...objects.cached, ...states, ...selectBgpObjects(inputs)]) {
     const event = { type: 'applied', object } as const
     configuration.apply(event)
-    for (const cache of [services, statuses, reservationStore, networks]) cache.onEvent(event)
+    for (const cache of [services, reservationStore, networks]) cache.onEvent(event)
   }
   configuration.reload()
   const lastGood = configuration.staleParts.length > 0 ? await inputs.readLastGood() : null
@@ -59,7 +57,7 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
   if (model) objects.announcements?.setLostNodes(findLostNodes(model))
   const announcers = objects.announcements?.all() ?? null
   const getExcludedAddresses = () => networks.getExcludedAddresses(model, report?.controlPlane)
-  const view = { configuration, services, statuses, reservationStore, getExcludedAddresses }
+  const view = { configuration, services, reservationStore, getExcludedAddresses }
   const table = model && (await buildAllocationTable(view, model))
   const counters = table?.getCounters() ?? []
   // A stale report still tells which address is a VIP, but not who owns it.

@@ -23,7 +23,6 @@ import {
   type ServiceStatusRow,
   type StaleConfigSection,
 } from '../../diagnostics/status-response.ts'
-import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { getPoolCapacity } from '../../ipam/free-ranges.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { VERSION } from '../../lib/version.ts'
@@ -31,8 +30,6 @@ import { getConfigPart } from '../../model/config/config-error-scope.ts'
 import { isFleetManaged } from '../../model/fleet/fleet-annotations.ts'
 import { isNodeDrained, isNodeExcluded, type Node } from '../../model/node/node.ts'
 import { listGatewayAddresses, type Pool } from '../../model/pool/pool.ts'
-import type { IPAddressPoolStatus } from '../../model/resources.generated.ts'
-import type { EntriesOf } from '../../model/schema.ts'
 import { formatIp } from '../../net/ip.ts'
 import { findLastResortReason } from '../../plan/last-resort.ts'
 import type { ClusterView } from '../cluster-view.ts'
@@ -169,29 +166,18 @@ function buildNodeRows(
 /** Number of free addresses of each IP family that the row of a pool lists. */
 const MAX_NEXT_ADDRESSES = 3
 
-/**
- * Builds the status row of a pool. The leader uses its allocation table; followers use the counters in the pool's
- * status.
- */
 function buildPoolRow(pool: Pool, view: ClusterView): PoolStatusRow {
   const { name, blocks, autoAssign, avoidBuggyIps } = pool
   const counted = view.getPoolCounters().find((counters) => counters.name === name)
-  const stored: EntriesOf<IPAddressPoolStatus> = view.statuses.get('IPAddressPool', name) ?? {}
   const gateways = listGatewayAddresses(pool)
-  const isCounted = counted !== undefined || stored.assignedIPv4 !== undefined
-  const getCount = (field: keyof Omit<PoolCounters, 'name'>): number => Number(counted?.[field] ?? stored[field] ?? 0)
   return {
     name,
     addresses: blocks.map(({ text }) => text),
     autoAssign,
     avoidBuggyIps,
     ...(gateways.length > 0 && { gateways }),
-    ipv4: isCounted
-      ? toPoolUsage(getCount('assignedIPv4'), getCount('availableIPv4'), getPoolCapacity(pool, 'ipv4'))
-      : null,
-    ipv6: isCounted
-      ? toPoolUsage(getCount('assignedIPv6'), getCount('availableIPv6'), getPoolCapacity(pool, 'ipv6'))
-      : null,
+    ipv4: counted ? toPoolUsage(counted.assignedIPv4, counted.availableIPv4, getPoolCapacity(pool, 'ipv4')) : null,
+    ipv6: counted ? toPoolUsage(counted.assignedIPv6, counted.availableIPv6, getPoolCapacity(pool, 'ipv6')) : null,
     next: (['ipv4', 'ipv6'] as const).flatMap((family) =>
       Array.from(Iterator.from(view.listFreeAddresses(name, family)).take(MAX_NEXT_ADDRESSES), formatIp),
     ),
@@ -201,10 +187,11 @@ function buildPoolRow(pool: Pool, view: ClusterView): PoolStatusRow {
 /** Pool counters saturate at the int64 maximum, which stands for any larger value. */
 const MAX_COUNT = Number(2n ** 63n - 1n)
 
-function toPoolUsage(used: number, free: number, capacity: bigint): PoolUtilization | null {
+function toPoolUsage(assigned: bigint, available: bigint, capacity: bigint): PoolUtilization | null {
+  const used = Number(assigned)
   const total = Number(capacity)
   if (total === 0) return null
-  const unavailable = Number.isSafeInteger(total) ? total - used - free : 0
+  const unavailable = Number.isSafeInteger(total) ? total - used - Number(available) : 0
   return { used, total: total >= MAX_COUNT ? null : total, ...(unavailable > 0 && { unavailable }) }
 }
 

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { UNREAD_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
-import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -51,7 +51,7 @@ async function explainService(objects: readonly KubeObject[], cluster = UNREAD_F
     buildNodeObject('node-1', {}, { addresses: [{ type: 'InternalIP', address: '192.0.2.9' }] }),
     ...objects,
   ])
-  const sources = { view: controller.view, cluster, history: { findEntries: () => [] }, leader: () => null, nowMs: 0 }
+  const sources = { ...(await buildStatusSources(controller)), cluster }
   const explanation = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: 0 })
   const status = await buildStatusResponse(sources)
   await controller.stop()

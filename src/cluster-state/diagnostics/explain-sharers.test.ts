@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { INSTALLED_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
-import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -48,9 +48,8 @@ for (const { name, announcer, isReadable, expected } of [
     const otherEndpoints = isReadable ? [buildReadyEndpoint(announcer)] : null
     const announcers = new Map([['shop/a', [{ node: announcer, protocol: 'layer2' as const, via: [] }]]])
     const sources = {
-      view: { ...controller.view, listAnnouncers: () => announcers },
+      ...(await buildStatusSources(controller, announcers)),
       cluster: { ...INSTALLED_FACTS, speakers: null, endpoints },
-      history: { findEntries: () => [] },
       fetchEndpoints: (service: { name: string }) => Promise.resolve(service.name === 'a' ? endpoints : otherEndpoints),
     }
     const { steps } = await explain(sources, { kind: 'service', name: 'shop/a', nowMs: 0 })

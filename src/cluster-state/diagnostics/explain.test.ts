@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { UNREAD_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
-import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildBgpAdvertisement,
   buildCoreObject,
@@ -12,12 +12,12 @@ import {
   buildPeerObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import type { ControllerView } from '../../controller/controller.ts'
 import { type SpeakerInterfaceProblems } from '../../diagnostics/cluster-facts.ts'
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { parseSessionRow } from './collect-facts.ts'
 import { explain } from './explain.ts'
+import type { AnnouncersByService } from './service-status-rows.ts'
 
 const buildService = (name: string, annotations: Record<string, string> = {}) =>
   buildCoreObject(
@@ -43,12 +43,12 @@ async function runExplain(
     objects = OBJECTS,
     entries = [] as Record<string, string>[],
     cluster = UNREAD_FACTS,
-    announcers = null as ReturnType<ControllerView['listAnnouncers']>,
+    announcers = null as AnnouncersByService,
   } = {},
 ): Promise<ExplainResponse> {
   const controller = await startController(objects)
   const sources = {
-    view: { ...controller.view, listAnnouncers: () => announcers },
+    ...(await buildStatusSources(controller, announcers)),
     cluster,
     history: { findEntries: () => entries },
   }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { INSTALLED_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
-import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -46,10 +46,8 @@ async function buildSources(context: TestContext, statuses: readonly object[], e
   const pods = ['n1', 'n2', 'n2', 'n2'].map((node) => buildReadyEndpoint(node))
   const announcers = new Map([[SERVICE, [{ node: 'n1', protocol: 'layer2' as const, via: [] }]]])
   return {
-    view: { ...controller.view, listAnnouncers: () => announcers },
+    ...(await buildStatusSources(controller, announcers)),
     cluster: { ...INSTALLED_FACTS, states, endpoints: [...pods, ...pods] },
-    history: { findEntries: () => [] },
-    leader: () => null,
     nowMs: NOW_MS,
   }
 }

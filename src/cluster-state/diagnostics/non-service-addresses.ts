@@ -21,7 +21,7 @@ import type { ClusterView } from '../cluster-view.ts'
 
 /** Returns the addresses and cluster networks that no pool should contain. `serviceCidrs` is null if they are unknown. */
 export function collectNonServiceAddresses(
-  view: ClusterView,
+  view: Pick<ClusterView, 'configuration' | 'services' | 'getExcludedAddresses'>,
   serviceCidrs: readonly KubeObject[] | null,
 ): InfrastructureAddresses {
   const services = Iterator.from(view.services.values()).map(({ service }) => service)

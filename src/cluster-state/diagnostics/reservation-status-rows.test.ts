@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { UNREAD_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
+import { buildStatusSources } from '../../../test/framework/builders/diagnostics/controller.ts'
 import { buildPoolObject } from '../../../test/framework/builders/model/kube-objects.ts'
 import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
 import { renderClusterStatus } from '../../cli/status/render.ts'
@@ -36,7 +36,7 @@ test('status, explain address and the UI show retained addresses, reserved addre
   const controller = new Controller({ ...common, source: client, sink: client, fillDefaults: true })
   await controller.start()
   await controller.stop()
-  const sources = { view: controller.view, cluster: UNREAD_FACTS, leader: () => null, nowMs: 0 }
+  const sources = await buildStatusSources(controller)
   const status = await buildStatusResponse(sources)
   const [retained, reserved] = [
     'retained for shop/web until 2126-01-01 01:00:00 UTC',

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { INSTALLED_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
-import { startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -46,7 +46,7 @@ async function buildSources(context: TestContext, setup: Setup) {
   )
   const announcers = new Map([['shop/web', isAnnounced ? [{ node: 'n1', protocol, via: [] }] : []]])
   return {
-    view: { ...controller.view, listAnnouncers: () => announcers },
+    ...(await buildStatusSources(controller, announcers)),
     cluster: { ...INSTALLED_FACTS, states },
   }
 }
@@ -107,7 +107,7 @@ const DOCTOR_CASES: readonly (Setup & Readonly<{ name: string; expected: string;
 for (const { name, expected, message, ...setup } of DOCTOR_CASES) {
   test(`doctor's check of the gateways is "${expected}" if ${name}`, async (context) => {
     const sources = await buildSources(context, setup)
-    const { checks, findings } = await buildDoctorResponse({ ...sources, leader: () => null, nowMs: 0 })
+    const { checks, findings } = await buildDoctorResponse(sources)
     const check = checks.find(({ subject }) => subject === 'Gateways of pools') ?? assert.fail('the check is missing')
     const found = check.findings.flatMap((index) => findings[index] ?? [])
     assert.equal([check.result, ...found.map(({ code }) => code)].join(' '), expected)
@@ -128,7 +128,7 @@ const EXPLAIN_CASES = [
 for (const { kind, name, expected } of EXPLAIN_CASES) {
   test(`explain shows the return path of a ${kind} on the nodes that announce it`, async (context) => {
     const sources = await buildSources(context, { statuses: STATUSES })
-    const { steps } = await explain({ ...sources, history: { findEntries: () => [] } }, { kind, name, nowMs: 0 })
+    const { steps } = await explain(sources, { kind, name, nowMs: 0 })
     const facts = steps.find(({ title }) => title === 'Return path')?.facts ?? []
     assert.deepEqual(
       facts.map(({ subject, text }) => `${subject}: ${text}`),
@@ -143,10 +143,7 @@ for (const { name, fields, expected } of [
 ]) {
   test(`explain says where the replies of a BGP-only Service go if the node ${name}`, async (context) => {
     const statuses = [report('Reachable', { interface: 'eth0', ...fields })]
-    const sources = {
-      ...(await buildSources(context, { statuses, protocol: 'bgp' })),
-      history: { findEntries: () => [] },
-    }
+    const sources = await buildSources(context, { statuses, protocol: 'bgp' })
     const { steps } = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: 0 })
     const [fact] = steps.find(({ title }) => title === 'Return path')?.facts ?? []
     assert.equal(fact?.text, `replies go through gateway 192.0.2.1 on eth0${expected}`)
@@ -155,7 +152,7 @@ for (const { name, fields, expected } of [
 
 test('explain does not claim that replies use the gateway of a node whose nftables agent is missing', async (context) => {
   const statuses = [{ ...report('Reachable'), ...withCondition('nftablesAgentMissing') }]
-  const sources = { ...(await buildSources(context, { statuses })), history: { findEntries: () => [] } }
+  const sources = await buildSources(context, { statuses })
   const { steps } = await explain(sources, { kind: 'service', name: 'shop/web', nowMs: 0 })
   assert.match(steps.find(({ title }) => title === 'Return path')?.facts[0]?.text ?? '', /may lack the rules/)
 })

@@ -23,7 +23,10 @@ export function hasAddressAndPodSelector({ service, current }: CachedService): b
  * Returns the Services whose Pods the diagnostics can check, in priority order: the Service named by `focus`, then
  * unannounced Services, then the most recently changed.
  */
-export function prioritizeForPodCheck({ services }: ClusterView, focus: string | undefined): readonly KubeObject[] {
+export function prioritizeForPodCheck(
+  { services }: Pick<ClusterView, 'services'>,
+  focus: string | undefined,
+): readonly KubeObject[] {
   const rank = ({ service, current }: CachedService) =>
     service.key === focus ? 2 : Number(current.announced?.status === 'False')
   return [...services.values()]

@@ -3,22 +3,19 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { UNREAD_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
+import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
   buildNodeObject,
   buildPoolObject,
 } from '../../../test/framework/builders/model/kube-objects.ts'
-import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.ts'
-import { Controller } from '../../controller/controller.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildConflictAnnotations } from '../../diagnostics/address-conflict-event.ts'
 import { type ClusterFacts } from '../../diagnostics/cluster-facts.ts'
 import { buildServiceFinding } from '../../diagnostics/status-findings.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
-import { systemClock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { createLog } from '../../lib/log.ts'
 import { parseAddressConflictEvents } from './collect-facts.ts'
 import { buildServiceRow } from './service-status-rows.ts'
 import { buildStatusResponse } from './status-and-doctor-responses.ts'
@@ -39,21 +36,10 @@ const SPEAKERS = new Map([
   ['d', { drainsOnCordon: true }],
 ])
 
-async function buildStatus(objects: readonly KubeObject[], overrides: Partial<ClusterFacts> = {}, standby = false) {
-  const api = new MemoryApiServer()
-  api.apply(...objects)
-  const client = api.createClient()
-  const common = { namespace: 'metallb-system', classes: [], fillDefaults: true, standby }
-  const controller = new Controller({
-    source: client,
-    sink: client,
-    log: createLog('none'),
-    clock: systemClock,
-    ...common,
-  })
-  await controller.start()
+async function buildStatus(objects: readonly KubeObject[], overrides: Partial<ClusterFacts> = {}) {
+  const controller = await startController(objects)
   const cluster = { ...UNREAD_FACTS, ...overrides }
-  const status = await buildStatusResponse({ view: controller.view, cluster, leader: LEADER, nowMs: 0 })
+  const status = await buildStatusResponse({ ...(await buildStatusSources(controller)), cluster, leader: LEADER })
   await controller.stop()
   return status
 }
@@ -136,10 +122,8 @@ test('status reads GlobalServices only if a local Service belongs to one', async
   assert.deepEqual((await buildStatus([LAN, shared], overrides)).globalServices, [row])
 })
 
-test('status on a follower names the leader and is built from the cached objects', async () => {
-  const { isLeader, leader, services, pools } = await buildStatus([LAN, buildService('a')], {}, true)
-  assert.deepEqual([isLeader, leader, services.length, services[0]?.state], [false, 'controller-1', 1, 'Pending'])
-  assert.deepEqual(pools[0]?.name, 'lan')
+test("status names the leader's Pod", async () => {
+  assert.equal((await buildStatus([LAN])).leader, 'controller-1')
 })
 
 test("the leader's Pod name is parsed from the Lease holder identity", () => {

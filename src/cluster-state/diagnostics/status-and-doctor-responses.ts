@@ -87,14 +87,10 @@ async function collectFindings(sources: StatusSources) {
     serviceObjects: Array.from(view.services.values(), ({ object }) => object),
     localServices: listLocalServices(view),
     mayBgpBeSampled: mayBgpStatusesBeSampled(overview),
-    unconfirmedServices: view.listUnconfirmedServices?.() ?? [],
-    controllerFindings: view.getFindings?.(),
+    unconfirmedServices: view.listUnconfirmedServices(),
+    controllerFindings: view.getFindings(),
     ineffectiveSettings: findIneffectiveSettings(view),
-    certificate: sources.certificate?.() ?? null,
-    accessReports: [
-      ...(cluster.accessReports ?? []),
-      { component: 'controller', node: '', problems: view.getAccessProblems?.() ?? [] } as const,
-    ],
+    certificate: sources.certificate(),
   }
   for (const feature of DIAGNOSTICS_FEATURES) snapshot = (await feature.extendSnapshot?.(snapshot, sources)) ?? snapshot
   // A feature may have direct evidence that outranks the controller's check of the Pods.

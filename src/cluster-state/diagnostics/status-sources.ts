@@ -10,23 +10,20 @@ import type { Endpoint } from '../../model/service/endpoint-slice.ts'
 import type { SpeakerCachedService } from '../../model/service/service.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
-/** Lists the NetworkPolicies of a namespace, or returns null if they are unknown. */
-export type NetworkPolicyLister = (namespace: string) => Promise<readonly Json<V1NetworkPolicy>[] | null>
-
 export type StatusSources = Readonly<{
   view: ClusterView
   cluster: ClusterFacts
   /** Returns the identity of the current leader, or null if there is none. */
   leader(): string | null
-  /** Returns the expiry and Secret of the webhook certificate. Absent or null without webhooks. */
-  certificate?(): FullSnapshot['certificate']
+  /** Returns the expiry and Secret of the webhook certificate. Null without webhooks. */
+  certificate(): FullSnapshot['certificate']
   nowMs: number
-  /** Called only for the namespaces in which a probe has failed. Absent in a controller, which lacks the permission. */
-  listNetworkPolicies?: NetworkPolicyLister
+  /** Resolves to null if they are unknown. Called only for the namespaces in which a probe has failed. */
+  listNetworkPolicies(namespace: string): Promise<readonly Json<V1NetworkPolicy>[] | null>
   /** Resolves to false if the cluster has no other kinds of network policies, such as Cilium's or Calico's. */
-  mayHavePluginPolicies?(): Promise<boolean>
-  /** Resolves to the endpoints of a Service that shares the explained one's address, or to null. Absent in a controller. */
-  fetchEndpoints?(service: SpeakerCachedService): Promise<readonly Endpoint[] | null>
+  mayHavePluginPolicies(): Promise<boolean>
+  /** Resolves to the endpoints of a Service that shares the explained one's address, or to null. */
+  fetchEndpoints(service: SpeakerCachedService): Promise<readonly Endpoint[] | null>
   /** The results of `doctor --probe`, which replace those that the speakers have published. */
   onDemandProbes?: OnDemandDataPathProbes
 }>

@@ -81,7 +81,8 @@ async function start(t: TestContext, addresses: readonly string[], objects: read
     getSpec: (kind: string, field: string) => getNestedField(find(kind), 'spec', field),
     getPool: () => getNestedField(find('IPAddressPool'), 'spec', 'addresses'),
     getWarnings: () =>
-      (view.getFindings?.() ?? [])
+      view
+        .getFindings()
         .flatMap(({ findings }) => findings)
         .map(({ code, message }) => `${code}: ${message}`)
         .join(),

@@ -32,7 +32,7 @@ export async function publishReports(options: ReportPublisherOptions, signal: Ab
   const writer = new ReportWriter(options)
   let retryDelayMs = MIN_RETRY_DELAY_MS
   while (!signal.aborted) {
-    const accessProblems = options.view.getAccessProblems?.()
+    const accessProblems = options.view.getAccessProblems()
     const lookups = await runReportLookups(options, { refresh: true })
     const startMs = clock.monotonicMs()
     let hasFailed = hasFailedLookup(lookups)
@@ -42,7 +42,7 @@ export async function publishReports(options: ReportPublisherOptions, signal: Ab
       hasFailed ||= !isWritable
       await sleep(clock, CHANGE_CHECK_INTERVAL_MS, signal)
       // A permission that was restored may be what the failed request needed.
-      if (hasFailed && options.view.getAccessProblems?.() !== accessProblems) break
+      if (hasFailed && options.view.getAccessProblems() !== accessProblems) break
     }
     retryDelayMs = hasFailed ? Math.min(2 * retryDelayMs, REPORT_INTERVAL_MS) : MIN_RETRY_DELAY_MS
   }
@@ -83,7 +83,7 @@ class ReportWriter {
     const { view, certificate, mayWrite } = this.#options
     const controlPlane = await view.readControlPlane?.(CONTROL_PLANE_INTERVAL_MS)
     // Each reload of the configuration creates a new list of problems, so its identity reveals any changed object.
-    const inputs = [lookups, controlPlane, view.configuration.problems, certificate?.()?.endMs, view.getFindings?.()]
+    const inputs = [lookups, controlPlane, view.configuration.problems, certificate()?.endMs, view.getFindings()]
     if (!mayWrite() || inputs.every((input, index) => input === this.#writtenInputs[index])) return true
     const text = JSON.stringify(buildControllerReport(this.#options, lookups, controlPlane))
     try {

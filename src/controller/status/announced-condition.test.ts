@@ -95,7 +95,6 @@ class FakeSpeakers {
       isAnnounced: (service) => announcers.isAnnounced(service),
       getDownSessions: (service) => announcers.getDownSessions(service),
       getSessionCounts: () => announcers.getSessionCounts(),
-      all: () => announcers.all(),
       setLostNodes: (nodes) => announcers.setLostNodes(nodes),
       ready: listAll(),
       stop: () => (this.#stores = []),

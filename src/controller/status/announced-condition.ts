@@ -13,7 +13,6 @@ import type {
 } from '../../cluster-state/announcement-index.ts'
 import type { BgpSessionCount } from '../../cluster-state/bgp-session-index.ts'
 import { MAX_CONDITION_WRITES_PER_SECOND, MAX_SPEAKER_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts'
-import type { ServiceAnnouncer } from '../../diagnostics/status-response.ts'
 import type { ServiceCondition } from '../../ipam/service-status.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import { type Clock, sleep, type Timer } from '../../lib/clock.ts'
@@ -166,14 +165,6 @@ export class AnnouncedConditionReconciler {
   forget(key: string): void {
     this.#services.delete(key)
     this.#unannounced.delete(key)
-  }
-
-  /**
-   * Returns the announcing nodes of each Service. Returns null on a follower, and on the leader until the status
-   * objects have been listed.
-   */
-  listAnnouncers(): ReadonlyMap<string, readonly ServiceAnnouncer[]> | null {
-    return this.#hasSynced ? (this.#watch?.all() ?? null) : null
   }
 
   /** Returns the Services for which neither a status object nor a reason has appeared in time. */

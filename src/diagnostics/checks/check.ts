@@ -49,7 +49,7 @@ export type FullSnapshot = ClusterFacts &
     /** Why Services are not announced, by `namespace/name`, in a form that is the same for all that share the cause. */
     notAnnounced?: ReadonlyMap<string, NotAnnouncedEntry>
     /** The findings that the leading controller has published. */
-    controllerFindings?: readonly TopicFindings[] | undefined
+    controllerFindings?: readonly TopicFindings[]
     /** The Services (`namespace/name`) with externalTrafficPolicy Local. */
     localServices?: ReadonlySet<string>
     /** Whether only one of the nodes that announce a Service by BGP may report it. */

@@ -30,13 +30,13 @@ export async function evaluatePolicies(
   overview: ClusterOverview,
   sources: StatusSources,
 ): Promise<PolicyEvaluation> {
-  const { view, cluster, listNetworkPolicies, nowMs } = sources
+  const { view, cluster, nowMs } = sources
   const suspects = [
     ...listed.filter(mayBeFiltered).map(({ service }) => service),
     ...[...cluster.backends].flatMap(([service, { ports }]) => (ports.some(isRefused) ? service : [])),
   ]
   const namespaces = [...new Set(suspects.map(getTenantOfKey))].slice(0, MAX_POLICY_NAMESPACES)
-  const lists = await Promise.all(namespaces.map(async (namespace) => await listNetworkPolicies?.(namespace)))
+  const lists = await Promise.all(namespaces.map((namespace) => sources.listNetworkPolicies(namespace)))
   const evaluate = (service: string, targetPort: number | string, from: readonly Ip[]) => {
     const policies = lists[namespaces.indexOf(getTenantOfKey(service))]
     const podLabels = view.services.get(service)?.service.podSelector ?? {}

@@ -50,7 +50,7 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
     keepsClientAddress: (service) => view.services.get(service)?.service.externalTrafficPolicy === 'Local',
     isBalanced: (key) => overview.services.some((row) => row.balancingTargets && row.service === key),
     getPolicyVerdict: getVerdict,
-    mayHavePluginPolicies: hasFailure && (await sources.mayHavePluginPolicies?.()) === true,
+    mayHavePluginPolicies: hasFailure && (await sources.mayHavePluginPolicies()),
   }
   const results = { ...reported, listed: listed.map((result) => markIfIntended(result, facts)) }
   const findings = diagnoseDataPath(results, facts)

@@ -19,7 +19,6 @@ import { ALERT_RULE_SETS } from './alerts-rules.ts'
 const NO_ANNOUNCEMENTS: SpeakerStatusReader = {
   startWatch: () => ({
     isAnnounced: () => false,
-    all: () => new Map(),
     getDownSessions: () => ({ all: [], hasOnlyInactiveStatuses: false }),
     getSessionCounts: () => new Map(),
     setLostNodes() {},
