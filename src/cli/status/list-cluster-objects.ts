@@ -3,32 +3,31 @@
 
 import type { CoreV1Event, V1Pod } from '@kubernetes/client-node'
 import { AnnouncementIndex } from '../../cluster-state/announcement-index.ts'
-import {
-  type InputLister,
-  type ListScope,
-  listUncachedObjects,
-  type UncachedObjects,
-} from '../../cluster-state/diagnostics/collect-facts.ts'
+import { parseAnnouncerChanges } from '../../cluster-state/diagnostics/parse-facts.ts'
 import { ACCESS_EVENT_REASON } from '../../diagnostics/access-problems.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import { findStatusFieldManager } from '../../diagnostics/competing-load-balancers.ts'
 import type { Workload } from '../../diagnostics/rollout.ts'
-import type { DiagnosticInput } from '../../diagnostics/status-response.ts'
+import type { AnnouncerChangeRow, DiagnosticInput } from '../../diagnostics/status-response.ts'
 import { parseServiceStatus } from '../../ipam/service-status.ts'
 import { hasKubeErrorCode, type KubeError } from '../../kube/api.ts'
 import {
   ADDRESS_RESERVATIONS,
   type ApiResource,
   BGP_PEERS,
+  BGP_SESSION_STATES,
   CONFIG_RESOURCES,
+  CONFIGURATION_STATES,
   DAEMON_SETS,
   DEPLOYMENTS,
   EVENTS,
+  GLOBAL_SERVICES,
   NAMESPACES,
   NODES,
   PODS,
   SERVICE_ACCOUNTS,
   SERVICE_BGP_STATUSES,
+  SERVICE_CIDRS,
   SERVICE_L2_STATUSES,
   SERVICES,
 } from '../../kube/api-resources.ts'
@@ -41,6 +40,8 @@ import type { KubeObject } from '../../lib/kube-object.ts'
 import { TimeSlicer } from '../../lib/time-slicer.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { describeError, findMissingCrd } from '../cluster/describe-error.ts'
+
+type ListScope = Readonly<{ namespace?: string; fieldSelector?: string }>
 
 /** Collects why inputs of the diagnostics could not be read. */
 export class ReadFailures {
@@ -79,7 +80,7 @@ export class ReadFailures {
 }
 
 /** The listed objects. A field is null if its list failed. */
-export type ClusterObjects = UncachedObjects &
+export type ClusterObjects = Awaited<ReturnType<typeof listFactObjects>> &
   Readonly<{
     /** The trimmed Services, Nodes, Namespaces, AddressReservations and configuration objects other than BGPPeers. */
     cached: readonly KubeObject[]
@@ -115,15 +116,14 @@ export async function listClusterObjects(
       .map((resource) => lister.listTrimmed(resource, own))
       .map((listing) => (toleratesMissingCrds ? failures.tolerateMissingCrd(listing) : listing)),
   ])
-  const list = createInputLister(cluster, failures)
-  const [accessEvents, serviceAccounts, uncached, deployments, daemonSets, pods, peers, layer2, bgp, ...optional] =
+  const [accessEvents, serviceAccounts, facts, deployments, daemonSets, pods, peers, layer2, bgp, ...optional] =
     await Promise.all([
-      list('Event', EVENTS, { ...own, fieldSelector: `reason=${ACCESS_EVENT_REASON}` }),
-      list('ServiceAccount', SERVICE_ACCOUNTS, own),
-      listUncachedObjects(list, { namespace, listsGlobalServices: true }),
-      list('Deployment', DEPLOYMENTS, own),
-      list('DaemonSet', DAEMON_SETS, own),
-      list('Pod', PODS, own),
+      failures.tolerate('Event', lister.listRaw(EVENTS, { ...own, fieldSelector: `reason=${ACCESS_EVENT_REASON}` })),
+      failures.tolerate('ServiceAccount', lister.listRaw(SERVICE_ACCOUNTS, own)),
+      listFactObjects(lister, namespace, failures),
+      failures.tolerate('Deployment', lister.listRaw(DEPLOYMENTS, own)),
+      failures.tolerate('DaemonSet', lister.listRaw(DAEMON_SETS, own)),
+      failures.tolerate('Pod', lister.listRaw(PODS, own)),
       failures.tolerate('BGPPeer', lister.listTrimmed(BGP_PEERS, own)),
       failures.tolerate('ServiceL2Status', lister.fill(index.createStatusStore('layer2'), SERVICE_L2_STATUSES, own)),
       failures.tolerate('ServiceBGPStatus', lister.fill(index.createStatusStore('bgp'), SERVICE_BGP_STATUSES, own)),
@@ -136,11 +136,11 @@ export async function listClusterObjects(
     if (result.status === 'rejected') throw result.reason
     return result.value
   })
-  for (const state of uncached.sessionStates ?? []) addToStore(index.sessions, state)
+  for (const state of facts.sessionStates ?? []) addToStore(index.sessions, state)
   const cached = [...lists, ...optional].flatMap((objects) => objects ?? [])
   const announcements = layer2 && bgp && index
   return {
-    ...uncached,
+    ...facts,
     cached,
     competingManagers,
     peers,
@@ -152,10 +152,23 @@ export async function listClusterObjects(
   }
 }
 
-/** Creates a lister that records in `failures` why a list has failed. */
-export function createInputLister(cluster: Cluster, failures: ReadFailures): InputLister {
-  const lister = new Lister(cluster)
-  return (input, resource, scope) => failures.tolerate(input, lister.listRaw(resource, scope))
+/** Lists the objects that are parsed into `ClusterFacts`. `namespace` is that of the installation. */
+async function listFactObjects(lister: Lister, namespace: string, failures: ReadFailures) {
+  const [globalServices, serviceCidrs, configurationStates, sessionStates, conflictEvents] = await Promise.all([
+    failures.tolerate('GlobalService', lister.listRaw(GLOBAL_SERVICES, {})),
+    failures.tolerate('ServiceCIDR', lister.listTrimmed(SERVICE_CIDRS)),
+    failures.tolerate('ConfigurationState', lister.listRaw(CONFIGURATION_STATES, { namespace })),
+    failures.tolerate('BGPSessionState', lister.listRaw(BGP_SESSION_STATES, { namespace })),
+    failures.tolerate('Event', lister.listRaw(EVENTS, { fieldSelector: 'reason=AddressConflict' })),
+  ])
+  return { globalServices, serviceCidrs, configurationStates, sessionStates, conflictEvents }
+}
+
+/** Lists the recent changes of the announcing nodes, the latest first. Returns null if the Events are unreadable. */
+export async function listAnnouncerChanges(cluster: Cluster): Promise<readonly AnnouncerChangeRow[] | null> {
+  const listing = new Lister(cluster).listRaw(EVENTS, { fieldSelector: 'reason=nodeAssigned' })
+  const events = await new ReadFailures().tolerate('Event', listing)
+  return events && parseAnnouncerChanges(events)
 }
 
 function addToStore(store: ObjectStore, object: unknown): void {

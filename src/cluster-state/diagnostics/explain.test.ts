@@ -15,8 +15,8 @@ import {
 import { type SpeakerInterfaceProblems } from '../../diagnostics/cluster-facts.ts'
 import type { ExplainResponse } from '../../diagnostics/explain-response.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
-import { parseSessionRow } from './collect-facts.ts'
 import { explain } from './explain.ts'
+import { parseSessionRow } from './parse-facts.ts'
 import type { AnnouncersByService } from './service-status-rows.ts'
 
 const buildService = (name: string, annotations: Record<string, string> = {}) =>

@@ -16,7 +16,7 @@ import { type ClusterFacts } from '../../diagnostics/cluster-facts.ts'
 import { buildServiceFinding } from '../../diagnostics/status-findings.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
-import { parseAddressConflictEvents } from './collect-facts.ts'
+import { parseAddressConflictEvents } from './parse-facts.ts'
 import { buildServiceRow } from './service-status-rows.ts'
 import { buildStatusResponse } from './status-and-doctor-responses.ts'
 

@@ -107,7 +107,7 @@ for (const {
     const endpoints = [{ addresses: ['10.9.0.1'], conditions: { ready: true }, nodeName: 'a' }]
     const diagnosis = await findNotAnnouncedReason(buildService(fields), {
       api: { request: async () => (requestCount++, { items: [{ endpoints }] }) },
-      speakers: { listRunning: async () => new Map(running.map((one) => [one, { drainsOnCordon: false }])) },
+      speakers: { listRunning: async () => new Set(running) },
       podSecurityCheck: { getCreationFailure: async () => null },
       getReportedReason: (runs) => (reported && runs('a') ? { reason: reported, message: 'from the speaker' } : null),
       sessions: {

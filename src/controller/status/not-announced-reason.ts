@@ -7,10 +7,8 @@
 import type { DownBgpSessions } from '../../cluster-state/announcement-index.ts'
 import type { PodSecurityCheck } from '../../cluster-state/pod-security-check.ts'
 import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
-import type { SpeakerInventory } from '../../cluster-state/speaker-inventory.ts'
 import type { ConfigStore } from '../../daemon/config-store.ts'
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
-import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { KubeApi } from '../../kube/api.ts'
 import type { Service } from '../../model/service/service.ts'
@@ -21,6 +19,7 @@ import {
   type NotAnnouncedStatus,
 } from '../../plan/not-announced-reason.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
+import type { RunningSpeakerCache } from './running-speaker-cache.ts'
 
 /**
  * Maximum age of the cached speaker Pod list when a speaker has reported a reason. A Service may lack Pods for months,
@@ -40,7 +39,7 @@ export type NotAnnouncedReasonSources = Readonly<{
 type DiagnosisDeps = NotAnnouncedReasonSources &
   Readonly<{
     api: Pick<KubeApi, 'request'>
-    speakers: Pick<SpeakerInventory, 'listRunning'>
+    speakers: Pick<RunningSpeakerCache, 'listRunning'>
     podSecurityCheck: Pick<PodSecurityCheck, 'getCreationFailure'>
     /** Planner input in which every reachable node is assumed to run a speaker. */
     clusterState: ClusterState
@@ -59,7 +58,7 @@ export async function findNotAnnouncedReason(
   if (unadvertised?.reason === 'advertisedExternally') return unadvertised
   // Ignore reports from speakers that no longer run and so cannot retract them. With no speaker Pods at all, speakers
   // may run outside Kubernetes.
-  const findReported = (running: RunningSpeakers) =>
+  const findReported = (running: ReadonlySet<string>) =>
     deps.getReportedReason((node) => running.size === 0 || running.has(node))
   const reported =
     findReported(await speakers.listRunning(MAX_SPEAKER_LIST_AGE_MS)) ?? findReported(await speakers.listRunning())
@@ -67,7 +66,7 @@ export async function findNotAnnouncedReason(
   const creationFailure = await podSecurityCheck.getCreationFailure()
   if (creationFailure) return { reason: creationFailure.reason, message: creationFailure.message }
   if (unadvertised) return appendRemediation(unadvertised)
-  const speakerNodes = new Set([...(await speakers.listRunning()).keys(), ...sessions.all.map(({ node }) => node)])
+  const speakerNodes = new Set([...(await speakers.listRunning()), ...sessions.all.map(({ node }) => node)])
   // If all nodes appear unreachable, the problem is in the control plane.
   const live = {
     ...clusterState,

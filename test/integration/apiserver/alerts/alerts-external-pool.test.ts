@@ -29,7 +29,7 @@ const NO_ANNOUNCEMENTS: SpeakerStatusReader = {
     findNotAnnouncedReason(service, {
       ...reports,
       api: { request: () => assert.fail() },
-      speakers: { listRunning: () => Promise.resolve(new Map()) },
+      speakers: { listRunning: () => Promise.resolve(new Set<string>()) },
       podSecurityCheck: { getCreationFailure: () => Promise.resolve(null) },
       clusterState: buildAnnouncementPlannerInput(model, null),
     }),

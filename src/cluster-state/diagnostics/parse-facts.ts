@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Parses Events, BGPSessionStates and GlobalServices into the rows that the diagnostics show. */
+
+import type { CoreV1Event } from '@kubernetes/client-node'
+import { formatAddressConflict, parseConflictEvent } from '../../diagnostics/address-conflict-event.ts'
+import { parseNodeAssignedEvent } from '../../diagnostics/node-assigned-event.ts'
+import { readLastWriteMs } from '../../diagnostics/rollout.ts'
+import type {
+  AddressConflictRow,
+  AnnouncerChangeRow,
+  BgpSessionStatusRow,
+  GlobalServiceStatusRow,
+} from '../../diagnostics/status-response.ts'
+import type { CustomResource, Json } from '../../lib/kube-json.ts'
+import type { BGPSessionStateStatus, GlobalServiceSpec, GlobalServiceStatus } from '../../model/resources.generated.ts'
+import { formatIp, parseIp } from '../../net/ip.ts'
+
+/**
+ * Age after which an address conflict event is considered resolved. Speakers repeat it every minute while the conflict
+ * lasts.
+ */
+const CONFLICT_TTL_MS = 150_000
+
+/** Parses the `AddressConflict` events of Services and returns the conflicts that were reported recently. */
+export function parseAddressConflictEvents(
+  events: readonly Json<CoreV1Event>[],
+  nowMs: number,
+): readonly AddressConflictRow[] {
+  return events.flatMap((event) => {
+    const [name, namespace] = [event.involvedObject?.name ?? '', event.involvedObject?.namespace ?? '']
+    const lastSeen = event.lastTimestamp ?? ''
+    const conflict = parseConflictEvent(event)
+    if (!(nowMs - Date.parse(lastSeen) < CONFLICT_TTL_MS) || !conflict) return []
+    return [
+      {
+        service: `${namespace}/${name}`,
+        address: conflict.address,
+        message: formatAddressConflict(conflict),
+        since: event.firstTimestamp || null,
+        lastSeen,
+      },
+    ]
+  })
+}
+
+const MAX_MOVES = 500
+
+/** Parses the `nodeAssigned` events with which speakers report that they start announcing a Service, the latest first. */
+export function parseAnnouncerChanges(events: readonly Json<CoreV1Event>[]): readonly AnnouncerChangeRow[] {
+  const all = events.flatMap((event) => parseNodeAssignedEvent(event) ?? [])
+  return all.toSorted((a, b) => (a.at === b.at ? 0 : a.at < b.at ? 1 : -1)).slice(0, MAX_MOVES)
+}
+
+/**
+ * Parses a BGPSessionState into a row. Its `bgpPeer` field is the BGPPeer name, and its `peer` field identifies the
+ * router.
+ */
+export function parseSessionRow(object: CustomResource<object, BGPSessionStateStatus>): readonly BgpSessionStatusRow[] {
+  const { node = '', bgpPeer: peer = '', vrf = '', bfdStatus: bfd = '', message = '', ...status } = object.status ?? {}
+  if (node === '' || peer === '') return []
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- the CRD has no enum, and an unknown state is shown
+  const state = (status.bgpStatus ?? '') as BgpSessionStatusRow['state']
+  const { addressFamilies, holdTime, gracefulRestartTime, peerLocation } = status
+  const bfdDownMs = state === 'Established' && bfd === 'down' ? readLastWriteMs(object) : 0
+  return [
+    {
+      node,
+      peer,
+      router: formatRouter(status.peer ?? ''),
+      vrf,
+      state,
+      bfd,
+      message,
+      ...(addressFamilies && { addressFamilies }),
+      ...(holdTime && { holdTime }),
+      ...(gracefulRestartTime && { gracefulRestartTime }),
+      ...(peerLocation === 'Local' && { isLocal: true }),
+      ...(bfdDownMs > 0 && { bfdDownSince: new Date(bfdDownMs).toISOString() }),
+    },
+  ]
+}
+
+/** Restores an IPv6 address from its label form, which is in full and has dashes. No interface name is that long. */
+function formatRouter(label: string): string {
+  const ip = /^(?:\w{4}-){7}/.test(label) && parseIp(label.replaceAll('-', ':'))
+  return ip ? formatIp(ip) : label
+}
+
+/** Parses a GlobalService into a row of the status response. */
+export function parseGlobalServiceRow(
+  object: CustomResource<GlobalServiceSpec, GlobalServiceStatus>,
+): GlobalServiceStatusRow {
+  return {
+    service: `${object.metadata?.namespace ?? ''}/${object.metadata?.name ?? ''}`,
+    address: object.spec?.address ?? '',
+    traffic: object.status?.traffic ?? '',
+    message: object.status?.message ?? '',
+  }
+}
