@@ -162,6 +162,6 @@ export async function readTenantServiceRows({ api }: Cluster, namespace: string)
     const hasClass = Boolean(raw.spec.loadBalancerClass)
     if (hasClass && current.condition === null && current.pool === null) return []
     const key = `${object.metadata.namespace}/${object.metadata.name}`
-    return buildServiceRow({ service: { key }, current, object }, null)
+    return buildServiceRow({ service: { key }, current, object })
   })
 }

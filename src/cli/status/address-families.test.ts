@@ -13,6 +13,7 @@ import {
   buildLoadBalancer,
   createDiagnosedCluster,
   publishReport,
+  readClusterStatus,
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import {
   BGP_ADVERTISEMENTS,
@@ -24,7 +25,6 @@ import {
   SERVICES,
 } from '../../kube/api-resources.ts'
 import { runExplain } from '../explain/main.ts'
-import { readClusterStatus } from './read-cluster.ts'
 
 const [IPV4, IPV6] = ['192.0.2.10', '2001:db8::10']
 const LABELS = { 'metallb.io/service-namespace': 'default', 'metallb.io/service-name': 'web' }
@@ -44,7 +44,7 @@ function createCluster(ips: readonly string[], spec: object = {}): FakeCommandCo
 
 /** Returns the findings and the state of default/web, and the exit status and unwrapped output of `explain`. */
 async function diagnose(context: FakeCommandContext) {
-  const { findings, services } = await readClusterStatus(context.cluster, context.clock)
+  const { findings, services } = await readClusterStatus(context)
   const exitStatus = await context.run(() => runExplain(context, ['service', 'default/web'], { output: 'table' }))
   const codes = findings.filter(({ concerns }) => concerns?.includes('Service default/web'))
   return {

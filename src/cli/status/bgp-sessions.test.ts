@@ -4,12 +4,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import type { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
-import { createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-cluster.ts'
+import { createDiagnosedCluster, readClusterStatus } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { BGP_SESSION_STATES } from '../../kube/api-resources.ts'
 import { runDoctor } from '../doctor.ts'
 import { runExplain } from '../explain/main.ts'
 import { runPeers } from '../peers/main.ts'
-import { readClusterStatus } from './read-cluster.ts'
 
 const TABLE = { output: 'table' }
 const LOCAL = { peer: '127.0.0.1', peerLocation: 'Local' }
@@ -59,7 +58,7 @@ for (const { name, command } of [
 test('status lists the uplink of a local peer as not checked, and nothing as unknown', async () => {
   const context = createDiagnosedCluster()
   putSession(context, LOCAL)
-  const { notChecked = [], unchecked } = await readClusterStatus(context.cluster, context.clock)
+  const { notChecked = [], unchecked } = await readClusterStatus(context)
   assert.match(notChecked.join('\n'), /the uplink of BGPPeer tor/)
   assert.deepEqual(unchecked, [])
 })

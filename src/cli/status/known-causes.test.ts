@@ -5,10 +5,13 @@ import { test } from 'node:test'
 import { buildNode } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { buildNodeObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import type { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
-import { buildLoadBalancer, createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-cluster.ts'
+import {
+  buildLoadBalancer,
+  createDiagnosedCluster,
+  readClusterStatus,
+} from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { describeCompetingLoadBalancer } from '../../diagnostics/competing-load-balancers.ts'
 import { CONFIGURATION_STATES, NODES, PODS, SERVICES } from '../../kube/api-resources.ts'
-import { readClusterStatus } from './read-cluster.ts'
 
 function putSpeakerState({ cluster }: FakeCommandContext, status: object): void {
   cluster.api.put(CONFIGURATION_STATES, { metadata: { namespace: NAMESPACE, name: 'speaker-node-1' }, status })
@@ -40,7 +43,7 @@ for (const { name, manager, ip, state } of [
       status: { loadBalancer: { ingress: [{ ip }] }, conditions },
     })
     putSpeakerState(context, state)
-    const { findings } = await readClusterStatus(context.cluster, context.clock)
+    const { findings } = await readClusterStatus(context)
     assert.deepEqual(
       findings.map((finding) => [finding.code, finding.fix]),
       [['otherLoadBalancer', fix]],
@@ -77,7 +80,7 @@ for (const { name, state, address = '10.0.2.15', ready = 'True', expected } of [
       status: { phase: 'Running' },
     })
     putSpeakerState(context, state)
-    const { findings } = await readClusterStatus(context.cluster, context.clock)
+    const { findings } = await readClusterStatus(context)
     assert.deepEqual(
       findings.map(({ severity, code }) => `${severity} ${code}`),
       expected,

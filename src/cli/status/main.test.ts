@@ -10,6 +10,7 @@ import {
   createDiagnosedCluster,
   PEER_WITH_SECRET,
   publishReport,
+  readClusterStatus,
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { CONTROLLER_REPORT_CONFIG_MAP, hashBackendSpec } from '../../cluster-state/controller-report.ts'
 import { serializeLastGoodConfig } from '../../daemon/last-good-config-codec.ts'
@@ -20,7 +21,6 @@ import { runDoctor } from '../doctor.ts'
 import { runExplain } from '../explain/main.ts'
 import { runPeers } from '../peers/main.ts'
 import { runStatus } from './main.ts'
-import { readClusterStatus } from './read-cluster.ts'
 
 type Context = FakeCommandContext
 
@@ -455,9 +455,9 @@ for (const { name, command, arrange, status, expected, unexpected } of CASES) {
   })
 }
 
-test('readClusterStatus sends each request once, writes nothing and reads no Secret', async () => {
+test('readCluster sends each request once, writes nothing and reads no Secret', async () => {
   const { cluster, clock } = createDiagnosedCluster()
-  assert.equal((await readClusterStatus(cluster, clock)).services[0]?.state, 'Announced')
+  assert.equal((await readClusterStatus({ cluster, clock })).services[0]?.state, 'Announced')
   const paths = cluster.api.requests.map(({ path }) => path)
   assert.deepEqual(paths, [...new Set(paths)])
   assert.deepEqual([cluster.api.writes, paths.filter((path) => path.includes('secrets'))], [[], []])

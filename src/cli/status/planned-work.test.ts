@@ -8,6 +8,7 @@ import {
   buildLoadBalancer,
   createDiagnosedCluster,
   publishReport,
+  readClusterStatus,
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { buildCordonedDuringDrainCondition, UNDRAINED_CONDITION } from '../../diagnostics/drain-report.ts'
 import { ADDRESS_ASSIGNED_CONDITION } from '../../ipam/service-status.ts'
@@ -25,7 +26,6 @@ import {
 import { runDoctor } from '../doctor.ts'
 import { runExplain } from '../explain/main.ts'
 import { runStatus } from './main.ts'
-import { readClusterStatus } from './read-cluster.ts'
 
 const LONG_AGO_SECONDS = 3600
 const WEB = { namespace: 'default', name: 'web' }
@@ -476,7 +476,7 @@ for (const { name, arrange, expected, message } of CASES) {
     const fixture = new Fixture()
     const { context } = fixture
     arrange(fixture)
-    const { findings } = await readClusterStatus(context.cluster, context.clock)
+    const { findings } = await readClusterStatus(context)
     assert.deepEqual([...new Set(findings.map(({ severity, code }) => `${severity} ${code}`))].toSorted(), expected)
     if (message) assert.match(findings[0]?.message ?? '', message)
     for (const run of [runStatus, runDoctor])

@@ -67,14 +67,9 @@ export function computeRefreshPauseMs(readMs: number): number {
 }
 
 /**
- * Returns the status of a cluster, using only GET requests. What could not be read is named in `unreadable`. Throws a
+ * Reads everything that the diagnostics need. What could not be read is named in the view's `unreadable`. Throws a
  * KubeError if Services or the configuration cannot be listed, or an OperationalError if nothing is installed.
  */
-export async function readClusterStatus(cluster: Cluster, clock: Clock): Promise<StatusResponse> {
-  return await buildClusterStatus(await readCluster(cluster, clock, { reportsMissingCrds: true }))
-}
-
-/** Reads everything that the diagnostics need. Throws like `readClusterStatus`. */
 export async function readCluster(cluster: Cluster, clock: Clock, options: ReadOptions = {}): Promise<ClusterReading> {
   const { api } = cluster
   const { reportsMissingCrds = false } = options
@@ -161,7 +156,7 @@ export async function buildClusterStatus({ sources, controller }: ClusterReading
   }
 }
 
-/** Builds the `doctor` response, with additional checks for what only the CLI reads. */
+/** Builds the `doctor` response, with additional checks for a missing leader and for unreadable inputs. */
 export async function buildClusterDoctorResponse({ sources, controller }: ClusterReading): Promise<DoctorResponse> {
   const response = await buildDoctorResponse(sources)
   const added = controller.missingLeader === null ? [] : [NO_LEADER_FINDING]

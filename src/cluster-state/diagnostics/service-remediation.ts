@@ -37,7 +37,7 @@ export function selectNotAnnouncedEntries(
   const selected = new Map<string, NotAnnouncedEntry>()
   if (!model) return selected
   const reports = Map.groupBy(listLiveReports(model, cluster), ([key]) => key)
-  const clusterState = buildAnnouncementPlannerInput(model, null)
+  const clusterState = buildAnnouncementPlannerInput(model)
   const hasConfigError = staleParts.some(({ part }) => part !== 'pools')
   for (const { service, current } of view.services.values()) {
     if (current.announced?.status !== 'False') continue

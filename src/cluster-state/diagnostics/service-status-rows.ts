@@ -98,7 +98,7 @@ type ServiceRowInput = Pick<CachedService, 'current' | 'object'> &
 /** Builds a Service's row of the `metallb status` response from its conditions and announcing nodes. */
 export function buildServiceRow(
   { service, current, object }: ServiceRowInput,
-  announcers: AnnouncersByService,
+  announcers: AnnouncersByService = null,
 ): ServiceStatusRow {
   const announcements = announcers && (announcers.get(service.key) ?? [])
   const common = { service: service.key, addresses: current.ips, pool: current.pool, announcers: announcements }

@@ -31,7 +31,7 @@ const NO_ANNOUNCEMENTS: SpeakerStatusReader = {
       api: { request: () => assert.fail() },
       speakers: { listRunning: () => Promise.resolve(new Set<string>()) },
       podSecurityCheck: { getCreationFailure: () => Promise.resolve(null) },
-      clusterState: buildAnnouncementPlannerInput(model, null),
+      clusterState: buildAnnouncementPlannerInput(model),
     }),
 }
 
