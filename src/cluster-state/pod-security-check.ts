@@ -115,7 +115,7 @@ export function findSpeakerCreationFailure(
   const event = events.findLast((one) => one?.involvedObject?.name?.endsWith('speaker'))
   if (event === undefined) return null
   const [eventMessage, daemonSet] = [event.message ?? '', event.involvedObject?.name ?? '']
-  // The Event has no field that names the admission plugin.
+  // The Event has no field that names the admission plugin. Any other message is shown as it is.
   const isPodSecurity = eventMessage.includes('PodSecurity')
   const effect = hasSpeakers ? 'some nodes have none' : 'no address is announced'
   const remediation = {

@@ -10,8 +10,9 @@ import {
   WEBHOOK_PROBE_OBJECT_NAME,
 } from '../webhooks/ca-injection.ts'
 
+/** Only this text tells any webhook's denial from that of RBAC: both have status 403. Without it, the check is unknown. */
 const DENIED = 'denied the request'
-/** The text that precedes the cause in the API server's error message. */
+/** Precedes the cause of a failed call, which the API server reports as an internal error like any other. */
 const REASON_PREFIX = 'failed to call webhook: '
 
 /**

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Connects to the control port of a PowerDNS or HAProxy Pod with mutual TLS. */
+
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connect, createSecureContext, type SecureContext, type TLSSocket } from 'node:tls'
-import { getErrorMessage, OperationalError } from '../../../../lib/errors.ts'
+import { isCertificateError } from '../../../../kube/errors.ts'
+import { getErrorCode, getErrorMessage, OperationalError } from '../../../../lib/errors.ts'
 import { readStreamText } from '../../../../lib/read-stream.ts'
 import { DNS_HAPROXY_TLS_SERVER_NAME } from '../../lib/mtls-keys.ts'
 
@@ -81,14 +83,18 @@ export async function readControlPortResponse(stream: AsyncIterable<unknown>): P
   return response
 }
 
+/** Node's codes for the TLS alerts with which a server rejects a client certificate that it does not trust (RFC 8446 §6.2). */
+const CLIENT_CERTIFICATE_ALERTS: ReadonlySet<string> = new Set([
+  'ERR_SSL_TLSV1_ALERT_UNKNOWN_CA',
+  'ERR_SSL_TLSV1_ALERT_DECRYPT_ERROR',
+])
+
 /**
  * Returns a human-readable message for a failed connection to the control port of a PowerDNS or HAProxy Pod, with a
  * suggested fix for certificate errors.
  */
 export function describeControlPortError(error: unknown): string {
-  const reason = getErrorMessage(error)
-  const isCertificateError = /certificate|alert unknown ca|alert decrypt error/.test(reason)
-  return isCertificateError
+  return isCertificateError(error) || CLIENT_CERTIFICATE_ALERTS.has(getErrorCode(error))
     ? 'the keys of the Pod do not match those of the fleet controller; if the Secret has changed, restart both'
-    : reason
+    : getErrorMessage(error)
 }
