@@ -9,7 +9,7 @@ import {
   LAST_GOOD_CONFIG_MAP,
   readLastGoodConfigMap,
 } from '../daemon/last-good-configmap.ts'
-import { KubeError } from '../kube/api.ts'
+import { KubeError, type KubeErrorCode } from '../kube/api.ts'
 import { computeRetryDelayMs } from '../kube/retry-backoff.ts'
 import { type Clock, sleep } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
@@ -23,7 +23,7 @@ export type LastGoodConfigWriterOptions = KubeApiWithNamespace &
 const MIN_WRITE_INTERVAL_MS = 1000
 
 /** API error codes that are not worth retrying. */
-const PERMANENT_ERROR_CODES: ReadonlySet<string> = new Set(['unauthorized', 'forbidden', 'invalid'])
+const PERMANENT_ERROR_CODES: ReadonlySet<KubeErrorCode> = new Set(['unauthorized', 'forbidden', 'invalid'])
 
 /**
  * Stores the last known good configuration in a ConfigMap, so that a controller can start while the current

@@ -6,8 +6,9 @@ import { CONDITION_TYPE_PREFIX } from '../diagnostics/catalogue.ts'
 import { type Finding, formatRemediation } from '../diagnostics/finding.ts'
 import { buildSpeakerFindingsStatus } from '../diagnostics/speaker-findings.ts'
 import { convertCodeToApiReason } from '../lib/event-condition-reason.ts'
+import { findCondition } from '../lib/kube-object.ts'
 import { formatApiTime } from '../lib/time-format.ts'
-import { asRecord, getNestedList, type UnstructuredObject } from '../lib/unstructured.ts'
+import type { UnstructuredObject } from '../lib/unstructured.ts'
 import type { ExactStatus, StatusField, StatusFields } from '../model/configuration-state.ts'
 import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
 
@@ -57,11 +58,10 @@ export function buildConfigurationStateStatus<Fields extends StatusFields>({
     reason: isValid ? 'Reconciled' : 'ConfigurationError',
     message: isValid ? '' : `configuration error: ${summary}`,
   }
-  // With --manifests, no API server has validated the status.
-  const currentConditions = getNestedList(currentStatus, 'conditions').map(asRecord)
   const conditions = [mainCondition, ...findings.map(buildFindingCondition), ...otherConditions].map((condition) => {
-    const existing = currentConditions.find((candidate) => candidate['type'] === condition.type)
-    const since = existing?.['status'] === condition.status ? existing['lastTransitionTime'] : undefined
+    // With --manifests, no API server has validated the status.
+    const existing = findCondition({ status: currentStatus }, condition.type)
+    const since = existing.status === condition.status ? existing.lastTransitionTime : undefined
     const lastTransitionTime = typeof since === 'string' ? since : formatApiTime(wallMs)
     return { ...condition, lastTransitionTime }
   })

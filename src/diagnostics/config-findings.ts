@@ -91,7 +91,7 @@ function buildFixCommand(problem: Problem, context: LintContext): string {
     case 'advertisesNoPool': {
       const object = findObject(problem, context)
       const patch = object && buildTypoPatch(object, context.objects)
-      return patch ? formatPatchCommand(problem, asRecord(patch['spec'])) : ''
+      return patch ? formatPatchCommand(problem, patch.spec) : ''
     }
     case 'ineffectiveExclusion': {
       const object = findObject(problem, context)

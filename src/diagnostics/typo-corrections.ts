@@ -24,7 +24,10 @@ const MAX_LIST_LENGTH = 32
  * Returns the merge patch that replaces each name or label in an object that matches nothing by the one that was
  * probably meant, or null if there is none. `objects` are all configuration objects, Nodes and Namespaces.
  */
-export function buildTypoPatch(object: KubeObject, objects: readonly KubeObject[]): UnstructuredObject | null {
+export function buildTypoPatch(
+  object: KubeObject,
+  objects: readonly KubeObject[],
+): Readonly<{ spec: UnstructuredObject }> | null {
   const spec: EntriesOf<IPAddressPoolSpec> = asRecord(object.spec)
   const isPool = object.kind === 'IPAddressPool'
   const changes = correctFields(isPool ? asRecord(spec.serviceAllocation) : spec, objects)

@@ -10,8 +10,8 @@
  *
  * The webhook port is unauthenticated, so the input is untrusted. An invalid request yields an error message.
  */
-import type { KubeObject } from '../lib/kube-object.ts'
-import { getNestedString, isRecord, toStringMap, tryParseJson, type UnstructuredObject } from '../lib/unstructured.ts'
+import { getUnvalidatedRef, type KubeObject } from '../lib/kube-object.ts'
+import { isRecord, toStringMap, tryParseJson, type UnstructuredObject } from '../lib/unstructured.ts'
 
 type ReviewSpec = Readonly<{
   kind: string
@@ -198,10 +198,8 @@ function parseObject(value: unknown, namespace: string): KubeObject | null | und
   if (value === null) return null
   if (!isUnconvertedObject(value) || typeof value['kind'] !== 'string') return undefined
   const rawMetadata: UnstructuredObject = value.metadata
-  const names = {
-    name: getNestedString(rawMetadata, 'name'),
-    namespace: getNestedString(rawMetadata, 'namespace') || namespace,
-  }
+  const ref = getUnvalidatedRef(value)
+  const names = { name: ref.name, namespace: ref.namespace || namespace }
   if (Math.max(names.name.length, names.namespace.length) > MAX_NAME_LENGTH) return undefined
   const metadata = {
     ...rawMetadata,

@@ -9,7 +9,9 @@
  * Nothing is validated here. A field of the wrong type is kept so that the parser can report it by name.
  */
 
+import type * as k8s from '@kubernetes/client-node'
 import { selectCleanupFinalizers } from '../lib/cleanup-finalizers.ts'
+import type { Json } from '../lib/kube-json.ts'
 import {
   ACKNOWLEDGED_WARNINGS_ANNOTATION,
   type KubeObject,
@@ -18,7 +20,9 @@ import {
   REPLACED_OBJECTS_ANNOTATION,
   SOURCE_RANGES_ANNOTATION,
 } from '../lib/kube-object.ts'
-import { asRecord, getNestedList, getNestedString, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import { asRecord, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import type { GlobalServiceSpec } from '../model/resources.generated.ts'
+import type { EntriesOf } from '../model/schema.ts'
 import type { ApiResource } from './api-resources.ts'
 import { FieldSizeLimiter, measureJsonChars, measureMapEntryChars } from './field-size-limiter.ts'
 import { StringInterner } from './string-interner.ts'
@@ -81,7 +85,7 @@ const KINDS_WITH_LIMITED_LABELS: ReadonlySet<string> = new Set([
 /** Kinds whose uid is not cached. The uid is needed for Events, and none are recorded for these kinds. */
 const KINDS_WITHOUT_UID: ReadonlySet<string> = new Set(['EndpointSlice', 'Namespace'])
 
-const POD_STATUS = ['phase', 'podIP', 'podIPs', 'hostIP', 'conditions']
+const POD_STATUS = ['phase', 'podIP', 'podIPs', 'hostIP', 'conditions'] as const
 /** Node condition types that are cached. The others are not read and change with every heartbeat. */
 const NODE_CONDITIONS: ReadonlySet<unknown> = new Set(['Ready', 'NetworkUnavailable'])
 
@@ -104,9 +108,10 @@ export class ObjectTrimmer {
    * server.
    */
   trim(object: unknown): KubeObject | null {
+    if (!isRecord(object)) return null
     const limiter = new FieldSizeLimiter(this.#interner)
-    const metadata = this.#trimMetadata(asRecord(asRecord(object)['metadata']), limiter)
-    if (!isRecord(object) || !metadata) return null
+    const metadata = this.#trimMetadata(asRecord(object['metadata']), limiter)
+    if (!metadata) return null
     const { kind } = this.#resource
     const sections = this.#trimSections(object, limiter)
     const { truncated } = limiter
@@ -124,16 +129,16 @@ export class ObjectTrimmer {
     }
   }
 
-  #trimMetadata(metadata: UnstructuredObject, limiter: FieldSizeLimiter): ObjectMeta | null {
+  #trimMetadata(metadata: EntriesOf<k8s.V1ObjectMeta>, limiter: FieldSizeLimiter): ObjectMeta | null {
     const { name, namespace, resourceVersion, creationTimestamp, deletionTimestamp, uid } = metadata
     if (typeof name !== 'string' || name === '') return null
     const { kind } = this.#resource
-    const finalizers = kind === 'Service' && selectCleanupFinalizers(metadata['finalizers'])
+    const finalizers = kind === 'Service' && selectCleanupFinalizers(metadata.finalizers)
     const common = {
       name,
       namespace: typeof namespace === 'string' ? this.#interner.intern(namespace) : '',
-      labels: this.#trimLabels(metadata['labels'], limiter),
-      annotations: this.#trimAnnotations(metadata['annotations'], limiter),
+      labels: this.#trimLabels(metadata.labels, limiter),
+      annotations: this.#trimAnnotations(metadata.annotations, limiter),
       resourceVersion: typeof resourceVersion === 'string' ? resourceVersion : '',
       ...(typeof deletionTimestamp === 'string' && { deletionTimestamp }),
       ...(finalizers && { finalizers }),
@@ -199,7 +204,8 @@ function isSourceRangesAnnotation([key]: StringEntry): boolean {
  * status is rewritten.
  */
 function trimGlobalService({ spec, status }: UnstructuredObject, limiter: FieldSizeLimiter): UnstructuredObject {
-  const items = Math.max(getNestedList(spec, 'clusters').length, getNestedList(spec, 'hostnames').length)
+  const { clusters, hostnames }: EntriesOf<GlobalServiceSpec> = asRecord(spec)
+  const items = Math.max(...[clusters, hostnames].map((list) => (Array.isArray(list) ? list.length : 0)))
   return {
     ...(limiter.fits('spec', { items, chars: measureJsonChars(spec) }) && includeIfDefined('spec', spec)),
     ...(limiter.fits('status', { chars: measureJsonChars(status) }) && includeIfDefined('status', status)),
@@ -207,11 +213,13 @@ function trimGlobalService({ spec, status }: UnstructuredObject, limiter: FieldS
 }
 
 /** The command line is kept only for the control-plane speakers, from which the controller learns their VIP. */
-function trimPod({ metadata, spec, status }: UnstructuredObject): UnstructuredObject {
-  const trimmed = { spec: pick(spec, ['nodeName']), status: pick(status, POD_STATUS) }
-  if (getNestedString(metadata, 'labels', 'app.kubernetes.io/name') !== 'metallb-control-plane') return trimmed
-  const containers = getNestedList(spec, 'containers').map((container) => pick(container, ['command', 'args']))
-  return { ...trimmed, spec: { ...asRecord(trimmed.spec), containers } }
+function trimPod({ metadata, spec, status }: Json<k8s.V1Pod>): UnstructuredObject {
+  const trimmed = { spec: pick<k8s.V1PodSpec>(spec, ['nodeName']), status: pick<k8s.V1PodStatus>(status, POD_STATUS) }
+  if (metadata?.labels?.['app.kubernetes.io/name'] !== 'metallb-control-plane') return trimmed
+  const containers = mapIfArray(spec?.containers ?? [], (container) =>
+    pick<k8s.V1Container>(container, ['command', 'args']),
+  )
+  return { ...trimmed, spec: { ...includeIfDefined('nodeName', spec?.nodeName), containers } }
 }
 
 function keepAllSections(object: UnstructuredObject): UnstructuredObject {
@@ -222,13 +230,13 @@ function keepAllSections(object: UnstructuredObject): UnstructuredObject {
 /** Reduces a Node spec to podCIDRs, taint keys and unschedulable. Returns undefined if none of them is set. */
 function trimNodeSpec(spec: unknown): unknown {
   if (!isRecord(spec)) return spec
-  const { podCIDRs, taints, unschedulable } = spec
+  const { podCIDRs, taints, unschedulable }: EntriesOf<k8s.V1NodeSpec> = spec
   if (podCIDRs === undefined && taints === undefined && unschedulable === undefined) return undefined
   return {
     ...includeIfDefined('podCIDRs', podCIDRs),
     ...includeIfDefined(
       'taints',
-      taints === undefined ? undefined : mapIfArray(taints, (taint) => pick(taint, ['key'])),
+      taints === undefined ? undefined : mapIfArray(taints, (taint) => pick<k8s.V1Taint>(taint, ['key'])),
     ),
     ...includeIfDefined('unschedulable', unschedulable),
   }
@@ -237,29 +245,29 @@ function trimNodeSpec(spec: unknown): unknown {
 /** Reduces a Node condition to its type and status, plus the reason and message if the node is not ready. */
 function trimNodeCondition(condition: unknown): unknown {
   const isUnready = isRecord(condition) && condition['type'] === 'Ready' && condition['status'] === 'False'
-  return pick(condition, isUnready ? ['type', 'status', 'reason', 'message'] : ['type', 'status'])
+  return pick<k8s.V1NodeCondition>(condition, isUnready ? ['type', 'status', 'reason', 'message'] : ['type', 'status'])
 }
 
 function trimNodeStatus(status: unknown): unknown {
   if (!isRecord(status)) return status
-  const { addresses, conditions } = status
+  const { addresses, conditions }: EntriesOf<k8s.V1NodeStatus> = status
   const relevant = Array.isArray(conditions)
     ? conditions.filter((condition) => !isRecord(condition) || NODE_CONDITIONS.has(condition['type']))
     : conditions
   return {
     ...includeIfDefined(
       'addresses',
-      mapIfArray(addresses, (address) => pick(address, ['type', 'address'])),
+      mapIfArray(addresses, (address) => pick<k8s.V1NodeAddress>(address, ['type', 'address'])),
     ),
     ...includeIfDefined('conditions', mapIfArray(relevant, trimNodeCondition)),
   }
 }
 
-function keepSections(...keys: readonly string[]): SectionTrimmer {
+function keepSections(...keys: readonly (keyof KubeObject)[]): SectionTrimmer {
   return (object) => pickFields(object, keys)
 }
 
-function pick(value: unknown, keys: readonly string[]): unknown {
+function pick<T = UnstructuredObject>(value: unknown, keys: readonly (keyof T & string)[]): unknown {
   return isRecord(value) ? pickFields(value, keys) : value
 }
 

@@ -2,11 +2,16 @@
 /**
  * Cache transforms for Services and EndpointSlices. Tenants write both kinds, so every cached field is bounded in size.
  */
+
+import type { V1LoadBalancerStatus, V1ServiceSpec, V1ServiceStatus } from '@kubernetes/client-node'
 import { MAX_EXTERNAL_IPS } from '../lib/kube-object.ts'
-import { getNestedField, getNestedString, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import { asRecord, getNestedString, isRecord, type UnstructuredObject } from '../lib/unstructured.ts'
+import type { EntriesOf } from '../model/schema.ts'
 import { copyStringToReleaseParent, type FieldSizeLimiter, measureJsonChars } from './field-size-limiter.ts'
 
-type FieldTrimmers = Readonly<Record<string, (value: unknown, limiter: FieldSizeLimiter) => unknown>>
+type FieldTrimmers<Section = UnstructuredObject> = Readonly<
+  Partial<Record<keyof Section, (value: unknown, limiter: FieldSizeLimiter) => unknown>>
+>
 
 /** Maximum length of a DNS subdomain (RFC 1123), such as a Node name. */
 const MAX_NAME_CHARS = 253
@@ -22,7 +27,7 @@ const trimScalar = (value: unknown, limiter: FieldSizeLimiter) => limiter.limitS
 const trimPerFamilyList = (value: unknown, limiter: FieldSizeLimiter) => limiter.limitList(value, MAX_FAMILIES)
 
 /** The cached fields of a Service spec. All other fields are dropped, including those of future Kubernetes releases. */
-const SERVICE_SPEC_TRIMMERS: FieldTrimmers = {
+const SERVICE_SPEC_TRIMMERS: FieldTrimmers<V1ServiceSpec> = {
   type: trimScalar,
   clusterIP: trimScalar,
   clusterIPs: trimPerFamilyList,
@@ -44,7 +49,10 @@ const SERVICE_SPEC_TRIMMERS: FieldTrimmers = {
     ),
 }
 
-const SERVICE_STATUS_TRIMMERS: FieldTrimmers = { loadBalancer: trimLoadBalancer, conditions: trimConditions }
+const SERVICE_STATUS_TRIMMERS: FieldTrimmers<V1ServiceStatus> = {
+  loadBalancer: trimLoadBalancer,
+  conditions: trimConditions,
+}
 
 /** Returns the `spec` and `status` of a Service, reduced to the cached fields and bounded in size. */
 export function trimService({ spec, status }: UnstructuredObject, limiter: FieldSizeLimiter): UnstructuredObject {
@@ -74,7 +82,7 @@ function trimSelector(selector: unknown, limiter: FieldSizeLimiter): unknown {
 
 function trimLoadBalancer(loadBalancer: unknown, limiter: FieldSizeLimiter): unknown {
   if (limiter.fits('status.loadBalancer', { chars: measureJsonChars(loadBalancer) })) return loadBalancer
-  const ingress = getNestedField(loadBalancer, 'ingress')
+  const { ingress }: EntriesOf<V1LoadBalancerStatus> = asRecord(loadBalancer)
   return {
     ingress: limiter.limitList(ingress, 'status.loadBalancer.ingress', (entry) => limiter.limitRecord(entry, ['ip'])),
   }

@@ -34,7 +34,18 @@ export type KubeObject = Readonly<{
   apiVersion: string
   kind: string
   metadata: ObjectMeta
-  [section: string]: unknown
+  spec?: unknown
+  status?: unknown
+  /** The sections of ConfigMaps and Secrets. */
+  data?: unknown
+  stringData?: unknown
+  type?: unknown
+  /** Of an EndpointSlice. */
+  endpoints?: unknown
+  /** Of a webhook configuration. */
+  webhooks?: unknown
+  /** Marks the placeholder for a Secret that the controller has not copied for the speakers yet. */
+  awaited?: unknown
 }>
 
 /**
@@ -74,6 +85,12 @@ export function compareResourceVersions(a: string, b: string): number {
 /** Returns the kind, namespace and name of an object, for use in problems and status writes. */
 export function toObjectRef({ kind, metadata }: KubeObject): ObjectRef {
   return { kind, namespace: metadata.namespace, name: metadata.name }
+}
+
+/** Returns the kind, namespace and name of an unvalidated object. Each is '' if it is missing or is not a string. */
+export function getUnvalidatedRef(object: unknown): ObjectRef {
+  const getMetadata = (field: keyof ObjectMeta) => getNestedString(object, 'metadata', field)
+  return { kind: getNestedString(object, 'kind'), namespace: getMetadata('namespace'), name: getMetadata('name') }
 }
 
 export type ObjectWatchEvent =

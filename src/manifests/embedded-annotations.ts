@@ -4,7 +4,8 @@
  * Service. There are too many such kinds to list, so any field with a name that ends in "annotations" counts.
  */
 import type { ObjectRef } from '../lib/config-problem.ts'
-import { getNestedString, isRecord, toStringMap } from '../lib/unstructured.ts'
+import { getUnvalidatedRef } from '../lib/kube-object.ts'
+import { isRecord, toStringMap } from '../lib/unstructured.ts'
 import type { FieldPath } from './prune-and-default.ts'
 
 /** A map of annotations at `path` in the object `ref`. */
@@ -26,11 +27,8 @@ const REQUEST_PATTERN =
  * field that asks for a LoadBalancer Service. The parser limits the depth.
  */
 export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnotations[] {
-  const ref = {
-    kind: getNestedString(object, 'kind'),
-    namespace: getNestedString(object, 'metadata', 'namespace') || 'default',
-    name: getNestedString(object, 'metadata', 'name'),
-  }
+  const { kind, namespace, name } = getUnvalidatedRef(object)
+  const ref = { kind, namespace: namespace || 'default', name }
   const found: EmbeddedAnnotations[] = []
   const visit = (value: unknown, path: FieldPath): void => {
     const children = Array.isArray(value) ? [...value.entries()] : isRecord(value) ? Object.entries(value) : []
@@ -38,7 +36,7 @@ export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnot
       if (typeof child === 'string' && REQUEST_PATTERN.test(`${key}: ${child}\n${child}`))
         found.push({ ref, path: [...path, key], annotations: {} })
       if (typeof child !== 'object' || child === null) continue
-      if (/annotations$/i.test(String(key)) && Object.keys(child).some((name) => KEY_PATTERN.test(name)))
+      if (/annotations$/i.test(String(key)) && Object.keys(child).some((annotation) => KEY_PATTERN.test(annotation)))
         found.push({ ref, path: [...path, key], annotations: toStringMap(child) })
       else visit(child, [...path, key])
     }

@@ -7,8 +7,8 @@
 
 import type { ObjectRef, Problem } from '../lib/config-problem.ts'
 import { findClosestMatch } from '../lib/did-you-mean.ts'
-import type { KubeObject, ObjectMeta } from '../lib/kube-object.ts'
-import { getNestedString, isRecord } from '../lib/unstructured.ts'
+import { getUnvalidatedRef, type KubeObject, type ObjectMeta } from '../lib/kube-object.ts'
+import { isRecord } from '../lib/unstructured.ts'
 import { CRD_SCHEMAS } from './crd-schemas.generated.ts'
 import { CRD_VALIDATORS } from './crd-validators.generated.ts'
 import { type CompiledValidator, findSchemaViolations, type SchemaViolation } from './find-schema-violations.ts'
@@ -101,14 +101,6 @@ function isValidated(_copy: unknown, violations: readonly SchemaViolation[]): _c
 
 function withMetadata({ metadata, ...sections }: ValidatedObject): KubeObject {
   return { ...sections, metadata: { namespace: '', labels: {}, annotations: {}, ...metadata } }
-}
-
-function getUnvalidatedRef(object: unknown): ObjectRef {
-  const [namespace, name] = [
-    getNestedString(object, 'metadata', 'namespace'),
-    getNestedString(object, 'metadata', 'name'),
-  ]
-  return { kind: getNestedString(object, 'kind'), namespace, name }
 }
 
 function checkKindAndVersion(kind: string, { group, version }: GroupVersion, object: ObjectRef): Problem | undefined {

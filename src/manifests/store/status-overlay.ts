@@ -7,13 +7,14 @@ import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { createProblemWithoutObject, type ObjectRef, type Problem } from '../../lib/config-problem.ts'
 import {
+  getUnvalidatedRef,
   isAddressRetentionRecord,
   type KubeObject,
   RESERVATION_KIND,
   type StatusWrite,
   toObjectRef,
 } from '../../lib/kube-object.ts'
-import { asRecord, getNestedString, isRecord, tryParseJson } from '../../lib/unstructured.ts'
+import { asRecord, isRecord, tryParseJson } from '../../lib/unstructured.ts'
 import { type FileReadResult, readFileIfChanged } from '../find-files.ts'
 import { isMetallbIoGroup } from '../kinds.ts'
 import { getKindDirectory, getStatusFilePath, type StatusFileStore } from './status-files.ts'
@@ -87,16 +88,16 @@ export class StatusOverlay {
   readStoredReservations(): readonly KubeObject[] {
     return this.#files.list(getKindDirectory(RESERVATION_KIND)).flatMap((path) => {
       const result = readFileIfChanged(join(this.#files.root, path), undefined)
-      const { status, metadata } = asRecord(result.type === 'read' ? tryParseJson(String(result.bytes)) : null)
-      const namespacedName = {
-        namespace: getNestedString(metadata, 'namespace'),
-        name: getNestedString(metadata, 'name'),
-      }
-      if (getStatusFilePath({ kind: RESERVATION_KIND, ...namespacedName }) !== path || !isRecord(status)) return []
+      const object: Pick<KubeObject, 'status'> = asRecord(
+        result.type === 'read' ? tryParseJson(String(result.bytes)) : null,
+      )
+      const { namespace, name } = getUnvalidatedRef(object)
+      const { status } = object
+      if (getStatusFilePath({ kind: RESERVATION_KIND, namespace, name }) !== path || !isRecord(status)) return []
       return {
         apiVersion: RESERVATION_API_VERSION,
         kind: RESERVATION_KIND,
-        metadata: { ...namespacedName, labels: {}, annotations: {} },
+        metadata: { namespace, name, labels: {}, annotations: {} },
         status,
       }
     })
@@ -226,7 +227,7 @@ function parseStatusFile(text: string, path: string): Readonly<{ ref: ObjectRef;
   const { status, metadata } = asRecord(tryParseJson(text))
   const { annotations = {} } = asRecord(metadata)
   const kind = path.startsWith(getKindDirectory(RESERVATION_KIND)) ? RESERVATION_KIND : 'Service'
-  const ref = { kind, namespace: getNestedString(metadata, 'namespace'), name: getNestedString(metadata, 'name') }
+  const ref = { ...getUnvalidatedRef({ metadata }), kind }
   if (getStatusFilePath(ref) !== path || !isRecord(status) || !isAnnotations(annotations)) return null
   return { ref, written: { status, annotations } }
 }

@@ -4,11 +4,14 @@ import { isRecord } from '../../lib/unstructured.ts'
 import type { Labels } from '../label-selector.ts'
 import { quoteUserString } from '../message-format.ts'
 
+type Field<Section> = keyof Section & string
+type ItemOf<List> = List extends readonly (infer Item)[] ? Item : never
+
 /**
  * Reads typed fields from one section of an unstructured Kubernetes object. A field of the wrong type is recorded as a
- * problem and treated as absent.
+ * problem and treated as absent. `Section` is the type that the section should have, and supplies the field names.
  */
-export class FieldReader {
+export class FieldReader<Section> {
   readonly #fields: Readonly<Record<string, unknown>>
   readonly #path: string
   readonly #errors: FieldErrorCollector
@@ -20,31 +23,31 @@ export class FieldReader {
     if (!isRecord(value) && value !== undefined && value !== null) errors.add(path, 'an object', value)
   }
 
-  getString(key: string): string | undefined {
+  getString(key: Field<Section>): string | undefined {
     const value = this.#get(key)
     return value === undefined || typeof value === 'string' ? value : this.#reportField(key, 'text', value)
   }
 
-  getBoolean(key: string): boolean | undefined {
+  getBoolean(key: Field<Section>): boolean | undefined {
     const value = this.#get(key)
     return value === undefined || typeof value === 'boolean' ? value : this.#reportField(key, 'true or false', value)
   }
 
   /** Reads an enum field. An empty string is treated as absent, as in Kubernetes. */
-  getEnum<T extends string>(key: string, allowed: readonly T[]): T | undefined {
+  getEnum<T extends string>(key: Field<Section>, allowed: readonly T[]): T | undefined {
     const value = this.#get(key)
     if (value === undefined || value === '') return undefined
     return allowed.find((candidate) => candidate === value) ?? this.#reportField(key, allowed.join(' or '), value)
   }
 
   /** Reads a TCP or UDP port from 1 to 65535. */
-  getPort(key: string): number | undefined {
+  getPort(key: Field<Section>): number | undefined {
     return this.getInteger(key, { min: 1, max: 65535, what: 'a port' })
   }
 
   /** Reads an integer from `min` to `max`, inclusive. */
   getInteger(
-    key: string,
+    key: Field<Section>,
     { min, max, what = 'a whole number' }: Readonly<{ min: number; max: number; what?: string }>,
   ): number | undefined {
     const value = this.#get(key)
@@ -54,22 +57,22 @@ export class FieldReader {
   }
 
   /** Reads a port, returning null if the field is absent or 0, which Kubernetes uses for unset. */
-  getOptionalPort(key: string): number | null {
+  getOptionalPort(key: Field<Section>): number | null {
     return this.#get(key) === 0 ? null : (this.getPort(key) ?? null)
   }
 
   /** Reads a required port. Records a problem and returns 0 if the field is missing or invalid. */
-  getRequiredPort(key: string): number {
+  getRequiredPort(key: Field<Section>): number {
     if (this.#get(key) === undefined) this.#reportField(key, 'a port from 1 to 65535', undefined)
     return this.getPort(key) ?? 0
   }
 
   /** Returns whether the field is set, even if its value is invalid. */
-  has(key: string): boolean {
+  has(key: Field<Section>): boolean {
     return this.#get(key) !== undefined
   }
 
-  getLabels(key: string): Labels {
+  getLabels(key: Field<Section>): Labels {
     const value = this.#get(key)
     if (value === undefined) return {}
     if (isLabels(value)) return value
@@ -77,7 +80,7 @@ export class FieldReader {
     return {}
   }
 
-  getStrings(key: string): readonly string[] {
+  getStrings(key: Field<Section>): readonly string[] {
     return this.#getItems(key).flatMap((value, index) => {
       if (typeof value === 'string') return [value]
       this.#errors.add(`${this.#path}.${key}[${index}]`, 'text', value)
@@ -85,11 +88,11 @@ export class FieldReader {
     })
   }
 
-  getSection(key: string): FieldReader {
+  getSection<Key extends Field<Section>>(key: Key): FieldReader<NonNullable<Section[Key]>> {
     return new FieldReader(this.#get(key), `${this.#path}.${key}`, this.#errors)
   }
 
-  getSections(key: string): readonly FieldReader[] {
+  getSections<Key extends Field<Section>>(key: Key): readonly FieldReader<ItemOf<Section[Key]>>[] {
     return this.#getItems(key).flatMap((value, index) => {
       const path = `${this.#path}.${key}[${index}]`
       if (isRecord(value)) return [new FieldReader(value, path, this.#errors)]
@@ -99,7 +102,7 @@ export class FieldReader {
   }
 
   /** Records that a field of the right type has an invalid value. */
-  reportInvalid(key: string, expected: string, value: string): void {
+  reportInvalid(key: Field<Section> | `${Field<Section>}[${number}]`, expected: string, value: string): void {
     this.#reportField(key, expected, value)
   }
 

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import type { V1Endpoint } from '@kubernetes/client-node'
 import { type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
 import { FieldErrorCollector, FieldReader } from '../config/field-reader.ts'
 
@@ -35,7 +36,7 @@ export function parseEndpointSlice(object: KubeObject): { service: string; endpo
 
 function parseEndpoint(value: unknown, object: KubeObject): Endpoint | null {
   const collector = new FieldErrorCollector(toObjectRef(object))
-  const endpoint = new FieldReader(value ?? 'nothing', 'endpoints[]', collector)
+  const endpoint = new FieldReader<V1Endpoint>(value ?? 'nothing', 'endpoints[]', collector)
   const conditions = endpoint.getSection('conditions')
   const isReady = conditions.getBoolean('ready') ?? true
   const canServe = isReady || (conditions.getBoolean('serving') ?? false)

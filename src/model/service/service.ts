@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-import type { V1ServicePort, V1ServiceSpec } from '@kubernetes/client-node'
+import type { V1ServicePort, V1ServiceSpec, V1ServiceStatus } from '@kubernetes/client-node'
 import type { Problem } from '../../lib/config-problem.ts'
 import { type KubeObject, MAX_EXTERNAL_IPS, SOURCE_RANGES_ANNOTATION, toObjectRef } from '../../lib/kube-object.ts'
 import { asRecord, getNestedList } from '../../lib/unstructured.ts'
@@ -38,8 +38,8 @@ export function parseService(
 ): ParsedService {
   const { metadata } = object
   const collector = new FieldErrorCollector(toObjectRef(object))
-  const spec = new FieldReader(object.spec, 'spec', collector)
-  const status = new FieldReader(object.status, 'status', collector)
+  const spec = new FieldReader<V1ServiceSpec>(object.spec, 'spec', collector)
+  const status = new FieldReader<V1ServiceStatus>(object.status, 'status', collector)
   const ports = spec.getSections('ports').map((port) => {
     return { protocol: port.getEnum('protocol', PROTOCOLS) ?? 'TCP', port: port.getRequiredPort('port') }
   })
@@ -225,7 +225,7 @@ export function describeLoadBalancerClass({ loadBalancerClass }: SpeakerCachedSe
 
 type Families = Pick<Service, 'ipFamilyPolicy' | 'ipFamilies' | 'clusterFamilies' | 'headless'>
 
-function readFamilies(spec: FieldReader, fillDefaults: boolean): Families {
+function readFamilies(spec: FieldReader<V1ServiceSpec>, fillDefaults: boolean): Families {
   const ipFamilies = spec.getStrings('ipFamilies').flatMap((value, index) => {
     const family = value === 'IPv4' ? 'ipv4' : value === 'IPv6' ? 'ipv6' : undefined
     if (!family) spec.reportInvalid(`ipFamilies[${index}]`, 'IPv4 or IPv6', value)
@@ -242,14 +242,14 @@ function readFamilies(spec: FieldReader, fillDefaults: boolean): Families {
   return { ipFamilyPolicy, ipFamilies, clusterFamilies: filled, headless }
 }
 
-function readClusterIps(spec: FieldReader): Pick<Service, 'clusterFamilies' | 'headless'> {
+function readClusterIps(spec: FieldReader<V1ServiceSpec>): Pick<Service, 'clusterFamilies' | 'headless'> {
   const first = spec.getString('clusterIP') ?? ''
   const listed = spec.getStrings('clusterIPs')
   const texts = listed.length > 0 ? listed : first === '' ? [] : [first]
   if (texts[0] === 'None') return { clusterFamilies: [], headless: true }
   const clusterFamilies = texts.flatMap((text, index) => {
     const ip = parseIp(text)
-    const key = listed.length > 0 ? `clusterIPs[${index}]` : 'clusterIP'
+    const key = listed.length > 0 ? (`clusterIPs[${index}]` as const) : 'clusterIP'
     if (!ip) spec.reportInvalid(key, 'an IP address or None', text)
     return ip ? [ip.family] : []
   })

@@ -33,7 +33,7 @@ const makeObject = (name: string, value: unknown): KubeObject => ({
   apiVersion: 'v1',
   kind: 'Node',
   metadata: { name, namespace: '', labels: {}, annotations: {} },
-  value,
+  spec: value,
 })
 const applyEvent = (name: string, value: unknown): ObjectWatchEvent => ({
   type: 'applied',
@@ -53,7 +53,7 @@ async function writeCheckpoint(path: string, ...steps: readonly (readonly Object
 function readValues(path: string): readonly unknown[] {
   const checkpoint = new CheckpointFile(path)
   try {
-    return checkpoint.read().objects.map(({ value }) => value)
+    return checkpoint.read().objects.map(({ spec }) => spec)
   } finally {
     checkpoint.close()
   }
@@ -203,7 +203,7 @@ test("CheckpointFile deletes the previous process's file if the first write fail
 
 function createSlice(namespace: string, index: number, padding: string): ObjectWatchEvent {
   const metadata = { name: `s${index}`, namespace, labels: {}, annotations: {} }
-  const object = { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, value: namespace, padding }
+  const object = { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, spec: namespace, padding }
   return { type: 'applied', object }
 }
 

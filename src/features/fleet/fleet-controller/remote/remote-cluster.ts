@@ -7,7 +7,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { V1LeaseSpec } from '@kubernetes/client-node'
 import * as v from 'valibot'
-import { KubeError, type KubeRequest } from '../../../../kube/api.ts'
+import { KubeError, type KubeErrorCode, type KubeRequest } from '../../../../kube/api.ts'
 import { GLOBAL_SERVICES, IP_ADDRESS_POOLS, LEASES } from '../../../../kube/api-resources.ts'
 import { createKubeClient } from '../../../../kube/client.ts'
 import type { KubeConfig } from '../../../../kube/config.ts'
@@ -389,7 +389,7 @@ export class RemoteCluster {
   }
 }
 
-const DENIAL_CODES: ReadonlySet<string> = new Set(['unauthorized', 'forbidden', 'notFound'])
+const DENIAL_CODES: ReadonlySet<KubeErrorCode> = new Set(['unauthorized', 'forbidden', 'notFound'])
 
 /**
  * Trims a remote GlobalService or IPAddressPool to fields of bounded size before it is cached. A GlobalService keeps
