@@ -16,7 +16,7 @@ import type { BGPAdvertisementSpec, L2AdvertisementSpec } from '../model/resourc
 import { type EntriesOf, lenientObject, RawList } from '../model/schema.ts'
 import type { Service } from '../model/service/service.ts'
 import { parseIp } from '../net/ip.ts'
-import { type Finding, getAffectedObjectNames } from './finding.ts'
+import { adoptFindingCode, type Finding, getAffectedObjectNames } from './finding.ts'
 import type { ObjectEdit } from './suggested-object-edit.ts'
 import { buildTypoPatch } from './typo-corrections.ts'
 
@@ -63,7 +63,9 @@ export function listAdvertisementTemplates({ objects, namespace }: FixPolicyCont
     const parsed = kind === 'L2Advertisement' ? l2 : bgp
     return (
       !parsed.some(({ advertisement, pools }) => advertisement.name === name && pools.length > 0) ||
-      problems.some(({ code, object }) => code === 'unknownPool' && object.kind === kind && object.name === name)
+      problems.some(
+        ({ code, object }) => adoptFindingCode(code) === 'unknownPool' && object.kind === kind && object.name === name,
+      )
     )
   })
   return dangling.length > 0 ? dangling : all

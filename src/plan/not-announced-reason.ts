@@ -41,12 +41,18 @@ export type NotAnnouncedStatus = Readonly<{
   nodes?: readonly string[]
 }>
 
+const INTENDED_REASONS: ReadonlySet<string> = new Set<NotAnnouncedStatus['reason']>([
+  'clusterWithdrawn',
+  'scaledToZero',
+  'advertisedExternally',
+])
+
 /**
  * Reports whether the reason why a Service is not announced needs no action from the user, which is the case if other
  * clusters serve the Service, its workloads are scaled to 0, or another program advertises its pool.
  */
 export function isIntentionallyNotAnnounced(reason: string): boolean {
-  return reason === 'clusterWithdrawn' || reason === 'scaledToZero' || reason === 'advertisedExternally'
+  return INTENDED_REASONS.has(reason)
 }
 
 /** A node's BGP session with a BGPPeer that is down. `reason` is '' if the node does not know the cause. */

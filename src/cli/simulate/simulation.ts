@@ -2,6 +2,7 @@
 /** Runs the steps of a simulation in order and returns the state after the last step and after the one before it. */
 
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
+import { adoptFindingCode } from '../../diagnostics/finding.ts'
 import type { AllocationErrorCode } from '../../ipam/allocation-error.ts'
 import type { PoolCounters } from '../../ipam/allocation-table.ts'
 import { compareStrings } from '../../lib/compare.ts'
@@ -137,7 +138,7 @@ function omitInapplicableProblems(
 ): readonly Problem[] {
   const skippedKinds = findUnrenderedTemplateKinds([...documentProblems.values()].flat())
   return problems.filter((problem) => {
-    if (ignoreExcludeLabel !== null && problem.code === 'allNodesExcluded') return false
+    if (ignoreExcludeLabel !== null && adoptFindingCode(problem.code) === 'allNodesExcluded') return false
     return problem.severity === 'error' || !mayReferToUnrenderedTemplate(problem, skippedKinds)
   })
 }

@@ -6,6 +6,7 @@ import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
 import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
 import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
+import { adoptFindingCode } from '../../diagnostics/finding.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
 import {
   markDeadSpeakerBgpSessionsUnknown,
@@ -75,7 +76,7 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
       (problem) =>
         problem.code !== STALE_CONFIG_CODE &&
         !blockingErrors.has(problem) &&
-        !(problem.code === 'unknownPeer' && view.unreadable?.BGPPeer !== undefined),
+        !(adoptFindingCode(problem.code) === 'unknownPeer' && view.unreadable?.BGPPeer !== undefined),
     ),
     nodes,
     pools: (configuration.model?.pools ?? []).map((pool) => buildPoolRow(pool, view)),

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lint rules for pools that overlap addresses in use, are too large, or are not advertised. */
+
 import type { Problem } from '../../lib/config-problem.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { Pool } from '../../model/pool/pool.ts'
+import { adoptFindingCode } from '../finding.ts'
 import { buildLintWarning, type LintContext, listMetallbObjects } from './lint-context.ts'
 import { getAddressFieldPath, lintPoolOverlaps } from './pool-overlaps.ts'
 
@@ -23,7 +25,7 @@ export function* lintPools(context: LintContext): Generator<Problem> {
       const message = `${quoteUserString(block.text)} has ${size} addresses, more than any layer 2 network (a /16 has 65536); is the prefix length right?`
       yield buildLintWarning(object, { field: getAddressFieldPath(block, object), code: 'largeL2Pool', message })
     }
-    if (overlaps.some(({ code }) => code === 'poolOverlapsNetwork')) continue // Such a pool should not be advertised.
+    if (overlaps.some(({ code }) => adoptFindingCode(code) === 'poolOverlapsNetwork')) continue // Such a pool should not be advertised.
     if (isUnadvertised(pool, context) && !(pool.overlapsWith && pool.blocks.length === 0)) {
       const message = pool.allowsNoAdvertisement
         ? `no advertisement selects pool ${pool.name}, so it is left to another program`

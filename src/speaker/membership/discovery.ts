@@ -2,7 +2,7 @@
 /** Discovers the peer speakers to join in the memberlist, from their Pods or from the Nodes. */
 
 import * as v from 'valibot'
-import { type KubeApi, KubeError } from '../../kube/api.ts'
+import { hasKubeErrorCode, type KubeApi, type KubeErrorCode } from '../../kube/api.ts'
 import { PODS } from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
@@ -127,10 +127,10 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
 
   #logError(error: OperationalError<{ code: string }>): void {
     const { code } = error.kind
-    if (code === this.#lastErrorCode || code === 'aborted') return
+    if (code === this.#lastErrorCode || code === ('aborted' satisfies KubeErrorCode)) return
     this.#lastErrorCode = code
     const fallback = this.#pods ? 'using the previously listed Pods' : 'falling back to the Node addresses'
-    const hint = error instanceof KubeError && code === 'forbidden' ? ' (missing RBAC permission to list pods)' : ''
+    const hint = hasKubeErrorCode(error, 'forbidden') ? ' (missing RBAC permission to list pods)' : ''
     this.#options.log.warn(`cannot list speaker Pods${hint}; ${fallback}`, { error: error.message })
   }
 }

@@ -2,7 +2,9 @@
 /**
  * Reconciles this node's BGPSessionState objects. Only changes are written, and the sessions never wait for the writes.
  */
+
 import { Job } from '../../daemon/job.ts'
+import type { KubeErrorCode } from '../../kube/api.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { ObjectWatchEvent } from '../../lib/kube-object.ts'
@@ -138,7 +140,7 @@ export class SessionStateReconciler {
       await (desired ? api.write(name, desired) : api.delete(name))
       entry.written = desired
     } catch (thrown) {
-      const code = thrown instanceof OperationalError ? thrown.kind.code : null
+      const code: KubeErrorCode | null = thrown instanceof OperationalError ? thrown.kind.code : null
       if (!(thrown instanceof OperationalError) || (code !== 'invalid' && code !== 'notFound')) throw thrown
       if (code === 'invalid')
         log.warn('the API server refuses a BGPSessionState', {
