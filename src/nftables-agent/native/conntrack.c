@@ -37,10 +37,10 @@ static bool parse_tuple(struct span attributes, int direction, struct tuple *tup
   struct span ips = nft_find(nested, CTA_TUPLE_IP), ports = nft_find(nested, CTA_TUPLE_PROTO);
   bool is_ipv4 = nft_find(ips, CTA_IP_V4_DST).length > 0;
   *tuple = (struct tuple){0};
-  return copy_value(nft_find(ips, is_ipv4 ? CTA_IP_V4_SRC : CTA_IP_V6_SRC), tuple->source, 16) &&
-         copy_value(nft_find(ips, is_ipv4 ? CTA_IP_V4_DST : CTA_IP_V6_DST), tuple->destination, 16) &&
-         copy_value(nft_find(ports, CTA_PROTO_SRC_PORT), tuple->source_port, 2) &&
-         copy_value(nft_find(ports, CTA_PROTO_DST_PORT), tuple->destination_port, 2);
+  return copy_value(nft_find(ips, is_ipv4 ? CTA_IP_V4_SRC : CTA_IP_V6_SRC), tuple->source, ADDRESS_BYTES) &&
+         copy_value(nft_find(ips, is_ipv4 ? CTA_IP_V4_DST : CTA_IP_V6_DST), tuple->destination, ADDRESS_BYTES) &&
+         copy_value(nft_find(ports, CTA_PROTO_SRC_PORT), tuple->source_port, PORT_BYTES) &&
+         copy_value(nft_find(ports, CTA_PROTO_DST_PORT), tuple->destination_port, PORT_BYTES);
 }
 
 /* Returns the desired entry of this type for the original destination of an open TCP connection, or NULL. */

@@ -28,7 +28,8 @@
 #define AFTER_NAT_PRIORITY -90
 
 static void add_sets(const struct family *family) {
-  uint32_t length = family->destination.length, type = family->address_type, with_port = type << 6 | TYPE_PORT;
+  uint32_t length = family->destination.length, type = family->address_type;
+  uint32_t with_port = CONCAT_TYPE(type, TYPE_PORT);
   add_set(ADDRESSES, type, length, 0);
   add_address_map(family, PING_TARGETS, type, length);
   add_set(PORTS, with_port, length + PADDED_PORT_BYTES, 0);
@@ -107,8 +108,8 @@ static size_t list_sets(const struct family *family, struct entry_set sets[MAX_E
   const struct entry_set proxy_port = {.type = CONTROL_PLANE_PROXY_PORT, .has_port = true};
   size_t count = 0;
   sets[count++] = name_entry_set(address, ADDRESSES, FIELD_LISTED);
-  sets[count++] = name_entry_set(address, PING_TARGETS, 0);
-  sets[count++] = name_entry_set(port, TARGETS, 0);
+  sets[count++] = name_entry_set(address, PING_TARGETS, FIELD_TARGET(0));
+  sets[count++] = name_entry_set(port, TARGETS, FIELD_TARGET(0));
   sets[count++] = name_entry_set(port, PORTS, FIELD_LISTED);
   sets[count++] = name_entry_set(proxy_port, PROXY_PORTS, FIELD_LISTED);
   return count;

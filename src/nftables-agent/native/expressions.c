@@ -6,6 +6,7 @@
 #include <linux/netfilter/nf_conntrack_tuple_common.h>
 
 #define FIRST NFT_REG32_00
+#define REGISTER_AT(byte_offset) (FIRST + (byte_offset) / NFT_REG32_SIZE)
 /* The minimum burst of a byte limit. A token bucket that is smaller than a packet would never let that packet pass. */
 #define MAX_PACKET_BYTES 65536
 
@@ -50,11 +51,11 @@ uint32_t load_fields_at(const struct field *fields, size_t count, uint32_t offse
   uint32_t words = 0;
   for (size_t i = 0; i < count; i++) {
     begin_payload(fields[i]);
-    nft_u32(NFTA_PAYLOAD_DREG, FIRST + offset / 4 + words);
+    nft_u32(NFTA_PAYLOAD_DREG, REGISTER_AT(offset) + words);
     end();
-    words += (fields[i].length + 3) / 4;
+    words += (fields[i].length + NFT_REG32_SIZE - 1) / NFT_REG32_SIZE;
   }
-  return 4 * words;
+  return NFT_REG32_SIZE * words;
 }
 
 void load_fields(const struct field *fields, size_t count) { load_fields_at(fields, count, 0); }
@@ -62,7 +63,7 @@ void load_fields(const struct field *fields, size_t count) { load_fields_at(fiel
 void load_meta_at(uint32_t key, uint32_t offset) {
   begin("meta");
   nft_u32(NFTA_META_KEY, key);
-  nft_u32(NFTA_META_DREG, FIRST + offset / 4);
+  nft_u32(NFTA_META_DREG, REGISTER_AT(offset));
   end();
 }
 
@@ -80,14 +81,14 @@ void load_original_tuple_at(uint32_t key, uint32_t offset) {
   begin("ct");
   nft_u32(NFTA_CT_KEY, key);
   nft_bytes(NFTA_CT_DIRECTION, &(uint8_t){IP_CT_DIR_ORIGINAL}, 1);
-  nft_u32(NFTA_CT_DREG, FIRST + offset / 4);
+  nft_u32(NFTA_CT_DREG, REGISTER_AT(offset));
   end();
 }
 
 void load_hash_at(uint32_t offset, uint32_t length, struct hash hash) {
   begin("hash");
-  nft_u32(NFTA_HASH_SREG, FIRST + offset / 4);
-  nft_u32(NFTA_HASH_DREG, FIRST + offset / 4);
+  nft_u32(NFTA_HASH_SREG, REGISTER_AT(offset));
+  nft_u32(NFTA_HASH_DREG, REGISTER_AT(offset));
   nft_u32(NFTA_HASH_LEN, length);
   nft_u32(NFTA_HASH_OFFSET, hash.first_bucket);
   nft_u32(NFTA_HASH_MODULUS, hash.buckets);
@@ -130,12 +131,12 @@ void if_byte(uint32_t comparison, uint8_t value) { compare(comparison, &value, 1
 void if_u16(uint32_t comparison, uint16_t value) { compare(comparison, &(uint16_t){htobe16(value)}, sizeof value); }
 void if_u32(uint32_t comparison, uint32_t value) { compare(comparison, &value, sizeof value); }
 
-static const uint8_t zeros[16];
+static const uint8_t zeros[NFT_REG_SIZE];
 
 static void apply_mask_and_xor(uint32_t offset, const void *mask, const void *xor, uint32_t length) {
   begin("bitwise");
-  nft_u32(NFTA_BITWISE_SREG, FIRST + offset / 4);
-  nft_u32(NFTA_BITWISE_DREG, FIRST + offset / 4);
+  nft_u32(NFTA_BITWISE_SREG, REGISTER_AT(offset));
+  nft_u32(NFTA_BITWISE_DREG, REGISTER_AT(offset));
   nft_u32(NFTA_BITWISE_LEN, length);
   nft_data(NFTA_BITWISE_MASK, mask, length);
   nft_data(NFTA_BITWISE_XOR, xor, length);
@@ -152,7 +153,7 @@ void if_bits(uint32_t comparison, const void *mask, uint32_t length) {
 }
 
 void keep_prefix(uint32_t offset, uint32_t length, uint32_t prefix_bits) {
-  uint8_t mask[16] = {0};
+  uint8_t mask[NFT_REG_SIZE] = {0};
   for (uint32_t bit = 0; bit < prefix_bits; bit++) mask[bit / 8] |= 0x80 >> bit % 8;
   if (prefix_bits < 8 * length) apply_mask(offset, mask, length);
 }
@@ -167,18 +168,18 @@ static void load_route_interface(uint32_t flags) {
 
 void if_reverse_path(bool is_strict) {
   load_route_interface(NFTA_FIB_F_SADDR | (is_strict ? NFTA_FIB_F_IIF : 0));
-  compare(NFT_CMP_NEQ, zeros, 4);
+  compare(NFT_CMP_NEQ, zeros, NFT_REG32_SIZE);
 }
 
 void if_not_routed_back(void) {
   load_route_interface(NFTA_FIB_F_DADDR | NFTA_FIB_F_IIF);
-  compare(NFT_CMP_EQ, zeros, 4);
+  compare(NFT_CMP_EQ, zeros, NFT_REG32_SIZE);
 }
 
 void load_next_hop_at(uint32_t key, uint32_t offset) {
   begin("rt");
   nft_u32(NFTA_RT_KEY, key);
-  nft_u32(NFTA_RT_DREG, FIRST + offset / 4);
+  nft_u32(NFTA_RT_DREG, REGISTER_AT(offset));
   end();
 }
 
@@ -189,7 +190,10 @@ static void limit(int type, struct rate rate) {
   nft_nest(NFTA_EXPR_DATA);
   nft_u64(NFTA_LIMIT_RATE, rate.per_second);
   nft_u64(NFTA_LIMIT_UNIT, 1);
-  /* When an address moves, all its clients arrive at once. For byte limits, the kernel adds one second to the burst. */
+  /*
+   * When an address moves, all its clients arrive at once, so the burst is a quarter of a second. For byte limits, the
+   * kernel adds one second.
+   */
   nft_u32(NFTA_LIMIT_BURST, rate.unit == NFT_LIMIT_PKTS ? (uint32_t)(rate.per_second / 4) : MAX_PACKET_BYTES);
   nft_u32(NFTA_LIMIT_TYPE, rate.unit);
   nft_u32(NFTA_LIMIT_FLAGS, NFT_LIMIT_F_INV);
@@ -315,7 +319,7 @@ void translate_destination(uint8_t family) {
 
 void translate_destination_and_port(uint8_t family, uint32_t address_bytes) {
   begin_destination_nat(family);
-  nft_u32(NFTA_NAT_REG_PROTO_MIN, FIRST + address_bytes / 4);
+  nft_u32(NFTA_NAT_REG_PROTO_MIN, REGISTER_AT(address_bytes));
   end();
 }
 

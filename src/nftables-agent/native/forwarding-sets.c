@@ -37,7 +37,8 @@ static void add_bucket_map(const struct family *family, const char *name) {
                  EXPRESSION(1, KIND_NUMGEN, NUMBER(0, NFT_NG_INCREMENTAL), NUMBER(1, BUCKETS), NUMBER(2, 0))),
       EXPRESSION(DATA_TYPEOF, KIND_PAYLOAD, NUMBER(0, header), NUMBER(1, field)),
   };
-  add_address_map(family, name, family->address_type << 6 | TYPE_INTEGER, family->destination.length + 4);
+  add_address_map(family, name, CONCAT_TYPE(family->address_type, TYPE_INTEGER),
+                  family->destination.length + sizeof(uint32_t));
   nft_bytes(NFTA_SET_USERDATA, user_data, sizeof user_data);
 }
 
@@ -55,17 +56,19 @@ void delete_bucket_maps(const struct family *family) {
 
 void add_forwarding_sets(const struct family *family) {
   uint32_t length = family->destination.length;
-  uint32_t with_port = family->address_type << 6 | TYPE_PORT;
-  add_set(SERVICES, with_port, length + 4, 0);
-  add_set(ANY_SOURCE, with_port, length + 4, 0);
+  uint32_t with_port = CONCAT_TYPE(family->address_type, TYPE_PORT);
+  add_set(SERVICES, with_port, length + PADDED_PORT_BYTES, 0);
+  add_set(ANY_SOURCE, with_port, length + PADDED_PORT_BYTES, 0);
   for (int target = 0; target < MAX_TARGETS; target++) add_address_map(family, ADDRESS_TARGETS[target], family->address_type, length);
   for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) add_set(ADDRESS_SETS[i].name, family->address_type, length, 0);
   for (int type = ENTRY_INGRESS; is_interface_type(type); type++)
-    add_set(INTERFACES[type], family->address_type << 6 | TYPE_INTERFACE_NAME, length + INTERFACE_NAME_BYTES, 0);
+    add_set(INTERFACES[type], CONCAT_TYPE(family->address_type, TYPE_INTERFACE_NAME), length + INTERFACE_NAME_BYTES, 0);
   for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS)
-    add_set(format_source_set(bits), with_port << 6 | family->address_type, 2 * length + 4, 0);
-  add_dynamic_set("leaving", TYPE_PROTOCOL, 1, 1024, 1000);
-  add_dynamic_set("connections", with_port << 12 | with_port, 2 * (length + 4), 65535, 900000);
+    add_set(format_source_set(bits), CONCAT_TYPE(with_port, family->address_type), 2 * length + PADDED_PORT_BYTES, 0);
+  add_dynamic_set("leaving", TYPE_PROTOCOL, 1, /* size */ 1024, /* timeout_ms */ 1000);
+  uint32_t connection = with_port << 2 * TYPE_BITS | with_port;
+  add_dynamic_set("connections", connection, 2 * (length + PADDED_PORT_BYTES),
+                  /* size */ 65535, /* timeout_ms */ 900000);
 }
 
 size_t list_forwarding_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
@@ -74,7 +77,8 @@ size_t list_forwarding_sets(const struct family *family, struct entry_set sets[M
   size_t count = 0;
   sets[count++] = name_entry_set(port, SERVICES, FIELD_LISTED);
   sets[count++] = name_entry_set(port, ANY_SOURCE, FIELD_EXTRA_SET(EXTRA_ANY_SOURCE));
-  for (int target = 0; target < MAX_TARGETS; target++) sets[count++] = name_entry_set(bucket, ADDRESS_TARGETS[target], target);
+  for (int target = 0; target < MAX_TARGETS; target++)
+    sets[count++] = name_entry_set(bucket, ADDRESS_TARGETS[target], FIELD_TARGET(target));
   for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) sets[count++] = ADDRESS_SETS[i];
   for (uint8_t type = ENTRY_INGRESS; is_interface_type(type); type++) {
     const struct entry_set link = {.type = type, .match_bytes = INTERFACE_NAME_BYTES};
@@ -88,8 +92,9 @@ size_t list_forwarding_sets(const struct family *family, struct entry_set sets[M
 }
 
 size_t list_balancing_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
-  const struct entry_set bucket = {.type = ENTRY_BUCKET, .match_bytes = 4};
+  const struct entry_set bucket = {.type = ENTRY_BUCKET, .match_bytes = sizeof(uint32_t)};
   size_t count = list_forwarding_sets(family, sets);
-  for (int target = 0; target < MAX_TARGETS; target++) sets[count++] = name_entry_set(bucket, TARGETS[target], target);
+  for (int target = 0; target < MAX_TARGETS; target++)
+    sets[count++] = name_entry_set(bucket, TARGETS[target], FIELD_TARGET(target));
   return count;
 }

@@ -96,8 +96,9 @@ static void reset_masqueraded(const struct family *family, uint8_t returned_ttl)
 }
 
 void write_timeout_rules(const struct family *family, uint8_t returned_ttl) {
-  uint32_t client_type = family->address_type << 6 | TYPE_PORT, client_bytes = family->source.length + PADDED_PORT_BYTES;
-  uint32_t segment_type = client_type << 6 | TYPE_PRIORITY, segment_bytes = client_bytes + SEQUENCE_NUMBER.length;
+  uint32_t client_type = CONCAT_TYPE(family->address_type, TYPE_PORT);
+  uint32_t client_bytes = family->source.length + PADDED_PORT_BYTES;
+  uint32_t segment_type = CONCAT_TYPE(client_type, TYPE_PRIORITY), segment_bytes = client_bytes + SEQUENCE_NUMBER.length;
   add_dynamic_set("sending", client_type, client_bytes, MAX_ELEMENTS, PAUSE_MS);
   add_dynamic_set("recent", segment_type, segment_bytes, MAX_ELEMENTS, TIMEOUT_MS);
   add_dynamic_set("seen", segment_type, segment_bytes, MAX_ELEMENTS, SEEN_MS);

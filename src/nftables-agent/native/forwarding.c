@@ -87,7 +87,7 @@ static void check_source(const struct family *family) {
   for (uint32_t bits = 8 * length; bits > 0; bits -= PREFIX_STEP_BITS) {
     begin_rule("check_source");
     load_fields((struct field[]){family->destination, PORT, family->source}, 3);
-    keep_prefix(length + 4, length, bits);
+    keep_prefix(length + PADDED_PORT_BYTES, length, bits);
     if_in(format_source_set(bits));
     set_verdict(NFT_GOTO, "check_link");
   }
@@ -147,7 +147,7 @@ static void count_found(const struct family *family) {
  * small as the original ones, down to 8 bytes. IPv6 fragments have at least 1,280 bytes, so the byte limit suffices.
  */
 static void limit_fragments(const struct family *family, const struct settings *settings) {
-  add_hook("before_defrag", "filter", NF_INET_PRE_ROUTING, -410);
+  add_hook("before_defrag", "filter", NF_INET_PRE_ROUTING, -410); /* before reassembly (-400) */
   begin_rule("before_defrag");
   load_fields(&IPV4_FRAGMENT, 1);
   if_bits(NFT_CMP_NEQ, (uint8_t[]){0x3f, 0xff}, 2); /* More Fragments flag and offset (RFC 791) */

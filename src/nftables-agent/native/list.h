@@ -7,6 +7,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* An IPv4 address fills the first bytes of an address field, and zeros the rest. */
+#define ADDRESS_BYTES 16
+#define IPV4_BYTES 4
+#define PORT_BYTES 2
+#define MAC_BYTES 6
 #define MAX_TARGETS 3
 #define MAX_EXTRA_SETS 5
 /* Limit per table and IP family. During a full resync, both the old and the new entries count towards it. */
@@ -17,17 +22,17 @@
 enum { IPV4, IPV6, FAMILIES };
 
 struct key {
-  uint8_t address[16];
-  uint8_t port[2];     /* big-endian; 0 if the entry has no port */
-  uint8_t type;        /* the meaning depends on the table */
-  uint8_t match[16];   /* interface name, bucket in host byte order, or first address of a source range */
-  uint8_t prefix_bits; /* prefix length of the source range */
+  uint8_t address[ADDRESS_BYTES];
+  uint8_t port[PORT_BYTES];     /* big-endian; 0 if the entry has no port */
+  uint8_t type;                 /* the meaning depends on the table */
+  uint8_t match[ADDRESS_BYTES]; /* interface name, bucket in host byte order, or first address of a source range */
+  uint8_t prefix_bits;          /* prefix length of the source range */
 };
 
 struct value {
   bool listed;
-  bool in_extra_set[MAX_EXTRA_SETS]; /* membership in further sets that have the same key */
-  uint8_t targets[MAX_TARGETS][16];  /* values in maps, such as the next nodes of a bucket; all zeros if none */
+  bool in_extra_set[MAX_EXTRA_SETS];           /* membership in further sets that have the same key */
+  uint8_t targets[MAX_TARGETS][ADDRESS_BYTES]; /* values in maps, such as the next nodes of a bucket; all zeros if none */
 };
 
 struct list_entry {

@@ -33,6 +33,7 @@
 #include "return-path.h"
 #include "traffic.h"
 
+#define PROTOCOL_VERSION 5
 #define CHECK_MS 1000
 /* The delay between two comparisons of all set elements, as a multiple of the CPU time that the last one took. */
 #define COMPARISON_DELAY_FACTOR 50
@@ -40,6 +41,9 @@
 #define REPORTED_TABLES 8
 #define MAX_SEND_BYTES (32 * 1024)
 #define UNKNOWN_COUNT UINT32_MAX
+#define MAX_FLAG_VALUE 10000000
+#define EXIT_USAGE 2
+#define LISTEN_BACKLOG 4
 #define DEFAULT_LIFETIME_S 3600
 /* A stale control-plane table keeps the node's kubelet from the API, but each renewal is a transaction that kube-proxy sees. */
 #define DEFAULT_CONTROL_PLANE_LIFETIME_S 60
@@ -240,7 +244,7 @@ static void report_counters(int id, const char *const *names, size_t count, uint
  */
 static void send_report(void) {
   if (speaker.socket < 0 || speaker.traffic.is_finished) return; /* `send_traffic` calls this again when it is done */
-  struct report now = {.version = 5, .done = htobe32(speaker.done)};
+  struct report now = {.version = PROTOCOL_VERSION, .done = htobe32(speaker.done)};
   now.families_without_dup = (uint8_t)(settings.lacks_dup[IPV4] | settings.lacks_dup[IPV6] << 1);
   now.counts_done = htobe32(speaker.counts_done);
   now.open_connections = htobe32(speaker.open_connections);
@@ -401,10 +405,10 @@ static int listen_at(const char *path) {
   strcpy(address.sun_path, path);
   struct stat old;
   if (lstat(path, &old) == 0 && S_ISSOCK(old.st_mode)) unlink(path);
-  umask(0177);
+  umask(0177); /* only our own user may connect */
   int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (listener < 0 || bind(listener, (struct sockaddr *)&address, sizeof address) < 0) return -1;
-  return listen(listener, 4) < 0 ? -1 : listener;
+  return listen(listener, LISTEN_BACKLOG) < 0 ? -1 : listener;
 }
 
 static const char *get_flag_value(const char *argument, const char *flag) {
@@ -416,7 +420,7 @@ static bool read_number(const char *text, uint32_t min, uint32_t *number) {
   char *end;
   unsigned long value = strtoul(text, &end, 10);
   *number = (uint32_t)value;
-  return *end == '\0' && value >= min && value <= 10000000;
+  return *end == '\0' && value >= min && value <= MAX_FLAG_VALUE;
 }
 
 /*
@@ -445,7 +449,7 @@ int main(int count, char **arguments) {
              !parse_mark_mask(get_flag_value(argument, "--mark-mask="), &settings.mark_mask) &&
              !read_number(get_flag_value(argument, "--lifetime="), 2, &settings.lifetime_s)) {
       fprintf(stderr, "nftables-agent: %s: unknown flag or value out of range\n\n%s", argument, USAGE);
-      return 2;
+      return EXIT_USAGE;
     }
   }
   if (is_control_plane) lists.foreign_tables = (uint8_t)~lists.foreign_tables;

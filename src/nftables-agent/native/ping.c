@@ -37,7 +37,7 @@ static void add_sets(const struct family *family) {
   add_address_map(family, TARGETS, type, length);
   add_set(ANY_SOURCE, type, length, 0);
   for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS)
-    add_set(format_source_set(bits), type << 6 | type, 2 * length, 0);
+    add_set(format_source_set(bits), CONCAT_TYPE(type, type), 2 * length, 0);
 }
 
 /* Enforces loadBalancerSourceRanges. Other requests are dropped, as kube-proxy drops the connections of their sources. */
@@ -113,7 +113,7 @@ static size_t list_sets(const struct family *family, struct entry_set sets[MAX_E
   uint8_t length = (uint8_t)family->source.length;
   size_t count = 0;
   sets[count++] = name_entry_set(address, ADDRESSES, FIELD_LISTED);
-  sets[count++] = name_entry_set(address, TARGETS, 0);
+  sets[count++] = name_entry_set(address, TARGETS, FIELD_TARGET(0));
   sets[count++] = name_entry_set((struct entry_set){.type = PING_ANY_SOURCE}, ANY_SOURCE, FIELD_LISTED);
   for (uint8_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS) {
     const struct entry_set range = {.type = PING_SOURCE, .prefix_bits = bits, .match_bytes = length};

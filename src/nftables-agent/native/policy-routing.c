@@ -36,7 +36,7 @@ enum { PRIORITY_REQUEST = 105, PRIORITY_SAME_INTERFACE, PRIORITY_GATEWAY, PRIORI
 
 /* A slot is unused if its interface name is empty. */
 struct gateway {
-  uint8_t address[16], mac[MAC_BYTES];
+  uint8_t address[ADDRESS_BYTES], mac[MAC_BYTES];
   char interface[NAME_BYTES];
 };
 

@@ -11,17 +11,21 @@ enum { KIND_MASK = 0x0f, TABLE_SHIFT = 4 };
 enum { FAMILY_MASK = 0x07, RESTRICTED_FLAG = 0x08, TYPE_SHIFT = 4 };
 enum { AT_TABLES = 1, AT_FAMILY = 1, AT_PORT = 2, AT_ADDRESS = 4, AT_TARGETS = 20, AT_MATCH = 20, AT_PREFIX_BITS = 36 };
 enum { AT_KEPT_TABLES = 2, AT_VALUES = 52 };
+#define MAX_NAME_LENGTH 15 /* IFNAMSIZ without the NUL */
 
 bool is_interface_type(int type) { return type >= ENTRY_INGRESS && type <= ENTRY_ASYMMETRIC; }
 
 static int read_kind(const uint8_t *record) { return record[0] & KIND_MASK; }
+/* Returns the IP version, which is 4 or 6 in a valid record. */
 static int read_family(const uint8_t *record) { return record[AT_FAMILY] & FAMILY_MASK; }
 static int read_type(const uint8_t *record) { return record[AT_FAMILY] >> TYPE_SHIFT; }
 static bool is_zero_from(const uint8_t *record, size_t at) { return is_zero(record + at, RECORD_BYTES - at); }
 
-/* Returns whether the 16 bytes at `address` hold an address of the record's family, other than the unspecified one. */
+/* Returns whether `address` is an address of the record's family, other than the unspecified one. */
 static bool is_address(const uint8_t *record, const uint8_t *address) {
-  return !is_zero(address, 16) && (read_family(record) == 6 || (read_family(record) == 4 && is_zero(address + 4, 12)));
+  return !is_zero(address, ADDRESS_BYTES) &&
+         (read_family(record) == 6 ||
+          (read_family(record) == 4 && is_zero(address + IPV4_BYTES, ADDRESS_BYTES - IPV4_BYTES)));
 }
 
 /*
@@ -31,14 +35,16 @@ static bool is_address(const uint8_t *record, const uint8_t *address) {
 static bool has_interface_name(const uint8_t *record, size_t at) {
   const uint8_t *name = record + at;
   size_t length = 0;
-  while (length < 15 && name[length] > ' ' && name[length] <= '~' && !strchr("\"\\*", name[length])) length++;
+  while (length < MAX_NAME_LENGTH && name[length] > ' ' && name[length] <= '~' && !strchr("\"\\*", name[length]))
+    length++;
   return length > 0 && is_zero_from(record, at + length);
 }
 
 static bool has_source_range(const uint8_t *record) {
   int bits = record[AT_PREFIX_BITS];
-  if (bits == 0 || bits % PREFIX_STEP_BITS || bits > (read_family(record) == 4 ? 32 : 128)) return false;
-  for (int bit = bits; bit < 128; bit++)
+  if (bits == 0 || bits % PREFIX_STEP_BITS || bits > (read_family(record) == 4 ? 8 * IPV4_BYTES : 8 * ADDRESS_BYTES))
+    return false;
+  for (int bit = bits; bit < 8 * ADDRESS_BYTES; bit++)
     if (record[AT_MATCH + bit / 8] & 0x80 >> bit % 8) return false;
   return is_zero_from(record, AT_PREFIX_BITS + 1);
 }
@@ -50,7 +56,7 @@ static bool parse_bucket(const uint8_t *record, struct key *key, struct value *v
   memcpy(key->match, &bucket, sizeof bucket);
   memcpy(value->targets, record + AT_TARGETS, sizeof value->targets);
   for (int i = 0; i < MAX_TARGETS; i++)
-    if (!is_zero(value->targets[i], 16) && !is_address(record, value->targets[i])) return false;
+    if (!is_zero(value->targets[i], ADDRESS_BYTES) && !is_address(record, value->targets[i])) return false;
   if (bucket == 0) key->type = ENTRY_BUCKET_ZERO;
   value->listed = bucket == 0 || !is_zero_from(record, AT_TARGETS);
   return bucket <= BUCKETS && is_zero_from(record, AT_TARGETS + (read_kind(record) == PUT ? sizeof value->targets : 0));
@@ -86,7 +92,7 @@ static bool parse_ping_entry(const uint8_t *record, struct key *key, struct valu
 static bool is_slot(int number) { return number >= 1 && number <= MAX_GATEWAYS; }
 
 static bool has_slot_as_address(const uint8_t *record) {
-  size_t last = read_family(record) == 4 ? 3 : 15;
+  size_t last = read_family(record) == 4 ? IPV4_BYTES - 1 : ADDRESS_BYTES - 1;
   return is_zero(record + AT_ADDRESS, last) && is_slot(record[AT_ADDRESS + last]);
 }
 
@@ -94,10 +100,10 @@ static bool has_slot_as_address(const uint8_t *record) {
 static bool has_return_path_values(const uint8_t *record) {
   const uint8_t *values = record + AT_VALUES;
   switch (read_type(record)) {
-    case RETURN_DUPLICATE: return is_address(record, values) && is_zero_from(record, AT_VALUES + 16);
+    case RETURN_DUPLICATE: return is_address(record, values) && is_zero_from(record, AT_VALUES + ADDRESS_BYTES);
     case RETURN_POLICY: return is_slot(values[0]) && is_zero_from(record, AT_VALUES + 1);
-    case RETURN_ROUTE: return is_address(record, values) && has_interface_name(record, AT_VALUES + 16);
-    default: return !is_zero(values, 6) && is_zero_from(record, AT_VALUES + 6);
+    case RETURN_ROUTE: return is_address(record, values) && has_interface_name(record, AT_VALUES + ADDRESS_BYTES);
+    default: return !is_zero(values, MAC_BYTES) && is_zero_from(record, AT_VALUES + MAC_BYTES);
   }
 }
 
@@ -122,7 +128,7 @@ static bool parse_traffic_entry(const uint8_t *record, struct key *key, struct v
   uint8_t protocol = key->match[0] = record[AT_MATCH];
   value->in_extra_set[0] = value->in_extra_set[1] = true;
   if (protocol != IPPROTO_TCP && protocol != IPPROTO_UDP && protocol != IPPROTO_SCTP) return false;
-  return record[AT_FAMILY] == read_family(record) && !is_zero(key->port, 2) && is_zero_from(record, AT_MATCH + 1);
+  return record[AT_FAMILY] == read_family(record) && !is_zero(key->port, PORT_BYTES) && is_zero_from(record, AT_MATCH + 1);
 }
 
 /* A retry entry is a TCP port. Its value is its deadline. */
@@ -138,7 +144,8 @@ static bool parse_control_plane_entry(const uint8_t *record, struct key *key, st
   if (key->type == CONTROL_PLANE_PROXY_PORT || read_kind(record) == DELETE) return is_zero_from(record, AT_MATCH);
   memcpy(value->targets, record + AT_VALUES, RECORD_BYTES - AT_VALUES);
   return is_zero(record + AT_MATCH, AT_VALUES - AT_MATCH) && is_address(record, value->targets[0]) &&
-         is_zero(value->targets[1], 2) == (key->type == CONTROL_PLANE_ADDRESS) && is_zero_from(record, AT_VALUES + 16 + 2);
+         is_zero(value->targets[1], PORT_BYTES) == (key->type == CONTROL_PLANE_ADDRESS) &&
+         is_zero_from(record, AT_VALUES + ADDRESS_BYTES + PORT_BYTES);
 }
 
 /*

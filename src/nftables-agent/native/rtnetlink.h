@@ -12,7 +12,6 @@
 /* Neither <linux/rtnetlink.h> nor iproute2 assigns this number. `ip rule` prints it as `proto 109`. */
 #define ROUTING_PROTOCOL 109
 #define NAME_BYTES 16
-#define MAC_BYTES 6
 #define MAX_LISTED 128
 
 struct routing_rule {
@@ -30,7 +29,7 @@ struct routing_rules {
 
 /* The gateway of a default route, or the key of a neighbor entry. */
 struct next_hop {
-  uint8_t address[16];
+  uint8_t address[ADDRESS_BYTES];
   uint32_t interface_index;
 };
 

@@ -21,8 +21,9 @@ struct settings {
   bool lacks_dup[FAMILIES];    /* the kernel has no `dup` expression, so the rules that need it are left out */
 };
 
-/* The field of `struct value` that a set represents. Values from 0 upwards make it a map to `targets[field]`. */
+/* The field of `struct value` that a set represents. FIELD_TARGET makes it a map to `targets[index]`. */
 enum { FIELD_LISTED = -1, FIELD_FIRST_EXTRA_SET = -2 };
+#define FIELD_TARGET(index) (index)
 #define FIELD_EXTRA_SET(index) (FIELD_FIRST_EXTRA_SET - (index))
 
 /*

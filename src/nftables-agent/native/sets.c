@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#define GC_INTERVAL_MS 10000
+
 void add_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t flags) {
   nft_message(NFT_MSG_NEWSET);
   nft_name(NFTA_SET_NAME, name);
@@ -15,7 +17,7 @@ void add_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t 
 void add_dynamic_set(const char *name, uint32_t key_type, uint32_t key_length, uint32_t size, uint32_t timeout_ms) {
   add_set(name, key_type, key_length, NFT_SET_EVAL | NFT_SET_TIMEOUT);
   nft_u64(NFTA_SET_TIMEOUT, timeout_ms);
-  nft_u32(NFTA_SET_GC_INTERVAL, 10000);
+  nft_u32(NFTA_SET_GC_INTERVAL, GC_INTERVAL_MS);
   nft_nest(NFTA_SET_DESC);
   nft_u32(NFTA_SET_DESC_SIZE, size);
   nft_close();

@@ -10,7 +10,11 @@
 
 #include "sets.h"
 
-#define MAX_KEY_BYTES (16 + 4 + 16)
+#define MAX_KEY_BYTES (ADDRESS_BYTES + PADDED_PORT_BYTES + ADDRESS_BYTES) /* address, port and match */
+#define RENEWALS_PER_LIFETIME 4
+/* The parameters of the 64-bit FNV-1a hash. */
+#define FNV_OFFSET_BASIS 0xcbf29ce484222325
+#define FNV_PRIME 0x100000001b3
 /* The longest jiffy. The kernel rounds a shorter timeout down to 0, which means that the element never expires. */
 #define MIN_ELEMENT_TIMEOUT_MS 10
 
@@ -67,7 +71,7 @@ static void decode_mapped_value(const struct entry_set *map, struct span bytes, 
 }
 
 static void write_mapping(const struct entry_set *map, const struct list_entry *entry, size_t address_bytes, struct span key) {
-  uint8_t desired[16 + PADDED_PORT_BYTES], written[sizeof desired];
+  uint8_t desired[ADDRESS_BYTES + PADDED_PORT_BYTES], written[sizeof desired];
   size_t length = encode_mapped_value(map, &entry->desired, address_bytes, desired);
   encode_mapped_value(map, &entry->written, address_bytes, written);
   if (memcmp(desired, written, length) == 0) return;
@@ -81,7 +85,7 @@ static void write_mapping(const struct entry_set *map, const struct list_entry *
 static void write_entry(const struct table *table, struct list_entry *entry) {
   size_t length = table->family->destination.length;
   bool has_port = !is_zero(entry->key.port, sizeof entry->key.port);
-  size_t match_at = has_port ? length + 4 : length;
+  size_t match_at = has_port ? length + PADDED_PORT_BYTES : length;
   uint8_t bytes[MAX_KEY_BYTES] = {0};
   memcpy(bytes, entry->key.address, length);
   memcpy(bytes + length, entry->key.port, sizeof entry->key.port);
@@ -115,7 +119,8 @@ static int write_entries(struct table *table) {
  */
 static int write_lifetime(struct table *table, int64_t now_ms, int64_t confirmed_ms) {
   int64_t lifetime_ms = (int64_t)table->settings->lifetime_s * 1000, until_ms = confirmed_ms + lifetime_ms;
-  if (until_ms <= now_ms || (table->in_sync && until_ms - table->expires_at_ms < lifetime_ms / 4)) return 0;
+  if (until_ms <= now_ms || (table->in_sync && until_ms - table->expires_at_ms < lifetime_ms / RENEWALS_PER_LIFETIME))
+    return 0;
   begin_transaction(table);
   nft_message(NFT_MSG_DELSETELEM);
   nft_name(NFTA_SET_ELEM_LIST_SET, ALIVE);
@@ -131,12 +136,12 @@ static int write_lifetime(struct table *table, int64_t now_ms, int64_t confirmed
  */
 static void hash_reply(struct span attributes, void *context) {
   uint64_t *hash = context;
-  for (size_t i = 0; i < attributes.length; i++) *hash = (*hash ^ attributes.bytes[i]) * 0x100000001b3;
+  for (size_t i = 0; i < attributes.length; i++) *hash = (*hash ^ attributes.bytes[i]) * FNV_PRIME;
 }
 
 /* Hashes the table and its rules. Returns ENOENT if the table does not exist. */
 static int read_fingerprint(const struct table *table, uint64_t *hash) {
-  *hash = 0xcbf29ce484222325;
+  *hash = FNV_OFFSET_BASIS;
   table_begin_query(table);
   nft_message(NFT_MSG_GETTABLE);
   int error = nft_request(hash_reply, hash);
@@ -161,7 +166,7 @@ struct dump {
 static void parse_elements(struct span attributes, void *context) {
   const struct dump *dump = context;
   const struct entry_set *set = dump->set;
-  size_t length = dump->table->family->destination.length, match_at = set->has_port ? length + 4 : length;
+  size_t length = dump->table->family->destination.length, match_at = set->has_port ? length + PADDED_PORT_BYTES : length;
   /* If no set lists the entries of this type, an element in any of their maps does. */
   bool implies_listed = true;
   for (const struct entry_set *other = dump->table->sets; other < dump->table->sets + dump->table->set_count; other++)

@@ -11,13 +11,13 @@
 
 enum { TRAFFIC_IN, TRAFFIC_OUT, TRAFFIC_CONNECTIONS, TRAFFIC_SETS };
 
-/* Numbers are big-endian. */
+/* Numbers are big-endian, and `family` is the IP version. */
 struct traffic_message {
   uint8_t type, family, protocol, created_sets;
-  uint8_t address[16];
-  uint8_t port[2];
+  uint8_t address[ADDRESS_BYTES];
+  uint8_t port[PORT_BYTES];
   uint16_t error;
-  uint64_t values[5];
+  uint64_t values[5]; /* packets and bytes of TRAFFIC_IN and of TRAFFIC_OUT, then connections */
 };
 _Static_assert(sizeof(struct traffic_message) == 64, "a message has no padding");
 

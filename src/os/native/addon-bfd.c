@@ -27,9 +27,9 @@ static size_t read_event(napi_env env, struct addon_fast_path *handle, void *dat
   struct bfd_event *event = data;
   uint8_t address[ADDRESS_BYTES];
   bfd_ack_event(handle->fast_path, event);
-  memcpy(address, event->from.ip, 16);
-  address[16] = (uint8_t)(event->from.port >> 8);
-  address[17] = (uint8_t)event->from.port;
+  memcpy(address, event->from.ip, IPV6_BYTES);
+  address[IPV6_BYTES] = (uint8_t)(event->from.port >> 8);
+  address[IPV6_BYTES + 1] = (uint8_t)event->from.port;
   arguments[0] = addon_number(env, event->kind);
   arguments[1] = addon_number(env, event->session);
   arguments[2] = addon_number(env, event->socket);
@@ -69,7 +69,7 @@ static bool parse_address(napi_env env, napi_value value, struct bfd_address *ou
   if (!addon_bytes(env, value, &bytes, &len)) return false;
   if (len != ADDRESS_BYTES) return napi_throw_type_error(env, NULL, "address and port must be 18 bytes"), false;
   memcpy(out->ip, bytes, sizeof out->ip);
-  out->port = (uint16_t)(bytes[16] << 8 | bytes[17]);
+  out->port = (uint16_t)(bytes[IPV6_BYTES] << 8 | bytes[IPV6_BYTES + 1]);
   return true;
 }
 

@@ -12,12 +12,12 @@ static napi_value multicast_open_socket(napi_env env, napi_callback_info info) {
 }
 
 /* (descriptor, group, ifindex): 0 | -errno */
-static napi_value change(napi_env env, napi_callback_info info, int (*call)(int, const uint8_t[16], int32_t)) {
+static napi_value change(napi_env env, napi_callback_info info, int (*call)(int, const uint8_t[IPV6_BYTES], int32_t)) {
   napi_value arguments[3];
   uint8_t *group = NULL;
   size_t len = 0;
   if (!addon_arguments(env, info, 3, arguments) || !addon_bytes(env, arguments[1], &group, &len)) return NULL;
-  if (len != 16) {
+  if (len != IPV6_BYTES) {
     napi_throw_type_error(env, NULL, "IPv6 address must be 16 bytes");
     return NULL;
   }

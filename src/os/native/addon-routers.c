@@ -9,7 +9,7 @@
 #include "addon.h"
 #include "router-socket.h"
 
-#define FROM_BYTES 16
+#define FROM_BYTES IPV6_BYTES
 #define HEAD_BYTES (FROM_BYTES + 1) /* sender and hop limit */
 
 struct routers {

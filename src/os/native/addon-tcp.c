@@ -4,12 +4,14 @@
 #include <errno.h>
 #include <net/if.h>
 #include <netinet/in.h>
+#include <netinet/ip.h>
 #include <netinet/tcp.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "addon.h"
+#include "address.h"
 
 #ifndef IPV6_MINHOPCOUNT
 #define IPV6_MINHOPCOUNT 73
@@ -38,16 +40,16 @@ static int get_domain(int fd) {
 }
 
 /* Converts 16 bytes, with IPv4 as ::ffff:a.b.c.d, to an address of the socket's family. */
-static socklen_t to_sockaddr(int fd, const uint8_t ip[16], struct sockaddr_storage *out) {
+static socklen_t to_sockaddr(int fd, const uint8_t ip[IPV6_BYTES], struct sockaddr_storage *out) {
   if (get_domain(fd) == AF_INET6) {
     struct sockaddr_in6 *address = (struct sockaddr_in6 *)out;
     address->sin6_family = AF_INET6;
-    memcpy(&address->sin6_addr, ip, 16);
+    memcpy(&address->sin6_addr, ip, IPV6_BYTES);
     return sizeof *address;
   }
   struct sockaddr_in *address = (struct sockaddr_in *)out;
   address->sin_family = AF_INET;
-  memcpy(&address->sin_addr, ip + 12, 4);
+  memcpy(&address->sin_addr, ip + MAPPED_PREFIX_BYTES, IPV4_BYTES);
   return sizeof *address;
 }
 
@@ -108,7 +110,7 @@ static napi_value set_key(napi_env env, napi_callback_info info) {
   if (!addon_arguments(env, info, 4, arguments) || !addon_bytes(env, arguments[1], &ip, &ip_len) ||
       !addon_bytes(env, arguments[3], &key, &key_len))
     return NULL;
-  if (ip_len != 16 || key_len > TCP_MD5SIG_MAXKEYLEN) return addon_number(env, -EINVAL);
+  if (ip_len != IPV6_BYTES || key_len > TCP_MD5SIG_MAXKEYLEN) return addon_number(env, -EINVAL);
   int fd = addon_int32(env, arguments[0]);
   struct tcp_md5sig request = {.tcpm_flags = TCP_MD5SIG_FLAG_PREFIX,
                                .tcpm_prefixlen = (uint8_t)addon_int32(env, arguments[2]),
@@ -132,7 +134,7 @@ static napi_value bind_socket(napi_env env, napi_callback_info info) {
   if (!addon_arguments(env, info, 4, arguments) || !addon_bytes(env, arguments[1], &ip, &ip_len) ||
       !addon_bytes(env, arguments[3], &scope, &scope_len))
     return NULL;
-  if (ip_len != 16) return addon_number(env, -EINVAL);
+  if (ip_len != IPV6_BYTES) return addon_number(env, -EINVAL);
   int fd = addon_int32(env, arguments[0]);
   uint16_t port = htons((uint16_t)addon_int32(env, arguments[2]));
   struct sockaddr_storage address = {0};
@@ -194,7 +196,7 @@ static int open_sink(int listener) {
   if (result == 0 && device != 0) result = set_number(fd, SOL_SOCKET, SO_BINDTOIFINDEX, device);
   if (result == 0 && address.ss_family == AF_INET6)
     result = set_number(fd, IPPROTO_IPV6, IPV6_V6ONLY, get_number(listener, IPPROTO_IPV6, IPV6_V6ONLY, 0));
-  if (result == 0) result = limit_hops(fd, 64, 255);
+  if (result == 0) result = limit_hops(fd, IPDEFTTL, /* min_ttl */ MAXTTL);
   if (result == 0 && (bind(fd, (struct sockaddr *)&address, len) != 0 || listen(fd, 0) != 0)) result = -errno;
   if (result == 0) return fd;
   close(fd);

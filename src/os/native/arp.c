@@ -7,7 +7,7 @@ enum { ETH_DST = 0, ETH_SRC = 6, ETH_TYPE = 12 };
 enum { OPERATION = 20, SENDER_MAC = 22, SENDER_IP = 28, TARGET_MAC = 32, TARGET_IP = 38 };
 enum { REQUEST = 1, REPLY = 2 };
 
-static const uint8_t BROADCAST[6] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
+static const uint8_t BROADCAST[MAC_BYTES] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
 /* ARP over Ethernet for IPv4: the fields from the EtherType to the address lengths have only one valid value. */
 static const uint8_t FIXED[8] = {0x08, 0x06, 0x00, 0x01, 0x08, 0x00, 6, 4};
 
@@ -19,15 +19,15 @@ static bool is_well_formed(const struct neighbor_frame *frame) {
 }
 
 static void write_reply(uint8_t *out, const uint8_t *request, const uint8_t *mac) {
-  memcpy(out + ETH_DST, request + SENDER_MAC, 6);
-  memcpy(out + ETH_SRC, mac, 6);
+  memcpy(out + ETH_DST, request + SENDER_MAC, MAC_BYTES);
+  memcpy(out + ETH_SRC, mac, MAC_BYTES);
   memcpy(out + ETH_TYPE, FIXED, sizeof FIXED);
   out[OPERATION] = 0;
   out[OPERATION + 1] = REPLY;
-  memcpy(out + SENDER_MAC, mac, 6);
-  memcpy(out + SENDER_IP, request + TARGET_IP, 4);
-  memcpy(out + TARGET_MAC, request + SENDER_MAC, 6);
-  memcpy(out + TARGET_IP, request + SENDER_IP, 4); /* 0.0.0.0 for a probe (RFC 5227 §2.1.1) */
+  memcpy(out + SENDER_MAC, mac, MAC_BYTES);
+  memcpy(out + SENDER_IP, request + TARGET_IP, IPV4_BYTES);
+  memcpy(out + TARGET_MAC, request + SENDER_MAC, MAC_BYTES);
+  memcpy(out + TARGET_IP, request + SENDER_IP, IPV4_BYTES); /* 0.0.0.0 for a probe (RFC 5227 §2.1.1) */
 }
 
 long arp_build_reply(const struct neighbor_table *table, const struct neighbor_interface *interface,
@@ -35,7 +35,7 @@ long arp_build_reply(const struct neighbor_table *table, const struct neighbor_i
   if (!is_well_formed(frame)) return -DROP_MALFORMED;
   const uint8_t *bytes = frame->bytes;
   if (read16(bytes + OPERATION) != REQUEST) return -DROP_OPERATION;
-  if (memcmp(bytes + ETH_DST, BROADCAST, 6) != 0 && memcmp(bytes + ETH_DST, interface->mac, 6) != 0)
+  if (memcmp(bytes + ETH_DST, BROADCAST, MAC_BYTES) != 0 && memcmp(bytes + ETH_DST, interface->mac, MAC_BYTES) != 0)
     return -DROP_DESTINATION;
   if (frame->other_host) return -DROP_MALFORMED; /* our MAC address, but tagged for a VLAN */
   long index = neighbor_find_on(table, bytes + TARGET_IP, interface->ifindex);

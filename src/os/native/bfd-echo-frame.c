@@ -9,6 +9,14 @@
 #define FRAGMENT 0x3fff /* More Fragments flag and fragment offset */
 #define DONT_FRAGMENT 0x40
 #define NETWORK_CONTROL 0xc0
+#define VERSION_4_WITHOUT_OPTIONS 0x45
+#define SENT_TTL 255
+
+/* Offsets in the IPv4 header (RFC 791), the UDP header (RFC 768) and our payload. */
+enum { AT_TOS = 1, AT_LENGTH = 2, AT_FRAGMENT = 6, AT_TTL = 8, AT_PROTOCOL = 9, AT_CHECKSUM = 10 };
+enum { AT_FROM = 12, AT_TO = 16 };
+enum { AT_UDP_TO = 2, AT_UDP_LENGTH = 4, AT_UDP_CHECKSUM = 6 };
+enum { AT_DISCRIMINATOR = 4, AT_NONCE_HIGH = 8, AT_NONCE_LOW = 12 };
 
 static uint16_t read16(const uint8_t *at) {
   return (uint16_t)(at[0] << 8 | at[1]);
@@ -39,50 +47,51 @@ void bfd_write_echo(uint8_t out[BFD_ECHO_BYTES], uint32_t discriminator, uint64_
   memset(out, 0, BFD_ECHO_BYTES);
   out[0] = 1;
   out[1] = BFD_ECHO_BYTES;
-  write32(out + 4, discriminator);
-  write32(out + 8, (uint32_t)(nonce >> 32));
-  write32(out + 12, (uint32_t)nonce);
+  write32(out + AT_DISCRIMINATOR, discriminator);
+  write32(out + AT_NONCE_HIGH, (uint32_t)(nonce >> 32));
+  write32(out + AT_NONCE_LOW, (uint32_t)nonce);
 }
 
 uint64_t bfd_read_echo_nonce(const uint8_t *bytes, size_t len, uint32_t discriminator) {
-  if (len != BFD_ECHO_BYTES || read32(bytes + 4) != discriminator) return 0;
-  return (uint64_t)read32(bytes + 8) << 32 | read32(bytes + 12);
+  if (len != BFD_ECHO_BYTES || read32(bytes + AT_DISCRIMINATOR) != discriminator) return 0;
+  return (uint64_t)read32(bytes + AT_NONCE_HIGH) << 32 | read32(bytes + AT_NONCE_LOW);
 }
 
-void bfd_write_echo_frame(uint8_t out[BFD_ECHO_FRAME_BYTES], const uint8_t ipv4[4],
+void bfd_write_echo_frame(uint8_t out[BFD_ECHO_FRAME_BYTES], const uint8_t ipv4[IPV4_BYTES],
                           const uint8_t echo[BFD_ECHO_BYTES]) {
   memset(out, 0, IP_HEADER + UDP_HEADER);
-  out[0] = 0x45;
-  out[1] = NETWORK_CONTROL;
-  write16(out + 2, BFD_ECHO_FRAME_BYTES);
-  out[6] = DONT_FRAGMENT;
-  out[8] = 255;
-  out[9] = PROTOCOL_UDP;
-  memcpy(out + 12, ipv4, 4);
-  memcpy(out + 16, ipv4, 4);
-  write16(out + 10, checksum(0, out, IP_HEADER));
+  out[0] = VERSION_4_WITHOUT_OPTIONS;
+  out[AT_TOS] = NETWORK_CONTROL;
+  write16(out + AT_LENGTH, BFD_ECHO_FRAME_BYTES);
+  out[AT_FRAGMENT] = DONT_FRAGMENT;
+  out[AT_TTL] = SENT_TTL;
+  out[AT_PROTOCOL] = PROTOCOL_UDP;
+  memcpy(out + AT_FROM, ipv4, IPV4_BYTES);
+  memcpy(out + AT_TO, ipv4, IPV4_BYTES);
+  write16(out + AT_CHECKSUM, checksum(0, out, IP_HEADER));
   uint8_t *udp = out + IP_HEADER;
   write16(udp, BFD_ECHO_PORT);
-  write16(udp + 2, BFD_ECHO_PORT);
-  write16(udp + 4, UDP_HEADER + BFD_ECHO_BYTES);
+  write16(udp + AT_UDP_TO, BFD_ECHO_PORT);
+  write16(udp + AT_UDP_LENGTH, UDP_HEADER + BFD_ECHO_BYTES);
   memcpy(udp + UDP_HEADER, echo, BFD_ECHO_BYTES);
   /* The UDP checksum also covers the addresses, the protocol and the length. */
   uint32_t pseudo = 2u * (read16(ipv4) + read16(ipv4 + 2)) + PROTOCOL_UDP + UDP_HEADER + BFD_ECHO_BYTES;
   uint16_t sum = checksum(pseudo, udp, UDP_HEADER + BFD_ECHO_BYTES);
-  write16(udp + 6, sum == 0 ? 0xffff : sum);
+  write16(udp + AT_UDP_CHECKSUM, sum == 0 ? 0xffff : sum);
 }
 
 bool bfd_read_echo_frame(const uint8_t *frame, size_t len, struct bfd_echo_frame *out) {
-  if (len < IP_HEADER || frame[0] >> 4 != 4 || frame[9] != PROTOCOL_UDP || read16(frame + 6) & FRAGMENT) return false;
-  size_t header = (size_t)(frame[0] & 15) * 4;
-  size_t total = read16(frame + 2);
+  if (len < IP_HEADER || frame[0] >> 4 != 4 || frame[AT_PROTOCOL] != PROTOCOL_UDP || read16(frame + AT_FRAGMENT) & FRAGMENT)
+    return false;
+  size_t header = (size_t)(frame[0] & 0x0f) * 4; /* in 32-bit words, after the version */
+  size_t total = read16(frame + AT_LENGTH);
   if (header < IP_HEADER || total > len || total < header + UDP_HEADER) return false;
   const uint8_t *udp = frame + header;
-  size_t udp_len = read16(udp + 4);
-  if (read16(udp + 2) != BFD_ECHO_PORT || udp_len < UDP_HEADER || udp_len > total - header) return false;
-  memcpy(out->from, frame + 12, 4);
-  memcpy(out->to, frame + 16, 4);
-  out->ttl = frame[8];
+  size_t udp_len = read16(udp + AT_UDP_LENGTH);
+  if (read16(udp + AT_UDP_TO) != BFD_ECHO_PORT || udp_len < UDP_HEADER || udp_len > total - header) return false;
+  memcpy(out->from, frame + AT_FROM, IPV4_BYTES);
+  memcpy(out->to, frame + AT_TO, IPV4_BYTES);
+  out->ttl = frame[AT_TTL];
   out->frame_len = total;
   out->bytes = udp + UDP_HEADER;
   out->len = udp_len - UDP_HEADER;
@@ -90,9 +99,9 @@ bool bfd_read_echo_frame(const uint8_t *frame, size_t len, struct bfd_echo_frame
 }
 
 void bfd_decrement_ttl(uint8_t *frame) {
-  if (frame[8] == 0) return;
-  frame[8]--;
+  if (frame[AT_TTL] == 0) return;
+  frame[AT_TTL]--;
   /* RFC 1624: the word that contains the TTL has decreased by 0x100, so its complement increases by 0x100. */
-  uint32_t sum = (uint32_t)read16(frame + 10) + 0x100;
-  write16(frame + 10, (sum & 0xffff) + (sum >> 16));
+  uint32_t sum = (uint32_t)read16(frame + AT_CHECKSUM) + 0x100;
+  write16(frame + AT_CHECKSUM, (sum & 0xffff) + (sum >> 16));
 }

@@ -17,6 +17,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "address.h"
+
 #define BFD_ECHO_PORT 3785
 #define BFD_ECHO_BYTES 24
 #define BFD_ECHO_FRAME_BYTES (20 + 8 + BFD_ECHO_BYTES) /* with the IPv4 and UDP headers */
@@ -27,11 +29,12 @@ void bfd_write_echo(uint8_t out[BFD_ECHO_BYTES], uint32_t discriminator, uint64_
 uint64_t bfd_read_echo_nonce(const uint8_t *bytes, size_t len, uint32_t discriminator);
 
 /* Writes a complete IPv4 packet with TTL 255 whose source and destination are both `ipv4`. */
-void bfd_write_echo_frame(uint8_t out[BFD_ECHO_FRAME_BYTES], const uint8_t ipv4[4], const uint8_t echo[BFD_ECHO_BYTES]);
+void bfd_write_echo_frame(uint8_t out[BFD_ECHO_FRAME_BYTES], const uint8_t ipv4[IPV4_BYTES],
+                          const uint8_t echo[BFD_ECHO_BYTES]);
 
 struct bfd_echo_frame {
-  uint8_t from[4];
-  uint8_t to[4];
+  uint8_t from[IPV4_BYTES];
+  uint8_t to[IPV4_BYTES];
   uint8_t ttl;
   size_t frame_len; /* excluding link-layer padding */
   const uint8_t *bytes;

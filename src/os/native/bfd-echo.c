@@ -14,6 +14,8 @@
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <netinet/in.h>
+#include <netinet/ip.h>
+#include <netinet/udp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -67,14 +69,14 @@ static int add_socket(struct bfd_fast_path *fast_path, const struct bfd_socket *
 static int open_tap(struct bfd_fast_path *fast_path, uint32_t ifindex) {
   /* Accept unfragmented UDP datagrams to port 3785. The IP header length is loaded because there may be options. */
   struct sock_filter program[] = {
-      BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 14 + 9),
+      BPF_STMT(BPF_LD | BPF_B | BPF_ABS, ETH_HLEN + offsetof(struct iphdr, protocol)),
       BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, IPPROTO_UDP, 0, 6),
-      BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 14 + 6),
-      BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, 0x3fff, 4, 0),
-      BPF_STMT(BPF_LDX | BPF_B | BPF_MSH, 14),
-      BPF_STMT(BPF_LD | BPF_H | BPF_IND, 14 + 2),
+      BPF_STMT(BPF_LD | BPF_H | BPF_ABS, ETH_HLEN + offsetof(struct iphdr, frag_off)),
+      BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, IP_MF | IP_OFFMASK, 4, 0),
+      BPF_STMT(BPF_LDX | BPF_B | BPF_MSH, ETH_HLEN),
+      BPF_STMT(BPF_LD | BPF_H | BPF_IND, ETH_HLEN + offsetof(struct udphdr, dest)),
       BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, BFD_ECHO_PORT, 0, 1),
-      BPF_STMT(BPF_RET | BPF_K, 0xffff),
+      BPF_STMT(BPF_RET | BPF_K, IP_MAXPACKET),
       BPF_STMT(BPF_RET | BPF_K, 0),
   };
   packet_filter filter = {.len = sizeof program / sizeof program[0], .filter = program};
@@ -86,7 +88,7 @@ static int open_tap(struct bfd_fast_path *fast_path, uint32_t ifindex) {
 static int open_echo(struct bfd_fast_path *fast_path, const struct bfd_socket *owner) {
   struct bfd_socket echo = {.kind = BFD_ECHO, .owner = owner->id, .local = owner->local};
   bool ipv4 = bfd_is_ipv4(owner->local.at.ip);
-  memset(echo.local.at.ip + (ipv4 ? 12 : 0), 0, ipv4 ? 4 : 16);
+  memset(echo.local.at.ip + (ipv4 ? MAPPED_PREFIX_BYTES : 0), 0, ipv4 ? IPV4_BYTES : IPV6_BYTES);
   echo.local.at.port = BFD_ECHO_PORT;
   echo.fd = bfd_bind_udp(&echo.local);
   return add_socket(fast_path, &echo);
@@ -149,17 +151,17 @@ int bfd_take_unused_fd(struct bfd_fast_path *fast_path) {
 }
 
 /* Looks up the peer's MAC address, which the kernel has learned for the control packets. Returns 0 or -errno. */
-static int find_mac(const struct bfd_session *session, uint8_t mac[6]) {
+static int find_mac(const struct bfd_session *session, uint8_t mac[MAC_BYTES]) {
   struct ifreq name = {.ifr_ifindex = (int)session->ifindex};
   struct arpreq request = {0};
   struct sockaddr_in *in = (void *)&request.arp_pa;
   in->sin_family = AF_INET;
-  memcpy(&in->sin_addr, session->peer.to.ip + 12, 4);
+  memcpy(&in->sin_addr, session->peer.to.ip + MAPPED_PREFIX_BYTES, IPV4_BYTES);
   if (ioctl(session->fd, SIOCGIFNAME, &name) != 0) return -errno;
   memcpy(request.arp_dev, name.ifr_name, sizeof request.arp_dev);
   if (ioctl(session->fd, SIOCGARP, &request) != 0) return -errno;
   if (!(request.arp_flags & ATF_COM) || request.arp_ha.sa_family != ARPHRD_ETHER) return -EHOSTUNREACH;
-  memcpy(mac, request.arp_ha.sa_data, 6);
+  memcpy(mac, request.arp_ha.sa_data, MAC_BYTES);
   return 0;
 }
 
@@ -167,32 +169,32 @@ static int find_mac(const struct bfd_session *session, uint8_t mac[6]) {
  * Returns the peer's MAC address. Before Linux 6.10, the lookup can block for a long time behind link changes, so the
  * cached address is used while echo packets keep returning.
  */
-static int resolve_peer_mac(const struct bfd_session *session, uint64_t now_ns, uint8_t mac[6]) {
+static int resolve_peer_mac(const struct bfd_session *session, uint64_t now_ns, uint8_t mac[MAC_BYTES]) {
   const struct bfd_echo *echo = &session->echo;
   if (echo->mac_ns == 0 || now_ns - echo->mac_ns >= 2 * echo->interval_ns) return find_mac(session, mac);
   memcpy(mac, echo->mac, sizeof echo->mac);
   return 0;
 }
 
-static int send_frame(const struct bfd_socket *tap, const uint8_t mac[6], const uint8_t *frame, size_t len) {
-  uint8_t whole[14 + MAX_FRAME_BYTES];
+static int send_frame(const struct bfd_socket *tap, const uint8_t mac[MAC_BYTES], const uint8_t *frame, size_t len) {
+  uint8_t whole[ETH_HLEN + MAX_FRAME_BYTES];
   struct ifreq own = {.ifr_ifindex = (int)tap->ifindex};
-  memcpy(whole, mac, 6);
+  memcpy(whole, mac, MAC_BYTES);
   if (ioctl(tap->fd, SIOCGIFNAME, &own) != 0 || ioctl(tap->fd, SIOCGIFHWADDR, &own) != 0) return -errno;
-  memcpy(whole + 6, own.ifr_hwaddr.sa_data, 6);
-  whole[12] = ETH_P_IP >> 8;
-  whole[13] = ETH_P_IP & 0xff;
-  memcpy(whole + 14, frame, len);
-  return packet_send(tap->fd, whole, 14 + len);
+  memcpy(whole + MAC_BYTES, own.ifr_hwaddr.sa_data, MAC_BYTES);
+  whole[2 * MAC_BYTES] = ETH_P_IP >> 8;
+  whole[2 * MAC_BYTES + 1] = ETH_P_IP & 0xff;
+  memcpy(whole + ETH_HLEN, frame, len);
+  return packet_send(tap->fd, whole, ETH_HLEN + len);
 }
 
 static int send_ipv4(const struct bfd_fast_path *fast_path, const struct bfd_session *session, const uint8_t *echo) {
   uint8_t frame[BFD_ECHO_FRAME_BYTES];
-  uint8_t mac[6];
+  uint8_t mac[MAC_BYTES];
   const struct bfd_socket *tap = find_tap(fast_path, session->ifindex);
   int error = tap ? resolve_peer_mac(session, bfd_now_ns(), mac) : -ENODEV;
   if (error != 0) return error;
-  bfd_write_echo_frame(frame, session->source + 12, echo);
+  bfd_write_echo_frame(frame, session->source + MAPPED_PREFIX_BYTES, echo);
   return send_frame(tap, mac, frame, sizeof frame);
 }
 
@@ -249,7 +251,8 @@ static void handle_datagram(struct bfd_fast_path *fast_path, const struct bfd_so
   struct bfd_session *session = fast_path->sessions;
   for (; session; session = session->next) {
     if (session->peer.socket != socket->owner || !may_echo(session)) continue;
-    if (memcmp(session->peer.to.ip, arrival->from.ip, 16) != 0 || memcmp(session->source, arrival->to, 16) != 0)
+    if (memcmp(session->peer.to.ip, arrival->from.ip, IPV6_BYTES) != 0 ||
+      memcmp(session->source, arrival->to, IPV6_BYTES) != 0)
       continue;
     if (bfd_matches_interface(&session->peer, arrival->ifindex)) break;
   }
@@ -269,15 +272,16 @@ static void handle_datagram(struct bfd_fast_path *fast_path, const struct bfd_so
 static void handle_frame(struct bfd_fast_path *fast_path, const struct bfd_socket *tap, const uint8_t *mac,
                          uint8_t *bytes,
                          const struct bfd_echo_frame *frame) {
-  if (memcmp(frame->from, frame->to, 4) != 0) return;
+  if (memcmp(frame->from, frame->to, IPV4_BYTES) != 0) return;
   for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     if (session->ifindex != tap->ifindex || !may_echo(session) || !bfd_is_ipv4(session->peer.to.ip)) continue;
-    if (memcmp(session->source + 12, frame->from, 4) == 0 && accept_returned_echo(session, frame->bytes, frame->len)) {
+    if (memcmp(session->source + MAPPED_PREFIX_BYTES, frame->from, IPV4_BYTES) == 0 &&
+        accept_returned_echo(session, frame->bytes, frame->len)) {
       memcpy(session->echo.mac, mac, sizeof session->echo.mac);
       session->echo.mac_ns = bfd_now_ns();
       return;
     }
-    if (memcmp(session->peer.to.ip + 12, frame->from, 4) != 0) continue;
+    if (memcmp(session->peer.to.ip + MAPPED_PREFIX_BYTES, frame->from, IPV4_BYTES) != 0) continue;
     if (frame->ttl != SENT_TTL) {
       fast_path->counts[BFD_TTL]++;
     } else if (!kernel_forwards(session) && may_loop(fast_path, session)) {
@@ -290,7 +294,7 @@ static void handle_frame(struct bfd_fast_path *fast_path, const struct bfd_socke
 
 static bool serve_tap(struct bfd_fast_path *fast_path, const struct bfd_socket *tap, int limit) {
   for (int i = 0; i < limit; i++) {
-    uint8_t bytes[14 + MAX_FRAME_BYTES];
+    uint8_t bytes[ETH_HLEN + MAX_FRAME_BYTES];
     struct sockaddr_ll source = {0};
     socklen_t source_len = sizeof source;
     struct bfd_echo_frame frame;
@@ -298,9 +302,9 @@ static bool serve_tap(struct bfd_fast_path *fast_path, const struct bfd_socket *
                            &source_len);
     if (len < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) return true;
     if (len > (ssize_t)sizeof bytes) fast_path->counts[BFD_OVERSIZED]++;
-    if (len < 14 || len > (ssize_t)sizeof bytes || source.sll_pkttype != PACKET_HOST) continue;
-    if (bfd_read_echo_frame(bytes + 14, (size_t)len - 14, &frame))
-      handle_frame(fast_path, tap, bytes + 6, bytes + 14, &frame);
+    if (len < ETH_HLEN || len > (ssize_t)sizeof bytes || source.sll_pkttype != PACKET_HOST) continue;
+    if (bfd_read_echo_frame(bytes + ETH_HLEN, (size_t)len - ETH_HLEN, &frame))
+      handle_frame(fast_path, tap, bytes + MAC_BYTES, bytes + ETH_HLEN, &frame);
   }
   return false;
 }

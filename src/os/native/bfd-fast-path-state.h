@@ -56,7 +56,7 @@ struct bfd_echo {
   uint64_t outstanding[BFD_MAX_OUTSTANDING_ECHOES]; /* nonces of the outstanding packets; 0 is a free slot */
   uint32_t sent;
   struct bfd_window looped;
-  uint8_t mac[6];            /* source MAC of the last returned packet */
+  uint8_t mac[MAC_BYTES];    /* source MAC of the last returned packet */
   uint64_t mac_ns;           /* when `mac` was learned; 0 if never */
   bool forwards;             /* whether the kernel loops back the peer's packets */
   uint64_t forwards_read_ns; /* when `forwards` was last read */
@@ -72,7 +72,7 @@ struct bfd_session {
   struct bfd_peer peer;
   int fd;             /* dedicated send socket, or -1 */
   uint16_t port;      /* local port of `fd` */
-  uint8_t source[16]; /* local address of `fd` */
+  uint8_t source[IPV6_BYTES]; /* local address of `fd` */
   uint32_t scope;     /* interface that packets must use; 0 for any */
   uint32_t ifindex;   /* interface of the last received packet; 0 if none */
   struct bfd_echo echo;
@@ -125,7 +125,7 @@ void bfd_restart_timer(struct bfd_detect_timer *detect, uint64_t now_ns);
 struct bfd_socket *bfd_find_socket(const struct bfd_fast_path *fast_path, int32_t id);
 struct bfd_session *bfd_find_session(const struct bfd_fast_path *fast_path, int32_t id);
 
-bool bfd_is_ipv4(const uint8_t ip[16]);
+bool bfd_is_ipv4(const uint8_t ip[IPV6_BYTES]);
 
 /* Returns a bound UDP socket or -errno. */
 int bfd_bind_udp(const struct bfd_local *local);
@@ -144,7 +144,7 @@ struct bfd_route {
   uint32_t scope; /* for a link-local `to` */
   uint32_t ifindex;
   int ttl;
-  uint8_t source[16];
+  uint8_t source[IPV6_BYTES];
 };
 int bfd_send_to(int fd, const struct bfd_route *route, const uint8_t *bytes, size_t len);
 

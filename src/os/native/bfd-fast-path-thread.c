@@ -11,6 +11,7 @@
 #include "bfd-fast-path-state.h"
 #include "time-slice.h"
 
+#define MAX_EVENTS 16
 #define BATCH 64         /* packets per socket before the next socket is served */
 #define DRAIN_LIMIT 4096 /* exceeds a receive buffer, but keeps a flood from blocking the thread */
 #define MILLISECOND_NS 1000000ull
@@ -247,13 +248,13 @@ static void delay_next_batch(uint64_t iteration_ns, uint64_t last_iteration_ns) 
 
 void *bfd_run(void *argument) {
   struct bfd_fast_path *fast_path = argument;
-  struct epoll_event events[16];
+  struct epoll_event events[MAX_EVENTS];
   /* Use real-time priority if CAP_SYS_NICE permits it, and short time slices otherwise. */
   struct sched_param priority = {.sched_priority = 1};
   if (pthread_setschedparam(pthread_self(), SCHED_FIFO, &priority) != 0) time_slice_shorten();
   uint64_t last_iteration = 0;
   for (bool stopping = false; !stopping;) {
-    int ready = epoll_wait(fast_path->epoll, events, 16, -1);
+    int ready = epoll_wait(fast_path->epoll, events, MAX_EVENTS, -1);
     pthread_mutex_lock(&fast_path->lock);
     heartbeat_await(&fast_path->heartbeat, &fast_path->lock);
     bfd_detect_pause(fast_path);

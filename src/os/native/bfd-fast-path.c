@@ -156,8 +156,8 @@ void bfd_close_socket(struct bfd_fast_path *fast_path, int32_t id) {
   pthread_mutex_unlock(&fast_path->lock);
 }
 
-static bool is_link_local(const uint8_t ip[16]) {
-  return ip[0] == 0xfe && (ip[1] & 0xc0) == 0x80;
+static bool is_link_local(const uint8_t ip[IPV6_BYTES]) {
+  return ip[0] == 0xfe && (ip[1] & 0xc0) == 0x80; /* fe80::/10 */
 }
 
 /* Sets the source address and interface of a session. Returns 0 or -errno. */

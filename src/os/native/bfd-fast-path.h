@@ -57,7 +57,7 @@ void bfd_close_socket(struct bfd_fast_path *fast_path, int32_t socket);
 /* The source of a session's packets. */
 struct bfd_origin {
   bool has_source; /* use a dedicated socket bound to `source` */
-  uint8_t source[16];
+  uint8_t source[IPV6_BYTES];
   char device[BFD_DEVICE_BYTES]; /* restricts both directions to this device; empty for any */
 };
 

@@ -17,12 +17,12 @@
 #define FIRST_PORT 49152     /* RFC 5881 §4: range of source ports */
 #define PORTS 16384
 
-bool bfd_is_ipv4(const uint8_t ip[16]) {
-  return memcmp(ip, "\0\0\0\0\0\0\0\0\0\0\xff\xff", 12) == 0;
+bool bfd_is_ipv4(const uint8_t ip[IPV6_BYTES]) {
+  return memcmp(ip, MAPPED_PREFIX, MAPPED_PREFIX_BYTES) == 0;
 }
 
-static bool is_link_local(const uint8_t ip[16]) {
-  return ip[0] == 0xfe && (ip[1] & 0xc0) == 0x80;
+static bool is_link_local(const uint8_t ip[IPV6_BYTES]) {
+  return ip[0] == 0xfe && (ip[1] & 0xc0) == 0x80; /* fe80::/10 */
 }
 
 static socklen_t to_sockaddr(const struct bfd_address *address, uint32_t scope, struct sockaddr_storage *out) {
@@ -31,13 +31,13 @@ static socklen_t to_sockaddr(const struct bfd_address *address, uint32_t scope, 
     struct sockaddr_in *in = (void *)out;
     in->sin_family = AF_INET;
     in->sin_port = htons(address->port);
-    memcpy(&in->sin_addr, address->ip + 12, 4);
+    memcpy(&in->sin_addr, address->ip + MAPPED_PREFIX_BYTES, IPV4_BYTES);
     return sizeof *in;
   }
   struct sockaddr_in6 *in = (void *)out;
   in->sin6_family = AF_INET6;
   in->sin6_port = htons(address->port);
-  memcpy(&in->sin6_addr, address->ip, 16);
+  memcpy(&in->sin6_addr, address->ip, IPV6_BYTES);
   if (is_link_local(address->ip)) in->sin6_scope_id = scope;
   return sizeof *in;
 }
@@ -45,12 +45,12 @@ static socklen_t to_sockaddr(const struct bfd_address *address, uint32_t scope, 
 static void from_sockaddr(const struct sockaddr_storage *source, struct bfd_address *from) {
   if (source->ss_family == AF_INET) {
     const struct sockaddr_in *in = (const void *)source;
-    memcpy(from->ip, "\0\0\0\0\0\0\0\0\0\0\xff\xff", 12);
-    memcpy(from->ip + 12, &in->sin_addr, 4);
+    memcpy(from->ip, MAPPED_PREFIX, MAPPED_PREFIX_BYTES);
+    memcpy(from->ip + MAPPED_PREFIX_BYTES, &in->sin_addr, IPV4_BYTES);
     from->port = ntohs(in->sin_port);
   } else {
     const struct sockaddr_in6 *in = (const void *)source;
-    memcpy(from->ip, &in->sin6_addr, 16);
+    memcpy(from->ip, &in->sin6_addr, IPV6_BYTES);
     from->port = ntohs(in->sin6_port);
   }
 }
@@ -172,13 +172,13 @@ static void read_control(struct msghdr *message, struct bfd_arrival *arrival) {
     } else if (ipv4 && control->cmsg_type == IP_PKTINFO) {
       struct in_pktinfo info;
       memcpy(&info, CMSG_DATA(control), sizeof info);
-      memcpy(arrival->to, "\0\0\0\0\0\0\0\0\0\0\xff\xff", 12);
-      memcpy(arrival->to + 12, &info.ipi_addr, 4);
+      memcpy(arrival->to, MAPPED_PREFIX, MAPPED_PREFIX_BYTES);
+      memcpy(arrival->to + MAPPED_PREFIX_BYTES, &info.ipi_addr, IPV4_BYTES);
       arrival->ifindex = (uint32_t)info.ipi_ifindex;
     } else if (!ipv4 && control->cmsg_type == IPV6_PKTINFO) {
       struct in6_pktinfo info;
       memcpy(&info, CMSG_DATA(control), sizeof info);
-      memcpy(arrival->to, &info.ipi6_addr, 16);
+      memcpy(arrival->to, &info.ipi6_addr, IPV6_BYTES);
       arrival->ifindex = info.ipi6_ifindex;
     }
   }
@@ -217,11 +217,11 @@ static void write_control(struct msghdr *message, const struct bfd_route *route)
   bool ipv4 = bfd_is_ipv4(route->to.ip);
   if (ipv4) {
     struct in_pktinfo info = {.ipi_ifindex = (int)route->ifindex};
-    memcpy(&info.ipi_spec_dst, route->source + 12, 4);
+    memcpy(&info.ipi_spec_dst, route->source + MAPPED_PREFIX_BYTES, IPV4_BYTES);
     memcpy(add_control(message, IPPROTO_IP, IP_PKTINFO, sizeof info), &info, sizeof info);
   } else {
     struct in6_pktinfo info = {.ipi6_ifindex = route->ifindex};
-    memcpy(&info.ipi6_addr, route->source, 16);
+    memcpy(&info.ipi6_addr, route->source, IPV6_BYTES);
     memcpy(add_control(message, IPPROTO_IPV6, IPV6_PKTINFO, sizeof info), &info, sizeof info);
   }
   if (route->ttl == 0) return;

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #define YOUR_DISCRIMINATOR 8
+#define FNV_PRIME 0x100000001b3ull
+#define MIN_INTERVAL_WITH_SLACK_NS (16 * BFD_BATCH_DELAY_NS)
 #define SECOND_NS 1000000000ull
 #define MIN_INTERVAL_NS 1000000ull /* shorter intervals would keep the thread busy */
 
@@ -14,7 +16,7 @@ static uint32_t read32(const uint8_t *at) {
 bool bfd_matches_peer(const struct bfd_peer *peer, const struct bfd_arrival *arrival) {
   if (arrival->socket != peer->socket || memcmp(arrival->from.ip, peer->to.ip, sizeof peer->to.ip) != 0) return false;
   if (peer->remote_port >= 0 && arrival->from.port != peer->remote_port) return false;
-  if (arrival->len < YOUR_DISCRIMINATOR + 4) return false;
+  if (arrival->len < YOUR_DISCRIMINATOR + sizeof(uint32_t)) return false;
   uint32_t discriminator = read32(arrival->bytes + YOUR_DISCRIMINATOR);
   return discriminator == 0 || discriminator == peer->discriminator;
 }
@@ -39,7 +41,7 @@ uint64_t bfd_random(uint64_t *state) {
 }
 
 uint64_t bfd_slack_ns(uint64_t interval_ns) {
-  return interval_ns >= 16 * BFD_BATCH_DELAY_NS ? BFD_BATCH_DELAY_NS : 0;
+  return interval_ns >= MIN_INTERVAL_WITH_SLACK_NS ? BFD_BATCH_DELAY_NS : 0;
 }
 
 uint64_t bfd_jitter_interval_ns(uint64_t interval_ns, uint32_t detect_mult, uint64_t random) {
@@ -60,8 +62,8 @@ bool bfd_allow(struct bfd_window *window, uint32_t limit, uint64_t now_ns) {
 
 bool bfd_allow_source(struct bfd_source_limiter *unknown_peers, const struct bfd_address *from, uint64_t now_ns) {
   uint64_t hash = unknown_peers->secret;
-  for (size_t i = 0; i < sizeof from->ip; i++) hash = (hash ^ from->ip[i]) * 0x100000001b3ull;
-  struct bfd_window *slot = &unknown_peers->slots[hash >> 56];
+  for (size_t i = 0; i < sizeof from->ip; i++) hash = (hash ^ from->ip[i]) * FNV_PRIME;
+  struct bfd_window *slot = &unknown_peers->slots[hash >> (64 - BFD_SLOT_BITS)];
   /* Check the per-source limit first, so that one source cannot exhaust the global limit. */
   return bfd_allow(slot, BFD_REPORTS_PER_SECOND, now_ns) &&
          bfd_allow(&unknown_peers->all, BFD_UNKNOWN_PER_SECOND, now_ns);

@@ -16,16 +16,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "address.h"
 #include "bfd-auth.h"
 
 #define BFD_MAX_BYTES 256           /* bound of the protocol's Length field */
 #define BFD_REPORTS_PER_SECOND 100  /* per source, so that a flood cannot saturate JavaScript */
 #define BFD_UNKNOWN_PER_SECOND 1000 /* total for all sources without a session */
-#define BFD_SLOTS 256
+#define BFD_SLOT_BITS 8
+#define BFD_SLOTS (1 << BFD_SLOT_BITS)
 
 /* IPv4 addresses are IPv4-mapped (::ffff:a.b.c.d). The port is in host byte order. */
 struct bfd_address {
-  uint8_t ip[16];
+  uint8_t ip[IPV6_BYTES];
   uint16_t port;
 };
 
@@ -45,7 +47,7 @@ struct bfd_peer {
 struct bfd_arrival {
   int32_t socket;
   struct bfd_address from;
-  uint8_t to[16];
+  uint8_t to[IPV6_BYTES];
   int32_t ttl;
   uint32_t ifindex;
   const uint8_t *bytes;

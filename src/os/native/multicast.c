@@ -14,17 +14,17 @@ int multicast_open(void) {
   return fd < 0 ? -errno : fd;
 }
 
-static int change(int fd, int option, const uint8_t group[16], int32_t ifindex) {
+static int change(int fd, int option, const uint8_t group[IPV6_BYTES], int32_t ifindex) {
   struct ipv6_mreq request = {.ipv6mr_interface = (unsigned)ifindex};
-  memcpy(&request.ipv6mr_multiaddr, group, 16);
+  memcpy(&request.ipv6mr_multiaddr, group, IPV6_BYTES);
   return setsockopt(fd, IPPROTO_IPV6, option, &request, sizeof request) == 0 ? 0 : -errno;
 }
 
-int multicast_join(int fd, const uint8_t group[16], int32_t ifindex) {
+int multicast_join(int fd, const uint8_t group[IPV6_BYTES], int32_t ifindex) {
   return change(fd, IPV6_JOIN_GROUP, group, ifindex);
 }
 
-int multicast_leave(int fd, const uint8_t group[16], int32_t ifindex) {
+int multicast_leave(int fd, const uint8_t group[IPV6_BYTES], int32_t ifindex) {
   return change(fd, IPV6_LEAVE_GROUP, group, ifindex);
 }
 

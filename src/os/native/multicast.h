@@ -5,6 +5,8 @@
 
 #include <stdint.h>
 
+#include "address.h"
+
 /*
  * IPv6 multicast group membership. The kernel receives a joined group on the interface and announces it with MLD (RFC
  * 3810). Membership on a packet socket sends no MLD report, so a snooping switch would not forward the solicitations.
@@ -15,8 +17,8 @@
 int multicast_open(void);
 
 /* Join or leave a group. Return 0 or -errno; -ENOMEM means that the socket cannot join more groups. */
-int multicast_join(int fd, const uint8_t group[16], int32_t ifindex);
-int multicast_leave(int fd, const uint8_t group[16], int32_t ifindex);
+int multicast_join(int fd, const uint8_t group[IPV6_BYTES], int32_t ifindex);
+int multicast_leave(int fd, const uint8_t group[IPV6_BYTES], int32_t ifindex);
 
 /* Enables all-multicast mode on the interface until the returned descriptor is closed. Sends no MLD report. */
 int multicast_join_all(int32_t ifindex);

@@ -6,16 +6,17 @@
 enum { ETH_DST = 0, ETH_SRC = 6, ETH_TYPE = 12, IP_VERSION = 14, IP_LENGTH = 18, NEXT_HEADER = 20, HOP_LIMIT = 21 };
 enum { IP_SRC = 22, IP_DST = 38, TYPE = 54, CODE = 55, CHECKSUM = 56, FLAGS = 58, TARGET = 62, OPTIONS = 78 };
 enum { ICMPV6 = 58, SOLICITATION = 135, ADVERTISEMENT = 136, SOURCE_ADDRESS = 1, TARGET_ADDRESS = 2 };
-enum { FLAG_SOLICITED = 0x40, FLAG_OVERRIDE = 0x20, MULTICAST = 0xff, OPTION_UNIT = 8 };
+enum { FLAG_SOLICITED = 0x40, FLAG_OVERRIDE = 0x20, MULTICAST = 0xff, OPTION_UNIT = 8, ON_LINK_HOP_LIMIT = 255 };
 
-static const uint8_t UNSPECIFIED[16] = {0};
-static const uint8_t ALL_NODES[16] = {0xff, 0x02, [15] = 1};
-static const uint8_t ALL_NODES_MAC[6] = {0x33, 0x33, 0, 0, 0, 1};
+static const uint8_t UNSPECIFIED[IPV6_BYTES] = {0};
+static const uint8_t ALL_NODES[IPV6_BYTES] = {0xff, 0x02, [15] = 1};
+static const uint8_t ALL_NODES_MAC[MAC_BYTES] = {0x33, 0x33, 0, 0, 0, 1};
 /* A solicited-node group is this prefix plus the last three bytes of the address (RFC 4291 §2.7.1). */
-static const uint8_t GROUP[13] = {0xff, 0x02, [11] = 1, 0xff};
+#define GROUP_SUFFIX_BYTES 3
+static const uint8_t GROUP[IPV6_BYTES - GROUP_SUFFIX_BYTES] = {0xff, 0x02, [11] = 1, 0xff};
 static const uint8_t GROUP_MAC[3] = {0x33, 0x33, 0xff};
 /* EtherType, version 6 without class and flow, 32 bytes of ICMPv6, hop limit 255. */
-static const uint8_t HEADER[10] = {0x86, 0xdd, 0x60, 0, 0, 0, 0, NDP_REPLY_BYTES - TYPE, ICMPV6, 255};
+static const uint8_t HEADER[10] = {0x86, 0xdd, 0x60, 0, 0, 0, 0, NDP_REPLY_BYTES - TYPE, ICMPV6, ON_LINK_HOP_LIMIT};
 
 static uint16_t read16(const uint8_t *at) { return (uint16_t)(at[0] << 8 | at[1]); }
 
@@ -59,13 +60,13 @@ static long parse(const struct neighbor_frame *frame, const uint8_t **mac) {
   if (length < OPTIONS - TYPE || length > frame->len - TYPE) return -DROP_MALFORMED;
   if (bytes[TYPE] != SOLICITATION && bytes[TYPE] != ADVERTISEMENT) return -DROP_MALFORMED;
   if (bytes[CODE] != 0 || bytes[TARGET] == MULTICAST) return -DROP_MALFORMED;
-  if (bytes[HOP_LIMIT] != 255) return -DROP_HOP_LIMIT;
+  if (bytes[HOP_LIMIT] != ON_LINK_HOP_LIMIT) return -DROP_HOP_LIMIT;
   if (sum(bytes, length) != 0xffff) return -DROP_CHECKSUM;
   uint8_t wanted = bytes[TYPE] == SOLICITATION ? SOURCE_ADDRESS : TARGET_ADDRESS;
   return read_options(bytes + OPTIONS, bytes + TYPE + length, wanted, mac);
 }
 
-static bool has_unspecified_source(const uint8_t *bytes) { return memcmp(bytes + IP_SRC, UNSPECIFIED, 16) == 0; }
+static bool has_unspecified_source(const uint8_t *bytes) { return memcmp(bytes + IP_SRC, UNSPECIFIED, IPV6_BYTES) == 0; }
 
 /* Returns whether the source is invalid: multicast, or unspecified with a link-layer address (RFC 4861 §7.1.1). */
 static bool has_invalid_source(const uint8_t *request, const uint8_t *mac) {
@@ -73,7 +74,8 @@ static bool has_invalid_source(const uint8_t *request, const uint8_t *mac) {
 }
 
 static bool is_to_solicited_node_group(const uint8_t *bytes) {
-  return memcmp(bytes + IP_DST, GROUP, 13) == 0 && memcmp(bytes + IP_DST + 13, bytes + TARGET + 13, 3) == 0;
+  return memcmp(bytes + IP_DST, GROUP, sizeof GROUP) == 0 &&
+         memcmp(bytes + IP_DST + sizeof GROUP, bytes + TARGET + sizeof GROUP, GROUP_SUFFIX_BYTES) == 0;
 }
 
 /*
@@ -82,10 +84,11 @@ static bool is_to_solicited_node_group(const uint8_t *bytes) {
  */
 static bool is_addressed_to_us(const uint8_t *bytes, const uint8_t *mac) {
   bool group = is_to_solicited_node_group(bytes);
-  if (!group && (has_unspecified_source(bytes) || memcmp(bytes + IP_DST, bytes + TARGET, 16) != 0)) return false;
-  if (memcmp(bytes + ETH_DST, mac, 6) == 0) return true;
-  return group && memcmp(bytes + ETH_DST, GROUP_MAC, 3) == 0 &&
-      memcmp(bytes + ETH_DST + 3, bytes + TARGET + 13, 3) == 0;
+  if (!group && (has_unspecified_source(bytes) || memcmp(bytes + IP_DST, bytes + TARGET, IPV6_BYTES) != 0))
+    return false;
+  if (memcmp(bytes + ETH_DST, mac, MAC_BYTES) == 0) return true;
+  return group && memcmp(bytes + ETH_DST, GROUP_MAC, sizeof GROUP_MAC) == 0 &&
+         memcmp(bytes + ETH_DST + sizeof GROUP_MAC, bytes + TARGET + sizeof GROUP, GROUP_SUFFIX_BYTES) == 0;
 }
 
 /*
@@ -94,18 +97,18 @@ static bool is_addressed_to_us(const uint8_t *bytes, const uint8_t *mac) {
  */
 static void write_advertisement(uint8_t *out, const uint8_t *request, const uint8_t *mac, const uint8_t *to) {
   bool probe = has_unspecified_source(request);
-  memcpy(out + ETH_DST, probe ? ALL_NODES_MAC : to, 6);
-  memcpy(out + ETH_SRC, mac, 6);
+  memcpy(out + ETH_DST, probe ? ALL_NODES_MAC : to, MAC_BYTES);
+  memcpy(out + ETH_SRC, mac, MAC_BYTES);
   memcpy(out + ETH_TYPE, HEADER, sizeof HEADER);
-  memcpy(out + IP_SRC, request + TARGET, 16);
-  memcpy(out + IP_DST, probe ? ALL_NODES : request + IP_SRC, 16);
+  memcpy(out + IP_SRC, request + TARGET, IPV6_BYTES);
+  memcpy(out + IP_DST, probe ? ALL_NODES : request + IP_SRC, IPV6_BYTES);
   memset(out + TYPE, 0, TARGET - TYPE);
   out[TYPE] = ADVERTISEMENT;
   out[FLAGS] = probe ? FLAG_OVERRIDE : FLAG_SOLICITED | FLAG_OVERRIDE;
-  memcpy(out + TARGET, request + TARGET, 16);
+  memcpy(out + TARGET, request + TARGET, IPV6_BYTES);
   out[OPTIONS] = TARGET_ADDRESS;
   out[OPTIONS + 1] = 1;
-  memcpy(out + OPTIONS + 2, mac, 6);
+  memcpy(out + OPTIONS + 2, mac, MAC_BYTES);
   uint16_t checksum = (uint16_t)~sum(out, NDP_REPLY_BYTES - TYPE);
   out[CHECKSUM] = (uint8_t)(checksum >> 8);
   out[CHECKSUM + 1] = (uint8_t)checksum;

@@ -51,7 +51,7 @@ struct claims {
 
 /* A host whose next request counts as a repetition between the given times. */
 struct requester {
-  uint8_t mac[6];
+  uint8_t mac[MAC_BYTES];
   uint64_t from_ns, until_ns;
 };
 

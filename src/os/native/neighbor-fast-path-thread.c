@@ -14,6 +14,7 @@
 #include "neighbor-fast-path-state.h"
 #include "time-slice.h"
 
+#define MAX_EVENTS 16
 #define BATCH 64                /* frames per interface before the next one is served */
 #define DRAIN_LIMIT 4096        /* exceeds a receive buffer, but keeps a flood from blocking the thread */
 #define CONFLICTS_PER_SECOND 10 /* limits how often a flood can wake JavaScript */
@@ -50,7 +51,7 @@ static void check_conflict(struct fast_path *fast_path, const struct interface *
   long index = ops->find_conflict(table, &interface->id, frame, &mac);
   if (index < 0) return;
   for (struct interface *own = fast_path->interfaces; own; own = own->next)
-    if (memcmp(own->id.mac, mac, 6) == 0) return;
+    if (memcmp(own->id.mac, mac, MAC_BYTES) == 0) return;
   if (fast_path->suspended) {
     fast_path->replaced = true;
     return;
@@ -63,7 +64,7 @@ static void check_conflict(struct fast_path *fast_path, const struct interface *
   struct fast_path_event event = {
       .kind = FAST_PATH_CONFLICT, .key_bytes = ops->key_bytes, .ifindex = interface->id.ifindex};
   memcpy(event.key, table->keys + (size_t)index * ops->key_bytes, ops->key_bytes);
-  memcpy(event.mac, mac, 6);
+  memcpy(event.mac, mac, MAC_BYTES);
   fast_path->report(fast_path->context, &event);
 }
 
@@ -202,12 +203,12 @@ static void await_heartbeat(struct fast_path *fast_path) {
 void *fast_path_run(void *argument) {
   struct fast_path *fast_path = argument;
   /* Wake up four times per pause threshold, so that an idle link is not mistaken for a pause. Without one, block. */
-  int wait_ms = fast_path->pause_ns > 0 ? (int)(fast_path->pause_ns / 4000000) + 1 : -1;
-  struct epoll_event events[16];
+  int wait_ms = fast_path->pause_ns > 0 ? (int)(fast_path->pause_ns / 4 / 1000000) + 1 : -1;
+  struct epoll_event events[MAX_EVENTS];
   uint64_t rebound_ns = 0;
   time_slice_shorten();
   for (bool stopping = false; !stopping;) {
-    int ready = epoll_wait(fast_path->epoll, events, 16, wait_ms);
+    int ready = epoll_wait(fast_path->epoll, events, MAX_EVENTS, wait_ms);
     pthread_mutex_lock(&fast_path->lock);
     await_heartbeat(fast_path);
     fast_path_check_suspended(fast_path);

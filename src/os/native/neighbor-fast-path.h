@@ -25,7 +25,7 @@ struct fast_path_event {
   uint8_t key[FAST_PATH_KEY_BYTES]; /* CONFLICT: the address */
   size_t key_bytes;
   int32_t ifindex; /* CONFLICT and LINK_DOWN */
-  uint8_t mac[6];
+  uint8_t mac[MAC_BYTES];
 };
 
 struct fast_path_count {

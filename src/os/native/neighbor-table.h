@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "address.h"
+
 #define NEIGHBOR_ALL_INTERFACES UINT32_MAX
 
 /*
@@ -46,7 +48,7 @@ struct neighbor_table {
 /* A local interface. */
 struct neighbor_interface {
   int32_t ifindex;
-  uint8_t mac[6];
+  uint8_t mac[MAC_BYTES];
 };
 
 struct neighbor_frame {

@@ -121,8 +121,8 @@ int router_socket_send(int fd, const struct router_route *route, const uint8_t *
       .msg_control = control.bytes,
       .msg_controllen = sizeof control.bytes,
   };
-  memcpy(to.sin6_addr.s6_addr, route->to, 16);
-  memcpy(source.ipi6_addr.s6_addr, route->from, 16);
+  memcpy(to.sin6_addr.s6_addr, route->to, IPV6_BYTES);
+  memcpy(source.ipi6_addr.s6_addr, route->from, IPV6_BYTES);
   struct cmsghdr *info = CMSG_FIRSTHDR(&header);
   info->cmsg_level = IPPROTO_IPV6;
   info->cmsg_type = IPV6_PKTINFO;

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "address.h"
+
 /*
  * Opens a non-blocking socket that receives both message types from this interface only, excluding its own, and sends
  * with hop limit 255. `name` need not be NUL-terminated. Returns the descriptor or -errno.
@@ -16,7 +18,7 @@ struct router_message {
   uint8_t *bytes;  /* receives the message, starting at the ICMPv6 header */
   size_t capacity; /* longer messages are truncated */
   size_t len;
-  uint8_t from[16];
+  uint8_t from[IPV6_BYTES];
   uint8_t hop_limit; /* 0 if unknown */
 };
 
