@@ -56,11 +56,8 @@ export function buildImpactWarnings(
   )
   const unadvertised = all.filter((one) => isAdvertised(one, before) && !isAdvertised(one, after) && !isDropped(one))
   const successorPools = new Set(unadvertised.flatMap((service) => findServicePool(service, after)?.name ?? []))
-  const advertise = isPool
-    ? `name pool ${formatList([...successorPools])} in an advertisement`
-    : updated
-      ? 'check its pools and selectors'
-      : 'create another one for the pool'
+  const advertisementFix = updated ? 'check its pools and selectors' : 'create another one for the pool'
+  const advertise = isPool ? `name pool ${formatList([...successorPools])} in an advertisement` : advertisementFix
   const cause = `with ${updated ? 'this change of ' : ''}${kind} ${metadata.name}`
   const addresses = dropped.length === 1 ? 'address' : 'addresses'
   const delay = after.pools.length === 0 ? '; since no pool is left, that happens 10 s after the next is created' : ''

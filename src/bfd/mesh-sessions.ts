@@ -122,7 +122,7 @@ export class BfdMeshSessions {
   isSteady(name: string): boolean {
     const runner = this.#peers.get(name)?.runner
     if (runner?.session.state !== 'Up') return false
-    return this.#options.fastPath.readSilenceMs(runner.id) <= computeDetectionTimeUs(runner.session) / 2000
+    return this.#options.fastPath.readSilenceMs(runner.id) <= computeDetectionTimeUs(runner.session) / 2 / 1000
   }
 
   /** Returns the state of the BFD session with the named speaker, or undefined if there is no session. */
@@ -143,7 +143,8 @@ export class BfdMeshSessions {
     for (const [name, { runner }] of this.#peers) {
       if (!runner) continue
       const { session } = runner
-      const [intervalMs, detectMs] = [computeTxIntervalUs(session) / 1000, computeDetectionTimeUs(session) / 1000]
+      const intervalMs = computeTxIntervalUs(session) / 1000
+      const detectMs = computeDetectionTimeUs(session) / 1000
       yield { name, state: session.state, diag: session.diag, intervalMs, detectMs }
     }
   }

@@ -31,7 +31,8 @@ const FALLBACK_STEPS = [
   [...NONESSENTIAL_CAPABILITIES, 'route refresh', 'extended next hop'],
   Object.values(CAPABILITY_NAMES),
 ] as const
-const [BASIC_STEP, NO_CAPABILITIES_STEP] = [2, 3]
+const BASIC_STEP = 2
+const NO_CAPABILITIES_STEP = 3
 
 /**
  * Time for which a peer must keep rejecting the OPEN before address families and 4-octet AS numbers are omitted too.
@@ -182,7 +183,8 @@ function computeNextFallback(
     selectOmittedCapabilities(fallback, localCapabilities).length
   )
     return without
-  const [isClosed, isLate] = [response === null, nowMs - series.sinceMs >= NO_CAPABILITIES_FALLBACK_DELAY_MS]
+  const isClosed = response === null
+  const isLate = nowMs - series.sinceMs >= NO_CAPABILITIES_FALLBACK_DELAY_MS
   if (isClosed && series.ignoresCloses && !isLate) return unchanged
   if (fallback.step < BASIC_STEP) return { ...unchanged, step: fallback.step + 1 }
   // Omitting capabilities has not helped. If the peer only closes the connection, it may be restarting or not

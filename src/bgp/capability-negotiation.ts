@@ -289,6 +289,7 @@ function hasCapability({ capabilities }: OpenMessage, type: BgpCapability['type'
  * NOTIFICATION (RFC 5492 §5).
  */
 function encodeRequiredCapabilities({ families }: BgpSessionConfig): Uint8Array {
+  // Capability code 1 · length 4 · u16 AFI · reserved · SAFI 1 (unicast)
   return Uint8Array.from(families.flatMap((family) => [1, 4, 0, family === 'ipv4' ? 1 : 2, 0, 1]))
 }
 

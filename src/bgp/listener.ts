@@ -80,7 +80,8 @@ export class BgpListener {
     const desired = new Map<string, Map<string, BgpPeerSecurity>>()
     for (const { name, transport } of peers) {
       if (transport.dial === null || !this.#validatePassword(name, transport.dial)) continue
-      const [device, peerAddress] = [getListenDevice(transport.dial), getScopedPeerAddress(transport.dial)]
+      const device = getListenDevice(transport.dial)
+      const peerAddress = getScopedPeerAddress(transport.dial)
       const access = desired.get(device) ?? new Map<string, BgpPeerSecurity>()
       access.set(peerAddress, mergePeerAccess(access.get(peerAddress), transport.dial))
       desired.set(device, access)

@@ -100,7 +100,8 @@ function groupEqualRoutes(routes: readonly PeerRoute[]): readonly RouteGroup[] {
   for (const { peer, route } of routes) {
     let group = groups[next]
     if (group === undefined || !areRoutesEqual(group.route, route)) {
-      const [prefix, path] = [formatPrefixKey(route.prefix), formatPathKey(route)]
+      const prefix = formatPrefixKey(route.prefix)
+      const path = formatPathKey(route)
       const key = `${prefix}|${path}`
       group = byKey.get(key) ?? { index: groups.length, route, prefix, path, peers: [] }
       if (group.index === groups.length) {

@@ -148,7 +148,8 @@ export class Rib {
    * prefixes.
    */
   *listSuppressed(peer: string): Generator<SuppressedRoute> {
-    const [out, bgpPeer] = [this.#adjRibsOut.get(peer), getBgpPeerNameOfSession(peer)]
+    const out = this.#adjRibsOut.get(peer)
+    const bgpPeer = getBgpPeerNameOfSession(peer)
     for (const entry of this.#originated.entries()) {
       const path = getMergedPath(entry, bgpPeer)
       if (!path) continue

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Counts the messages and state changes of a BGP session, and records its most recent errors. */
+import { BGP_TYPE_OFFSET } from './codec/header.ts'
 import type { BgpMessage, MalformedMessage } from './codec/message-types.ts'
 import type { BgpMessageCounts, BgpSessionCounts, TimestampedError } from './session-status.ts'
 
@@ -71,7 +72,7 @@ export class BgpSessionCounters {
 
   /** Counts one complete encoded message as sent. */
   sent(bytes: Uint8Array): void {
-    const type = MESSAGE_TYPES_BY_CODE[(bytes[18] ?? 0) - 1]
+    const type = MESSAGE_TYPES_BY_CODE[(bytes[BGP_TYPE_OFFSET] ?? 0) - 1]
     if (type !== undefined) this.counters.sent[type]++
     this.#onMessage?.('sent', bytes)
   }

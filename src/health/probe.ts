@@ -26,6 +26,13 @@ export type HealthProbeRequestConfig = Readonly<{
   timeoutMs: number
 }>
 
+type HealthProbeOutcome = Readonly<{
+  /** Why the probe failed, or '' if it succeeded. */
+  reason: string
+  /** Whether the host neither accepted nor refused the connection. */
+  isUnresponsive: boolean
+}>
+
 /** Timeout of one health check probe in milliseconds. */
 export const HEALTH_PROBE_TIMEOUT_MS = 1000
 /** Maximum number of response bytes that a health probe reads. */
@@ -42,10 +49,10 @@ export function createHttpProbe({
   return async ({ port, path }) => {
     const host = address()
     if (host === null) return { ok: false, reason: 'the address of this node is not known yet' }
-    const failure = await new Promise<string>((resolve) =>
+    const { reason } = await new Promise<HealthProbeOutcome>((resolve) =>
       sendHealthProbe({ host, port, path, timeoutMs: HEALTH_PROBE_TIMEOUT_MS }, resolve),
     )
-    return failure === '' ? { ok: true } : { ok: false, reason: failure }
+    return reason === '' ? { ok: true } : { ok: false, reason }
   }
 }
 
@@ -55,19 +62,16 @@ export function createHttpProbe({
  * else fails: another status (redirects are not followed; kube-proxy sends 503 without local endpoints), no response, a
  * non-HTTP response, or no connection.
  *
- * When the connection has closed, `onEnd` receives the failure message, or '' on success, and whether the host neither
- * accepted nor refused the connection. A probe never keeps the process alive.
+ * When the connection has closed, `onEnd` receives the outcome. A probe never keeps the process alive.
  */
-export function sendHealthProbe(
-  server: HealthProbeRequestConfig,
-  onEnd: (failure: string, isUnresponsive: boolean) => void,
-): void {
+export function sendHealthProbe(server: HealthProbeRequestConfig, onEnd: (outcome: HealthProbeOutcome) => void): void {
   const { host, path, timeoutMs } = server
   // Reject host names, so that a probe never triggers a DNS lookup.
-  if (isIP(host) === 0) return onEnd(`'${host}' is not an IP address`, false)
+  if (isIP(host) === 0) return onEnd({ reason: `'${host}' is not an IP address`, isUnresponsive: false })
   let failure: string | null = null
   const parser = new HttpStatusParser()
-  let [bytes, isUnresponsive] = [0, true]
+  let bytes = 0
+  let isUnresponsive = true
   const socket = dial(server, read).unref()
   function finish(reason: string): void {
     failure ??= reason
@@ -94,7 +98,7 @@ export function sendHealthProbe(
   })
   socket.on('close', () => {
     clearTimeout(timer)
-    onEnd(failure ?? CONNECTION_CLOSED_REASON, isUnresponsive)
+    onEnd({ reason: failure ?? CONNECTION_CLOSED_REASON, isUnresponsive })
   })
 }
 
@@ -154,7 +158,8 @@ const MAX_HEADER_BYTES = 16 * 1024
 const PROTOCOL = 'HTTP/1.'
 const STATUS = /^HTTP\/1\.\d (\d{3})[ \r\n]$/
 const STATUS_CHARACTERS = 'HTTP/1.1 200 '.length
-const [CR, LF] = [13, 10]
+const CR = 13
+const LF = 10
 /** The only 1xx status that is final. All others are followed by another response (RFC 9110 §15.2). */
 const SWITCHING_PROTOCOLS = 101
 

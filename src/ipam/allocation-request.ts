@@ -79,7 +79,8 @@ function parseRequestedIps(service: Service, foreign: ForeignRequest | null): Re
   const [ip] = requested.ok ? requested.ips : []
   if (!ip || explicit.ips.length === 0) return requested
   if (explicit.ips.some((item) => isSameIp(item, ip))) return explicit
-  const [address, other] = [formatIp(ip), explicit.ips.map(formatIp).join(' and ')]
+  const address = formatIp(ip)
+  const other = explicit.ips.map(formatIp).join(' and ')
   const message = `the GlobalService ${service.key} requests ${address}, but the Service itself requests ${other}: remove one of the two requests`
   return createRequestError('conflictingRequest', message)
 }

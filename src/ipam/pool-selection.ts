@@ -19,8 +19,7 @@ import type { Service } from '../model/service/service.ts'
  */
 export function checkServiceAllocation({ allocation }: Pool, service: Service, isHolder = () => false): string | null {
   if (!allocation) return null
-  const { namespaces, serviceSelectors } = allocation
-  const { unknownNamespaces } = allocation
+  const { namespaces, serviceSelectors, unknownNamespaces } = allocation
   // A pool whose selectors match no Namespace is open to all, so a Namespace with unknown labels must not be treated as
   // a mismatch.
   const isUnknown = unknownNamespaces && (namespaces.size === 0 || unknownNamespaces.has(service.namespace))

@@ -62,11 +62,13 @@ export class RetainedAddressQueue {
       else this.#sharedRanks.set(member, ranks)
     }
     const before = this.#ranksByNamespace.get(namespace) ?? null
-    const [oldCount, oldRank] = [countSortedMapEntries(before), findMinEntry(before)?.key]
+    const oldCount = countSortedMapEntries(before)
+    const oldRank = findMinEntry(before)?.key
     if (oldRank !== undefined)
       this.#oldestByNamespace = removeSortedMapEntry(this.#oldestByNamespace, buildKey(oldCount, oldRank))
     const after = change(before)
-    const [count, rank] = [countSortedMapEntries(after), findMinEntry(after)?.key]
+    const count = countSortedMapEntries(after)
+    const rank = findMinEntry(after)?.key
     this.#size += count - oldCount
     if (rank === undefined) return void this.#ranksByNamespace.delete(namespace)
     this.#ranksByNamespace.set(namespace, after)

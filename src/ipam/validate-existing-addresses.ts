@@ -50,6 +50,8 @@ export type ExistingAddressValidationResult = Readonly<{
   waitsFor?: readonly string[]
 }>
 
+const CLEARED: ExistingAddressValidationResult = { kept: null, events: [], isFinal: true, error: null }
+
 /**
  * Validates the addresses in a Service's status against its spec and the configuration (rules 1 to 11 in converge-service.ts).
  * The result is valid until the allocation table changes.
@@ -138,8 +140,6 @@ function checkOutdated(
     message: `AddressReservation ${reservation.name} is out of date: the Service had ${reserved}, and another controller has since assigned it ${held.join()}; to go back, request ${reserved} with the annotation metallb.io/loadBalancerIPs, or else stop using the reservation`,
   })
 }
-
-const CLEARED: ExistingAddressValidationResult = { kept: null, events: [], isFinal: true, error: null }
 
 /**
  * Returns the addresses in a Service's status that it may keep, and the resulting Events. Applies rules 4 and 6 to 9 of

@@ -13,6 +13,8 @@
 import { getUnvalidatedRef, type KubeObject } from '../lib/kube-object.ts'
 import { isRecord, toStringMap, tryParseJson, type UnstructuredObject } from '../lib/unstructured.ts'
 
+const MAX_CONVERTED_OBJECTS = 5000
+
 type ReviewSpec = Readonly<{
   kind: string
   apiVersions: readonly string[]
@@ -120,8 +122,8 @@ export function parseConversionReview(body: string): ReviewParseResult<Conversio
   if (!parsed.ok) return parsed
   const { uid, desiredAPIVersion, objects } = parsed.request
   if (typeof desiredAPIVersion !== 'string') return parseFailure('request.desiredAPIVersion must be a string')
-  if (!Array.isArray(objects) || objects.length > 5000)
-    return parseFailure('request.objects must be a list of at most 5000 objects')
+  if (!Array.isArray(objects) || objects.length > MAX_CONVERTED_OBJECTS)
+    return parseFailure(`request.objects must be a list of at most ${MAX_CONVERTED_OBJECTS} objects`)
   const raw = objects.filter(isUnconvertedObject)
   if (raw.length < objects.length) return parseFailure('request.objects must contain only Kubernetes objects')
   const { apiVersion } = parsed

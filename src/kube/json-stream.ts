@@ -34,6 +34,10 @@ export type JsonStreamErrorDetails = Readonly<{ code: 'malformed' | 'tooLarge' |
 /** Metadata of a list response. A field is '' if the server omits it. */
 export type ListResponseMetadata = Readonly<{ resourceVersion: string; continueToken: string }>
 
+const TAB = 0x09
+const LF = 0x0a
+const CR = 0x0d
+const SPACE = 0x20
 const QUOTE = 0x22
 const BACKSLASH = 0x5c
 const COMMA = 0x2c
@@ -192,7 +196,7 @@ export class JsonLineScanner {
   feed(chunk: Buffer): Buffer[] {
     const lines: Buffer[] = []
     let from = 0
-    for (let at = chunk.indexOf(0x0a); at >= 0; at = chunk.indexOf(0x0a, from)) {
+    for (let at = chunk.indexOf(LF); at >= 0; at = chunk.indexOf(LF, from)) {
       const line = this.#line.take(chunk.subarray(from, at))
       if (!isBlank(line)) lines.push(dropDeepLevels(line))
       from = at + 1
@@ -281,5 +285,5 @@ function createTooLargeError(what: string, limitBytes: number): OperationalError
 }
 
 function isBlank(bytes: Buffer): boolean {
-  return bytes.every((byte) => byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09)
+  return bytes.every((byte) => byte === SPACE || byte === LF || byte === CR || byte === TAB)
 }

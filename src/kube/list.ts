@@ -46,8 +46,8 @@ export async function listAllObjects<T>(options: ListOptions<T>): Promise<ListRe
 }
 
 /**
- * Passes the first `limit` objects of a Kubernetes collection to `take`, one at a time. Returns whether that was the
- * whole collection. Throws the same errors as `listAllObjects`.
+ * Passes the first `limit` objects of a Kubernetes collection to `options.transform`, one at a time. Returns whether
+ * that was the whole collection. Throws the same errors as `listAllObjects`.
  */
 export async function listFirstPage<T>(options: ListOptions<T>, limit: number): Promise<boolean> {
   const { continueToken } = await streamPage({ ...options, query: { ...options.query, limit: String(limit) } }, '', [])

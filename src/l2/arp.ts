@@ -32,6 +32,18 @@ export type MalformedArp = Readonly<{ malformed: 'truncated' | 'etherType' | 'ad
 
 export const BROADCAST_MAC = 'ff:ff:ff:ff:ff:ff'
 const FRAME_BYTES = 42
+const MAC_BYTES = 6
+const AT = {
+  destination: 0,
+  source: 6,
+  etherType: 12,
+  addressTypes: 14,
+  operation: 20,
+  senderMac: 22,
+  senderIp: 28,
+  targetMac: 32,
+  targetIp: 38,
+} as const
 const ETHER_TYPE = 0x0806
 /** Hardware type Ethernet, protocol type IPv4, lengths 6 and 4. */
 const ADDRESS_TYPES = 0x0001_0800_0604n
@@ -41,19 +53,19 @@ const OPERATIONS = { request: 1, reply: 2 } as const
 export function decodeArpFrame(bytes: Uint8Array): ArpFrame | MalformedArp {
   if (bytes.length < FRAME_BYTES) return { malformed: 'truncated' }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  if (view.getUint16(12) !== ETHER_TYPE) return { malformed: 'etherType' }
-  if (view.getBigUint64(14) >> 16n !== ADDRESS_TYPES) return { malformed: 'addressTypes' }
-  const code = view.getUint16(20)
+  if (view.getUint16(AT.etherType) !== ETHER_TYPE) return { malformed: 'etherType' }
+  if (view.getBigUint64(AT.addressTypes) >> 16n !== ADDRESS_TYPES) return { malformed: 'addressTypes' }
+  const code = view.getUint16(AT.operation)
   if (code !== OPERATIONS.request && code !== OPERATIONS.reply) return { malformed: 'operation' }
-  const readMac = (at: number) => formatMac(bytes.subarray(at, at + 6))
+  const readMac = (at: number) => formatMac(bytes.subarray(at, at + MAC_BYTES))
   return {
-    destination: readMac(0),
-    source: readMac(6),
+    destination: readMac(AT.destination),
+    source: readMac(AT.source),
     operation: code === OPERATIONS.request ? 'request' : 'reply',
-    senderMac: readMac(22),
-    senderIp: view.getUint32(28),
-    targetMac: readMac(32),
-    targetIp: view.getUint32(38),
+    senderMac: readMac(AT.senderMac),
+    senderIp: view.getUint32(AT.senderIp),
+    targetMac: readMac(AT.targetMac),
+    targetIp: view.getUint32(AT.targetIp),
   }
 }
 
@@ -62,15 +74,15 @@ export function encodeArpFrame(frame: ArpFrame): Uint8Array {
   const bytes = new Uint8Array(FRAME_BYTES)
   const view = new DataView(bytes.buffer)
   const putMac = (at: number, mac: string) => bytes.set(parseMac(mac) ?? [], at)
-  view.setBigUint64(14, ADDRESS_TYPES << 16n)
-  view.setUint16(12, ETHER_TYPE)
-  view.setUint16(20, OPERATIONS[frame.operation])
-  putMac(0, frame.destination)
-  putMac(6, frame.source)
-  putMac(22, frame.senderMac)
-  view.setUint32(28, frame.senderIp)
-  putMac(32, frame.targetMac)
-  view.setUint32(38, frame.targetIp)
+  view.setBigUint64(AT.addressTypes, ADDRESS_TYPES << 16n)
+  view.setUint16(AT.etherType, ETHER_TYPE)
+  view.setUint16(AT.operation, OPERATIONS[frame.operation])
+  putMac(AT.destination, frame.destination)
+  putMac(AT.source, frame.source)
+  putMac(AT.senderMac, frame.senderMac)
+  view.setUint32(AT.senderIp, frame.senderIp)
+  putMac(AT.targetMac, frame.targetMac)
+  view.setUint32(AT.targetIp, frame.targetIp)
   return bytes
 }
 
@@ -90,6 +102,6 @@ export function buildGratuitousArp(operation: ArpOperation, ip: number, mac: str
 /** Overwrites the sender and target IP address of an encoded gratuitous ARP frame. */
 export function setGratuitousArpIp(frame: Uint8Array, ip: number): void {
   const view = new DataView(frame.buffer, frame.byteOffset, frame.byteLength)
-  view.setUint32(28, ip)
-  view.setUint32(38, ip)
+  view.setUint32(AT.senderIp, ip)
+  view.setUint32(AT.targetIp, ip)
 }

@@ -53,9 +53,17 @@ const OPTIONS = { solicitation: 1, advertisement: 2 } as const
 const ROUTER = 0x80
 const SOLICITED = 0x40
 const OVERRIDE = 0x20
+const SOURCE_OFFSET = 6
+const ETHER_TYPE_OFFSET = 12
 const IP_OFFSET = 14
+const LENGTH_OFFSET = 18
+const NEXT_HEADER_OFFSET = 20
+const HOP_LIMIT_OFFSET = 21
 const IP_SOURCE_OFFSET = 22
+const IP_DESTINATION_OFFSET = 38
 const ICMP_OFFSET = 54
+const CHECKSUM_OFFSET = 56
+const FLAGS_OFFSET = 58
 const TARGET_OFFSET = 62
 const OPTIONS_OFFSET = 78
 const OPTION_BYTES = 8
@@ -68,35 +76,35 @@ const ALL_NODES = { destination: '33:33:00:00:00:01', destinationIp: 'ff02::1' }
 export function decodeNdpFrame(bytes: Uint8Array): NdpFrame | MalformedNdp {
   if (bytes.length < OPTIONS_OFFSET) return { malformed: 'truncated' }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const length = view.getUint16(IP_OFFSET + 4)
+  const length = view.getUint16(LENGTH_OFFSET)
   const malformed = validateFrame(view, length)
   if (malformed) return { malformed }
   const type = bytes[ICMP_OFFSET] === TYPES.solicitation ? 'solicitation' : 'advertisement'
   const linkLayer = readOption(bytes.subarray(OPTIONS_OFFSET, ICMP_OFFSET + length), OPTIONS[type])
   if (linkLayer === undefined) return { malformed: 'option' }
   const addresses: NdpAddresses = {
-    destination: formatMac(bytes.subarray(0, 6)),
-    source: formatMac(bytes.subarray(6, 12)),
-    destinationIp: readIpText(bytes, IP_SOURCE_OFFSET + 16),
+    destination: formatMac(bytes.subarray(0, SOURCE_OFFSET)),
+    source: formatMac(bytes.subarray(SOURCE_OFFSET, ETHER_TYPE_OFFSET)),
+    destinationIp: readIpText(bytes, IP_DESTINATION_OFFSET),
     sourceIp: readIpText(bytes, IP_SOURCE_OFFSET),
     target: readIpText(bytes, TARGET_OFFSET),
     linkLayer,
   }
   if (type === 'solicitation') return { type, ...addresses }
-  const flags = view.getUint8(ICMP_OFFSET + 4)
+  const flags = view.getUint8(FLAGS_OFFSET)
   const has = (flag: number) => (flags & flag) !== 0
   return { type, ...addresses, router: has(ROUTER), solicited: has(SOLICITED), override: has(OVERRIDE) }
 }
 
 function validateFrame(view: DataView, length: number): MalformedNdp['malformed'] | undefined {
   const type = view.getUint8(ICMP_OFFSET)
-  if (view.getUint16(12) !== ETHER_TYPE) return 'etherType'
-  if (view.getUint8(IP_OFFSET) >> 4 !== 6 || view.getUint8(IP_OFFSET + 6) !== ICMPV6) return 'packet'
+  if (view.getUint16(ETHER_TYPE_OFFSET) !== ETHER_TYPE) return 'etherType'
+  if (view.getUint8(IP_OFFSET) >> 4 !== 6 || view.getUint8(NEXT_HEADER_OFFSET) !== ICMPV6) return 'packet'
   if (length < OPTIONS_OFFSET - ICMP_OFFSET || length > view.byteLength - ICMP_OFFSET) return 'truncated'
   if (type !== TYPES.solicitation && type !== TYPES.advertisement) return 'type'
   if (view.getUint8(ICMP_OFFSET + 1) !== 0) return 'code'
   if (view.getUint8(TARGET_OFFSET) === 0xff) return 'target'
-  if (view.getUint8(IP_OFFSET + 7) !== HOP_LIMIT) return 'hopLimit'
+  if (view.getUint8(HOP_LIMIT_OFFSET) !== HOP_LIMIT) return 'hopLimit'
   if (computeChecksum(view, length) !== 0xffff) return 'checksum'
   return undefined
 }
@@ -128,22 +136,22 @@ export function encodeNdpFrame(frame: NdpFrame): Uint8Array {
   const putIp = (at: number, text: string) =>
     bytes.set(encodeIpToBytes(mapToIpv6(parseIp(text) ?? IPV6_UNSPECIFIED)), at)
   putMac(0, frame.destination)
-  putMac(6, frame.source)
-  view.setUint16(12, ETHER_TYPE)
+  putMac(SOURCE_OFFSET, frame.source)
+  view.setUint16(ETHER_TYPE_OFFSET, ETHER_TYPE)
   view.setUint8(IP_OFFSET, 6 << 4)
-  view.setUint16(IP_OFFSET + 4, length)
-  view.setUint8(IP_OFFSET + 6, ICMPV6)
-  view.setUint8(IP_OFFSET + 7, HOP_LIMIT)
+  view.setUint16(LENGTH_OFFSET, length)
+  view.setUint8(NEXT_HEADER_OFFSET, ICMPV6)
+  view.setUint8(HOP_LIMIT_OFFSET, HOP_LIMIT)
   putIp(IP_SOURCE_OFFSET, frame.sourceIp)
-  putIp(IP_SOURCE_OFFSET + 16, frame.destinationIp)
+  putIp(IP_DESTINATION_OFFSET, frame.destinationIp)
   view.setUint8(ICMP_OFFSET, TYPES[frame.type])
-  if (frame.type === 'advertisement') view.setUint8(ICMP_OFFSET + 4, encodeFlags(frame))
+  if (frame.type === 'advertisement') view.setUint8(FLAGS_OFFSET, encodeFlags(frame))
   putIp(TARGET_OFFSET, frame.target)
   if (frame.linkLayer !== null) {
     bytes.set([OPTIONS[frame.type], 1], OPTIONS_OFFSET)
     putMac(OPTIONS_OFFSET + 2, frame.linkLayer)
   }
-  view.setUint16(ICMP_OFFSET + 2, ~computeChecksum(view, length) & 0xffff)
+  view.setUint16(CHECKSUM_OFFSET, ~computeChecksum(view, length) & 0xffff)
   return bytes
 }
 

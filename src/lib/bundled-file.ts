@@ -4,8 +4,8 @@ import { existsSync, readFileSync } from 'node:fs'
 import { getAsset, isSea } from 'node:sea'
 
 /**
- * Returns the text of a shipped file, or undefined if it is missing. A single executable contains the file as the asset
- * `name` (tools/build/package-cli.ts). Every other build reads the first of `paths` that exists.
+ * Returns the text of a shipped file. A single executable contains it as the asset `name` (tools/build/package-cli.ts),
+ * and throws if it lacks that asset. Every other build reads the first of `paths` that exists, or returns undefined.
  */
 export function readBundledFile(name: string, paths: readonly string[]): string | undefined {
   if (isSea()) return getAsset(name, 'utf8')

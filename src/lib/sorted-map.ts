@@ -88,7 +88,8 @@ export function countKeysBelow<V>(tree: SortedMap<V>, key: bigint): number {
  * `isPast` must also be true for all later indexes.
  */
 export function findIndexByBinarySearch(count: number, isPast: (index: number) => boolean): number {
-  let [low, high] = [0, count]
+  let low = 0
+  let high = count
   while (low < high) {
     const middle = (low + high) >>> 1
     if (isPast(middle)) high = middle

@@ -27,7 +27,7 @@ export async function createSelfSignedCertificate(
 ): Promise<PemKeyPair> {
   // The key is generated in the thread pool while the library loads, which shortens the start of a daemon.
   const [keys, x509] = await Promise.all([
-    webcrypto.subtle.generateKey(RSA_2048, true, ['sign', 'verify']),
+    webcrypto.subtle.generateKey(RSA_2048, /* extractable */ true, ['sign', 'verify']),
     loadX509Library(),
   ])
   const { digitalSignature, keyEncipherment, keyCertSign } = x509.KeyUsageFlags
@@ -40,7 +40,7 @@ export async function createSelfSignedCertificate(
     signingAlgorithm: SHA256_WITH_RSA,
     keys,
     extensions: [
-      new x509.BasicConstraintsExtension(true, undefined, isCritical),
+      new x509.BasicConstraintsExtension(/* ca */ true, /* pathLength */ undefined, isCritical),
       new x509.KeyUsagesExtension(digitalSignature | keyEncipherment | keyCertSign, isCritical),
       new x509.ExtendedKeyUsageExtension([isClient ? clientAuth : serverAuth]),
       new x509.SubjectAlternativeNameExtension(dnsNames.map((value) => ({ type: 'dns', value }))),

@@ -7,6 +7,7 @@ import type { SchemaViolation } from './find-schema-violations.ts'
 import type { FieldPath, UnknownField } from './prune-and-default.ts'
 import { describeActualValue, describeExpectedValue, suggestValueFix } from './schema-messages.ts'
 
+const MAX_FIELD_NAME_CHARS = 64
 /**
  * Maximum number of problems listed per code for one object. A final problem gives the number of the remaining ones.
  */
@@ -49,7 +50,7 @@ export function toUnknownFieldProblems(
   findOtherVersion: (path: FieldPath) => string | undefined,
 ): Problem[] {
   return toLimitedProblems(fields, { severity: 'warning', code: 'unknownField', object }, ({ path, known }) => {
-    const name = String(path.at(-1)).slice(0, 64)
+    const name = String(path.at(-1)).slice(0, MAX_FIELD_NAME_CHARS)
     return `unknown field ${name}, which kubectl rejects; ${suggestUnknownFieldFix(path, known, findOtherVersion(path))}`
   })
 }

@@ -38,7 +38,8 @@ export class ManifestPositionIndex {
   /** Returns the line and column of a character offset. */
   getPosition(offset: number): SourcePosition {
     this.#lineStarts ??= findLineStarts(this.text)
-    let [low, high] = [0, this.#lineStarts.length]
+    let low = 0
+    let high = this.#lineStarts.length
     while (high - low > 1) {
       const middle = (low + high) >> 1
       if ((this.#lineStarts[middle] ?? 0) <= offset) low = middle
@@ -81,6 +82,7 @@ export class ManifestPositionIndex {
 
 /** Length below which a document is always cheap to parse, whatever its content. */
 const SMALL_DOCUMENT_CHARS = 1000
+const MAX_REPARSED_TOKENS = 300_000
 
 /**
  * Reports whether a document looks hand-written and can be parsed again within half a second. If not, its problems
@@ -88,7 +90,8 @@ const SMALL_DOCUMENT_CHARS = 1000
  */
 function isCheapToReparse(document: string): boolean {
   if (document.length < SMALL_DOCUMENT_CHARS) return true
-  let tokenBudget = Math.min(300_000, 500 + document.length * 0.6)
+  // Hand-written manifests have fewer than 0.6 tokens per character; see `getYamlTokenBudget`.
+  let tokenBudget = Math.min(MAX_REPARSED_TOKENS, 500 + document.length * 0.6)
   for (const _ of new Lexer().lex(document)) if (--tokenBudget < 0) return false
   return true
 }

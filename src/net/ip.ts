@@ -20,9 +20,13 @@ export function isSameIp(a: Ip, b: Ip): boolean {
   return a.bits === b.bits && a.family === b.family
 }
 
+/** The length of ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255. */
+const MAX_IP_CHARS = 45
+const ZERO_CHAR_CODE = 48
+
 /** Parses an IPv4 or IPv6 address without a zone. Returns undefined if the text is invalid. */
 export function parseIp(text: string): Ip | undefined {
-  if (text.length > 45) return undefined
+  if (text.length > MAX_IP_CHARS) return undefined
   if (!text.includes(':')) {
     const value = parseIpv4(text)
     return value === undefined ? undefined : { family: 'ipv4', bits: BigInt(value) }
@@ -43,8 +47,8 @@ function parseIpv4(text: string): number | undefined {
   let octet = -1
   let dots = 0
   for (let i = 0; i < text.length; i++) {
-    const digit = text.charCodeAt(i) - 48
-    if (digit === -2 && octet >= 0) {
+    const digit = text.charCodeAt(i) - ZERO_CHAR_CODE
+    if (text[i] === '.' && octet >= 0) {
       value = value * 256 + octet
       octet = -1
       dots++

@@ -54,7 +54,8 @@ import { encodeIpToBytes } from '../net/ip-bytes.ts'
 import type { Cidr } from '../net/prefix.ts'
 
 const TARGETS_PER_BUCKET = 3
-const BUCKET_BYTES = 16 * TARGETS_PER_BUCKET
+const ADDRESS_BYTES = 16
+const BUCKET_BYTES = ADDRESS_BYTES * TARGETS_PER_BUCKET
 /**
  * Maximum number of entries per table and IP family that the nftables agent accepts. It drops further entries and reports E2BIG
  * until it receives a `whole` record.
@@ -72,6 +73,7 @@ const TABLE_SHIFT = 4
 const KIND_MASK = 0x0f
 const FAMILY_MASK = 0x07
 const RESTRICTED_FLAG = 0x08
+const TYPE_SHIFT = 4
 const TYPE_MASK = 0xf0
 const TYPES = {
   port: 0x00,
@@ -84,11 +86,13 @@ const TYPES = {
   balanced: 0x70,
   affinity: 0x80,
 } as const
+const PORT_OFFSET = 2
+const ADDRESS_OFFSET = 4
 const MATCH_OFFSET = 20
 const PREFIX_BITS_OFFSET = 36
 const VALUES_OFFSET = 52
-const ERRORS_OFFSET = 48
-const PINGS_OFFSET = 64
+/** Byte offsets in a status report. */
+const REPORT = { done: 4, counters: 8, countsDone: 40, openConnections: 44, errors: 48, pings: 64 } as const
 const UNKNOWN_COUNT = 0xffff_ffff
 const KINDS = { whole: 1, put: 2, delete: 3, commit: 4, remove: 5, count: 6, readTraffic: 7, reset: 8 } as const
 
@@ -241,12 +245,12 @@ export function encodeTableEntryRecord(table: AgentTable, entry: TableEntry): Bu
   const { type, ip, port = 0, match = [], prefixBits = 0, values = [] } = entry
   const record = Buffer.alloc(AGENT_RECORD_BYTES)
   record[0] = (AGENT_TABLES.indexOf(table) << TABLE_SHIFT) | KINDS.put
-  record[1] = (type << 4) | (ip.family === 'ipv4' ? 4 : 6)
-  record.writeUInt16BE(port, 2)
-  record.set(encodeIpToBytes(ip), 4)
+  record[1] = (type << TYPE_SHIFT) | (ip.family === 'ipv4' ? 4 : 6)
+  record.writeUInt16BE(port, PORT_OFFSET)
+  record.set(encodeIpToBytes(ip), ADDRESS_OFFSET)
   record.set(match, MATCH_OFFSET)
   record[PREFIX_BITS_OFFSET] = prefixBits
-  for (const [index, value] of values.entries()) record.set(value, VALUES_OFFSET + 16 * index)
+  for (const [index, value] of values.entries()) record.set(value, VALUES_OFFSET + ADDRESS_BYTES * index)
   return record
 }
 
@@ -293,7 +297,7 @@ function encodeBuckets(buckets: readonly BucketTargets[], family: IpFamily): Buf
         )
       const address = encoded.get(target) ?? encodeIpToBytes(target)
       encoded.set(target, address)
-      bytes.set(address, bucket * BUCKET_BYTES + 16 * index)
+      bytes.set(address, bucket * BUCKET_BYTES + ADDRESS_BYTES * index)
     }
   }
   return bytes
@@ -305,7 +309,8 @@ export function expandRecord(record: Buffer): Buffer {
   if (count === 0) return record
   const records = Buffer.alloc((1 + count) * AGENT_RECORD_BYTES, record.subarray(0, AGENT_RECORD_BYTES))
   for (let bucket = 1; bucket <= count; bucket++) {
-    const [offset, end] = [bucket * AGENT_RECORD_BYTES, AGENT_RECORD_BYTES + bucket * BUCKET_BYTES]
+    const offset = bucket * AGENT_RECORD_BYTES
+    const end = AGENT_RECORD_BYTES + bucket * BUCKET_BYTES
     records[offset + 1] = (record.readUInt8(1) & FAMILY_MASK) | TYPES.bucket
     records.writeUInt16BE(bucket, offset + 2)
     record.copy(records, offset + MATCH_OFFSET, end - BUCKET_BYTES, end)
@@ -365,7 +370,7 @@ export function isLooseReversePathRecord(put: Buffer): boolean {
 
 /** Returns the key (see `getEntryKey`) of bucket 0 of the address in a `put` record. */
 export function getBucketZeroKey(put: Buffer): string {
-  const bucket = Buffer.from(put).fill(0, 2, 4)
+  const bucket = Buffer.from(put).fill(0, PORT_OFFSET, ADDRESS_OFFSET)
   bucket.writeUInt8((put.readUInt8(1) & FAMILY_MASK) | TYPES.bucket, 1)
   return getEntryKey(bucket)
 }
@@ -382,7 +387,8 @@ export function encodeDeleteEntryRecord(put: Buffer): Buffer {
  * port, address, and interface or source range.
  */
 export function getEntryKey(put: Buffer): string {
-  const end = hasMatch(put) ? PREFIX_BITS_OFFSET + 1 : (put.readUInt8(1) & FAMILY_MASK) === 4 ? 8 : MATCH_OFFSET
+  const addressBytes = (put.readUInt8(1) & FAMILY_MASK) === 4 ? 4 : ADDRESS_BYTES
+  const end = hasMatch(put) ? PREFIX_BITS_OFFSET + 1 : ADDRESS_OFFSET + addressBytes
   const key = Buffer.from(put.subarray(1, end))
   key.writeUInt8(key.readUInt8(0) & ~RESTRICTED_FLAG)
   return key.toString('latin1')
@@ -394,14 +400,16 @@ export function getEntryKey(put: Buffer): string {
  */
 export function decodeAgentReport(bytes: Buffer): NftablesAgentReport | undefined {
   if (bytes.length < AGENT_STATUS_REPORT_BYTES || bytes[0] !== VERSION) return undefined
-  const count = (offset: number) => Number(bytes.readBigUInt64BE(offset))
+  const counter = (index: number) => Number(bytes.readBigUInt64BE(REPORT.counters + 8 * index))
+  const ping = (index: number) => Number(bytes.readBigUInt64BE(REPORT.pings + 8 * index))
+  const openConnections = bytes.readUInt32BE(REPORT.openConnections)
   return {
-    errnos: AGENT_TABLES.map((_, index) => bytes.readUInt16BE(ERRORS_OFFSET + 2 * index)),
+    errnos: AGENT_TABLES.map((_, index) => bytes.readUInt16BE(REPORT.errors + 2 * index)),
     familiesWithoutDup: (['ipv4', 'ipv6'] as const).filter((_, bit) => (bytes.readUInt8(1) >> bit) & 1),
-    done: bytes.readUInt32BE(4),
-    counters: { found: count(8), passed: count(16), limited: count(24), blocked: count(32) },
-    pingCounters: { accepted: count(PINGS_OFFSET), denied: count(PINGS_OFFSET + 8), limited: count(PINGS_OFFSET + 16) },
-    countsDone: bytes.readUInt32BE(40),
-    openConnections: bytes.readUInt32BE(44) === UNKNOWN_COUNT ? null : bytes.readUInt32BE(44),
+    done: bytes.readUInt32BE(REPORT.done),
+    counters: { found: counter(0), passed: counter(1), limited: counter(2), blocked: counter(3) },
+    pingCounters: { accepted: ping(0), denied: ping(1), limited: ping(2) },
+    countsDone: bytes.readUInt32BE(REPORT.countsDone),
+    openConnections: openConnections === UNKNOWN_COUNT ? null : openConnections,
   }
 }

@@ -28,6 +28,9 @@ export const TRAFFIC_COUNTERS = ['packetsIn', 'bytesIn', 'packetsOut', 'bytesOut
 const PROTOCOL_NUMBERS: Readonly<Record<string, number>> = { TCP: 6, UDP: 17, SCTP: 132 }
 const MESSAGE_TYPES = { counters: 0x81, end: 0x82 } as const
 const CHUNK_BYTES = 64 * TRAFFIC_MESSAGE_BYTES
+const FAMILY_OFFSET = 1
+const PROTOCOL_OFFSET = 2
+const CREATED_SETS_OFFSET = 3
 const ADDRESS_OFFSET = 4
 const PORT_OFFSET = 20
 const ERRNO_OFFSET = 22
@@ -109,14 +112,14 @@ function readValue(message: Buffer, index: number): number {
 }
 
 function decodePortCounters(message: Buffer): PortCounters {
-  const family = message[1] === 4 ? 'ipv4' : 'ipv6'
+  const family = message[FAMILY_OFFSET] === 4 ? 'ipv4' : 'ipv6'
   const address = message.toString('latin1', ADDRESS_OFFSET, ADDRESS_OFFSET + (family === 'ipv4' ? 4 : 16))
   const port = message.readUInt16BE(PORT_OFFSET)
   return {
-    key: String.fromCharCode(message.readUInt8(2), port >> 8, port & 0xff) + address,
+    key: String.fromCharCode(message.readUInt8(PROTOCOL_OFFSET), port >> 8, port & 0xff) + address,
     family,
     values: TRAFFIC_COUNTERS.map((_, index) => readValue(message, index)),
     // Each set holds two of the counters, its packets and its bytes.
-    isNew: TRAFFIC_COUNTERS.map((_, index) => (message.readUInt8(3) & (1 << (index >> 1))) !== 0),
+    isNew: TRAFFIC_COUNTERS.map((_, index) => (message.readUInt8(CREATED_SETS_OFFSET) & (1 << (index >> 1))) !== 0),
   }
 }

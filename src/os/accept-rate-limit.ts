@@ -138,6 +138,7 @@ function buildSourceFilter(source: string): readonly BpfInstruction[] {
   const ip = parseIp(source)
   if (ip === undefined) return []
   const word = (shift: bigint) => Number(BigInt.asUintN(32, ip.bits >> shift))
+  // IPv4 has its source at byte 12 and its TTL at 8. IPv6 has the /64 of its source at 8 and its hop limit at 7.
   return ip.family === 'ipv4'
     ? guardWithConditions([matchIpVersion(4), matchWord(12, word(0n))], buildRandomDrop(8))
     : guardWithConditions([matchIpVersion(6), matchWord(8, word(96n)), matchWord(12, word(64n))], buildRandomDrop(7))

@@ -205,10 +205,15 @@ export type TcpSynSecurityInfo = Readonly<{
   isSigned: boolean
 }>
 
+const IP_HEADERS = { 4: { minBytes: 20, ttlAt: 8, protocolAt: 9 }, 6: { minBytes: 40, ttlAt: 7, protocolAt: 6 } }
+const TCP_HEADER = { minBytes: 20, lengthAt: 12 }
+/** The unit in which IPv4 and TCP headers state their length. */
+const WORD_BYTES = 4
 const TCP = 6
 const OPTION_END = 0
 const OPTION_PADDING = 1
 const OPTION_MD5 = 19
+const OPTION_MD5_BYTES = 18
 
 /**
  * Parses the IP and TCP headers of a saved SYN packet. Returns null for anything else, including IPv6 with extension
@@ -217,13 +222,14 @@ const OPTION_MD5 = 19
 export function parseSavedTcpSyn(bytes: Uint8Array): TcpSynSecurityInfo | null {
   const version = (bytes[0] ?? 0) >> 4
   if (version !== 4 && version !== 6) return null
-  const ipBytes = version === 4 ? ((bytes[0] ?? 0) & 15) * 4 : 40
-  const ttl = bytes[version === 4 ? 8 : 7]
-  if (ttl === undefined || ipBytes < 20 || bytes[version === 4 ? 9 : 6] !== TCP) return null
+  const { minBytes, ttlAt, protocolAt } = IP_HEADERS[version]
+  const ipBytes = version === 4 ? ((bytes[0] ?? 0) & 0x0f) * WORD_BYTES : minBytes
+  const ttl = bytes[ttlAt]
+  if (ttl === undefined || ipBytes < minBytes || bytes[protocolAt] !== TCP) return null
   const tcp = bytes.subarray(ipBytes)
-  const tcpBytes = ((tcp[12] ?? 0) >> 4) * 4
-  if (tcpBytes < 20 || tcp.length < tcpBytes) return null
-  return { ttl, isSigned: hasSignature(tcp.subarray(20, tcpBytes)) }
+  const tcpBytes = ((tcp[TCP_HEADER.lengthAt] ?? 0) >> 4) * WORD_BYTES
+  if (tcpBytes < TCP_HEADER.minBytes || tcp.length < tcpBytes) return null
+  return { ttl, isSigned: hasSignature(tcp.subarray(TCP_HEADER.minBytes, tcpBytes)) }
 }
 
 function hasSignature(options: Uint8Array): boolean {
@@ -234,7 +240,7 @@ function hasSignature(options: Uint8Array): boolean {
     else {
       const length = options[at + 1] ?? 0
       if (length < 2) return false
-      if (kind === OPTION_MD5) return length === 18
+      if (kind === OPTION_MD5) return length === OPTION_MD5_BYTES
       at += length
     }
   }

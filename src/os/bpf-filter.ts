@@ -7,6 +7,8 @@
  * filter may have false positives but no false negatives.
  */
 
+const LITTLE_ENDIAN = true
+
 /** One BPF instruction: struct sock_filter of <linux/filter.h>. Jumps are the number of instructions to skip. */
 export type BpfInstruction = Readonly<{ code: number; jt: number; jf: number; k: number }>
 
@@ -206,16 +208,16 @@ export function buildBpfStatement(code: number, k: number): BpfInstruction {
 }
 
 /**
- * Encodes a BPF program for the kernel as an array of little-endian struct sock_filter { u16 code; u8 jt; u8 jf; u32 k;
- * }.
+ * Encodes a BPF program for the kernel as an array of little-endian
+ * `struct sock_filter { u16 code; u8 jt; u8 jf; u32 k; }`.
  */
 export function encodeBpfProgram(program: readonly BpfInstruction[]): Uint8Array {
   const view = new DataView(new ArrayBuffer(program.length * 8))
   for (const [i, { code, jt, jf, k }] of program.entries()) {
-    view.setUint16(8 * i, code, true)
+    view.setUint16(8 * i, code, LITTLE_ENDIAN)
     view.setUint8(8 * i + 2, jt)
     view.setUint8(8 * i + 3, jf)
-    view.setUint32(8 * i + 4, k, true)
+    view.setUint32(8 * i + 4, k, LITTLE_ENDIAN)
   }
   return new Uint8Array(view.buffer)
 }

@@ -25,6 +25,7 @@ export function monitorEventLoop(boundsMs: readonly number[]): () => EventLoopSt
   const native = loadNativeAddon()
   const handle = native.eventLoopWatch(asByteView(Float64Array.from(boundsMs)))
   return () => {
+    // The maximum, the total, and one more count than there are bounds.
     const values = new Float64Array(boundsMs.length + 3)
     native.eventLoopRead(handle, asByteView(values))
     const [longestMs = 0, totalMs = 0, ...counts] = values

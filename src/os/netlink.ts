@@ -15,9 +15,11 @@ import type { Link, LinkAddress } from '../net/links.ts'
 import { formatMac } from '../net/mac-and-hex.ts'
 import { isLinkLocal, maskIp } from '../net/prefix.ts'
 
+const LITTLE_ENDIAN = true
 const NEWLINK = 16
 const NEWADDR = 20
 const HEADER_BYTES = 16
+const ATTRIBUTE_HEADER_BYTES = 4
 const INFO_BYTES = 16
 const ADDR_BYTES = 8
 const HARDWARE_ETHERNET = 1
@@ -114,10 +116,10 @@ function applyUplinkCarriers(links: readonly DecodedLink[]): Link[] {
 export function* splitNetlinkMessages(bytes: Uint8Array): Generator<Readonly<{ type: number; body: Uint8Array }>> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
-    const length = view.getUint32(at, true)
+    const length = view.getUint32(at, LITTLE_ENDIAN)
     if (length < HEADER_BYTES || at + length > bytes.length) break
-    yield { type: view.getUint16(at + 4, true), body: bytes.subarray(at + HEADER_BYTES, at + length) }
-    at += (length + 3) & ~3
+    yield { type: view.getUint16(at + 4, LITTLE_ENDIAN), body: bytes.subarray(at + HEADER_BYTES, at + length) }
+    at += alignTo4Bytes(length)
   }
 }
 
@@ -127,12 +129,19 @@ export function encodeNetlinkRequest(
   header: Uint8Array,
   attributes: ReadonlyMap<number, Uint8Array> = new Map(),
 ): Uint8Array {
-  const parts = [...attributes].flatMap(([kind, value]) => [encodeUint32((kind << 16) | (4 + value.length)), value])
+  const parts = [...attributes].flatMap(([kind, value]) => [
+    encodeUint32((kind << 16) | (ATTRIBUTE_HEADER_BYTES + value.length)),
+    value,
+  ])
   const message = Buffer.concat([new Uint8Array(HEADER_BYTES), header, ...parts])
   message.writeUInt32LE(message.length)
   message.writeUInt16LE(type, 4)
   message.writeUInt16LE(isDump ? FLAG_REQUEST | FLAG_DUMP : FLAG_REQUEST, 6)
   return message
+}
+
+function alignTo4Bytes(length: number): number {
+  return (length + 3) & ~3
 }
 
 /** Encodes an unsigned 32-bit number in host byte order. */
@@ -155,7 +164,7 @@ function collectAddress(bytes: Uint8Array, addressesByLink: Map<number, Addresse
   // The header holds only the low eight flag bits, and kernels before 3.14 send only those.
   const flags = readUint32(attributes.get(ADDR_FLAGS)) ?? view.getUint8(2)
   if (!localIp || (flags & NOT_USABLE) !== 0) return
-  const index = view.getUint32(4, true)
+  const index = view.getUint32(4, LITTLE_ENDIAN)
   const addresses = addressesByLink.get(index) ?? { linkLocal: null, others: [] }
   addressesByLink.set(index, addresses)
   if (isLinkLocal(localIp)) {
@@ -201,18 +210,18 @@ export function readIpAttribute(bytes: Uint8Array | undefined, family: IpFamily)
  * length.
  */
 export function readUint32(bytes: Uint8Array | undefined): number | null {
-  return bytes?.length === 4 ? new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0, true) : null
+  return bytes?.length === 4 ? new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0, LITTLE_ENDIAN) : null
 }
 
 function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
   if (bytes.length < INFO_BYTES) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const flags = view.getUint32(8, true)
+  const flags = view.getUint32(8, LITTLE_ENDIAN)
   const attributes = decodeNetlinkAttributes(bytes.subarray(INFO_BYTES))
   const name = attributes.get(ATTRIBUTE_NAME)
   const address = attributes.get(ATTRIBUTE_ADDRESS)
   if (!name) return undefined
-  const ethernet = view.getUint16(2, true) === HARDWARE_ETHERNET && address?.length === 6
+  const ethernet = view.getUint16(2, LITTLE_ENDIAN) === HARDWARE_ETHERNET && address?.length === 6
   const info = decodeNetlinkAttributes(attributes.get(ATTRIBUTE_LINK_INFO) ?? new Uint8Array())
   const [kind, masterKind] = [LINK_INFO_KIND, LINK_INFO_SLAVE_KIND].map((type) =>
     new TextDecoder().decode(info.get(type)).replace('\0', ''),
@@ -225,7 +234,7 @@ function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
     ...(kind === 'vrf' && { isVrf: true }),
     ...(masterKind === 'vrf' && { isVrfMember: true }),
     ...(activeSlave !== null && { activeSlave }),
-    index: view.getInt32(4, true),
+    index: view.getInt32(4, LITTLE_ENDIAN),
     name: new TextDecoder().decode(name).replace(/\0.*$/s, ''),
     mac: ethernet ? formatMac(address) : null,
     up: (flags & FLAG_UP) !== 0,
@@ -245,11 +254,14 @@ function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
 export function decodeNetlinkAttributes(bytes: Uint8Array): Map<number, Uint8Array> {
   const attributes = new Map<number, Uint8Array>()
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  for (let at = 0; at + 4 <= bytes.length; ) {
-    const length = view.getUint16(at, true)
-    if (length < 4 || at + length > bytes.length) break
-    attributes.set(view.getUint16(at + 2, true) & ATTRIBUTE_TYPE_MASK, bytes.subarray(at + 4, at + length))
-    at += (length + 3) & ~3
+  for (let at = 0; at + ATTRIBUTE_HEADER_BYTES <= bytes.length; ) {
+    const length = view.getUint16(at, LITTLE_ENDIAN)
+    if (length < ATTRIBUTE_HEADER_BYTES || at + length > bytes.length) break
+    attributes.set(
+      view.getUint16(at + 2, LITTLE_ENDIAN) & ATTRIBUTE_TYPE_MASK,
+      bytes.subarray(at + ATTRIBUTE_HEADER_BYTES, at + length),
+    )
+    at += alignTo4Bytes(length)
   }
   return attributes
 }

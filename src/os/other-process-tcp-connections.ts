@@ -31,6 +31,9 @@ const IPPROTO_TCP = 6
 const TCP_ESTABLISHED = 1
 const REQUEST_BYTES = 56
 const MESSAGE_BYTES = 72
+/** Byte offsets in inet_diag_msg. */
+const AT = { localPort: 4, remotePort: 6, localIp: 8, remoteIp: 24, device: 40, inode: 68 } as const
+const LITTLE_ENDIAN = true
 const INET_DIAG_REQ_BYTECODE = 1
 const INET_DIAG_TOS = 5
 const INET_DIAG_TCLASS = 6
@@ -80,7 +83,7 @@ function dumpSockets(family: IpFamily, remotes: readonly Ip[]): readonly SocketE
 /**
  * Encodes inet_diag bytecode that accepts sockets with one of the given remote addresses. Each operation is `u8 code ·
  * u8 yes · u16 no`, where `yes` and `no` are the bytes to skip. A jump to the end accepts, and a jump 4 bytes past the
- * end rejects.
+ * end rejects. A condition continues with `u8 family · u8 prefix length · u16 – · i32 port · address`.
  */
 function encodeFilter(remotes: readonly Ip[]): Uint8Array {
   return remotes.reduce((rest, ip) => {
@@ -102,15 +105,15 @@ function decodeSocket(body: Uint8Array, family: IpFamily): SocketEntry {
     const ip = decodeIpFromBytes(body.subarray(at, at + ADDRESS_BITS[family] / 8), family)
     return family === 'ipv6' ? unmapIpv4(ip) : ip
   }
-  const remote = readAddress(24)
+  const remote = readAddress(AT.remoteIp)
   const attributes = decodeNetlinkAttributes(body.subarray(MESSAGE_BYTES))
   const [trafficClass = 0] = attributes.get(remote.family === 'ipv4' ? INET_DIAG_TOS : INET_DIAG_TCLASS) ?? []
   return {
-    local: { address: formatIp(readAddress(8)), port: view.getUint16(4) },
-    remote: { address: formatIp(remote), port: view.getUint16(6) },
-    deviceIndex: view.getUint32(40, true),
+    local: { address: formatIp(readAddress(AT.localIp)), port: view.getUint16(AT.localPort) },
+    remote: { address: formatIp(remote), port: view.getUint16(AT.remotePort) },
+    deviceIndex: view.getUint32(AT.device, LITTLE_ENDIAN),
     dscp: trafficClass >> 2,
-    inode: view.getUint32(68, true),
+    inode: view.getUint32(AT.inode, LITTLE_ENDIAN),
   }
 }
 

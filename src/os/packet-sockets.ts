@@ -24,17 +24,20 @@ import { createSystemError } from './errors.ts'
 import { loadNativeAddon } from './native-addon.ts'
 
 const ETHER_TYPES = { arp: 0x0806, ndp: 0x86dd } as const
+const ARP = { operationAt: 20, reply: 2 } as const
+const NDP = { nextHeaderAt: 20, icmpv6: 58, typeAt: 54, advertisement: 136 } as const
+const IPPROTO_TCP = 6
 /**
  * BPF conditions that match ARP replies, or neighbour advertisements whose ICMPv6 header directly follows the IPv6
  * header.
  */
 const REPLY_FILTERS: Readonly<Record<NeighborProtocol, readonly BpfInstruction[]>> = {
-  arp: [buildBpfStatement(BPF_LOAD_HALF, 20), ...buildBpfValueInListCheck(2)],
+  arp: [buildBpfStatement(BPF_LOAD_HALF, ARP.operationAt), ...buildBpfValueInListCheck(ARP.reply)],
   ndp: [
-    buildBpfStatement(BPF_LOAD_BYTE, 20),
-    ...buildBpfValueInListCheck(58),
-    buildBpfStatement(BPF_LOAD_BYTE, 54),
-    ...buildBpfValueInListCheck(136),
+    buildBpfStatement(BPF_LOAD_BYTE, NDP.nextHeaderAt),
+    ...buildBpfValueInListCheck(NDP.icmpv6),
+    buildBpfStatement(BPF_LOAD_BYTE, NDP.typeAt),
+    ...buildBpfValueInListCheck(NDP.advertisement),
   ],
 }
 const WHOLE_FRAME = 0xffff_ffff
@@ -103,7 +106,7 @@ export function openTcpSynSocket(family: IpFamily, sequencePrefix: number, bypas
     buildBpfStatement(BPF_LOAD_WORD, ETHER_TYPE_OFFSET),
     ...buildBpfValueInListCheck(etherType),
     buildBpfStatement(BPF_LOAD_BYTE, protocolAt),
-    ...buildBpfValueInListCheck(6, icmp),
+    ...buildBpfValueInListCheck(IPPROTO_TCP, icmp),
     { code: BPF_JUMP_EQUAL, jt: 2, jf: 0, k: icmp },
     buildBpfStatement(BPF_LOAD_HALF, acknowledgmentAt),
     buildBpfStatement(BPF_JUMP, 1),
@@ -114,7 +117,8 @@ export function openTcpSynSocket(family: IpFamily, sequencePrefix: number, bypas
   const addon = loadNativeAddon()
   const descriptor = addon.packetOpenDatagram(etherType, Number(bypassesTc), filter)
   if (descriptor < 0) throw createSystemError(descriptor, 'open a packet socket')
-  const [buffer, address] = [new Uint8Array(MAX_FRAME_BYTES), Buffer.alloc(SOCKADDR_LL.bytes)]
+  const buffer = new Uint8Array(MAX_FRAME_BYTES)
+  const address = Buffer.alloc(SOCKADDR_LL.bytes)
   const macField = address.subarray(SOCKADDR_LL.macAt, SOCKADDR_LL.macAt + MAC_BYTES)
   return {
     send(packet, { index }, mac) {

@@ -15,6 +15,8 @@ const RAW_SOCKETS = ['/proc/net/raw', '/proc/net/raw6']
 /** The table shows the IP protocol of a raw socket as its port: 112 is VRRP, and keepalived uses 51 with `auth_type AH`. */
 const VRRP_SOCKET = /:00(?:70|33)$/
 const RP_FILTER_STRICT = 1
+/** The values of `arp_ignore` with which the kernel replies for the addresses of all links. */
+const ARP_IGNORE_FOR_ANY_LINK = new Set([0, 3])
 const ZERO_ADDRESS_HEX = '00000000'
 
 /**
@@ -33,7 +35,7 @@ export function hasStrictRpFilter(link: string): boolean {
  * kube-proxy's strictARP disables this by setting 1.
  */
 export function isArpAnsweredForOtherLinks(link: string): boolean {
-  return [0, 3].includes(
+  return ARP_IGNORE_FOR_ANY_LINK.has(
     Math.max(...['all', link].map((name) => Number(readOrEmpty(`${IPV4_CONF_DIR}/${name}/arp_ignore`)))),
   )
 }
@@ -124,7 +126,10 @@ export function lookUpNeighborMac(ip: string): string | null {
  * null.
  */
 export function parseDefaultRouteInterface(routes: string): string | null {
-  return parseDefaultRoutes(routes).toSorted((a, b) => Number(a[6]) - Number(b[6]))[0]?.[0] ?? null
+  const metricColumn = 6
+  return (
+    parseDefaultRoutes(routes).toSorted((a, b) => Number(a[metricColumn]) - Number(b[metricColumn]))[0]?.[0] ?? null
+  )
 }
 
 function parseDefaultRoutes(routes: string): readonly (readonly string[])[] {

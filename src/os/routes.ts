@@ -187,7 +187,8 @@ function decodeNextHops(attributes: ReadonlyMap<number, Uint8Array>): readonly N
 
 function decodeDirectRoute({ family, body }: RoutingMessage): readonly DirectRoute[] {
   const attributes = decodeNetlinkAttributes(body.subarray(RTMSG_BYTES))
-  const [first, index] = [readIpAttribute(attributes.get(RTA_DST), family), readUint32(attributes.get(RTA_OIF))]
+  const first = readIpAttribute(attributes.get(RTA_DST), family)
+  const index = readUint32(attributes.get(RTA_OIF))
   const prefixBits = body[DESTINATION_BITS_OFFSET] ?? 0
   return first && index !== null && prefixBits > 0 ? [{ prefix: { family, first: first.bits, prefixBits }, index }] : []
 }
@@ -212,8 +213,8 @@ export function addOnLinkPrefixes(links: readonly Link[], routes: readonly Direc
 }
 
 /**
- * Returns whether a prefix describes a link's network. Link-local and multicast prefixes do not, because they exist on
- * every link.
+ * Returns whether a prefix describes a link's network. Link-local and multicast prefixes (ff00::/8, 224.0.0.0/4,
+ * 169.254.0.0/16) do not, because they exist on every link.
  */
 function isNetworkOfLink({ family, first, prefixBits }: Cidr): boolean {
   if (prefixBits < MIN_PREFIX_BITS) return false

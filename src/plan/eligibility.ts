@@ -231,6 +231,7 @@ export const LAST_RESORT_PENALTIES = {
   controlPlane: 1,
   none: 0,
 } as const
+const PENALTIES = { outsideNetwork: 32, terminating: 16, noNeighborProtocol: 8, failing: 4 } as const
 
 /**
  * Returns a function that computes a node's penalty in the Layer 2 election. In descending weight, a node is penalized
@@ -245,10 +246,10 @@ export function createL2ElectionPenaltyFunction(input: EligibilityInput): (node:
     : undefined
   return (node) =>
     LAST_RESORT_PENALTIES[findL2LastResortReason(node, input) ?? 'none'] +
-    (isInNetwork?.(node) === false ? 32 : 0) +
-    (terminating.has(node) ? 16 : 0) +
-    (lacksPreferredNeighborProtocol(node, input) ? 8 : 0) +
-    (failingNodes?.has(node) ? 4 : 0)
+    (isInNetwork?.(node) === false ? PENALTIES.outsideNetwork : 0) +
+    (terminating.has(node) ? PENALTIES.terminating : 0) +
+    (lacksPreferredNeighborProtocol(node, input) ? PENALTIES.noNeighborProtocol : 0) +
+    (failingNodes?.has(node) ? PENALTIES.failing : 0)
 }
 
 /** Reports whether a node has published that it cannot answer one of the preferred protocols (ARP or NDP). */

@@ -60,10 +60,8 @@ export class SharedIpHealthCheckMismatchIndex {
    */
   set(key: string, service: SpeakerCachedService | undefined): readonly string[] {
     const first = service && mayShareAddress(service) && parseIp(service.ingress[0]?.ip ?? '')
-    const [before, now] = [
-      this.#entryByService.get(key),
-      first ? { ip: formatIp(first), healthCheck: formatComparedCheck(service) } : null,
-    ]
+    const before = this.#entryByService.get(key)
+    const now = first ? { ip: formatIp(first), healthCheck: formatComparedCheck(service) } : null
     const wasMixed = new Map([before, now].flatMap((item) => (item ? [[item.ip, this.has(item.ip)]] : [])))
     if (before) this.#remove(key, before)
     if (now) {

@@ -87,7 +87,8 @@ export function createOutranksPredicate(
   node: string,
   input: Pick<ElectionInput, 'ads' | 'ip'>,
 ): (other: string) => boolean {
-  const [score, digest] = [getPreferenceScore(node, input), hashCandidate(node, input.ip)]
+  const score = getPreferenceScore(node, input)
+  const digest = hashCandidate(node, input.ip)
   return (other) => {
     const otherScore = getPreferenceScore(other, input)
     return otherScore === score ? hashCandidate(other, input.ip) < digest : otherScore > score

@@ -20,8 +20,8 @@ import { formatService, type SkippedPlan, type SkipReason } from './skip-reason.
 
 /**
  * Reasons why a Service is not announced, in addition to those that a single node's plan can give. They apply when a
- * node should announce but has no BGP session, when its speaker is missing,
- * when speaker Pods are forbidden, when the Service's workloads are scaled to 0, or when another program advertises it.
+ * node should announce but has no BGP session, when its speaker is missing, when speaker Pods are forbidden, when the
+ * Service's workloads are scaled to 0, or when another program advertises it.
  */
 export const NOT_ANNOUNCED_REASONS = [
   'noSession',
@@ -202,11 +202,8 @@ export function getNotAnnouncedDependencies(
     )
   }
   const found = sampled.find(announcesAlone)
-  return found !== undefined
-    ? [found]
-    : checkServiceHasAdvertisement(service, clusterState)
-      ? []
-      : [DEPENDS_ON_ALL_NODES]
+  if (found !== undefined) return [found]
+  return checkServiceHasAdvertisement(service, clusterState) ? [] : [DEPENDS_ON_ALL_NODES]
 }
 
 /** Returns the nodes whose plans announce the Service over BGP. */

@@ -49,7 +49,8 @@ export function createLiveHandler({ getLiveApi, getAuthorizer, clock, log }: Liv
     }
   }
   return async (request, path) => {
-    const [live, authorizer] = [getLiveApi(), getAuthorizer()]
+    const live = getLiveApi()
+    const authorizer = getAuthorizer()
     if (!live || !authorizer) return buildTextResponse(503, 'the live API is not available: the daemon may be starting')
     const { namespace, audience } = live
     const username = `system:serviceaccount:${namespace}:${LIVE_SERVICE_ACCOUNT}`

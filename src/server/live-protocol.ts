@@ -53,11 +53,15 @@ export function parseTrafficIntervalMs(params: URLSearchParams): number | null {
   return intervalMs >= MIN_TRAFFIC_INTERVAL_MS && intervalMs <= MAX_TRAFFIC_INTERVAL_MS ? intervalMs : null
 }
 
+const SPEAKER_TIMEOUT_MS = 7000
+const DATA_PATH_PROBE_TIMEOUT_MS = 20_000
+const TCP_PROBE_TIMEOUT_MS = (MAX_TCP_PROBE_SECONDS + 10) * 1000
+
 /** Returns the time in milliseconds for which a controller waits for a speaker's response. */
 export function getSpeakerTimeoutMs(endpoint: SpeakerLiveEndpoint, params = new URLSearchParams()): number {
-  if (endpoint === 'traffic') return (parseTrafficIntervalMs(params) ?? 0) + 7000
-  if (endpoint === 'data-path-probe') return 20_000
-  return endpoint === 'tcp-probe' ? (MAX_TCP_PROBE_SECONDS + 10) * 1000 : 7000
+  if (endpoint === 'traffic') return (parseTrafficIntervalMs(params) ?? 0) + SPEAKER_TIMEOUT_MS
+  if (endpoint === 'data-path-probe') return DATA_PATH_PROBE_TIMEOUT_MS
+  return endpoint === 'tcp-probe' ? TCP_PROBE_TIMEOUT_MS : SPEAKER_TIMEOUT_MS
 }
 
 /** The HTTP status with which a controller reports that the daemon to which it relayed a request has failed. */

@@ -119,7 +119,8 @@ function countHops(segments: readonly AsPathSegment[]): number {
 }
 
 function concatSegments(leading: readonly AsPathSegment[], rest: readonly AsPathSegment[]): readonly AsPathSegment[] {
-  const [last, first] = [leading.at(-1), rest[0]]
+  const last = leading.at(-1)
+  const first = rest[0]
   if (last?.type !== 'sequence' || first?.type !== 'sequence') return [...leading, ...rest]
   const asns = [...last.asns, ...first.asns]
   if (asns.length > MAX_SEGMENT_ASNS) return [...leading, ...rest]

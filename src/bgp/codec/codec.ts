@@ -21,8 +21,10 @@ import assert from 'node:assert/strict'
 import {
   BGP_HEADER_BYTES,
   BGP_MESSAGE_TYPES,
+  BGP_TYPE_OFFSET,
   buildBadLengthError,
   prependBgpHeader,
+  readBgpMessageLength,
   validateBgpHeader,
 } from './header.ts'
 import type { BgpMessage, CodecOptions, MalformedMessage } from './message-types.ts'
@@ -40,10 +42,10 @@ export function decodeBgpMessage(bytes: Uint8Array, codecOptions: CodecOptions):
   if (bytes.length < BGP_HEADER_BYTES) return buildBadLengthError(bytes, `invalid message length ${bytes.length}`)
   const malformed = validateBgpHeader(bytes, codecOptions.maxBytes)
   if (malformed !== null) return malformed
-  const length = ((bytes[16] ?? 0) << 8) | (bytes[17] ?? 0)
+  const length = readBgpMessageLength(bytes)
   if (length !== bytes.length)
     return buildBadLengthError(bytes, `message has ${bytes.length} bytes, but its header specifies ${length}`)
-  switch (bytes[18]) {
+  switch (bytes[BGP_TYPE_OFFSET]) {
     case BGP_MESSAGE_TYPES.open:
       return decodeOpen(bytes)
     case BGP_MESSAGE_TYPES.update:

@@ -3,7 +3,7 @@
  * Splits a TCP byte stream into BGP messages. The caller fetches one message at a time, because an OPEN changes how the
  * following bytes are decoded, even within one segment.
  */
-import { BGP_HEADER_BYTES, validateBgpHeader } from './header.ts'
+import { BGP_HEADER_BYTES, readBgpMessageLength, validateBgpHeader } from './header.ts'
 import type { MalformedMessage } from './message-types.ts'
 
 const NO_BYTES: Uint8Array = new Uint8Array(0)
@@ -42,7 +42,7 @@ export class BgpMessageFramer {
     if (pending.length < BGP_HEADER_BYTES) return null
     const malformed = validateBgpHeader(pending, maxBytes)
     if (malformed !== null) return malformed
-    const length = ((pending[16] ?? 0) << 8) | (pending[17] ?? 0)
+    const length = readBgpMessageLength(pending)
     if (pending.length < length) return null
     this.#start += length
     // Release the buffer so that an idle connection holds no memory.

@@ -4,6 +4,8 @@ import type { MalformedMessage } from './message-types.ts'
 
 export const BGP_HEADER_BYTES = 19
 const MARKER_BYTES = 16
+const LENGTH_OFFSET = 16
+export const BGP_TYPE_OFFSET = 18
 /**
  * Maximum size of a BGP message in bytes without extended messages (RFC 8654). It always applies to OPEN and KEEPALIVE.
  */
@@ -30,9 +32,18 @@ export function buildMalformedResult({ code, subcode, data }: NotificationFields
 /** Builds a BGP Bad Message Length error, whose data is the length field of the message header. */
 export function buildBadLengthError(bytes: Uint8Array, reason: string): MalformedMessage {
   return buildMalformedResult(
-    { code: NOTIFICATION_ERROR_CODES.header, subcode: BAD_LENGTH, data: bytes.subarray(16, 18) },
+    {
+      code: NOTIFICATION_ERROR_CODES.header,
+      subcode: BAD_LENGTH,
+      data: bytes.subarray(LENGTH_OFFSET, BGP_TYPE_OFFSET),
+    },
     reason,
   )
+}
+
+/** Returns the length field of a BGP header, which counts the bytes of the whole message. */
+export function readBgpMessageLength(bytes: Uint8Array): number {
+  return ((bytes[LENGTH_OFFSET] ?? 0) << 8) | (bytes[LENGTH_OFFSET + 1] ?? 0)
 }
 
 /**
@@ -47,13 +58,13 @@ export function validateBgpHeader(bytes: Uint8Array, maxBytes: number): Malforme
       'the marker is not all ones',
     )
   }
-  const length = ((bytes[16] ?? 0) << 8) | (bytes[17] ?? 0)
-  const type = bytes[18] ?? 0
+  const length = readBgpMessageLength(bytes)
+  const type = bytes[BGP_TYPE_OFFSET] ?? 0
   if (length < BGP_HEADER_BYTES || length > maxBytes)
     return buildBadLengthError(bytes, `invalid message length ${length}`)
   const minLength = MIN_BYTES_BY_TYPE[type] ?? 0
   if (minLength === 0) {
-    const data = bytes.subarray(18, 19)
+    const data = bytes.subarray(BGP_TYPE_OFFSET, BGP_HEADER_BYTES)
     return buildMalformedResult(
       { code: NOTIFICATION_ERROR_CODES.header, subcode: BAD_TYPE, data },
       `unknown message type ${type}`,
@@ -73,9 +84,9 @@ export function validateBgpHeader(bytes: Uint8Array, maxBytes: number): Malforme
 export function prependBgpHeader(type: number, body: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(BGP_HEADER_BYTES + body.length)
   bytes.fill(0xff, 0, MARKER_BYTES)
-  bytes[16] = bytes.length >> 8
-  bytes[17] = bytes.length & 0xff
-  bytes[18] = type
+  bytes[LENGTH_OFFSET] = bytes.length >> 8
+  bytes[LENGTH_OFFSET + 1] = bytes.length & 0xff
+  bytes[BGP_TYPE_OFFSET] = type
   bytes.set(body, BGP_HEADER_BYTES)
   return bytes
 }

@@ -22,7 +22,8 @@ export type MpNlriDecodeFailure = Readonly<{ ignored: string }> | Readonly<{ unr
 
 function decodeFamily(value: Uint8Array, { families }: CodecOptions): AddressFamily | MpNlriDecodeFailure {
   if (value.length < FAMILY_BYTES) return { unreadable: `${value.length} bytes` }
-  const [afi, safi] = [((value[0] ?? 0) << 8) | (value[1] ?? 0), value[2] ?? 0]
+  const afi = ((value[0] ?? 0) << 8) | (value[1] ?? 0)
+  const safi = value[2] ?? 0
   const family = toAddressFamily(afi, safi)
   if (family !== null && families.has(family)) return family
   return { ignored: `AFI ${afi} SAFI ${safi}, which was not negotiated` }

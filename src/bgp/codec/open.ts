@@ -56,7 +56,9 @@ export function decodeOpen(bytes: Uint8Array): OpenMessage | MalformedMessage {
   const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
   // The error data is the highest supported version, in two bytes.
   if (body[0] !== VERSION) return buildOpenError('version', `version ${body[0]}`, Uint8Array.of(0, VERSION))
-  const [asn, holdSeconds, routerId] = [view.getUint16(1), view.getUint16(3), view.getUint32(5)]
+  const asn = view.getUint16(1)
+  const holdSeconds = view.getUint16(3)
+  const routerId = view.getUint32(5)
   if (asn === 0) return buildOpenError('peerAs', 'AS number 0') // RFC 7607 reserves AS 0.
   if (holdSeconds === 1 || holdSeconds === 2) return buildOpenError('holdTime', `hold time ${holdSeconds} s`)
   if (routerId === 0) return buildOpenError('identifier', 'BGP identifier 0') // RFC 6286 §2.2 requires a non-zero identifier.

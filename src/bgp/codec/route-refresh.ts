@@ -24,7 +24,9 @@ export const ROUTE_REFRESH_SUBTYPES = { normal: 0, begin: 1, end: 2 } as const
  */
 export function decodeRouteRefresh(bytes: Uint8Array): RouteRefreshMessage | MalformedMessage {
   const view = new DataView(bytes.buffer, bytes.byteOffset + BGP_HEADER_BYTES, bytes.byteLength - BGP_HEADER_BYTES)
-  const [afi, subtype, safi] = [view.getUint16(0), view.getUint8(2), view.getUint8(3)]
+  const afi = view.getUint16(0)
+  const subtype = view.getUint8(2)
+  const safi = view.getUint8(3)
   const isMarker = subtype === ROUTE_REFRESH_SUBTYPES.begin || subtype === ROUTE_REFRESH_SUBTYPES.end
   // RFC 7313 §5: the NOTIFICATION data is the complete message.
   if (isMarker && view.byteLength !== BODY_BYTES) {

@@ -44,7 +44,7 @@ export function canAttributesFitInUpdate(
   codecOptions: CodecOptions,
 ): boolean {
   const fixed = encodeSharedAttributes(reach, attributes, codecOptions).length
-  const maxPrefixBytes = reach.family === 'ipv4' ? 5 : 17
+  const maxPrefixBytes = reach.family === 'ipv4' ? 5 : 17 // the prefix length and a whole address
   const head = usesIpv4NlriField(reach) ? 0 : SHORT_HEADER_BYTES + encodeMpReachHeader(reach).length
   return EMPTY_UPDATE_BYTES + fixed + head + maxPrefixBytes <= codecOptions.maxBytes
 }

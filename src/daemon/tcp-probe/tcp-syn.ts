@@ -30,7 +30,10 @@ const TCP_BYTES = 20
 const ICMP_BYTES = 8
 const IPPROTO_TCP = 6
 const DEFAULT_TTL = 64
-const [SYN, RST, ACK, ALL_FLAGS] = [0x02, 0x04, 0x10, 0x3f]
+const SYN = 0x02
+const RST = 0x04
+const ACK = 0x10
+const ALL_FLAGS = 0x3f
 /** Firewalls often drop a SYN without the option for the maximum segment size. 1220 bytes fit on any IPv6 link. */
 const MSS_OPTION = [2, 4, 1220 >> 8, 1220 & 0xff]
 
@@ -43,7 +46,8 @@ export function encodeTcpSegment(type: 'open' | 'reset', handshake: TcpHandshake
   const { from, to, sequence, ttl = DEFAULT_TTL } = handshake
   const layout = to.ip.length === IPV4.ipBytes ? IPV4 : IPV6
   const options = type === 'open' ? MSS_OPTION : []
-  const [tcpAt, tcpBytes] = [layout.bytes, TCP_BYTES + options.length]
+  const tcpAt = layout.bytes
+  const tcpBytes = TCP_BYTES + options.length
   const { sourceAt } = layout
   const bytes = new Uint8Array(tcpAt + tcpBytes)
   const view = new DataView(bytes.buffer)

@@ -84,31 +84,31 @@ function checkAgreement(address: string, active: readonly ControlPlaneStatus[]):
     const missing = names.filter((name) => name !== node && !members.some((member) => member.node === name))
     return missing.length > 0 ? `${node} does not see ${formatList(missing)}` : []
   })
-  const listDifferences = (describe: (status: ControlPlaneStatus) => string) => {
-    const groups = [...Map.groupBy(active, describe)]
-    return groups.length > 1
-      ? groups.map(([text, group]) => `${text} on ${formatList(group.map(({ node }) => node))}`)
-      : []
-  }
-  const owners = listDifferences(({ owner }) => `the owner is ${owner ?? 'unknown'}`)
-  const differences = [
-    {
-      clauses: unseen.length > 0 ? unseen : owners,
-      advice: 'if this lasts, check the key and the firewall between the nodes',
-    },
-    {
-      clauses: listDifferences(({ ports }) => `--ports is ${ports.join(',')}`),
-      advice: 'use the same manifest on all nodes',
-    },
-  ]
-  return differences.flatMap(({ clauses, advice }) => {
+  const owners = listDifferences(active, ({ owner }) => `the owner is ${owner ?? 'unknown'}`)
+  const ports = listDifferences(active, (status) => `--ports is ${status.ports.join(',')}`)
+  const report = (clauses: readonly string[], advice: string) => {
     if (clauses.length === 0) return []
     const message = `the nodes of the VIP ${address} disagree: ${joinClauses(clauses, '; ')}; ${advice}`
-    const finding = buildControlPlaneFinding('controlPlaneMembersDisagree', message, names)
-    return clauses === unseen || clauses === owners
-      ? { ...finding, causedBy: [{ code: 'controlPlaneSeveralOwners' }] }
-      : finding
-  })
+    return [buildControlPlaneFinding('controlPlaneMembersDisagree', message, names)]
+  }
+  const membership = report(
+    unseen.length > 0 ? unseen : owners,
+    'if this lasts, check the key and the firewall between the nodes',
+  )
+  return [
+    ...membership.map((finding): Finding => ({ ...finding, causedBy: [{ code: 'controlPlaneSeveralOwners' }] })),
+    ...report(ports, 'use the same manifest on all nodes'),
+  ]
+}
+
+/** Returns a clause for each group of nodes with the same description, or none if they all agree. */
+function listDifferences(
+  statuses: readonly ControlPlaneStatus[],
+  describe: (status: ControlPlaneStatus) => string,
+): readonly string[] {
+  const groups = [...Map.groupBy(statuses, describe)]
+  if (groups.length <= 1) return []
+  return groups.map(([text, group]) => `${text} on ${formatList(group.map(({ node }) => node))}`)
 }
 
 function checkStandby({ address, owners }: ControlPlaneSummary, statuses: readonly ControlPlaneStatus[]): Finding[] {

@@ -102,8 +102,9 @@ function buildClosedPortFinding(result: ObservedDataPathResult, facts: DataPathS
   const named = facts.getPolicyVerdict(result)?.policy
   const filter = named ? `the NetworkPolicy ${named}` : (nameUnreadPolicy(result, facts) ?? 'a firewall')
   const message = `${describeClosedPort(port)}; if clients need it, check that ${filter} does not reject it, and that the Pods listen on its targetPort`
-  const [code, concerns] = ['targetPortClosed', [`Service ${service}`]] as const
-  const causedBy = [{ code, objects: concerns }]
+  const code = 'targetPortClosed'
+  const concerns = [`Service ${service}`] as const
+  const causedBy = [{ code, objects: concerns }] as const
   return { code, severity: 'warning', message, fix: '', concerns, causedBy }
 }
 

@@ -153,7 +153,8 @@ function subtractListed(
   const remaining = new Map(nodes.map((counts) => [counts.node, { ...counts }]))
   for (const { node, outcome } of results) {
     if (outcome === 'closed') continue
-    const [counts, field] = [remaining.get(node), getCountField(outcome)]
+    const counts = remaining.get(node)
+    const field = getCountField(outcome)
     if (counts && counts[field] > 0) counts[field]--
     else if (counts && counts.pending > 0) counts.pending--
   }

@@ -321,7 +321,8 @@ function getProcessStartTime(pid: number): string | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
     // Field 2 is the command name in parentheses, and may itself contain spaces and parentheses.
-    return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? null
+    const fromField3 = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+    return fromField3[22 - 3] ?? null
   } catch {
     return null
   }

@@ -126,7 +126,7 @@ export class FieldReader<Section> {
 }
 
 /** Collects the field validation errors of one Kubernetes object. */
-export class FieldErrorCollector {
+export class FieldErrorCollector<Code extends string = string> {
   readonly problems: Problem[] = []
   readonly #object: ObjectRef
 
@@ -139,7 +139,7 @@ export class FieldErrorCollector {
     this.error('schema', field, `this is ${describeValue(value)}, expected ${expected}; correct it`)
   }
 
-  error(code: string, field: string, message: string): void {
+  error(code: Code | 'schema', field: string, message: string): void {
     this.problems.push({ severity: 'error', object: this.#object, field, code, message, transient: false })
   }
 }

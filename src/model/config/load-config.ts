@@ -116,7 +116,8 @@ export function loadConfig(
   reportLocalPrefConflicts(bgp, nodes, report)
   reportAdvertisementPeerConflicts(bgp, { peers, nodes, report })
 
-  const [l2ByPool, bgpByPool] = [groupL2AdvertisementsByPool(l2), groupBgpAdvertisementsByPool(bgp)]
+  const l2ByPool = groupL2AdvertisementsByPool(l2)
+  const bgpByPool = groupBgpAdvertisementsByPool(bgp)
   const model = { pools: inUse, poolIndex, pendingPools: [], l2ByPool, bgpByPool, peers, nodes }
   return { model, l2, bgp, problems: report.list() }
 }

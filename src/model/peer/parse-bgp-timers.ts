@@ -7,10 +7,13 @@ import type { Peer } from './peer.ts'
 
 type Timers = Pick<Peer, 'holdMs' | 'keepaliveMs' | 'connectMs'>
 
+/** Minimum BGP hold time in milliseconds, other than zero (RFC 4271 §4.2). */
+const MIN_HOLD_TIME_MS = 3000
 /** Maximum BGP hold time in milliseconds. The field has two octets of seconds (RFC 4271 §4.2). */
 const MAX_HOLD_TIME_MS = 65_535_000
 /** Maximum graceful restart time in milliseconds. The field has 12 bits of seconds (RFC 4724 §3). */
 const MAX_RESTART_TIME_MS = 4_095_000
+const MAX_CONNECT_TIME_MS = 65_535_000
 const DEFAULT_RESTART = '120s'
 
 /**
@@ -26,7 +29,7 @@ export function parseBgpTimers(spec: Partial<BGPPeerSpec>, reporter: ProblemRepo
   const keepaliveMs = keepalive ?? (hold === null ? null : hold / 3)
   if (exactHold === null || keepaliveMs === null) return { holdMs: null, keepaliveMs: null, connectMs }
   const holdMs = Math.trunc(exactHold / 1000) * 1000
-  if (exactHold < 0 || (holdMs !== 0 && holdMs < 3000) || holdMs > MAX_HOLD_TIME_MS) {
+  if (exactHold < 0 || (holdMs !== 0 && holdMs < MIN_HOLD_TIME_MS) || holdMs > MAX_HOLD_TIME_MS) {
     const [field, given] = hold === null ? ['keepaliveTime', spec.keepaliveTime] : ['holdTime', spec.holdTime]
     const origin = hold === null ? `three times keepaliveTime ${formatDurationText(given)}` : formatDurationText(given)
     const message = `hold time ${origin} is neither 0s nor from 3s to 65535s; change spec.${field}`
@@ -65,7 +68,7 @@ function parseConnectTime(text: string | undefined, reporter: ProblemReporter): 
   const connectMs = readDuration(text, 'spec.connectTime', reporter)
   // The CRD's validation rule uses whole milliseconds and ignores the remainder.
   const countedMs = Math.trunc(connectMs ?? 1000)
-  if (countedMs < 1000 || countedMs > 65_535_000 || countedMs % 1000 !== 0) {
+  if (countedMs < 1000 || countedMs > MAX_CONNECT_TIME_MS || countedMs % 1000 !== 0) {
     const message = `connectTime ${formatDurationText(text)} is not a whole number of seconds from 1s to 65535s; change it`
     reporter.error('invalidConnectTime', 'spec.connectTime', message)
   }

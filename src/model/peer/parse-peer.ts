@@ -15,6 +15,8 @@ import { parseBgpPassword } from './parse-bgp-password.ts'
 import { parseBgpTimers, parseGracefulRestart } from './parse-bgp-timers.ts'
 import type { Peer } from './peer.ts'
 
+const BGP_PORT = 179
+
 /** The objects and settings that are needed to parse a BGPPeer. */
 export type BgpPeerContext = Readonly<{
   nodes: ReadonlyMap<string, Node>
@@ -47,7 +49,7 @@ export function parseBgpPeer(object: KubeObject, context: BgpPeerContext, report
     address,
     interface: spec.interface || null,
     sourceAddress: spec.sourceAddress ? readIp(spec.sourceAddress, 'sourceAddress', reporter) : null,
-    port: spec.peerPort ?? 179,
+    port: spec.peerPort ?? BGP_PORT,
     ...parseBgpTimers(spec, reporter),
     routerId: spec.routerID ? readRouterId(spec.routerID, reporter) : null,
     ...resolveNodeSelection(parseLabelSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), context.nodes),

@@ -46,12 +46,14 @@ export function parseGateways(
 ): readonly GatewayEntry[] {
   const entries: GatewayEntry[] = []
   for (const [index, text] of texts.entries()) {
-    const [field, ip] = [`spec.gateways[${index}]`, parseGateway(text)]
+    const field = `spec.gateways[${index}]`
+    const ip = parseGateway(text)
     if (typeof ip === 'string') {
       reporter.error('invalidGateway', field, `${quoteUserString(text)} ${ip}`)
       continue
     }
-    const [family, earlier] = [IP_FAMILY_NAMES[ip.family], entries.find((entry) => entry.ip.family === ip.family)]
+    const family = IP_FAMILY_NAMES[ip.family]
+    const earlier = entries.find((entry) => entry.ip.family === ip.family)
     if (families && !families.has(ip.family)) {
       const message = `${text} is an ${family} address, and the pool has no ${family} addresses; remove it, or write the router's address in the family of the pool`
       reporter.error('gatewayFamilyMismatch', field, message)
@@ -88,7 +90,8 @@ export function reportGatewayConflicts(
   for (const { pool, gateways } of pools) {
     const reporter = report.forName('IPAddressPool', pool.name)
     for (const { ip, field } of gateways) {
-      const [owner, distinct] = [index.find(ip), accepted[ip.family]]
+      const owner = index.find(ip)
+      const distinct = accepted[ip.family]
       if (owner) {
         const message = `gateway ${formatIp(ip)} is an address of pool ${owner.name}, so a Service could get it; remove it from spec.addresses of pool ${owner.name}, or correct the gateway`
         reporter.error('gatewayInPool', field, message)

@@ -231,7 +231,8 @@ export function validateReservationObject(object: KubeObject, namespace: string)
 export function parseRetentionRecord(name: string, status: unknown): RetentionRecord | null {
   const { state, since, retainSeconds, sharingKey, backends, ports, ...stored } = v.parse(ReservationStatus, status)
   const service = parseRetentionRecordName(name)
-  const [addresses, sinceMs] = [pickOnePerFamily(stored.addresses), Date.parse(since)]
+  const addresses = pickOnePerFamily(stored.addresses)
+  const sinceMs = Date.parse(since)
   if (state !== 'InUse' && state !== 'Retained' && state !== 'Remembered') return null
   if (!SERVICE_KEY.test(service) || addresses.length === 0 || !(sinceMs >= 0 && sinceMs < MAX_TIME_MS)) return null
   return {

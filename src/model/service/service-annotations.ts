@@ -143,13 +143,16 @@ export function stripAnnotationPrefix(key: string): string | null {
   return prefix === undefined ? null : key.slice(prefix.length)
 }
 
+/** A shorter name is not taken for the start of a known one. */
+const MIN_TRUNCATED_NAME_CHARS = 4
+
 /**
  * Returns the known annotation that an unknown key was probably meant to be, or undefined. A truncated name may differ
  * more than a misspelled one.
  */
 export function suggestAnnotation(key: string): string | undefined {
   const name = key.slice(key.indexOf('/') + 1)
-  const completed = name.length < 4 ? undefined : NAMES.find((known) => known.startsWith(name))
+  const completed = name.length < MIN_TRUNCATED_NAME_CHARS ? undefined : NAMES.find((known) => known.startsWith(name))
   const suggestion =
     completed === undefined ? findClosestMatch(ANNOTATION_PREFIX + name, KEYS) : ANNOTATION_PREFIX + completed
   // No other annotation has the prefix of `RESERVATION_ANNOTATION`.

@@ -82,12 +82,18 @@ const CONTROLLER_ANNOTATIONS: ReadonlySet<string> = new Set([
   'loadBalancerIPs',
 ])
 /** Fields of spec and status that only the controller reads. */
-const CONTROLLER_FIELDS: ReadonlySet<string> = new Set(
-  (
-    'ipFamilyPolicy ipFamilies clusterIP clusterIPs selector ports loadBalancerIP loadBalancerSourceRanges ' +
-    'externalIPs conditions'
-  ).split(' '),
-)
+const CONTROLLER_FIELDS: ReadonlySet<string> = new Set([
+  'ipFamilyPolicy',
+  'ipFamilies',
+  'clusterIP',
+  'clusterIPs',
+  'selector',
+  'ports',
+  'loadBalancerIP',
+  'loadBalancerSourceRanges',
+  'externalIPs',
+  'conditions',
+])
 
 /** Which ports of a Service a speaker caches in addition to those of its data path probes. */
 export type ServiceTrimOptions = Readonly<{
@@ -108,7 +114,7 @@ export function trimServiceForSpeaker(object: KubeObject, options: ServiceTrimOp
       FLEET_ANNOTATIONS.includes(key) ||
       key === KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION ||
       key === SOURCE_RANGES_ANNOTATION ||
-      !CONTROLLER_ANNOTATIONS.has(stripAnnotationPrefix(key) ?? ALLOCATED_FROM_POOL_ANNOTATION_NAME),
+      isSpeakerAnnotation(key),
   )
   const annotations = speakerAnnotations.length === 0 ? NO_ANNOTATIONS : Object.fromEntries(speakerAnnotations)
   return {
@@ -117,6 +123,11 @@ export function trimServiceForSpeaker(object: KubeObject, options: ServiceTrimOp
     spec: { ...omitControllerFields(spec), ...selectPortFields(spec, options) },
     status: omitControllerFields(status),
   }
+}
+
+function isSpeakerAnnotation(key: string): boolean {
+  const name = stripAnnotationPrefix(key)
+  return name !== null && !CONTROLLER_ANNOTATIONS.has(name)
 }
 
 type RawPort = EntriesOf<V1ServicePort>

@@ -94,7 +94,8 @@ export class BgpPeerBfdManager {
     const busy = new Set(this.#configs.filter(({ name }) => this.#isLive(name)).map(getBoundDevice))
     const recreated = new Set<string>()
     for (const device of devices) {
-      const [before, now] = [this.#indexes.get(device), getIndex(device)]
+      const before = this.#indexes.get(device)
+      const now = getIndex(device)
       if (now === null || now === before || (before !== undefined && busy.has(device))) continue
       if (before !== undefined) recreated.add(device)
       this.#indexes.set(device, now)

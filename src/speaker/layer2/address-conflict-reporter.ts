@@ -175,7 +175,8 @@ export class AddressConflictReporter implements AddressConflictStats {
     const holders = [...this.#announced.values()].filter((planned) => listClaimedAddresses(planned).includes(ip))
     const services = holders.map(({ key }) => key)
     const conflict = { address: ip, mac, interface: link, node }
-    const [message, annotations] = [formatAddressConflict(conflict), buildConflictAnnotations(conflict)]
+    const message = formatAddressConflict(conflict)
+    const annotations = buildConflictAnnotations(conflict)
     log.warn(message, { event: 'addressConflict', ips: [ip], mac, interface: link, services })
     for (const { key, uid } of holders) {
       const [namespace = '', name = ''] = key.split('/')

@@ -28,17 +28,16 @@ export function waitForAddressChange(
   { links, isListed, clock, log }: AddressChangeOptions,
 ): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
-  const hasBound = ({ addresses }: Link) => addresses.some(({ address }) => address === bound)
+  const hasBound = (link: Link) => listAddresses(link).includes(bound)
   // The addresses of the other links when `bound` was last seen. It may never be on a link, like 127.0.0.2.
   let unrelated: ReadonlySet<string> | undefined
-  const initial = new Set(links.list().flatMap(({ addresses }) => addresses.map(({ address }) => address)))
+  const initial = new Set(links.list().flatMap(listAddresses))
   let timer: Timer | undefined
   let recheck: Timer | undefined
   const check = () => {
     const all = links.list()
     const isBound = all.some(hasBound)
-    if (isBound)
-      unrelated = new Set(all.flatMap((link) => (hasBound(link) ? [] : link.addresses.map(({ address }) => address))))
+    if (isBound) unrelated = new Set(all.filter((link) => !hasBound(link)).flatMap(listAddresses))
     const successor = all
       .flatMap(({ carrier, addresses }) => (carrier ? addresses : []))
       .filter(({ address, mayFloat }) => !mayFloat && !LINK_LOCAL.test(address) && unrelated?.has(address) === false)
@@ -59,4 +58,8 @@ export function waitForAddressChange(
   links.onChange(check)
   check()
   return promise
+}
+
+function listAddresses({ addresses }: Link): readonly string[] {
+  return addresses.map(({ address }) => address)
 }

@@ -18,6 +18,8 @@ export type ForwardingMetadata = Readonly<{
   isAgentMissing?: boolean
 }>
 
+const STRICT_FLAG = 1
+const AGENT_MISSING_FLAG = 2
 const FILTERED_FLAG = 0x80
 
 /**
@@ -31,7 +33,7 @@ export const MAX_FORWARDING_METADATA_BYTES = 96
  */
 export function encodeForwardingMetadata(metadata: ForwardingMetadata): number[][] {
   const { addresses, isStrict, filteredAddresses = [], isAgentMissing } = metadata
-  const flags = Number(isStrict) | (isAgentMissing ? 2 : 0)
+  const flags = (isStrict ? STRICT_FLAG : 0) | (isAgentMissing ? AGENT_MISSING_FLAG : 0)
   return [[flags], ...encodeAddresses(addresses, 0), ...encodeAddresses(filteredAddresses, FILTERED_FLAG)]
 }
 
@@ -54,8 +56,8 @@ export function decodeForwardingMetadata(bytes: Uint8Array): ForwardingMetadata 
   const [flags = 0] = bytes
   return {
     addresses,
-    isStrict: (flags & 1) !== 0,
-    ...((flags & 2) !== 0 && { isAgentMissing: true }),
+    isStrict: (flags & STRICT_FLAG) !== 0,
+    ...((flags & AGENT_MISSING_FLAG) !== 0 && { isAgentMissing: true }),
     ...(filteredAddresses.length > 0 && { filteredAddresses }),
   }
 }

@@ -65,7 +65,8 @@ export function selectHealthChecksThatFit(
 }
 
 function* readVarints(bytes: Uint8Array): Generator<number> {
-  let [number, bits] = [0, 0]
+  let number = 0
+  let bits = 0
   for (const byte of bytes) {
     number |= (byte & 0x7f) << bits
     bits += 7

@@ -25,6 +25,7 @@ const JOIN_BATCH_SIZE = 8
 const BATCH_WAIT_MS = 250
 /** Maximum number of join rounds that undecryptable messages may trigger within `JOIN_INTERVAL_MS`. */
 const MAX_TRIGGERED_ROUNDS = 3
+const MIN_TRIGGERED_ROUND_GAP_MS = 1000
 
 export type MemberlistJoinLoopOptions = Readonly<{
   node: string
@@ -109,7 +110,8 @@ export class MemberlistJoinLoop {
   allowTriggeredRound(): boolean {
     const nowMs = this.#options.clock.monotonicMs()
     const recent = this.#triggeredMs.filter((atMs) => nowMs - atMs < JOIN_INTERVAL_MS)
-    if (recent.length >= MAX_TRIGGERED_ROUNDS || nowMs - (recent[0] ?? -Infinity) < 1000) return false
+    if (recent.length >= MAX_TRIGGERED_ROUNDS || nowMs - (recent[0] ?? -Infinity) < MIN_TRIGGERED_ROUND_GAP_MS)
+      return false
     this.#triggeredMs = [nowMs, ...recent]
     return true
   }

@@ -119,6 +119,10 @@ export type SpeakerMetadata = Readonly<{
 }>
 
 const HEADER = [0x4d, 0x62, 1]
+const FIELD_HEADER_BYTES = 3
+const MAX_VERSION_BYTES = 64
+const MAC_BYTES = 6
+const FAILBACK_BYTES = 5
 const FIELD_TYPES = {
   flags: 1,
   version: 2,
@@ -155,28 +159,11 @@ const NODE_WIDE = 64
  * working, and a dropped network as one in which the node has no address.
  */
 export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
-  const {
-    announces,
-    l2Disabled,
-    drained,
-    noBgpSession,
-    version,
-    bfdPort,
-    instanceId,
-    healthChecks,
-    missingInterfaces,
-    macs,
-    mtu,
-  } = metadata
+  const { version, bfdPort, instanceId, healthChecks, missingInterfaces, macs, mtu } = metadata
   const { noCarrierInterfaces, networks, failback, lastResort, reachableGateways } = metadata
-  const flags =
-    (announces ? FLAG_ANNOUNCES : 0) |
-    (l2Disabled ? FLAG_L2_DISABLED : 0) |
-    (drained ? FLAG_DRAINED : 0) |
-    (noBgpSession ? FLAG_NO_BGP_SESSION : 0)
   const out = [...HEADER]
   const appendField = (kind: number, values: Iterable<readonly number[]>, maxBytes = MAX_METADATA_BYTES) => {
-    const availableBytes = Math.min(maxBytes, MAX_METADATA_BYTES - out.length - 3)
+    const availableBytes = Math.min(maxBytes, MAX_METADATA_BYTES - out.length - FIELD_HEADER_BYTES)
     const value: number[] = []
     for (const each of values) {
       if (value.length + each.length > availableBytes) break
@@ -184,8 +171,8 @@ export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
     }
     if (value.length > 0) out.push(kind, value.length >> 8, value.length & 0xff, ...value)
   }
-  appendField(FIELD_TYPES.flags, [[flags | (metadata.forwardsConnections ? FLAG_FORWARDS_CONNECTIONS : 0)]])
-  appendField(FIELD_TYPES.version, [[...new TextEncoder().encode(version).subarray(0, 64)]])
+  appendField(FIELD_TYPES.flags, [[encodeFlags(metadata)]])
+  appendField(FIELD_TYPES.version, [[...new TextEncoder().encode(version).subarray(0, MAX_VERSION_BYTES)]])
   appendField(FIELD_TYPES.bfdPort, [[bfdPort >> 8, bfdPort & 0xff]])
   appendField(FIELD_TYPES.instanceId, [[...decodeHex(instanceId)]])
   if (mtu > 0) appendField(FIELD_TYPES.mtu, [[(mtu >> 8) & 0xff, mtu & 0xff]])
@@ -201,8 +188,11 @@ export function encodeSpeakerMetadata(metadata: SpeakerMetadata): Uint8Array {
   const lists = { ...lastResort, reachableGateways }
   for (const kind of ['lostGateways', 'flappingPools', 'reachableGateways'] as const)
     appendField(FIELD_TYPES[kind], encodeNames(lists[kind] ?? NO_NAMES), MAX_LAST_RESORT_LIST_BYTES)
-  const macBytes = 3 + 6 * Math.min(macs.length, MIN_MACS)
-  const availableBytes = Math.min(MAX_HEALTH_CHECK_METADATA_BYTES, MAX_METADATA_BYTES - out.length - 3 - macBytes)
+  const macBytes = FIELD_HEADER_BYTES + MAC_BYTES * Math.min(macs.length, MIN_MACS)
+  const availableBytes = Math.min(
+    MAX_HEALTH_CHECK_METADATA_BYTES,
+    MAX_METADATA_BYTES - out.length - FIELD_HEADER_BYTES - macBytes,
+  )
   const included = selectHealthChecksThatFit([...healthChecks.keys()], availableBytes)
   appendField(FIELD_TYPES.healthChecks, [
     encodeHealthCheckResults(new Map(included.map((check) => [check, healthChecks.get(check) ?? 'pending']))),
@@ -233,9 +223,9 @@ function parseFields(bytes: Uint8Array): SpeakerMetadata | null {
   if (bytes.length > MAX_METADATA_BYTES || HEADER.some((byte, at) => bytes[at] !== byte)) return null
   const fields = new Map<number, Uint8Array>()
   for (let at = HEADER.length; at < bytes.length; ) {
-    const end = at + 3 + readUint16(bytes, at + 1)
-    if (at + 3 > bytes.length || end > bytes.length) return null
-    fields.set(bytes[at] ?? 0, bytes.subarray(at + 3, end))
+    const end = at + FIELD_HEADER_BYTES + readUint16(bytes, at + 1)
+    if (at + FIELD_HEADER_BYTES > bytes.length || end > bytes.length) return null
+    fields.set(bytes[at] ?? 0, bytes.subarray(at + FIELD_HEADER_BYTES, end))
     at = end
   }
   const getField = (kind: keyof typeof FIELD_TYPES) => fields.get(FIELD_TYPES[kind]) ?? new Uint8Array()
@@ -256,9 +246,9 @@ function parseFields(bytes: Uint8Array): SpeakerMetadata | null {
     noCarrierInterfaces: decodeNames(getField('noCarrierInterfaces')),
     ...(getField('unusable').length > 0 && { unusable: decodeUnusable(getField('unusable')) }),
     networks: decodeNetworks(getField('networks').subarray(0, MAX_NETWORK_BYTES)),
-    macs: splitIntoChunks(getField('macs'), 6).map(formatMac),
+    macs: splitIntoChunks(getField('macs'), MAC_BYTES).map(formatMac),
     mtu: getField('mtu').length < 2 ? 0 : readUint16(getField('mtu'), 0),
-    ...(getField('failback').length >= 5 && { failback: decodeFailbackState(getField('failback')) }),
+    ...(getField('failback').length >= FAILBACK_BYTES && { failback: decodeFailbackState(getField('failback')) }),
     ...(getField('prefersReady')[0] === 1 && { prefersReady: true }),
     ...(lastResortFlags !== undefined && {
       lastResort: {
@@ -270,6 +260,16 @@ function parseFields(bytes: Uint8Array): SpeakerMetadata | null {
     }),
     ...(getField('reachableGateways').length > 0 && { reachableGateways: decodeNames(getField('reachableGateways')) }),
   }
+}
+
+function encodeFlags({ announces, l2Disabled, drained, noBgpSession, forwardsConnections }: SpeakerMetadata): number {
+  return (
+    (announces ? FLAG_ANNOUNCES : 0) |
+    (l2Disabled ? FLAG_L2_DISABLED : 0) |
+    (drained ? FLAG_DRAINED : 0) |
+    (noBgpSession ? FLAG_NO_BGP_SESSION : 0) |
+    (forwardsConnections ? FLAG_FORWARDS_CONNECTIONS : 0)
+  )
 }
 
 function encodeLastResortFlags({ isNotReady, hasExcludeLabel }: LastResortState): number {

@@ -34,9 +34,11 @@ export class NftablesFeatureHost {
       ...options,
       onChange: ({ code }) => {
         if (code === 'writing') log.info('the nftables agent (container "nftables-agent") has written its rules')
-        // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
-        else if (code !== 'starting')
-          log[this.hooks.isOpen() && this.#findReportedError() ? 'warn' : 'info'](this.#agentError ?? '')
+        else if (code !== 'starting') {
+          // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
+          const level = this.hooks.isOpen() && this.#findReportedError() ? 'warn' : 'info'
+          log[level](this.#agentError ?? '')
+        }
         for (const feature of this.#features) feature.onAgentChange?.()
       },
     })

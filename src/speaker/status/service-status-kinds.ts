@@ -30,16 +30,16 @@ export type ServiceStatusKind<Content> = Readonly<{
 }>
 
 /** Deduplicates consecutive equal values to save memory, because most Services have the same status content. */
-export class LastValueInterner<Answer> {
-  readonly #equality: Pick<ServiceStatusKind<Answer>, 'same'>
-  #last: Answer | undefined
+export class LastValueInterner<Content> {
+  readonly #equality: Pick<ServiceStatusKind<Content>, 'same'>
+  #last: Content | undefined
 
-  constructor(equality: Pick<ServiceStatusKind<Answer>, 'same'>) {
+  constructor(equality: Pick<ServiceStatusKind<Content>, 'same'>) {
     this.#equality = equality
   }
 
   /** Returns the previous value if `content` equals it, and otherwise `content` itself. */
-  intern(content: Answer): Answer {
+  intern(content: Content): Content {
     if (this.#last === undefined || !this.#equality.same(this.#last, content)) this.#last = content
     return this.#last
   }

@@ -23,6 +23,8 @@ import {
   summarizeControlPlane,
 } from '../summary.ts'
 
+const MAX_QUOTED_CHARS = 64
+
 export type ControlPlaneStatusOptions = Readonly<{ host: string; metricsPort: number; output: string }>
 
 /** `unknown` says what the nodes have not found out yet. */
@@ -33,7 +35,7 @@ export async function runControlPlaneStatus(io: CommandIo, options: ControlPlane
   const host = parseIp(options.host)
   if (!host)
     throw createUsageError(
-      `--host: ${JSON.stringify(options.host.slice(0, 64))} is not an IP address; expected the address of a control-plane node`,
+      `--host: ${JSON.stringify(options.host.slice(0, MAX_QUOTED_CHARS))} is not an IP address; expected the address of a control-plane node`,
     )
   const first = await fetchControlPlaneStatus({ host, port: options.metricsPort })
   if ('error' in first)

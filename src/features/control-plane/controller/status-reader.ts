@@ -36,7 +36,8 @@ export function createControlPlaneReader(
     return last
   }
   return (maxAgeMs = DEFAULT_MAX_AGE_MS) => {
-    const [vips, atMs] = [options.listVips(), options.clock.monotonicMs()]
+    const vips = options.listVips()
+    const atMs = options.clock.monotonicMs()
     if (vips !== cached.vips || atMs - cached.atMs >= maxAgeMs) cached = { vips, atMs, reports: read(vips) }
     return cached.reports
   }

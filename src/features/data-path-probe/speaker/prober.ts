@@ -123,7 +123,8 @@ export class DataPathProber {
     const { clock } = this.#options
     const all = this.#listRequestedTargets(service)
     const chosen = all.toSorted(compareByUrgency).slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
-    const [startMs, startWallMs] = [clock.monotonicMs(), clock.wallMs()]
+    const startMs = clock.monotonicMs()
+    const startWallMs = clock.wallMs()
     for (const target of chosen) if (service !== null && target.outcome === 'ok') this.#table.flaps.observe(target)
     this.#addOnDemand(chosen)
     const isDone = (target: DataPathTarget) =>

@@ -49,10 +49,10 @@ export function parseHaproxyBackends(response: string): readonly HaproxyBackend[
     if (line.startsWith('#') || values.length !== columns.length) continue
     const readColumn = (column: string) => values[columns.indexOf(column)] ?? ''
     const name = readColumn('be_name')
-    const port = backends.get(name) ?? parseBackendName(name)
-    if (!port) continue
-    backends.set(name, port)
-    port.slots.push({
+    const backend = backends.get(name) ?? parseBackendName(name)
+    if (!backend) continue
+    backends.set(name, backend)
+    backend.slots.push({
       server: readColumn('srv_name'),
       ip: readColumn('srv_addr'),
       port: Number(readColumn('srv_port')),
@@ -86,9 +86,10 @@ export function buildHaproxyCommands(
     const target = desired.get(slot.server)
     return target ? buildSlotCommands(slot, { ...target, port: targetPort }) : []
   })
-  const [kept = [], obsolete = []] = [true, false].map((isWanted) => {
-    return slots.filter(({ server, isEnabled }) => isEnabled && desired.has(server) === isWanted)
-  })
+  const enabled = slots.filter(({ isEnabled }) => isEnabled)
+  const { kept = [], obsolete = [] } = Object.groupBy(enabled, ({ server }) =>
+    desired.has(server) ? 'kept' : 'obsolete',
+  )
   const disableCommands = obsolete.map(({ server }) => `${server} state maint`)
   const changes = kept.length > 0 ? [...disableCommands, ...enableCommands] : [...enableCommands, ...disableCommands]
   return changes.map((change) => `set server ${name}/${change}`)

@@ -45,21 +45,13 @@ type AllowlistInput = RemoteClusterReportedAddresses &
  */
 export function filterAllowedAddresses(
   { cluster, probeAddresses, addresses, shared }: AllowlistInput,
-  { services, nodes, findProtectedNetworks }: RemoteAddressAllowlist,
+  allowlist: RemoteAddressAllowlist,
 ): RemoteClusterReportedAddresses & Readonly<{ violation: MemberProblem | null }> {
-  const listClusterRanges = (networks: RemoteAddressAllowlist['nodes']) =>
-    networks.flatMap(({ name, value }) => (name === cluster ? convertCidrToRange(value) : []))
-  const [serviceRanges, nodeRanges] = [listClusterRanges(services), listClusterRanges(nodes)]
-  // An allowed network does not cover narrower protected networks: allowing 10.0.0.0/8 is not meant to include the
-  // local Pods.
-  const isWithinRanges = (ranges: readonly IpRange[], ip: Ip) =>
-    ranges.some(
-      (one) =>
-        rangeContainsIp(one, ip) &&
-        findProtectedNetworks(ip).every(({ range }) => getRangeSize(one) <= getRangeSize(range)),
-    )
+  const { services, nodes, findProtectedNetworks } = allowlist
+  const serviceRanges = listClusterRanges(services, cluster)
+  const nodeRanges = listClusterRanges(nodes, cluster)
   const mayServe = (ip: Ip) =>
-    serviceRanges.length > 0 ? isWithinRanges(serviceRanges, ip) : findProtectedNetworks(ip).length === 0
+    serviceRanges.length > 0 ? isWithinRanges(serviceRanges, ip, allowlist) : findProtectedNetworks(ip).length === 0
   // A shared address is in a local pool. Sharing exempts no other protected network, such as cluster IPs or a metadata
   // server.
   const isShared = (ip: Ip) =>
@@ -67,19 +59,42 @@ export function filterAllowedAddresses(
   const isAllowedAddress = (ip: Ip) => mayServe(ip) || isShared(ip)
   const isAllowedProbeAddress = (probeAddress: string) => {
     const ip = parseProbeAddressIp(probeAddress)
-    return ip !== undefined && (mayServe(ip) || isWithinRanges(nodeRanges, ip))
+    return ip !== undefined && (mayServe(ip) || isWithinRanges(nodeRanges, ip, allowlist))
   }
   const address = addresses.find((ip) => !isAllowedAddress(ip))
   const ip = address ?? parseProbeAddressIp(probeAddresses.find((probeAddress) => !isAllowedProbeAddress(probeAddress)))
-  const value = `fleet.${address ? 'clusterNetworks' : 'clusterNodeNetworks'}.${cluster}`
-  const message =
-    ip &&
-    `cluster ${cluster} reports ${formatIp(ip)}, which is ${findProtectedNetworks(ip)[0]?.description ?? `outside the networks of ${value}`}, so no traffic is sent there; if the address is correct, add it to the chart value ${value}`
+  const chartValue = `fleet.${address ? 'clusterNetworks' : 'clusterNodeNetworks'}.${cluster}`
   return {
     probeAddresses: probeAddresses.filter(isAllowedProbeAddress),
     addresses: addresses.filter(isAllowedAddress),
-    violation: message === undefined ? null : { code: 'addressNotAllowed', message },
+    violation: ip ? buildViolation({ cluster, ip, chartValue }, allowlist) : null,
   }
+}
+
+function listClusterRanges(networks: readonly ClusterNetwork[], cluster: string): readonly IpRange[] {
+  return networks.flatMap(({ name, value }) => (name === cluster ? convertCidrToRange(value) : []))
+}
+
+/** An allowed network does not cover narrower protected ones: allowing 10.0.0.0/8 is not meant to include the local Pods. */
+function isWithinRanges(
+  ranges: readonly IpRange[],
+  ip: Ip,
+  { findProtectedNetworks }: RemoteAddressAllowlist,
+): boolean {
+  return ranges.some(
+    (one) =>
+      rangeContainsIp(one, ip) &&
+      findProtectedNetworks(ip).every(({ range }) => getRangeSize(one) <= getRangeSize(range)),
+  )
+}
+
+function buildViolation(
+  { cluster, ip, chartValue }: Readonly<{ cluster: string; ip: Ip; chartValue: string }>,
+  { findProtectedNetworks }: RemoteAddressAllowlist,
+): MemberProblem {
+  const place = findProtectedNetworks(ip)[0]?.description ?? `outside the networks of ${chartValue}`
+  const message = `cluster ${cluster} reports ${formatIp(ip)}, which is ${place}, so no traffic is sent there; if the address is correct, add it to the chart value ${chartValue}`
+  return { code: 'addressNotAllowed', message }
 }
 
 function getRangeSize({ first, last }: IpRange): bigint {

@@ -30,6 +30,7 @@ import {
  * and what a cluster needs to notice that it is isolated.
  */
 const STABILIZATION_MS = 5000
+const OVERRIDE_RANK = 0
 
 export type RouteRankState = Readonly<{
   route: FleetRoutePreference
@@ -153,9 +154,12 @@ function computeLocalRank(impairment: MemberImpairment, context: RankContext): n
   const isDemoted = impairment === 'failing' || (impairment === 'drained' && !isHandingOver(context))
   if (service.policy !== 'failover' && !isDemoted) return null
   const shouldBeActive = service.failbackMs === 0 || impairment === 'drained' || shouldHoldTraffic(context)
-  const regularRank = computeTierRank(isDemoted ? impairment : shouldBeActive ? 'holding' : 'waiting', self, context)
+  const healthyTier = shouldBeActive ? 'holding' : 'waiting'
+  const regularRank = computeTierRank(isDemoted ? impairment : healthyTier, self, context)
   const rank = impairment === null && isBackingUp(shouldBeActive, context) ? computeBackupRank(context) : regularRank
-  return (impairment === null || impairment === 'drained') && shouldOverrideStuckRoute(rank, context) ? 0 : rank
+  return (impairment === null || impairment === 'drained') && shouldOverrideStuckRoute(rank, context)
+    ? OVERRIDE_RANK
+    : rank
 }
 
 function isPairWithoutWitness({ members, hasWitness }: RankContext): boolean {
@@ -209,7 +213,7 @@ function isHandingOver(context: RankContext): boolean {
  */
 function shouldOverrideStuckRoute(rank: number, context: RankContext): boolean {
   const { service, self, members, reports, otherMembers, lastReports, previous } = context
-  const wasOverriding = previous?.route.announces === true && previous.route.rank === 0
+  const wasOverriding = previous?.route.announces === true && previous.route.rank === OVERRIDE_RANK
   const observesDown = (observer: string, name: string) =>
     reports.get(observer)?.observedHealth.get(name)?.health === 'down'
   // After its API server recovers, its speakers may learn the new rank up to 30 s later than this controller does.
@@ -228,7 +232,8 @@ function shouldOverrideStuckRoute(rank: number, context: RankContext): boolean {
   const keepsOverride = (name: string) =>
     reports.has(name) && (!wasOverriding || members.indexOf(name) < members.indexOf(self))
   const healthy = better.filter(
-    (other) => other.impairment === null && !isStuck(other) && (other.last !== 0 || keepsOverride(other.name)),
+    (other) =>
+      other.impairment === null && !isStuck(other) && (other.last !== OVERRIDE_RANK || keepsOverride(other.name)),
   )
   return better.some((stuck) => {
     return isStuck(stuck) && !healthy.some(({ name, last }) => observesDown(name, stuck.name) || last < stuck.last)
@@ -252,12 +257,13 @@ function getKnownRank(member: string, view: RankingView): number | null {
  * Returns whether neither the active cluster was lost nor the local cluster was isolated within STABILIZATION_MS.
  * During a partition, the loss of contact, the failed probes and the isolation are detected in any order.
  */
-function isViewStable({ members, reports, lastReports, nowMs, ...view }: RankContext): boolean {
+function isViewStable(context: RankContext): boolean {
+  const { members, reports, lastReports, nowMs } = context
   const isRecent = (atMs: number | null) => atMs !== null && nowMs - atMs < STABILIZATION_MS
   const hasLostHolder = [...lastReports].some(([name, { rank, atMs }]) => {
     return !reports.has(name) && isActiveRank(rank, members) && isRecent(atMs)
   })
-  return !hasLostHolder && !isRecent(getLastIsolatedMs({ members, reports, lastReports, nowMs, ...view }))
+  return !hasLostHolder && !isRecent(getLastIsolatedMs(context))
 }
 
 function getLastIsolatedMs(input: RouteRankInput & MemberClusterObservations): number | null {

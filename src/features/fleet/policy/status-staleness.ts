@@ -6,6 +6,7 @@ import type { GlobalServiceStatus } from '../../../model/resources.generated.ts'
 import { type EntriesOf, lenientObject, RawText } from '../../../model/schema.ts'
 import type { GlobalServiceSummary } from './status-response.ts'
 
+const MAX_MISSED_HEARTBEATS = 3
 export const HEARTBEAT_PERIOD_MS = 30_000
 /**
  * Minimum time between heartbeats across all GlobalServices. With more than 30 of them, the period grows instead of the
@@ -26,5 +27,5 @@ export function findStaleStatus(
 ): Pick<GlobalServiceSummary, 'staleSinceMs'> {
   const writtenMs = Date.parse(v.parse(Status, status).lastHeartbeatTime)
   const periodMs = Math.max(HEARTBEAT_PERIOD_MS, globalServiceCount * MIN_HEARTBEAT_GAP_MS)
-  return nowMs - writtenMs > 3 * periodMs ? { staleSinceMs: writtenMs } : {}
+  return nowMs - writtenMs > MAX_MISSED_HEARTBEATS * periodMs ? { staleSinceMs: writtenMs } : {}
 }

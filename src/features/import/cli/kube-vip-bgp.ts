@@ -8,6 +8,7 @@ import { isInterfaceName, listPoolNames, type Translation } from './translation.
 
 /** The AS that kube-vip uses for itself and for bgp_peeraddress unless another is set. */
 const DEFAULT_ASN = 65_000
+const MAX_UINT16 = 65_535
 
 type Peer = Readonly<{
   source: SourceField
@@ -62,7 +63,7 @@ export function translateKubeVipBgp(
 /** Returns the BGPPeer spec for each peer of a workload. `families` are those of the announced addresses. */
 function readSessions(translation: Translation, workload: KubeVipWorkload, families: ReadonlySet<IpFamily>) {
   const readSeconds = (name: string): string | undefined => {
-    const seconds = readNumber(workload.get(name), 65_535)
+    const seconds = readNumber(workload.get(name), MAX_UINT16)
     return seconds === undefined ? undefined : `${seconds}s`
   }
   const myASN = readNumber(workload.get('bgp_as'), MAX_UINT32) ?? DEFAULT_ASN
@@ -97,7 +98,8 @@ export function readPeers(translation: Translation, workload: KubeVipWorkload): 
   const peers = texts.flatMap((text) => (list && text.trim() ? parsePeer(translation, list, text.trim()) : []))
   const source = workload.get('bgp_peeraddress')
   const asn = readNumber(workload.get('bgp_peeras'), MAX_UINT32) ?? DEFAULT_ASN
-  const [hasPassword, isMultihop] = [workload.has('bgp_peerpass'), workload.isEnabled('bgp_multihop')]
+  const hasPassword = workload.has('bgp_peerpass')
+  const isMultihop = workload.isEnabled('bgp_multihop')
   if (!source) return peers
   const endpoint = { peerAddress: formatIp(source.getIp()) }
   const isListed = peers.some((peer) => Object.values(peer.endpoint).includes(endpoint.peerAddress))
@@ -123,6 +125,6 @@ function parsePeer(translation: Translation, source: SourceField, text: string):
     asn: readNumber(source, MAX_UINT32, asnText) ?? 0,
     hasPassword: password !== '',
     isMultihop: /^[1t]/i.test(multihop),
-    port: readNumber(source, 65_535, port),
+    port: readNumber(source, MAX_UINT16, port),
   }
 }

@@ -271,7 +271,8 @@ function compareAddresses(
   if (from.length === 0) return null
   const added = after.ips.filter((address) => !from.includes(address))
   if (added.length > 0) translation.review(root, `would also get ${added.join(', ')}`)
-  const [old, now] = [translation.listOldProtocols(service, 'loadBalancer'), listProtocols(after, snapshot)]
+  const old = translation.listOldProtocols(service, 'loadBalancer')
+  const now = listProtocols(after, snapshot)
   if (old.size === 0 && now.length === 0)
     translation.review(root, 'keeps its address, but nothing in the input announces it; add an advertisement')
   else if (translation.oldAnnouncements.length === 0)

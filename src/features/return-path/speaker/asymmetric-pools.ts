@@ -78,29 +78,37 @@ function findPath(pool: Pool, range: IpRange, context: Context): AsymmetricPath 
   const { model, links, networks, routing } = context
   const { family } = range
   const routes = routing.defaultRoutes.filter((route) => route.family === family)
-  const main = routes.filter(({ ruleSources }) => ruleSources === null)
-  const egress = main.filter(({ metric }) => main.every((other) => other.metric >= metric)).map(({ link }) => link)
+  const egress = listEgressLinks(routes)
   const attached = links.filter((link) => networks.get(link)?.some((network) => doRangesOverlap(network, range)))
   if (egress[0] === undefined || attached.some(({ name }) => egress.includes(name))) return null
-  const ingresses = [...listL2Ingresses(pool, attached, context), ...listBgpIngresses(pool, family, context)]
+  const candidates = [...listL2Ingresses(pool, attached, context), ...listBgpIngresses(pool, family, context)]
+  const ingresses = candidates.filter((one) => one !== null)
   const [ingress] = ingresses
   // Clients can use any of the paths, so one that is symmetric or cannot be checked is enough to report nothing.
-  if (!ingress || ingresses.some((one) => !one || egress.includes(one.link.name))) return null
-  const own = routes.filter(({ link }) => ingresses.some((one) => one?.link.name === link))
-  // The nftables agent adds routes through the gateways of other pools, which do not apply to this one.
-  const isAgentRoute = ({ gateway }: DefaultNextHop) =>
-    model.pools.some(({ gateways: { [family]: ip } }) => ip && gateway && isSameIp(ip, gateway))
-  const sources = own.filter((route) => !isAgentRoute(route)).flatMap(({ ruleSources }) => ruleSources ?? [])
+  if (!ingress || candidates.some((one) => !one || egress.includes(one.link.name))) return null
+  const own = routes.filter(({ link }) => ingresses.some((one) => one.link.name === link))
+  const sources = own.filter((route) => !isAgentRoute(route, model)).flatMap(({ ruleSources }) => ruleSources ?? [])
   const local = [range, ...(networks.get(ingress.link) ?? [])]
   if (sources.some((source) => mayMatchPods(source, local))) return null
   const isDirect = ingress.peer
-    ? ingresses.some((one) => one && routing.hasSpecificGatewayRoute(one.link.name, family))
-    : ingresses.some((one) => one && hasAddress(one.link, family))
-  const routers = [...own.map(({ gateway }) => gateway), ...ingresses.map((one) => one?.peer?.onLinkAddress)]
+    ? ingresses.some((one) => routing.hasSpecificGatewayRoute(one.link.name, family))
+    : ingresses.some((one) => hasAddress(one.link, family))
+  const routers = [...own.map(({ gateway }) => gateway), ...ingresses.map((one) => one.peer?.onLinkAddress)]
   const hasSourceRule = sources.length > 0
   // A source rule does work with a data plane that reverses the NAT before routing, so its failure is not certain.
   const affectsAllClients = !isDirect && !hasSourceRule
   return { family, ip: selectRouter(routers, family), ingress, egress: egress[0], affectsAllClients, hasSourceRule }
+}
+
+/** Returns the interfaces of the main table's default routes with the lowest metric. */
+function listEgressLinks(routes: readonly DefaultNextHop[]): readonly string[] {
+  const main = routes.filter(({ ruleSources }) => ruleSources === null)
+  return main.filter(({ metric }) => main.every((other) => other.metric >= metric)).map(({ link }) => link)
+}
+
+/** The nftables agent adds routes through the gateways of other pools, which do not apply to a pool without one. */
+function isAgentRoute({ family, gateway }: DefaultNextHop, { pools }: ConfigModel): boolean {
+  return pools.some(({ gateways: { [family]: ip } }) => ip && gateway && isSameIp(ip, gateway))
 }
 
 /** Returns whether an `ip rule` with this source prefix may match packets that do not come from the `local` ranges. */

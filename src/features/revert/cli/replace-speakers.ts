@@ -180,7 +180,8 @@ export class SpeakerReplacer {
     const { context, installation, target, timeoutMs } = this.#options
     const deadlineMs = context.clock.monotonicMs() + timeoutMs
     const tracker = new SessionAgeTracker(installation, context.clock)
-    let [baseline, refreshedMs] = [recorded, -Infinity]
+    let baseline = recorded
+    let refreshedMs = -Infinity
     let result = { verified: [] as readonly string[], unverified: [] as readonly string[] }
     await this.#waitFor(`node ${baseline.node}`, async () => {
       if (baseline.layer2Services.length > 0 && context.clock.monotonicMs() - refreshedMs >= SERVICE_REFRESH_MS) {

@@ -37,10 +37,14 @@ export function renderTrafficTable(rows: readonly TrafficRow[], { isWide, hasNam
     ...(isWide && {
       ADDRESS: ({ addresses }: TrafficRow) => addresses.join(','),
       NODES: ({ perSecond, nodeCount }: TrafficRow) => (perSecond ? String(nodeCount) : UNKNOWN),
-      'BUSIEST-NODE': ({ perSecond, busiestNode }: TrafficRow) =>
-        busiestNode ? `${busiestNode.name}(${Math.round(busiestNode.share * 100)}%)` : perSecond ? '<none>' : UNKNOWN,
+      'BUSIEST-NODE': formatBusiestNode,
     }),
   })
+}
+
+function formatBusiestNode({ perSecond, busiestNode }: TrafficRow): string {
+  if (busiestNode) return `${busiestNode.name}(${Math.round(busiestNode.share * 100)}%)`
+  return perSecond ? '<none>' : UNKNOWN
 }
 
 function createRateCell(field: TrafficField): (row: TrafficRow) => string {

@@ -104,7 +104,7 @@ for (const attackers of [1, 20]) {
       probe(address, _check, onEnd) {
         if (address === INVALID_ADDRESS) return void started.hanging++
         started.healthy++
-        onEnd('', false)
+        onEnd({ reason: '', isUnresponsive: false })
       },
     })
     const hanging = [...buildMembers(1500)].map(

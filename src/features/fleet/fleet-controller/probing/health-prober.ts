@@ -180,13 +180,13 @@ export class MemberHealthProber {
     this.#reserved[lane].charge(tenant)
     state.isRunning = true
     const start = this.#options.probe ?? probeAddress
-    start(probeAddresses[state.failures % probeAddresses.length] ?? '', check, (reason, isUnresponsive) => {
+    start(probeAddresses[state.failures % probeAddresses.length] ?? '', check, (result) => {
       this.#inFlight[lane]--
       this.#reserved[lane].charge(tenant, -1)
       state.isRunning = false
       state.isSlow = clock.monotonicMs() - startMs >= Math.min(SLOW_PROBE_MS, check.timeoutMs)
-      if (reason !== '') state.failures++
-      if (this.#states.get(state.key) === state) this.#recordResult(state, { reason, isUnresponsive })
+      if (result.reason !== '') state.failures++
+      if (this.#states.get(state.key) === state) this.#recordResult(state, result)
     })
   }
 
@@ -208,10 +208,10 @@ const NO_REQUEST = { path: null, host: null }
 function probeAddress(
   text: string,
   { probe: config, timeoutMs }: HealthCheckConfig,
-  onEnd: (reason: string, isUnresponsive: boolean) => void,
+  onEnd: (result: HealthProbeResult) => void,
 ): void {
   const endpoint = parseListenAddress(text)
-  if (!endpoint?.address) return onEnd(`'${text}' is not an IP address with a port`, false)
+  if (!endpoint?.address) return onEnd({ reason: `'${text}' is not an IP address with a port`, isUnresponsive: false })
   const { path, host: serverName } = config.type === 'tcp' ? NO_REQUEST : config
   const isHttps = config.type === 'https'
   sendHealthProbe(

@@ -42,7 +42,7 @@ export class WitnessProbe {
   #probe(): void {
     const { address, port, clock } = this.#options
     this.#timer = clock.after(INTERVAL_MS, () => this.#probe())
-    sendHealthProbe({ host: address, port, path: null, timeoutMs: INTERVAL_MS }, (_failure, isUnresponsive) => {
+    sendHealthProbe({ host: address, port, path: null, timeoutMs: INTERVAL_MS }, ({ isUnresponsive }) => {
       if (this.#timer === null) return
       const wasReachable = this.isReachable
       this.#failures = isUnresponsive ? this.#failures + 1 : 0
