@@ -8,7 +8,7 @@ import { CRD_SCHEMAS } from '../../../manifests/crd-schemas.generated.ts'
 import { findBlockers } from './blockers.ts'
 import { findLosses, formatLoss } from './losses.ts'
 import { NEWER_FIELDS } from './metallb-fields.ts'
-import type { RevertTarget } from './target.ts'
+import { parseTarget, type RevertTarget } from './target.ts'
 
 const namespace = 'metallb-system'
 const TARGET: RevertTarget = {
@@ -349,6 +349,15 @@ test('findLosses does not report the speaker flags that the chart sets by defaul
   const containers = [{ name: 'speaker', args: ['--connection-forwarding=auto', '--connection-retry'] }]
   const speakers = { metadata: { name: 'speaker' }, spec: { template: { spec: { containers } } } }
   assert.deepEqual(findLosses({ objects: [], namespace, target: TARGET }, speakers), [])
+})
+
+test('findLosses reports --gratuitous-arp-interval only if the speakers of MetalLB lack it', () => {
+  const containers = [{ name: 'speaker', args: ['--gratuitous-arp-interval=60'] }]
+  const speakers = { metadata: { name: 'speaker' }, spec: { template: { spec: { containers } } } }
+  const listLosses = (daemonSet: object) =>
+    findLosses({ objects: [], namespace, target: parseTarget(daemonSet, '0.17.0') }, speakers).map(formatLoss)
+  assertResults(listLosses({}), /gratuitous ARP is not repeated/)
+  assert.deepEqual(listLosses(speakers), [])
 })
 
 test('findLosses reports the Services that depend on --compatibility', () => {

@@ -34,6 +34,11 @@ for (const { name, container, given, expected } of [
       frrK8sNamespace: 'frr',
     },
   },
+  {
+    name: 'reads the value of a flag from the next argument, unless that is a flag',
+    container: { args: ['--ignore-exclude-lb', '--lb-class', 'example.com/lb', '-frrk8s-namespace', 'frr'] },
+    expected: { loadBalancerClass: 'example.com/lb', ignoresExcludeLabel: true, frrK8sNamespace: 'frr' },
+  },
 ]) {
   test(`parseTarget ${name}`, () =>
     assert.partialDeepStrictEqual(parseTarget(buildDaemonSet(container), given), expected))
