@@ -19,6 +19,7 @@ const TARGET: RevertTarget = {
   frrK8sNamespace: null,
   passesSecretsThrough: false,
   hidesSessions: false,
+  repeatsGratuitousArp: false,
 }
 const NATIVE = { bgpMode: 'native' } as const
 

@@ -23,6 +23,8 @@ export type RevertTarget = Readonly<{
   passesSecretsThrough: boolean
   /** Whether the log is the only evidence of BGP sessions, and its level omits them. */
   hidesSessions: boolean
+  /** Whether the speakers have --gratuitous-arp-interval, which MetalLB added after 0.16.1. */
+  repeatsGratuitousArp: boolean
 }>
 
 /** Returns whether the target is at least the given MetalLB version. */
@@ -37,12 +39,17 @@ export function findContainer(workload: unknown, name: string): Container | unde
   return v.parse(WorkloadFields, workload).spec.template.spec.containers.find((container) => container.name === name)
 }
 
-/** Returns the value of a container's `--name=value` argument, `true` for `--name`, or null if it has neither. */
+/**
+ * Returns the value of a container's flag, given as `--name=value` or `--name value`, with one dash or two. Returns
+ * `true` if the flag has no value, and null if it is absent.
+ */
 export function getContainerFlag(container: Container | undefined, name: string): string | null {
   const args = (container?.args ?? []).filter((arg) => typeof arg === 'string')
-  const flag = args.findLast((arg) => arg === `--${name}` || arg.startsWith(`--${name}=`))
-  if (flag === undefined) return null
-  return flag.includes('=') ? flag.slice(flag.indexOf('=') + 1) : 'true'
+  const at = args.findLastIndex((arg) => /^--?([^=]+)/.exec(arg)?.[1] === name)
+  if (at < 0) return null
+  const [flag = '', next] = args.slice(at)
+  if (flag.includes('=')) return flag.slice(flag.indexOf('=') + 1)
+  return next === undefined || next.startsWith('-') ? 'true' : next
 }
 
 /**
@@ -67,6 +74,7 @@ export function parseTarget(daemonSet: unknown, givenVersion?: string): RevertTa
     passesSecretsThrough: getContainerFlag(speaker, 'frrk8s-secret-passthrough') === 'true',
     hidesSessions:
       bgpMode === 'native' && ['warn', 'error', 'none'].includes(getContainerFlag(speaker, 'log-level') ?? ''),
+    repeatsGratuitousArp: (getContainerFlag(speaker, 'gratuitous-arp-interval') ?? '0') !== '0',
   }
 }
 
