@@ -13,7 +13,7 @@ import { loadManifests } from './load-manifests.ts'
 const OPTIONS = { namespace: 'metallb-system' }
 
 async function readPaths(paths: readonly string[], options: typeof OPTIONS): Promise<ManifestObjects> {
-  return mergeManifestFiles((await loadManifests(paths, options)).files)
+  return mergeManifestFiles(await loadManifests(paths, options))
 }
 
 type Files = Readonly<Record<string, string>>

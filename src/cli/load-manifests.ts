@@ -19,16 +19,11 @@ import {
 import { parseYamlDocument } from '../manifests/parse-yaml.ts'
 import { createUnreadablePathError, readManifestsAtPath } from './read-path-arguments.ts'
 
-/**
- * Options for loading manifests. `namespace` is the namespace in which metallb.io objects take effect, or null to
- * detect it from the files.
- */
-type ReadPathsOptions = Readonly<{ namespace: string | null; stdinName?: string; otherObjects?: OtherObjects }>
+/** Options for loading manifests. `namespace` is the namespace in which metallb.io objects take effect. */
+type ReadPathsOptions = Readonly<{ namespace: string; stdinName?: string; otherObjects?: OtherObjects }>
 
 /** The kinds to load besides those that MetalLB reads, and a pattern for the documents whose errors then matter. */
 type OtherObjects = Readonly<{ isRelevantKind(apiVersion: string, kind: string): boolean; textPattern: RegExp }>
-
-export type LoadedManifests = Readonly<{ files: readonly ManifestFile[]; namespace: string }>
 
 /** Namespace in which metallb.io objects take effect unless --namespace overrides it. */
 export const DEFAULT_METALLB_NAMESPACE = 'metallb-system'
@@ -41,7 +36,10 @@ export const DEFAULT_METALLB_NAMESPACE = 'metallb-system'
  * An unreadable file inside a directory produces a warning. Throws an OperationalError with code `unreadablePath` if an
  * argument cannot be read.
  */
-export async function loadManifests(paths: readonly string[], options: ReadPathsOptions): Promise<LoadedManifests> {
+export async function loadManifests(
+  paths: readonly string[],
+  options: ReadPathsOptions,
+): Promise<readonly ManifestFile[]> {
   if (paths.filter((path) => path === '-').length > 1)
     throw createUnreadablePathError('-', '"-" may be specified only once')
   const contents: NamedFileContent[] = []
@@ -53,27 +51,26 @@ export async function loadManifests(paths: readonly string[], options: ReadPaths
     for await (const content of files)
       contents.push(path === '-' ? { ...content, file: options.stdinName ?? path } : content)
   }
-  const { files, namespace } = parseManifestContents(contents, options)
-  return { files: [...files, ...unreadableFiles], namespace }
+  return [...parseManifestContents(contents, options), ...unreadableFiles]
 }
 
-/**
- * Parses manifests from file contents that are already in memory, skipping Kustomize patches. Detects the MetalLB
- * namespace if none is given.
- */
+/** Parses manifests from file contents that are already in memory, skipping Kustomize patches. */
 export function parseManifestContents(
   contents: readonly NamedFileContent[],
   { namespace, otherObjects }: ReadPathsOptions,
-): LoadedManifests {
+): readonly ManifestFile[] {
   const patches = new Set(contents.flatMap(findKustomizePatches))
-  const manifests = contents.filter(({ file }) => !patches.has(normalize(file)))
-  const files = parseAll(manifests, namespace ?? DEFAULT_METALLB_NAMESPACE, otherObjects)
-  const detectedNamespace = namespace ?? detectMetallbNamespace(files)
-  const isAlreadyParsed = detectedNamespace === (namespace ?? DEFAULT_METALLB_NAMESPACE)
-  return {
-    files: isAlreadyParsed ? files : parseAll(manifests, detectedNamespace, otherObjects),
-    namespace: detectedNamespace,
+  const isRelevantKind = (apiVersion: string, kind: string): boolean =>
+    isKindReadByMetallb(apiVersion, kind) || (otherObjects?.isRelevantKind(apiVersion, kind) ?? false)
+  const options = {
+    namespace,
+    isRelevantKind,
+    allowForeignDocuments: true,
+    relevantTextPattern: otherObjects?.textPattern,
   }
+  return contents
+    .filter(({ file }) => !patches.has(normalize(file)))
+    .map((content) => runToCompletion(parseManifestFile(content, options)))
 }
 
 const KUSTOMIZE_PATCH_FIELDS = ['patches', 'patchesStrategicMerge', 'patchesJson6902']
@@ -85,48 +82,6 @@ function findKustomizePatches({ file, bytes }: NamedFileContent): readonly strin
   const patches = KUSTOMIZE_PATCH_FIELDS.flatMap((name) => getNestedList(value, name))
   const names = patches.map((patch) => (isRecord(patch) ? patch['path'] : patch))
   return names.flatMap((name) => (typeof name === 'string' && !name.includes('\n') ? join(dirname(file), name) : []))
-}
-
-function parseAll(
-  contents: readonly NamedFileContent[],
-  namespace: string,
-  otherObjects: OtherObjects | undefined,
-): readonly ManifestFile[] {
-  const isRelevantKind = (apiVersion: string, kind: string): boolean =>
-    isKindReadByMetallb(apiVersion, kind) || (otherObjects?.isRelevantKind(apiVersion, kind) ?? false)
-  return contents.map((content) =>
-    runToCompletion(
-      parseManifestFile(content, {
-        namespace,
-        isRelevantKind,
-        allowForeignDocuments: true,
-        relevantTextPattern: otherObjects?.textPattern,
-      }),
-    ),
-  )
-}
-
-/**
- * Matches a `namespace: metallb-system` field in an object of any kind. A bare mention of the name, such as in a
- * policy, does not match.
- */
-const DEFAULT_NAMESPACE_PATTERN = new RegExp(`namespace["']?\\s*:\\s*["']?${DEFAULT_METALLB_NAMESPACE}(?![\\w-])`, 'i')
-
-/**
- * Infers from the manifests the namespace in which MetalLB is installed. Never returns `default`, because objects end
- * up there only by omitting their namespace.
- */
-function detectMetallbNamespace(files: readonly ManifestFile[]): string {
-  const wrongNamespaceProblems = files.flatMap(({ problems }) =>
-    problems.filter(({ code }) => code === 'wrongNamespace'),
-  )
-  const [detectedNamespace = DEFAULT_METALLB_NAMESPACE, ...others] = new Set(
-    wrongNamespaceProblems.map(({ object }) => object.namespace),
-  )
-  const isCustomNamespace = others.length === 0 && detectedNamespace !== 'default'
-  return isCustomNamespace && !files.some(({ text }) => DEFAULT_NAMESPACE_PATTERN.test(text.text))
-    ? detectedNamespace
-    : DEFAULT_METALLB_NAMESPACE
 }
 
 function runToCompletion<T>(steps: Generator<void, T>): T {

@@ -159,37 +159,8 @@ const CASES: readonly Readonly<{ name: string; files: Files; expected: readonly 
     skippedCount: 1,
   },
   {
-    name: 'check only warns when all metallb.io objects are in another namespace',
-    files: { 'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2 },
-    expected: ['a.yaml:3 warning wrongNamespace'],
-    skippedCount: 0,
-  },
-  {
-    name: 'check does not mistake a namespace that starts with metallb-system for it',
-    files: {
-      'a.yaml':
-        buildManifest('IPAddressPool', 'name: a, namespace: metallb-system-staging', '{addresses: [192.0.2.0/28]}') +
-        L2,
-    },
-    expected: ['a.yaml:3 warning wrongNamespace'],
-    skippedCount: 0,
-  },
-  {
-    name: 'check only warns about another namespace when a policy merely mentions metallb-system',
-    files: {
-      'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') + L2,
-      'b.yaml':
-        'apiVersion: kyverno.io/v1\nkind: ClusterPolicy\nmetadata: {name: x}\nspec: {exclude: [metallb-system]}\n',
-    },
-    expected: ['a.yaml:3 warning wrongNamespace'],
-    skippedCount: 0,
-  },
-  {
-    name: 'check reports an error for a pool outside the namespace in which MetalLB is deployed',
-    files: {
-      'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}'),
-      'b.yaml': 'apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: controller\n  namespace: metallb-system\n',
-    },
+    name: 'check reports an error even if all metallb.io objects are in another namespace',
+    files: { 'a.yaml': buildManifest('IPAddressPool', 'name: a, namespace: lb', '{addresses: [192.0.2.0/28]}') },
     expected: ['a.yaml:3 error wrongNamespace'],
     skippedCount: 0,
   },

@@ -114,7 +114,7 @@ function definePrefixListCommand(): DocumentedCommand {
     summary: 'Print a router prefix list for the pools in manifests',
     description:
       'Print a router prefix list that permits only the routes to the pools in the manifests. No cluster is needed.\n\n' +
-      `${NAMESPACE_NOTE} By default, it is detected from the manifests.`,
+      `${NAMESPACE_NOTE} The default is metallb-system.`,
     exitStatus: '0 on success, 2 if the files are unreadable or invalid, or advertise nothing over BGP.',
     examples: [{ comment: 'Print a prefix set for BIRD', args: 'prefix-list pools.yaml -o bird' }],
     completes: ['file'],

@@ -8,12 +8,12 @@ import { mergeManifestFiles } from '../../manifests/merge-objects.ts'
 import { loadConfig } from '../../model/config/load-config.ts'
 import { formatProblemLine } from '../check/report.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
-import { loadManifests } from '../load-manifests.ts'
+import { DEFAULT_METALLB_NAMESPACE, loadManifests } from '../load-manifests.ts'
 import { formatPrefixLists, type RouterSyntax } from './generate-prefix-lists.ts'
 
 export type PrefixListOptions = Readonly<{
   output: RouterSyntax
-  /** Namespace in which metallb.io objects take effect. If undefined, it is detected from the manifests. */
+  /** Namespace in which metallb.io objects take effect. */
   namespace?: string
 }>
 
@@ -28,8 +28,8 @@ const RELEVANT_KINDS: ReadonlySet<string> = new Set(['', 'IPAddressPool', 'BGPAd
  * unreadable or invalid, or if they advertise nothing over BGP.
  */
 export async function generatePrefixList(paths: readonly string[], options: PrefixListOptions): Promise<string> {
-  const { files, namespace } = await loadManifests(paths, { namespace: options.namespace || null })
-  const { entries, problems } = mergeManifestFiles(files)
+  const namespace = options.namespace || DEFAULT_METALLB_NAMESPACE
+  const { entries, problems } = mergeManifestFiles(await loadManifests(paths, { namespace }))
   const objects = entries.flatMap(({ object }) => object ?? [])
   const { model, problems: modelProblems } = loadConfig(objects, { namespace })
   const error = [...problems, ...modelProblems].find(

@@ -5,11 +5,17 @@ import { REPORT_FORMATTERS } from '../../../cli/check/output-formats.ts'
 import { countBySeverity, type OutputFormat } from '../../../cli/check/report.ts'
 import type { CommandContext } from '../../../cli/command-context.ts'
 import { type CommandOutput, createUsageError, EXIT_CODE } from '../../../cli/exit-codes-and-output.ts'
-import { compareByPosition, loadManifests, parseManifestContents } from '../../../cli/load-manifests.ts'
+import {
+  compareByPosition,
+  DEFAULT_METALLB_NAMESPACE,
+  loadManifests,
+  parseManifestContents,
+} from '../../../cli/load-manifests.ts'
 import type { FindingCode } from '../../../diagnostics/catalogue.ts'
 import { IP_ADDRESS_POOLS } from '../../../kube/api-resources.ts'
 import { listObjects } from '../../../kube/objects.ts'
 import { createProblemWithoutObject, type Problem } from '../../../lib/config-problem.ts'
+import type { AnyObject } from '../../../lib/kube-json.ts'
 import { type ManifestObjects, mergeManifestFiles } from '../../../manifests/merge-objects.ts'
 import { findCrossClusterPoolProblems } from '../policy/pool-overlaps.ts'
 import { describeExpectedError } from './fleet-members.ts'
@@ -20,12 +26,12 @@ export type FleetCheckOptions = Readonly<{
   output: OutputFormat
   /** Names of kubeconfig contexts. Each context, like each manifest path, represents one cluster. */
   contexts?: readonly string[]
-  /** Namespace of the pools to compare. If undefined, it is detected for each cluster. */
+  /** Namespace of the pools to compare. The default is metallb-system for files, and any for a running cluster. */
   namespace?: string | undefined
 }>
 
-/** The IPAddressPools of a running cluster as a JSON manifest. `file` names the cluster in the report. */
-type LivePools = Readonly<{ file: string; bytes: Buffer }>
+/** The IPAddressPools of a running cluster. `name` stands for the cluster in the report. */
+type LivePools = Readonly<{ name: string; pools: readonly AnyObject[] }>
 
 /**
  * The objects of one cluster. If `isLive` is true, they were read from an API server and have no source line that a
@@ -63,9 +69,8 @@ export async function runFleetCheck(
 }
 
 async function readLivePools(context: CommandContext, contextName: string): Promise<LivePools> {
-  const items = await listObjects((await context.connect(contextName)).api, IP_ADDRESS_POOLS)
-  const list = { apiVersion: 'v1', kind: 'List', items }
-  return { file: `context ${contextName}`, bytes: Buffer.from(JSON.stringify(list)) }
+  const { api } = await context.connect(contextName)
+  return { name: `context ${contextName}`, pools: await listObjects(api, IP_ADDRESS_POOLS) }
 }
 
 /** Compares the pools in manifests and in running clusters, and returns the formatted report and the exit code. */
@@ -74,18 +79,17 @@ export async function checkFleetPoolOverlaps(
   live: readonly LivePools[],
   { output, namespace }: Omit<FleetCheckOptions, 'contexts'>,
 ): Promise<CommandOutput> {
-  const scope = { namespace: namespace ?? null }
   const clusters: Cluster[] = []
   for (const path of paths) {
-    clusters.push({
-      name: path,
-      objects: mergeManifestFiles((await loadManifests([path], scope)).files),
-      isLive: false,
-    })
+    const files = await loadManifests([path], { namespace: namespace ?? DEFAULT_METALLB_NAMESPACE })
+    clusters.push({ name: path, objects: mergeManifestFiles(files), isLive: false })
   }
-  for (const pools of live) {
-    const objects = mergeManifestFiles(parseManifestContents([pools], scope).files)
-    clusters.push({ name: pools.file, objects, isLive: true })
+  for (const { name, pools } of live) {
+    const files = pools.flatMap((pool) => {
+      const content = { file: name, bytes: Buffer.from(JSON.stringify(pool)) }
+      return parseManifestContents([content], { namespace: namespace ?? pool.metadata?.namespace ?? '' })
+    })
+    clusters.push({ name, objects: mergeManifestFiles(files), isLive: true })
   }
   const problems = collectFleetProblems(clusters)
   const objects = clusters.flatMap(({ objects: { entries } }) =>

@@ -26,14 +26,11 @@ const GUIDE_NAMES = { cilium: 'cilium', 'kube-vip': 'kube-vip', k3s: 'servicelb'
 export async function runImportCommand(
   context: CommandContext,
   paths: readonly string[],
-  { output, namespace, features }: ImportOptions,
+  { output, namespace = DEFAULT_METALLB_NAMESPACE, features }: ImportOptions,
 ): Promise<number> {
-  if (namespace !== undefined && !DNS_LABEL.test(namespace))
-    throw createUsageError(`invalid namespace ${quoteUserString(namespace)}`)
+  if (!DNS_LABEL.test(namespace)) throw createUsageError(`invalid namespace ${quoteUserString(namespace)}`)
   const input =
-    paths.length > 0
-      ? await readFiles(paths, namespace ?? null)
-      : await readCluster((await context.connect()).api, namespace ?? DEFAULT_METALLB_NAMESPACE)
+    paths.length > 0 ? await readFiles(paths, namespace) : await readCluster((await context.connect()).api, namespace)
   const result = importObjects(input, features)
   if (output === 'json') context.io.write(formatJsonOutput(result))
   else {

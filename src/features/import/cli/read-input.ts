@@ -52,17 +52,16 @@ function isImportedKind(apiVersion: string, kind: string): boolean {
 const RELEVANT_TEXT_PATTERN = /\bCilium(?:LoadBalancer|L2|BGP)|kube-?vip|\b(?:cidr|range)-global\b|svccontroller\./
 
 /** Loads files, directories and `-`. Throws a usage error if a relevant document is malformed or still a template. */
-export async function readFiles(paths: readonly string[], namespace: string | null): Promise<ImportInput> {
+export async function readFiles(paths: readonly string[], namespace: string): Promise<ImportInput> {
   const otherObjects = { isRelevantKind: isImportedKind, textPattern: RELEVANT_TEXT_PATTERN }
-  const loaded = await loadManifests(paths, { namespace, otherObjects })
-  const merged = mergeManifestFiles(loaded.files)
+  const merged = mergeManifestFiles(await loadManifests(paths, { namespace, otherObjects }))
   const problem = merged.problems.find(isFatal)
   if (problem) throw createUsageError(formatInputProblem(problem))
   const objects = merged.entries.flatMap(({ object }) => object ?? [])
   const serviceGenerators = merged.embeddedAnnotations.map(({ ref, locate }) =>
     ref.name ? `${ref.kind} ${ref.namespace}/${ref.name}` : (locate('').file ?? ''),
   )
-  return { objects, serviceGenerators, namespace: loaded.namespace, locate: (found) => merged.locate(found) }
+  return { objects, serviceGenerators, namespace, locate: (found) => merged.locate(found) }
 }
 
 function isFatal({ severity, code, object: { kind } }: Problem): boolean {
