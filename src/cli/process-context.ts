@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs a CLI command with the terminal, signals and kubeconfig of this process. */
 import type { Command } from 'commander'
+import { quoteShellArgument } from '../diagnostics/suggested-object-edit.ts'
 import { systemClock } from '../lib/clock.ts'
 import { OperationalError } from '../lib/errors.ts'
 import { ignoreStdioWriteErrors } from '../lib/terminal-escape.ts'
@@ -33,7 +34,7 @@ export async function runWithProcessContext(
       return cluster
     },
     formatCommand: (...args) =>
-      [programName, ...[...args, ...formatConnectionFlags(options, args)].map(quoteForShell)].join(' '),
+      [programName, ...[...args, ...formatConnectionFlags(options, args)].map(quoteShellArgument)].join(' '),
   }
   try {
     process.exitCode = await run(context)
@@ -45,11 +46,6 @@ export async function runWithProcessContext(
     io.stopProgress()
     for (const { api } of clusters) api.close()
   }
-}
-
-/** Quotes an argument for a POSIX shell if it contains special characters. */
-export function quoteForShell(arg: string): string {
-  return /^[\w./:@,=-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", "'\\''")}'`
 }
 
 /** Returns the unquoted flags that select the same cluster, user and installation, except those that `args` has. */

@@ -10,7 +10,7 @@ import { once } from 'node:events'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { before, type TestContext, test } from 'node:test'
-import { quoteForShell } from '../../src/cli/process-context.ts'
+import { quoteShellArgument } from '../../src/diagnostics/suggested-object-edit.ts'
 import { CHART_DIRECTORY, ensureHelmBinary } from '../../tools/generate/render-chart.ts'
 import { runKubectl, waitForKubeProxy, waitForRespondingNode } from '../framework/cluster/e2e-fixture.ts'
 import { pollUntil, waitUntil } from '../framework/netns/poll.ts'
@@ -109,7 +109,7 @@ function startRevert({ logLevel = 'info', flags = [], answer }: RevertRun = {}) 
     ...flags,
   ]
   const command = answer
-    ? ['script', '-qec', `stty cols 200; ${plain.map(quoteForShell).join(' ')}`, '/dev/null']
+    ? ['script', '-qec', `stty cols 200; ${plain.map(quoteShellArgument).join(' ')}`, '/dev/null']
     : plain
   const [program = '', ...args] = buildAdminCommand(fixture, HELM, command)
   const child = spawn(program, args, { detached: true })

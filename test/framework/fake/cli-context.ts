@@ -14,8 +14,8 @@ import { describeError } from '../../../src/cli/cluster/describe-error.ts'
 import { CONTROLLER_LEASE } from '../../../src/cli/cluster/installation.ts'
 import type { CommandContext, CommandIo } from '../../../src/cli/command-context.ts'
 import { EXIT_CODE } from '../../../src/cli/exit-codes-and-output.ts'
-import { quoteForShell } from '../../../src/cli/process-context.ts'
 import { createTerminalLayout } from '../../../src/cli/terminal.ts'
+import { quoteShellArgument } from '../../../src/diagnostics/suggested-object-edit.ts'
 import { LEASES } from '../../../src/kube/api-resources.ts'
 import { OperationalError } from '../../../src/lib/errors.ts'
 import { escapeForTerminal } from '../../../src/lib/terminal-escape.ts'
@@ -125,7 +125,7 @@ export class FakeCommandContext implements CommandContext {
   readonly trapInterrupts = (): AbortSignal => this.#interrupted.signal
 
   readonly formatCommand = (...args: readonly string[]): string =>
-    ['kubectl metallb', ...args.map(quoteForShell)].join(' ')
+    ['kubectl metallb', ...args.map(quoteShellArgument)].join(' ')
 
   /** Acts like Ctrl-C. Call it from `clock.after` or `api.onWrite` to interrupt a running command. */
   interrupt(): void {

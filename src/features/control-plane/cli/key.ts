@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { CommandIo } from '../../../cli/command-context.ts'
 import { EXIT_CODE } from '../../../cli/exit-codes-and-output.ts'
-import { quoteForShell } from '../../../cli/process-context.ts'
+import { quoteShellArgument } from '../../../diagnostics/suggested-object-edit.ts'
 import { getErrorCode, OperationalError } from '../../../lib/errors.ts'
 import { MIN_CONTROL_PLANE_KEY_BYTES } from '../../../model/node/control-plane.ts'
 
@@ -15,7 +15,7 @@ const KEY_BYTES = 32
 export function runKey(io: CommandIo, directory: string): number {
   const path = join(directory, 'secretkey')
   const { isNew, key, mode } = ensureKeyFile(directory, path)
-  const quoted = quoteForShell(path)
+  const quoted = quoteShellArgument(path)
   if (Buffer.byteLength(key) < MIN_CONTROL_PLANE_KEY_BYTES) {
     io.warn(
       `error: ${path} has fewer than ${MIN_CONTROL_PLANE_KEY_BYTES} bytes; copy it again from another ` +

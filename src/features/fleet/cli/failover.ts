@@ -10,7 +10,8 @@ import type { DryRunMode } from '../../../cli/commands/define-command.ts'
 import { EXIT_CODE } from '../../../cli/exit-codes-and-output.ts'
 import { parseNamespacedName } from '../../../cli/object-arguments.ts'
 import { pollUntil } from '../../../cli/poll.ts'
-import { formatConnectionFlags, quoteForShell } from '../../../cli/process-context.ts'
+import { formatConnectionFlags } from '../../../cli/process-context.ts'
+import { quoteShellArgument } from '../../../diagnostics/suggested-object-edit.ts'
 import { patchObject } from '../../../kube/objects.ts'
 import { sleep } from '../../../lib/clock.ts'
 import { type FailoverTarget, readFailoverTarget, type Workload } from './failover-target.ts'
@@ -241,5 +242,5 @@ function formatRestoreCommand({ cluster, options }: FailoverRun, workload: Workl
   const { metallbNamespace: _, ...connection } = options
   const flags = formatConnectionFlags({ ...connection, context: cluster.contextName }, [])
   const args = ['scale', '--namespace', workload.namespace, formatWorkload(workload), `--replicas=${workload.replicas}`]
-  return ['kubectl', ...flags, ...args].map(quoteForShell).join(' ')
+  return ['kubectl', ...flags, ...args].map(quoteShellArgument).join(' ')
 }

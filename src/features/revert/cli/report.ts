@@ -2,7 +2,7 @@
 /** Words the plan of a revert, the state in which it stopped, and its leftovers. */
 
 import type { ConnectionOptions } from '../../../cli/cluster/cluster.ts'
-import { quoteForShell } from '../../../cli/process-context.ts'
+import { quoteShellArgument } from '../../../diagnostics/suggested-object-edit.ts'
 import { formatList } from '../../../model/message-format.ts'
 import type { NodeBaseline } from './checkpoint.ts'
 import type { Leftover } from './leftovers.ts'
@@ -113,7 +113,7 @@ export function formatKubectl(
     ...Object.entries({ kubeconfig, context, as }).flatMap(([name, value]) => (value ? `--${name}=${value}` : [])),
     ...asGroup.map((group) => `--as-group=${group}`),
   ]
-  return ['kubectl', ...flags, ...args].map(quoteForShell).join(' ')
+  return ['kubectl', ...flags, ...args].map(quoteShellArgument).join(' ')
 }
 
 /** Lists leftovers with their kubectl commands. */
