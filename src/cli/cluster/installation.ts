@@ -12,7 +12,6 @@ import { ignoreForbidden } from './permissions.ts'
 import { describeRevertInProgress } from './revert-state.ts'
 
 export const CONTROLLER_LEASE = 'metallb-controller'
-export const FLEET_CONTROLLER_LEASE = 'metallb-fleet'
 
 /** The holder of a Lease. `isActive` is false if it has stopped renewing. */
 export type Leader = Readonly<{ identity: string; pod: string; renewedAtMs: number; isActive: boolean }>

@@ -2,17 +2,12 @@
 /** Reads the report of a cluster's leading fleet controller, and decides whether it is current. */
 
 import type { Cluster } from '../../../cli/cluster/cluster.ts'
-import {
-  describeMissingLeader,
-  FLEET_CONTROLLER_LEASE,
-  getClusterTimeMs,
-  readLeader,
-} from '../../../cli/cluster/installation.ts'
+import { describeMissingLeader, getClusterTimeMs, readLeader } from '../../../cli/cluster/installation.ts'
 import { CONFIG_MAPS } from '../../../kube/api-resources.ts'
 import { getObject } from '../../../kube/objects.ts'
 import type { Clock } from '../../../lib/clock.ts'
 import { formatApproximateAge } from '../../../lib/time-format.ts'
-import { FLEET_REPORT_CONFIG_MAP } from '../../../model/fleet/fleet-objects.ts'
+import { FLEET_CONTROLLER_LEASE, FLEET_REPORT_CONFIG_MAP } from '../../../model/fleet/fleet-objects.ts'
 import { FLEET_REPORT_HEARTBEAT_MS, type FleetReport, parseFleetReport } from '../policy/fleet-report.ts'
 import type { FleetStatusResponse } from '../policy/status-response.ts'
 

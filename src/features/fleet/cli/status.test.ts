@@ -11,8 +11,8 @@ import {
   putFleetReport,
   TERMINAL_INJECTION,
 } from '../../../../test/framework/fake/cli-fleet.ts'
-import { FLEET_CONTROLLER_LEASE } from '../../../cli/cluster/installation.ts'
 import { GLOBAL_SERVICES } from '../../../kube/api-resources.ts'
+import { FLEET_CONTROLLER_LEASE } from '../../../model/fleet/fleet-objects.ts'
 import { parseIp } from '../../../net/ip.ts'
 import type { FleetReportContent } from '../policy/fleet-report.ts'
 import { runFleetDns } from './print-dns-delegation.ts'
