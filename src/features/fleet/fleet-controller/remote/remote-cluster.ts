@@ -20,6 +20,7 @@ import { type KubeObject, type ObjectWatchEvent } from '../../../../lib/kube-obj
 import type { Log } from '../../../../lib/log.ts'
 import { VERSION } from '../../../../lib/version.ts'
 import { MULTI_CLUSTER_POOL_ANNOTATION } from '../../../../model/fleet/fleet-annotations.ts'
+import { FLEET_CONTROLLER_LEASE } from '../../../../model/fleet/fleet-objects.ts'
 import type {
   GlobalServiceSpec,
   GlobalServiceStatus,
@@ -52,7 +53,6 @@ import {
 import type { MemberProblem } from '../../policy/member-problems.ts'
 import { computeSpecFingerprints, type SpecFingerprints } from '../../policy/spec-fingerprint.ts'
 
-export const FLEET_LEADER_ELECTION_LEASE_NAME = 'metallb-fleet'
 const INTERVAL_MS = 1000
 const TIMEOUT_MS = 1000
 /**
@@ -316,7 +316,7 @@ export class RemoteCluster {
   }
 
   async #readLease(): Promise<RemoteLeaderLeaseReadResult> {
-    const target = { namespace: this.#options.namespace, name: FLEET_LEADER_ELECTION_LEASE_NAME }
+    const target = { namespace: this.#options.namespace, name: FLEET_CONTROLLER_LEASE }
     const { signal } = this.#closing
     try {
       const lease: unknown = await getRequiredObject(this.#api, LEASES, { ...target, timeoutMs: TIMEOUT_MS, signal })
