@@ -5,7 +5,7 @@ import { type BgpRoute, mergeRoutes } from '../../bgp/route.ts'
 import { SharerIndex } from '../../ipam/sharer-index.ts'
 import { compareStrings } from '../../lib/compare.ts'
 import { isAnnouncedWithoutEndpoints } from '../../model/service/compatibility.ts'
-import { type Endpoint, parseEndpointSlice } from '../../model/service/endpoint-slice.ts'
+import { assumeEndpointsOn, type Endpoint, parseEndpointSlice } from '../../model/service/endpoint-slice.ts'
 import { formatCidr } from '../../net/prefix.ts'
 import { type BgpPlan, planBgp } from '../../plan/bgp.ts'
 import { groupEquivalentBgpNodes } from '../../plan/equivalent-bgp-nodes.ts'
@@ -146,9 +146,7 @@ export class AnnouncementSimulator {
     const service = assigned.announced ?? assigned.service
     const isKnown = this.hasEndpointFacts(assigned)
     // A reason that remains with an endpoint on every node does not depend on the absent EndpointSlices.
-    const endpoints = isKnown
-      ? this.#getEndpoints(assigned)
-      : [...clusterState.model.nodes.keys()].map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
+    const endpoints = isKnown ? this.#getEndpoints(assigned) : assumeEndpointsOn(clusterState.model.nodes.keys())
     const status =
       checkServiceHasAdvertisement(service, clusterState) ?? checkAnyNodeAnnounces(service, endpoints, clusterState)
     if (!status) return isKnown ? null : 'EndpointSlices'

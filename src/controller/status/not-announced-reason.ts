@@ -11,6 +11,7 @@ import type { ConfigStore } from '../../daemon/config-store.ts'
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { KubeApi } from '../../kube/api.ts'
+import { assumeEndpointsOn } from '../../model/service/endpoint-slice.ts'
 import type { Service } from '../../model/service/service.ts'
 import {
   buildNoSpeakerStatus,
@@ -53,47 +54,55 @@ export async function findNotAnnouncedReason(
   service: Service,
   deps: DiagnosisDeps,
 ): Promise<NotAnnouncedStatus | null> {
-  const { speakers, podSecurityCheck, sessions, clusterState } = deps
-  const unadvertised = checkServiceHasAdvertisement(service, clusterState)
+  const unadvertised = checkServiceHasAdvertisement(service, deps.clusterState)
   if (unadvertised?.reason === 'advertisedExternally') return unadvertised
-  // Ignore reports from speakers that no longer run and so cannot retract them. With no speaker Pods at all, speakers
-  // may run outside Kubernetes.
-  const findReported = (running: ReadonlySet<string>) =>
-    deps.getReportedReason((node) => running.size === 0 || running.has(node))
-  const reported =
-    findReported(await speakers.listRunning(MAX_SPEAKER_LIST_AGE_MS)) ?? findReported(await speakers.listRunning())
-  if (reported && !unadvertised) return reported
-  const creationFailure = await podSecurityCheck.getCreationFailure()
-  if (creationFailure) return { reason: creationFailure.reason, message: creationFailure.message }
-  if (unadvertised) return appendRemediation(unadvertised)
-  const speakerNodes = new Set([...(await speakers.listRunning()), ...sessions.all.map(({ node }) => node)])
+  if (unadvertised) return (await checkSpeakerPodCreation(deps)) ?? appendRemediation(unadvertised)
+  return (
+    (await findReportedReason(deps)) ??
+    (await checkSpeakerPodCreation(deps)) ??
+    (await checkLiveSpeakers(service, deps))
+  )
+}
+
+/** Returns the reason that a running speaker reports. One that has stopped cannot retract its report. */
+async function findReportedReason({ speakers, getReportedReason }: DiagnosisDeps): Promise<NotAnnouncedStatus | null> {
+  // With no speaker Pods at all, the speakers may run outside Kubernetes.
+  const findAmong = (running: ReadonlySet<string>) =>
+    getReportedReason((node) => running.size === 0 || running.has(node))
+  // The cached list may lack a new speaker.
+  return findAmong(await speakers.listRunning(MAX_SPEAKER_LIST_AGE_MS)) ?? findAmong(await speakers.listRunning())
+}
+
+/** Returns a reason if Kubernetes refuses to create the speaker Pods. */
+async function checkSpeakerPodCreation({ podSecurityCheck }: DiagnosisDeps): Promise<NotAnnouncedStatus | null> {
+  const failure = await podSecurityCheck.getCreationFailure()
+  return failure ? { reason: failure.reason, message: failure.message } : null
+}
+
+/** Returns a reason if no speaker is live, or if the BGP sessions of the live ones are down. */
+async function checkLiveSpeakers(service: Service, deps: DiagnosisDeps): Promise<NotAnnouncedStatus | null> {
+  const { speakers, sessions, clusterState } = deps
+  const running = new Set([...(await speakers.listRunning()), ...sessions.all.map(({ node }) => node)])
+  const reachable = clusterState.speakers
   // If all nodes appear unreachable, the problem is in the control plane.
-  const live = {
-    ...clusterState,
-    speakers: clusterState.speakers.size === 0 ? speakerNodes : clusterState.speakers.intersection(speakerNodes),
-  }
-  if (live.speakers.size === 0) return buildNoSpeakerStatus(service, [...clusterState.model.nodes.keys()])
-  const noSession = await checkBgpSessions(service, { ...deps, clusterState: live })
+  const live = reachable.size === 0 ? running : reachable.intersection(running)
+  if (live.size === 0) return buildNoSpeakerStatus(service, [...clusterState.model.nodes.keys()])
+  const noSession = await checkBgpSessions(service, { ...deps, clusterState: { ...clusterState, speakers: live } })
   return noSession ? appendRemediation(noSession) : null
 }
 
-/**
- * Returns a reason if the Service is not announced because BGP sessions are down, or null. Fetches endpoints only when
- * they matter, because the API server scans all EndpointSlices to find those of one Service.
- */
+/** Returns a reason if the Service is not announced because BGP sessions are down. */
 async function checkBgpSessions(
   service: Service,
   { api, sessions, clusterState }: DiagnosisDeps,
 ): Promise<NotAnnouncedStatus | null> {
   if (sessions.all.length === 0) return null
-  const down = { ...clusterState, sessionsDown: sessions.all }
-  const everywhere = [...clusterState.speakers].map((nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
-  const regardlessOfEndpoints = checkSessionsEstablished(service, everywhere, down)
-  const isLocal = service.externalTrafficPolicy === 'Local' && sessions.hasOnlyInactiveStatuses
-  return (
-    regardlessOfEndpoints ??
-    (isLocal ? checkSessionsEstablished(service, await fetchServiceEndpoints(api, service), down) : null)
-  )
+  const state = { ...clusterState, sessionsDown: sessions.all }
+  const withAnyEndpoints = checkSessionsEstablished(service, assumeEndpointsOn(clusterState.speakers), state)
+  if (withAnyEndpoints) return withAnyEndpoints
+  // The real endpoints are fetched only if they matter, because the API server scans all EndpointSlices for them.
+  if (service.externalTrafficPolicy !== 'Local' || !sessions.hasOnlyInactiveStatuses) return null
+  return checkSessionsEstablished(service, await fetchServiceEndpoints(api, service), state)
 }
 
 /**

@@ -47,3 +47,8 @@ function parseEndpoint(value: unknown, object: KubeObject): Endpoint | null {
     ? { nodeName, canServe, addresses, ...(isTerminating && { isTerminating }) }
     : null
 }
+
+/** Returns one ready endpoint on each node, as a substitute for the real endpoints of a Service. */
+export function assumeEndpointsOn(nodes: Iterable<string>): readonly Endpoint[] {
+  return Array.from(nodes, (nodeName) => ({ nodeName, canServe: true, addresses: 1 }))
+}
