@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Selector } from '../../../model/label-selector.ts'
 import type { AdvertisedServices } from './cilium-l2.ts'
-import type { PoolDraft } from './pool-draft.ts'
 import { formatSelectors } from './selectors.ts'
 import type { SourceField } from './source-field.ts'
 import { listPoolNames, type Translation } from './translation.ts'
@@ -25,11 +24,10 @@ export type AdvertisementDraft = AdvertisedServices &
  */
 export function addBgpAdvertisements(translation: Translation, drafts: readonly AdvertisementDraft[]): void {
   for (const draft of drafts) {
-    const { name, source, pools, labels, peers, localPref: _, ...attributes } = draft
+    const { name, source, labels, peers, pools: _pools, localPref: _localPref, ...attributes } = draft
     const parts = peers.flatMap((peer) => {
-      const resolve = (pool?: PoolDraft) => resolveLocalPref(translation, draft, listOverlapping(drafts, peer, pool))
-      const groups = pools.length === 0 ? new Map([[resolve(), []]]) : Map.groupBy(pools, (pool) => resolve(pool))
-      return Array.from(groups, ([localPref, group]) => ({ peer, localPref, ipAddressPools: listPoolNames(group) }))
+      const ofPeer = drafts.filter((other) => other.peers.includes(peer))
+      return splitByLocalPref(translation, draft, ofPeer).map((part) => ({ ...part, peer }))
     })
     for (const group of Map.groupBy(parts, (part) => JSON.stringify([part.localPref, part.ipAddressPools])).values()) {
       translation.add('BGPAdvertisement', name, source, {
@@ -43,10 +41,18 @@ export function addBgpAdvertisements(translation: Translation, drafts: readonly 
   }
 }
 
-function listOverlapping(drafts: readonly AdvertisementDraft[], peer: string, pool?: PoolDraft) {
-  return drafts.filter(({ peers, pools }) => peers.includes(peer) && (!pool || pools.includes(pool)))
+/** Groups the pools of a draft by the localPref that they get among the `drafts` of one peer. */
+function splitByLocalPref(translation: Translation, draft: AdvertisementDraft, drafts: readonly AdvertisementDraft[]) {
+  if (draft.pools.length === 0)
+    return [{ localPref: resolveLocalPref(translation, draft, drafts), ipAddressPools: undefined }]
+  const groups = Map.groupBy(draft.pools, (pool) => {
+    const candidates = drafts.filter(({ pools }) => pools.includes(pool))
+    return resolveLocalPref(translation, draft, candidates)
+  })
+  return Array.from(groups, ([localPref, pools]) => ({ localPref, ipAddressPools: listPoolNames(pools) }))
 }
 
+/** Returns the highest localPref of the candidates that overlap a draft, and reports if that changes its routes. */
 function resolveLocalPref(
   translation: Translation,
   draft: AdvertisementDraft,

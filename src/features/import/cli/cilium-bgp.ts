@@ -6,7 +6,7 @@ import { findWidestPrefixLength } from '../../../net/prefix.ts'
 import { type AdvertisementDraft, addBgpAdvertisements } from './cilium-bgp-advertisements.ts'
 import { type AdvertisedServices, type Announcer, dropExternalIps, translateServiceSelector } from './cilium-l2.ts'
 import { formatSelectors, readSelector, readStrings } from './selectors.ts'
-import { MAX_UINT32, type SourceField } from './source-field.ts'
+import { MAX_UINT8, MAX_UINT16, MAX_UINT32, type SourceField } from './source-field.ts'
 import type { Translation } from './translation.ts'
 
 const POD_ROUTES_MESSAGE =
@@ -17,6 +17,8 @@ const BGP_PORT = 179
 /** Cilium's defaults. */
 const DEFAULT_HOLD_SECONDS = 90
 const DEFAULT_BFD = { intervalMs: 100, multiplier: 3 }
+/** The shortest hold time other than 0 (RFC 4271 §4.2). */
+const MIN_HOLD_SECONDS = 3
 /** The Restart Time has 12 bits (RFC 4724 §3). */
 const MAX_RESTART_SECONDS = 4095
 
@@ -93,19 +95,29 @@ function translateVirtualRouter(translation: Translation, router: SourceField, n
     const session = { router, peer, address, nodes, config: peer, timers: peer, port, multihopTtl }
     const name = addPeer(translation, { ...session, name: `${policy}-${formatIp(address)}` })
     for (const attributes of peer.get('advertisedPathAttributes').getItems()) {
-      if (attributes.get('selectorType').getString() !== 'CiliumLoadBalancerIPPool') {
-        translation.drop(attributes, POD_ROUTES_MESSAGE)
-        continue
-      }
-      const selector = readSelector(attributes.get('selector'))
-      const pools = selected?.pools.filter(({ source }) => matchesSelector(selector, source.object.metadata.labels))
-      if (selected && pools?.length) {
-        drafts.push({ ...selected, ...readAttributes(attributes), name, source: attributes, pools, peers: [name] })
-      } else translation.drop(attributes, 'selects no advertised pool of the input')
+      const draft = readPathAttributes(translation, attributes, selected)
+      if (draft) drafts.push({ ...draft, name, peers: [name] })
     }
     return name
   })
   if (selected) addBgpAdvertisements(translation, [{ ...selected, name: policy, source: router, peers }, ...drafts])
+}
+
+/** Reads an entry of a neighbor's advertisedPathAttributes, which applies to some of the `advertised` pools. */
+function readPathAttributes(
+  translation: Translation,
+  attributes: SourceField,
+  advertised: AdvertisedServices | null,
+): Omit<AdvertisementDraft, 'name' | 'peers'> | null {
+  if (attributes.get('selectorType').getString() !== 'CiliumLoadBalancerIPPool') {
+    translation.drop(attributes, POD_ROUTES_MESSAGE)
+    return null
+  }
+  const selector = readSelector(attributes.get('selector'))
+  const pools = advertised?.pools.filter(({ source }) => matchesSelector(selector, source.object.metadata.labels))
+  if (advertised && pools?.length) return { ...advertised, ...readAttributes(attributes), source: attributes, pools }
+  translation.drop(attributes, 'selects no advertised pool of the input')
+  return null
 }
 
 /** Returns what a session announces. Without `families`, it carries both address families. */
@@ -122,34 +134,56 @@ function buildAnnouncer(
 
 function translateClusterConfigs(translation: Translation): void {
   const configs = translation.list('CiliumBGPPeerConfig')
-  const sessions = translation.list('CiliumBGPClusterConfig').flatMap((root) => {
-    const spec = root.get('spec')
-    const nodes = readSelector(spec.get('nodeSelector'))
-    const routers = spec.get('bgpInstances').getItems()
-    const found = routers.flatMap((router) => {
-      router.get('name') // Marks the name as read: it has no effect that could be lost.
-      const peers = router.get('peers').getItems()
-      return peers.flatMap((peer) => translateInstancePeer(translation, { router, peer, nodes }, configs) ?? [])
-    })
-    translation.dropUnread(spec)
-    return found
-  })
-  const drafts = translation.list('CiliumBGPAdvertisement').flatMap((root) => {
-    const isSelected = (family: SourceField) => selectsAdvertisement(family, root)
-    const users = sessions.filter(({ families }) => families.some(isSelected))
-    if (users.some(({ families }) => !families.every(isSelected)))
-      translation.drop(root.get('metadata', 'labels'), 'selected for only one address family, but now applies to both')
-    if (users.length === 0) translation.drop(root.get('spec'), 'no peer of the input selects it, so it is left out')
-    const entries = users.length === 0 ? [] : root.get('spec', 'advertisements').getItems()
-    const found = entries.flatMap((entry) => readAdvertisement(translation, entry, users) ?? [])
-    translation.dropUnread(root.get('spec'))
-    return found
-  })
+  const peers = translation
+    .list('CiliumBGPClusterConfig')
+    .flatMap((root) => addClusterPeers(translation, root, configs))
+  const drafts = translation
+    .list('CiliumBGPAdvertisement')
+    .flatMap((root) => readAdvertisements(translation, root, peers))
   addBgpAdvertisements(translation, drafts)
   for (const root of configs) {
-    if (sessions.some(({ config }) => config.object === root.object)) translation.dropUnread(root.get('spec'))
+    if (peers.some(({ config }) => config.object === root.object)) translation.dropUnread(root.get('spec'))
     else translation.drop(root.get('spec'), 'no peer of the input refers to it, so it is left out')
   }
+}
+
+/** Adds the BGPPeers of a CiliumBGPClusterConfig. `configs` are the CiliumBGPPeerConfigs. */
+function addClusterPeers(
+  translation: Translation,
+  root: SourceField,
+  configs: readonly SourceField[],
+): readonly TranslatedPeer[] {
+  const spec = root.get('spec')
+  const nodes = readSelector(spec.get('nodeSelector'))
+  const routers = spec.get('bgpInstances').getItems()
+  const added = routers.flatMap((router) => {
+    router.get('name') // Marks the name as read: it has no effect that could be lost.
+    const peers = router.get('peers').getItems()
+    return peers.flatMap((peer) => translateInstancePeer(translation, { router, peer, nodes }, configs) ?? [])
+  })
+  translation.dropUnread(spec)
+  return added
+}
+
+/** Reads the entries of a CiliumBGPAdvertisement for the peers that select it. */
+function readAdvertisements(
+  translation: Translation,
+  root: SourceField,
+  peers: readonly TranslatedPeer[],
+): readonly AdvertisementDraft[] {
+  const spec = root.get('spec')
+  const isSelected = (family: SourceField) => selectsAdvertisement(family, root)
+  const users = peers.filter(({ families }) => families.some(isSelected))
+  if (users.length === 0) {
+    translation.drop(spec, 'no peer of the input selects it, so it is left out')
+    return []
+  }
+  if (users.some(({ families }) => !families.every(isSelected)))
+    translation.drop(root.get('metadata', 'labels'), 'selected for only one address family, but now applies to both')
+  const entries = spec.get('advertisements').getItems()
+  const drafts = entries.flatMap((entry) => readAdvertisement(translation, entry, users) ?? [])
+  translation.dropUnread(spec)
+  return drafts
 }
 
 function selectsAdvertisement(family: SourceField, { object }: SourceField): boolean {
@@ -221,10 +255,8 @@ function addPeer(translation: Translation, session: Session): string {
   const peerASN = peer.get('peerASN').getInteger(0, MAX_UINT32, 0)
   if (peerASN === 0)
     translation.review(peer.get('peerASN'), 'accepts any AS, and became dynamicASN: external; use internal for iBGP')
-  const isMultihop = multihopTtl.getInteger(1, 255, 1) > 1 && peerASN !== myASN
+  const isMultihop = multihopTtl.getInteger(1, MAX_UINT8, 1) > 1 && peerASN !== myASN
   if (isMultihop) translation.review(multihopTtl, 'became ebgpMultiHop: true, which does not limit the number of hops')
-  const [hold, keepalive] = [timers.get('holdTimeSeconds'), timers.get('keepAliveTimeSeconds')]
-  const holdSeconds = hold.getInteger(3, 65_535, DEFAULT_HOLD_SECONDS)
   const restart = config.get('gracefulRestart')
   const restartTime = readSeconds(restart.get('restartTimeSeconds'), MAX_RESTART_SECONDS)
   const secret = config.get('authSecretRef')
@@ -233,17 +265,26 @@ function addPeer(translation: Translation, session: Session): string {
     myASN,
     ...(peerASN === 0 ? { dynamicASN: 'external' } : { peerASN }),
     peerAddress: formatIp(address),
-    peerPort: port.getInteger(1, 65_535, BGP_PORT) === BGP_PORT ? undefined : port.value,
+    peerPort: port.getInteger(1, MAX_UINT16, BGP_PORT) === BGP_PORT ? undefined : port.value,
     ebgpMultiHop: isMultihop || undefined,
-    holdTime: hold.isSet || keepalive.isSet ? `${holdSeconds}s` : undefined,
-    keepaliveTime: readSeconds(keepalive, holdSeconds),
-    connectTime: readSeconds(timers.get('connectRetryTimeSeconds'), 65_535),
+    ...readTimers(timers),
     gracefulRestart: restart.get('enabled').getBoolean() ? { enabled: true, restartTime } : undefined,
     passwordSecret: secret.getString() ? translation.referToPasswordSecret(secret, secret.getString()) : undefined,
     bfdProfile: addBfdProfile(translation, config.get('bfd')),
     dualStackAddressFamily: needsOtherFamily(translation, session) || undefined,
     nodeSelectors: formatSelectors(session.nodes),
   })
+}
+
+function readTimers(timers: SourceField) {
+  const hold = timers.get('holdTimeSeconds')
+  const keepalive = timers.get('keepAliveTimeSeconds')
+  const holdSeconds = hold.getInteger(MIN_HOLD_SECONDS, MAX_UINT16, DEFAULT_HOLD_SECONDS)
+  return {
+    holdTime: hold.isSet || keepalive.isSet ? `${holdSeconds}s` : undefined,
+    keepaliveTime: readSeconds(keepalive, holdSeconds),
+    connectTime: readSeconds(timers.get('connectRetryTimeSeconds'), MAX_UINT16),
+  }
 }
 
 function readSeconds(field: SourceField, max: number): string | undefined {
@@ -254,7 +295,7 @@ function addBfdProfile(translation: Translation, bfd: SourceField): string | und
   const spec = {
     transmitInterval: bfd.get('transmitIntervalMilliseconds').getInteger(1, MAX_UINT32, DEFAULT_BFD.intervalMs),
     receiveInterval: bfd.get('receiveIntervalMilliseconds').getInteger(1, MAX_UINT32, DEFAULT_BFD.intervalMs),
-    detectMultiplier: bfd.get('detectionMultiplier').getInteger(1, 255, DEFAULT_BFD.multiplier),
+    detectMultiplier: bfd.get('detectionMultiplier').getInteger(1, MAX_UINT8, DEFAULT_BFD.multiplier),
   }
   if (!bfd.get('enabled').getBoolean()) return undefined
   return translation.add('BFDProfile', bfd.object.metadata.name, bfd, spec)

@@ -15,6 +15,10 @@ import {
 } from './translation.ts'
 
 const CLASSES = { layer2: 'io.cilium/l2-announcer', bgp: 'io.cilium/bgp-control-plane' }
+const EXTERNAL_IPS_MESSAGE =
+  'spec.externalIPs of Services are not announced; a LoadBalancer Service can use them with allowExternalIPs of a pool'
+/** Matches the regular expressions that match every interface, such as `.*` and `^.+$`. */
+const MATCH_ALL_PATTERN = /^\^?(?:\.[*+]\$?)?$/
 
 /** Some nodes, and the interfaces or peers on which Cilium announces from them. */
 export type Announcer = Pick<OldAnnouncement, 'nodes' | 'listTargets'>
@@ -73,7 +77,7 @@ export function translateCiliumL2Policies(translation: Translation): void {
     if (!announcesLoadBalancerIps)
       translation.review(spec.get('loadBalancerIPs'), 'is not true, so there is no L2Advertisement for this policy')
     const patterns = readStrings(spec.get('interfaces'))
-    const isUnlimited = patterns.length === 0 || patterns.some((pattern) => /^\^?(?:\.[*+]\$?)?$/.test(pattern))
+    const isUnlimited = patterns.length === 0 || patterns.some((pattern) => MATCH_ALL_PATTERN.test(pattern))
     const interfaces = isUnlimited ? undefined : translateInterfaces(translation, spec.get('interfaces'))
     const announcers = [{ nodes, listTargets: () => (isUnlimited ? [ALL_INTERFACES] : (interfaces ?? patterns)) }]
     const announcement = { protocol: 'layer2', announcers, announcesLoadBalancerIps, announcesExternalIps } as const
@@ -97,29 +101,36 @@ export function dropExternalIps(translation: Translation, field: SourceField): v
     translation.drop(field, EXTERNAL_IPS_MESSAGE)
 }
 
-const EXTERNAL_IPS_MESSAGE =
-  'spec.externalIPs of Services are not announced; a LoadBalancer Service can use them with allowExternalIPs of a pool'
-
 /** Returns the interface names that Cilium's regular expressions stand for, or undefined for all interfaces. */
 function translateInterfaces(translation: Translation, field: SourceField): readonly string[] | undefined {
   const names = new Set<string>()
   for (const pattern of readStrings(field)) {
-    const alternatives = /^\^\((.*)\)\$$/.exec(pattern)?.[1]?.split('|')
-    const literals = (alternatives ?? [pattern.replaceAll(/^\^|\$$/g, '')]).map((text) => text.replaceAll('\\.', '.'))
-    const isAnchored = pattern.startsWith('^') && pattern.endsWith('$')
-    // Without anchors, `enp` and `enp1` are prefixes. Taken for names, they would stop all announcements.
-    const isName = (text: string): boolean =>
-      isInterfaceName(text) && !/\.(?!\d)/.test(text) && (isAnchored || (/\d$/.test(text) && !/^enp\d+$/.test(text)))
-    if (!literals.every(isName)) {
+    const literals = parseInterfaceNames(pattern)
+    if (!literals) {
       translation.drop(
         field,
         `${quoteUserString(pattern)} is a regular expression, and an L2Advertisement needs names, so it uses all interfaces; list them in its spec.interfaces`,
       )
       return undefined
     }
-    if (!isAnchored)
+    if (!isAnchored(pattern))
       translation.review(field, `${quoteUserString(pattern)} is taken as a whole name; Cilium also matched longer ones`)
     for (const name of literals) names.add(name)
   }
   return [...names]
+}
+
+/** Returns the names in a regular expression such as `eth0`, `^eth0\.10$` or `^(eth0|eth1)$`, or null for any other. */
+function parseInterfaceNames(pattern: string): readonly string[] | null {
+  const alternatives = /^\^\((.*)\)\$$/.exec(pattern)?.[1]?.split('|') ?? [pattern.replaceAll(/^\^|\$$/g, '')]
+  const names = alternatives.map((text) => text.replaceAll('\\.', '.'))
+  // A dot is a wildcard unless a VLAN ID follows it.
+  if (names.some((name) => !isInterfaceName(name) || /\.(?!\d)/.test(name))) return null
+  // Without anchors, `enp` and `enp1` are prefixes. Taken for names, they would stop all announcements.
+  const hasPrefix = names.some((name) => !/\d$/.test(name) || /^enp\d+$/.test(name))
+  return hasPrefix && !isAnchored(pattern) ? null : names
+}
+
+function isAnchored(pattern: string): boolean {
+  return pattern.startsWith('^') && pattern.endsWith('$')
 }

@@ -50,7 +50,22 @@ function readPool(translation: Translation, root: SourceField): PoolDraft {
   const isDisabled = spec.get('disabled').getBoolean()
   if (isDisabled)
     translation.review(spec.get('disabled'), 'became autoAssign: false; a Service can still request an address')
-  const field = spec.get('serviceSelector')
+  const { autoAssign, ...selection } = translatePoolSelector(translation, spec.get('serviceSelector'))
+  return {
+    name: root.object.metadata.name,
+    source: spec,
+    ranges: normalizeRanges(ranges),
+    avoidBuggyIPs,
+    autoAssign: autoAssign && !isDisabled,
+    ...selection,
+  }
+}
+
+/** Translates the serviceSelector of a pool. One that has no equivalent turns `autoAssign` off. */
+function translatePoolSelector(
+  translation: Translation,
+  field: SourceField,
+): Pick<PoolDraft, 'autoAssign' | 'namespaces' | 'selectors'> {
   const selector = readServiceSelector(field)
   const listed = selector.namespace.find(({ operator }) => operator === 'In')
   const namespaces = listed?.values.filter((name) => selector.allowsNamespace(name))
@@ -65,11 +80,7 @@ function readPool(translation: Translation, root: SourceField): PoolDraft {
   }
   const byName = selector.namespace.map((requirement) => ({ ...requirement, key: 'kubernetes.io/metadata.name' }))
   return {
-    name: root.object.metadata.name,
-    source: spec,
-    ranges: normalizeRanges(ranges),
-    avoidBuggyIPs,
-    autoAssign: !isDisabled && !selectsNothing && !selector.selectsName,
+    autoAssign: !selectsNothing && !selector.selectsName,
     namespaces: selectsNothing ? undefined : namespaces,
     selectors: {
       namespaceSelectors: listed || selectsNothing ? undefined : formatSelectors({ requirements: byName }),

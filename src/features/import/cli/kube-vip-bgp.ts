@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Translates kube-vip's BGP variables. They contain passwords, so no message shows a part of their values. */
 import { formatIp, type IpFamily, parseIp } from '../../../net/ip.ts'
-import { formatWorkloadNodes, type KubeVipWorkload } from './kube-vip-workloads.ts'
+import { formatWorkloadNodes, type KubeVipWorkload, parseGoBoolean } from './kube-vip-workloads.ts'
 import type { PoolDraft } from './pool-draft.ts'
-import { MAX_UINT32, type SourceField } from './source-field.ts'
+import { MAX_UINT16, MAX_UINT32, type SourceField } from './source-field.ts'
 import { isInterfaceName, listPoolNames, type Translation } from './translation.ts'
 
 /** The AS that kube-vip uses for itself and for bgp_peeraddress unless another is set. */
 const DEFAULT_ASN = 65_000
-const MAX_UINT16 = 65_535
 
 type Peer = Readonly<{
   source: SourceField
@@ -19,45 +18,57 @@ type Peer = Readonly<{
   port?: number | undefined
 }>
 
-/** Adds the BGPPeers of the workloads, and a BGPAdvertisement for each set of pools. Static Pods with equal sessions share a BGPPeer. */
+/** Says which pools a workload announces. An idle one has none, and must get no advertisement. */
+export type WorkloadPools = Readonly<{
+  listPools: (workload: KubeVipWorkload) => readonly PoolDraft[]
+  isIdle: (workload: KubeVipWorkload) => boolean
+}>
+
+/** The use of the BGPPeer named `peer` by one workload. */
+type PeerUse = Readonly<{ workload: KubeVipWorkload; source: SourceField; peer: string }>
+
+/** Adds the BGPPeers of the workloads, and a BGPAdvertisement for each set of pools. */
 export function translateKubeVipBgp(
   translation: Translation,
   workloads: readonly KubeVipWorkload[],
-  {
-    listPools,
-    isIdle,
-  }: Readonly<{
-    listPools(workload: KubeVipWorkload): readonly PoolDraft[]
-    isIdle(workload: KubeVipWorkload): boolean
-  }>,
+  { listPools, isIdle }: WorkloadPools,
 ): void {
   const families = new Set(workloads.flatMap(listPools).flatMap(({ ranges }) => ranges.map(({ family }) => family)))
-  const sessions = workloads.flatMap((workload) => readSessions(translation, workload, families))
-  const groups = Map.groupBy(sessions, ({ spec, hasPassword }) => JSON.stringify([spec, hasPassword]))
-  const named = [...groups.values()].flatMap((group) =>
-    group.slice(0, 1).flatMap(({ name, source, spec, hasPassword }) => {
-      const secretName = `${name.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-')}-password`
-      const users = group.map(({ workload }) => workload)
-      const peer = translation.add('BGPPeer', name, source, {
-        ...spec,
-        passwordSecret: hasPassword ? translation.referToPasswordSecret(source, secretName) : undefined,
-        nodeSelectors: formatWorkloadNodes(translation, users),
-      })
-      return users.map((workload) => ({ workload, source, peer, pools: listPoolNames(listPools(workload)) }))
-    }),
-  )
-  const byPools = Map.groupBy(named, ({ pools }) => pools?.join())
+  const uses = addPeers(translation, workloads, families)
+  const byPools = Map.groupBy(uses, ({ workload }) => listPoolNames(listPools(workload))?.join())
   for (const group of byPools.values()) {
     const [first] = group
     if (!first || isIdle(first.workload)) continue
     const users = group.map(({ workload }) => workload)
     translation.add('BGPAdvertisement', 'kube-vip', first.source, {
-      ipAddressPools: first.pools,
+      ipAddressPools: listPoolNames(listPools(first.workload)),
       peers: [...new Set(group.map(({ peer }) => peer))],
       // A BGPPeer may also select the nodes of another class.
       nodeSelectors: byPools.size > 1 ? formatWorkloadNodes(translation, users) : undefined,
     })
   }
+}
+
+/** Adds one BGPPeer for equal sessions, such as those of the static Pods on several nodes. */
+function addPeers(
+  translation: Translation,
+  workloads: readonly KubeVipWorkload[],
+  families: ReadonlySet<IpFamily>,
+): readonly PeerUse[] {
+  const sessions = workloads.flatMap((workload) => readSessions(translation, workload, families))
+  const groups = Map.groupBy(sessions, ({ spec, hasPassword }) => JSON.stringify([spec, hasPassword]))
+  return [...groups.values()].flatMap((group) => {
+    if (!group[0]) return []
+    const { name, source, spec, hasPassword } = group[0]
+    const secretName = `${name.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-')}-password`
+    const users = group.map(({ workload }) => workload)
+    const peer = translation.add('BGPPeer', name, source, {
+      ...spec,
+      passwordSecret: hasPassword ? translation.referToPasswordSecret(source, secretName) : undefined,
+      nodeSelectors: formatWorkloadNodes(translation, users),
+    })
+    return users.map((workload) => ({ workload, source, peer }))
+  })
 }
 
 /** Returns the BGPPeer spec for each peer of a workload. `families` are those of the announced addresses. */
@@ -85,6 +96,7 @@ function readSessions(translation: Translation, workload: KubeVipWorkload, famil
   })
 }
 
+/** Parses a field, or `text` if that is a part of it, as a number from 1 to `max`. Returns undefined if it is empty. */
 function readNumber(field: SourceField | undefined, max: number, text = field?.getString() ?? ''): number | undefined {
   if (text === '') return undefined
   const isValid = /^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= max
@@ -114,7 +126,8 @@ function parsePeer(translation: Translation, source: SourceField, text: string):
   const [multihop = '', ...legacyOptions] = multihopText.split('/')
   const address = parseIp(bracketed ?? plain ?? '')
   const hasEndpoint = device === undefined ? address !== undefined && asnText !== '' : isInterfaceName(device)
-  if (!hasEndpoint || !/^(?:1|t|true|0|f|false|)$/i.test(multihop))
+  const isMultihop = parseGoBoolean(multihop)
+  if (!hasEndpoint || isMultihop === undefined)
     source.fail('bgp_peers: expected ADDRESS:AS[:PASSWORD[:MULTIHOP[:PORT]]] for each peer, separated by commas')
   const [port = '', ...portOptions] = portText.split('/')
   if ([...options, ...legacyOptions, ...portOptions].some(Boolean))
@@ -124,7 +137,7 @@ function parsePeer(translation: Translation, source: SourceField, text: string):
     endpoint: address ? { peerAddress: formatIp(address) } : { interface: device ?? '' },
     asn: readNumber(source, MAX_UINT32, asnText) ?? 0,
     hasPassword: password !== '',
-    isMultihop: /^[1t]/i.test(multihop),
+    isMultihop,
     port: readNumber(source, MAX_UINT16, port),
   }
 }

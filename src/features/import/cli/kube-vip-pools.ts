@@ -46,23 +46,34 @@ export function translateKubeVipConfigMap(
     } else if (key === 'search-order') {
       if (field.getString() === 'desc') translation.drop(field, 'addresses are allocated in ascending order')
     } else if (type) {
-      const preferred = [`cidr-${scope}`, 'cidr-global'].find((other) => type === 'range' && data.get(other).isSet)
-      if (preferred)
-        translation.review(field, `the cloud provider prefers ${preferred}, so this pool has autoAssign: false`)
-      const ranges = readRanges(field, { isCidr: type === 'cidr', skipsEnds })
-      pools.push({
-        name: `kube-vip-${scope}${preferred === `cidr-${scope}` ? '-range' : ''}`,
-        source: field,
-        ranges,
-        autoAssign: preferred === undefined,
-        // The cloud provider never chooses an address that ends in .0 or .255.
-        avoidBuggyIPs: ranges.some(hasAvoidedAddress),
-        namespaces: scope === GLOBAL_SCOPE ? undefined : [scope],
-      })
+      pools.push(readPool(translation, data, { type, scope, skipsEnds }))
     } else if (key !== 'skip-end-ips-in-cidr') translation.drop(field, 'this key is not translated')
   }
-  for (const pool of pools.toSorted((a, b) => getRank(a) - getRank(b))) addWithoutOverlap(translation, pool)
+  for (const pool of pools.toSorted(compareClaims)) addWithoutOverlap(translation, pool)
   return interfaces
+}
+
+/** Reads the key `TYPE-SCOPE` of the ConfigMap, where the type is `cidr` or `range`, and the scope a namespace or `global`. */
+function readPool(
+  translation: Translation,
+  data: SourceField,
+  { type, scope, skipsEnds }: Readonly<{ type: string; scope: string; skipsEnds: boolean }>,
+): PoolDraft {
+  const field = data.get(`${type}-${scope}`)
+  const isCidr = type === 'cidr'
+  const preferred = isCidr ? undefined : [`cidr-${scope}`, 'cidr-global'].find((key) => data.get(key).isSet)
+  if (preferred)
+    translation.review(field, `the cloud provider prefers ${preferred}, so this pool has autoAssign: false`)
+  const ranges = readRanges(field, { isCidr, skipsEnds })
+  return {
+    name: `kube-vip-${scope}${preferred === `cidr-${scope}` ? '-range' : ''}`,
+    source: field,
+    ranges,
+    autoAssign: preferred === undefined,
+    // The cloud provider never chooses an address that ends in .0 or .255.
+    avoidBuggyIPs: ranges.some(hasAvoidedAddress),
+    namespaces: scope === GLOBAL_SCOPE ? undefined : [scope],
+  }
 }
 
 function readRanges(
@@ -119,17 +130,27 @@ export function deriveStaticPools(
     if (taken) translation.changeReasons.set(service.key, `${taken} ${users.get(taken)}; request another address`)
     return !taken && !usesDhcp && !addresses.some((ip) => otherPools.some((pool) => containsIp(pool, ip)))
   })
-  if (isPerClass) return deriveClassPools(translation, candidates, own)
+  if (isPerClass) deriveClassPools(translation, candidates, own)
+  else deriveSharedPool(translation, candidates, own)
+}
+
+/** Moves the addresses of the Services that none of kube-vip's `own` pools admits into one further pool. */
+function deriveSharedPool(
+  translation: Translation,
+  services: readonly SourceService[],
+  own: readonly PoolDraft[],
+): void {
   const pinned = new Set<SourceService>()
   // Taking an address out of a pool affects the other Services that share it, so this repeats until nothing changes.
-  for (let size = -1; size !== pinned.size; ) {
-    size = pinned.size
-    for (const one of candidates) {
+  let sizeBefore: number
+  do {
+    sizeBefore = pinned.size
+    for (const one of services) {
       if (one.addresses.length === 0 || pinned.has(one) || own.some((pool) => admitsService(pool, one))) continue
       pinned.add(one)
       for (const pool of own) removeRanges(pool, one.addresses.map(convertIpToRange))
     }
-  }
+  } while (pinned.size > sizeBefore)
   const [first] = pinned
   if (!first) return
   const ranges = normalizeRanges([...pinned].flatMap(({ addresses }) => addresses.map(convertIpToRange)))
@@ -167,14 +188,14 @@ function readPoolRanges({ spec }: KubeObject): Pick<PoolDraft, 'ranges'> {
   return { ranges: blocks.flatMap((block) => ('range' in block ? block.range : [])) }
 }
 
-/** Orders the pools by their claim to common addresses: a namespace's own pool comes before the global one. */
-function getRank({ autoAssign, namespaces }: PoolDraft): number {
-  return (autoAssign ? 0 : 2) + (namespaces ? 0 : 1)
+/** Orders the pools by their claim to common addresses: those with autoAssign first, and a namespace's before the global one. */
+function compareClaims(a: PoolDraft, b: PoolDraft): number {
+  return Number(!a.autoAssign) - Number(!b.autoAssign) || Number(!a.namespaces) - Number(!b.namespaces)
 }
 
 /** Returns whether an address ends in .0 or .255. */
 function isAvoided({ family, bits }: Ip): boolean {
-  return family === 'ipv4' && (bits + 1n) % 256n < 2n
+  return family === 'ipv4' && [0n, 255n].includes(bits & 255n)
 }
 
 /** Returns whether a range has an address that ends in .0 or .255. Its outer neighbors are then in different /24s. */

@@ -32,11 +32,16 @@ export function describeKubeVipSetting(name: string): string {
   return VARIABLE_MESSAGES.find(({ pattern }) => pattern.test(name))?.message ?? 'this setting is not translated'
 }
 
-/** Parses a flag of kube-vip, which accepts the spellings of Go's strconv.ParseBool. An absent one is false. */
+/** Parses the spellings of Go's strconv.ParseBool, and '' as false. Returns undefined for any other text. */
+export function parseGoBoolean(text: string): boolean | undefined {
+  if (/^(?:1|t|true)$/i.test(text)) return true
+  return /^(?:0|f|false|)$/i.test(text) ? false : undefined
+}
+
+/** Reads a boolean setting of kube-vip. An absent one is false. */
 export function readKubeVipFlag(field: SourceField | undefined): boolean {
-  const text = field?.getString() ?? ''
-  if (!/^(?:1|t|true|0|f|false|)$/i.test(text)) field?.reject(text, '"true" or "false"')
-  return /^[1t]/i.test(text)
+  if (!field) return false
+  return parseGoBoolean(field.getString()) ?? field.reject(field.getString(), '"true" or "false"')
 }
 
 /** Returns whether an object is a DaemonSet or a Pod that runs kube-vip. */

@@ -3,7 +3,7 @@
 import { KUBE_VIP_IGNORE_ANNOTATION } from '../../../model/service/compatibility.ts'
 import { NO_LB_CLASS, type Service } from '../../../model/service/service.ts'
 import { convertIpToRange } from '../../../net/prefix.ts'
-import { readPeers, translateKubeVipBgp } from './kube-vip-bgp.ts'
+import { readPeers, translateKubeVipBgp, type WorkloadPools } from './kube-vip-bgp.ts'
 import { deriveStaticPools, GLOBAL_SCOPE, isKubeVipConfigMap, translateKubeVipConfigMap } from './kube-vip-pools.ts'
 import { DEFAULT_CLASS, formatWorkloadNodes, type KubeVipWorkload, readKubeVipWorkloads } from './kube-vip-workloads.ts'
 import { isKubeVipPool, listUsers, type PoolDraft, removeRanges } from './pool-draft.ts'
@@ -44,17 +44,7 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
     )
   }
   const classes = readClasses(translation, serving)
-  const isAlone = translation.tools.has('kube-vip') && !translation.tools.has('cilium')
-  const inPools = new Set(
-    translation.pools.filter(isKubeVipPool).flatMap((pool) => listUsers(pool, translation.services)),
-  )
-  const services = translation.services.filter((one) => {
-    const { service, tool } = one
-    const isIgnored = service.type !== 'LoadBalancer' || service.annotations[KUBE_VIP_IGNORE_ANNOTATION] === 'true'
-    const isMarked =
-      tool === 'kube-vip' || (tool === null && (isAlone || inPools.has(one) || service.loadBalancerClass !== null))
-    return !isIgnored && isMarked && classes.has(service.loadBalancerClass ?? NO_LB_CLASS)
-  })
+  const services = listKubeVipServices(translation, classes)
   const vips = workloads.flatMap(({ controlPlaneVip }) => controlPlaneVip ?? [])
   for (const pool of translation.pools) {
     if (removeRanges(pool, vips.map(convertIpToRange)))
@@ -63,6 +53,20 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
   const isPerClass = serving.some((workload) => workload.readClasses().length < classes.size)
   deriveStaticPools(translation, services, { vips, isPerClass })
   return { workloads, interfaces, services, isPerClass }
+}
+
+/** Returns the Services of the given classes that kube-vip announces. */
+function listKubeVipServices(translation: Translation, classes: ReadonlySet<string>): readonly SourceService[] {
+  const { tools, pools, services } = translation
+  const isOnlyTool = tools.has('kube-vip') && !tools.has('cilium')
+  const inPools = new Set(pools.filter(isKubeVipPool).flatMap((pool) => listUsers(pool, services)))
+  return services.filter((one) => {
+    const { type, annotations, loadBalancerClass } = one.service
+    if (type !== 'LoadBalancer' || annotations[KUBE_VIP_IGNORE_ANNOTATION] === 'true') return false
+    if (!classes.has(loadBalancerClass ?? NO_LB_CLASS)) return false
+    if (one.tool !== null) return one.tool === 'kube-vip'
+    return isOnlyTool || inPools.has(one) || loadBalancerClass !== null
+  })
 }
 
 /** Returns the classes that kube-vip handles, and sets ours if the compatibility mode does not give the same. */
@@ -84,16 +88,7 @@ export function translateKubeVipAnnouncements(translation: Translation, setup: K
   const bgp = serving.filter((workload) => workload.isEnabled('bgp_enable'))
   const pool = translation.pools.find(isKubeVipPool)
   const pools = translation.pools.filter((one) => isKubeVipPool(one) || listUsers(one, setup.services).length > 0)
-  // The cloud provider's free addresses are for Services without a class.
-  const listPools = (workload: KubeVipWorkload) =>
-    pools.filter((one) => {
-      if (!setup.isPerClass) return true
-      const users = listUsers(one, setup.services)
-      return users.length > 0 ? listServed(workload, users).length > 0 : workload.readClasses().includes(NO_LB_CLASS)
-    })
-  // Without ipAddressPools, an advertisement would apply to the pools of Cilium and of other classes too.
-  const isIdle = (workload: KubeVipWorkload) =>
-    listPools(workload).length === 0 && (setup.isPerClass || translation.pools.length > 0)
+  const { listPools, isIdle } = matchPoolsToWorkloads(translation, setup, pools)
   if (pool && serving.length === 0 && translation.oldAnnouncements.length === 0) {
     translation.reviewInput('the input has no kube-vip DaemonSet or Pod with svc_enable, so ARP mode is assumed')
     recordAnnouncements(translation, setup)
@@ -119,6 +114,22 @@ export function translateKubeVipAnnouncements(translation: Translation, setup: K
   for (const workload of serving) workload.dropUnreadVariables()
   if (serving.length > 0 && arp.length === 0)
     for (const field of setup.interfaces.values()) translation.drop(field, 'only an L2Advertisement has interfaces')
+}
+
+function matchPoolsToWorkloads(
+  translation: Translation,
+  { services, isPerClass }: KubeVipSetup,
+  pools: readonly PoolDraft[],
+): WorkloadPools {
+  const isAnnouncedBy = (workload: KubeVipWorkload, pool: PoolDraft): boolean => {
+    const users = listUsers(pool, services)
+    // The cloud provider's free addresses are for Services without a class.
+    return users.length > 0 ? listServed(workload, users).length > 0 : workload.readClasses().includes(NO_LB_CLASS)
+  }
+  const listPools = (workload: KubeVipWorkload) => pools.filter((pool) => !isPerClass || isAnnouncedBy(workload, pool))
+  // Without ipAddressPools, an advertisement would apply to the pools of Cilium and of other classes too.
+  const needsPoolNames = isPerClass || translation.pools.length > 0
+  return { listPools, isIdle: (workload) => needsPoolNames && listPools(workload).length === 0 }
 }
 
 /** Returns the interface in a field, or '' if kube-vip chooses it. */

@@ -20,6 +20,8 @@ export type ImportInput = Readonly<{
 
 type Source = Readonly<{ object: KubeObject; input: ImportInput; readPaths: Set<string> }>
 
+export const MAX_UINT8 = 255
+export const MAX_UINT16 = 65_535
 export const MAX_UINT32 = 4_294_967_295
 
 /**
