@@ -4,6 +4,7 @@ import type { V1Pod } from '@kubernetes/client-node'
 import { type KubeApi, KubeError } from '../kube/api.ts'
 import { PODS } from '../kube/api-resources.ts'
 import { listObjects, streamPodLog } from '../kube/objects.ts'
+import { compareStrings } from '../lib/compare.ts'
 import type { Json } from '../lib/kube-json.ts'
 import { formatPluralizedCount } from '../lib/plural.ts'
 import { getNestedString, isRecord, tryParseJson } from '../lib/unstructured.ts'
@@ -52,7 +53,7 @@ export async function runLogs(context: CommandContext, args: readonly string[], 
     }
   }
   await Promise.all(Array.from({ length: MAX_CONCURRENT_LOGS }, readQueue))
-  const entries = logs.flat().toSorted((a, b) => Number(a.time > b.time) - Number(a.time < b.time))
+  const entries = logs.flat().toSorted((a, b) => compareStrings(a.time, b.time))
   for (const { time, text } of entries) io.print(`${time} ${text}`)
   if (entries.length > 0) return EXIT_CODE.ok
   const containers = formatPluralizedCount(logs.length, 'container')

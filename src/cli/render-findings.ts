@@ -78,9 +78,10 @@ export function renderTerminalFindings(
  * the errors and the other items, and get a headline of their own where they follow one.
  */
 function orderForDisplay(items: readonly TerminalFinding[]): readonly TerminalFinding[] {
-  const rank = ({ isError, headline }: TerminalFinding) => (isError ? 0 : 2) + (headline === '' ? 0 : 1)
   return items
-    .toSorted((a, b) => rank(a) - rank(b))
+    .toSorted(
+      (a, b) => Number(!a.isError) - Number(!b.isError) || Number(a.headline !== '') - Number(b.headline !== ''),
+    )
     .map((item, at, sorted) =>
       item.headline === '' && sorted[at - 1]?.headline ? { ...item, headline: 'other findings' } : item,
     )

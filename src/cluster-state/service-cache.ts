@@ -141,16 +141,14 @@ export class ServiceCache {
    * addresses.
    */
   #onUnparsable(object: KubeObject, key: string, problems: readonly Problem[]): ServiceCacheChange | null {
-    const cached = this.#entries.get(key)
-    const service = cached?.readable
-      ? null
-      : buildUnparsableServicePlaceholder(object, { compatibility: this.compatibility })
-    const change = service ? this.#storePlaceholder(object, service) : cached?.readable ? null : this.#remove(key)
+    const change = this.#entries.get(key)?.readable ? null : this.#storePlaceholder(object, key)
     this.#problems.set(key, problems)
     return change
   }
 
-  #storePlaceholder(object: KubeObject, service: Service): ServiceCacheChange {
+  #storePlaceholder(object: KubeObject, key: string): ServiceCacheChange | null {
+    const service = buildUnparsableServicePlaceholder(object, { compatibility: this.compatibility })
+    if (!service) return this.#remove(key)
     return isHandledLoadBalancerClass(this.#classes, service)
       ? this.#store(object, service, { readable: false })
       : this.#storeForeign(object, service)

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/** Decides on the leader which addresses of Services of other load balancer classes the speakers may announce. */
 
 import { isDeepStrictEqual } from 'node:util'
 import { ConfigMapPublisher } from '../daemon/configmap-publisher.ts'

@@ -253,15 +253,11 @@ export class ReservationReconciler {
     this.#timer?.cancel()
     this.#timerDeadlineMs = nextExpiryMs
     if (nextExpiryMs === Number.POSITIVE_INFINITY) return
-    this.#timer = clock.after(
-      Math.min(
-        Math.max(nextExpiryMs - clock.monotonicMs(), EXPIRY_CHECK_INTERVAL_MS.min),
-        EXPIRY_CHECK_INTERVAL_MS.max,
-      ),
-      () => {
-        this.#timerDeadlineMs = Number.POSITIVE_INFINITY
-        trigger()
-      },
-    )
+    const { min, max } = EXPIRY_CHECK_INTERVAL_MS
+    const delayMs = Math.min(Math.max(nextExpiryMs - clock.monotonicMs(), min), max)
+    this.#timer = clock.after(delayMs, () => {
+      this.#timerDeadlineMs = Number.POSITIVE_INFINITY
+      trigger()
+    })
   }
 }

@@ -87,45 +87,39 @@ export class ServiceReconciler {
   #isClosed = false
 
   constructor(options: ServiceReconcilerOptions) {
-    const { services, statuses, sink, log, clock, namespace, installation } = options
+    const { services, statuses, sink, log, clock, namespace, installation, findWriter } = options
     this.#options = options
     this.#log = new ServiceEventLogger(log, clock)
-    const shouldDefer = (service: Service) =>
-      this.#competingControllerGuard?.isYielded(service.key) ||
-      this.#missingPoolGrace?.shouldDefer(service) ||
-      this.#poolChangeGrace?.shouldDefer(service) ||
-      false
-    this.#allocator = new Allocator(services, shouldDefer)
+    this.#allocator = new Allocator(services, (service) => this.#shouldDefer(service))
     for (const { service } of services.foreign.values()) this.#allocator.onForeignService(service)
     this.#reservationReconciler = new ReservationReconciler(this.#allocator, options)
     const { table } = this.#allocator
+    const requeue = (key: string) => this.requeue(key)
     const requeueAll = (keys: Iterable<string>) => {
-      for (const key of keys) this.requeue(key)
+      for (const key of keys) requeue(key)
     }
     this.#missingPoolGrace = installation
       ? new MissingPoolGracePeriod({ table, installation, clock, log, requeue: requeueAll })
       : null
-    this.#poolChangeGrace = installation
-      ? new PoolChangeGracePeriod({ table, clock, requeue: (key) => this.requeue(key) })
-      : null
+    this.#poolChangeGrace = installation ? new PoolChangeGracePeriod({ table, clock, requeue }) : null
     this.#writer = new StatusWriteQueue(sink, log, clock)
     this.#statusWriter = new ServiceStatusWriter({
       services,
       writer: this.#writer,
       clock,
       isClosed: () => this.#isClosed,
-      requeue: (key) => this.requeue(key),
+      requeue,
       onWritten: (key) => this.#reservationReconciler.onServiceWritten(key),
     })
     const common = { statuses, writer: this.#writer, clock, namespace }
     const listDesired = () => [...buildPoolStatuses(table, statuses), ...options.listPeerStatuses()]
     this.#counterWriter = new PoolAndPeerStatusWriter({ ...common, listDesired })
-    const event = this.#writer.enqueueEvent.bind(this.#writer)
-    this.#configErrorEvents = new ConfigErrorEventRecorder({ clock, recordEvent: event, getUid: options.getUid })
+    const recordEvent = this.#writer.enqueueEvent.bind(this.#writer)
+    this.#configErrorEvents = new ConfigErrorEventRecorder({ clock, recordEvent, getUid: options.getUid })
     const writeCondition = (key: string, condition: ServiceCondition) => this.#writeYieldedCondition(key, condition)
-    const { findWriter } = options
-    const guardOptions = { clock, log, recordEvent: event, writeCondition, requeue: (key: string) => this.requeue(key) }
-    this.#competingControllerGuard = findWriter ? new CompetingControllerGuard({ ...guardOptions, findWriter }) : null
+    this.#competingControllerGuard = findWriter
+      ? new CompetingControllerGuard({ clock, log, recordEvent, writeCondition, requeue, findWriter })
+      : null
   }
 
   /** Returns the address counters of each pool. */
@@ -147,6 +141,15 @@ export class ServiceReconciler {
   /** Handles a change of an AddressReservation. */
   onReservationChange(change: ReservationChange): void {
     this.#reservationReconciler.onChange(change)
+  }
+
+  /** Returns whether a guard keeps the allocator from changing the Service for now. */
+  #shouldDefer(service: Service): boolean {
+    return Boolean(
+      this.#competingControllerGuard?.isYielded(service.key) ||
+        this.#missingPoolGrace?.shouldDefer(service) ||
+        this.#poolChangeGrace?.shouldDefer(service),
+    )
   }
 
   #onServiceRemoved(key: string, object: KubeObject): void {

@@ -108,13 +108,14 @@ export function checkUdpTargetPorts(
   pods: readonly PodSummary[],
 ): readonly UdpTargetPort[] {
   const ready = pods.filter(({ isReady }) => isReady)
+  if (ready.length === 0) return []
   const isUnused = ({ name, port }: ContainerPort) => !targets.includes(name) && !targets.includes(port)
   const isLacking = ({ ports, udpPorts }: PodSummary, target: number | string) =>
     typeof target === 'string'
       ? udpPorts?.every(({ name }) => name !== target)
       : udpPorts?.some(isUnused) && [...udpPorts, ...ports].every(({ port }) => port !== target)
   return targets
-    .slice(0, ready.length === 0 ? 0 : MAX_PORTS)
+    .slice(0, MAX_PORTS)
     .map((target) => ({ target, isUndeclared: ready.every((pod) => isLacking(pod, target)) }))
 }
 
@@ -265,10 +266,10 @@ export function explainBackendPods(
   const diagnosis = formatRemediation(diagnoseUnreadyPods(backends, nodes, namespace))
   const count = `${ready} of ${isComplete ? '' : 'the first '}${pods.length} ${ready === 1 ? 'is' : 'are'} ready`
   const limit = clusterFamilies.length > 1 ? ' (only its primary IP family is checked)' : ''
-  const portFacts = assessTargetPorts(backends).map(
-    ({ severity, ...fact }): ExplainFact =>
-      severity ? { ...fact, restates: 'targetPortClosed' } : fact.ok ? buildFact('ok', fact.text + limit) : fact,
-  )
+  const portFacts = assessTargetPorts(backends).map(({ severity, ...fact }): ExplainFact => {
+    if (severity) return { ...fact, restates: 'targetPortClosed' }
+    return fact.ok ? buildFact('ok', fact.text + limit) : fact
+  })
   const podFact: ExplainFact =
     diagnosis === ''
       ? buildFact(ready > 0 ? 'ok' : 'note', count)

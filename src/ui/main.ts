@@ -89,22 +89,25 @@ function draw(): void {
 function drawDetailPanel(currentStatus: StatusResponse, { kind, name }: UiSelection): void {
   requireElementById('answer-title').textContent =
     kind === '' ? 'Cluster' : `${kind === 'service' ? 'Service' : kind} ${name}`
-  const content = (): readonly DomChild[] => {
-    if (kind === '') return renderClusterPanel(pickClusterPanelData(currentStatus))
-    if (kind === 'range') return renderRangePanel(findServicesInRange(name, currentStatus.services))
-    if (currentExplanation?.kind === kind && currentExplanation.name === name)
-      return renderExplanationPanel(currentExplanation)
-    const row = currentStatus.services.find(({ service }) => kind === 'service' && service === name)
-    return [createMutedParagraph(snapshot ? row?.message || NOT_IN_SNAPSHOT : 'Loading…')]
+  const redraw = (data: unknown, render: () => readonly DomChild[]) =>
+    redrawIfChanged(requireElementById('answer-text'), [kind, name, data], render)
+  if (kind === '') {
+    const data = pickClusterPanelData(currentStatus)
+    redraw(data, () => renderClusterPanel(data))
+  } else if (kind === 'range') {
+    const rows = findServicesInRange(name, currentStatus.services)
+    redraw(rows, () => renderRangePanel(rows))
+  } else {
+    // Exclude the response's timestamp, so that a redraw does not disturb a user who is reading or selecting text.
+    redraw({ ...currentExplanation, at: '' }, () => renderObjectPanel(currentStatus, { kind, name }))
   }
-  // Exclude the response's timestamp, so that a redraw does not disturb a user who is reading or selecting text.
-  const data =
-    kind === ''
-      ? pickClusterPanelData(currentStatus)
-      : kind === 'range'
-        ? findServicesInRange(name, currentStatus.services)
-        : { ...currentExplanation, at: '' }
-  redrawIfChanged(requireElementById('answer-text'), [kind, name, data], content)
+}
+
+function renderObjectPanel({ services }: StatusResponse, { kind, name }: UiSelection): readonly DomChild[] {
+  if (currentExplanation?.kind === kind && currentExplanation.name === name)
+    return renderExplanationPanel(currentExplanation)
+  const row = services.find(({ service }) => kind === 'service' && service === name)
+  return [createMutedParagraph(snapshot ? row?.message || NOT_IN_SNAPSHOT : 'Loading…')]
 }
 
 function formatSummary(response: StatusResponse): string {

@@ -202,7 +202,8 @@ function findSecretsByContext(text: string): readonly SecretMatch[] {
 
 /** Replaces the matches. Overlapping ones are removed together, and get the replacement of the first and longest. */
 function replaceMatches(text: string, matches: readonly SecretMatch[]): string {
-  let [result, copied] = ['', 0]
+  let result = ''
+  let copied = 0
   for (const { start, end, getReplacement } of matches.toSorted((a, b) => a.start - b.start || b.end - a.end)) {
     if (start >= copied) result += text.slice(copied, start) + getReplacement()
     copied = Math.max(copied, end)

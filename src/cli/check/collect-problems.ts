@@ -15,6 +15,7 @@ import { findClusterNetworks } from '../../diagnostics/lint/pool-overlaps.ts'
 import { lintPools } from '../../diagnostics/lint/pools.ts'
 import { AllocationTable } from '../../ipam/allocation-table.ts'
 import { buildExcludedAddresses, listInfrastructureAddresses } from '../../ipam/infrastructure-addresses.ts'
+import { compareStrings } from '../../lib/compare.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { getObjectRefKey, type KubeObject, RESERVATION_KIND } from '../../lib/kube-object.ts'
 import type { ManifestObjects } from '../../manifests/merge-objects.ts'
@@ -74,24 +75,25 @@ export function collectProblems(
 ): readonly Problem[] {
   const objects = [...liveObjects, ...files.entries.flatMap(({ object }) => object ?? [])]
   const unusable = new Set([...findUnusableKinds(files), ...(options.unreadKinds ?? [])])
-  const draft = loadConfig(addNamespaceDefaults(objects), { namespace: options.namespace })
   const parsed = parseServices(objects, options)
   const features = evaluateFeatureManifests(CLI_FEATURES, objects)
   const isHandled = (service: Service) =>
     service.type === 'LoadBalancer' && isHandledLoadBalancerClass(options.classes, service)
-  const others = parsed.services.filter((service) => !isHandled(service))
+  // A Service that has an address comes first, so that a conflict is reported on the one that requests it.
   const services = parsed.services
     .filter(isHandled)
     .map(features.mutateService)
-    .toSorted((a, b) => Number(a.ingress.length === 0) - Number(b.ingress.length === 0) || (a.key < b.key ? -1 : 1))
-  const networks = [...options.networks, ...findClusterNetworks(objects)]
-  const allocations = new AllocationTable(draft.model.pools)
-  const assigned = services.map((service) => withKnownAddresses(service, allocations))
-  // A Service gets the address of a single server from a dedicated pool without requesting it.
-  const taken = listInfrastructureAddresses(buildExcludedAddresses(draft.model), assigned).filter(
-    ({ isShareable, isDedicated }) => !(isShareable && isDedicated && services.length > 0),
-  )
-  const given: LintContext = { draft, objects, services, others, networks, taken, invalidKinds: unusable }
+    .toSorted((a, b) => Number(a.ingress.length === 0) - Number(b.ingress.length === 0) || compareStrings(a.key, b.key))
+  const draft = loadConfig(addNamespaceDefaults(objects), { namespace: options.namespace })
+  const given: LintContext = {
+    draft,
+    objects,
+    services,
+    others: parsed.services.filter((service) => !isHandled(service)),
+    networks: [...options.networks, ...findClusterNetworks(objects)],
+    taken: listTakenAddresses(draft, services),
+    invalidKinds: unusable,
+  }
   const { guessed, ...resolved } = resolveIpFamilies(given, options.networks)
   const subject = { ...given, ...resolved }
   for (const fact of listMissingFacts(subject, guessed)) options.onMissingFact?.(fact)
@@ -110,6 +112,16 @@ export function collectProblems(
   const located = [...byObject.values()].flat().map((problem) => files.locate(problem))
   return deduplicate([...truncateSimilar(files.problems.map(escalateUnknownField)), ...located]).toSorted(
     compareByPosition,
+  )
+}
+
+/** Returns the addresses of nodes and other infrastructure that no pool should contain. */
+function listTakenAddresses({ model }: LintContext['draft'], services: readonly Service[]) {
+  const allocations = new AllocationTable(model.pools)
+  const assigned = services.map((service) => withKnownAddresses(service, allocations))
+  // A Service gets the address of a single server from a dedicated pool without requesting it.
+  return listInfrastructureAddresses(buildExcludedAddresses(model), assigned).filter(
+    ({ isShareable, isDedicated }) => !(isShareable && isDedicated && services.length > 0),
   )
 }
 
@@ -163,12 +175,8 @@ function escalateUnknownField(problem: Problem): Problem {
  * omitted.
  */
 function truncateSimilar(problems: readonly Problem[]): Problem[] {
-  return [
-    ...Map.groupBy(
-      problems,
-      (problem) => `${problem.code} ${getObjectRefKey(problem.object)} ${problem.file ?? ''}`,
-    ).values(),
-  ].flatMap((similar) => {
+  const groups = Map.groupBy(problems, ({ code, object, file = '' }) => `${code} ${getObjectRefKey(object)} ${file}`)
+  return [...groups.values()].flatMap((similar) => {
     const [first, ...others] = similar
     if (!first || similar.length <= MAX_PROBLEMS_PER_CODE) return similar
     const message = `${first.message} (and ${similar.length - MAX_PROBLEMS_PER_CODE} more similar problems in this ${first.object.kind === '' ? 'file' : 'object'})`

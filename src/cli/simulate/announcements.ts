@@ -161,20 +161,18 @@ export class AnnouncementSimulator {
   /** Returns the BGP plan of each node with a running speaker. Equivalent nodes share one plan. */
   #planBgpByNode(assigned: SimulatedService): ReadonlyMap<string, BgpPlan> {
     const plans = new Map<string, BgpPlan>()
-    if (!this.#state) return plans
+    const clusterState = this.#state
+    if (!clusterState) return plans
     const endpoints = this.#getEndpoints(assigned)
     const local = new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? []))
     const isLocal = assigned.service.externalTrafficPolicy === 'Local'
     const isShared = this.sharers.get(assigned.service.key) !== undefined
+    const planOn = (node: string) => planBgp(assigned.announced ?? assigned.service, endpoints, { clusterState, node })
     for (const group of this.#groups) {
-      let common: BgpPlan | null = null
+      let common: BgpPlan | undefined
       for (const node of group) {
         const hasOwnPlan = isShared || (isLocal && local.has(node))
-        const plan: BgpPlan =
-          (hasOwnPlan ? null : common) ??
-          planBgp(assigned.announced ?? assigned.service, endpoints, { clusterState: this.#state, node })
-        if (!hasOwnPlan) common = plan
-        plans.set(node, plan)
+        plans.set(node, hasOwnPlan ? planOn(node) : (common ??= planOn(node)))
       }
     }
     return plans

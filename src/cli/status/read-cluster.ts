@@ -159,24 +159,30 @@ export async function buildClusterStatus({ sources, controller }: ClusterReading
 /** Builds the `doctor` response, with additional checks for a missing leader and for unreadable inputs. */
 export async function buildClusterDoctorResponse({ sources, controller }: ClusterReading): Promise<DoctorResponse> {
   const response = await buildDoctorResponse(sources)
-  const added = controller.missingLeader === null ? [] : [NO_LEADER_FINDING]
   const { Lease, GlobalService, LastGoodConfig } = sources.view.unreadable ?? {}
-  const unread = Object.entries({ GlobalServices: GlobalService, 'Last valid configuration': LastGoodConfig }).flatMap(
-    ([subject, summary]): readonly DoctorCheckResult[] =>
-      summary === undefined
-        ? []
-        : [{ group: 'cluster', subject, result: 'unknown', summary, findings: [], notChecked: [] }],
-  )
-  if (added.length === 0 && Lease === undefined) return { ...response, checks: [...unread, ...response.checks] }
-  const check: DoctorCheckResult = {
+  const checks = [
+    ...listUnknownCheck('GlobalServices', GlobalService),
+    ...listUnknownCheck('Last valid configuration', LastGoodConfig),
+    ...response.checks,
+  ]
+  const subject = 'Leader election'
+  if (controller.missingLeader === null)
+    return { ...response, checks: [...listUnknownCheck(subject, Lease), ...checks] }
+  const failed: DoctorCheckResult = {
     group: 'cluster',
-    subject: 'Leader election',
-    result: added.length > 0 ? 'failed' : 'unknown',
+    subject,
+    result: 'failed',
     summary: Lease ?? 'no controller is the leader',
     notChecked: [],
-    findings: added.map(() => response.findings.length),
+    findings: [response.findings.length], // The index of the finding that is added.
   }
-  return { ...response, findings: [...response.findings, ...added], checks: [check, ...unread, ...response.checks] }
+  return { ...response, findings: [...response.findings, NO_LEADER_FINDING], checks: [failed, ...checks] }
+}
+
+/** Returns an unknown check if there is a reason why its input could not be read. */
+function listUnknownCheck(subject: string, reason: string | undefined): readonly DoctorCheckResult[] {
+  if (reason === undefined) return []
+  return [{ group: 'cluster', subject, result: 'unknown', summary: reason, findings: [], notChecked: [] }]
 }
 
 /** Says how old the results are that come from a published report. Returns null if none were used. */

@@ -25,7 +25,7 @@ import {
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { formatApproximateAge, formatTime } from '../../lib/time-format.ts'
-import { type CommandOutput } from '../exit-codes-and-output.ts'
+import type { CommandOutput } from '../exit-codes-and-output.ts'
 import { type TerminalFinding, toTerminalFinding } from '../render-findings.ts'
 import { renderSections, type StatusSection } from '../render-status-sections.ts'
 import { type TerminalLayout, wrapText } from '../terminal.ts'
@@ -160,12 +160,10 @@ function summarizeServices(response: StatusResponse): SectionSummary {
 /** Summarizes which clusters receive the traffic of each GlobalService. */
 function summarizeGlobalServices({ globalServices: rows }: StatusResponse): SectionSummary | null {
   if (!rows || rows.length === 0) return null
-  const lines = rows.slice(0, MAX_LISTED_ROWS).map(({ service, address, traffic, message }) => {
+  const rest = formatFirstRows(rows, ({ service, address, traffic, message }) => {
     const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
     return [`${service}${address === '' ? '' : ` ${address}`} ${servedBy}`, message].filter(Boolean).join(': ')
   })
-  const omitted = rows.length - MAX_LISTED_ROWS
-  const rest = omitted > 0 ? [...lines, `and ${omitted} more; use -o json to list all`] : lines
   return { title: 'CLUSTERS', summary: `share ${formatPluralizedCount(rows.length, 'Service')}`, rest }
 }
 
@@ -227,12 +225,17 @@ function summarizePools({ pools: rows, configured, unreadable }: StatusResponse)
 
 function summarizeReservations({ reservations: rows }: StatusResponse): SectionSummary | null {
   if (!rows) return null
-  const lines = rows
-    .slice(0, MAX_LISTED_ROWS)
-    .map(({ addresses, description }) => `${addresses.join(' ') || 'no address yet'} is ${description}`)
-  const omitted = rows.length - MAX_LISTED_ROWS
-  const rest = omitted > 0 ? [...lines, `and ${omitted} more; use -o json to list all`] : lines
+  const rest = formatFirstRows(
+    rows,
+    ({ addresses, description }) => `${addresses.join(' ') || 'no address yet'} is ${description}`,
+  )
   return { title: 'ADDRESSES', summary: `${rows.length} reserved or retained`, rest }
+}
+
+function formatFirstRows<Row>(rows: readonly Row[], format: (row: Row) => string): readonly string[] {
+  const lines = rows.slice(0, MAX_LISTED_ROWS).map(format)
+  const omitted = rows.length - lines.length
+  return omitted > 0 ? [...lines, `and ${omitted} more; use -o json to list all`] : lines
 }
 
 function renderPoolLines({ name, ipv4, ipv6 }: PoolStatusRow, width: number): readonly string[] {

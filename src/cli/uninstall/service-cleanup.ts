@@ -11,7 +11,8 @@ import { FLEET_ANNOTATIONS } from '../../model/fleet/fleet-annotations.ts'
 export type ServiceCleanup = Readonly<{ namespace: string; name: string; addresses: readonly string[]; patch: object }>
 
 /** The field managers of our controller and of MetalLB's, whose unchanged addresses ours adopts without a write. */
-const [OUR_MANAGER, METALLB_MANAGER] = ['metallb-controller', 'controller']
+const OUR_MANAGER = 'metallb-controller'
+const METALLB_MANAGER = 'controller'
 const POOL_ANNOTATIONS = [ALLOCATED_FROM_POOL_ANNOTATION, 'metallb.universe.tf/ip-allocated-from-pool']
 
 /**

@@ -5,7 +5,6 @@ import { STALE_CONFIG_CODE } from '../../daemon/config-problem-logger.ts'
 import { getLeaderPodName } from '../../daemon/self-pod.ts'
 import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
 import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
-import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { adoptFindingCode } from '../../diagnostics/finding.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
 import {
@@ -43,13 +42,13 @@ import { markUnannouncedAddress } from './unannounced-addresses.ts'
 
 /** Builds the overview. Each Service has the code of its own condition, and no root cause yet. */
 export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): ClusterOverview {
-  const { speakers, notRunningSpeakers: stalled, rollout, sessions, conflicts, states } = cluster
+  const { speakers, rollout, sessions, conflicts, states } = cluster
   const globalServices = hasSharedService(view) ? cluster.globalServices : []
   const { configuration } = view
   const announcers = view.listAnnouncers()
   // Without the Nodes, the reports of live speakers cannot be distinguished from those that dead speakers have left behind.
   const hasReports = findUnreadableReason(view, 'Node', 'ConfigurationState') === undefined
-  const nodeRows = buildNodeRows(view, { speakers, stalled, announcers })
+  const nodeRows = buildNodeRows(view, cluster, announcers)
   const nodes = addNodeMaintenance(nodeRows, { rollout, states: states ?? [], nowMs })
   const rows = markDeadSpeakerServicesNotAnnounced(buildServiceRows(view, announcers), nodes)
   const bgp = {
@@ -123,15 +122,8 @@ function listStaleConfigParts({ staleParts, problems }: ClusterView['configurati
 /** Builds a status row for every node, with those that cannot announce first. */
 function buildNodeRows(
   { configuration: { model } }: ClusterView,
-  {
-    speakers,
-    stalled,
-    announcers,
-  }: Readonly<{
-    speakers: RunningSpeakers | null
-    stalled: ReadonlyMap<string, string> | null
-    announcers: AnnouncersByService
-  }>,
+  { speakers, notRunningSpeakers }: StatusSources['cluster'],
+  announcers: AnnouncersByService,
 ): readonly NodeStatusRow[] {
   if (!model) return []
   const counts = Map.groupBy([...(announcers?.values() ?? [])].flat(), ({ node }) => node)
@@ -142,7 +134,7 @@ function buildNodeRows(
     const { name, isUnreachable, leaving, drain, networkUnavailable, addresses } = node
     const announcements = counts.get(name) ?? []
     const layer2 = announcements.filter(({ protocol }) => protocol === 'layer2').length
-    const pod = stalled?.get(name)
+    const pod = notRunningSpeakers?.get(name)
     const lastResort = findLastResortReason(name, clusterState)
     return {
       name,

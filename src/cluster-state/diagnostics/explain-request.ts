@@ -31,21 +31,18 @@ export function isRequestUnknown(service: Service, { unreadable }: ClusterView):
   return unreadable?.LoadBalancerClasses !== undefined && checkForeignAnnotations(service).some(({ mode }) => mode)
 }
 
-/** Builds the step that lists the fields and annotations with which a Service requests its addresses. */
-export function buildRequestStep(service: Service, view: ClusterView): ExplainStep {
-  const { model } = view.configuration
-  const hasUnknownRequest = isRequestUnknown(service, view)
-  const { loadBalancerClass, loadBalancerIp, externalIps } = service
+/** Lists the fields and annotations with which a Service requests its addresses, as `key: value`. */
+function listRequests(service: Service, findPool: Parameters<typeof resolveForeignRequest>[1]): readonly string[] {
+  const { loadBalancerIp, externalIps } = service
   const requested = (
     ['loadBalancerIPs', 'address-pool', 'allow-shared-ip', 'allow-different-backends'] as const
   ).flatMap((name) => {
     const value = getAnnotation(service, name)
     return value === undefined ? [] : `${ANNOTATION_PREFIX}${name}: ${value}`
   })
-  const findPool = model ? (ip: Ip) => model.poolIndex.find(ip) : undefined
   const foreign = resolveForeignRequest(service, findPool)
   const sharing = findCiliumSharing(service)
-  const all = [
+  return [
     ...requested,
     ...(foreign && foreign.type !== 'overridden' ? [`${foreign.key}: ${service.annotations[foreign.key]}`] : []),
     ...(sharing ? [`${sharing.key}: ${sharing.value}`] : []),
@@ -55,14 +52,23 @@ export function buildRequestStep(service: Service, view: ClusterView): ExplainSt
       key in service.annotations ? `${key}: ${service.annotations[key]}` : [],
     ),
   ]
+}
+
+/** Builds the step that says what a Service requests, and which of its annotations have no effect. */
+export function buildRequestStep(service: Service, view: ClusterView): ExplainStep {
+  const { model } = view.configuration
+  const { loadBalancerClass } = service
+  const hasUnknownRequest = isRequestUnknown(service, view)
+  const findPool = model ? (ip: Ip) => model.poolIndex.find(ip) : undefined
+  const requests = listRequests(service, findPool)
   const facts: ExplainFact[] = [
     buildFact(
       'ok',
       `this load balancer handles ${loadBalancerClass === null ? 'Services without a class' : `class ${loadBalancerClass}`}`,
     ),
-    ...(all.length === 0 && hasUnknownRequest
+    ...(requests.length === 0 && hasUnknownRequest
       ? []
-      : [buildFact('note', `the Service requests ${all.join(', ') || 'no particular pool or address'}`)]),
+      : [buildFact('note', `the Service requests ${requests.join(', ') || 'no particular pool or address'}`)]),
     ...(isAnnouncedWithoutEndpoints(service) ? [WITHOUT_ENDPOINTS_FACT] : []),
     ...findUnknownAnnotations(service, MAX_MISSPELLED_ANNOTATIONS).map(
       ({ message }): ExplainFact => ({
@@ -94,11 +100,6 @@ export function buildClustersStep(
 ): ExplainStep {
   const assignment = model && resolveAssignedAddresses(service, model)
   const route = assignment?.ok ? resolveFleetRoute(service, assignment) : parseFleetRouteRankAnnotation(service)
-  const localState = !route.announces
-    ? 'has withdrawn its routes'
-    : route.rank === null
-      ? 'announces according to its BGPAdvertisements'
-      : `announces with rank ${route.rank}; routers prefer the lowest`
   const { traffic = '', message = '' } = shared ?? {}
   const names = traffic === '' ? [] : traffic.split(',')
   const receivers = names.length === 0 ? 'no cluster' : `cluster${names.length === 1 ? '' : 's'} ${formatList(names)}`
@@ -112,9 +113,15 @@ export function buildClustersStep(
             `clients reach ${receivers}${message === '' ? '' : `: ${message}`}`,
           )
         : buildFact('note', 'the clusters that receive the traffic are not known here'),
-      buildFact('note', `this cluster ${localState}`),
+      buildFact('note', `this cluster ${describeFleetRoute(route)}`),
     ],
   }
+}
+
+function describeFleetRoute(route: ReturnType<typeof parseFleetRouteRankAnnotation>): string {
+  if (!route.announces) return 'has withdrawn its routes'
+  if (route.rank === null) return 'announces according to its BGPAdvertisements'
+  return `announces with rank ${route.rank}; routers prefer the lowest`
 }
 
 /**

@@ -26,6 +26,8 @@ import type { DryRunResult, ServiceDryRunner } from './service-dry-run.ts'
  * it.
  */
 const MAX_CHANGES = 3
+/** The results of a dry run, from worst to best. */
+const RANK = { noAddress: 0, notAnnounced: 1, healthy: 2 }
 
 type EvaluatedFix = Readonly<{ proposal: FixCandidate; outcome: DryRunResult }>
 
@@ -44,15 +46,15 @@ export async function findFix(
   const entry = services.get(key)
   let current = await dryRun.evaluate([])
   if (!entry || !current) return null
-  if (rankResult(current) === RANK_HEALTHY) {
+  if (rankResult(current) === RANK.healthy) {
     // The Service works, but a misspelled annotation may keep it from getting what was intended.
     for (const proposal of generateAnnotationTypoFixes(entry).filter((edit) => isPermitted(edit, configuration))) {
       const outcome = await dryRun.evaluate([proposal])
-      if (outcome && rankResult(outcome) === RANK_HEALTHY) return { edits: [proposal], outcome }
+      if (outcome && rankResult(outcome) === RANK.healthy) return { edits: [proposal], outcome }
     }
   }
   const chosen: FixCandidate[] = []
-  while (rankResult(current) < RANK_HEALTHY && chosen.length < MAX_CHANGES) {
+  while (rankResult(current) < RANK.healthy && chosen.length < MAX_CHANGES) {
     const found = await findBestNextFix({ configuration, entry, current, chosen, dryRun })
     if (!found) break
     chosen.push(found.proposal)
@@ -74,11 +76,9 @@ export function formatFix({ edits, outcome }: Fix, findings: readonly Finding[])
   return { message, fix: edits.map(formatKubectlCommand).join('\n'), addresses }
 }
 
-const RANK_HEALTHY = 2
-
-/** Ranks a dry run result: 0 for no address, 1 for an address that no node announces, 2 for healthy. */
 function rankResult({ service, announcer }: DryRunResult): number {
-  return service.ingress.length === 0 ? 0 : announcer === null ? 1 : RANK_HEALTHY
+  if (service.ingress.length === 0) return RANK.noAddress
+  return announcer === null ? RANK.notAnnounced : RANK.healthy
 }
 
 /**
@@ -117,7 +117,7 @@ async function findBestNextFix({
     const outcome = await dryRun.evaluate([...chosen, proposal])
     if (!outcome || rankResult(outcome) <= rankResult(current)) continue
     if (!keepsAddresses(current, outcome) || !staysInRequestedPool(current, outcome)) continue
-    if (rankResult(outcome) === RANK_HEALTHY) return { proposal, outcome }
+    if (rankResult(outcome) === RANK.healthy) return { proposal, outcome }
     partialFix ??= { proposal, outcome }
   }
   return partialFix

@@ -77,7 +77,7 @@ export function createBackendPodProber(api: KubeApi, clock: Clock): BackendPodPr
   }
   const fetchBackends = async (service: KubeObject) => {
     const { resourceVersion: version } = service.metadata
-    const found = await slots.run(() => readPods(service, { api, clock, slices: slicer }))
+    const found = await slots.run(() => readPods(service, { api, clock, slicer }))
     if (!found) return
     const udpPorts = checkUdpTargetPorts(listUdpTargets(service), found.pods)
     const ports = await probePodTargetPorts(service.spec, found.pods, clock.wallMs())
@@ -139,7 +139,7 @@ function listUdpTargets({ spec }: KubeObject): readonly (number | string)[] {
 
 async function readPods(
   { metadata, spec }: KubeObject,
-  { api, clock, slices: slicer }: Readonly<{ api: KubeApi; clock: Clock; slices: TimeSlicer }>,
+  { api, clock, slicer }: Readonly<{ api: KubeApi; clock: Clock; slicer: TimeSlicer }>,
 ) {
   const { selector } = v.parse(ServiceSpecFields, spec)
   const query = {
@@ -157,8 +157,8 @@ async function readPods(
   const timeout = new AbortController()
   const timer = clock.after(LIST_TIMEOUT_MS, () => timeout.abort())
   try {
-    const isAll = await listFirstPage({ ...source, signal: timeout.signal, query, transform: onPod }, MAX_PODS)
-    return { selector, pods, isComplete: isAll }
+    const isComplete = await listFirstPage({ ...source, signal: timeout.signal, query, transform: onPod }, MAX_PODS)
+    return { selector, pods, isComplete }
   } catch (error) {
     if (error instanceof OperationalError) return null
     throw error

@@ -20,6 +20,7 @@ import type { Clock } from '../../lib/clock.ts'
 import { issueCertificate } from '../../lib/issue-certificate.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
+import { toStringMap } from '../../lib/unstructured.ts'
 import { WorkQueue } from '../../lib/workqueue.ts'
 import {
   BGP_PEER_CRD_NAME,
@@ -232,13 +233,8 @@ export class CertRotator {
   }
 
   #readSecret(): StoredCertificate {
-    const secret = this.#objects.get(SECRETS.kind)
-    const data: unknown = secret?.data
-    if (typeof data !== 'object' || data === null) return EMPTY
-    const entries = CERTIFICATE_SECRET_KEYS.map((key): [string, string] => {
-      const value: unknown = Object.hasOwn(data, key) ? Reflect.get(data, key) : ''
-      return [key, typeof value === 'string' ? Buffer.from(value, 'base64').toString() : '']
-    })
+    const data = toStringMap(this.#objects.get(SECRETS.kind)?.data)
+    const entries = CERTIFICATE_SECRET_KEYS.map((key) => [key, Buffer.from(data[key] ?? '', 'base64').toString()])
     return { ...EMPTY, ...Object.fromEntries(entries) }
   }
 }
@@ -259,7 +255,9 @@ export async function renewCertificate(
   return { 'ca.crt': cert + buildCaBundle(stored, nowMs), 'ca.key': key, 'tls.crt': cert, 'tls.key': key }
 }
 
-const selectByName = (name: string) => `metadata.name=${name}`
+function selectByName(name: string): string {
+  return `metadata.name=${name}`
+}
 
 /** Reduces a CRD's spec to its conversion settings. Most of a CRD is its schema, which is not needed here. */
 function stripCrdSchema(object: KubeObject): KubeObject {

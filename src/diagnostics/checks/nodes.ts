@@ -80,11 +80,9 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
   const nodeObjects = new Map(objects.flatMap((one) => (one.kind === 'Node' ? [[one.metadata.name, one]] : [])))
   const forgotten = findForgottenDrains(snapshot)
   const findings = expectedNodes.flatMap((node) => {
-    const [finding, reminder] = [
-      checkNodeStatus(node, listTaints(nodeObjects.get(node.name))),
-      forgotten.get(node.name),
-    ]
-    return (finding?.code === 'nodeDrained' && reminder) || (finding ?? [])
+    const finding = checkNodeStatus(node, listTaints(nodeObjects.get(node.name)))
+    const reminder = finding?.code === 'nodeDrained' ? forgotten.get(node.name) : undefined
+    return reminder ?? finding ?? []
   })
   if (findings.length === 0 && nodes.some(({ speaker }) => speaker === null)) return reportUnreadable(overview, 'Pod')
   if (expectedNodes.length === 0) return { notApplicable: 'no node is known to need a speaker' }
