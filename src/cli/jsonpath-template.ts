@@ -31,7 +31,8 @@ function parseTemplate(template: string): readonly TemplateNode[] {
   const root: TemplateNode[] = []
   const open = [root]
   for (const [token, rawAction] of template.matchAll(TOKEN)) {
-    const [nodes = root, action] = [open.at(-1), rawAction?.trim()]
+    const nodes = open.at(-1) ?? root
+    const action = rawAction?.trim()
     if (token === '{') throw createTemplateError('a { is not closed')
     if (action === undefined) nodes.push({ text: token })
     else if (action.startsWith('"')) nodes.push({ text: parseLiteral(action) })
@@ -39,8 +40,9 @@ function parseTemplate(template: string): readonly TemplateNode[] {
       const body: TemplateNode[] = []
       nodes.push({ path: action.slice('range '.length).trim(), body })
       open.push(body)
-    } else if (action !== 'end') nodes.push({ path: action })
-    else if (open.pop() === root) throw createTemplateError('{end} has no {range}')
+    } else if (action === 'end') {
+      if (open.pop() === root) throw createTemplateError('{end} has no {range}')
+    } else nodes.push({ path: action })
   }
   if (open.length > 1) throw createTemplateError('{range} has no {end}')
   return root

@@ -18,7 +18,7 @@ import {
 } from '../ipam/service-status.ts'
 import type { Problem } from '../lib/config-problem.ts'
 import type { KubeObject, ObjectWatchEvent } from '../lib/kube-object.ts'
-import { type CompatibilityMode } from '../model/service/compatibility.ts'
+import type { CompatibilityMode } from '../model/service/compatibility.ts'
 import {
   type CompatibilityOptions,
   isHandledLoadBalancerClass,

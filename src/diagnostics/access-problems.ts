@@ -7,7 +7,7 @@
 import * as v from 'valibot'
 import { tryParseJson } from '../lib/unstructured.ts'
 
-import { type StatusField } from '../model/configuration-state.ts'
+import type { StatusField } from '../model/configuration-state.ts'
 import { boundedList, boundedText, type EntriesOf, Flag, orElse, parseWithFallbacks, RawText } from '../model/schema.ts'
 import { ACCESS_PROBLEM_CODES } from './catalogue.ts'
 import { createFinding, type Finding } from './finding.ts'

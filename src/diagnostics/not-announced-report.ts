@@ -6,7 +6,7 @@
 
 import * as v from 'valibot'
 import { groupNamesByValue, parseNameGroups, sanitizeStatusMessage } from '../lib/group-names-by-value.ts'
-import { type StatusField } from '../model/configuration-state.ts'
+import type { StatusField } from '../model/configuration-state.ts'
 import { boundedText, type EntriesOf, parseOrNull, RawList, RawText } from '../model/schema.ts'
 import type { SpeakerCachedService } from '../model/service/service.ts'
 import { isIntentionallyNotAnnounced, type NotAnnouncedStatus } from '../plan/not-announced-reason.ts'

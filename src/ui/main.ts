@@ -196,16 +196,11 @@ function onSelectionChange(): void {
     panel.scrollIntoView()
 }
 
-search.addEventListener('input', draw)
-window.addEventListener('hashchange', onSelectionChange)
-document.addEventListener('visibilitychange', () => void (document.hidden || refreshStatus()))
-void poll()
-
 /**
  * Renders the topology as three lists (routers, nodes, addresses) connected by lines. The lists convey the same
  * information to screen readers.
  */
-export function renderTopology({ routers, nodes, addresses, links }: Topology): readonly DomChild[] {
+function renderTopology({ routers, nodes, addresses, links }: Topology): readonly DomChild[] {
   if (nodes.length === 0) return [createMutedParagraph('No Nodes are known here.')]
   const rows = Math.max(routers.length, nodes.length, addresses.length)
   const renderEdges = (edges: readonly TopologyEdge[], left: number, right: number): DomChild => {
@@ -244,3 +239,8 @@ function renderColumn(title: string, vertices: readonly TopologyVertex[]): DomCh
   })
   return createElement('div', { class: 'column' }, createElement('h3', {}, title), createElement('ul', {}, ...items))
 }
+
+search.addEventListener('input', draw)
+window.addEventListener('hashchange', onSelectionChange)
+document.addEventListener('visibilitychange', () => void (document.hidden || refreshStatus()))
+void poll()

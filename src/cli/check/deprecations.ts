@@ -3,8 +3,7 @@
 
 import * as v from 'valibot'
 import { buildLintWarning, type LintContext, listMetallbObjects } from '../../diagnostics/lint/lint-context.ts'
-import type { Problem } from '../../lib/config-problem.ts'
-import { formatFieldPath } from '../../lib/config-problem.ts'
+import { formatFieldPath, type Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import { ServiceSpecFields, StringMap } from '../../model/object-schemas.ts'

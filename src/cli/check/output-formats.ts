@@ -63,9 +63,10 @@ function redactPasswords(line: string): string {
 
 function formatSummary(problems: readonly Problem[], objects: number): string {
   const { errors, warnings } = countBySeverity(problems)
-  const parts = [formatPluralizedCount(errors, 'error'), formatPluralizedCount(warnings, 'warning')].filter(
-    (part) => !part.startsWith('0 '),
-  )
+  const parts = [
+    ...(errors > 0 ? [formatPluralizedCount(errors, 'error')] : []),
+    ...(warnings > 0 ? [formatPluralizedCount(warnings, 'warning')] : []),
+  ]
   return `${parts.length === 0 ? 'no problems' : parts.join(' and ')} in ${formatPluralizedCount(objects, 'object')}`
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the objects of a cluster with which `check` compares manifests. It needs the viewer role and no Secrets. */
-import { type ControllerReport } from '../../cluster-state/controller-report.ts'
+import type { ControllerReport } from '../../cluster-state/controller-report.ts'
 import { ignoreNotFound } from '../../kube/api.ts'
 import {
   ADDRESS_RESERVATIONS,
@@ -17,7 +17,7 @@ import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { validateAgainstCrdSchema } from '../../manifests/validate-against-crd.ts'
-import { type CompatibilityMode } from '../../model/service/compatibility.ts'
+import type { CompatibilityMode } from '../../model/service/compatibility.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { ignoreForbidden } from '../cluster/permissions.ts'
 import { ReadFailures } from '../status/list-cluster-objects.ts'

@@ -5,8 +5,7 @@ import * as v from 'valibot'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { parseConfigurationState, type StatusField } from '../../model/configuration-state.ts'
 import { formatList, truncateName } from '../../model/message-format.ts'
-import type { EntriesOf } from '../../model/schema.ts'
-import { Flag, parseOrNull, RawText, Strings } from '../../model/schema.ts'
+import { type EntriesOf, Flag, parseOrNull, RawText, Strings } from '../../model/schema.ts'
 
 export const PROTOCOLS = ['layer2', 'bgp'] as const
 export type Protocol = (typeof PROTOCOLS)[number]

@@ -3,8 +3,13 @@
 
 import type { V1Node } from '@kubernetes/client-node'
 import { type L2BgpStatusObject, reportsAnnouncement } from '../../cluster-state/l2-bgp-status-object-index.ts'
-import type { ConfigurationStateObject } from '../../kube/api-resources.ts'
-import { CONFIGURATION_STATES, NODES, SERVICE_BGP_STATUSES, SERVICE_L2_STATUSES } from '../../kube/api-resources.ts'
+import {
+  CONFIGURATION_STATES,
+  type ConfigurationStateObject,
+  NODES,
+  SERVICE_BGP_STATUSES,
+  SERVICE_L2_STATUSES,
+} from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import type { Json } from '../../lib/kube-json.ts'

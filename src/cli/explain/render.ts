@@ -28,17 +28,11 @@ export function renderExplanation(
   const headline = `${kind} ${name}: ${sanitizeForTerminal(response.headline ?? summary)}${duration}`
   // The suggested fix replaces the commands of the errors, and the general advice for the code.
   const findings = response.findings.map((one) => (remediation && one.severity === 'error' ? { ...one, fix: '' } : one))
-  const title = isUnhealthy ? 'PROBLEMS' : 'NOTES'
+  const title = paint('title', isUnhealthy ? 'PROBLEMS' : 'NOTES')
+  const findingLines = renderTerminalFindings(findings.toSorted(compareFindings).map(toTerminalFinding), layout)
   const parts = [
     wrapText(headline, { width, indent: 0 }).map((line) => paint(isUnhealthy ? 'bad' : 'good', line)),
-    ...(findings.length === 0
-      ? []
-      : [
-          [
-            paint('title', title),
-            ...renderTerminalFindings(findings.toSorted(compareFindings).map(toTerminalFinding), layout),
-          ],
-        ]),
+    ...(findings.length === 0 ? [] : [[title, ...findingLines]]),
     ...(remediation ? [renderRemediation(remediation, layout)] : []),
     ...condenseSteps(response).map((step) => renderStep(step, layout)),
     ...(history.length === 0 ? [] : [renderHistory(response, layout)]),
@@ -86,10 +80,8 @@ export function renderErrorCodeDocs(
 /** Returns the items of a Markdown list, or the rows of a Markdown table without its header. */
 function parseMarkdownItems(text: string): readonly string[] {
   if (text.startsWith('-')) return text.split(/\n(?=- )/).map((item) => item.slice(2).replaceAll(/\n */g, ' '))
-  return text
-    .split('\n')
-    .slice(2)
-    .map((row) => row.slice(2, -2).replaceAll(' | ', ': '))
+  const [_header, _separator, ...rows] = text.split('\n')
+  return rows.map((row) => row.slice('| '.length, -' |'.length).replaceAll(' | ', ': '))
 }
 
 /**

@@ -11,8 +11,12 @@ import {
   DATA_PATH_PROBE_ANNOTATION,
   DATA_PATH_REPORT_INTERVAL_MS,
 } from '../../diagnostics/data-path-result.ts'
-import type { ExplainFact, ExplainResponse } from '../../diagnostics/explain-response.ts'
-import { buildFact, WITHOUT_ENDPOINTS_FACT } from '../../diagnostics/explain-response.ts'
+import {
+  buildFact,
+  type ExplainFact,
+  type ExplainResponse,
+  WITHOUT_ENDPOINTS_FACT,
+} from '../../diagnostics/explain-response.ts'
 import { ADDRESS_ASSIGNED_CONDITION, ANNOUNCED_CONDITION } from '../../ipam/service-status.ts'
 import { type ApiResource, ENDPOINT_SLICES, EVENTS, SERVICES } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'

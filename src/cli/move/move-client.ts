@@ -3,8 +3,12 @@
 
 import type { V1EndpointSlice, V1Service } from '@kubernetes/client-node'
 import { hasKubeErrorCode, type KubeApi } from '../../kube/api.ts'
-import type { AddressReservationObject } from '../../kube/api-resources.ts'
-import { ADDRESS_RESERVATIONS, ENDPOINT_SLICES, SERVICES } from '../../kube/api-resources.ts'
+import {
+  ADDRESS_RESERVATIONS,
+  type AddressReservationObject,
+  ENDPOINT_SLICES,
+  SERVICES,
+} from '../../kube/api-resources.ts'
 import { createObject, deleteObject, getObject, listObjects, patchObject } from '../../kube/objects.ts'
 import type { Json } from '../../lib/kube-json.ts'
 import {

@@ -6,8 +6,7 @@
 
 import * as v from 'valibot'
 import { findPendingMoveSourceService } from '../../ipam/reservation-policy.ts'
-import type { AddressReservationObject } from '../../kube/api-resources.ts'
-import { ADDRESS_RESERVATIONS } from '../../kube/api-resources.ts'
+import { ADDRESS_RESERVATIONS, type AddressReservationObject } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { tryParseJson, type UnstructuredObject } from '../../lib/unstructured.ts'
 import {

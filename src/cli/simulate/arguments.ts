@@ -4,7 +4,7 @@
 import { splitCommaList } from '../../flags/flag-types.ts'
 import { buildObjectKey } from '../../lib/kube-object.ts'
 import { METALLB_KINDS } from '../../manifests/validate-against-crd.ts'
-import { type CompatibilityMode } from '../../model/service/compatibility.ts'
+import type { CompatibilityMode } from '../../model/service/compatibility.ts'
 import { type Cidr, parseCidr } from '../../net/prefix.ts'
 import { createUsageError } from '../exit-codes-and-output.ts'
 import { DEFAULT_METALLB_NAMESPACE } from '../load-manifests.ts'

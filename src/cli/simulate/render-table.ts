@@ -28,10 +28,7 @@ export function* renderSimulationTable(result: SimulationResult): Generator<stri
       buildChangeRows([...diffSnapshots(before, snapshot)]),
     )
   if (problems.length > 0) yield `PROBLEMS\n${problems.map(formatProblem).join('')}\n`
-  if (held.length > 0)
-    yield `NOT APPLIED\n${buildStaleConfigWarnings(held)
-      .map(({ message }) => `  ${sanitizeForTerminal(message)}\n`)
-      .join('')}\n`
+  if (held.length > 0) yield formatMessageSection('NOT APPLIED', buildStaleConfigWarnings(held))
   const rows = [...snapshot.services.values()].flatMap((one) => buildServiceRows(one, snapshot.announcements))
   yield formatTableSection('SERVICES', ['SERVICE', 'ADDRESS', 'POOL', 'ANNOUNCED'], rows)
   const poolRows = pools.map(({ name, ...count }) => [
@@ -40,10 +37,13 @@ export function* renderSimulationTable(result: SimulationResult): Generator<stri
     formatPoolUsage(count.assignedIPv6, count.availableIPv6),
   ])
   yield formatTableSection('POOLS', ['POOL', 'IPV4 IN USE', 'IPV6 IN USE'], poolRows)
-  if (assumptions.length > 0)
-    yield `ASSUMPTIONS\n${assumptions.map(({ message }) => `  ${sanitizeForTerminal(message)}\n`).join('')}\n`
+  if (assumptions.length > 0) yield formatMessageSection('ASSUMPTIONS', assumptions)
   const others = [...ignored].map(([kind, count]) => `${count} ${kind}`)
   if (others.length > 0) yield `Ignored objects: ${sanitizeForTerminal(others.toSorted().join(', '))}.\n`
+}
+
+function formatMessageSection(title: string, items: readonly Readonly<{ message: string }>[]): string {
+  return `${title}\n${items.map(({ message }) => `  ${sanitizeForTerminal(message)}\n`).join('')}\n`
 }
 
 /**

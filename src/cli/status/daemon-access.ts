@@ -7,8 +7,7 @@ import { MAX_SPEAKER_WRITES_PER_SECOND } from '../../daemon/write-rate-limits.ts
 import { type AccessReport, parseAccessEvents } from '../../diagnostics/access-problems.ts'
 import { parseComponentPod } from '../../diagnostics/rollout.ts'
 import type { ConfigurationStateObject } from '../../kube/api-resources.ts'
-import type { Json } from '../../lib/kube-json.ts'
-import { findPodCondition } from '../../lib/kube-json.ts'
+import { findPodCondition, type Json } from '../../lib/kube-json.ts'
 import type { ClusterObjects } from './list-cluster-objects.ts'
 
 /** Time that a new speaker has for its first report, in addition to the rounds of the cluster-wide write rate limit. */

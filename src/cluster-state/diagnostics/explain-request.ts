@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds the steps of `metallb explain` about what a Service requests, and what else claims those addresses. */
 
-import type { ExplainStep } from '../../diagnostics/explain-response.ts'
-import { buildFact, type ExplainFact, WITHOUT_ENDPOINTS_FACT } from '../../diagnostics/explain-response.ts'
+import {
+  buildFact,
+  type ExplainFact,
+  type ExplainStep,
+  WITHOUT_ENDPOINTS_FACT,
+} from '../../diagnostics/explain-response.ts'
 import { MAX_MISSPELLED_ANNOTATIONS } from '../../diagnostics/fix-candidates.ts'
 import type { ClusterNetwork } from '../../diagnostics/lint/lint-context.ts'
 import type { GlobalServiceStatusRow, ReservationStatusRow } from '../../diagnostics/status-response.ts'

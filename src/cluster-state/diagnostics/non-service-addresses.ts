@@ -14,7 +14,7 @@ import {
   findAssignedInfrastructureAddress,
   listInfrastructureAddresses,
 } from '../../ipam/infrastructure-addresses.ts'
-import { type KubeObject } from '../../lib/kube-object.ts'
+import type { KubeObject } from '../../lib/kube-object.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import type { Service } from '../../model/service/service.ts'
 import type { ClusterView } from '../cluster-view.ts'

@@ -10,7 +10,7 @@ import type { KubeObject } from '../../lib/kube-object.ts'
 import { checkForeignAnnotations } from '../../model/service/foreign-address-annotations.ts'
 import type { Service } from '../../model/service/service.ts'
 import { describeIneffectiveRequest, findUnknownAnnotations } from '../../model/service/service-annotations.ts'
-import { type Ip } from '../../net/ip.ts'
+import type { Ip } from '../../net/ip.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { CachedService } from '../service-cache.ts'
 

@@ -5,7 +5,7 @@
  */
 
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
-import { type RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
+import type { RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
 import { applyObjectEdit, type ObjectEdit } from '../../diagnostics/suggested-object-edit.ts'
 import type { AllocationError } from '../../ipam/allocation-error.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'

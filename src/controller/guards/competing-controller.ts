@@ -13,8 +13,7 @@ import type { ServiceCondition } from '../../ipam/service-status.ts'
 import { runInBackground } from '../../lib/background-task.ts'
 import type { Clock, Timer } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { EventWrite, KubeObject } from '../../lib/kube-object.ts'
-import { toObjectRef } from '../../lib/kube-object.ts'
+import { type EventWrite, type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
 import type { Log } from '../../lib/log.ts'
 import { ServiceSpecFields } from '../../model/object-schemas.ts'
 
@@ -41,7 +40,7 @@ export type CompetingControllerOptions = Readonly<{
    * OperationalError.
    */
   findWriter(service: KubeObject): Promise<string>
-  recordEvent(recordEvent: EventWrite): void
+  recordEvent(event: EventWrite): void
   /** Writes the condition that explains why the Service is yielded, without changing its addresses. */
   writeCondition(key: string, condition: ServiceCondition): void
   /** Schedules a previously yielded Service for a normal reconcile. */

@@ -4,7 +4,7 @@
 import type { V1DaemonSet, V1Pod } from '@kubernetes/client-node'
 import { isSpeakerPod } from '../../daemon/speaker-pods.ts'
 import { hasKubeErrorCode, type KubeApi, KubeError } from '../../kube/api.ts'
-import { DAEMON_SETS, DEPLOYMENTS, defineResource, PODS } from '../../kube/api-resources.ts'
+import { type ApiResource, DAEMON_SETS, DEPLOYMENTS, defineResource, PODS } from '../../kube/api-resources.ts'
 import { listAllObjects } from '../../kube/list.ts'
 import { deleteObject, getObject, patchObject } from '../../kube/objects.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
@@ -171,18 +171,16 @@ async function deleteFrrResources(
 ): Promise<void> {
   const uid = daemonSet.metadata?.uid ?? ''
   const resourceVersion = daemonSet.metadata?.resourceVersion ?? ''
-  const configNames = [...parseDaemonSetExcludedNodes(daemonSet)].map((node) => `metallb-${node}`)
-  for (const [resource, objectName, conditions] of [
-    [WEBHOOK_CONFIGURATION_RESOURCE, FRR_WEBHOOK_CONFIGURATION, {}],
-    ...configNames.map((each) => [FRR_CONFIGURATIONS, each, {}] as const),
-    [DEPLOYMENTS, `${name}-statuscleaner`, {}],
-    [DAEMON_SETS, name, { preconditions: { uid, resourceVersion } }],
-  ] as const) {
+  const remove = async (resource: ApiResource<unknown>, objectName: string, conditions: object = {}) => {
+    const body = { apiVersion: 'v1', kind: 'DeleteOptions', propagationPolicy: 'Background', ...conditions }
     try {
-      const body = { apiVersion: 'v1', kind: 'DeleteOptions', propagationPolicy: 'Background', ...conditions }
       await deleteObject(api, resource, { namespace, name: objectName, body, signal })
     } catch (error) {
       if (!hasKubeErrorCode(error, 'notFound', 'conflict')) throw error
     }
   }
+  await remove(WEBHOOK_CONFIGURATION_RESOURCE, FRR_WEBHOOK_CONFIGURATION)
+  for (const node of parseDaemonSetExcludedNodes(daemonSet)) await remove(FRR_CONFIGURATIONS, `metallb-${node}`)
+  await remove(DEPLOYMENTS, `${name}-statuscleaner`)
+  await remove(DAEMON_SETS, name, { preconditions: { uid, resourceVersion } })
 }

@@ -22,6 +22,7 @@ import type { NotAnnouncedStatus } from '../../plan/not-announced-reason.ts'
 const MAX_WORKLOADS_PER_KIND = 500
 const MAX_PODS = 50
 const MAX_LABELS = 32
+/** The length of the longest valid label key. */
 const MAX_TEXT_CHARS = 317
 const LIST_TIMEOUT_MS = 3000
 /** Time for which the Services of a namespace share one list of its workloads. */

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+/** Decides the admission and conversion reviews that the webhook server receives. */
 
 import { isDeepStrictEqual } from 'node:util'
 import type { ConfigObjectChange } from '../../admission/impact-warnings.ts'
@@ -35,6 +36,11 @@ type WebhookRouteDeps = Readonly<{
   validateReservation?: (object: KubeObject) => AdmissionDecision
   getExcludedAddresses?: () => Promise<InfrastructureAddresses>
 }>
+
+/** Maximum number of warnings of one kind; further ones usually have the same cause. */
+const MAX_WARNINGS = 10
+const MAX_QUOTED_VERSION_CHARS = 64
+const VERSIONS = [BGP_PEER_API_V1BETA1, BGP_PEER_API_V1BETA2] as const
 
 /**
  * Returns the webhook handler for a URL path. On the secret path, which only API servers know, objects are validated
@@ -106,10 +112,6 @@ function listImpactWarnings({ object, oldObject }: AdmissionRequest, context: We
   return context.getImpactWarnings({ old: old.object, updated: updated?.object ?? null })
 }
 
-/** Maximum number of warnings of one kind; further ones usually have the same cause. */
-const MAX_WARNINGS = 10
-const MAX_QUOTED_VERSION_CHARS = 64
-
 /** Converts BGPPeers between v1beta1 and v1beta2. */
 function convertBgpPeers({ desiredApiVersion, objects }: ConversionRequest): ConversionResult {
   const version = VERSIONS.find((known) => known === desiredApiVersion)
@@ -125,8 +127,6 @@ function convertBgpPeers({ desiredApiVersion, objects }: ConversionRequest): Con
   if (unsupported) return { ok: false, message: `only BGPPeers of ${VERSIONS.join(', ')} are converted` }
   return { ok: true, objects: objects.map((object) => convertBgpPeer(object, version)) }
 }
-
-const VERSIONS = [BGP_PEER_API_V1BETA1, BGP_PEER_API_V1BETA2] as const
 
 type ReviewRecord = Readonly<{ rule: AdmissionRule; request: AdmissionRequest; decision: AdmissionDecision }>
 

@@ -5,13 +5,12 @@
  */
 
 import { compareStrings } from '../../lib/compare.ts'
-import type { Problem } from '../../lib/config-problem.ts'
-import { formatFieldPath } from '../../lib/config-problem.ts'
+import { formatFieldPath, type Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { parseLabelSelectors } from '../../model/config/parse-selector.ts'
 import { selectNodes } from '../../model/config/resolve-selectors.ts'
 import { matchesSelector, type Selector } from '../../model/label-selector.ts'
-import { formatDidYouMeanHint, formatList } from '../../model/message-format.ts'
+import { formatDidYouMeanHint, formatList, getNames } from '../../model/message-format.ts'
 import type { Node } from '../../model/node/node.ts'
 import type { L2AdvertisementSpec, LabelSelector } from '../../model/resources.generated.ts'
 import {
@@ -52,8 +51,17 @@ function collectLabelValues(nodes: ReadonlyMap<string, Node>): LabelValues {
   return new Map(Array.from(byKey, ([key, pairs]) => [key, new Set(pairs.map(([, value]) => value))]))
 }
 
-function* findUnknownLabels({ spec }: KubeObject, labels: LabelValues): Generator<LintWarningDetails> {
-  const { nodeSelectors = [], preferredNodeSelectors = [] } = (spec ?? {}) as Spec
+/** The objects have passed the validation against their CRD. */
+function getSpec({ spec }: KubeObject): Spec {
+  return (spec ?? {}) as Spec
+}
+
+function parseNodeSelectors(object: KubeObject): readonly Selector[] {
+  return parseLabelSelectors(getSpec(object).nodeSelectors, 'spec.nodeSelectors', NOOP_PROBLEM_REPORTER)
+}
+
+function* findUnknownLabels(object: KubeObject, labels: LabelValues): Generator<LintWarningDetails> {
+  const { nodeSelectors = [], preferredNodeSelectors = [] } = getSpec(object)
   for (const [index, selector] of nodeSelectors.entries()) {
     yield* findUnknownLabelsInSelector(selector, ['spec', 'nodeSelectors', index], labels)
   }
@@ -90,32 +98,23 @@ function checkLabelExists(key: string, wanted: readonly string[] | 'any', labels
 }
 
 function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
-  const { nodeSelectors = [] } = (object.spec ?? {}) as Spec
-  const field = 'spec.nodeSelectors'
-  if (
-    nodeSelectors.length === 0 ||
-    selectNodes(parseLabelSelectors(nodeSelectors, field, NOOP_PROBLEM_REPORTER), nodes).size > 0
-  )
-    return
+  if (!getSpec(object).nodeSelectors?.length || selectNodes(parseNodeSelectors(object), nodes).size > 0) return
   const message = `no Node matches any of these selectors, so this ${object.kind} has no effect; available Nodes: ${formatList([...nodes.keys()])}`
-  yield buildLintWarning(object, { field, code: 'selectsNoNode', message })
+  yield buildLintWarning(object, { field: 'spec.nodeSelectors', code: 'selectsNoNode', message })
 }
 
 /**
  * Yields a warning for each exclusion-only selector whose excluded Nodes another selector in the list still selects.
  */
 function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
-  const selectors = parseLabelSelectors(
-    ((object.spec ?? {}) as Spec).nodeSelectors,
-    'spec.nodeSelectors',
-    NOOP_PROBLEM_REPORTER,
-  )
+  const selectors = parseNodeSelectors(object)
   if (selectors.length < 2) return
   for (const [index, selector] of selectors.entries()) {
-    const others = selectors.filter((other) => other !== selector)
-    const reselected = isExclusionOnly(selector)
-      ? [...nodes.values()].filter(createReselectedPredicate(selector, others)).map(({ name }) => name)
-      : []
+    if (!isExclusionOnly(selector)) continue
+    const excluded = [...nodes.values()].filter(({ labels }) => !matchesSelector(selector, labels))
+    const reselected = getNames(
+      excluded.filter(({ labels }) => selectors.some((other) => matchesSelector(other, labels))),
+    )
     if (reselected.length === 0) continue
     const still = `${formatList(reselected)} ${reselected.length === 1 ? 'is' : 'are'} still selected`
     const message = `this excludes ${formatList(reselected)}, but a node needs to match only one selector, so ${still}; write all conditions into one selector`
@@ -128,8 +127,4 @@ function isExclusionOnly({ requirements }: Selector): boolean {
   return (
     requirements.length > 0 && requirements.every(({ operator }) => operator === 'NotIn' || operator === 'DoesNotExist')
   )
-}
-
-function createReselectedPredicate(selector: Selector, others: readonly Selector[]): (node: Node) => boolean {
-  return ({ labels }) => !matchesSelector(selector, labels) && others.some((other) => matchesSelector(other, labels))
 }
