@@ -15,8 +15,8 @@ const MOVE_HELP: CommandHelp = {
     'Give the addresses of the source Service to the target Service, and reserve them for it with an ' +
     'AddressReservation. The target gives up its own addresses. The source may already be deleted, if its address ' +
     'is still retained or reserved.\n\n' +
-    'Without --force, the command refuses a target that lacks a port of the source or has no ready endpoint of an IP ' +
-    'family that moves. It requests nothing unless a controller leads, ' +
+    'Without --force, the command refuses a target that lacks a port of the source, has no ready endpoint of an IP ' +
+    'family that moves, or seems to belong to another load balancer. It requests nothing unless a controller leads, ' +
     'and withdraws a request that the controller rejects.\n\n' +
     'If the command is interrupted or times out, the request stays, and a controller can carry it out at any time. ' +
     'Repeat the command to finish the move, or add --cancel to withdraw it. Cancelling needs no controller.',

@@ -17,6 +17,7 @@ const buildSlice = (endpoint: object = {}, fields: object = {}) => ({
 const BOTH = ['192.0.2.1', '2001:db8::1']
 const DUAL_STACK = { ipFamilies: ['IPv4', 'IPv6'] }
 const LOCAL = { externalTrafficPolicy: 'Local' }
+const OTHER_CLASS = { loadBalancerClass: 'example.com/lb' }
 const NO_ENDPOINT = 'd/new has no ready IPv4 endpoint; check its Pods'
 
 const CASES: readonly Readonly<{
@@ -104,6 +105,22 @@ const CASES: readonly Readonly<{
     input: { source: null, slices: [] },
     problem: NO_ENDPOINT,
     warning: /ports cannot be compared/,
+  },
+  {
+    name: 'refuses a target of another class',
+    input: { target: buildService(OTHER_CLASS) },
+    problem:
+      'd/new has the loadBalancerClass "example.com/lb" and no address from a pool, so it may belong to another load balancer',
+  },
+  {
+    name: 'accepts the class of the source',
+    input: { source: buildService(OTHER_CLASS), target: buildService(OTHER_CLASS) },
+  },
+  {
+    name: 'accepts another class if the target has an address from a pool',
+    input: {
+      target: { ...buildService(OTHER_CLASS), metadata: { annotations: { 'metallb.io/ip-allocated-from-pool': 'p' } } },
+    },
   },
 ]
 

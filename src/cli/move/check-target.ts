@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks whether the target of a move can serve the clients of the source. Whether the controller handles it,
- * and whether it may have the address, is for the controller to decide.
+ * Checks whether the target of a move can serve the clients of the source. Whether it may have the address is not
+ * checked here, because the controller decides that.
  */
 import type { V1Endpoint, V1EndpointSlice, V1Service } from '@kubernetes/client-node'
 import type { Json } from '../../lib/kube-json.ts'
-import { formatList } from '../../model/message-format.ts'
+import { formatList, quoteUserString } from '../../model/message-format.ts'
+import { ALLOCATED_FROM_POOL_ANNOTATION_NAME, ANNOTATION_PREFIX } from '../../model/service/service-annotations.ts'
 import type { Move } from './move-request.ts'
 import { listServiceAddresses } from './plan-move.ts'
 
@@ -34,6 +35,7 @@ export function checkTarget(input: TargetCheckInput): TargetCheckResult {
   const missing = [...sourcePorts.difference(new Set(targetPorts.map(({ id }) => id)))]
   const usedPorts = targetPorts.filter(({ id }) => sourcePorts.has(id))
   const problems = [
+    ...checkClass(input),
     ...(missing.length > 0 ? [`${to} lacks ${formatPorts(missing)} of ${from}`] : []),
     ...listUsedFamilies(input).flatMap((family) => checkEndpoints(input, family, usedPorts)),
   ]
@@ -46,6 +48,19 @@ function listUsedFamilies({ source, addresses }: TargetCheckInput): readonly str
   return [
     ...new Set((inUse.length > 0 ? inUse : addresses).map((address) => (address.includes(':') ? 'IPv6' : 'IPv4'))),
   ]
+}
+
+/** The controller's --lb-class is unknown here, so a class counts as handled if the objects suggest that it is. */
+function checkClass({ to, source, target }: TargetCheckInput): readonly string[] {
+  const name = target?.spec?.loadBalancerClass ?? ''
+  const poolAnnotation = `${ANNOTATION_PREFIX}${ALLOCATED_FROM_POOL_ANNOTATION_NAME}`
+  const isHandled =
+    Boolean(target?.metadata?.annotations?.[poolAnnotation]) ||
+    name === (source?.spec?.loadBalancerClass ?? '') ||
+    name.startsWith(ANNOTATION_PREFIX)
+  if (isHandled) return []
+  const described = name === '' ? 'no loadBalancerClass' : `the loadBalancerClass ${quoteUserString(name)}`
+  return [`${to} has ${described} and no address from a pool, so it may belong to another load balancer`]
 }
 
 function checkEndpoints(
