@@ -257,6 +257,22 @@ const CASES: readonly Readonly<{
     expected: [TRANSITION],
   },
   {
+    name: 'a webhook call that failed while a controller started, and has not been repeated yet',
+    arrange(fixture) {
+      fixture.putPod('controller-2', { age: 35 })
+      publishReport(fixture.context, { at: fixture.ago(19), webhookError: { value: 'connection refused' } })
+    },
+    expected: [TRANSITION],
+  },
+  {
+    name: 'a webhook call that failed after a controller had started',
+    arrange(fixture) {
+      fixture.putPod('controller-2', { age: 35 })
+      publishReport(fixture.context, { at: fixture.ago(5), webhookError: { value: 'connection refused' } })
+    },
+    expected: ['error webhookUnreachable'],
+  },
+  {
     name: 'a controller without its image',
     arrange: (fixture) => fixture.putPod('controller-2', { age: 2, main: waitFor('ErrImagePull') }),
     expected: ['warning containerFailing'],
