@@ -69,12 +69,12 @@ function checkObsoleteKinds({ obsoleteKinds }: ClusterSnapshot): CheckOutcome {
 }
 
 function checkWebhooks(snapshot: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
-  const { webhookError, certificate } = snapshot
+  const { webhookError, certificate, nowMs, webhookCalledAtMs = nowMs } = snapshot
   if ('error' in webhookError) return { unknown: webhookError.error }
   const reason = webhookError.value
   if (reason === null)
     return certificate ? { findings: [], summary: 'no failed call from the API server' } : NO_WEBHOOKS
-  if (isControllerInTransition(snapshot)) {
+  if (isControllerInTransition(snapshot, nowMs) || isControllerInTransition(snapshot, webhookCalledAtMs)) {
     const note = buildTransitionNote(`a call of the webhooks failed while a controller starts or stops (${reason})`)
     return { findings: [note], summary: 'a call failed while a controller starts or stops' }
   }

@@ -34,13 +34,13 @@ export const SPEAKER_PODS_CHECK: DoctorCheck = {
 export const ACCESS_CAUSES = ACCESS_PROBLEM_CODES.map((code) => ({ code }))
 
 /**
- * Reports whether a controller is being replaced, or has gone down with a drained node. The API server may then send a
- * webhook call to a Pod that no longer responds.
+ * Reports whether a controller is being replaced at `atMs`, or has gone down with a drained node. The API server may
+ * then send a webhook call to a Pod that does not respond.
  */
-export function isControllerInTransition(snapshot: ClusterSnapshot): boolean {
+export function isControllerInTransition(snapshot: ClusterSnapshot, atMs: number): boolean {
   const down = new Set(snapshot.overview.nodes.flatMap(({ name, maintenance }) => (maintenance === 'down' ? name : [])))
   return listPods(snapshot, 'controller').some(
-    (pod) => pod.isReady !== null && (isPodInTransition(pod, snapshot.nowMs) || (pod.isReady && down.has(pod.node))),
+    (pod) => pod.isReady !== null && (isPodInTransition(pod, atMs) || (pod.isReady && down.has(pod.node))),
   )
 }
 
