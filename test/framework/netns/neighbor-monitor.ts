@@ -65,7 +65,7 @@ export class NeighborMonitor {
   async resolve(ip: string): Promise<NeighborEvent | null> {
     const describeTimeout = () => `${this.#host.name}: ARP resolution of ${ip} neither succeeded nor failed.`
     return await pollUntil(async () => {
-      const mark = await this.#flushEntry(ip)
+      const mark = await this.flushEntry(ip)
       await this.#host.triggerNeighborLookup(ip)
       const event = await pollUntil(
         () => this.#listEventsSince(ip, mark).find(({ state }) => state in RESULT_BY_STATE),
@@ -93,7 +93,7 @@ export class NeighborMonitor {
    * Deletes the neighbor entry and returns the log position after the deletion. Events are ordered, so all later ones
    * are new. Some may already be present if another caller on this host resolves the address concurrently.
    */
-  async #flushEntry(ip: string): Promise<number> {
+  async flushEntry(ip: string): Promise<number> {
     const mark = this.mark()
     const existed = await this.#deleteEntry(ip)
     if (!existed) return mark
