@@ -267,6 +267,7 @@ function keepSections(...keys: readonly (keyof KubeObject)[]): SectionTrimmer {
   return (object) => pickFields(object, keys)
 }
 
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- The caller names T, so that a misspelled key does not compile.
 function pick<T = UnstructuredObject>(value: unknown, keys: readonly (keyof T & string)[]): unknown {
   return isRecord(value) ? pickFields(value, keys) : value
 }

@@ -171,7 +171,7 @@ async function deleteFrrResources(
 ): Promise<void> {
   const uid = daemonSet.metadata?.uid ?? ''
   const resourceVersion = daemonSet.metadata?.resourceVersion ?? ''
-  const remove = async (resource: ApiResource<unknown>, objectName: string, conditions: object = {}) => {
+  const remove = async (resource: ApiResource, objectName: string, conditions: object = {}) => {
     const body = { apiVersion: 'v1', kind: 'DeleteOptions', propagationPolicy: 'Background', ...conditions }
     try {
       await deleteObject(api, resource, { namespace, name: objectName, body, signal })

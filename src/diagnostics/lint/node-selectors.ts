@@ -53,7 +53,7 @@ function collectLabelValues(nodes: ReadonlyMap<string, Node>): LabelValues {
 
 /** The objects have passed the validation against their CRD. */
 function getSpec({ spec }: KubeObject): Spec {
-  return (spec ?? {}) as Spec
+  return spec ?? {}
 }
 
 function parseNodeSelectors(object: KubeObject): readonly Selector[] {
