@@ -43,7 +43,7 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     prepare: () => build('make image'),
   },
   { files: '{e2e/guides.*,matrix/doc-pages.*}', prepare: () => build('make image-debug') },
-  { files: 'e2e/healthy-cluster.*', prepare: () => build('make build') },
+  { files: 'e2e/@(connections|healthy-cluster).*', prepare: () => build('make build') },
   { files: 'e2e/kubeadm.*', prepare: () => build('tools/third-party/build-kubernetes kubeadm') },
   { files: 'matrix/platforms/*', prepare: () => build('tools/third-party/build-kubernetes api') },
   { files: 'matrix/platforms/network-policies.*', prepare: () => build('tools/third-party/build-helm') },
