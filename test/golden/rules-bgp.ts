@@ -69,7 +69,7 @@ export const BGP_RULES = [
     [
       'ready-first',
       'with externalTrafficPolicy Local, a node with only terminating endpoints yields to one with a ready endpoint',
-      '(terminating.has(name) ? 8 : 0)',
+      '(terminating.has(name) ? PENALTIES.terminating : 0)',
       '0',
     ],
     [

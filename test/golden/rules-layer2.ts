@@ -113,7 +113,7 @@ export const LAYER2_RULES = [
     [
       'ready-first',
       'with externalTrafficPolicy Local, nodes with a ready endpoint outrank those with only terminating ones',
-      '(terminating.has(node) ? 16 : 0)',
+      '(terminating.has(node) ? PENALTIES.terminating : 0)',
       '0',
     ],
     [

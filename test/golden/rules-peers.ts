@@ -52,8 +52,18 @@ export const PEER_RULES = [
     ],
   ]),
   ...defineRules('peer', 'src/model/peer/parse-bgp-timers.ts', [
-    ['hold-short', 'a non-zero hold time must be at least 3 seconds', '(holdMs !== 0 && holdMs < 3000)', 'false'],
-    ['hold-zero', 'a hold time of 0 is allowed', '(holdMs !== 0 && holdMs < 3000)', 'holdMs < 3000'],
+    [
+      'hold-short',
+      'a non-zero hold time must be at least 3 seconds',
+      '(holdMs !== 0 && holdMs < MIN_HOLD_TIME_MS)',
+      'false',
+    ],
+    [
+      'hold-zero',
+      'a hold time of 0 is allowed',
+      '(holdMs !== 0 && holdMs < MIN_HOLD_TIME_MS)',
+      'holdMs < MIN_HOLD_TIME_MS',
+    ],
     [
       'hold-whole-seconds',
       'the hold time is truncated to whole seconds',
@@ -75,7 +85,7 @@ export const PEER_RULES = [
     [
       'connect-time',
       'connectTime must be a whole number of seconds',
-      'countedMs < 1000 || countedMs > 65_535_000 || countedMs % 1000 !== 0',
+      'countedMs < 1000 || countedMs > MAX_CONNECT_TIME_MS || countedMs % 1000 !== 0',
       'false',
     ],
   ]),
