@@ -65,8 +65,10 @@ const VOLATILE: readonly RegExp[] = [
 ]
 
 const NEXT_HOP = /^\s*nexthop via /
+/** Which progress lines the CLI prints depends on timing, and a terminal erases them. */
+const PROGRESS = /^waiting for /
 
-/** Masks the volatile values, collapses white space, and drops empty lines. */
+/** Masks the volatile values, collapses white space, and drops empty lines and progress lines. */
 function normalizeLines(lines: readonly string[]): string[] {
   // `ip route` lists the next hops of a route in the order in which the router first learned them.
   const nextHops = lines.filter((line) => NEXT_HOP.test(line)).toSorted()
@@ -74,7 +76,7 @@ function normalizeLines(lines: readonly string[]): string[] {
     .map((line) => (NEXT_HOP.test(line) ? (nextHops.shift() ?? line) : line))
     .map((line) => VOLATILE.reduce((text, pattern) => text.replaceAll(pattern, '*'), line))
     .map((line) => line.replaceAll(/\s+/g, ' ').trim())
-    .filter((line) => line !== '')
+    .filter((line) => line !== '' && !PROGRESS.test(line))
 }
 
 /** Reports whether the output of a run is what the page shows, apart from white space and volatile values. */
