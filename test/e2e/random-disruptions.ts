@@ -20,8 +20,11 @@ import { METALLB_NAMESPACE_ARGS } from './guide-cluster-fixture.ts'
 const EVENT_COUNT = 30
 /** Delay between events. Every connection sends at least one request in this time. */
 const EVENT_INTERVAL_MS = 600
-/** Duration of a power outage, which exceeds the router's BGP hold time. */
-export const POWER_OFF_MS = 4000
+/**
+ * Duration of a power outage. Like a real reboot, it exceeds the router's BGP hold time, and the 5 s for which a silent
+ * node stays a forwarding target.
+ */
+export const POWER_OFF_MS = 7000
 const RECOVERY_TIMEOUT_MS = 120_000
 
 export class RandomDisruptionRunner {
