@@ -235,6 +235,22 @@ const VERDICT_CASES = [
     ],
     expected: { status: 1, problems: ['error duplicateObject'] },
   },
+  {
+    name: "no problem for an unrelated Secret that has the name of a peer's Secret and is defined twice",
+    documents: [
+      LAN + buildManifest('BGPAdvertisement', 'name: all', '{}'),
+      buildPeerYaml('router').replace('myASN', 'passwordSecret: {name: pw}, myASN'),
+      PASSWORD_SECRET,
+      PASSWORD_SECRET.replace('metallb-system', 'apps'),
+      PASSWORD_SECRET.replace('metallb-system', 'apps').replace('password: x', 'password: other'),
+    ],
+    expected: { status: 0, problems: [] },
+  },
+  {
+    name: 'a Namespace that is defined with two sets of labels',
+    documents: [LAN, NAMESPACE, NAMESPACE.replace('apps', 'apps, labels: {team: a}')],
+    expected: { status: 1, problems: ['error duplicateObject'] },
+  },
 ]
 const LAYOUTS: Readonly<Record<string, (documents: readonly string[]) => Files>> = {
   'one file': (documents) => ({ 'all.yaml': documents.join('---\n') }),
