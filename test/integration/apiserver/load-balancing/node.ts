@@ -111,8 +111,12 @@ export class BalancingNode {
 
   /** Replaces the speaker and the agent, as a rollout of the DaemonSet does. */
   async replaceSpeakerPod({ hasAgent = true } = {}): Promise<void> {
-    await this.#stop(['speaker', 'agent'], 'SIGTERM')
+    await this.stopSpeakerPod()
     await this.#startSpeakerPod(hasAgent)
+  }
+
+  async stopSpeakerPod(): Promise<void> {
+    await this.#stop(['speaker', 'agent'], 'SIGTERM')
   }
 
   /** Kills the speaker and starts it again, with the files of its Pod. */
