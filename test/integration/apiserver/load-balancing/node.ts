@@ -125,6 +125,10 @@ export class BalancingNode {
     await this.#startSpeaker()
   }
 
+  signalSpeaker(signal: NodeJS.Signals): void {
+    this.#processes.get('speaker')?.signal(signal)
+  }
+
   async killSpeaker(): Promise<void> {
     await this.#stop(['speaker'], 'SIGKILL')
   }
