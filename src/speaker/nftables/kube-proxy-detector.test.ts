@@ -34,6 +34,17 @@ for (const { name, answers, link = 'eth0', expected } of DETECTOR_CASES) {
   })
 }
 
+test('KubeProxyDetector.detectNow notices a kube-proxy that has started since the last poll', async (t) => {
+  const [clock, answers] = [new SimClock(), [null, 'nftables']]
+  const fetchMode = () => Promise.resolve(answers.shift() ?? null)
+  const detector = new KubeProxyDetector({ clock, links: new SimLinks([]), fetchMode })
+  const reasons: unknown[] = []
+  detector.watch(() => reasons.push(detector.unsupportedReason), t.signal)
+  await clock.advance(1)
+  await detector.detectNow()
+  assert.deepEqual(reasons, [null])
+})
+
 const RESPONSE_CASES = [
   { name: 'returns the mode', status: 200, body: 'nftables', expected: 'nftables' },
   { name: 'ignores an error response', status: 404, body: 'nftables', expected: null },

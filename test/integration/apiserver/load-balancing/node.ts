@@ -68,6 +68,11 @@ export class BalancingNode {
 
   /** Starts all programs, without the rules and conntrack entries of an earlier boot. */
   async boot({ hasAgent = true } = {}): Promise<void> {
+    await this.bootWithoutSpeaker()
+    await this.#startSpeakerPod(hasAgent)
+  }
+
+  async bootWithoutSpeaker(): Promise<void> {
     await runIn(this.name, 'nft flush ruleset', 'conntrack -F')
     for (const name of ['lan', 'dmz']) runIp('link', 'set', `${name}-${this.name}`, 'master', name)
     const pods = POD_NUMBERS.flatMap((pod) =>
@@ -80,7 +85,6 @@ export class BalancingNode {
     )
     await this.startKubeProxy()
     await this.#waitForLog('pods', /ready/)
-    await this.#startSpeakerPod(hasAgent)
     this.isOn = true
   }
 
