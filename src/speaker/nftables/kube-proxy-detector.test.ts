@@ -26,7 +26,7 @@ for (const { name, answers, link = 'eth0', expected } of DETECTOR_CASES) {
     const [clock, links] = [new SimClock(), new SimLinks([])]
     const detector = new KubeProxyDetector({ clock, links, fetchMode: () => Promise.resolve(answers.shift() ?? null) })
     const reasons: unknown[] = []
-    await detector.watch(() => reasons.push(detector.unsupportedReason), t.signal)
+    detector.watch(() => reasons.push(detector.unsupportedReason), t.signal)
     await clock.advance(120_000)
     links.replace([{ ...buildNodeLink(0, '10.0.0.1/24'), name: link }])
     assert.deepEqual(reasons, expected)
