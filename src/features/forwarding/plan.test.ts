@@ -13,7 +13,7 @@ import {
 import { traceSearch } from '../../../test/framework/builders/plan/trace-search.ts'
 import { rankL2Candidates } from '../../plan/l2-election.ts'
 import { OnLinkNodeSet } from '../../plan/on-link-nodes.ts'
-import { type Bucket, type ConnectionResetRisk, planConnectionForwarding } from './plan.ts'
+import { type Bucket, type ConnectionResetRisk, type ForwardingPlan, planConnectionForwarding } from './plan.ts'
 
 /** Nodes are numbered by their rank in the election, which in these tests is also the order of their addresses. */
 type ForwardingCase = Readonly<{
@@ -29,7 +29,14 @@ type ForwardingCase = Readonly<{
   offSegment?: readonly number[]
   /** Control-plane nodes with the exclude label. */
   labelled?: readonly number[]
-  routed?: true
+  /** Workers with the exclude label. */
+  excluded?: readonly number[]
+  /** Nodes that no advertisement selects. */
+  deselected?: readonly number[]
+  silent?: readonly number[]
+  routed?: true | 'andLayer2'
+  /** An earlier state, which the speaker has planned too. */
+  before?: ForwardingCase
   /** Whether the owners announced the address for another Service. */
   moved?: true
 }>
@@ -44,6 +51,10 @@ function planCase({
   withoutRules = [],
   offSegment = [],
   labelled = [],
+  excluded = [],
+  deselected = [],
+  silent = [],
+  before,
   routed,
   moved,
 }: ForwardingCase): Readonly<{
@@ -51,6 +62,7 @@ function planCase({
   hops: (number | null)[]
   bucket: Bucket
   names: readonly string[]
+  announcers: ForwardingPlan['announcers']
   resetRisk: ConnectionResetRisk | undefined
 }> {
   const names = rankL2Candidates({
@@ -59,18 +71,27 @@ function planCase({
     ip: '10.0.0.1',
   })
   const toNames = (numbers: readonly number[]) => numbers.map((at) => names[at] ?? '')
-  const ads = routed
-    ? { bgp: [buildBgpAdvertisement(names)], peers: [buildPeer('tor', names)] }
-    : { l2: [buildL2Advertisement(names)] }
+  const selected = names.filter((_, at) => !deselected.includes(at))
+  const ads = {
+    ...(routed && { bgp: [buildBgpAdvertisement(selected)], peers: [buildPeer('tor', names)] }),
+    ...(routed !== true && { l2: [buildL2Advertisement(selected)] }),
+  }
   const labels = { 'node-role.kubernetes.io/control-plane': '' }
+  const describeNode = (at: number) =>
+    labelled.includes(at) ? { labels, excluded: true } : { excluded: excluded.includes(at) }
   const clusterState = buildClusterState(
-    { nodes: names.map((name, at) => buildNode(name, { labels, excluded: labelled.includes(at) })), ...ads },
+    { nodes: names.map((name, at) => buildNode(name, describeNode(at))), ...ads },
     { drained: new Set(toNames(drained)), ignoreExcludeLabel: null },
   )
   const linked = names.flatMap((name, at) => {
     return offSegment.includes(at)
       ? []
-      : { name, address: { family: 'ipv4', bits: BigInt(at) } as const, canForward: !withoutRules.includes(at) }
+      : {
+          name,
+          address: { family: 'ipv4', bits: BigInt(at) } as const,
+          canForward: !withoutRules.includes(at),
+          isSilent: silent.includes(at),
+        }
   })
   const segment = new OnLinkNodeSet(linked, (name) => toNames(drained).includes(name))
   const isL2Owner =
@@ -80,7 +101,9 @@ function planCase({
     node: names[self] ?? '',
     segments: { ipv4: segment, ipv6: segment },
     owners: toNames(owners),
-    announcers: moved && { source: 'default/old Local', current: toNames(owners), former: [] },
+    announcers: before
+      ? planCase(before).announcers
+      : moved && { source: 'default/old Local', current: toNames(owners), former: [] },
     isL2Owner,
   }
   const svc = buildService({ externalTrafficPolicy: pods ? 'Local' : 'Cluster' })
@@ -88,10 +111,11 @@ function planCase({
     ...buildReadyEndpoint(names[at] ?? ''),
     ...(terminating.includes(at) && { isTerminating: true as const }),
   }))
-  const [forwarding] = planConnectionForwarding(svc, endpoints, context).forwardings
+  const { forwardings, announcers } = planConnectionForwarding(svc, endpoints, context)
+  const [forwarding] = forwardings
   const bucket: Bucket = forwarding ?? {}
   const hops = [bucket.first, bucket.next, bucket.owner].map((node) => (node ? names.indexOf(node.name) : null))
-  return { hops, bucket, names, resetRisk: forwarding?.resetRisk }
+  return { hops, bucket, names, announcers, resetRisk: forwarding?.resetRisk }
 }
 
 const CASES: readonly Readonly<{ name: string; spec: ForwardingCase; expected: readonly (number | null)[] }>[] = [
@@ -205,7 +229,7 @@ function trace(spec: ForwardingCase): number[] {
   const { names } = planCase(spec)
   const getBucket = (name: string) => {
     const self = names.indexOf(name)
-    return spec.withoutRules?.includes(self) ? {} : planCase({ ...spec, self }).bucket
+    return spec.withoutRules?.includes(self) || spec.silent?.includes(self) ? {} : planCase({ ...spec, self }).bucket
   }
   return traceSearch(names[spec.self] ?? '', getBucket).map((name) => names.indexOf(name))
 }
@@ -234,6 +258,45 @@ for (const nodes of [1, 2, 3, 4, 5, 6, 8, 9, 30]) {
     )
   })
 }
+
+const FOUR_NODES = { self: 0, nodes: 4, routed: true } as const
+const THREE_PODS = { self: 0, pods: [0, 1, 2], routed: true } as const
+const EIGHT_WORKERS = { self: 3, nodes: 11, labelled: [0, 1, 2], routed: true } as const
+const SEARCHES: readonly Readonly<{ name: string; spec: ForwardingCase; visited: readonly number[] }>[] = [
+  { name: 'skips a silent node', spec: { ...FOUR_NODES, silent: [1] }, visited: [0, 2, 3] },
+  {
+    name: 'visits a silent node after all others if the address is also on Layer 2',
+    spec: { ...FOUR_NODES, silent: [1], routed: 'andLayer2' },
+    visited: [0, 1, 2, 3],
+  },
+  {
+    name: 'keeps a node that gets the exclude label',
+    spec: { ...THREE_PODS, excluded: [1], before: THREE_PODS },
+    visited: [0, 1, 2],
+  },
+  {
+    name: 'keeps the last of eight workers when it gets the exclude label',
+    spec: { ...EIGHT_WORKERS, excluded: [10], before: EIGHT_WORKERS },
+    visited: [3, 4, 5, 6, 7, 8, 9, 10],
+  },
+  {
+    name: 'of a restarted speaker visits an excluded node of a small cluster',
+    spec: { ...FOUR_NODES, excluded: [1] },
+    visited: [0, 1, 2, 3],
+  },
+  {
+    name: 'keeps a node that is deselected',
+    spec: { ...FOUR_NODES, deselected: [1], before: FOUR_NODES },
+    visited: [0, 1, 2, 3],
+  },
+  {
+    name: 'drops a node whose Pod is gone',
+    spec: { ...THREE_PODS, pods: [0, 2], before: THREE_PODS },
+    visited: [0, 2],
+  },
+]
+for (const { name, spec, visited } of SEARCHES)
+  test(`a BGP search ${name}`, () => assert.deepEqual(new Set(trace(spec)), new Set(visited)))
 
 const NINE_PODS = { self: 2, nodes: 9, pods: [0, 1, 2, 3, 4, 5, 6, 7, 8], routed: true } as const
 const RISKS: readonly Readonly<{ title: string; spec: ForwardingCase; risk?: ConnectionResetRisk }>[] = [

@@ -20,7 +20,10 @@ type ProbeResult = 'refused' | 'timeout' | 'unreachable' | 'linkDown' | 'paused'
 /** A test step: the memberlist state of node `a`, or the result of its probes for the next `forMs` milliseconds. */
 type Step = ForwardTargetWithMetadata['metadata'] | 'gone' | 'expected' | readonly [answer: ProbeResult, forMs: number]
 
-const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; expected: boolean | undefined }>[] = [
+type Expected = boolean | 'silent' | undefined
+
+/** `isStarting` is true unless set. */
+const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; isStarting?: false; expected: Expected }>[] = [
   {
     name: 'NodeReachability treats a speaker with forwarding rules as able to forward',
     steps: [FORWARDING],
@@ -81,7 +84,7 @@ const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; expected:
   {
     name: 'NodeReachability ignores failed probes while the local link is down',
     steps: [FORWARDING, 'gone', ['linkDown', 60_000], ['timeout', 4400]],
-    expected: true,
+    expected: 'silent',
   },
   {
     name: 'NodeReachability counts failed probes again when the local link is back up',
@@ -113,12 +116,44 @@ const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; expected:
     steps: ['expected', ['timeout', 5001], 'expected'],
     expected: undefined,
   },
+  {
+    name: 'NodeReachability finds a node silent after two failed probes',
+    steps: [FORWARDING, 'gone', ['timeout', 1001]],
+    expected: 'silent',
+  },
+  {
+    name: 'NodeReachability finds a node silent within 2 s if it goes off after its speaker has left',
+    steps: [FORWARDING, 'gone', ['refused', 1], ['timeout', 2000]],
+    expected: 'silent',
+  },
+  {
+    name: 'NodeReachability ends the silence of a node whose speaker rejoins',
+    steps: [FORWARDING, 'gone', ['timeout', 2000], FORWARDING],
+    expected: true,
+  },
+  {
+    name: 'NodeReachability assumes no rules on a new node whose speaker is expected',
+    steps: ['expected', ['refused', 5000]],
+    isStarting: false,
+    expected: false,
+  },
+  {
+    name: 'NodeReachability assumes no rules on a new node whose speaker starts',
+    steps: [STARTING],
+    isStarting: false,
+    expected: false,
+  },
+  {
+    name: 'NodeReachability assumes no rules on a silent node whose speaker starts, as after a quick reboot',
+    steps: [FORWARDING, 'gone', ['timeout', 2000], STARTING],
+    expected: false,
+  },
 ]
-for (const { name, steps, expected } of CASES) {
+for (const { name, steps, isStarting = true, expected } of CASES) {
   test(name, async () => {
     const clock = new SimClock()
     let code = 'refused'
-    let notified: boolean | undefined
+    let notified: Expected
     const connectStream = async (_: unknown, { timeoutMs }: Readonly<{ timeoutMs: number }>) => {
       await sleep(clock, 0)
       const errorCode = code === 'linkDown' || code === 'paused' ? 'timeout' : code
@@ -126,11 +161,13 @@ for (const { name, steps, expected } of CASES) {
       throw new OperationalError({ code: errorCode }, errorCode)
     }
     const log = createLog('error', () => {})
-    const onChange = () => void (notified = reachability.canForward('a'))
+    const read = () => (reachability.isSilent('a') ? 'silent' : reachability.canForward('a'))
+    const onChange = () => void (notified = read())
     const reachability: NodeReachability = new NodeReachability({
       network: { connectStream },
       clock,
       log,
+      isStarting: () => isStarting,
       isNode: () => true,
       isDetectionSuspended: () => code === 'linkDown',
       onChange,
@@ -143,7 +180,7 @@ for (const { name, steps, expected } of CASES) {
         await clock.advance(step[1])
       }
     }
-    assert.deepEqual([reachability.canForward('a'), notified], [expected, expected])
+    assert.deepEqual([read(), notified], [expected, expected])
     reachability.close()
   })
 }
