@@ -147,6 +147,13 @@ export class BalancingNode {
     await this.#server.client.apply({ apiVersion: 'v1', kind: 'Node', metadata })
   }
 
+  /** Sets the exclude label, which counts as a drain, until the next `setDrained`. */
+  async exclude(): Promise<void> {
+    this.isDrained = true
+    const metadata = { name: this.name, labels: { 'node.kubernetes.io/exclude-from-external-load-balancers': '' } }
+    await this.#server.client.apply({ apiVersion: 'v1', kind: 'Node', metadata })
+  }
+
   /** Waits until kube-proxy has rules for an address. */
   async waitForKubeProxy(ip: string): Promise<void> {
     const hasRules = () => hasKubeProxyRules(this.name, PROXY_MODE, ip)
