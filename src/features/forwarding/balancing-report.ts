@@ -8,7 +8,7 @@ import { hasOutdatedCrd, parseSpeakerFinding } from '../../diagnostics/speaker-f
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import type { ConfigurationState, StatusField } from '../../model/configuration-state.ts'
 import { boundedList, Count, type EntriesOf, Name, orElse } from '../../model/schema.ts'
-import { parseAutoReport } from './auto-scope.ts'
+import { parseAutoReport } from './auto-report.ts'
 import { BALANCING_OBSTACLES, type BalancingObstacle, MAX_BALANCED_ADDRESSES } from './balancing.ts'
 import { BUCKET_COUNT } from './buckets.ts'
 
