@@ -1,8 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the ObjectSource and StatusAndEventSink contract suite against the implementations for a real API server. */
-import { after, before } from 'node:test'
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+import { buildConfigurationStateStatus } from '../../../../src/daemon/configuration-state-status.ts'
 import type { KubeApi } from '../../../../src/kube/api.ts'
-import { buildResourcePath, IP_ADDRESS_POOLS, SERVICES } from '../../../../src/kube/api-resources.ts'
+import {
+  buildResourcePath,
+  CONFIGURATION_STATES,
+  IP_ADDRESS_POOLS,
+  SERVICES,
+} from '../../../../src/kube/api-resources.ts'
 import { createKubeClient } from '../../../../src/kube/client.ts'
 import { createInformerSet } from '../../../../src/kube/informer-set.ts'
 import { readKubeconfig } from '../../../../src/kube/kubeconfig.ts'
@@ -11,6 +18,7 @@ import { createStatusWriter } from '../../../../src/kube/status-writer.ts'
 import { systemClock } from '../../../../src/lib/clock.ts'
 import type { ObjectSource, StatusAndEventSink } from '../../../../src/lib/kube-object.ts'
 import { createLog } from '../../../../src/lib/log.ts'
+import type { StatusFields } from '../../../../src/model/configuration-state.ts'
 import type { Manifest as Stored } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
@@ -99,3 +107,25 @@ defineObjectSourceTests('API server', async () => ({
   delete: async (manifest) => await server.client.delete(toApiManifest(manifest)),
   close: deleteAllObjects,
 }))
+
+/** Each object in the status of a ConfigurationState, with one of its fields. */
+const STATUS_OBJECTS = {
+  autoForwarding: { limitation: 'eth9 does not exist' },
+  dataPath: { updateTime: '2027-01-01T00:00:00Z' },
+  drain: { id: 'reboot' },
+  l2Probe: { ok: 1 },
+  returnPath: { gateways: [] },
+} satisfies StatusFields
+for (const [field, value] of Object.entries(STATUS_OBJECTS)) {
+  test(`the API server accepts a ConfigurationState whose status.${field} loses its last field`, async () => {
+    const sink = openController()
+    const object = { kind: 'ConfigurationState', namespace: 'metallb-system', name: field.toLowerCase() } as const
+    for (const [step, content] of [value, {}, value, null].entries()) {
+      const input = { type: 'configReconcilerValid', summary: `error ${step}`, currentStatus: null, wallMs: 0 }
+      const fields: StatusFields = { [field]: content }
+      const status = buildConfigurationStateStatus({ ...input, fields }) ?? assert.fail()
+      await sink.writeStatus({ object, status, annotations: {} })
+      assert.deepEqual((await server.client.get(buildResourcePath(CONFIGURATION_STATES, object)))['status'], status)
+    }
+  })
+}
