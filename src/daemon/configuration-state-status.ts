@@ -27,7 +27,7 @@ type ConfigStatusInput<Fields> = Readonly<{
   otherConditions?: readonly Condition[]
   /** The daemon's missing CRDs and permissions and its failing informers. They make the result `Invalid`. */
   access?: AccessReport
-  /** Additional status fields. Null, undefined and empty lists are omitted. */
+  /** Additional status fields. Null, undefined, and empty lists and objects are omitted. */
   fields?: ExactStatus<Fields>
   currentStatus: ConfigurationStateStatus | null
   wallMs: number
@@ -79,8 +79,10 @@ function omitEmptyFields<Fields extends StatusFields>(fields: ExactStatus<Fields
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => !isEmpty(value)))
 }
 
+/** Server-side apply turns an object that loses its last field into null, and then rejects the whole status. */
 function isEmpty(value: unknown): boolean {
-  return value === null || value === undefined || (Array.isArray(value) && value.length === 0)
+  if (value === null || value === undefined) return true
+  return typeof value === 'object' && Object.values(value).every((member) => member === undefined)
 }
 
 function buildFindingCondition({ code, ...finding }: Finding): Condition {
