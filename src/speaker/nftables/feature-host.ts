@@ -43,7 +43,9 @@ export class NftablesFeatureHost {
       },
     })
     this.hooks = new FeaturePlanHooks(this.#agent, clock)
-    registerNftablesAgentMetrics(metrics, () => this.#agentError)
+    // A kernel that lacks an option for one default feature is no fault of the agent.
+    const writesNothing = () => options.tables.every((table) => 'reason' in this.#agent.getTableState(table))
+    registerNftablesAgentMetrics(metrics, () => (writesNothing() ? this.#agentError : this.#findReportedError()))
   }
 
   /** Creates a feature and passes it every plan. It must be called before the speaker starts. */
