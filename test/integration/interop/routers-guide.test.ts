@@ -3,7 +3,6 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { buildServiceWithEndpoint } from './bgp-manifest-builders.ts'
@@ -28,8 +27,6 @@ import {
 } from './routers-guide-fixture.ts'
 
 const PREFIX_LIMIT = 200
-/** By this time FRR has noticed that BFD is down, as BIRD already has. */
-const AFTER_BFD_MS = 500
 
 const [speaker] = await startRoutersAndSpeakers()
 assert.ok(speaker)
@@ -86,13 +83,10 @@ test('routers configured as in the routers guide stop using a drained node befor
   await waitForForwarding(ROUTERS, POOL_ADDRESS, NODES)
 })
 
-test('while a speaker restarts, FRR retains its routes and BIRD uses the other node', async () => {
+test('while a speaker restarts, the routers use the other node', async () => {
   speaker.signal('SIGTERM')
   await speaker.waitForExit()
-  await waitForForwarding(['bird', 'bird-each'], POOL_ADDRESS, ['node-2'])
-  await sleep(AFTER_BFD_MS)
-  for (const router of ['frr', 'frr-each'] as const)
-    assert.deepEqual(await listNextHopNodes(router, POOL_ADDRESS), NODES, router)
+  await waitForForwarding(ROUTERS, POOL_ADDRESS, ['node-2'])
   await fixture.startSpeaker('node-1', LONG_DRAIN_OPTIONS)
   await waitForForwarding(ROUTERS, POOL_ADDRESS, NODES)
 })
