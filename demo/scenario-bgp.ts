@@ -25,6 +25,7 @@ import { waitForBackendResponse, waitForServiceAddress } from '../test/framework
 import type { ReceivedRoute } from '../test/framework/routers/router.ts'
 import type { DemoLogger, DemoStep } from './run-steps.ts'
 import { killRouter, restartRouter, stopSpeakerGracefully } from './scenario-bgp-failover.ts'
+import { restartSpeakersDuringDownload } from './scenario-connection-forwarding.ts'
 
 const APPLIED_MESSAGE =
   'applied: examples/bgp-multi-router: production-pool, three BGPPeers with BFD, one advertisement per peer, critical-service'
@@ -38,6 +39,7 @@ export const BGP_DEMO_STEPS: readonly DemoStep<DemoFixture>[] = [
   { name: 'traffic survives a router failure', run: killRouter },
   { name: 'the router recovers all routes', run: restartRouter },
   { name: 'a speaker shuts down gracefully', run: stopSpeakerGracefully },
+  { name: 'a download survives a rollout', run: restartSpeakersDuringDownload },
 ]
 
 async function startRouters(fixture: DemoFixture, log: DemoLogger): Promise<string> {

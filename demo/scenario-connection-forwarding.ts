@@ -1,10 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Connection forwarding steps of the demo: a download continues after its address moves to another node. */
+import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { BASICS_EXAMPLE_DIR, type DemoFixture, findNodeByMac } from '../test/framework/netns/demo-fixture.ts'
+import {
+  BASICS_EXAMPLE_DIR,
+  type DemoFixture,
+  findNodeByMac,
+  restartExitedSpeakers,
+} from '../test/framework/netns/demo-fixture.ts'
+import { BGP_SERVICE_ADDRESS, BGP_SERVICE_PREFIX } from '../test/framework/netns/expected-routes.ts'
 import { applyManifestFile } from '../test/framework/netns/manifest-directory.ts'
 import { createExpectationError } from '../test/framework/netns/poll.ts'
+import { waitForNextHops } from '../test/framework/netns/wait-for-bgp.ts'
 import { waitForArpReply, waitForGratuitousArp } from '../test/framework/netns/wait-for-service.ts'
 import type { DemoLogger } from './run-steps.ts'
 
@@ -45,4 +53,26 @@ export async function drainDuringDownload(fixture: DemoFixture, address: string,
   )
   applyManifestFile(machines, fixture.manifests)
   return `${owner} is drained; ${successor} forwards its connections`
+}
+
+/** Restarts each speaker during a download from the BGP address, so that the router has to move it to another node. */
+export async function restartSpeakersDuringDownload(fixture: DemoFixture, log: DemoLogger): Promise<string> {
+  const { uplinks, nodes, speakers } = fixture
+  const [router] = uplinks
+  assert(router)
+  const download = () => continueDownload(fixture, BGP_SERVICE_ADDRESS, 'routed')
+  const restartSpeakers = async () => {
+    log(`restarted: the speaker on ${(await restartExitedSpeakers(fixture)).join(', ')}`)
+    await waitForNextHops(router, BGP_SERVICE_PREFIX, nodes.length)
+  }
+  log(`client: received ${await download()} of a download from ${BGP_SERVICE_ADDRESS}`)
+  for (const speaker of speakers.filter(({ hasExited }) => !hasExited)) {
+    await restartSpeakers()
+    speaker.signal('SIGTERM')
+    await speaker.waitForExit()
+    await waitForNextHops(router, BGP_SERVICE_PREFIX, nodes.length - 1)
+    log(`stopped: ${speaker.name}; ${router.name} has rehashed, and the download continues: ${await download()}`)
+  }
+  await restartSpeakers()
+  return `each BGP speaker has restarted, now at ${await download()}`
 }
