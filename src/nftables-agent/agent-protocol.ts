@@ -185,7 +185,7 @@ export type ForwardingCounters = Readonly<{
   found: number
   /** Number of packets that this node forwarded to another node. */
   passed: number
-  /** Number of packets that this node dropped because they exceeded the forwarding rate limit. */
+  /** Number of packets that the open circuit breaker did not forward, and of IPv4 fragments over their rate limit. */
   limited: number
   /**
    * Number of packets that could not be forwarded because a firewall dropped them in OUTPUT or there was no route.

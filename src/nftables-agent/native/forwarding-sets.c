@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "forwarding-sets.h"
 
-#include "admission.h"
-
 const char *const TARGETS[MAX_TARGETS] = {"to_first", "to_next", "to_owner"};
 const char *const ADDRESS_TARGETS[MAX_TARGETS] = {"address_to_first", "address_to_next", "address_to_owner"};
 const char *const INTERFACES[ENTRY_ASYMMETRIC + 1] = {

@@ -11,7 +11,6 @@
  */
 #include "ping.h"
 
-#include "admission.h"
 #include "counters.h"
 #include "matches.h"
 #include "records.h"
@@ -22,7 +21,14 @@
 #define ADDRESSES "addresses"
 #define TARGETS "targets"
 #define ANY_SOURCE "any_source"
+/* The byte limit is the packet limit times the Ethernet MTU. */
+#define BYTES_PER_PACKET 1500
+/* One client gets a quarter of the limit, so it cannot starve the others. */
+#define CLIENT_SHARES 4
+/* Clients are hashed into buckets, which bounds the size of the sets. */
+#define CLIENT_BUCKETS 1024
 
+static const char *const CLIENT_SETS[] = {"clients", "client_bytes"};
 const char *const PING_COUNTER[PING_COUNTERS] = {"accepted", "denied", "limited"};
 
 /* Requests from other hosts and from Pods pass prerouting, and those of the node itself pass output. */
@@ -61,10 +67,31 @@ static void check_source(const struct family *family) {
   set_verdict(NF_DROP, NULL);
 }
 
-static void admit(const struct family *family, const struct settings *settings) {
-  add_rate_limit_rules(
-      family, (struct rate_limit){"admit", PING_COUNTER[PING_LIMITED], settings->pings_per_second, settings->seed});
+/* Limits the rates of packets and bytes, for each client and in total. */
+static void limit_rates(const struct family *family, const struct settings *settings) {
+  uint64_t packets = settings->pings_per_second;
+  const struct rate rates[] = {make_rate(NFT_LIMIT_PKTS, packets), make_rate(NFT_LIMIT_PKT_BYTES, packets * BYTES_PER_PACKET)};
+  for (size_t i = 0; i < sizeof rates / sizeof *rates; i++) {
+    const struct rate client_rate = make_rate(rates[i].unit, (rates[i].per_second + CLIENT_SHARES - 1) / CLIENT_SHARES);
+    add_dynamic_set(CLIENT_SETS[i], TYPE_MARK, sizeof(uint32_t), /* size */ 4096, /* timeout_ms */ 60000);
+    declare_set_rate(client_rate);
+    begin_rule("admit");
+    load_fields(&(struct field){NFT_PAYLOAD_NETWORK_HEADER, family->source.offset, family->client_bytes}, 1);
+    load_hash_at(0, family->client_bytes, (struct hash){0, CLIENT_BUCKETS, settings->seed});
+    if_over_rate_per_key(CLIENT_SETS[i], client_rate);
+    increment_counter(PING_COUNTER[PING_LIMITED]);
+    set_verdict(NF_DROP, NULL);
+  }
+  for (size_t i = 0; i < sizeof rates / sizeof *rates; i++) {
+    begin_rule("admit");
+    if_over_rate(rates[i]);
+    increment_counter(PING_COUNTER[PING_LIMITED]);
+    set_verdict(NF_DROP, NULL);
+  }
+}
 
+static void admit(const struct family *family, const struct settings *settings) {
+  limit_rates(family, settings);
   begin_rule("admit");
   set_original_zone(ZONE);
   increment_counter(PING_COUNTER[PING_ACCEPTED]);

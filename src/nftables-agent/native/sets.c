@@ -29,6 +29,12 @@ void add_address_map(const struct family *family, const char *name, uint32_t key
   nft_u32(NFTA_SET_DATA_LEN, family->destination.length);
 }
 
+const char *format_source_set(uint32_t prefix_bits) {
+  static char name[sizeof "sources4294967295"];
+  snprintf(name, sizeof name, "sources%u", prefix_bits);
+  return name;
+}
+
 struct entry_set name_entry_set(struct entry_set shape, const char *name, int field) {
   snprintf(shape.name, sizeof shape.name, "%s", name);
   shape.field = field;

@@ -24,6 +24,12 @@ void add_dynamic_set(const char *name, uint32_t key_type, uint32_t key_length, u
 /* Adds a map whose values are addresses of the family. */
 void add_address_map(const struct family *family, const char *name, uint32_t key_type, uint32_t key_length);
 
+/*
+ * Returns the name of the set that holds the source ranges of one prefix length, in a static buffer. Hash sets keep the
+ * cost of a change constant, whereas the kernel would copy an interval set in every transaction.
+ */
+const char *format_source_set(uint32_t prefix_bits);
+
 /* Returns a copy of `shape` with a name and a field (FIELD_*), for the `list_sets` function of a ruleset. */
 struct entry_set name_entry_set(struct entry_set shape, const char *name, int field);
 

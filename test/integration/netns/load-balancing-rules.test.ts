@@ -341,7 +341,7 @@ test('the nftables agent restores flushed buckets, and `nft` can reload their li
   assert.doesNotMatch(agents[1].process.log, /writing them again/)
 })
 
-test('the rate limit of the search delays no new flow', async () => {
+test('the circuit breaker limits no new flow', async () => {
   for (const agent of agents) {
     await agent.rules.remove()
     await agent.restart([AGENT_BINARY, '--packets-per-second=100'])
