@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Builds and sends the packets that an attacker forges for the Service addresses of conn-forwarding-fixture.ts. */
 
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { IpFamily } from '../../../src/net/ip.ts'
 import { encodeIpToBytes } from '../../../src/net/ip-bytes.ts'
 import { run } from '../../framework/netns/run-command.ts'
-import { buildNetnsCommand, mustParseIp, PEER_TOOL, SERVICE_IPS } from './conn-forwarding-fixture.ts'
+import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
+import { buildNetnsCommand, mustParseIp, PEER_TOOL, SERVICE_IPS, startOnHost } from './conn-forwarding-fixture.ts'
 
 export const TCP_FLAGS = { fin: 0x01, syn: 0x02, rst: 0x04, ack: 0x10 } as const
 
@@ -70,6 +74,14 @@ export function buildSegment(segment: ForgedTcpSegment): Buffer {
   return addIpHeader(addresses, tcp, { ttl })
 }
 
+/** Returns segments of different connections that no node has. The router discards the replies. */
+export function buildStraySegments(count: number, family: IpFamily, shape: Partial<ForgedTcpSegment> = {}): Buffer[] {
+  return Array.from({ length: count }, (_, at) => {
+    const source = family === 'ipv4' ? `198.18.${at >> 8}.${at & 255}` : `2001:2:0:${at}::1`
+    return buildSegment({ source, sourcePort: 1024 + at, ...shape })
+  })
+}
+
 /** Returns an ICMP Destination Unreachable from `source` that quotes a TCP segment of the Service. */
 export function buildIcmpError({ source, ttl = 64 }: ForgedTcpSegment): Buffer {
   const service = findServiceAddress(source)
@@ -106,7 +118,17 @@ export function splitIntoFragments(packet: Buffer, size: number, id: number): Bu
   })
 }
 
+const formatHexLines = (packets: readonly Buffer[]) => packets.map((packet) => `${packet.toString('hex')}\n`).join('')
+
 /** Sends raw IP packets from a host, using its routing table. */
 export async function sendRawPackets(host: string, packets: readonly Buffer[]): Promise<void> {
-  await run(buildNetnsCommand(host, PEER_TOOL, 'send'), packets.map((packet) => `${packet.toString('hex')}\n`).join(''))
+  await run(buildNetnsCommand(host, PEER_TOOL, 'send'), formatHexLines(packets))
+}
+
+/** Makes a host repeat up to 4,096 segments from `buildStraySegments`. Returns a function that ends the flood. */
+export function startFlood(host: string, packets: readonly Buffer[], packetsPerSecond: number): () => void {
+  const file = join(getSandboxDirectory() ?? '', 'flood.hex')
+  writeFileSync(file, formatHexLines(packets))
+  const sender = startOnHost(host, [PEER_TOOL, 'flood', file, String(packetsPerSecond)], 'flood')
+  return () => sender.signal('SIGKILL')
 }

@@ -23,7 +23,6 @@ import {
   listNftObjects,
   mustParseIp,
   openConnectionsViaNode,
-  PEER_TOOL,
   routeServicesToNode,
   runIpBatch,
   SERVICE_IPS,
@@ -31,6 +30,7 @@ import {
   TIMEOUT_MS,
   waitForCondition,
 } from './conn-forwarding-fixture.ts'
+import { buildStraySegments, sendRawPackets } from './conn-forwarding-forged-packets.ts'
 
 const agents = await buildForwardingNetwork(process.env['METALLB_LINK_KINDS']?.split(','))
 const [first, second, third] = agents
@@ -146,7 +146,7 @@ test('a TCP connection that no node knows is reset after its packet has been for
   await routeServicesToNode(2)
   assert.equal(await countBrokenConnections(sockets), 8)
   const before = await sumCounter('passed')
-  await run([PEER_TOOL, 'flood', SERVICE_IPS[0], '50', '1'])
+  await sendRawPackets('router', buildStraySegments(50, 'ipv4'))
   await waitForCondition('all packets are forwarded', async () => (await sumCounter('passed')) >= before + 400)
   assert.equal(await sumCounter('passed'), before + 400)
 })

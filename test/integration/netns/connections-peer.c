@@ -3,14 +3,12 @@
  * Client and server for the connection forwarding tests.
  *
  *   echo                           echoes TCP on port 80 and discards UDP
- *   flood ADDRESS COUNT SOURCES    sends 20,000 packets per second of unknown connections, from SOURCES addresses
  *   send                           sends the IPv4 and IPv6 packets on standard input, one hex line each
+ *   flood FILE RATE                repeats the TCP segments in such a file forever, at RATE packets per second
  *   time ADDRESS COUNT             prints the median nanoseconds for a new connection and for a packet of a known flow
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
-#include <netinet/ip.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,48 +45,55 @@ static void echo(void) {
   }
 }
 
-static void flood(struct sockaddr_in to, int count, int sources) {
-  int raw = must(socket(AF_INET, SOCK_RAW, IPPROTO_RAW), "socket");
-  for (int i = 0; i < count; i++) {
-    struct {
-      struct iphdr ip;
-      struct tcphdr tcp;
-    } packet = {
-        {.version = 4, .ihl = 5, .ttl = 64, .protocol = IPPROTO_TCP, .daddr = to.sin_addr.s_addr},
-        {.source = htons(1024 + i % 60000), .dest = to.sin_port, .doff = 5, .ack = 1, .window = htons(1000)},
-    };
-    packet.ip.saddr = htonl(0xc6120001 + i % sources); /* starting at 198.18.0.1 */
-    uint16_t words[14];                                /* both addresses and the TCP header */
-    memcpy(words, (char *)&packet + 12, sizeof words);
-    uint32_t sum = htons(IPPROTO_TCP) + htons(sizeof packet.tcp);
-    for (int word = 0; word < 14; word++) sum += words[word];
-    while (sum >> 16) sum = (sum & 0xffff) + (sum >> 16);
-    packet.tcp.check = ~sum;
-    must(sendto(raw, &packet, sizeof packet, 0, (void *)&to, sizeof to), "sendto");
-    if (i % 100 == 99) usleep(5000);
-  }
+struct packet {
+  size_t length;
+  uint8_t bytes[2048];
+};
+
+/* Reads a hex line, and returns its length in bytes, or 0 at the end of the file. */
+static size_t read_packet(FILE *file, struct packet *packet) {
+  char line[2 * sizeof packet->bytes];
+  packet->length = fgets(line, sizeof line, file) ? strlen(line) / 2 : 0;
+  for (size_t i = 0; i < packet->length; i++) packet->bytes[i] = strtol((char[]){line[2 * i], line[2 * i + 1], 0}, NULL, 16);
+  return packet->length;
+}
+
+static void send_packet(const struct packet *packet) {
+  static int raw4, raw6;
+  if (!raw4) raw4 = must(socket(AF_INET, SOCK_RAW, IPPROTO_RAW), "socket");
+  if (!raw6) raw6 = must(socket(AF_INET6, SOCK_RAW, IPPROTO_RAW), "socket");
+  struct sockaddr_in to4 = {.sin_family = AF_INET};
+  struct sockaddr_in6 to6 = {.sin6_family = AF_INET6};
+  memcpy(&to4.sin_addr, packet->bytes + 16, 4);
+  memcpy(&to6.sin6_addr, packet->bytes + 24, 16);
+  if (packet->bytes[0] >> 4 == 4) must(sendto(raw4, packet->bytes, packet->length, 0, (void *)&to4, sizeof to4), "sendto");
+  else must(sendto(raw6, packet->bytes, packet->length, 0, (void *)&to6, sizeof to6), "sendto");
 }
 
 static void send_packets(void) {
-  int raw4 = must(socket(AF_INET, SOCK_RAW, IPPROTO_RAW), "socket");
-  int raw6 = must(socket(AF_INET6, SOCK_RAW, IPPROTO_RAW), "socket");
-  for (char line[4096]; fgets(line, sizeof line, stdin);) {
-    uint8_t packet[sizeof line / 2] = {0};
-    size_t length = strlen(line) / 2;
-    for (size_t i = 0; i < length; i++) packet[i] = strtol((char[]){line[2 * i], line[2 * i + 1], 0}, NULL, 16);
-    struct sockaddr_in to4 = {.sin_family = AF_INET};
-    struct sockaddr_in6 to6 = {.sin6_family = AF_INET6};
-    memcpy(&to4.sin_addr, packet + 16, 4);
-    memcpy(&to6.sin6_addr, packet + 24, 16);
-    if (packet[0] >> 4 == 4) must(sendto(raw4, packet, length, 0, (void *)&to4, sizeof to4), "sendto");
-    else must(sendto(raw6, packet, length, 0, (void *)&to6, sizeof to6), "sendto");
-  }
+  for (struct packet packet = {0}; read_packet(stdin, &packet);) send_packet(&packet);
 }
 
 static long now_ns(void) {
   struct timespec now;
   clock_gettime(CLOCK_MONOTONIC, &now);
   return now.tv_sec * 1000000000 + now.tv_nsec;
+}
+
+static void flood(const char *path, double packets_per_second) {
+  static struct packet packets[4096];
+  FILE *file = fopen(path, "r");
+  size_t count = 0;
+  while (count < sizeof packets / sizeof *packets && read_packet(file, &packets[count])) count++;
+  for (long sent = 0, start_ns = now_ns();; sent++) {
+    while (sent > (now_ns() - start_ns) / 1e9 * packets_per_second) usleep(1000);
+    struct packet *packet = &packets[sent % count];
+    /* A new sequence number, or it would be a retransmission. Its complement in the ACK number keeps the checksum valid. */
+    uint8_t *tcp = packet->bytes + (packet->bytes[0] >> 4 == 4 ? 20 : 40);
+    memcpy(tcp + 6, &(uint16_t){sent / count}, 2);
+    memcpy(tcp + 10, &(uint16_t){~(sent / count)}, 2);
+    send_packet(packet);
+  }
 }
 
 static int compare_longs(const void *a, const void *b) { return (*(long *)a > *(long *)b) - (*(long *)a < *(long *)b); }
@@ -119,9 +124,9 @@ static void measure(struct sockaddr_in to, int count) {
 int main(int count, char **arguments) {
   if (count == 2 && strcmp(arguments[1], "echo") == 0) echo();
   if (count == 2 && strcmp(arguments[1], "send") == 0) return send_packets(), 0;
+  if (count == 4 && strcmp(arguments[1], "flood") == 0) flood(arguments[2], atof(arguments[3]));
   struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(80)};
   if (count < 4 || inet_pton(AF_INET, arguments[2], &to.sin_addr) != 1) return 2;
-  if (count == 5 && strcmp(arguments[1], "flood") == 0) flood(to, atoi(arguments[3]), atoi(arguments[4]));
-  else if (strcmp(arguments[1], "time") == 0) measure(to, atoi(arguments[3]));
+  if (strcmp(arguments[1], "time") == 0) measure(to, atoi(arguments[3]));
   else return 2;
 }

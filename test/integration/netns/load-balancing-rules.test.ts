@@ -17,15 +17,14 @@ import type { ForwardingEntry } from '../../../src/nftables-agent/agent-protocol
 import { run } from '../../framework/netns/run-command.ts'
 import { createSeededRandom } from '../../fuzz/manifest-mutator.ts'
 import {
-  AGENT_BINARY,
   applyNftScript,
   buildForwardingList,
   buildForwardingNetwork,
   buildNetnsCommand,
   countBrokenConnections,
   destroySockets,
+  getNodeAddress,
   listNftObjects,
-  mustParseIp,
   NODES,
   routeServicesToNode,
   runIpBatch,
@@ -35,7 +34,13 @@ import {
   TIMEOUT_MS,
   waitForCondition,
 } from './conn-forwarding-fixture.ts'
-import { buildSegment, sendRawPackets, TCP_FLAGS } from './conn-forwarding-forged-packets.ts'
+import {
+  buildSegment,
+  buildStraySegments,
+  sendRawPackets,
+  startFlood,
+  TCP_FLAGS,
+} from './conn-forwarding-forged-packets.ts'
 
 const UDP_PORT = 443
 const CLIENT_IPS = ['198.51.100.7', 'fd01::7']
@@ -59,8 +64,6 @@ for (const [at, agent] of agents.entries()) {
 await routeServicesToNode(1)
 
 type Overrides = (node: number, family: IpFamily) => Partial<ForwardingEntry>
-const getNodeAddress = (node: number, family: IpFamily) =>
-  mustParseIp(family === 'ipv4' ? `10.0.0.${node}` : `fd00::${node}`)
 
 function planNodeBuckets(node: number, family: IpFamily, weights: readonly number[], withoutAgent = 0) {
   const searched = NODES.map((at) => ({
@@ -341,18 +344,22 @@ test('the nftables agent restores flushed buckets, and `nft` can reload their li
   assert.doesNotMatch(agents[1].process.log, /writing them again/)
 })
 
-test('the circuit breaker limits no new flow', async () => {
+test('the open circuit breaker spares new flows and those that have not moved', async (t) => {
   for (const agent of agents) {
-    await agent.rules.remove()
-    await agent.restart([AGENT_BINARY, '--packets-per-second=100'])
+    await agent.reset(100)
     await agent.sendList()
   }
   await balance([0, 1, 0, 0])
-  const sockets = await openConnections(100)
-  const counters = await Promise.all(agents.map((agent) => agent.readCounters()))
-  assert.deepEqual(
-    counters.map(({ limited }) => limited),
-    [0, 0, 0, 0],
+  const sockets = await openConnections(20)
+  const families = ['ipv4', 'ipv6'] as const
+  // The large packets open the breaker soon, and the small ones use up the rest of its sample.
+  const strays = families.flatMap((family) =>
+    [1400, 0].flatMap((dataBytes) => buildStraySegments(10, family, { dataBytes })),
   )
+  t.after(startFlood('router', strays, process.env['METALLB_EMULATED'] ? 40 : 1000))
+  for (const family of families)
+    await waitForCondition('the breaker is open', async () => (await agents[1].countLimitedPackets(family)) > 50)
+  sockets.push(...(await openConnections(20)))
+  assert.equal(await countBrokenConnections(sockets), 0)
   destroySockets(sockets)
 })
