@@ -22,8 +22,7 @@ type Step = ForwardTargetWithMetadata['metadata'] | 'gone' | 'expected' | readon
 
 type Expected = boolean | 'silent' | undefined
 
-/** `isStarting` is true unless set. */
-const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; isStarting?: false; expected: Expected }>[] = [
+const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; isNew?: true; expected: Expected }>[] = [
   {
     name: 'NodeReachability treats a speaker with forwarding rules as able to forward',
     steps: [FORWARDING],
@@ -134,13 +133,13 @@ const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; isStartin
   {
     name: 'NodeReachability assumes no rules on a new node whose speaker is expected',
     steps: ['expected', ['refused', 5000]],
-    isStarting: false,
+    isNew: true,
     expected: false,
   },
   {
     name: 'NodeReachability assumes no rules on a new node whose speaker starts',
     steps: [STARTING],
-    isStarting: false,
+    isNew: true,
     expected: false,
   },
   {
@@ -149,7 +148,7 @@ const CASES: readonly Readonly<{ name: string; steps: readonly Step[]; isStartin
     expected: false,
   },
 ]
-for (const { name, steps, isStarting = true, expected } of CASES) {
+for (const { name, steps, isNew = false, expected } of CASES) {
   test(name, async () => {
     const clock = new SimClock()
     let code = 'refused'
@@ -167,7 +166,7 @@ for (const { name, steps, isStarting = true, expected } of CASES) {
       network: { connectStream },
       clock,
       log,
-      isStarting: () => isStarting,
+      isNewNode: () => isNew,
       isNode: () => true,
       isDetectionSuspended: () => code === 'linkDown',
       onChange,
