@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { PingFeature } from '../../src/features/ping/speaker/ping-feature.ts'
+import { RetryFeature } from '../../src/features/retry/speaker/retry-feature.ts'
 import { ReturnPath } from '../../src/features/return-path/speaker/feature.ts'
 import { TrafficFeature } from '../../src/features/traffic/speaker/traffic-feature.ts'
 import { systemClock as clock } from '../../src/lib/clock.ts'
@@ -38,7 +39,9 @@ function createSpeaker(agent: NftablesAgentClient) {
         openSocket: () => new SimArpProbeSocket((frame) => [buildArpReply(GATEWAY_LINK, GATEWAY, frame) ?? []].flat()),
         kernel: { isStrict: () => false, lookUpDefaultRoute: () => null, listPermanentNeighbors: () => new Map() },
       })
-      return [new PingFeature(context), returnPath, new TrafficFeature(context)]
+      const kubeProxy = { unsupportedReason: null, watch() {}, detectNow: () => Promise.resolve() }
+      const retry = new RetryFeature({ agent, kubeProxy, signal: new AbortController().signal })
+      return [retry, new PingFeature(context), returnPath, new TrafficFeature(context)]
     },
   })
 }
@@ -53,7 +56,7 @@ async function startNode(count: number, cleanups: (() => Promise<void>)[]) {
     stop()
   })
   objects.apply(buildPoolObject('a', ['10.0.0.0/16'], { gateways: [GATEWAY] }))
-  for (let number = 0; number < count; number++) objects.apply(...buildLocalService(number, [2 + (number % 9)]))
+  for (let number = 0; number < count; number++) objects.apply(...buildLocalService(number, [2 + (number % 9), NODES]))
   await speaker.start()
   await agent.waitUntilWritten()
   return {
@@ -72,8 +75,7 @@ async function startNode(count: number, cleanups: (() => Promise<void>)[]) {
     async assertAllTablesHave(address: string): Promise<void> {
       assert.deepEqual(agent.state, { code: 'writing' })
       const tables = (await runNft('list ruleset')).split(/^table /m)
-      const expected = SERVICE_TABLES.filter((table) => table !== 'retry') // No node has died.
-      assert.equal(tables.filter((table) => table.includes(address)).length, expected.length)
+      assert.equal(tables.filter((table) => table.includes(address)).length, SERVICE_TABLES.length)
     },
   }
 }

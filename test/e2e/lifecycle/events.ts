@@ -53,7 +53,8 @@ export const ACTIONS: Readonly<Record<EventKind, Action>> = {
   'slow-api-server': slowDownApiServer,
   'stop-api-server': stopApiServer,
   'crash-speaker': crashSpeaker,
-  'stall-speaker': (fixture, event) => stallSpeakers(fixture, [getNode(fixture, event)], HOLD_MS),
+  // The client keeps its ARP cache, because a hung speaker keeps its addresses without answering for them.
+  'stall-speaker': (fixture, event) => stallSpeakers([getNode(fixture, event)], HOLD_MS),
   'stall-all-speakers': stallAllSpeakers,
   'flap-link': flapLink,
   'restart-router': restartRouter,
@@ -221,18 +222,14 @@ async function crashSpeaker(fixture: LifecycleFixture, event: LifecycleEvent): P
 /** The speakers stall together again and again, as virtual machines on an overloaded host do. */
 async function stallAllSpeakers(fixture: LifecycleFixture, { variant }: LifecycleEvent): Promise<void> {
   for (let stall = 0; stall < 10; stall++) {
-    await stallSpeakers(fixture, [...fixture.members.values()], 500)
+    await flushNeighborCache(fixture)
+    await stallSpeakers([...fixture.members.values()], 500)
     await sleep(variant === 0 ? 100 : 500)
   }
 }
 
-async function stallSpeakers(
-  fixture: LifecycleFixture,
-  nodes: readonly ClusterNode[],
-  durationMs: number,
-): Promise<void> {
+async function stallSpeakers(nodes: readonly ClusterNode[], durationMs: number): Promise<void> {
   const pids = nodes.flatMap((node) => listContainerPids(node, 'speaker'))
-  await flushNeighborCache(fixture)
   signalAll(pids, 'SIGSTOP')
   await sleep(durationMs)
   signalAll(pids, 'SIGCONT')
