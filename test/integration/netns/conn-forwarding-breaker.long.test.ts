@@ -111,7 +111,7 @@ for (const ttl of [64, 22, 15, 14, 6]) {
     t.after(floodBothFamilies({ ttl }, 5000))
     await waitForBreaker('open')
     await sleep(1000) // The flood uses up the burst of the sample.
-    await countBrokenConnections(moved)
+    await countBrokenConnections(moved) // They may be reset, but this throws if one hangs.
     assert.equal(await countBrokenConnections(unknown), unknown.length)
     assert.equal(await countBrokenConnections(ordinary), 0)
     destroySockets([...ordinary, ...moved])
