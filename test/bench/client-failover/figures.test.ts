@@ -26,6 +26,11 @@ const CASES: readonly { name: string; input: Partial<VariantResult>; exceeded?: 
     input: { connections: [...buildConnections(3), ...buildConnections(0, 'other')] },
     exceeded: 'power-loss: web, failed',
   },
+  {
+    name: 'rejects 3 % of failures after a reboot',
+    input: { event: 'reboot', connections: buildConnections(3) },
+    exceeded: 'reboot: web, failed',
+  },
   { name: 'accepts 5 % of failures of an old client', input: { connections: buildConnections(5, 'web-old-client') } },
   {
     name: 'accepts 5 % of failures on an old kernel',
