@@ -79,7 +79,7 @@ bench-cluster: packages-integration native ## Measure 10,000 Services and a flee
 	@tools/third-party/build-kubernetes >/dev/null
 	@test/bench/cluster/run $(BENCH)
 
-bench-failover: packages-cluster native image ## Measure what a client sees during failures (needs root)
+bench-failover: packages-integration native image ## Measure what a client sees during failures (needs root)
 	@tools/third-party/build-kubernetes node >/dev/null
 	@tools/third-party/build-helm >/dev/null
 	@node test/bench/client-failover/run.ts $(BENCH)

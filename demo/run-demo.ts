@@ -50,7 +50,8 @@ async function runAndGetExitCode<Options>({
   }
 }
 
-function tryParseOptions<Options>(demo: Pick<DemoDefinition<Options>, 'parseOptions'>): Options | undefined {
+/** Returns the options, or undefined if the arguments are invalid. */
+export function tryParseOptions<Options>(demo: Pick<DemoDefinition<Options>, 'parseOptions'>): Options | undefined {
   try {
     return demo.parseOptions()
   } catch {

@@ -5,11 +5,18 @@
 export const ANSWER_TIMEOUT_MS = 5000
 /** Just below the time after which TCP first retransmits a SYN (RFC 6298 §2.1). */
 export const SLOW_ANSWER_MS = 900
+/** Kubernetes' grace period of 50 s, its monitor period of 5 s, and a second for kube-proxy. */
+export const OUTAGE_WINDOW_MS = 56_000
+/** The share of the new connections that may fail in that time after a node has gone off. */
+export const MAX_OUTAGE_FAILED_PERCENT = 2
 
 export type ConnectionRecord = {
   /** Name of the time series, which stands for one client and one Service. */
   series: string
+  /** The node that has the connection's conntrack entry, and that of its Pod. The first answer tells them. */
+  path?: Readonly<{ ingressNode: string; podNode: string }>
   openedMs: number
+  closedMs: number
   /** Time from the first SYN to the first answer, or null if there was none. */
   latencyMs: number | null
   /** Set if the connection got an RST at any time, or stopped getting answers while it was held open. */
@@ -17,6 +24,18 @@ export type ConnectionRecord = {
 }
 
 export type OutcomeCounts = Record<'fast' | 'slow' | 'failed', number>
+
+/**
+ * Parses an answer of test/framework/cluster/echo.c. A node masquerades the connections that it sends to another node, so
+ * any source address that is not in `nodesByAddress` means that the Pod is on the ingress node.
+ */
+export function parsePath(
+  answer: string,
+  nodesByAddress: Readonly<Record<string, string>>,
+): Required<ConnectionRecord>['path'] {
+  const [podNode = '', sourceAddress = ''] = answer.split(/\s/)
+  return { ingressNode: nodesByAddress[sourceAddress] ?? podNode, podNode }
+}
 
 /** Counts new connections by the time until their first answer. */
 export function countOutcomes(connections: readonly Pick<ConnectionRecord, 'latencyMs'>[]): OutcomeCounts {
@@ -38,7 +57,7 @@ export function countBroken(connections: readonly ConnectionRecord[], kind: 'res
  * opened, and a reset in the second in which it arrived.
  */
 export function formatTimeSeries(
-  runs: readonly Readonly<{ variant: string; connections: readonly ConnectionRecord[] }>[],
+  runs: readonly Readonly<{ variant: string; connections: readonly Omit<ConnectionRecord, 'closedMs'>[] }>[],
 ): string {
   const rows = ['variant,series,second,fast,slow,failed,reset']
   for (const { variant, connections } of runs) {

@@ -7,6 +7,9 @@ import { SLOW_POLLING, waitUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import type { BenchCluster } from './cluster.ts'
 
+/** Long enough for the time series to show the recovery after the Node has become NotReady. */
+export const POWER_OFF_MS = 65_000
+
 const SHUTDOWN_MS = 2000
 const STALL_MS = 2000
 

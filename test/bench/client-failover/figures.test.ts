@@ -3,9 +3,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { exceedsThreshold } from '../report.ts'
 import type { ConnectionRecord } from './connections.ts'
-import { buildFigures, formatComparison, type VariantResult } from './figures.ts'
+import { buildFigures, formatComparison, type Layer2EventResult, type Variant } from './figures.ts'
 
-const ANSWERED: ConnectionRecord = { series: 'web', openedMs: 0, latencyMs: 1 }
+type VariantResult = Layer2EventResult & { variant: Variant }
+
+const ANSWERED: ConnectionRecord = { series: 'web', openedMs: 0, closedMs: 1, latencyMs: 1 }
 const FAILED: ConnectionRecord = { ...ANSWERED, latencyMs: null }
 const RESULT: VariantResult = {
   variant: 'defaults',

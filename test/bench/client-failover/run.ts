@@ -1,40 +1,51 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `make bench-failover` (docs/dev/client-failover.md). Exits with status 1 if a figure exceeds its bound. */
+import { spawnSync } from 'node:child_process'
 import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { prepareHost } from '../../../demo/cluster/prepare-host.ts'
-import { runDemo } from '../../../demo/run-demo.ts'
+import { runDemo, tryParseOptions } from '../../../demo/run-demo.ts'
 import { createDemoLogger } from '../../../demo/run-steps.ts'
 import { describeRun } from '../describe-run.ts'
 import { exceedsThreshold, formatReport } from '../report.ts'
+import { BGP } from './bgp.ts'
 import { type BenchCluster, createBenchCluster, installChart } from './cluster.ts'
 import { formatTimeSeries } from './connections.ts'
-import { EVENTS, measureEvent } from './events.ts'
 import { buildFigures, buildVariantFigures, formatComparison, type VariantResult } from './figures.ts'
+import { LAYER2 } from './layer2.ts'
+import type { BenchProtocol } from './protocol.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const OUTPUT_DIRECTORY = join(ROOT, 'build/bench/client-failover')
 const RECORDED_PAGE = join(ROOT, 'docs/dev/client-failover.md')
 const RECORDED_SERIES = join(ROOT, 'docs/dev/power-loss.csv')
-/** Begins the last section of the page. */
-const RECORDED_HEADING = '## The recorded run\n'
 
+const PROTOCOLS = [LAYER2, BGP]
 /** In this order, no rules of the agent can remain for the variant without it. */
 const VARIANTS = [
   { name: 'no-agent', values: ['speaker.connectionForwarding=false'] },
   { name: 'defaults', values: [] },
 ] as const
 
-const USAGE = `usage: make bench-failover BENCH="[VARIANT...] [EVENT...] [--iptables] [--set KEY=VALUE] | --record"
+const USAGE = `usage: make bench-failover BENCH="[PROTOCOL] [VARIANT] [EVENT...] [--iptables] [--set KEY=VALUE]"
+       make bench-failover BENCH="[PROTOCOL] --record"
+  PROTOCOL    ${PROTOCOLS.map(({ name }) => name).join(', ')} (default: each that has the events)
   VARIANT     ${VARIANTS.map(({ name }) => name).join(', ')} (default: both)
-  EVENT       ${EVENTS.map(({ name }) => name).join(', ')} (default: all)
+${PROTOCOLS.map(({ name, events }) => `  EVENT       of ${name}: ${events.defaults.join(', ')}`).join('\n')}
   --iptables  run kube-proxy in iptables mode instead of nftables mode
   --set       set a value of the chart
   --record    run everything, and replace the recorded run in docs/dev/`
 
-type Options = Readonly<{ names: readonly string[]; record: boolean; iptables: boolean; set: readonly string[] }>
+type Options = Readonly<{
+  protocols: readonly BenchProtocol[]
+  variants: readonly (typeof VARIANTS)[number][]
+  events: readonly string[]
+  record: boolean
+  iptables: boolean
+  set: readonly string[]
+}>
 
 function parseOptions(): Options | undefined {
   const {
@@ -50,9 +61,14 @@ function parseOptions(): Options | undefined {
     allowPositionals: true,
     tokens: true,
   })
-  const areNamesKnown = names.every((given) => [...VARIANTS, ...EVENTS].some(({ name }) => name === given))
-  const isPartialRecording = values.record && tokens.length > 1
-  return areNamesKnown && !isPartialRecording ? { ...values, names } : undefined
+  const events = names.filter((given) => ![...PROTOCOLS, ...VARIANTS].some(({ name }) => name === given))
+  const protocols = selectByName(PROTOCOLS, names).filter((protocol) =>
+    events.every((event) => protocol.events.defaults.includes(event)),
+  )
+  const namedProtocols = PROTOCOLS.filter(({ name }) => names.includes(name)).length
+  const isPartialRecording = values.record && tokens.length > 1 + namedProtocols
+  if (protocols.length === 0 || namedProtocols > 1 || isPartialRecording) return undefined
+  return { ...values, protocols, variants: selectByName(VARIANTS, names), events }
 }
 
 /** Returns the named items, or all if none of them is named. */
@@ -65,48 +81,61 @@ function selectByName<Item extends { name: string }>(
 }
 
 async function runBenchmark(directory: string, options: Options): Promise<number> {
+  const [protocol = LAYER2] = options.protocols
+  const output = join(OUTPUT_DIRECTORY, protocol.name)
   const [log, initialLoad] = [createDemoLogger(), loadavg()[0] ?? 0]
-  rmSync(OUTPUT_DIRECTORY, { recursive: true, force: true })
-  log('creating the cluster')
-  const cluster = await createBenchCluster(directory, options.iptables ? 'iptables' : 'nftables')
+  rmSync(output, { recursive: true, force: true })
+  log(`creating the cluster for ${protocol.title}`)
+  const cluster = await createBenchCluster(directory, options.iptables ? 'iptables' : 'nftables', protocol.services)
+  const events = await protocol.prepare(cluster)
   const results: VariantResult[] = []
-  for (const { name: variant, values } of selectByName(VARIANTS, options.names)) {
+  for (const { name: variant, values } of options.variants) {
     log(`${variant}: installing the chart`)
-    await installChart(cluster, [...options.set, ...values])
-    for (const event of selectByName(EVENTS, options.names)) {
-      const result = { ...(await measureEvent(cluster, event).finally(() => savePodLogs(cluster))), variant }
+    await installChart(cluster, [...options.set, ...values], protocol)
+    for (const event of selectByName(events, options.events.length > 0 ? options.events : protocol.events[variant])) {
+      const result = { ...(await event.measure().finally(() => savePodLogs(cluster, output))), variant }
       results.push(result)
       const series = formatTimeSeries(results.filter((other) => other.event === event.name))
-      writeFileSync(join(OUTPUT_DIRECTORY, `${event.name}.csv`), series)
+      writeFileSync(join(output, `${event.name}.csv`), series)
+      writeFileSync(join(output, `${event.name}-${variant}.json`), JSON.stringify(result))
       log(`${variant}, load ${loadavg()[0]?.toFixed(1)}\n${formatReport(buildFigures(result))}`)
     }
   }
   const figures = buildVariantFigures(results, 'defaults')
   if (figures.length > 0) log(`all figures with the defaults\n${formatReport(figures)}`)
-  log(`the time series and the logs of the Pods are in ${OUTPUT_DIRECTORY}`)
-  if (options.record) recordRun(results, initialLoad)
-  return figures.some(exceedsThreshold) ? 1 : 0
+  log(`the time series and the logs of the Pods are in ${output}`)
+  if (options.record) recordRun(protocol, results, initialLoad)
+  return [...figures, ...buildVariantFigures(results, 'no-agent')].some(exceedsThreshold) ? 1 : 0
 }
 
-function savePodLogs({ nodes }: BenchCluster): void {
-  mkdirSync(OUTPUT_DIRECTORY, { recursive: true })
+function savePodLogs({ nodes }: BenchCluster, output: string): void {
+  mkdirSync(output, { recursive: true })
   for (const { name, config } of nodes) {
     try {
-      cpSync(join(config.directory, 'logs'), join(OUTPUT_DIRECTORY, name), { recursive: true })
+      cpSync(join(config.directory, 'logs'), join(output, name), { recursive: true })
     } catch {
       // The kubelet has just removed the logs of a deleted Pod.
     }
   }
 }
 
-function recordRun(results: readonly VariantResult[], initialLoad: number): void {
+function recordRun(protocol: BenchProtocol, results: readonly VariantResult[], initialLoad: number): void {
   const { date, commit, machine } = describeRun(initialLoad)
-  const [method] = readFileSync(RECORDED_PAGE, 'utf8').split(RECORDED_HEADING)
-  writeFileSync(
-    RECORDED_PAGE,
-    `${method}${RECORDED_HEADING}\n${date}, ${commit}. ${machine}\n\n${formatComparison(results)}`,
-  )
-  copyFileSync(join(OUTPUT_DIRECTORY, 'power-loss.csv'), RECORDED_SERIES)
+  const heading = `## The recorded run with ${protocol.title}\n`
+  const sections = readFileSync(RECORDED_PAGE, 'utf8').split(/\n(?=## )/)
+  const index = sections.findIndex((section) => section.startsWith(heading))
+  sections[index === -1 ? sections.length : index] =
+    `${heading}\n${date}, ${commit}. ${machine}\n\n${formatComparison(results)}`
+  writeFileSync(RECORDED_PAGE, sections.join('\n'))
+  if (protocol === LAYER2) copyFileSync(join(OUTPUT_DIRECTORY, protocol.name, 'power-loss.csv'), RECORDED_SERIES)
 }
 
-await runDemo({ script: import.meta.filename, usage: USAGE, parseOptions, prepare: prepareHost, run: runBenchmark })
+const script = import.meta.filename
+const { protocols = [] } = tryParseOptions({ parseOptions }) ?? {}
+if (protocols.length > 1) {
+  // Each protocol gets a new cluster, and a process can have only one.
+  for (const { name } of protocols) {
+    const { status } = spawnSync(process.execPath, [script, name, ...process.argv.slice(2)], { stdio: 'inherit' })
+    if (status !== 0) process.exitCode = 1
+  }
+} else await runDemo({ script, usage: USAGE, parseOptions, prepare: prepareHost, run: runBenchmark })

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { exceedsThreshold } from '../report.ts'
+import type { BgpEventResult } from './bgp-figures.ts'
+import type { ConnectionRecord } from './connections.ts'
+import { buildFigures, formatComparison, type Variant } from './figures.ts'
+
+const LIVE_PATH = { ingressNode: 'live', podNode: 'live' }
+const DEAD_PATH = { ingressNode: 'dead', podNode: 'dead' }
+const FAILED: ConnectionRecord = { series: 'local', openedMs: 0, closedMs: 5000, latencyMs: null }
+const HELD: ConnectionRecord = { ...FAILED, closedMs: 30_000, latencyMs: 1, path: LIVE_PATH }
+const ROLLOUT = { variant: 'defaults', event: 'rollout', routeChangesMs: [1000, 25_000], connections: [HELD] } as const
+const REBOOT = { event: 'reboot', outage: { node: 'dead', returnMs: 20_000 } }
+const POWER_LOSS = { ...REBOOT, event: 'power-loss' }
+
+const repeat = (count: number, record: ConnectionRecord) => Array.from({ length: count }, () => record)
+
+function buildBroken(atMs: number, path = LIVE_PATH, kind: 'reset' | 'hung' = 'reset'): ConnectionRecord {
+  return { ...HELD, path, closedMs: atMs, broken: { kind, atMs } }
+}
+
+const buildLost = (...timesMs: number[]) => [HELD, ...timesMs.map((atMs) => buildBroken(atMs, DEAD_PATH))]
+
+/** `exceeded` lists the figures of the series `local`. */
+const CASES: readonly (Partial<BgpEventResult> & { name: string; variant?: Variant; exceeded?: string[] })[] = [
+  { name: 'accepts 0.5 % of failures', connections: [FAILED, ...repeat(199, HELD)] },
+  { name: 'rejects more failures', connections: [FAILED, ...repeat(198, HELD)], exceeded: ['failed'] },
+  { name: 'rejects one reset', connections: [HELD, buildBroken(2000)], exceeded: ['reset or hung'] },
+  { name: 'rejects one hang', connections: [HELD, buildBroken(2000, LIVE_PATH, 'hung')], exceeded: ['reset or hung'] },
+  { name: 'rejects an event that changed no route', routeChangesMs: [], exceeded: ['reset or hung'] },
+  { name: 'rejects a client that held nothing', connections: [{ ...HELD, closedMs: 2 }], exceeded: ['reset or hung'] },
+  { name: 'rejects a series without connections', connections: [], exceeded: ['reset or hung', 'failed'] },
+  {
+    name: 'accepts a control that resets 30 %',
+    variant: 'no-agent',
+    connections: [...repeat(7, HELD), ...repeat(3, buildBroken(2000))],
+  },
+  {
+    name: 'rejects a control that resets 25 %',
+    variant: 'no-agent',
+    connections: [...repeat(3, HELD), buildBroken(2000)],
+    exceeded: ['not reset in the control'],
+  },
+  {
+    name: 'accepts resets where the ingress node or the Pod died',
+    ...REBOOT,
+    connections: [
+      HELD,
+      buildBroken(2000, { ...LIVE_PATH, ingressNode: 'dead' }),
+      buildBroken(21_000, { ...LIVE_PATH, podNode: 'dead' }),
+    ],
+  },
+  {
+    name: 'rejects a reset on a live node',
+    ...REBOOT,
+    connections: [HELD, buildBroken(2000)],
+    exceeded: ['reset or hung'],
+  },
+  {
+    name: 'rejects a reset on the node that has returned',
+    ...REBOOT,
+    connections: [HELD, { ...buildBroken(26_000, DEAD_PATH), openedMs: 24_000 }],
+    exceeded: ['reset or hung after the return'],
+  },
+  {
+    name: 'rejects a return that changed no route',
+    ...REBOOT,
+    routeChangesMs: [1000],
+    exceeded: ['reset or hung after the return'],
+  },
+  { name: 'accepts 2 % of failures in an outage', ...REBOOT, connections: [FAILED, ...repeat(49, HELD)] },
+  {
+    name: 'rejects more failures in an outage',
+    ...REBOOT,
+    connections: [FAILED, ...repeat(48, HELD)],
+    exceeded: ['failed'],
+  },
+  { name: 'accepts timely resets after a power loss', ...POWER_LOSS, connections: buildLost(2000, 3000, 5000) },
+  ...[
+    { name: 'rejects late resets after a power loss', connections: buildLost(2000, 3001, 5001) },
+    { name: 'rejects a power loss that hit no connection' },
+  ].map((one) => ({ ...one, ...POWER_LOSS, exceeded: ['median time to the reset', 'longest time to the reset'] })),
+]
+
+for (const { name, exceeded = [], ...input } of CASES) {
+  test(`buildFigures with BGP ${name}`, () => {
+    const figures = buildFigures({ ...ROLLOUT, ...input }).filter(exceedsThreshold)
+    assert.deepEqual(
+      figures.flatMap((figure) => figure.name.split(': local, ').slice(1)),
+      exceeded,
+    )
+  })
+}
+
+test("formatComparison shows the bounds of a router's restart and of the control", () => {
+  const rows = formatComparison([
+    { ...ROLLOUT, variant: 'no-agent' },
+    { ...ROLLOUT, event: 'router', routerRecoveryMs: 8001 },
+  ]).split('\n')
+  assert(rows.includes('| router: all next hops are back | ≤ 8,000 ms | ✖ 8,001 ms | – |'))
+  assert(rows.includes('| rollout: local, not reset in the control | ≤ 70 % | – | ✖ 100 % |'))
+})

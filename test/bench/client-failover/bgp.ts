@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Causes the events of the BGP benchmark while a client uses the Services. */
+import { globSync, rmSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { runKubectl } from '../../framework/cluster/e2e-fixture.ts'
+import { type BgpEventResult, CONTROL_EVENT } from './bgp-figures.ts'
+import {
+  type BenchRouter,
+  BGP_CONFIGURATION,
+  CLIENT_GATEWAY,
+  restartRouter,
+  startRouters,
+  waitForNextHops,
+} from './bgp-routers.ts'
+import { MARGIN_MS, startClient } from './client.ts'
+import { type BenchCluster, rollSpeakers, waitForPods } from './cluster.ts'
+import { cutPower, killSpeaker, POWER_OFF_MS, runTimed, shutDown } from './faults.ts'
+import type { BenchProtocol } from './protocol.ts'
+
+type BgpCluster = BenchCluster & Readonly<{ routers: readonly BenchRouter[] }>
+type EventTimes = Readonly<{ startUnixMs: number }> & Pick<BgpEventResult, 'outage' | 'routerRecoveryMs'>
+type BgpEvent = (cluster: BgpCluster) => Promise<EventTimes>
+
+const SERVICES = [
+  { name: 'cluster', policy: 'Cluster', ip: '198.51.100.1' },
+  { name: 'local', policy: 'Local', ip: '198.51.100.2' },
+]
+const ADDRESSES = SERVICES.map(({ ip }) => ip)
+/** Connection forwarding gives up on a connection in another way if it pauses between its requests. */
+const HOLDING = { everyNth: 2, pausesMs: [500, 2000] }
+/** Longer than the 5 s after which connection forwarding gives up on a connection. */
+const WITHDRAWN_MS = 7000
+/** The node returns before Kubernetes has noticed its absence, unlike after the power loss. */
+const REBOOT_MS = 25_000
+
+/** The kill follows the rollout, which resets the kubelet's restart backoff. */
+const EVENTS: Readonly<Record<string, BgpEvent>> = {
+  rollout: async (cluster) => ({ startUnixMs: await runTimed(() => rollSpeakers(cluster)) }),
+  kill: async (cluster) => ({ startUnixMs: await killSpeaker(cluster) }),
+  drain: (cluster) => withdrawNode(cluster, 'annotate', 'metallb.io/drain'),
+  exclude: (cluster) => withdrawNode(cluster, 'label', 'node.kubernetes.io/exclude-from-external-load-balancers'),
+  'pod-terminates': deleteEchoPod,
+  router: async ({ routers }) => ({ startUnixMs: Date.now(), routerRecoveryMs: await restartRouter(routers) }),
+  'power-loss': async (cluster) => await endOutage(cluster, await cutPower(cluster), POWER_OFF_MS),
+  reboot: async (cluster) => await endOutage(cluster, await shutDown(cluster), REBOOT_MS),
+}
+
+export const BGP: BenchProtocol = {
+  name: 'bgp',
+  title: 'BGP',
+  services: SERVICES,
+  configuration: BGP_CONFIGURATION,
+  events: { 'no-agent': [CONTROL_EVENT], defaults: Object.keys(EVENTS) },
+  async prepare(cluster) {
+    const routers = await startRouters(cluster, ADDRESSES)
+    return Object.entries(EVENTS).map(([name, cause]) => ({
+      name,
+      measure: () => measureEvent({ ...cluster, routers }, name, cause),
+    }))
+  },
+}
+
+async function measureEvent(cluster: BgpCluster, event: string, cause: BgpEvent): Promise<BgpEventResult> {
+  await waitUntilHealthy(cluster)
+  const client = await startClient(cluster, { targets: SERVICES, holding: HOLDING, gateway: CLIENT_GATEWAY })
+  await sleep(MARGIN_MS)
+  const { startUnixMs, ...times } = await cause(cluster)
+  await waitUntilHealthy(cluster)
+  await sleep(MARGIN_MS)
+  const startMs = performance.now() - (Date.now() - startUnixMs)
+  const routeChangesMs = cluster.routers
+    .flatMap(({ routes }) => routes)
+    .flatMap(({ changes }) => changes.filter(({ count }, index) => count !== changes[index - 1]?.count))
+    .map(({ atMs }) => Math.round(atMs - startMs))
+    .filter((atMs) => atMs >= 0)
+  return { event, ...times, routeChangesMs, connections: await client.stop(startUnixMs) }
+}
+
+async function waitUntilHealthy(cluster: BgpCluster): Promise<void> {
+  await waitForPods(cluster, ADDRESSES)
+  await waitForNextHops(cluster.routers, cluster.nodes.length)
+}
+
+/** Gives the victim an annotation or label that withdraws its routes, and removes it again. */
+async function withdrawNode(cluster: BgpCluster, verb: 'annotate' | 'label', key: string): Promise<EventTimes> {
+  const startUnixMs = await runTimed(() => runKubectl(cluster, verb, 'node', cluster.victim.name, `${key}=true`))
+  await waitForNextHops(cluster.routers, cluster.nodes.length - 1)
+  await sleep(WITHDRAWN_MS)
+  await runKubectl(cluster, verb, 'node', cluster.victim.name, `${key}-`)
+  return { startUnixMs }
+}
+
+async function deleteEchoPod(cluster: BgpCluster): Promise<EventTimes> {
+  const selectors = ['--selector=app=echo', `--field-selector=spec.nodeName=${cluster.victim.name}`]
+  return { startUnixMs: await runTimed(() => runKubectl(cluster, 'delete', 'pod', ...selectors)) }
+}
+
+/**
+ * Also removes what only a simulated power-off leaves behind: the former Pods' interfaces, which would refuse
+ * connections, and the speaker's checkpoint, which is in memory.
+ */
+async function bootVictim({ victim }: BgpCluster): Promise<void> {
+  await victim.host.run(['sh', '-ec', 'cd /sys/class/net; for link in veth*; do ip link delete $link; done'])
+  const pattern = `${victim.config.directory}/kubelet/pods/*/volumes/kubernetes.io~empty-dir/run/*`
+  for (const file of globSync(pattern)) rmSync(file, { recursive: true })
+  await victim.powerOn()
+}
+
+/** Turns the victim on after `offMs`. */
+async function endOutage(cluster: BgpCluster, startUnixMs: number, offMs: number): Promise<EventTimes> {
+  await sleep(offMs)
+  const returnMs = Date.now() - startUnixMs
+  await bootVictim(cluster)
+  // The Pods may only seem to be ready, until the kubelet reports their restart.
+  await waitUntilHealthy(cluster)
+  await sleep(MARGIN_MS)
+  return { startUnixMs, outage: { node: cluster.victim.name, returnMs } }
+}

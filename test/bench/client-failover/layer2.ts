@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Causes the events of the Layer 2 benchmark while clients use the Services. */
+
+import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { findAddressesWonBy, retry } from '../../e2e/lifecycle/fixture.ts'
+import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
+import { waitForRespondingNode } from '../../framework/cluster/e2e-fixture.ts'
+import { HAS_LINEAR_SYN_TIMEOUTS, MARGIN_MS, type RunningClient, startClient } from './client.ts'
+import { type BenchCluster, readSpeakerMemoryMib, rollSpeakers, waitForPods } from './cluster.ts'
+import { blockLink, cutPower, killSpeaker, POWER_OFF_MS, runTimed, shutDown, stallSpeaker } from './faults.ts'
+import { type Layer2EventResult, NODE_OUTAGES, OLD_CLIENT_SUFFIX } from './figures.ts'
+import type { BenchProtocol } from './protocol.ts'
+
+type Layer2Event = Readonly<{ name: string; cause(cluster: BenchCluster): Promise<number> }>
+
+const NODES = ['node-1', 'node-2', 'node-3']
+/** One fault of the victim, node-1, hits the announcer of the first two Services, and another node for the others. */
+const PLACEMENTS = [
+  { name: 'cluster-announcer', policy: 'Cluster', announcer: 'node-1' },
+  { name: 'local-announcer', policy: 'Local', announcer: 'node-1' },
+  { name: 'cluster-other', policy: 'Cluster', announcer: 'node-2' },
+  { name: 'local-other', policy: 'Local', announcer: 'node-2' },
+]
+const ADDRESSES = findAddressesWonBy(
+  PLACEMENTS.map(({ announcer }) => announcer),
+  NODES,
+)
+const SERVICES = PLACEMENTS.map((placement, index) => ({ ...placement, ip: ADDRESSES[index] ?? '' }))
+
+const HOLDING = { everyNth: 5, pausesMs: [500] }
+/** Time in which a new speaker returns the memory that it needed only for its start. */
+const IDLE_MS = 30_000
+const GAP_SECONDS = [0.7, 2, 4]
+
+/** The rollout follows the outages, because it resets the kubelet's restart backoff. */
+const EVENTS: readonly Layer2Event[] = [
+  { name: 'idle', cause: () => runTimed(() => sleep(IDLE_MS)) },
+  { name: 'power-loss', cause: cutPower },
+  { name: 'reboot', cause: shutDown },
+  { name: 'rollout', cause: (cluster) => runTimed(() => rollSpeakers(cluster)) },
+  ...GAP_SECONDS.map((seconds) => ({
+    name: `gap-${seconds}s`,
+    cause: (cluster: BenchCluster) => blockLink(cluster, seconds),
+  })),
+  { name: 'stall', cause: stallSpeaker },
+  { name: 'kill', cause: killSpeaker },
+]
+const EVENT_NAMES = EVENTS.map(({ name }) => name)
+
+export const LAYER2: BenchProtocol = {
+  name: 'layer2',
+  title: 'Layer 2',
+  services: SERVICES,
+  configuration: [buildMetallbObject('L2Advertisement', 'lan', {})],
+  events: { 'no-agent': EVENT_NAMES, defaults: EVENT_NAMES },
+  prepare: async (cluster) =>
+    EVENTS.map((event) => ({ name: event.name, measure: () => measureEvent(cluster, event) })),
+}
+
+async function measureEvent(cluster: BenchCluster, { name, cause }: Layer2Event): Promise<Layer2EventResult> {
+  const isOutage = NODE_OUTAGES.has(name)
+  await waitUntilHealthy(cluster)
+  const client = await startClient(cluster, { targets: SERVICES, holding: HOLDING })
+  const clients = isOutage && HAS_LINEAR_SYN_TIMEOUTS ? [client, await startOldClient(cluster)] : [client]
+  await sleep(MARGIN_MS)
+  const mark = client.neighbors.mark()
+  const unixOffsetMs = Date.now() - performance.now()
+  const startUnixMs = await cause(cluster)
+  if (isOutage) await sleep(POWER_OFF_MS)
+  else {
+    await waitUntilHealthy(cluster)
+    await sleep(MARGIN_MS)
+  }
+  const connections = (await Promise.all(clients.map((one) => one.stop(startUnixMs)))).flat()
+  const moves = SERVICES.filter(({ announcer }) => announcer === cluster.victim.name).map(
+    ({ ip }) => client.neighbors.listMacChangeTimes(ip, mark)[0] ?? Number.NaN,
+  )
+  if (isOutage) await cluster.victim.powerOn()
+  return {
+    event: name,
+    connections,
+    moveMs: Math.max(...moves) + unixOffsetMs - startUnixMs,
+    hasLinearSynTimeouts: HAS_LINEAR_SYN_TIMEOUTS,
+    ...(name === 'idle' && { memoryMib: await readSpeakerMemoryMib(cluster) }),
+  }
+}
+
+/** Starts a client that retransmits like Linux before 6.5. That matters only where kube-proxy can choose a dead Pod. */
+async function startOldClient(cluster: BenchCluster): Promise<RunningClient> {
+  const services = SERVICES.filter(({ policy }) => policy === 'Cluster')
+  const targets = services.map(({ name, ip }) => ({ name: name + OLD_CLIENT_SUFFIX, ip }))
+  return await startClient(cluster, { targets, holding: HOLDING, sysctls: { tcp_syn_linear_timeouts: 0 } })
+}
+
+async function waitUntilHealthy(cluster: BenchCluster): Promise<void> {
+  await waitForPods(cluster, ADDRESSES)
+  for (const { ip, announcer } of SERVICES)
+    await retry(async () => assert.equal(await waitForRespondingNode(cluster, ip), announcer))
+}
