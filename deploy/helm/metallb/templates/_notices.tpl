@@ -32,7 +32,7 @@ Takes a section of the values, its known keys, and its path.
 speaker.resources.limits.cpu is {{ $limit }}, below the 100m with which the failover is tested. {{ if has $interval (list "0" "0s") -}}
 A throttled speaker starts and reacts slowly
 {{- else if $interval -}}
-A speaker that is throttled for four intervals of {{ $interval }} loses its addresses
+A speaker that is throttled for several seconds loses its addresses
 {{- else -}}
 A failed node's addresses move after 4 s instead of 0.5 s, so that throttling does not move them
 {{- end }}. Raise or remove the limit (docs/concepts/failure-detection.md).
