@@ -73,9 +73,8 @@ static void check_traffic_entry(const struct list_entry *entry, size_t address_b
 static void check_retry_entry(const struct list_entry *entry, size_t address_bytes) {
   (void)address_bytes;
   const struct key *key = &entry->key;
-  size_t deadline_bytes = entry->desired.listed ? 8 : 0;
   assert(key->type == 0 && key->prefix_bits == 0 && !is_zero(key->port, 2) && is_zero(key->match, 16));
-  assert(is_zero((const uint8_t *)entry->desired.targets + deadline_bytes, sizeof entry->desired.targets - deadline_bytes));
+  assert(is_zero((const uint8_t *)entry->desired.targets, sizeof entry->desired.targets));
 }
 
 static void check_control_plane_entry(const struct list_entry *entry, size_t address_bytes) {

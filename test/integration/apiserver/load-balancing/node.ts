@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs the programs of one node without a kubelet: kube-proxy, the nftables agent, the speaker and the Pods. */
 import { join } from 'node:path'
-import { DRAIN_ANNOTATION } from '../../../../src/model/node/node.ts'
+import { DRAIN_ANNOTATION, EXCLUDE_FROM_LB_LABEL } from '../../../../src/model/node/node.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { NAMESPACE } from '../../../framework/apiserver/credentials.ts'
 import { ensureKubernetesBinaries } from '../../../framework/apiserver/kubernetes-binaries.ts'
@@ -125,16 +125,12 @@ export class BalancingNode {
 
   /** Kills the speaker and starts it again, with the files of its Pod. */
   async crashSpeaker(): Promise<void> {
-    await this.killSpeaker()
+    await this.#stop(['speaker'], 'SIGKILL')
     await this.#startSpeaker()
   }
 
   signalSpeaker(signal: NodeJS.Signals): void {
     this.#processes.get('speaker')?.signal(signal)
-  }
-
-  async killSpeaker(): Promise<void> {
-    await this.#stop(['speaker'], 'SIGKILL')
   }
 
   async killAgent(): Promise<void> {
@@ -150,7 +146,7 @@ export class BalancingNode {
   /** Sets the exclude label, which counts as a drain, until the next `setDrained`. */
   async exclude(): Promise<void> {
     this.isDrained = true
-    const metadata = { name: this.name, labels: { 'node.kubernetes.io/exclude-from-external-load-balancers': '' } }
+    const metadata = { name: this.name, labels: { [EXCLUDE_FROM_LB_LABEL]: '' } }
     await this.#server.client.apply({ apiVersion: 'v1', kind: 'Node', metadata })
   }
 
