@@ -93,12 +93,15 @@ test('balanced flows to other nodes survive when a node that is not the announce
 
 test('balanced connections survive a link flap that the other speakers detect', async (t) => {
   const workload = await Workload.deploy(t, cluster, { podCounts: [2, 1, 2, 5] })
-  const [announcer, { name }] = [await workload.findAnnouncer(), await findBackend(workload)]
+  const { name } = await findBackend(workload)
+  // Only the first speaker to finish its check may log the verdict. The others can learn it by gossip.
+  const countVerdicts = () =>
+    cluster.nodes.flatMap(({ speakerLog }) => speakerLog.split(`${name} is unresponsive`)).length
   const flap = async () => {
-    const { length } = announcer.speakerLog
+    const earlier = countVerdicts()
     runIp('link', 'set', `lan-${name}`, 'down')
     try {
-      await waitUntil(() => announcer.speakerLog.includes(`${name} is unresponsive`, length), `the failure of ${name}`)
+      await waitUntil(() => countVerdicts() > earlier, `the failure of ${name}`)
     } finally {
       runIp('link', 'set', `lan-${name}`, 'up')
     }
