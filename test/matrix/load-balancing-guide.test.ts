@@ -83,7 +83,7 @@ test('doctor --probe reports a node that drops its share without announcing, and
 
 test('the Helm commands of load-balancing.md and connection-forwarding.md keep the shares', async () => {
   await guide.runUntil('Roll back')
-  await new DocPageRunner('docs/guides/connection-forwarding.md', shell).run('Turn it on for BGP')
+  await new DocPageRunner('docs/guides/connection-forwarding.md', shell).run('Require it, or turn it off')
   await waitForOutput(EXPLAIN, SHARES)
   await shell.runOrFail(REQUESTS)
 })
