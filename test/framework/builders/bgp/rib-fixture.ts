@@ -58,8 +58,8 @@ export class FakeRibPeer {
   readonly redundant: string[] = []
   /** Prefixes that have not been received again since a route refresh request. */
   readonly awaitingRefresh = new Set<string>()
-  /** For each family with a requested route refresh, the unchanged prefixes received since then. */
-  readonly #repeated = new Map<AddressFamily, Set<string>>()
+  /** Each route refresh request, with the unchanged prefixes that have answered it. */
+  readonly #refreshes: Readonly<{ family: AddressFamily; repeated: Set<string> }>[] = []
   bytes = 0
   messages = 0
 
@@ -71,7 +71,7 @@ export class FakeRibPeer {
    * Records a route refresh request, after which each route of the family may be repeated once without being redundant.
    */
   expectRefresh(family: AddressFamily): void {
-    this.#repeated.set(family, new Set())
+    this.#refreshes.push({ family, repeated: new Set() })
     for (const text of this.table.keys()) if (mustParseCidr(text).family === family) this.awaitingRefresh.add(text)
   }
 
@@ -103,8 +103,8 @@ export class FakeRibPeer {
     this.table.set(text, path)
     this.awaitingRefresh.delete(text)
     if (!previous || !isSamePath(previous, path)) return
-    const repeated = this.#repeated.get(prefix.family)
-    if (repeated && !repeated.has(text)) repeated.add(text)
+    const request = this.#refreshes.find(({ family, repeated }) => family === prefix.family && !repeated.has(text))
+    if (request) request.repeated.add(text)
     else this.redundant.push(`announce ${text}`)
   }
 }
