@@ -25,6 +25,7 @@ import {
 } from '../../test/framework/fleet/fleet-traffic.ts'
 import { waitForDnsTargets } from '../../test/framework/fleet/traffic-paths.ts'
 import { createExpectationError, pollUntil } from '../../test/framework/netns/poll.ts'
+import { run } from '../../test/framework/netns/run-command.ts'
 import {
   assertNoRequestsLost,
   formatTrafficStats,
@@ -32,7 +33,6 @@ import {
 } from '../../test/framework/netns/traffic-generator.ts'
 import type { DemoLogger, DemoStep } from '../run-steps.ts'
 import { checkWeightedPolicy, deployBalancer, publishHostname, scrapeMetrics } from './scenario-dns.ts'
-import { failBackManually, runWorkstationKubectl } from './scenario-failback.ts'
 
 /** Fleet fixture plus `tolerance`, the factor by which all time limits are multiplied. */
 type FleetDemoContext = FleetFixture & Readonly<{ tolerance: number }>
@@ -41,7 +41,6 @@ export const FLEET_DEMO_STEPS: readonly DemoStep<FleetDemoContext>[] = [
   { name: 'three clusters share an address', run: shareAddress },
   { name: 'the clusters share a hostname', run: publishHostname },
   { name: 'the clusters share a balancer', run: deployBalancer },
-  { name: 'traffic is moved and returned by hand', run: failBackManually },
   { name: 'cluster a fails', run: loseCluster },
   { name: 'cluster a recovers', run: restoreCluster },
   { name: 'cluster a is drained', run: drain },
@@ -279,6 +278,13 @@ async function assertLosslessMove(
   log(`client: served by cluster ${name} after ${ms} ms; ${formatTrafficStats(result)}`)
   assertNoRequestsLost(result, `while moving to cluster ${name}`)
   return `${name} serves; ${formatTrafficStats(result)}`
+}
+
+/** Runs kubectl on the operator's workstation and logs its output. */
+async function runWorkstationKubectl({ kubectl }: FleetFixture, log: DemoLogger, args: string): Promise<void> {
+  log(`$ kubectl ${args}`)
+  const output = await run([kubectl, ...args.split(' ')])
+  for (const line of output.trimEnd().split('\n')) log(`  ${line}`)
 }
 
 async function runKubectl(cluster: FleetCluster, log: DemoLogger, ...args: readonly string[]): Promise<void> {

@@ -55,7 +55,7 @@ export async function loadManifests(
 }
 
 /** Parses manifests from file contents that are already in memory, skipping Kustomize patches. */
-export function parseManifestContents(
+function parseManifestContents(
   contents: readonly NamedFileContent[],
   { namespace, otherObjects }: ReadPathsOptions,
 ): readonly ManifestFile[] {

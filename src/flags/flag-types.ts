@@ -48,10 +48,7 @@ export function defineIntegerFlag(options: FlagOptions<number> & Readonly<{ min:
 /** Maximum failback delay in milliseconds (7 days). A timer cannot wait longer than 24 days. */
 const MAX_FAILBACK_MS = 7 * 24 * 3_600_000
 
-/**
- * Defines a flag that accepts the same values as a GlobalService's `failback` field. The value is `manual` or a delay
- * in milliseconds, with 0 for `immediate`.
- */
+/** Defines a flag whose value is `manual` or a delay in milliseconds, with 0 for `immediate`. */
 export function defineFailbackFlag(options: Readonly<{ help: string }>): Flag<number | 'manual'> {
   const expected = 'immediate, manual, or a duration from 1s to 168h, such as 10m'
   return { ...options, defaultValue: 0, defaultText: 'immediate', parse: parseFailback, expected, isBoolean: false }

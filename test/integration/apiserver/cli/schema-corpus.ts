@@ -88,11 +88,7 @@ function generateGlobalServiceCases(): SchemaCase[] {
   const checks = [undefined, {}, { tcp: {} }, { http: {} }, { tcp: {}, http: {} }]
   return [undefined, 'all', 'failover'].flatMap((policy) =>
     [undefined, [], [{ name: 'a' }]].flatMap((clusters) =>
-      checks.flatMap((healthCheck) =>
-        [undefined, 'immediate', 'manual', '5m'].map((failback) =>
-          buildCase(FLEET, 'GlobalService', { policy, clusters, healthCheck, failback }),
-        ),
-      ),
+      checks.map((healthCheck) => buildCase(FLEET, 'GlobalService', { policy, clusters, healthCheck })),
     ),
   )
 }
@@ -108,12 +104,6 @@ export function generateCelCases(): SchemaCase[] {
     buildPeerCase({ gracefulRestart: { enabled: false, restartTime: time } }),
     buildCase(FLEET, 'GlobalService', { healthCheck: { tcp: {}, interval: time } }),
     buildCase(FLEET, 'GlobalService', { healthCheck: { tcp: {}, timeout: time } }),
-    buildCase(FLEET, 'GlobalService', {
-      policy: 'failover',
-      clusters: [{ name: 'a' }],
-      healthCheck: { tcp: {} },
-      failback: time,
-    }),
   ])
   const paths = PATHS.map((path) => buildCase(FLEET, 'GlobalService', { healthCheck: { http: { path } } }))
   const selectors = [undefined, [], [{ matchLabels: { app: 'web' } }]]

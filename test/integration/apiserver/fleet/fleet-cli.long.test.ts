@@ -1,27 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Tests `metallb fleet check`, `kubectl metallb fleet secret`, `fleet join` and `fleet failover-test` with two running
- * clusters and an unreachable one.
- */
+/** Tests `fleet secret` and `fleet join` with two running clusters. */
 import assert from 'node:assert/strict'
-import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
+import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
 import { delimiter, dirname, join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { after, before, test } from 'node:test'
 import type { ApiClient } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, readManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { createServiceAccountUser } from '../../../framework/apiserver/credentials.ts'
-import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
-import { buildNamespace, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
+import { buildNamespace, buildPool } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
-import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
-const METALLB = join(ROOT, 'bin/metallb')
 const READER = createServiceAccountUser('metallb-fleet-reader')
 const servers: ApiServer[] = []
 let directory: string
@@ -30,7 +21,7 @@ let kubeconfig: string
 type NamedEntry = Record<string, unknown>
 type Kubeconfig = Record<'clusters' | 'users' | 'contexts', readonly NamedEntry[]>
 
-/** Merges the clusters' kubeconfigs into that of an administrator, and adds a context for an unreachable cluster. */
+/** Merges the clusters' kubeconfigs into that of an administrator. */
 function mergeKubeconfigs(files: readonly string[]): object {
   const parts = files.map((file, at): Kubeconfig => {
     const { clusters, users }: Kubeconfig = JSON.parse(readFileSync(file, 'utf8'))
@@ -41,11 +32,10 @@ function mergeKubeconfigs(files: readonly string[]): object {
       contexts: [{ name, context: { cluster: name, user: name } }],
     }
   })
-  const gone = { name: 'gone', cluster: { server: 'https://127.0.0.1:1' } }
   return {
-    clusters: [gone, ...parts.flatMap(({ clusters }) => clusters)],
+    clusters: parts.flatMap(({ clusters }) => clusters),
     users: parts.flatMap(({ users }) => users),
-    contexts: [{ name: 'gone', context: { cluster: 'gone', user: '' } }, ...parts.flatMap(({ contexts }) => contexts)],
+    contexts: parts.flatMap(({ contexts }) => contexts),
   }
 }
 
@@ -58,10 +48,6 @@ async function installPool(client: ApiClient, addresses: string): Promise<void> 
 function buildEnv(): NodeJS.ProcessEnv {
   const PATH = [dirname(servers[0]?.kubectl ?? ''), join(ROOT, 'bin'), process.env['PATH']].join(delimiter)
   return { ...process.env, PATH, KUBECONFIG: kubeconfig }
-}
-
-function runFleetCheck(...args: readonly string[]) {
-  return spawnSync(METALLB, ['fleet', 'check', ...args], { encoding: 'utf8', env: buildEnv() })
 }
 
 function runShell(command: string) {
@@ -84,36 +70,6 @@ before(async () => {
 })
 after(async () => {
   for (const server of servers) await server.stop()
-})
-
-test('fleet check reports an address overlap between two live clusters and names both pools', () => {
-  const { status, stdout } = runFleetCheck('--contexts', 'cluster-a,cluster-b')
-  assert.match(
-    stdout,
-    /^context cluster-b: error: IPAddressPool lan spec\.addresses\[0\]: "192\.0\.2\.8-192\.0\.2\.16" overlaps "192\.0\.2\.0-192\.0\.2\.8" of pool lan in context cluster-a;/,
-  )
-  assert.equal(status, 1)
-})
-
-test('fleet check compares the manifests of a planned cluster with a live cluster', () => {
-  const file = join(directory, 'pools.yaml')
-  const spec = { addresses: ['192.0.2.9/32'] }
-  writeFileSync(
-    file,
-    JSON.stringify({ apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata: { name: 'new' }, spec }),
-  )
-  assert.equal(runFleetCheck(file, '--contexts', 'cluster-a').status, 0)
-  assert.equal(runFleetCheck(file, '--contexts', 'cluster-b').status, 1)
-})
-
-test('fleet check lists every unreachable cluster and prints no partial result', () => {
-  const { status, stdout, stderr } = runFleetCheck('--contexts', 'cluster-a,gone,unknown')
-  assert.equal(stdout, '')
-  assert.match(
-    stderr,
-    /^error: cannot read the pools of context gone: .+\nerror: cannot read the pools of context unknown: .+\n$/,
-  )
-  assert.equal(status, 2)
 })
 
 test("fleet secret creates credentials that can read only the cluster's GlobalServices, pools and fleet Lease", async () => {
@@ -212,49 +168,4 @@ test('fleet secret rejects a malicious token from a compromised cluster, so noth
   setToken(YAML_INJECTION_TOKEN)
   runShell(`${secretCommand} | kubectl --context cluster-b apply -f -`)
   assert.match(runShell('kubectl --context cluster-b get clusterrolebinding stolen').stderr, /"stolen" not found/)
-})
-
-test('fleet failover-test scales a Deployment through the API server, and restores it after two Ctrl-C with a closed stdout', async (t) => {
-  const [a] = servers
-  assert.ok(a)
-  const web = createServer((_, response) => response.end())
-  t.after(() => web.close())
-  await once(web.listen(0, '127.0.0.1'), 'listening')
-  const [metadata, labels] = [{ name: 'shop', namespace: 'default' }, { app: 'shop' }]
-  const template = { metadata: { labels }, spec: { containers: [{ name: 'shop', image: 'none' }] } }
-  const global = { apiVersion: 'fleet.metallb.io/v1alpha1', kind: 'GlobalService', metadata, spec: {} }
-  await applyManifests(a.client, [
-    global,
-    buildService('shop'),
-    {
-      apiVersion: 'apps/v1',
-      kind: 'Deployment',
-      metadata,
-      spec: { replicas: 2, selector: { matchLabels: labels }, template },
-    },
-  ])
-  await a.client.patchStatus(global, { cluster: 'a', traffic: 'a', standby: ['b'], endpoints: 2 })
-  const url = `http://127.0.0.1:${String(getNestedField(web.address(), 'port'))}/`
-  const args = ['fleet', 'failover-test', 'shop', '--context', 'cluster-a', '--url', url]
-  const child = spawn(METALLB, args, { env: buildEnv(), stdio: ['ignore', 'pipe', 'pipe'] })
-  t.after(() => child.kill('SIGKILL'))
-  const ended = once(child, 'exit')
-  const target = { path: '/apis/apps/v1/namespaces/default/deployments', name: 'shop' }
-  const waitForReplicas = (count: number) =>
-    waitForObject(
-      a.client,
-      target,
-      (object) => getNestedField(object, 'spec', 'replicas') === count,
-      `${count} replicas`,
-    )
-  await waitForReplicas(0)
-  // The frozen API server keeps the command from finishing until it has handled a second signal.
-  a.pause()
-  child.stdout.destroy()
-  const interrupting = setInterval(() => child.kill('SIGINT'), 50)
-  for await (const line of createInterface(child.stderr)) if (line.startsWith('still cleaning up')) break
-  clearInterval(interrupting)
-  a.resume()
-  assert.deepEqual(await ended, [2, null])
-  await waitForReplicas(2)
 })

@@ -332,29 +332,18 @@ async function startNodePortBackend(name: string): Promise<{ status: number; ser
   return backend
 }
 
-test('traffic leaves a cluster that fails its health check, and returns according to the manual or timed failback policy', async () => {
+test('traffic leaves a cluster that fails its health check, and returns when it passes again', async () => {
   const apps = { a: await startNodePortBackend('a'), b: await startNodePortBackend('b') }
   try {
     const healthCheck = { http: { path: '/health' }, interval: '1s', failureThreshold: 2 }
     const { spec, ...object } = buildFailoverService('a', 'b')
-    await applyAll({ ...object, spec: { ...Object(spec), healthCheck, failback: 'manual' } })
+    await applyAll({ ...object, spec: { ...Object(spec), healthCheck } })
     for (const { name } of clusters) await waitForAllHealthy(name)
-    const { status } = await getCluster('a').server.client.get(`${GLOBAL}/demo`)
-    assert.match(JSON.stringify(getNestedField(status, 'conditions')), /"reason":"FailbackWithoutWitness"/)
     apps.a.status = 500
     const beganMs = performance.now()
     await waitForRank('a', '7')
     // The limit is interval × failure threshold + timeout + 1 s.
     assert.ok(performance.now() - beganMs < 4000, `${performance.now() - beganMs} ms`)
-    await waitForStatusMessage('b', 'b serves; a fails the health check (HTTP status 500)')
-    apps.a.status = 200
-    await waitForStatusMessage('b', 'b serves; a can serve again and waits for its failback')
-    await annotate('b', { 'fleet.metallb.io/drain': 'true' })
-    await waitForStatusMessage('a', 'a serves; b is drained')
-    await annotate('b', { 'fleet.metallb.io/drain': null })
-    await waitForStatusMessage('a', 'a serves; b is on standby')
-    await applyAll({ ...object, spec: { ...Object(spec), healthCheck, failback: '1s' } })
-    apps.a.status = 500
     await waitForStatusMessage('b', 'b serves; a fails the health check (HTTP status 500)')
     apps.a.status = 200
     await waitForStatusMessage('b', 'a serves; b is on standby')

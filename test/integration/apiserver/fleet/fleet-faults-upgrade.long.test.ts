@@ -74,6 +74,36 @@ test('the fleet ignores the stale status of a recovered API server that shows a 
   await waitForHealthyFleet()
 })
 
+/** Shuts down or restores the BGP sessions of cluster a on both routers. */
+async function setSessionsOfA(state: 'up' | 'down'): Promise<void> {
+  const lines = a.config.nodes.map(({ address }) => `${state === 'up' ? 'no ' : ''}neighbor ${address} shutdown`)
+  for (const { router, config } of fixture.routers)
+    await router.runCommand(['configure terminal', `router bgp ${config.asn}`, ...lines].join('\n'))
+}
+
+const tryDrainA = () => a.kubectl(['metallb', 'fleet', 'drain', 'a']).catch(() => undefined)
+
+test('no request reaches a returning cluster that is kept away as the guide shows, until it is undrained', async () => {
+  await a.powerOff()
+  await setSessionsOfA('down')
+  await clients.waitForCluster(b)
+  await clients.assertServedOnlyBy([b], async () => {
+    await a.powerOn()
+    await pollUntil(tryDrainA, () => 'fleet drain does not exit with 0', TIMEOUT_MS)
+    await clients.waitForCluster(b) // This outlasts the TTL.
+    await setSessionsOfA('up')
+    for (const { name, router } of fixture.routers) {
+      const findRoute = async () => (await router.listRoutes()).find(({ asPath }) => asPath.includes(a.config.asn))
+      await pollUntil(findRoute, () => `${name} has no route through a`, TIMEOUT_MS)
+    }
+    await waitForGlobalServiceMessage(b, 'b serves; a is drained; c is on standby', 'site')
+    await sleep(SETTLE_MS)
+  })
+  await a.kubectl(['metallb', 'fleet', 'undrain', 'a'])
+  await waitForHealthyFleet()
+  await clients.waitForCluster(a)
+})
+
 test('a cluster that is removed as documented stops announcing while its DNS server keeps answering', async () => {
   await clients.waitForCluster(a)
   await clients.assertServedOnlyBy([a], async () => {

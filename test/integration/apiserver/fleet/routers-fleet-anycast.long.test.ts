@@ -1,38 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests one anycast address in three clusters with fleet controllers, routers and a client: all clusters active, a
- * different problem in each, and links cut while a witness exists. The tests run in order;
+ * different problem in each, and a cut link. The tests run in order.
  */
 import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getNestedField, getNestedList, getNestedString } from '../../../../src/lib/unstructured.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { buildPool } from '../../../framework/apiserver/object-builders.ts'
-import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
 import type { FleetCluster } from '../../../framework/fleet/fleet-cluster.ts'
 import { healPartitions, partitionClusters } from '../../../framework/fleet/fleet-fixture.ts'
 import {
   ANYCAST_ADDRESS,
   buildAnycastGlobalService,
-  buildDemoEndpointSlice,
   buildDemoObjects,
 } from '../../../framework/fleet/fleet-manifests.ts'
-import { ROUTERS } from '../../../framework/fleet/topology.ts'
 import { waitForRouterNextHops } from '../../../framework/fleet/traffic-paths.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
-import { fixture, forEachMember, members, TIMEOUT_MS } from './routers-fleet-shared-fixture.ts'
+import { fixture, forEachMember, TIMEOUT_MS } from './routers-fleet-shared-fixture.ts'
 
 const { client, clusters, routers } = fixture
 const [a, b, c] = clusters
-const [witness] = ROUTERS
-const [primary] = members
-assert.ok(a && b && c && witness && primary)
-const PLUGIN = join(import.meta.dirname, '../../../../bin/kubectl-metallb')
-const GUIDE = readFileSync(join(import.meta.dirname, '../../../../docs/guides/multi-cluster/anycast.md'), 'utf8')
+assert.ok(a && b && c)
 const SERVICE_URL = `http://${ANYCAST_ADDRESS}/`
 const REQUEST_INTERVAL_MS = 20
 /** Long enough for several evaluations by each fleet controller. */
@@ -117,10 +108,10 @@ async function runWithTraffic(
 
 type MemberHealth = Readonly<Record<'health' | 'code' | 'message', unknown>>
 
-/** Waits until the predicate holds for the observer's view of another member, and for the observer's whole status. */
+/** Waits until the predicate holds for the observer's view of another member. */
 async function waitForMemberHealth(
   [observer, member]: readonly [FleetCluster, FleetCluster],
-  holds: (observedHealth: MemberHealth, status: unknown) => boolean,
+  holds: (observedHealth: MemberHealth) => boolean,
 ): Promise<void> {
   let status: unknown
   const probe = async () => {
@@ -128,20 +119,14 @@ async function waitForMemberHealth(
     status = getNestedField(object, 'status')
     const found = getNestedList(status, 'members').find((one) => getNestedField(one, 'cluster') === member.name)
     const [health, code, message] = ['health', 'code', 'message'].map((field) => getNestedField(found, field))
-    return holds({ health, code, message }, status) ? true : undefined
+    return holds({ health, code, message }) ? true : undefined
   }
   await pollUntil(probe, () => `cluster ${observer.name} reports ${JSON.stringify(status)}`, TIMEOUT_MS)
 }
 
-/** Returns a predicate for a member of unknown health, as reported by an observer that is, or is not, connected. */
-const isHealthUnknown = (isConnected: boolean) => (observedHealth: MemberHealth, status: unknown) => {
-  return observedHealth.health === 'Unknown' && getNestedField(status, 'connected') === isConnected
-}
+const isHealthUnknown = ({ health }: MemberHealth) => health === 'Unknown'
 
-/**
- * Starts fleet controllers with a witness in all clusters, joins them, and deploys an application behind the shared
- * address.
- */
+/** Starts fleet controllers in all clusters, joins them, and deploys an application behind the shared address. */
 const setUp = async () => {
   for (const { router, config } of routers) {
     await router.runCommand(`configure terminal\nrouter bgp ${config.asn}\nbgp bestpath as-path multipath-relax`)
@@ -151,7 +136,7 @@ const setUp = async () => {
     await cluster.kubectl(['apply', '-f', '-'], JSON.stringify(buildPool('lan', '192.168.100.0/24')))
     await applyApplication(cluster)
     await cluster.installServiceRules(ANYCAST_ADDRESS)
-    secrets.push(await cluster.joinFleet([`--witness=${witness.address}`]))
+    secrets.push(await cluster.joinFleet())
   })
   await forEachMember(async ({ cluster }) => void (await cluster.kubectl(['apply', '-f', '-'], secrets.join('---\n'))))
 }
@@ -191,73 +176,18 @@ test('the fleet reports clock skew, a missing Service and a missing pool while t
   await waitForMessage('a, b and c serve')
 })
 
-test('a cut link between two clusters moves no traffic if they have an external witness address', async () => {
-  await applyGlobalService({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover', failback: 'manual' })
+test('a cut link between two clusters moves no traffic', async () => {
+  await applyGlobalService({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover' })
   await waitForMessage('a serves; b is on standby', [a, b])
   await waitForRouterNextHops(fixture, [a])
-  // With a failback policy, one cluster must first claim the top rank.
-  await waitForMemberHealth([a, b], (_, status) => getNestedField(status, 'rank') === 1)
   await sleep(SETTLE_MS)
   const responders = await runWithTraffic([a], async () => {
     await partitionClusters(a, b)
-    await waitForMemberHealth([a, b], isHealthUnknown(true))
-    await waitForMemberHealth([b, a], isHealthUnknown(true))
+    await waitForMemberHealth([a, b], isHealthUnknown)
+    await waitForMemberHealth([b, a], isHealthUnknown)
     await sleep(SETTLE_MS)
     await healPartitions()
   })
   assert.deepEqual([...responders], ['a'])
   await waitForMessage('a serves; b is on standby', [a, b])
-})
-
-test('a cluster that reaches neither the other cluster nor the external witness address is isolated and takes no traffic', async () => {
-  await a.kubectl(['metallb', 'fleet', 'drain', 'a'])
-  await a.kubectl(['metallb', 'fleet', 'undrain', 'a'])
-  await waitForMessage('b serves; a can serve again and waits for its failback', [a, b])
-  await waitForRouterNextHops(fixture, [b])
-  const responders = await runWithTraffic([b], async () => {
-    await partitionClusters(a, b)
-    await partitionClusters({ hostNames: [a.config.host] }, { hostNames: [witness.name] })
-    await waitForMemberHealth([a, b], isHealthUnknown(false))
-    await sleep(SETTLE_MS)
-    await healPartitions()
-  })
-  assert.deepEqual([...responders], ['b'])
-  await waitForMessage('b serves; a can serve again and waits for its failback', [a, b])
-})
-
-/** Updates the endpoints as the Deployment is scaled, in place of the Kubernetes controllers and kubelets. */
-async function followReplicas(cluster: FleetCluster, replicas: readonly number[]): Promise<void> {
-  const target = { path: '/apis/apps/v1/namespaces/default/deployments', name: 'demo-app' }
-  for (const count of replicas) {
-    const hasReplicas = (object: unknown) => getNestedField(object, 'spec', 'replicas') === count
-    await waitForObject(cluster.server.client, target, hasReplicas, `cluster ${cluster.name} gets ${count} replicas`)
-    const slice = buildDemoEndpointSlice(cluster.config)
-    await applyObjects(cluster, [count === 0 ? { ...slice, endpoints: [] } : slice])
-  }
-}
-
-/** The output that the guide shows for the command. */
-const [, DOCUMENTED_OUTPUT = ''] = /^\$ kubectl metallb fleet failover-test .*\n([^]*?)```/m.exec(GUIDE) ?? []
-
-function stripMeasurements(text: string): string {
-  const named = text.replaceAll('demo-app', 'shop').replace(/--context \S+ /, '')
-  return named.replaceAll(/\d+ requests, .*|after \d+ s/g, '')
-}
-
-test('fleet failover-test scales one cluster down, measures the failover at the client, and restores the cluster', async () => {
-  await applyGlobalService({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover' })
-  await waitForMessage('a serves; b is on standby', [a, b])
-  await waitForRouterNextHops(fixture, [a])
-  const labels = { app: 'demo-app' }
-  const template = { metadata: { labels }, spec: { containers: [{ name: 'demo-app', image: 'none' }] } }
-  const spec = { replicas: 2, selector: { matchLabels: labels }, template }
-  const metadata = { name: 'demo-app', namespace: 'default' }
-  await applyObjects(a, [{ apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec }])
-  const [{ status, stdout, stderr }] = await Promise.all([
-    primary.guideCluster.run(['ip', 'netns', 'exec', client.name, PLUGIN, 'fleet', 'failover-test', 'demo-app']),
-    // If the command does not scale the Deployment, its own output gives the reason.
-    followReplicas(a, [0, 2]).catch(() => {}),
-  ])
-  assert.equal(status, 0, stdout + stderr)
-  assert.equal(stripMeasurements(stdout), stripMeasurements(DOCUMENTED_OUTPUT))
 })
