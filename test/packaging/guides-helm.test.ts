@@ -14,6 +14,7 @@ import { parseAllDocuments } from 'yaml'
 import { getNestedString } from '../../src/lib/unstructured.ts'
 import { CHART_DIRECTORY, ensureHelmBinary, renderChart } from '../../tools/generate/render-chart.ts'
 import { packChart, renderRepositoryIndex } from '../../tools/release/chart-package.ts'
+import { parseCodeBlocks } from '../framework/markdown-blocks.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { readGuideBlock } from '../integration/apiserver/guides/guide-text.ts'
 
@@ -124,3 +125,11 @@ for (const { title, values, objects, notices } of RENDERED) {
 function buildPodTemplate(spec: object, annotations = {}): object {
   return { template: { metadata: { annotations }, spec } }
 }
+
+test("the values of the monitoring guide label all ServiceMonitors, including the fleet's", () => {
+  const values = parseCodeBlocks(read('docs/guides/monitoring.md'))[0]?.text ?? ''
+  const text = renderChart(values, '--set', 'fleet.enabled=true,fleet.cluster=a,controlPlane.monitorStaticPods=true')
+  const monitors = parseAllDocuments(text).filter((document) => document.get('kind') === 'ServiceMonitor')
+  const labels = monitors.map((monitor) => monitor.getIn(['metadata', 'labels', 'release']))
+  assert.deepEqual(labels, Array(4).fill('kube-prometheus-stack'))
+})

@@ -124,3 +124,23 @@ for (const attackers of [1, 20]) {
     prober.close()
   })
 }
+
+const DUAL_STACK = ['192.0.2.1:80', '[2001:db8::1]:80']
+for (const { probeAddresses, failing, expected } of [
+  { probeAddresses: DUAL_STACK, failing: 'neither', expected: 'up' },
+  ...DUAL_STACK.map((address) => ({ probeAddresses: DUAL_STACK, failing: address, expected: 'down' })),
+  { probeAddresses: ['192.0.2.1:80', '192.0.2.2:80'], failing: '192.0.2.1:80', expected: 'up' },
+]) {
+  test(`MemberHealthProber finds a member at ${probeAddresses.join(' and ')} ${expected} if ${failing} fails`, async () => {
+    const clock = new SimClock()
+    const prober = new MemberHealthProber({
+      clock,
+      random: () => 0.3,
+      onChange() {},
+      probe: (address, _check, onEnd) => onEnd({ reason: address === failing ? 'refused' : '', isUnresponsive: false }),
+    })
+    prober.set(new Map([['member', { check: CHECK, probeAddresses, tenant: '' }]]))
+    await clock.advance(20_000)
+    assert.equal(prober.getHistory('member')?.health, expected)
+  })
+}
