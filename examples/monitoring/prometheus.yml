@@ -1,6 +1,7 @@
 # The part of prometheus.yml that finds the Pods without the Prometheus operator.
 scrape_configs:
   - job_name: metallb
+    honor_labels: true # keeps the namespace of a Service or GlobalService
     kubernetes_sd_configs: [{role: pod, namespaces: {names: [metallb-system]}}]
     relabel_configs:
       - {source_labels: [__meta_kubernetes_pod_annotation_prometheus_io_scrape], action: keep, regex: "true"}

@@ -35,6 +35,7 @@ type ObjectKind =
   | 'AddressReservation'
   | 'BGPAdvertisement'
   | 'BGPPeer'
+  | 'GlobalService'
   | 'IPAddressPool'
   | 'L2Advertisement'
   | 'Node'

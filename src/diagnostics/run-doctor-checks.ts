@@ -3,7 +3,7 @@
 
 import { Acknowledgements } from './acknowledgements.ts'
 import type { CheckOutcome, DoctorCheck, FullSnapshot } from './checks/check.ts'
-import { type CheckGroup, type Finding, needsAttention } from './finding.ts'
+import { type CheckGroup, type Finding, getAffectedObjectNames, needsAttention } from './finding.ts'
 import { CauseLinker } from './link-causes.ts'
 import { type MergedFinding, mergeFindings } from './merge-findings.ts'
 import { type DiagnosticInput, findUnreadableReason } from './status-response.ts'
@@ -72,6 +72,8 @@ function addAcknowledgeCommand({ finding, members, symptoms }: MergedFinding, fr
   if (finding.severity !== 'warning' || !needsAttention(finding)) return finding
   // A misspelt acknowledgement should be corrected, which takes no more work than acknowledging it.
   if (finding.code === 'unknownAcknowledgement') return finding
+  // The command would annotate a pool, which has nothing to do with the state of other clusters.
+  if (getAffectedObjectNames(finding, 'GlobalService').length > 0) return finding
   const byCode = Map.groupBy([...members, ...symptoms].filter(needsAttention), ({ code }) => code)
   // One code at a time, because two commands for one object would overwrite each other.
   const [warnings = []] = byCode.values()

@@ -23,7 +23,7 @@ const sections = [...ERRORS_DOC.matchAll(/^## `(\w+)`$/gm)].map(([, code]) => co
 /** A code may appear in several lists. It then has the same meaning in all of them and is documented once. */
 const CODE_LISTS = {
   FINDING_CODES: [...FINDING_CODES],
-  // The following codes are never those of a finding, and so are not in the catalogue.
+  // The catalogue does not have all of the following codes.
   GLOBAL_SERVICE_CODES: GLOBAL_SERVICE_VALIDATION_CODES,
   MANIFEST_PROBLEM_CODES,
   SCHEMA_PROBLEM_CODES,

@@ -94,7 +94,7 @@ export function explainClusterNotAlive(
     return isDenied
       ? {
           code: 'credentialsRefused',
-          message: `cluster ${cluster} rejected the credentials: ${reason}; renew the Secret with its kubeconfig`,
+          message: `cluster ${cluster} rejected the credentials: ${reason}; renew them with "kubectl metallb fleet join"`,
         }
       : { code: 'clusterUnreachable', message: `cluster ${cluster} cannot be reached: ${reason}` }
   }

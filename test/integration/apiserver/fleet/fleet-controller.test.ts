@@ -483,7 +483,7 @@ test('a cluster that is removed from spec.clusters stays withdrawn, even without
   await waitForRank('b', 'withdrawn')
   await waitForStatusMessage('b', 'a serves; b is not one of its clusters')
   await client.delete(buildClusterSecret(getCluster('a')))
-  await waitForReadyReason('b', 'ClusterUnreachable')
+  await waitForReadyReason('b', 'NoClusterServes')
   await client.delete(buildFailoverService())
   await sleep(1000) // The rank must not change in this time.
   await waitForRank('b', 'withdrawn')

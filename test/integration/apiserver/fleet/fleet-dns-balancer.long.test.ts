@@ -175,10 +175,14 @@ test('PowerDNS Pods become ready once they have their zone, even without any Glo
   assert.match(await run(digCommand), /^ns-b\.lb\.example\.com\.$/m)
 })
 
-test('PowerDNS resolves the hostname of a GlobalService to the address of its Service', async () => {
-  await applyManifests(server.client, [buildService('shop'), buildEndpointSlice('shop', ['node'])])
+async function createServingService(name: string): Promise<void> {
+  await applyManifests(server.client, [buildService(name), buildEndpointSlice(name, ['node'])])
   // Write the status in place of the controller, which does not run here.
-  await server.client.patchStatus(buildService('shop'), { loadBalancer: { ingress: [{ ip: '192.0.2.10' }] } })
+  await server.client.patchStatus(buildService(name), { loadBalancer: { ingress: [{ ip: '192.0.2.10' }] } })
+}
+
+test('PowerDNS resolves the hostname of a GlobalService to the address of its Service', async () => {
+  await createServingService('shop')
   await applyManifests(server.client, [buildGlobalService('shop', 'shop.lb.example.com')])
   const digCommand = ['dig', DIG_SERVER, '-p', String(PORT), 'shop.lb.example.com', '+short']
   const isThere = async () => (await run(digCommand)).trim() === '192.0.2.10' || undefined
@@ -186,6 +190,7 @@ test('PowerDNS resolves the hostname of a GlobalService to the address of its Se
 })
 
 test('a duplicate hostname or one outside all zones is reported only on the offending GlobalService', async () => {
+  for (const name of ['too-late', 'out']) await createServingService(name)
   await applyManifests(server.client, [
     buildGlobalService('too-late', 'shop.lb.example.com'),
     buildGlobalService('out', 'shop.example.org'),
