@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Derives what a cluster concludes about each member of a GlobalService, and converts it to and from the fields of
- * `status.members`. These fields are for users and the CLI. No fleet controller reads them.
+ * `status.members`. The fleet controllers of other clusters do not read these fields.
  */
 import * as v from 'valibot'
 import { type EntriesOf, Flag, orElse, parseOrNull, RawText } from '../../../model/schema.ts'
@@ -25,6 +25,8 @@ const StateFields = v.object({
   announces: Flag,
   endpoints: orElse(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), null),
 } satisfies EntriesOf<MemberEntry>)
+
+const StoredMembers = v.object({ members: v.array(v.object({ cluster: RawText, state: RawText })) })
 
 /** Returns the state of each member cluster, keyed by name, in order of preference. */
 export function listMemberStates({ candidates, reports }: GlobalServiceEvaluation): ReadonlyMap<string, MemberState> {
@@ -55,6 +57,12 @@ export function parseMemberState(member: unknown): MemberState {
   const { state, announces = false, endpoints = null } = parseOrNull(StateFields, member) ?? {}
   const impairment = MEMBER_IMPAIRMENTS.find((one) => formatState(one) === state)
   return { impairment: impairment === undefined ? 'unknown' : impairment, announces, endpoints }
+}
+
+/** Returns the clusters that the stored status of a GlobalService shows as drained. */
+export function listDrainedMembers(status: unknown): readonly string[] {
+  const { members = [] } = parseOrNull(StoredMembers, status) ?? {}
+  return members.flatMap(({ cluster, state }) => (state === STATE_VALUES.drained ? cluster : []))
 }
 
 function formatState(impairment: MemberImpairment): NonNullable<MemberEntry['state']> {

@@ -495,9 +495,12 @@ test('a cluster that is removed from spec.clusters stays withdrawn, even without
   await waitForRank('b', '2')
 })
 
-test('the fleet controller removes its annotations from the Service when the GlobalService is deleted', async () => {
-  for (const { server } of clusters) await server.client.delete(buildFailoverService())
-  for (const { name } of clusters) await waitForRank(name)
+test('the standby ranks last without its GlobalService, and the preferred cluster then loses its annotations with its own', async () => {
+  await getCluster('b').server.client.delete(buildFailoverService())
+  await waitForRank('b', '9')
+  await waitForReadyReason('a', 'NotApplied')
+  await getCluster('a').server.client.delete(buildFailoverService())
+  await waitForRank('a')
 })
 
 test("the fleet controller keeps the clusters' route preferences when the GlobalService CRD is deleted with all its objects", async () => {

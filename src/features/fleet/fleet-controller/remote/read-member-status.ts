@@ -21,7 +21,7 @@ type MemberQuery = Readonly<{
 export type RemoteMemberStatuses = Readonly<{
   /** Statuses of the clusters that are alive and have confirmed them, keyed by cluster. */
   remoteStatuses: ReadonlyMap<string, MemberClusterStatus>
-  /** Statuses of the clusters that have become reachable again and have not rewritten them since. */
+  /** Last statuses of the clusters that are unreachable, or have not rewritten them since they were. */
   unconfirmed: ReadonlyMap<string, MemberClusterStatus>
   problems: ReadonlyMap<string, MemberProblem>
   /** Probe addresses of each cluster, including clusters that are no longer reachable. */
@@ -56,8 +56,8 @@ export function readRemoteMemberStatuses(
     const allowed = filterAllowedAddresses({ cluster: name, shared: query.shared, ...reported }, allowlist)
     probeAddresses.set(name, allowed.probeAddresses)
     addresses.set(name, allowed.addresses)
-    if (status && cluster?.isAlive) {
-      const statuses = cluster.isStatusConfirmed(query.key) ? remoteStatuses : unconfirmed
+    if (status) {
+      const statuses = cluster?.isAlive && cluster.isStatusConfirmed(query.key) ? remoteStatuses : unconfirmed
       statuses.set(name, status)
     }
     const problem = findMemberProblem(name, { ...query, violation: allowed.violation }, remotes)
