@@ -32,6 +32,11 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     files: 'integration/apiserver/load-balancing/*',
     prepare: () => build('tools/third-party/build-kubernetes node'),
   },
+  {
+    files: 'integration/apiserver/fleet/@(external-dns|routers-fleet).*',
+    prepare: () => build('tools/third-party/build-helm'),
+  },
+  { files: 'integration/apiserver/fleet/external-dns.*', prepare: () => build('tools/third-party/build-external-dns') },
   { files: 'integration/interop/fleet-dns.*', prepare: () => build('tools/third-party/build-coredns') },
   { files: '{e2e,matrix}/*', prepare: () => build('tools/third-party/build-kubernetes node') },
   {

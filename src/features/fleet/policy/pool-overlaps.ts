@@ -10,7 +10,6 @@ import { parsePool } from '../../../model/pool/parse-pool.ts'
 import type { IpRange } from '../../../net/prefix.ts'
 
 export type ClusterPools = Readonly<{
-  /** Display name of the cluster: a path, a kubeconfig context, or a cluster name. */
   name: string
   /** The cluster's IPAddressPools, which have passed schema validation. */
   pools: readonly KubeObject[]

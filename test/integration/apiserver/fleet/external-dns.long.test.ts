@@ -3,6 +3,7 @@
  * Tests multi-cluster DNS with a corporate DNS server: a real ExternalDNS in each of two clusters writes the records to
  * BIND.
  */
+import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -26,7 +27,12 @@ import {
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { run } from '../../../framework/netns/run-command.ts'
+import { getSandboxDirectory } from '../../../framework/netns/sandbox.ts'
 import { BindServer, buildExternalDns } from './external-dns-fixture.ts'
+
+// Temporary directories are named by PID, and PIDs are unique only within the sandbox.
+process.env['TMPDIR'] = getSandboxDirectory()
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const [ACCOUNT, READER] = ['fleet', 'metallb-fleet-reader'] as const
@@ -54,7 +60,7 @@ class Cluster {
   /** IPv4 address of the cluster's Service. */
   readonly address: string
   readonly server: ApiServer
-  #app: Server | undefined
+  #apps: readonly Server[] = []
   #fleet: MetallbProcess | undefined
   #externalDns: ManagedChildProcess | undefined
 
@@ -64,7 +70,7 @@ class Cluster {
     this.server = server
   }
 
-  /** IPv6 address of the cluster's Service. Nothing listens on it. */
+  /** IPv6 address of the cluster's Service. */
   get address6(): string {
     return `2001:db8::${this.name}`
   }
@@ -74,6 +80,7 @@ class Cluster {
   }
 
   async install(crd: string): Promise<void> {
+    await run(['ip', 'address', 'add', this.address6, 'dev', 'lo', 'nodad'])
     await applyCrds(this.client)
     const shop = buildService('shop', { ports: [{ name: 'http', protocol: 'TCP', port: PORT }] })
     await applyManifests(this.client, [
@@ -114,11 +121,10 @@ class Cluster {
 
   /** Starts or stops the HTTP server behind the Service. */
   async setBackendUp(isUp: boolean): Promise<void> {
-    this.#app?.close()
-    this.#app?.closeAllConnections()
-    if (!isUp) return
-    this.#app = createServer((_, response) => response.end('ok')).listen(PORT, this.address)
-    await once(this.#app, 'listening')
+    for (const app of this.#apps) app.close().closeAllConnections()
+    const addresses = isUp ? [this.address, this.address6] : []
+    this.#apps = addresses.map((address) => createServer((_, response) => response.end('ok')).listen(PORT, address))
+    await Promise.all(this.#apps.map((app) => once(app, 'listening')))
   }
 
   /** Kills all processes of the cluster at once. */

@@ -23,7 +23,7 @@ import {
 
 /**
  * The health check of one member cluster of a GlobalService, with the few addresses at which the cluster can be probed.
- * After a failure, the next address is tried.
+ * One address of each IP family must pass, because DNS publishes both. After a failure, the next ones are tried.
  */
 export type ProbedMember = Readonly<{
   check: HealthCheckConfig
@@ -179,8 +179,9 @@ export class MemberHealthProber {
     this.#inFlight[lane]++
     this.#reserved[lane].charge(tenant)
     state.isRunning = true
-    const start = this.#options.probe ?? probeAddress
-    start(probeAddresses[state.failures % probeAddresses.length] ?? '', check, (result) => {
+    const families = Map.groupBy(probeAddresses, (address) => address.startsWith('['))
+    const addresses = [...families.values()].flatMap((all) => all[state.failures % all.length] ?? [])
+    this.#probeAll(addresses, check, (result) => {
       this.#inFlight[lane]--
       this.#reserved[lane].charge(tenant, -1)
       state.isRunning = false
@@ -188,6 +189,18 @@ export class MemberHealthProber {
       if (result.reason !== '') state.failures++
       if (this.#states.get(state.key) === state) this.#recordResult(state, result)
     })
+  }
+
+  /** Probes one address after the other, and ends at the first failure. */
+  #probeAll(
+    [first = '', ...rest]: readonly string[],
+    check: HealthCheckConfig,
+    onEnd: (result: HealthProbeResult) => void,
+  ): void {
+    const start = this.#options.probe ?? probeAddress
+    start(first, check, (result) =>
+      result.reason === '' && rest.length > 0 ? this.#probeAll(rest, check, onEnd) : onEnd(result),
+    )
   }
 
   #recordResult(state: ProbeState, result: HealthProbeResult): void {
