@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests one Prometheus per cluster, of which the first federates the metrics of the other two. Titles start with the
- * block numbers. routers-fleet.long.test.ts imports this file.
+ * block numbers, except for the tests of our own monitoring guide.
+ * routers-fleet.long.test.ts imports this file.
  */
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -9,10 +10,20 @@ import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { parse, parseAllDocuments } from 'yaml'
 import { getNestedString } from '../../../../src/lib/unstructured.ts'
+import { renderChart } from '../../../../tools/generate/render-chart.ts'
+import { readRepoFile } from '../../../conventions/repo-files.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
-import { parseDashboard } from '../../../framework/netns/grafana-dashboard.ts'
-import { pollUntil } from '../../../framework/netns/poll.ts'
-import { type Prometheus, startPrometheus } from '../../../framework/netns/prometheus.ts'
+import { buildDemoEndpointSlice } from '../../../framework/fleet/fleet-manifests.ts'
+import { applyToAllClusters, waitForServingCluster } from '../../../framework/fleet/fleet-traffic.ts'
+import { parseCodeBlocks } from '../../../framework/markdown-blocks.ts'
+import {
+  buildTimeVariables,
+  interpolateVariables,
+  listLabelQueries,
+  parseDashboard,
+} from '../../../framework/netns/grafana-dashboard.ts'
+import { pollUntil, SLOW_POLLING, waitUntil } from '../../../framework/netns/poll.ts'
+import { type Prometheus, type PrometheusSeries, startPrometheus } from '../../../framework/netns/prometheus.ts'
 import { run } from '../../../framework/netns/run-command.ts'
 import { readGuideBlock, replaceOrFail } from '../guides/guide-text.ts'
 import { type FleetGuideMember, members, TIMEOUT_MS } from './routers-fleet-shared-fixture.ts'
@@ -31,7 +42,8 @@ const [CONFIG = '', RULES = ''] = parseAllDocuments(
 /** Listen addresses of the Prometheus servers, in the order of the clusters. */
 const ADDRESSES = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
 let servers: readonly Prometheus[] = []
-after(async () => void (await Promise.all(servers.map(async (server) => await server.stop()))))
+const stopServers = async () => void (await Promise.all(servers.map(async (server) => await server.stop())))
+after(stopServers)
 
 /**
  * Starts Prometheus with the guide's configuration and a shorter interval. Only the one for cluster a federates the
@@ -115,4 +127,119 @@ test("0.21: in a third-party guide's setup, the alert for a lost cluster names t
     getAlertSummaries,
     TIMEOUT_MS,
   )
+})
+
+const [VALUES = '', CLUSTER_VALUES = '', FEDERATION_JOBS = ''] = parseCodeBlocks(
+  readRepoFile('docs/guides/monitoring.md'),
+).flatMap(({ language, text }) => (language === 'yaml' ? text : []))
+const FLEET_METRICS_PORT = 7473
+const OUTAGE_ALERT = 'ALERTS{alertname="MetalLBGlobalServiceNotServed", alertstate="firing", severity="critical"}'
+const [a, b] = members
+assert.ok(a && b)
+
+/** Starts Prometheus with the monitors and alerts that the values of our guide render, and with further jobs. */
+async function startGuidePrometheus(
+  { letter, cluster }: FleetGuideMember,
+  index: number,
+  jobs: readonly object[],
+): Promise<Prometheus> {
+  const directory = createScratchDirectory(`guide-prometheus-${index}`)
+  const [values, rules] = [join(directory, 'values.yaml'), join(directory, 'rules.yaml')]
+  writeFileSync(values, CLUSTER_VALUES.replace('replacement: a', `replacement: ${letter}`))
+  const chart = renderChart(VALUES, '--values', values, '--set', `fleet.enabled=true,fleet.cluster=${letter}`)
+  const objects = parseAllDocuments(chart).map((document) => document.toJS())
+  writeFileSync(rules, JSON.stringify(objects.find((object) => object?.kind === 'PrometheusRule').spec))
+  const { address, nodes } = cluster.config
+  const targets: Readonly<Record<string, readonly string[]>> = {
+    'metallb-controller': [`${address}:7472`],
+    'metallb-fleet': [`${address}:${FLEET_METRICS_PORT}`],
+    'metallb-speaker': nodes.map((node) => `${node.address}:7472`),
+  }
+  const localJobs = objects
+    .filter((object) => object?.kind === 'ServiceMonitor')
+    .map(({ metadata, spec }) => {
+      const [{ honorLabels, relabelings }] = spec.endpoints
+      const [{ targetLabel, replacement }] = relabelings
+      return {
+        job_name: metadata.name,
+        honor_labels: honorLabels,
+        relabel_configs: [{ target_label: targetLabel, replacement }],
+        static_configs: [{ targets: targets[metadata.name] }],
+      }
+    })
+  const global = { scrape_interval: '2s', evaluation_interval: '2s' }
+  const config = { global, rule_files: [rules], scrape_configs: [...localJobs, ...jobs] }
+  return await startPrometheus({ directory, address: ADDRESSES[index] ?? '', port: 9090, config })
+}
+
+async function countSeries(server: Prometheus | undefined, expr: string): Promise<number> {
+  assert.ok(server)
+  return (await server.query(expr)).length
+}
+
+test("the monitoring guide's federation drops no sample of a fleet, and a drained cluster raises none of its alerts", async () => {
+  await stopServers()
+  const clusters = [a.cluster, b.cluster]
+  const secrets = await Promise.all(clusters.map((cluster) => cluster.joinFleet([`--port=${FLEET_METRICS_PORT}`])))
+  for (const cluster of clusters) await cluster.kubectl(['apply', '-f', '-'], secrets.join('---\n'))
+  const metadata = { name: 'demo-app', namespace: 'default' }
+  const service = {
+    apiVersion: 'fleet.metallb.io/v1alpha1',
+    kind: 'GlobalService',
+    metadata,
+    spec: { healthCheck: { http: {} } },
+  }
+  await applyToAllClusters(clusters, (config) => [buildDemoEndpointSlice(config), service])
+  await waitForServingCluster(clusters, 'a,b')
+  await a.cluster.kubectl(['metallb', 'fleet', 'drain', 'a'])
+  const [job] = parse(replaceOrFail(FEDERATION_JOBS, /prometheus\.b\.example\.org/, ADDRESSES[1] ?? ''))
+  servers = await Promise.all([
+    startGuidePrometheus(a, 0, [job]),
+    startGuidePrometheus(b, 1, []),
+    // With Prometheus's default, as in the third-party guide, the series of a lost cluster do not end.
+    startGuidePrometheus(a, 2, [{ ...job, honor_timestamps: true }]),
+  ])
+  assert.deepEqual(await waitForClusterLabels('metallb_fleet_member_up == 1', 4), ['a', 'b'])
+  await waitForClusterLabels('metallb_build_info', 8)
+  const hasAllSeries = async () =>
+    (await countSeries(servers[0], '{__name__=~"metallb_.*", cluster="b"}')) ===
+    (await countSeries(servers[1], '{__name__=~"metallb_.*"}'))
+  await waitUntil(hasAllSeries, 'cluster a has all series of b', SLOW_POLLING)
+  const ownMetrics = await (await fetch(`http://${ADDRESSES[0]}:9090/metrics`)).text()
+  const dropped = ownMetrics.match(/(?<=^prometheus_target_scrapes_sample_\w+_total ).*/gm)
+  assert.deepEqual(new Set(dropped), new Set(['0']))
+  await waitForClusterLabels('ALERTS{alertname=~"MetalLB(Fleet|GlobalService).*"}', 0)
+})
+
+for (const name of ['overview', 'routers']) {
+  test(`with the monitoring guide's federation, the dashboard "${name}" shows only the nodes of the selected cluster`, async () => {
+    const [server] = servers
+    const dashboard = parseDashboard(readRepoFile(`deploy/helm/metallb/files/dashboards/${name}.json`))
+    const filter = listLabelQueries(dashboard).find(({ label }) => label === 'cluster')
+    assert.ok(server && filter)
+    assert.deepEqual(await server.listLabelValues(filter.series, filter.label), ['a', 'b'])
+    const queries = dashboard.panels.flatMap(({ targets }) => targets)
+    for (const cluster of ['a', 'b']) {
+      const variables = { ...buildTimeVariables({ rangeS: 600, stepS: 2, scrapeS: 2 }), cluster, service: '' }
+      const results: PrometheusSeries[][] = await Promise.all(
+        queries.map(({ expr }) => server.query(interpolateVariables(expr, variables))),
+      )
+      const nodes = new Set(results.flat().flatMap(({ metric }) => metric['node'] ?? []))
+      assert.deepEqual(nodes, new Set([`${cluster}-1`, `${cluster}-2`]))
+    }
+  })
+}
+
+test('the critical alert fires if one cluster is lost and the other fails without its API server, even with stale federated series', async () => {
+  const [federating, lost, withStaleSeries] = servers
+  const servedInB = 'metallb_fleet_serving{cluster="b"} == 1'
+  await waitUntil(async () => (await countSeries(withStaleSeries, servedInB)) > 0, 'b is federated', SLOW_POLLING)
+  await lost?.stop()
+  await Promise.all([b.cluster.powerOff(), a.cluster.server.kill()])
+  a.cluster.toggleFailure()
+  for (const server of [federating, withStaleSeries]) {
+    const isFiring = async () => (await countSeries(server, OUTAGE_ALERT)) > 0
+    await waitUntil(isFiring, 'the alert fires', { timeoutMs: 120_000, intervalMs: 500 })
+  }
+  assert.deepEqual([await countSeries(federating, servedInB), await countSeries(withStaleSeries, servedInB)], [0, 1])
 })
