@@ -19,7 +19,6 @@ export const FLEET_CLI: CliFeature = {
 function defineFleetCommand(): Command {
   const fleet = new DocumentedCommand('fleet', {
     summary: 'Manage the failover between several clusters',
-    isAlpha: true,
     description: 'Manage several clusters that serve the same GlobalServices.',
     examples: [{ comment: 'Show which clusters serve each GlobalService', args: 'fleet status' }],
   })

@@ -4,8 +4,7 @@ import { FLEET_FLAGS } from './flags.ts'
 
 export const FLEET_CONTROLLER = defineCommand({
   name: 'fleet-controller',
-  description:
-    'Decides which clusters announce a multi-cluster address. Replicas in each cluster elect a leader. (alpha)',
+  description: 'Decides which clusters announce a multi-cluster address. Replicas in each cluster elect a leader.',
   flags: FLEET_FLAGS,
   run: async ({ values, warnings }) => await (await import('./fleet-controller/main.ts')).main(values, warnings),
 })
