@@ -17,6 +17,7 @@ import type { BackendPod } from '../netns/manifest-directory.ts'
 import type { NetnsHost } from '../netns/netns-host.ts'
 import { run, SEARCH_PATH } from '../netns/run-command.ts'
 import { DnsAndBalancerServers } from './dns-and-balancer.ts'
+import { BALANCER } from './fleet-manifests.ts'
 import { type FleetClusterConfig, type FleetNodeConfig, NODE_PORT, POD_PORT, SITE_NODE_PORT } from './topology.ts'
 
 const READY_TIMEOUT_MS = 60_000
@@ -73,7 +74,7 @@ export class FleetCluster {
     )
     for (const { name, address } of config.nodes) await createNode(server.client, name, { address })
     const cluster = new FleetCluster(config, server, { ...options, directory })
-    await cluster.#startPods()
+    await cluster.startPods()
     await cluster.#startComponents()
     return cluster
   }
@@ -140,14 +141,14 @@ export class FleetCluster {
     await this.setLinks('down')
     const processes = this.#processes.splice(0)
     await Promise.all([this.server.stop(), ...processes.map(async (child) => await child.kill())])
-    for (const pod of this.#pods) pod.signal('SIGKILL')
+    this.killPods()
     this.#frontServers?.kill()
   }
 
   /** Reconnects the hosts and restarts all processes with their persisted state. */
   async powerOn(): Promise<void> {
     await this.setLinks('up')
-    await Promise.all([this.server.start(), this.#startPods(), this.#frontServers?.start()])
+    await Promise.all([this.server.start(), this.startPods(), this.#frontServers?.start()])
     await Promise.all([this.#startComponents(), this.#startFleetController()])
   }
 
@@ -191,6 +192,7 @@ export class FleetCluster {
         const frontends = [
           ...addresses.map((ip) => ({ ip, protocol: 'TCP', port: 80, backends })),
           ...balancer,
+          ...balancer.map((frontend) => ({ ...frontend, ip: node.address, port: BALANCER.nodePort })),
           ...[NODE_PORT, SITE_NODE_PORT].map((port) => ({ ip: node.address, protocol: 'TCP', port, backends })),
         ]
         await this.#getHost(node.name).run(['nft', '-f', '-'], renderKubeProxyRules(frontends))
@@ -198,7 +200,13 @@ export class FleetCluster {
     )
   }
 
-  async #startPods(): Promise<void> {
+  /** Kills the application, so that its nodes refuse connections. Its EndpointSlices do not change. */
+  killPods(): void {
+    for (const pod of this.#pods) pod.signal('SIGKILL')
+  }
+
+  /** Starts the application on each node, and waits until it listens. */
+  async startPods(): Promise<void> {
     this.#pods = this.config.nodes.map((node) => {
       const command = [
         process.execPath,

@@ -32,8 +32,12 @@ const ROUTED_RANGES = ['203.0.113.0/24', '192.168.100.0/24']
 const PARTITION_TABLE = 'cut'
 
 /** Builds the fixture in the current sandbox and waits until it is ready. Throws if a required binary is missing. */
-export async function buildFleetFixture(directory: string, routerKind?: UplinkRouterKind): Promise<FleetFixture> {
-  const hostConfigs = [CLIENT_HOST, ...ROUTERS.map(buildRouterHostConfig), ...CLUSTERS.flatMap(buildClusterHostConfigs)]
+export async function buildFleetFixture(
+  directory: string,
+  routerKind?: UplinkRouterKind,
+  configs = CLUSTERS,
+): Promise<FleetFixture> {
+  const hostConfigs = [CLIENT_HOST, ...ROUTERS.map(buildRouterHostConfig), ...configs.flatMap(buildClusterHostConfigs)]
   const [client, ...hosts] = await buildNetwork(hostConfigs)
   if (!client) throw new Error('the network has no client host')
   await run(['ip', 'address', 'add', `${SWITCH_ADDRESS}/24`, 'dev', 'switch'])
@@ -42,7 +46,7 @@ export async function buildFleetFixture(directory: string, routerKind?: UplinkRo
     buildConfig: buildFleetRouterConfig,
   })
   const [clusters] = await Promise.all([
-    Promise.all(CLUSTERS.map(async (config) => await FleetCluster.start(config, { hosts, directory }))),
+    Promise.all(configs.map(async (config) => await FleetCluster.start(config, { hosts, directory }))),
     startUplinks(routers, client, ROUTED_RANGES),
   ])
   const kubectl = writeKubectlWrapper(join(directory, 'workstation'), clusters)

@@ -70,8 +70,8 @@ export const DNS_ZONE = 'example.com'
 export const GLOBAL_HOSTNAME = `demo.${DNS_ZONE}`
 /** Name of the Service and GlobalService that have a different address in each cluster. */
 export const SITE_SERVICE = 'site'
-/** Name and anycast address of the HAProxy balancer, and its container port. */
-export const BALANCER = { name: 'metallb-balancer', address: '192.168.100.200', port: 8080 }
+/** Name and anycast address of the HAProxy balancer, its container port and its node port. */
+export const BALANCER = { name: 'metallb-balancer', address: '192.168.100.200', port: 8080, nodePort: 30_082 }
 /** Range of each cluster's local pool, and the address that the `site` Service requests from it. */
 const LOCAL_POOLS: Readonly<Record<string, Readonly<{ range: string; address: string }>>> = {
   a: { range: '192.168.100.1-192.168.100.50', address: '192.168.100.10' },
@@ -102,12 +102,12 @@ export function buildSiteObjects(cluster: FleetClusterConfig): Manifest[] {
 
 /** Builds the balancer's objects as the Helm chart does. All clusters announce its address. */
 export function buildBalancerObjects(cluster: FleetClusterConfig): Manifest[] {
-  const { name, address, port } = BALANCER
+  const { name, address, port, nodePort } = BALANCER
   const pool = buildMetallbObject('IPAddressPool', name, { addresses: [`${address}/32`], autoAssign: false })
   const slice = buildDemoEndpointSlice(cluster)
   const [first] = cluster.nodes
   const conditions = { ready: true, serving: true, terminating: false }
-  const ports = [{ protocol: 'TCP', port: 80, targetPort: port }]
+  const ports = [{ protocol: 'TCP', port: 80, targetPort: port, nodePort }]
   return [
     { ...pool, metadata: { ...pool.metadata, annotations: { 'fleet.metallb.io/shared': 'true' } } },
     buildMetallbObject('BGPAdvertisement', name, { ipAddressPools: [name] }),

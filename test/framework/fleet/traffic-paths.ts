@@ -34,20 +34,18 @@ const DNS_CACHE_MS = 2000
 
 /**
  * Joins all clusters into a fleet and gives each the Services `demo-app` and `site`, a DNS server and a balancer. The
- * caller creates the GlobalServices for the two Services. `args` are passed to the fleet controllers. Returns the
+ * caller creates the GlobalServices for the two Services. `adapt` may change each object. Returns the
  * client's resolver process, which the caller must stop.
  */
 export async function setUpTrafficPaths(
   { clusters, client, directory }: FleetFixture,
-  args: readonly string[] = [],
+  adapt = withoutBfd,
 ): Promise<LoggedProcess> {
   const servers = clusters.map(({ config }) => config.address)
-  await applyToAllClusters(clusters, (config) => [
-    ...buildDemoObjects(config).map(withoutBfd),
-    ...buildSiteObjects(config),
-    ...buildBalancerObjects(config),
-  ])
-  const secrets = await Promise.all(clusters.map(async (cluster) => await cluster.joinFleet(args, { publishes: true })))
+  await applyToAllClusters(clusters, (config) =>
+    [...buildDemoObjects(config), ...buildSiteObjects(config), ...buildBalancerObjects(config)].map(adapt),
+  )
+  const secrets = await Promise.all(clusters.map(async (cluster) => await cluster.joinFleet([], { publishes: true })))
   const [resolver] = await Promise.all([
     startResolver(client, { zone: DNS_ZONE, servers, directory }),
     ...clusters.map(async (cluster) => await cluster.kubectl(['apply', '-f', '-'], secrets.join('---\n'))),
