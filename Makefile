@@ -57,7 +57,7 @@ quickstart-kind: ## Install on a new kind cluster, and show a failover
 	@tools/quickstart
 
 ##@ Longer tests and benchmarks
-.PHONY: test-all test-matrix test-cli test-hosted bench bench-cluster bench-failover soak
+.PHONY: test-all test-matrix test-cli test-hosted bench bench-cluster bench-failover bench-fleet soak
 
 test-all: packages-integration native ## Run make test, make test-integration and the long tests (needs root)
 	@node tools/test/run-tests.ts $(or $(STAGES),test-all)
@@ -83,6 +83,10 @@ bench-failover: packages-integration native image ## Measure what a client sees 
 	@tools/third-party/build-kubernetes node >/dev/null
 	@tools/third-party/build-helm >/dev/null
 	@node test/bench/client-failover/run.ts $(BENCH)
+
+bench-fleet: packages-integration native ## Measure what a client sees when one of two clusters fails
+	@tools/third-party/build-kubernetes >/dev/null
+	@node test/bench/fleet-failover/run.ts $(BENCH)
 
 # SOAK_SECONDS (3600) and SOAK_BUSY_SECONDS (600) set the durations of the soak tests.
 soak: packages-integration native ## Run the soak tests for hours, or each file of TESTS 20 times
