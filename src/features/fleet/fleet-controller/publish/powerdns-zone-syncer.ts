@@ -68,6 +68,7 @@ export class PowerDnsZoneSyncer implements DnsOrHaproxyPodSyncer {
   close(): void {
     this.#timer.cancel()
     this.#queue.close()
+    this.#desired.clear()
   }
 
   #poll(): void {
@@ -80,10 +81,11 @@ export class PowerDnsZoneSyncer implements DnsOrHaproxyPodSyncer {
 
   async #syncZone(zone: string): Promise<void> {
     const { server, buildSoa } = this.#options
-    const desired = this.#desired.get(zone)
-    if (!desired) return
     const cached = await this.#takeVerifiedCache(zone)
     const current = cached?.sets ?? (await server.readZone(zone))
+    // During the reads, this syncer may have been closed, and another leader may have written the zone.
+    const desired = this.#desired.get(zone)
+    if (!desired) return
     const changes = current ? diffZoneRecords(current, desired) : []
     if (!current) await server.createZone(zone, [buildSoa(zone), ...applyZoneContent([], desired)])
     else if (changes.length > 0) await server.patchZone(zone, changes)
