@@ -101,7 +101,7 @@ async function startFleet(spec: object, names = ['a', 'b']) {
 
 type Fixture = Awaited<ReturnType<typeof startFleet>>
 
-/** `expected` has the successive ranks of a and of b. With `ANYCAST`, a is drained at 5 and fails at 7, and 9 is the worst. */
+/** `expected` has the successive ranks of a and of b. With `ANYCAST`, an orphaned Service has 3, and a is drained at 5 and fails at 7. */
 const CASES: readonly Readonly<{
   name: string
   spec?: object
@@ -109,13 +109,13 @@ const CASES: readonly Readonly<{
   expected: readonly [a: string, b: string]
 }>[] = [
   {
-    name: 'ranks a standby last without its GlobalService, also after a restart during a link cut',
+    name: 'demotes a standby without its GlobalService, also after a restart during a link cut',
     async act({ fleet, b }) {
       await b.update({ spec: null })
       fleet.setPartitioned('a', 'b', true)
       await b.restart()
     },
-    expected: ['1', '2 9'],
+    expected: ['1', '2 3'],
   },
   {
     name: 'keeps the rank of a standby that loses its credentials and its GlobalService',
@@ -127,16 +127,35 @@ const CASES: readonly Readonly<{
     expected: ['1', '2'],
   },
   {
-    name: 'ranks a standby last whose GlobalService loses spec.address',
+    name: 'demotes a standby whose GlobalService loses spec.address',
     act: ({ b }) => b.update({ spec: DNS }),
-    expected: ['1', '2 9'],
+    expected: ['1', '2 3'],
+  },
+  {
+    name: 'ranks a primary without its GlobalService before a drained standby',
+    async act({ a, b }) {
+      await b.update({ isDrained: true })
+      await a.update({ spec: null })
+    },
+    expected: ['1 3', '2 6'],
+  },
+  {
+    name: 'takes over from an unreadable member that fails after a restart of the standby',
+    async act({ fleet, b }) {
+      fleet.get('a').fleet.stop()
+      fleet.setPartitioned('a', 'b', true)
+      await b.restart()
+      fleet.health.set('a', 'down')
+      await b.update()
+    },
+    expected: ['1', '2 0'],
   },
   {
     name: 'keeps the order of the clusters when all lose the GlobalService',
     async act({ a, b }) {
       for (const member of [b, a]) await member.update({ spec: null })
     },
-    expected: ['1 none', '2 9'],
+    expected: ['1 none', '2 3'],
   },
   {
     name: 'removes the rank once a Service without a GlobalService has another address',
@@ -144,7 +163,7 @@ const CASES: readonly Readonly<{
       await b.update({ spec: null })
       await b.update({ ip: '192.0.2.2' })
     },
-    expected: ['1', '2 9 none'],
+    expected: ['1', '2 3 none'],
   },
   {
     name: 'keeps the rank of a drained cluster that loses its credentials, without spec.clusters',
@@ -172,7 +191,7 @@ const CASES: readonly Readonly<{
       fleet.health.delete('a')
       await a.update({ spec: ANYCAST })
     },
-    expected: ['1 9', '2'],
+    expected: ['1 3', '2'],
   },
   {
     name: 'keeps the rank of a drained cluster whose BGP sessions are down',
@@ -211,12 +230,40 @@ test('GlobalServiceReconciler lowers the rank before Pods return, so that their 
 test('GlobalServiceReconciler keeps DNS away from an unreadable, drained cluster after an election and a restart', async () => {
   const { fleet, a, b } = await startFleet({ ...DNS, clusters: [...DNS.clusters, { name: 'c' }] }, ['a', 'b', 'c'])
   await a.update({ isDrained: true })
+  fleet.health.set('a', 'down')
   fleet.setPartitioned('a', 'b', true)
-  fleet.get('b').fleet.onStartedLeading()
   await fleet.settle()
+  fleet.get('b').fleet.onStartedLeading()
+  fleet.health.set('a', 'up')
+  await a.update()
   assert.deepEqual(b.evaluation?.status.serving, ['b'])
   await b.restart()
   assert.deepEqual(b.evaluation?.status.serving, ['b'])
+})
+
+test('GlobalServiceReconciler keeps DNS at an unreadable primary that passes the probes after a restart', async () => {
+  const { fleet, b } = await startFleet(DNS)
+  fleet.setPartitioned('a', 'b', true)
+  await b.restart()
+  assert.deepEqual(b.evaluation?.status.serving, ['a'])
+})
+
+test('GlobalServiceReconciler does not count on an unreadable member that last announced nothing', async () => {
+  const { fleet, a, b } = await startFleet(ANYCAST)
+  await a.update({ isAnnounced: false })
+  fleet.setPartitioned('a', 'b', true)
+  await b.update({ endpoints: 0 })
+  assert.equal(b.evaluation?.isServed, false)
+})
+
+test('GlobalServiceReconciler of a non-member that reads no member reports an outage only if no probe passes', async () => {
+  const { fleet, b } = await startFleet({ ...ANYCAST, clusters: [{ name: 'a' }] })
+  fleet.setPartitioned('a', 'b', true)
+  await fleet.settle()
+  const whileProbesPass = b.evaluation?.isServed
+  fleet.health.set('a', 'down')
+  await b.update()
+  assert.deepEqual([whileProbesPass, b.evaluation?.isServed], [null, false])
 })
 
 test('GlobalServiceReconciler finds a hostname unserved if no cluster announces its address', async () => {
