@@ -6,7 +6,7 @@
 import * as v from 'valibot'
 import { type EntriesOf, Flag, orElse, parseOrNull, RawText } from '../../../model/schema.ts'
 import type { GlobalServiceEvaluation } from './global-service-evaluation-types.ts'
-import type { MemberEntry } from './global-service-status-codec.ts'
+import { type MemberEntry, ProbeAddresses } from './global-service-status-codec.ts'
 import { MEMBER_IMPAIRMENTS, type MemberImpairment } from './member-impairment.ts'
 import type { FleetMemberSummary } from './status-response.ts'
 
@@ -26,7 +26,12 @@ const StateFields = v.object({
   endpoints: orElse(v.pipe(v.number(), v.safeInteger(), v.minValue(0)), null),
 } satisfies EntriesOf<MemberEntry>)
 
-const StoredMembers = v.object({ members: v.array(v.object({ cluster: RawText, state: RawText })) })
+const StoredMember = v.object({
+  cluster: RawText,
+  drained: Flag,
+  probeAt: ProbeAddresses,
+} satisfies EntriesOf<MemberEntry>)
+const StoredMembers = v.object({ members: v.array(StoredMember) })
 
 /** Returns the state of each member cluster, keyed by name, in order of preference. */
 export function listMemberStates({ candidates, reports }: GlobalServiceEvaluation): ReadonlyMap<string, MemberState> {
@@ -39,13 +44,18 @@ export function listMemberStates({ candidates, reports }: GlobalServiceEvaluatio
   )
 }
 
-/** Returns the fields `state`, `announces` and `endpoints` of each entry in `status.members`, keyed by cluster. */
-export function serializeMemberStates(evaluation: GlobalServiceEvaluation): ReadonlyMap<string, MemberEntry> {
+/** Returns the derived fields of each entry in `status.members`. It and `probeAddresses` are keyed by cluster. */
+export function serializeMemberStates(
+  evaluation: GlobalServiceEvaluation,
+  probeAddresses: ReadonlyMap<string, readonly string[]>,
+): ReadonlyMap<string, MemberEntry> {
   return new Map(
     [...listMemberStates(evaluation)].map(([cluster, { impairment, announces, endpoints }]) => [
       cluster,
       {
         state: formatState(impairment),
+        drained: evaluation.decision?.lastReports?.get(cluster)?.isDrained ?? false,
+        probeAt: probeAddresses.get(cluster) ?? [],
         ...(endpoints !== null && ({ announces, endpoints } satisfies MemberEntry)),
       } satisfies MemberEntry,
     ]),
@@ -59,10 +69,9 @@ export function parseMemberState(member: unknown): MemberState {
   return { impairment: impairment === undefined ? 'unknown' : impairment, announces, endpoints }
 }
 
-/** Returns the clusters that the stored status of a GlobalService shows as drained. */
-export function listDrainedMembers(status: unknown): readonly string[] {
-  const { members = [] } = parseOrNull(StoredMembers, status) ?? {}
-  return members.flatMap(({ cluster, state }) => (state === STATE_VALUES.drained ? cluster : []))
+/** Returns what the status of a GlobalService remembers of each member, which may be unreadable after a restart. */
+export function parseStoredMembers(status: unknown): readonly v.InferOutput<typeof StoredMember>[] {
+  return parseOrNull(StoredMembers, status)?.members ?? []
 }
 
 function formatState(impairment: MemberImpairment): NonNullable<MemberEntry['state']> {

@@ -14,6 +14,8 @@ type MemberQuery = Readonly<{
   fingerprints: SpecFingerprints
   /** Last known Service addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
+  /** Last known probe addresses, keyed by cluster. */
+  probeAddresses: ReadonlyMap<string, readonly string[]>
   /** Addresses that the local Service has or should have. */
   shared: readonly Ip[]
 }>
@@ -49,10 +51,10 @@ export function readRemoteMemberStatuses(
     const copy = cluster?.getGlobalService(query.key)
     const status = copy?.status?.report.cluster === name ? copy.status : null
     // Once the GlobalService is deleted there, its address may have been assigned to another Service.
-    const lastKnown = cluster?.isAlive && !copy ? [] : (query.addresses.get(name) ?? [])
+    const lastKnown = cluster?.isAlive && !copy ? null : query
     const reported = status
       ? { probeAddresses: status.probeAt, addresses: status.addresses.get(name) ?? [] }
-      : { probeAddresses: [], addresses: lastKnown }
+      : { probeAddresses: lastKnown?.probeAddresses.get(name) ?? [], addresses: lastKnown?.addresses.get(name) ?? [] }
     const allowed = filterAllowedAddresses({ cluster: name, shared: query.shared, ...reported }, allowlist)
     probeAddresses.set(name, allowed.probeAddresses)
     addresses.set(name, allowed.addresses)

@@ -144,7 +144,13 @@ test('readRemoteMemberStatuses drops the address of a cluster without the Global
   const remotes = new RemoteClusterManager({ ...common, onChange: () => {} })
   const allowlist = { services: [], nodes: [], findProtectedNetworks: () => [] }
   const known = [{ family: 'ipv4', bits: 1n }] as const
-  const query = { key: 'default/shop', fingerprints: {}, shared: [], addresses: new Map([['b', known]]) }
+  const query = {
+    probeAddresses: new Map(),
+    key: 'default/shop',
+    fingerprints: {},
+    shared: [],
+    addresses: new Map([['b', known]]),
+  }
   const readAddresses = () => readRemoteMemberStatuses({ remotes, allowlist }, query, ['b']).addresses.get('b')
   try {
     remotes.applyEvents([{ type: 'applied', object: buildSecret(url) }])
