@@ -438,7 +438,7 @@ test('the fleet controller reports an unusable kubeconfig until it is replaced, 
   const { server, program } = getCluster('b')
   const good = buildClusterSecret(getCluster('a'))
   await server.client.apply(buildClusterSecret(getCluster('a'), 'expired-token'))
-  assert.match(await waitForReadyReason('b', 'CredentialsRefused'), /^cluster a rejected the credentials: /)
+  assert.match(await waitForReadyReason('b', 'CredentialsRefused'), /^cluster a rejected the credentials: .*fleet join/)
   await server.client.apply({ ...good, stringData: { kubeconfig: '{"token": "half-a-token' } })
   assert.match(await waitForReadyReason('b', 'BadKubeconfig'), /^Secret cluster-a: invalid kubeconfig/)
   await server.client.apply(good)

@@ -239,7 +239,8 @@ test('the critical alert fires if one cluster is lost and the other fails withou
   a.cluster.toggleFailure()
   for (const server of [federating, withStaleSeries]) {
     const isFiring = async () => (await countSeries(server, OUTAGE_ALERT)) > 0
-    await waitUntil(isFiring, 'the alert fires', { timeoutMs: 120_000, intervalMs: 500 })
+    // Scrapes and evaluations every 30 s would take the other half of the promised two minutes.
+    await waitUntil(isFiring, 'the alert fires', { timeoutMs: 60_000, intervalMs: 500 })
   }
   assert.deepEqual([await countSeries(federating, servedInB), await countSeries(withStaleSeries, servedInB)], [0, 1])
 })

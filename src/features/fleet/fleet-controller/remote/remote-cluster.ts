@@ -185,7 +185,10 @@ export class RemoteCluster {
     if (isInGracePeriod) return null
     const objects = 'GlobalServices and IPAddressPools'
     return isDenied
-      ? { code: 'credentialsRefused', message: `cluster ${name} denied access to its ${objects}: ${reason}` }
+      ? {
+          code: 'credentialsRefused',
+          message: `cluster ${name} denied access to its ${objects}: ${reason}; restore its RBAC objects from the chart or the manifests`,
+        }
       : { code: 'clusterUnreachable', message: `the ${objects} of cluster ${name} cannot be read: ${reason}` }
   }
 
