@@ -78,7 +78,20 @@ export const SCENARIOS: readonly Scenario[] = [
         serving: ['a'],
         maxOutageSeconds: NO_OUTAGE,
       },
-      { ...HTTP_500, name: 'application answers 500, API server down' },
+    ],
+    repair: async ({ a }) => await a.server.start(),
+  },
+  {
+    name: 'http-500-api-server',
+    faults: [
+      {
+        ...HTTP_500,
+        name: 'application answers 500, API server down',
+        async inject({ a }) {
+          a.toggleFailure()
+          await a.server.kill()
+        },
+      },
     ],
     async repair({ a }) {
       a.toggleFailure()
