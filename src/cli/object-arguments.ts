@@ -10,18 +10,16 @@ export { SERVICE_KIND_NAMES }
 export const NODE_KIND_NAMES = ['node', 'nodes', 'no']
 
 /**
- * Parses `NAME`, `NAMESPACE/NAME`, `KIND/NAME` or `KIND/NAMESPACE/NAME`. A first part that is one of `kindNames` counts
+ * Parses `NAME`, `NAMESPACE/NAME`, `KIND/NAME` or `KIND/NAMESPACE/NAME`. A first part such as `service` counts
  * as the kind, as in kubectl, so a Service in a namespace called `svc` is `svc/svc/NAME`. Throws a usage error.
  */
-export function parseNamespacedName(
-  text: string,
-  defaultNamespace: string,
-  kindNames: readonly string[] = SERVICE_KIND_NAMES,
-): NamespacedName {
-  const parts = splitObjectArgument(text, kindNames)
+export function parseNamespacedName(text: string, defaultNamespace: string): NamespacedName {
+  const parts = splitObjectArgument(text, SERVICE_KIND_NAMES)
   const [name = '', namespace = defaultNamespace] = parts.toReversed()
   if (parts.length <= 2 && DNS_SUBDOMAIN.test(name) && DNS_SUBDOMAIN.test(namespace)) return { namespace, name }
-  throw createUsageError(`invalid name ${JSON.stringify(text)}: expected NAME, NAMESPACE/NAME or ${kindNames[0]}/NAME`)
+  throw createUsageError(
+    `invalid name ${JSON.stringify(text)}: expected NAME, NAMESPACE/NAME or ${SERVICE_KIND_NAMES[0]}/NAME`,
+  )
 }
 
 /** Parses `NAME` or `node/NAME`. Throws a usage error. */

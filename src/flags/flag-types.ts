@@ -146,9 +146,7 @@ export type RemoteEndpoint = Readonly<{ address: Ip; port: number }> | null
  * Defines a flag that accepts the IP address of a remote host with an optional port, which defaults to `port`. The flag
  * is unset by default.
  */
-export function defineRemoteEndpointFlag(
-  options: Readonly<{ help: string; port: number; env?: string }>,
-): Flag<RemoteEndpoint> {
+export function defineRemoteEndpointFlag(options: Readonly<{ help: string; port: number }>): Flag<RemoteEndpoint> {
   const { port: defaultPort, ...rest } = options
   const parse = (value: string): RemoteEndpoint | undefined => {
     const bareAddress = parseIp(value)

@@ -39,7 +39,6 @@ export const ROLE_RULES: readonly RoleRule[] = [
       'endpointslices.discovery.k8s.io',
       'servicecidrs.networking.k8s.io',
       'networkpolicies.networking.k8s.io',
-      'ipaddresspools.metallb.io',
       GLOBAL_SERVICES,
     ],
   },

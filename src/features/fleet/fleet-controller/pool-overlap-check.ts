@@ -10,7 +10,7 @@ import type { Problem } from '../../../lib/config-problem.ts'
 import type { KubeObject, StatusWrite } from '../../../lib/kube-object.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { UnstructuredObject } from '../../../lib/unstructured.ts'
-import { type ClusterPools, findCrossClusterPoolProblems } from '../policy/pool-overlaps.ts'
+import { findCrossClusterPoolProblems } from '../policy/pool-overlaps.ts'
 
 export type PoolOverlapCheckerOptions = Readonly<{
   self: string
@@ -69,7 +69,7 @@ export class PoolOverlapChecker {
     const compared = all.map(({ name, pools }) => [name, ...pools.map(extractComparedFields)])
     if (!isDeepStrictEqual(compared, this.#compared)) {
       this.#compared = compared
-      this.#problems = findLastClusterOverlaps(all)
+      this.#problems = findCrossClusterPoolProblems(all)
     }
     if (!isLeader()) return
     this.#log.report(this.#problems)
@@ -92,14 +92,4 @@ export class PoolOverlapChecker {
 
 function extractComparedFields({ metadata: { name, annotations }, spec }: KubeObject): readonly unknown[] {
   return [name, annotations, spec]
-}
-
-/**
- * Returns all overlaps that involve the last cluster in the list. An overlap is attributed to the later of its
- * clusters, so none is missed.
- */
-function findLastClusterOverlaps(clusters: readonly ClusterPools[]): readonly Problem[] {
-  return findCrossClusterPoolProblems(clusters).flatMap(({ cluster, problem }) => {
-    return cluster === clusters.length - 1 && problem.code === 'poolOverlapsCluster' ? problem : []
-  })
 }

@@ -14,8 +14,6 @@ export type ClusterPools = Readonly<{
   /** The cluster's IPAddressPools, which have passed schema validation. */
   pools: readonly KubeObject[]
 }>
-/** A problem with an IPAddressPool of one cluster. `cluster` is an index into the input list. */
-export type ClusterPoolProblem = Readonly<{ cluster: number; problem: Problem }>
 
 type PoolRange = Readonly<{
   cluster: number
@@ -27,17 +25,16 @@ type PoolRange = Readonly<{
 }>
 
 /**
- * Returns the validation errors of individual pools, and a problem for each range that overlaps a range of an earlier
- * cluster.
+ * Returns a problem for each range of the last cluster that overlaps a range of another one.
  *
  * It sweeps the ranges by first address and compares each with the furthest-reaching range of every other cluster.
  * Pools within one cluster do not overlap, so no overlap is missed. Runs in O(ranges × clusters).
  */
-export function findCrossClusterPoolProblems(clusters: readonly ClusterPools[]): readonly ClusterPoolProblem[] {
-  const parsed = clusters.map(({ pools }, cluster) => parsePoolRanges(pools, cluster))
+export function findCrossClusterPoolProblems(clusters: readonly ClusterPools[]): readonly Problem[] {
+  const ranges = clusters.flatMap(({ pools }, cluster) => parsePoolRanges(pools, cluster))
   const overlaps = new Map<PoolRange, PoolRange[]>()
   const furthest = new Map<string, PoolRange>()
-  for (const entry of parsed.flatMap(({ entries }) => entries).toSorted(compareByRange)) {
+  for (const entry of ranges.toSorted(compareByRange)) {
     for (const other of furthest.values()) {
       if (!isConflict(entry, other)) continue
       const [earlier, later] = other.cluster < entry.cluster ? [other, entry] : [entry, other]
@@ -49,23 +46,20 @@ export function findCrossClusterPoolProblems(clusters: readonly ClusterPools[]):
     const known = furthest.get(key)
     if (!known || known.range.last < entry.range.last) furthest.set(key, entry)
   }
-  const found = [...overlaps].map(([entry, others]) => {
-    return { cluster: entry.cluster, problem: buildOverlapProblem(entry, others, clusters) }
-  })
-  return [...parsed.flatMap(({ errors }) => errors), ...found]
+  return [...overlaps].flatMap(([entry, others]) =>
+    entry.cluster === clusters.length - 1 ? buildOverlapProblem(entry, others, clusters) : [],
+  )
 }
 
 function parsePoolRanges(pools: readonly KubeObject[], cluster: number) {
   const report = new ProblemCollector('')
-  const entries = pools.flatMap((object): PoolRange[] => {
+  return pools.flatMap((object): PoolRange[] => {
     const { pool, positions } = parsePool(object, new Map(), report.forObject(toObjectRef(object)))
     const shared = object.metadata.annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true'
     return pool.blocks.map(({ text, range }, index) => {
       return { cluster, pool: object, field: `spec.addresses[${positions[index]}]`, text, range, shared }
     })
   })
-  const errors = report.list().filter(({ severity }) => severity === 'error')
-  return { entries, errors: errors.map((problem) => ({ cluster, problem })) }
 }
 
 function isConflict(entry: PoolRange, earlier: PoolRange): boolean {
