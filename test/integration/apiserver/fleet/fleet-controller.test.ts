@@ -495,9 +495,9 @@ test('a cluster that is removed from spec.clusters stays withdrawn, even without
   await waitForRank('b', '2')
 })
 
-test('the standby ranks last without its GlobalService, and the preferred cluster then loses its annotations with its own', async () => {
+test('the standby is demoted without its GlobalService, and the preferred cluster then loses its annotations with its own', async () => {
   await getCluster('b').server.client.delete(buildFailoverService())
-  await waitForRank('b', '9')
+  await waitForRank('b', '3')
   await waitForReadyReason('a', 'NotApplied')
   await getCluster('a').server.client.delete(buildFailoverService())
   await waitForRank('a')
