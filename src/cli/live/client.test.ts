@@ -165,6 +165,14 @@ for (const { name, peer, respond, status, stdout, stderr } of PEERS_CASES) {
   })
 }
 
+test("runNodePeers shows a session's age although the local clock is wrong", async () => {
+  const since = '2030-01-01T00:00:00Z'
+  const context = createContext(() => ({ ...SESSIONS, peers: [{ ...SESSIONS.peers[0], since }] }))
+  context.cluster.clockOffsetMs = Date.parse(since) + 300_000 - context.clock.wallMs()
+  await context.run(() => runNodePeers(context, { node: 'n1', output: 'table' }))
+  assert.match(context.stdout, / 5 min/)
+})
+
 const BROWSER_CASES: Readonly<{ platform: NodeJS.Platform; env: NodeJS.ProcessEnv; expected: string | undefined }>[] = [
   { platform: 'darwin', env: {}, expected: 'open' },
   { platform: 'win32', env: {}, expected: 'rundll32' },

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { UNREAD_FACTS } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
 import { buildStatusSources, startController } from '../../../test/framework/builders/diagnostics/controller.ts'
+import { buildManagedFields } from '../../../test/framework/builders/managed-fields.ts'
 import {
   buildCoreObject,
   buildL2Advertisement,
@@ -154,6 +155,12 @@ test('metallb status considers only the address conflicts that a speaker has rep
     found.map(({ service: name }) => name),
     ['default/new'],
   )
+})
+
+test('parseAddressConflictEvents keeps a conflict that a speaker with a slow clock has just reported', () => {
+  const event = buildConflictEvent('new', '1970-01-01T00:00:00Z')
+  const metadata = { ...event.metadata, managedFields: buildManagedFields({ lastTimestamp: 300_000 }) }
+  assert.equal(parseAddressConflictEvents([{ ...event, metadata }], 300_000).length, 1)
 })
 
 test("status ignores forged text and other Services' addresses in conflict events that a tenant wrote", async () => {

@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+import { formatApiTime } from '../../../src/lib/time-format.ts'
+
+/** Builds `metadata.managedFields` with one manager for each field, who wrote it at the given time since the epoch. */
+export function buildManagedFields(writtenMsByField: Readonly<Record<string, number>>) {
+  return Object.entries(writtenMsByField).map(([field, ms]) => ({
+    time: formatApiTime(ms),
+    fieldsV1: { [`f:${field}`]: {} },
+  }))
+}
