@@ -204,6 +204,12 @@ for (const { name, files, expected, skippedCount } of CASES) {
 const CLUSTER_IP_SERVICE = 'apiVersion: v1\nkind: Service\nmetadata: {name: db}\nspec: {ports: [{port: 5432}]}\n'
 const PASSWORD_SECRET =
   'apiVersion: v1\nkind: Secret\nmetadata: {name: pw, namespace: metallb-system}\ntype: kubernetes.io/basic-auth\nstringData: {password: x}\n'
+const TEAM_POOL = buildManifest(
+  'IPAddressPool',
+  'name: team',
+  '{addresses: [198.51.100.8/29], serviceAllocation: {namespaceSelectors: [{matchLabels: {team: a}}]}}',
+)
+const buildNamespaceYaml = (labels: string) => NAMESPACE.replace('apps', `apps, labels: {${labels}}`)
 const VERDICT_CASES = [
   {
     name: 'overlapping pools',
@@ -211,8 +217,18 @@ const VERDICT_CASES = [
     expected: { status: 1, problems: ['error poolOverlap'] },
   },
   {
-    name: 'an object that is defined twice',
-    documents: [LAN, L2],
+    name: 'no problem for objects that are repeated unchanged',
+    documents: [LAN, LAN, buildServiceYaml(''), buildServiceYaml('')],
+    expected: { status: 0, problems: [] },
+  },
+  {
+    name: 'a Service that is a LoadBalancer in only one of its definitions',
+    documents: [LAN, buildServiceYaml(''), CLUSTER_IP_SERVICE.replace('db', 'web')],
+    expected: { status: 1, problems: ['error duplicateObject'] },
+  },
+  {
+    name: 'a pool that is defined with two ranges',
+    documents: [LAN, LAN.replace('/28', '/27')],
     expected: { status: 1, problems: ['error duplicateObject'] },
   },
   {
@@ -247,8 +263,13 @@ const VERDICT_CASES = [
     expected: { status: 0, problems: [] },
   },
   {
-    name: 'a Namespace that is defined with two sets of labels',
-    documents: [LAN, NAMESPACE, NAMESPACE.replace('apps', 'apps, labels: {team: a}')],
+    name: 'no problem for a Namespace whose definitions differ in a label that no pool selects',
+    documents: [LAN, TEAM_POOL, buildNamespaceYaml('team: a'), buildNamespaceYaml('team: a, tool: flux')],
+    expected: { status: 0, problems: [] },
+  },
+  {
+    name: 'a Namespace that a pool selects in only one of its definitions',
+    documents: [LAN, TEAM_POOL, NAMESPACE, buildNamespaceYaml('team: a')],
     expected: { status: 1, problems: ['error duplicateObject'] },
   },
 ]
@@ -267,7 +288,7 @@ for (const { name, documents, expected } of VERDICT_CASES) {
 }
 
 test('check suggests rendering one overlay when two define the same object', async () => {
-  const { text } = await checkRepository({ 'staging/p.yaml': LAN, 'production/p.yaml': LAN })
+  const { text } = await checkRepository({ 'staging/p.yaml': LAN, 'production/p.yaml': LAN.replace('/28', '/27') })
   assert.match(text, /kubectl kustomize DIR \| metallb check -" \[duplicateObject\]/)
 })
 

@@ -25,6 +25,11 @@ test('metallb prefix-list reads pools from stdin and prints a BIRD prefix set', 
   assert.deepEqual([status, stdout], [0, 'define metallb_ipv4 = [\n  192.0.2.0/28{32,32}\n];\n'])
 })
 
+test('metallb prefix-list accepts a pool that is repeated unchanged', () => {
+  const pool = buildObject('IPAddressPool', { addresses: ['192.0.2.0/28'] })
+  assert.equal(runPrefixList(['-'], [pool, pool]).status, 0)
+})
+
 /** These inputs must fail, because an incomplete list would make routers reject addresses that are in use. */
 const ERROR_CASES: readonly Readonly<{ name: string; objects: readonly object[]; expected: RegExp }>[] = [
   { name: 'manifests without a pool', objects: [], expected: /no IPAddressPool found/ },

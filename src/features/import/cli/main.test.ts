@@ -26,6 +26,14 @@ import { type ApiResource, CONFIG_MAPS, DAEMON_SETS, defineResource, SERVICES } 
 
 const CASES: readonly ImportCase[] = [
   {
+    name: 'accepts a ClusterIP Service with two definitions',
+    input: [LAN, ...[80, 81].map((port) => object('v1', 'Service', 'db', `spec: {ports: [{port: ${port}}]}`))],
+  },
+  {
+    name: 'accepts objects that are repeated unchanged',
+    input: [LAN, LAN, l2Policy(''), service('web', '10.1.0.12'), service('web', '10.1.0.12')],
+  },
+  {
     name: 'reserves the ends of CIDRs, but not those of ranges and /31s',
     input: [pool('allowFirstLastIPs: "No", blocks: [{cidr: 10.1.0.0/28}, {cidr: 10.2.0.0/31}, {start: 10.3.0.0}]')],
     specs: { 'IPAddressPool lan': 'addresses: [10.1.0.1-10.1.0.14, 10.2.0.0/31, 10.3.0.0/32]' },
@@ -467,4 +475,12 @@ test("import names the namespace of a cluster's malformed object, and says how t
   })
   assert.equal(await runCommandLine(context, ['import']), 2)
   assert.match(context.stderr, /ConfigMap shop\/kubevip data.range-global: "x" is not .*import from files/)
+})
+
+test('import rejects a pool or a LoadBalancer Service whose definitions differ', async () => {
+  for (const other of [pool('blocks: [{start: 10.9.0.1}]'), service('web', '10.1.0.13')]) {
+    const { status, stderr } = await run(['import'], [LAN, service('web', '10.1.0.12'), other])
+    assert.equal(status, 2)
+    assert.match(stderr, /is defined at/)
+  }
 })
