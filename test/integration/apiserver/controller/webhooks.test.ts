@@ -8,6 +8,7 @@ import { X509Certificate } from 'node:crypto'
 import { after, before as setUp, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createSelfSignedCertificate } from '../../../../src/lib/x509.ts'
+import { renderChart } from '../../../../tools/generate/render-chart.ts'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
 import { type ApiServer, startApiServer } from '../../../framework/apiserver/api-server.ts'
 import { applyCrds, applyManifests, readInstallManifests } from '../../../framework/apiserver/apply-manifests.ts'
@@ -323,6 +324,28 @@ test('without a controller, writes are rejected with failurePolicy Fail and acce
   assert.match(await dryRunCreate(buildPool('fine', '10.77.0.0/24')), /failed calling webhook/)
   await applyManifests(client, readInstallManifests('webhooks'))
   await eventually(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) === '')
+})
+
+test('without a controller, validationFailurePolicy=Fail blocks neither a deletion nor the removal of its finalizer', async (t) => {
+  const objects = [buildMetallbObject('BFDProfile', 'held', {}), buildPool('held', '10.78.0.0/24')]
+  await applyManifests(client, readInstallManifests('webhooks'))
+  await eventually(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) === '')
+  for (const object of objects) {
+    const metadata = { ...object.metadata, finalizers: ['example.org/backup'] }
+    await client.apply({ ...object, metadata })
+  }
+  await applyManifests(
+    client,
+    renderChart('crds: {validationFailurePolicy: Fail}', '--show-only', 'templates/webhooks.yaml'),
+  )
+  t.after(() => applyManifests(client, readInstallManifests('webhooks')))
+  await eventually(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) !== '')
+  for (const object of objects) {
+    const path = await client.resolvePath(object)
+    await client.request('DELETE', path)
+    await client.apply(object)
+    assert.equal((await client.send('GET', path)).status, 404)
+  }
 })
 
 // ── certificates ──
