@@ -87,6 +87,24 @@ test('the speaker image contains the nftables agent', () => {
   assert.match(runInImage(speaker, '/nftables-agent', '--help').stdout, /^Usage: nftables-agent /)
 })
 
+// The -debug image has the layers of all others. The shim calls no function that could be fortified.
+for (const { file, isFortified = true } of [
+  { file: 'nftables-agent' },
+  { file: 'usr/lib/metallb/metallb.node' },
+  { file: 'usr/lib/metallb/launcher' },
+  { file: 'usr/lib/metallb/tcpdump-shim.so', isFortified: false },
+]) {
+  test(`the images' /${file} is built with the hardening flags`, () => {
+    const elf = execFileSync('readelf', ['--wide', '--all', join(debug.folder, 'root', file)], { encoding: 'utf8' })
+    const marks = [/__stack_chk_fail/, /GNU_RELRO/, /BIND_NOW/, /Type: +DYN/, /GNU_STACK.* RW /]
+    if (isFortified) marks.push(/__\w+_chk@/)
+    assert.deepEqual(
+      marks.filter((mark) => !mark.test(elf)),
+      [],
+    )
+  })
+}
+
 test('the controller and speaker images contain the vtysh shim', () => {
   for (const image of [controller, speaker]) {
     const { status, stderr } = runInImage(image, 'vtysh', '-c', 'show running-config')
