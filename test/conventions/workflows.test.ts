@@ -11,7 +11,8 @@ type Workflow = Readonly<{ permissions?: unknown; jobs: Readonly<Record<string, 
 
 const MAKEFILE = readRepoFile('Makefile')
 const TARGETS = MAKEFILE.match(/^[a-z/-]+(?=:)/gm) ?? []
-const COMMANDS = new Set([...TARGETS.map((target) => `make ${target}`), 'npm ci && npm test'])
+const AUDIT = 'npm audit --omit=dev'
+const COMMANDS = new Set([...TARGETS.map((target) => `make ${target}`), 'npm ci --ignore-scripts && npm test', AUDIT])
 const PATHS = listRepoFiles().filter((path) => path.startsWith('.github/workflows/'))
 
 for (const path of PATHS) {
@@ -19,7 +20,7 @@ for (const path of PATHS) {
   const jobs = Object.values(workflow.jobs)
   const steps = jobs.flatMap((job) => job.steps ?? [])
 
-  test(`${path} runs only targets of the Makefile or npm test, and only GitHub's own actions`, () => {
+  test(`${path} runs only targets of the Makefile, npm test or npm audit, and only GitHub's own actions`, () => {
     const others = steps.filter(({ run, uses }) =>
       run === undefined ? !uses?.startsWith('actions/') : !COMMANDS.has(run),
     )
@@ -41,3 +42,13 @@ for (const path of PATHS) {
     )
   })
 }
+
+test('the weekly workflow audits the runtime dependencies', () => {
+  const { jobs }: Workflow = parse(readRepoFile('.github/workflows/weekly.yaml'))
+  assert.equal(jobs['audit']?.steps?.at(-1)?.run, AUDIT)
+})
+
+test("the scripts behind the workflows' targets run no install scripts of npm packages", () => {
+  for (const path of ['Makefile', 'tools/third-party/install', 'deploy/image/build-step'])
+    assert.doesNotMatch(readRepoFile(path), /^[^#\n]*(?:npm|"\$@") (?:ci|install)\b(?!.*--ignore-scripts)/m, path)
+})
