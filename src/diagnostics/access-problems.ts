@@ -5,8 +5,8 @@
  */
 
 import * as v from 'valibot'
+import { type AnyObject, readServerTimeMs } from '../lib/kube-json.ts'
 import { tryParseJson } from '../lib/unstructured.ts'
-
 import type { StatusField } from '../model/configuration-state.ts'
 import { boundedList, boundedText, type EntriesOf, Flag, orElse, parseWithFallbacks, RawText } from '../model/schema.ts'
 import { ACCESS_PROBLEM_CODES } from './catalogue.ts'
@@ -83,10 +83,10 @@ export function parseAccessProblems(entries: unknown): readonly AccessProblem[] 
 }
 
 /** Parses the Events with the reason ACCESS_EVENT_REASON. It skips those that their daemon has stopped renewing. */
-export function parseAccessEvents(events: readonly unknown[], nowMs: number): readonly AccessReport[] {
+export function parseAccessEvents(events: readonly AnyObject[], nowMs: number): readonly AccessReport[] {
   return events.flatMap((event) => {
     const { lastTimestamp, metadata, source } = parseWithFallbacks(AccessEvent, event)
-    if (!(nowMs - Date.parse(lastTimestamp) < MAX_EVENT_AGE_MS)) return []
+    if (!(nowMs - readServerTimeMs(event, 'lastTimestamp', lastTimestamp) < MAX_EVENT_AGE_MS)) return []
     return {
       component: (['speaker', 'fleet'] as const).find((one) => source.component === `metallb-${one}`) ?? 'controller',
       node: source.host,

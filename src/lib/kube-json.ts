@@ -35,3 +35,17 @@ export function findPodCondition(pod: Json<V1Pod>, type: string): Json<V1PodCond
 export function isPodReady({ status }: Readonly<{ status?: Pick<Json<V1PodStatus>, 'conditions'> }>): boolean {
   return status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True'
 }
+
+const API_TIME_RESOLUTION_MS = 1000
+
+/**
+ * Returns when a heartbeat field such as `renewTime` was written by the API server's clock, in milliseconds since the
+ * epoch. `claimed` is its value, which is from the writer's clock. That supplies only the fraction of a second that
+ * managedFields lack, or the whole time if they do not list the field. Returns NaN if `claimed` is no time.
+ */
+export function readServerTimeMs(object: AnyObject | null, field: string, claimed: string | number = ''): number {
+  const claimedMs = new Date(claimed).getTime()
+  const owner = object?.metadata?.managedFields?.find((entry) => JSON.stringify(entry).includes(`"f:${field}"`))
+  const writtenMs = Date.parse(owner?.time ?? '') || claimedMs
+  return Math.min(Math.max(claimedMs, writtenMs), writtenMs + API_TIME_RESOLUTION_MS)
+}

@@ -6,7 +6,7 @@ import { LEASES, PODS } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { Json } from '../../lib/kube-json.ts'
+import { type Json, readServerTimeMs } from '../../lib/kube-json.ts'
 import type { Cluster } from './cluster.ts'
 import { ignoreForbidden } from './permissions.ts'
 import { describeRevertInProgress } from './revert-state.ts'
@@ -21,7 +21,7 @@ const MAX_NAME_CHARS = 253
 
 /**
  * Returns the time by the API server's clock, in milliseconds since the epoch. Compare timestamps from the cluster with
- * this, because the local clock may be wrong.
+ * this, because the local clock may be wrong. So may a daemon's: read its heartbeats with `readServerTimeMs`.
  */
 export function getClusterTimeMs(cluster: Cluster, clock: Clock): number {
   return clock.wallMs() + cluster.getClockOffsetMs()
@@ -38,10 +38,11 @@ export async function readLeaderIn(
   clock: Clock,
   { namespace, name = CONTROLLER_LEASE }: Readonly<{ namespace: string; name?: string }>,
 ): Promise<Leader | null> {
-  const spec = (await getObject(cluster.api, LEASES, { namespace, name }))?.spec
+  const lease = await getObject(cluster.api, LEASES, { namespace, name })
+  const spec = lease?.spec
   const identity = spec?.holderIdentity ?? ''
   if (identity === '') return null
-  const renewedAtMs = Date.parse(spec?.renewTime ?? '')
+  const renewedAtMs = readServerTimeMs(lease, 'renewTime', spec?.renewTime)
   const durationMs = Number(spec?.leaseDurationSeconds) * 1000
   const isActive = getClusterTimeMs(cluster, clock) - renewedAtMs < durationMs
   return { identity, pod: (getLeaderPodName(identity) ?? '').slice(0, MAX_NAME_CHARS), renewedAtMs, isActive }

@@ -22,7 +22,7 @@ import { type ApiResource, ENDPOINT_SLICES, EVENTS, SERVICES } from '../../kube/
 import { getObject, listObjects } from '../../kube/objects.ts'
 import type { Clock } from '../../lib/clock.ts'
 import { parseConditionReason } from '../../lib/event-condition-reason.ts'
-import type { Json } from '../../lib/kube-json.ts'
+import { type Json, readServerTimeMs } from '../../lib/kube-json.ts'
 import { formatTime } from '../../lib/time-format.ts'
 import { isAnnouncedWithoutEndpoints } from '../../model/service/compatibility.ts'
 import { parseIp } from '../../net/ip.ts'
@@ -117,7 +117,7 @@ function findDataPathFailure({ service, events }: TenantView, nowMs: number): Ve
 }
 
 function getTimeMs(event: Json<CoreV1Event>): number {
-  return Date.parse(normalizeTime(event.lastTimestamp) ?? normalizeTime(event.eventTime) ?? '')
+  return readServerTimeMs(event, 'lastTimestamp', event.lastTimestamp ?? event.eventTime)
 }
 
 function evaluateService(service: Json<V1Service>, endpoints: EndpointCount | null): Verdict {

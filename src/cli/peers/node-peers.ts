@@ -5,6 +5,7 @@ import type { BgpSessionStatusRow } from '../../diagnostics/status-response.ts'
 import { BGP_SESSION_STATES, NODES } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { getClusterTimeMs } from '../cluster/installation.ts'
 import { ignoreForbidden } from '../cluster/permissions.ts'
 import type { CommandContext } from '../command-context.ts'
 import { requireNode } from '../drain/speaker-state.ts'
@@ -50,11 +51,11 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
     io.warn(`error: ${formatUnknownPeerError(response, peer)}`)
     return EXIT_CODE.problemsFound
   }
+  const nowMs = getClusterTimeMs(cluster, clock)
   const structured = await formatStructuredOutput(selected, output)
   if (structured !== null) io.write(structured)
-  else if (peer === undefined)
-    io.write(renderPeersTable(selected, clock.wallMs(), context.formatCommand('peers', node, 'PEER')))
-  else io.write(renderPeerDetails(selected, clock.wallMs()))
+  else if (peer === undefined) io.write(renderPeersTable(selected, nowMs, context.formatCommand('peers', node, 'PEER')))
+  else io.write(renderPeerDetails(selected, nowMs))
   return EXIT_CODE.ok
 }
 

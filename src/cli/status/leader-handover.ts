@@ -4,6 +4,7 @@ import { isPodInTransition, parseComponentPod } from '../../diagnostics/rollout.
 import { LEASES, PODS } from '../../kube/api-resources.ts'
 import { getObject, listObjects } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import { readServerTimeMs } from '../../lib/kube-json.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { CONTROLLER_LEASE } from '../cluster/installation.ts'
 
@@ -23,7 +24,9 @@ export async function isLeaderChanging(
   try {
     const lease = await getObject(cluster.api, LEASES, { namespace, name: CONTROLLER_LEASE })
     const { acquireTime = '', renewTime = '', leaseDurationSeconds = 0 } = lease?.spec ?? {}
-    const changedMs = hasLeader ? Date.parse(acquireTime) : Date.parse(renewTime) + leaseDurationSeconds * 1000
+    const renewedMs = readServerTimeMs(lease, 'renewTime', renewTime)
+    const heldMs = Date.parse(renewTime) - Date.parse(acquireTime)
+    const changedMs = hasLeader ? renewedMs - heldMs : renewedMs + leaseDurationSeconds * 1000
     if (!(Math.abs(nowMs - changedMs) < HANDOVER_GRACE_MS)) return false
     const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: 'app=metallb,component=controller' })
     return pods

@@ -11,7 +11,8 @@ import { CONFIG_MAPS } from '../../kube/api-resources.ts'
 import { getObject } from '../../kube/objects.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import { formatApproximateAge } from '../../lib/time-format.ts'
+import { readServerTimeMs } from '../../lib/kube-json.ts'
+import { formatApiTime, formatApproximateAge } from '../../lib/time-format.ts'
 import { getNestedList, tryParseJson } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -63,7 +64,11 @@ export async function readControllerState(
     delete failures.reasons.ControllerReport
     return { ...response, leader, missingLeader: null, isFresh: true }
   }
-  const report = parseControllerReport(tryParseJson(configMap?.data?.[CONTROLLER_REPORT_KEY] ?? ''))
+  const stored = parseControllerReport(tryParseJson(configMap?.data?.[CONTROLLER_REPORT_KEY] ?? ''))
+  const report = stored && {
+    ...stored,
+    at: formatApiTime(readServerTimeMs(configMap, CONTROLLER_REPORT_KEY, stored.at)),
+  }
   const isLeaseKnown = failures.reasons.Lease === undefined
   const nowMs = getClusterTimeMs(cluster, clock)
   // The former leader's report stays valid until its successor has had the time to publish one.

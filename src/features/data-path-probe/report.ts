@@ -16,7 +16,7 @@ import {
   isDataPathFailure,
   type OnDemandL2Probes,
 } from '../../diagnostics/data-path-result.ts'
-
+import { readServerTimeMs } from '../../lib/kube-json.ts'
 import { DNS_SUBDOMAIN, SERVICE_KEY } from '../../lib/object-names.ts'
 import { interleaveByTenant } from '../../lib/tenant-fair-share.ts'
 import { formatApiTime } from '../../lib/time-format.ts'
@@ -189,7 +189,7 @@ const OnDemandResult = v.object({
 /** Parses `status.dataPath` of a ConfigurationState, which may come from a compromised node. Skips invalid entries. */
 export function parseDataPathReport(state: ConfigurationState): DataPathReport {
   const { updateTime, nodes, results } = parseWithFallbacks(Status, state.status.dataPath)
-  return { updatedAtMs: updateTime, nodes, results }
+  return { updatedAtMs: updateTime && readServerTimeMs(state, 'updateTime', updateTime), nodes, results }
 }
 
 /** Builds the JSON body with which a speaker responds to an on-demand probe. */

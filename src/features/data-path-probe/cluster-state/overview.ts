@@ -101,7 +101,7 @@ function listStalledProbes(
   const isOld = (atMs: number) => nowMs - atMs > MAX_DATA_PATH_REPORT_AGE_MS
   const started = rollout?.pods.filter(({ component, changedMs }) => component === 'speaker' && !isOld(changedMs)) ?? []
   const stalled = staleNodes.filter((name) => !started.some(({ node }) => node === name))
-  const advice = `for ${MAX_DATA_PATH_REPORT_AGE_MS / 60_000} minutes; check the speakers' logs and the nodes' clocks`
+  const advice = `for ${MAX_DATA_PATH_REPORT_AGE_MS / 60_000} minutes; check the speakers' logs`
   if (stalled.length > 0) return [`no data path probe has been reported from ${formatList(stalled)} ${advice}`]
   const speakerStates = (states ?? []).filter((state) => state.node !== '')
   const isSettledWithoutReport = (state: ConfigurationState) => {

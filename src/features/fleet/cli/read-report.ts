@@ -6,6 +6,7 @@ import { describeMissingLeader, getClusterTimeMs, readLeader } from '../../../cl
 import { CONFIG_MAPS } from '../../../kube/api-resources.ts'
 import { getObject } from '../../../kube/objects.ts'
 import type { Clock } from '../../../lib/clock.ts'
+import { readServerTimeMs } from '../../../lib/kube-json.ts'
 import { formatApproximateAge } from '../../../lib/time-format.ts'
 import { FLEET_CONTROLLER_LEASE, FLEET_REPORT_CONFIG_MAP } from '../../../model/fleet/fleet-objects.ts'
 import { FLEET_REPORT_HEARTBEAT_MS, type FleetReport, parseFleetReport } from '../policy/fleet-report.ts'
@@ -29,8 +30,9 @@ export async function readFleetReport(cluster: Cluster, clock: Clock): Promise<F
     return { report: null, problem: `the leading fleet controller has not written ${where} yet; ${advice}` }
   }
   const nowMs = getClusterTimeMs(cluster, clock)
-  if (nowMs - report.updatedAtMs <= MAX_REPORT_AGE_MS) return { report }
-  const age = formatApproximateAge(new Date(report.updatedAtMs).toISOString(), nowMs)
+  const writtenMs = readServerTimeMs(configMap, 'updatedAt', report.updatedAtMs)
+  if (nowMs - writtenMs <= MAX_REPORT_AGE_MS) return { report }
+  const age = formatApproximateAge(writtenMs, nowMs)
   return { report: null, problem: `${where} was last written ${age} ago; check the fleet controller's log` }
 }
 
