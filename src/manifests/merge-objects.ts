@@ -2,7 +2,7 @@
 /** Merges the objects of several manifest files into one set, as if they were applied to one cluster. */
 import { isDeepStrictEqual } from 'node:util'
 import type { ObjectRef, Problem } from '../lib/config-problem.ts'
-import { buildObjectKey } from '../lib/kube-object.ts'
+import { buildObjectKey, type KubeObject } from '../lib/kube-object.ts'
 import type { EmbeddedAnnotations } from './embedded-annotations.ts'
 import type { ExtractedObject } from './extract-objects.ts'
 import type { ManifestEntry, ManifestFile } from './parse-manifest.ts'
@@ -28,8 +28,14 @@ export type ManifestObjects = Readonly<{
   getLine(file: string, line: number): string | undefined
 }>
 
-/** Merges the objects and problems of several manifest files, and reports duplicate definitions. */
-export function mergeManifestFiles(files: readonly ManifestFile[]): ManifestObjects {
+/** Returns what of a definition can change the caller's result, or null if nothing can. */
+type SelectRelevantFn = (object: KubeObject) => unknown
+
+/**
+ * Merges the objects and problems of several manifest files, and reports duplicate definitions. With `selectRelevant`,
+ * it reports only those that differ in what that returns.
+ */
+export function mergeManifestFiles(files: readonly ManifestFile[], selectRelevant?: SelectRelevantFn): ManifestObjects {
   const texts = new Map(files.map(({ file, text }) => [file, text]))
   const occurrences = groupDefinitionsByObjectKey(files)
   const winners = new Map([...occurrences].map(([key, group]) => [key, selectEffective(group)]))
@@ -37,7 +43,8 @@ export function mergeManifestFiles(files: readonly ManifestFile[]): ManifestObje
     file,
     ...texts.get(file)?.locateField(entry.location, field),
   })
-  const duplicates = [...occurrences.values()].filter(isInvalidDuplicate).map((group) => {
+  const conflicts = [...occurrences.values()].filter((group) => isInvalidDuplicate(group, selectRelevant))
+  const duplicates = conflicts.map((group) => {
     return createDuplicateProblem(
       selectEffective(group).entry.ref,
       group.map((occurrence) => locateOccurrence(occurrence, '')),
@@ -85,15 +92,18 @@ function selectEffective(occurrences: readonly Occurrence[]): Occurrence {
 }
 
 /**
- * Reports whether repeated definitions of an object are an error. A shared object such as a Namespace may be repeated
- * unchanged, but not a Service or MetalLB object.
+ * Reports whether repeated definitions of an object are an error. By default, a shared object such as a Namespace may
+ * be repeated unchanged, but not a Service or MetalLB object.
  */
-function isInvalidDuplicate(occurrences: readonly Occurrence[]): boolean {
+function isInvalidDuplicate(occurrences: readonly Occurrence[], selectRelevant?: SelectRelevantFn): boolean {
   const [first, ...others] = occurrences
   if (!first || others.length === 0) return false
   const { kind } = first.entry.ref
-  if (kind === 'Service' || METALLB_KINDS.has(kind)) return true
-  return others.some(({ entry }) => !isDeepStrictEqual(entry.object, first.entry.object))
+  if (!selectRelevant && (kind === 'Service' || METALLB_KINDS.has(kind))) return true
+  const values = occurrences.map(({ entry: { object } }) =>
+    object && selectRelevant ? selectRelevant(object) : object,
+  )
+  return values.some((value) => !isDeepStrictEqual(value, values[0]))
 }
 
 function createDuplicateProblem(

@@ -32,6 +32,7 @@ import { validateAgainstCrdSchema } from '../../../manifests/validate-against-cr
 import { WorkloadFields } from '../../../model/object-schemas.ts'
 import { KUBE_VIP_CONFIG_MAP } from './kube-vip-pools.ts'
 import { formatInputProblem, type ImportInput } from './source-field.ts'
+import { isExposedService } from './source-services.ts'
 
 const CILIUM_PLURALS: Readonly<Record<string, string>> = {
   CiliumLoadBalancerIPPool: 'ciliumloadbalancerippools',
@@ -54,7 +55,9 @@ const RELEVANT_TEXT_PATTERN = /\bCilium(?:LoadBalancer|L2|BGP)|kube-?vip|\b(?:ci
 /** Loads files, directories and `-`. Throws a usage error if a relevant document is malformed or still a template. */
 export async function readFiles(paths: readonly string[], namespace: string): Promise<ImportInput> {
   const otherObjects = { isRelevantKind: isImportedKind, textPattern: RELEVANT_TEXT_PATTERN }
-  const merged = mergeManifestFiles(await loadManifests(paths, { namespace, otherObjects }))
+  const merged = mergeManifestFiles(await loadManifests(paths, { namespace, otherObjects }), (object) =>
+    isExposedService(object) || object.kind.startsWith('Cilium') ? object : null,
+  )
   const problem = merged.problems.find(isFatal)
   if (problem) throw createUsageError(formatInputProblem(problem))
   const objects = merged.entries.flatMap(({ object }) => object ?? [])
@@ -64,8 +67,7 @@ export async function readFiles(paths: readonly string[], namespace: string): Pr
   return { objects, serviceGenerators, namespace, locate: (found) => merged.locate(found) }
 }
 
-function isFatal({ severity, code, object: { kind } }: Problem): boolean {
-  if (code === 'duplicateObject') return kind === 'Service' || kind.startsWith('Cilium')
+function isFatal({ severity, code }: Problem): boolean {
   return severity === 'error' || code === 'unrendered' || code === 'unreadable'
 }
 

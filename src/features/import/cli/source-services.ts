@@ -67,7 +67,8 @@ export function readSourceServices(input: ImportInput): readonly SourceService[]
   })
 }
 
-function isExposedService({ kind, spec }: KubeObject): boolean {
+/** Reports whether an object is a Service of type LoadBalancer or with `externalIPs`. */
+export function isExposedService({ kind, spec }: KubeObject): boolean {
   if (kind !== 'Service') return false
   const { type, externalIPs } = v.parse(ServiceSpecFields, spec)
   return type === 'LoadBalancer' || externalIPs.length > 0
