@@ -25,7 +25,8 @@ metadata:
     {{- include "metallb.labels" . | nindent 4 }}
 ---
 # The first six validate an object on its own, for every caller. By default an object is also stored while no controller
-# responds. The controllers then validate it when they start.
+# responds. The controllers then validate it when they start. These six see neither a deletion nor the removal of its
+# finalizers: with the policy Fail, deleting this namespace would wait forever for the controllers that were in it.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
@@ -34,12 +35,12 @@ metadata:
     {{- include "metallb.labels" . | nindent 4 }}
 webhooks:
   {{- range $name, $rule := dict
-    "bfdprofile" (list "v1beta1" "bfdprofiles" "DELETE")
-    "bgpadvertisement" (list "v1beta1" "bgpadvertisements" "UPDATE")
-    "bgppeers" (list "v1beta2" "bgppeers" "UPDATE")
-    "community" (list "v1beta1" "communities" "UPDATE")
-    "ipaddresspool" (list "v1beta1" "ipaddresspools" "UPDATE")
-    "l2advertisement" (list "v1beta1" "l2advertisements" "UPDATE")
+    "bfdprofile" (list "v1beta1" "bfdprofiles")
+    "bgpadvertisement" (list "v1beta1" "bgpadvertisements")
+    "bgppeers" (list "v1beta2" "bgppeers")
+    "community" (list "v1beta1" "communities")
+    "ipaddresspool" (list "v1beta1" "ipaddresspools")
+    "l2advertisement" (list "v1beta1" "l2advertisements")
   }}
   - name: {{ $name }}validationwebhook.metallb.io
     admissionReviewVersions: [v1]
@@ -53,9 +54,12 @@ webhooks:
     rules:
       - apiGroups: [metallb.io]
         apiVersions: [{{ first $rule }}]
-        operations: [CREATE, {{ last $rule }}]
+        operations: [CREATE{{ if ne $name "bfdprofile" }}, UPDATE{{ end }}]
         resources: [{{ index $rule 1 }}]
         scope: Namespaced
+    matchConditions:
+      - name: not-being-deleted
+        expression: oldObject == null || !has(oldObject.metadata.deletionTimestamp)
   {{- end }}
   # Validates an object against others, and warns which Services lose an address or an advertisement. Only the API server may see
   # this, so the controllers fill in a secret random path. A failed call is ignored, because users would otherwise read the
