@@ -72,7 +72,7 @@ export function describeClosedPort(port: number): string {
  * not tell whether a cluster has kube-proxy: k3s, for example, embeds it without a Pod or a ConfigMap.
  */
 export function describeNodeCauses(node: string): string {
-  return `check that kube-proxy or its replacement runs on ${node} and has its rules, that no host firewall there drops forwarded packets, and that IP forwarding is on`
+  return `check that kube-proxy or its replacement runs on ${node} and has its rules, that the Pod network (the CNI plugin) works, that no host firewall there drops forwarded packets, and that IP forwarding is on`
 }
 
 /** The cause to add if other Services connect through the same node. */
@@ -84,6 +84,6 @@ export function describeLikelyCauses(failure: DataPathFailure, node: string): st
   if (failure === 'intermittent')
     return `check that the selector matches only Pods that listen on the targetPort, and that ${node} reaches the Pods of all nodes (the routes of the Pod network, the CNI plugin)`
   if (failure === 'reset')
-    return `check that the Pods listen on the targetPort, that kube-proxy or its replacement runs on ${node} and has its rules, and that no firewall rejects the connection`
+    return `check that the Pods listen on the targetPort, that kube-proxy or its replacement runs on ${node} and has its rules, that the Pod network (the CNI plugin) works, and that no firewall rejects the connection`
   return describeNodeCauses(node)
 }
