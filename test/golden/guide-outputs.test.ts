@@ -19,7 +19,7 @@ const ROOT = join(import.meta.dirname, '../..')
 const GUIDES: readonly Readonly<{ name: string; fileCount: number; commandCount: number }>[] = [
   { name: 'docs/guides/dry-run', fileCount: 2, commandCount: 2 },
   { name: 'test/golden/election-outputs', fileCount: 2, commandCount: 3 },
-  { name: 'test/golden/outputs', fileCount: 5, commandCount: 8 },
+  { name: 'test/golden/outputs', fileCount: 4, commandCount: 7 },
 ]
 for (const { name, fileCount, commandCount } of GUIDES) {
   const expected = [fileCount, commandCount]
