@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Entry point of `make recording`: installs the chart on the e2e cluster, reaches a Service from the client, powers off
- * the announcing node, and writes the commands with their output to docs/images/install.svg. It writes nothing if a step
- * fails.
+ * the announcing node, repeats the request, and writes the commands with their output to docs/images/install.svg. It
+ * writes nothing if a step fails.
  */
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -23,9 +23,9 @@ import { createDemoLogger } from '../run-steps.ts'
 import { prepareHost } from './prepare-host.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const TITLE = 'helm install sets up metallb-ts, a Service gets an address and answers, and the address fails over'
+const TITLE = 'helm install sets up metallb-ts, and a Service answers before and after its node loses power'
 const INSTALL = `helm install metallb deploy/helm/metallb -n metallb-system --create-namespace \\
-    --set 'addresses={192.168.1.240-192.168.1.250}'`
+    --set 'addresses={192.168.1.240-192.168.1.250}' --hide-notes`
 const LIST_SERVICES = 'kubectl metallb get services'
 
 async function record(directory: string): Promise<number> {
@@ -58,7 +58,8 @@ async function record(directory: string): Promise<number> {
   const owner = await waitForRespondingNode(fixture, address)
   await waitForStatus((table) => table.includes(owner))
   await recordCommand(LIST_SERVICES)
-  await recordCommand(`curl -sS http://${address}/`)
+  const request = `curl -fsS --max-time 5 http://${address}/`
+  await recordCommand(request)
 
   const [mark, startMs] = [neighbors.mark(), performance.now()]
   await nodes.find(({ name }) => name === owner)?.powerOff()
@@ -70,6 +71,7 @@ async function record(directory: string): Promise<number> {
   })
   await waitForStatus((table) => table.includes(next) && !table.includes(owner))
   await recordCommand(LIST_SERVICES)
+  await recordCommand(request)
 
   writeFileSync(join(ROOT, 'docs/images/install.svg'), renderTerminalSvg(TITLE, entries))
   log(`docs/images/install.svg written; the failover took ${tookMs} ms`)

@@ -7,7 +7,7 @@ export type TerminalEntry = Readonly<{ command: string; output: string } | { rem
 type Row = Readonly<{ text: string; kind: 'command' | 'output' | 'remark'; startMs: number; typingMs: number }>
 
 const COLUMNS = 125
-const VISIBLE_ROWS = 21
+const VISIBLE_ROWS = 22
 const CHAR_WIDTH_PX = 7.85
 const ROW_HEIGHT_PX = 18
 const PADDING_PX = 16
