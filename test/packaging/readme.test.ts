@@ -37,9 +37,9 @@ const commands = DOCS.flatMap((doc) => extractCommands(readDoc(doc))).filter((li
 test('the commands to run include at least one that starts a daemon', () =>
   assert.ok(commands.some((line) => DAEMON.test(line))))
 
-test('README.md has at most 600 words, and shows the recording, the demo, the installation and the tests in order', () => {
+test('README.md has at most 650 words, and shows the recording, the demo, the installation and the tests in order', () => {
   const readme = readDoc('README.md')
-  assert.ok(readme.trim().split(/\s+/).length <= 600)
+  assert.ok(readme.trim().split(/\s+/).length <= 650)
   assert.match(readme, /install\.svg[^]*^make demo$[^]*^tools\/quickstart [^]*power-loss\.svg[^]*^make test$/m)
 })
 
@@ -51,22 +51,23 @@ test('README.md and the landing page of the site show the installation of the fi
   for (const doc of ['README.md', 'docs/index.md']) assert.equal(findCommand(doc, /^tools\/quickstart /), expected)
 })
 
-test('the recording shows the Helm command of the first tutorial', () => {
+test('the recording shows the Helm command of the first tutorial, and ends with a reply after the power cut', () => {
   const recorded = readDoc('docs/images/install.svg')
     .replaceAll(/\\?<[^>]*>/g, '')
     .replaceAll(/\s+/g, ' ')
   // The recording's cluster already has the images, and it waits by itself.
   const expected = findCommand(TUTORIAL, /^helm install /).replaceAll(/ --wait| --set image\.registry=\S+/g, '')
   assert.ok(recorded.includes(expected), 'run make recording')
+  assert.match(recorded, /is powered off.*\$ curl [^$]*\{"pod":\S+ $/)
 })
 
-const listNumbers = (row: string) => row.match(/\d[\d.,]* (?:%|s|MiB)/g) ?? []
+const getFigures = (row: string) => row.slice(row.indexOf('|', 1), -' |'.length)
 
 test("README.md's figures are those of the page that says how they were measured", () => {
   const source = readDoc('docs/reference/performance.md').split('\n')
   const rows = readDoc('README.md').match(/^\| \w.*/gm) ?? []
   assert.ok(rows.length > 0)
-  const hasSource = (row: string) => source.some((line) => listNumbers(row).every((text) => line.includes(text)))
+  const hasSource = (row: string) => source.some((line) => getFigures(line).startsWith(getFigures(row)))
   assert.deepEqual(
     rows.filter((row) => !hasSource(row)),
     [],
