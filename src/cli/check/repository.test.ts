@@ -227,9 +227,9 @@ const VERDICT_CASES = [
     expected: { status: 1, problems: ['error duplicateObject'] },
   },
   {
-    name: 'a pool that is defined with two ranges',
-    documents: [LAN, LAN.replace('/28', '/27')],
-    expected: { status: 1, problems: ['error duplicateObject'] },
+    name: "no problem for definitions that differ only in a deployment tool's annotation",
+    documents: [LAN, LAN.replace(/name: \w+/, '$&, annotations: {argocd.argoproj.io/sync-wave: "1"}')],
+    expected: { status: 0, problems: [] },
   },
   {
     name: 'a missing BFDProfile beside an unrelated Service that is defined twice',

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { buildManagedFields } from '../../../test/framework/builders/managed-fields.ts'
 import type { DataPathResult } from '../../diagnostics/data-path-result.ts'
 import { parseConfigurationState } from '../../model/configuration-state.ts'
 import { buildDataPathReport, buildDataPathStatus, parseDataPathReport, parseOnDemandDataPathResult } from './report.ts'
@@ -60,4 +61,13 @@ for (const { name, fields } of INVALID) {
 test('parseOnDemandDataPathResult limits the number of results, and rejects a body without any list', () => {
   assert.equal(parseOnDemandDataPathResult({ results: buildResults(1000) })?.results.length, 16)
   assert.equal(parseOnDemandDataPathResult({ omitted: 1 }), null)
+})
+
+test("parseDataPathReport converts all times of a slow speaker to the API server's clock", () => {
+  const target = { service: 'default/web', address: '192.0.2.1', port: 80, protocol: 'layer2', node: 'a' } as const
+  const buildReport = (nowMs: number) =>
+    buildDataPathReport([{ ...target, outcome: 'timeout', probedAtMs: nowMs - 5000 }], nowMs)
+  const metadata = { managedFields: buildManagedFields({ updateTime: 900_000 }) }
+  const status = { dataPath: buildDataPathStatus(buildReport(60_000)) }
+  assert.deepEqual(parseDataPathReport(parseConfigurationState({ metadata, status })), buildReport(900_000))
 })

@@ -484,3 +484,8 @@ test('import rejects a pool or a LoadBalancer Service whose definitions differ',
     assert.match(stderr, /is defined at/)
   }
 })
+
+test("import rejects two different definitions of kube-vip's ConfigMap", async () => {
+  const input = ['10.1.0.0/28', '10.2.0.0/28'].map((cidr) => configMap(`cidr-global: ${cidr}`))
+  assert.match((await run(['import'], input)).stderr, /kubevip is defined at/)
+})
