@@ -39,8 +39,8 @@ export function isPodReady({ status }: Readonly<{ status?: Pick<Json<V1PodStatus
 const API_TIME_RESOLUTION_MS = 1000
 
 /**
- * Returns when a heartbeat field such as `renewTime` was written by the API server's clock, in milliseconds since the
- * epoch. `claimed` is its value, which is from the writer's clock. That supplies only the fraction of a second that
+ * Returns when the owner of a heartbeat field such as `renewTime` last wrote, in milliseconds since the epoch by the API
+ * server's clock. `claimed` is the field's value, by the writer's clock. That supplies only the fraction of a second that
  * managedFields lack, or the whole time if they do not list the field. Returns NaN if `claimed` is no time.
  */
 export function readServerTimeMs(object: AnyObject | null, field: string, claimed: string | number = ''): number {

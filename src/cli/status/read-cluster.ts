@@ -186,7 +186,7 @@ function listUnknownCheck(subject: string, reason: string | undefined): readonly
 }
 
 /** Says how old the results are that come from a published report. Returns null if none were used. */
-export function describeReportAge({ sources, controller: { report, isFresh } }: ClusterReading): string | null {
-  if (!report || isFresh || sources.view.unreadable?.ControllerReport !== undefined) return null
-  return `the controller checked webhooks, kube-proxy and Pods ${formatApproximateAge(report.at, sources.nowMs)} ago`
+export function describeReportAge({ sources, controller: { publishedMs } }: ClusterReading): string | null {
+  if (!publishedMs || sources.view.unreadable?.ControllerReport !== undefined) return null
+  return `the controller reported on webhooks, kube-proxy and Pods ${formatApproximateAge(publishedMs, sources.nowMs)} ago`
 }

@@ -12,7 +12,7 @@ import { getObject } from '../../kube/objects.ts'
 import { awaitWithTimeout, type Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { readServerTimeMs } from '../../lib/kube-json.ts'
-import { formatApiTime, formatApproximateAge } from '../../lib/time-format.ts'
+import { formatApproximateAge } from '../../lib/time-format.ts'
 import { getNestedList, tryParseJson } from '../../lib/unstructured.ts'
 import { VERSION } from '../../lib/version.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -36,6 +36,8 @@ export type ControllerState = Readonly<{
   report: ControllerReport | null
   /** Whether the leader built the report for this command. */
   isFresh: boolean
+  /** When the report was written, by the API server's clock. A fresh report has none. */
+  publishedMs?: number
   /** The leader's recent log entries about the requested Service. Only a fresh report has any. */
   history: readonly unknown[]
 }>
@@ -64,11 +66,8 @@ export async function readControllerState(
     delete failures.reasons.ControllerReport
     return { ...response, leader, missingLeader: null, isFresh: true }
   }
-  const stored = parseControllerReport(tryParseJson(configMap?.data?.[CONTROLLER_REPORT_KEY] ?? ''))
-  const report = stored && {
-    ...stored,
-    at: formatApiTime(readServerTimeMs(configMap, CONTROLLER_REPORT_KEY, stored.at)),
-  }
+  const report = parseControllerReport(tryParseJson(configMap?.data?.[CONTROLLER_REPORT_KEY] ?? ''))
+  const publishedMs = readServerTimeMs(configMap, CONTROLLER_REPORT_KEY, report?.at)
   const isLeaseKnown = failures.reasons.Lease === undefined
   const nowMs = getClusterTimeMs(cluster, clock)
   // The former leader's report stays valid until its successor has had the time to publish one.
@@ -76,10 +75,10 @@ export async function readControllerState(
     isLeaseKnown &&
     leader?.identity !== report?.leader &&
     (await isLeaderChanging(cluster, { hasLeader: leader !== null, nowMs }))
-  const problem = checkReport(report, { nowMs, ...(isLeaseKnown && !isHandover && { leader }) })
+  const problem = checkReport(report, { nowMs, publishedMs, ...(isLeaseKnown && !isHandover && { leader }) })
   if (problem !== null) failures.reasons.ControllerReport ??= problem
   const missingLeader = isLeaseKnown && !leader && !isHandover ? await describeMissingLeader(cluster) : null
-  return { leader, missingLeader, report, isFresh: false, history: [] }
+  return { leader, missingLeader, report, isFresh: false, publishedMs, history: [] }
 }
 
 /** Returns a warning if the controller's version is not that of the CLI, and otherwise null. */
@@ -91,12 +90,12 @@ export function describeVersionSkew(controllerVersion: string): string | null {
 /** Returns why a published report cannot be relied on, or null if it can. `leader` is absent if it is unknown. */
 function checkReport(
   report: ControllerReport | null,
-  { nowMs, leader }: Readonly<{ nowMs: number; leader?: Leader | null }>,
+  { nowMs, publishedMs, leader }: Readonly<{ nowMs: number; publishedMs: number; leader?: Leader | null }>,
 ): string | null {
   if (!report) return `the controller has not published its report (ConfigMap ${CONTROLLER_REPORT_CONFIG_MAP})`
-  const stale = `the controller's report is stale: it is ${formatApproximateAge(report.at, nowMs)} old`
+  const stale = `the controller's report is stale: it is ${formatApproximateAge(publishedMs, nowMs)} old`
   if (leader !== undefined && leader?.identity !== report.leader) return `${stale}, and from a former leader`
-  return Math.abs(nowMs - Date.parse(report.at)) > MAX_REPORT_AGE_MS ? stale : null
+  return Math.abs(nowMs - publishedMs) > MAX_REPORT_AGE_MS ? stale : null
 }
 
 /** Asks the leader for a fresh report. Returns null if the user is no operator or the leader does not respond in time. */

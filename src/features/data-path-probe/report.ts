@@ -189,7 +189,13 @@ const OnDemandResult = v.object({
 /** Parses `status.dataPath` of a ConfigurationState, which may come from a compromised node. Skips invalid entries. */
 export function parseDataPathReport(state: ConfigurationState): DataPathReport {
   const { updateTime, nodes, results } = parseWithFallbacks(Status, state.status.dataPath)
-  return { updatedAtMs: updateTime && readServerTimeMs(state, 'updateTime', updateTime), nodes, results }
+  const updatedAtMs = updateTime && readServerTimeMs(state, 'updateTime', updateTime)
+  const toServerTime = (atMs: number) => atMs && atMs + updatedAtMs - updateTime
+  return {
+    updatedAtMs,
+    nodes: nodes.map((node) => ({ ...node, oldestProbeAtMs: toServerTime(node.oldestProbeAtMs) })),
+    results: results.map((result) => ({ ...result, probedAtMs: toServerTime(result.probedAtMs) })),
+  }
 }
 
 /** Builds the JSON body with which a speaker responds to an on-demand probe. */
