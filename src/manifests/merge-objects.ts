@@ -101,9 +101,16 @@ function isInvalidDuplicate(occurrences: readonly Occurrence[], selectRelevant?:
   const { kind } = first.entry.ref
   if (!selectRelevant && (kind === 'Service' || METALLB_KINDS.has(kind))) return true
   const values = occurrences.map(({ entry: { object } }) =>
-    object && selectRelevant ? selectRelevant(object) : object,
+    object && selectRelevant ? selectRelevant(omitToolAnnotations(object)) : object,
   )
   return values.some((value) => !isDeepStrictEqual(value, values[0]))
+}
+
+const TOOL_ANNOTATION_PATTERN = /(?:argoproj\.io|fluxcd\.io|helm\.sh|(?:kubectl|config)\.kubernetes\.io)\//
+
+function omitToolAnnotations(object: KubeObject): KubeObject {
+  const kept = Object.entries(object.metadata.annotations).filter(([key]) => !TOOL_ANNOTATION_PATTERN.test(key))
+  return { ...object, metadata: { ...object.metadata, annotations: Object.fromEntries(kept) } }
 }
 
 function createDuplicateProblem(

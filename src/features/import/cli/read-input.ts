@@ -56,7 +56,9 @@ const RELEVANT_TEXT_PATTERN = /\bCilium(?:LoadBalancer|L2|BGP)|kube-?vip|\b(?:ci
 export async function readFiles(paths: readonly string[], namespace: string): Promise<ImportInput> {
   const otherObjects = { isRelevantKind: isImportedKind, textPattern: RELEVANT_TEXT_PATTERN }
   const merged = mergeManifestFiles(await loadManifests(paths, { namespace, otherObjects }), (object) =>
-    isExposedService(object) || object.kind.startsWith('Cilium') ? object : null,
+    isExposedService(object) || object.kind.startsWith('Cilium') || object.metadata.name === KUBE_VIP_CONFIG_MAP
+      ? object
+      : null,
   )
   const problem = merged.problems.find(isFatal)
   if (problem) throw createUsageError(formatInputProblem(problem))
