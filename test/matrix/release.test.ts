@@ -158,7 +158,7 @@ test('helm install from the registry gives a Service an address that answers', a
 
 test('the npm tarball installs a plugin that reads the cluster', async () => {
   const install = findDocumentedCommand('guides/install-cli.md', /^npm install --global \.\/metallb-cli/)
-  await runInShell(`"${ROOT}"/tools/third-party/${install} --offline`)
+  await runInShell(`"${ROOT}"/tools/third-party/${install} --offline --ignore-scripts`)
   const services = await runInShell(`PATH=${home}/npm/bin:$PATH kubectl metallb get services`)
   assert.ok(services.includes(ADDRESS), services)
 })
