@@ -1,29 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks that every test runs regularly: each test file belongs to a stage, and a scheduled workflow runs each stage. */
 import assert from 'node:assert/strict'
-import { globSync } from 'node:fs'
 import { test } from 'node:test'
 import { parse } from 'yaml'
-import { findStages, type TestStage } from '../../tools/test/test-stages.ts'
-import { isTest, listRepoFiles, ROOT, readRepoFile } from './repo-files.ts'
+import { findStages, TEST_STAGES, type TestStage } from '../../tools/test/test-stages.ts'
+import { isTest, listRepoFiles, readRepoFile } from './repo-files.ts'
 
 type Workflow = Readonly<{ jobs: { test: { strategy: { matrix: { stage: readonly string[] } } } } }>
 
 const TEST_FILES = listRepoFiles().filter(isTest)
 const isInMatrix = (path: string) => path.startsWith('test/matrix/')
-const listGlobs = (target: string) => findStages(target).flatMap(({ commands }) => commands.flat().filter(isTest))
-const expandGlob = (glob: string) => globSync(glob, { cwd: ROOT })
+const listFiles = (target: string) => findStages(target).flatMap(({ commands }) => commands.flat().filter(isTest))
 const listNames = (stages: readonly TestStage[]) => stages.map(({ name }) => name)
 
 test('make test-all runs each test file outside test/matrix/ exactly once', () => {
   assert.deepEqual(
-    listGlobs('test-all').flatMap(expandGlob).toSorted(),
+    listFiles('test-all').toSorted(),
     TEST_FILES.filter((path) => !isInMatrix(path)),
   )
 })
 
 test('make test-matrix runs each test file in test/matrix/', () => {
-  const staged = new Set(listGlobs('test-matrix').flatMap(expandGlob))
+  const staged = new Set(listFiles('test-matrix'))
   assert.deepEqual(
     TEST_FILES.filter((path) => isInMatrix(path) && !staged.has(path)),
     [],
@@ -32,9 +30,13 @@ test('make test-matrix runs each test file in test/matrix/', () => {
 
 test('make test-matrix names only test files that exist', () => {
   assert.deepEqual(
-    listGlobs('test-matrix').filter((glob) => expandGlob(glob).length === 0),
+    listFiles('test-matrix').filter((path) => !TEST_FILES.includes(path)),
     [],
   )
+})
+
+test('each stage has a command, so that none passes without running anything', () => {
+  assert.deepEqual(listNames(TEST_STAGES.filter(({ commands }) => commands.length === 0)), [])
 })
 
 const SCHEDULED_WORKFLOWS = [

@@ -5,7 +5,8 @@
  * saved in build/test/<stage>.log.
  */
 import { spawn } from 'node:child_process'
-import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { appendFileSync, writeFileSync } from 'node:fs'
+import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import {
   evaluateStageOutput,
@@ -18,7 +19,7 @@ import type { Command, TestStage } from './test-stages.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const LOGS = join(ROOT, 'build/test')
-/** Timeout of a command. Node's test timeout ends a test, but not a file with open handles. */
+/** Timeout of a command, such as one test file. Node's test timeout ends a test, but not a file with open handles. */
 const COMMAND_TIMEOUT_MS = 4_500_000
 /** A command of the matrix may take hours. This is just below the limit of a job on GitHub. */
 const MATRIX_COMMAND_TIMEOUT_MS = 5 * 3_600_000
@@ -44,7 +45,6 @@ export async function runStages(stages: readonly TestStage[]): Promise<number> {
     const startMs = performance.now()
     const { output, outcome } = await runStage(stage, interrupt.signal)
     const seconds = (performance.now() - startMs) / 1000
-    await writeFile(join(LOGS, `${stage.name}.log`), output)
     if (outcome.counts.failed > 0 || interrupt.signal.aborted) process.stdout.write(`${stripPassedTests(output)}\n`)
     if (interrupt.signal.aborted) return 130
     for (const problem of outcome.problems) process.stdout.write(`${stage.name}: ${problem}\n`)
@@ -59,13 +59,22 @@ export async function runStages(stages: readonly TestStage[]): Promise<number> {
   return failed > 0 ? 1 : 0
 }
 
-/** Runs all commands of a stage, and concatenates their output in command order. */
+/** Runs all commands of a stage, reports each when it ends, and returns their output in command order. */
 async function runStage(stage: TestStage, interrupt: AbortSignal): Promise<CommandResult> {
   const results = new Map<number, CommandResult>()
   const waiting = stage.commands.entries()
+  const log = join(LOGS, `${stage.name}.log`)
+  writeFileSync(log, '')
   const runWorker = async () => {
-    for (const [at, command] of waiting)
-      if (!interrupt.aborted) results.set(at, await runCommand(stage, command, interrupt))
+    for (const [at, command] of waiting) {
+      if (interrupt.aborted) return
+      const startMs = performance.now()
+      const result = await runCommand(stage, command, interrupt)
+      results.set(at, result)
+      const line = formatCommandResult(command, result.outcome, (performance.now() - startMs) / 1000)
+      appendFileSync(log, result.output + line)
+      if (stage.tier !== 'check') process.stdout.write(line)
+    }
   }
   await Promise.all(Array.from({ length: stage.concurrency ?? 1 }, runWorker))
   const all = stage.commands.flatMap((_, at) => results.get(at) ?? [])
@@ -124,6 +133,12 @@ function signalGroup(leader: number | undefined, signal: NodeJS.Signals): void {
   } catch {
     // All of its processes have exited.
   }
+}
+
+/** Formats a line such as `ok     12 s  METALLB_HELM=3 test/packaging/chart.test.ts`. */
+function formatCommandResult(command: Command, { counts }: StageResult, seconds: number): string {
+  const words = command.filter((word) => word !== 'env' && word !== process.execPath && !word.startsWith('--test'))
+  return `${counts.failed > 0 ? 'FAIL' : 'ok  '}${seconds.toFixed(0).padStart(5)} s  ${words.join(' ')}\n`
 }
 
 function formatSummaryTable(stages: readonly TestStage[], reports: readonly Report[]): string {
