@@ -29,6 +29,8 @@ import {
 
 /** The upstream MetalLB versions to test. metallb-ts is installed after each of them. */
 const VERSIONS = (process.env['OLD_VERSIONS'] ?? '0.13.12 0.16.1').split(' ')
+/** Helm 3 has no server-side apply, and rejects this flag. */
+const ROLLBACK_FLAGS = process.env['METALLB_HELM'] === '3' ? [] : ['--force-conflicts']
 
 let fixture: MigrationFixture
 let initialState: PreservedState
@@ -85,7 +87,7 @@ test('the next helm upgrade removes the leftover FRR objects, and no Helm comman
   assert.doesNotMatch(await listNames(leftOvers), /frr-k8s/)
   // Some Helm versions cannot roll back to a release with objects that a newer release keeps
   // (docs/tutorials/migrate-from-metallb.md).
-  await runHelm(fixture, HELM, 'rollback', 'metallb', '1', '--force-conflicts')
+  await runHelm(fixture, HELM, 'rollback', 'metallb', '1', ...ROLLBACK_FLAGS)
   assert.partialDeepStrictEqual((await readPreservedState(fixture)).addresses, initialState.addresses)
   await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART)
   await runHelm(fixture, HELM, 'uninstall', 'metallb')

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests the chart's NOTES. The stage `helm-3` leaves this file out, because Helm 3 renders them only with a cluster. */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { parseAllDocuments } from 'yaml'
+import { CHART_DIRECTORY, runHelm } from '../../tools/generate/render-chart.ts'
+
+/** Returns the NOTES that Helm prints after an installation with the given prometheusRule values. */
+function renderNotes(...values: readonly string[]): string {
+  const set = values.flatMap((value) => ['--set', `prometheus.prometheusRule.${value}`])
+  return runHelm(['install', 'metallb', CHART_DIRECTORY, '--dry-run=client', ...set]).split(/^NOTES:$/m)[1] ?? ''
+}
+
+test("the chart's NOTES recommend setting runbookUrl if alerts are enabled without it", () => {
+  assert.match(renderNotes('enabled=true'), /Set prometheus\.prometheusRule\.runbookUrl to the address/)
+  for (const values of [['enabled=false'], ['enabled=true', 'runbookUrl=https://a/b']]) {
+    const output = renderNotes(...values)
+    assert.match(output, /is installed/)
+    assert.doesNotMatch(output, /runbookUrl/)
+  }
+})
+
+test("the chart's NOTES create the same objects as examples/basics/pool.yaml", () => {
+  const notes = runHelm(['install', 'metallb', CHART_DIRECTORY, '--dry-run=client', '--namespace=metallb-system'])
+  const example = readFileSync(new URL('../../examples/basics/pool.yaml', import.meta.url), 'utf8')
+  const texts = [/<<END\n(.*?)\nEND$/ms.exec(notes)?.[1] ?? '', example]
+  const [actual, expected] = texts.map((text) => parseAllDocuments(text).map((document): unknown => document.toJS()))
+  assert.deepEqual(actual, expected)
+})
+
+test("the chart's NOTES suggest the imported pools instead of an example if compatibility is set", () => {
+  const output = runHelm(['install', 'metallb', CHART_DIRECTORY, '--dry-run=client', '--set', 'compatibility={cilium}'])
+  const [, notes = ''] = output.split(/^NOTES:$/m)
+  assert.match(notes, /kubectl metallb import/)
+  assert.doesNotMatch(notes, /first-pool/)
+})
+
+test("the chart's NOTES warn if loadBalancerClass omits the Services without a class", () => {
+  const warns = ['', 'a.example/lan', 'none\\,a.example/lan'].map((value) => {
+    const output = runHelm([
+      'install',
+      'metallb',
+      CHART_DIRECTORY,
+      '--dry-run=client',
+      `--set=loadBalancerClass=${value}`,
+    ])
+    return /loadBalancerClass does not list none .*\n.* not announced/.test(output)
+  })
+  assert.deepEqual(warns, [false, true, false])
+})
