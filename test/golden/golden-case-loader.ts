@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Loads the golden cases that cover the behaviour rules. `by-rule/<name>.yaml` holds the manifests, `<name>.then.yaml`
- * those of an optional second step, and `<name>.json` the relevant subset of the output of `simulate`. Comments in the
- * first file add metadata: `# rules: <id> <id>…` and `# arguments: <further arguments of simulate>`. Both may be
- * repeated to continue on another line.
+ * those of an optional second step, and `<name>.json` the relevant subset of the output of `simulate`. In the first
+ * file, `# arguments:` comments add arguments of `simulate`, and `# rules:` comments tell the reader what it covers.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,8 +12,6 @@ const CASE_DIR = join(import.meta.dirname, 'by-rule')
 
 export type GoldenCase = Readonly<{
   name: string
-  /** IDs of the behaviour rules that the golden case covers. */
-  rules: readonly string[]
   /** Command-line arguments of `metallb simulate`. */
   args: readonly string[]
   expected: unknown
@@ -33,12 +30,7 @@ export function readGoldenCase(name: string): GoldenCase {
   const text = readFileSync(path, 'utf8')
   const then = existsSync(second) ? ['--then', second] : []
   const expected = parseJsonLossless(readFileSync(join(CASE_DIR, `${name}.json`), 'utf8'))
-  return {
-    name,
-    rules: parseDirective('rules', text),
-    args: [path, ...then, ...parseDirective('arguments', text)],
-    expected,
-  }
+  return { name, args: [path, ...then, ...parseDirective('arguments', text)], expected }
 }
 
 function parseDirective(key: string, text: string): string[] {

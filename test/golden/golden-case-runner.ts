@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs `metallb simulate` in-process for a golden case and compares its JSON with the expected result. */
-import { isDeepStrictEqual } from 'node:util'
 import { runSimulate } from '../../src/cli/simulate/main.ts'
 import type { GoldenCase } from './golden-case-loader.ts'
 import { parseJsonLossless, parseSimulateArgs } from './run-simulate.ts'
@@ -21,20 +20,6 @@ export function pickExpectedKeys(actual: unknown, expected: unknown): unknown {
   if (!isRecord(actual) || !isRecord(expected)) return actual
   const kept = Object.entries(actual).filter(([key]) => Object.hasOwn(expected, key))
   return Object.fromEntries(kept.map(([key, value]) => [key, pickExpectedKeys(value, expected[key])]))
-}
-
-/**
- * Reports whether a golden case produces its expected result. A thrown error, such as a failed assertion, is a failure.
- */
-export async function passesGoldenCase(goldenCase: GoldenCase): Promise<boolean> {
-  try {
-    return isDeepStrictEqual(
-      pickExpectedKeys(await runGoldenCase(goldenCase), goldenCase.expected),
-      goldenCase.expected,
-    )
-  } catch {
-    return false
-  }
 }
 
 function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
