@@ -7,12 +7,12 @@ import { basename } from 'node:path'
 import { parseArgs } from 'node:util'
 import { getErrorMessage } from '../../src/lib/errors.ts'
 import { buildE2eCluster } from '../../test/framework/cluster/e2e-cluster.ts'
-import { type E2eFixture, runKubectl } from '../../test/framework/cluster/e2e-fixture.ts'
-import { PollingHttpClient } from '../../test/framework/cluster/polling-client.ts'
+import { runKubectl } from '../../test/framework/cluster/e2e-fixture.ts'
 import { reportExitCode } from '../../test/framework/netns/sandbox.ts'
 import { formatResultTable } from '../result-table.ts'
 import { runDemo } from '../run-demo.ts'
 import { createDemoLogger, type DemoLogger, runSteps } from '../run-steps.ts'
+import { type ClusterDemo, PollingHttpClient } from './polling-client.ts'
 import { prepareHost } from './prepare-host.ts'
 import { CLUSTER_DEMO_STEPS, NON_DESTRUCTIVE_STEPS } from './scenario.ts'
 
@@ -39,7 +39,7 @@ async function runClusterDemo(directory: string, { keep }: Readonly<{ keep: bool
 }
 
 /** Prints nodes, Pods, Services, events and component logs after a failed step. */
-async function printDiagnostics(fixture: E2eFixture, log: DemoLogger): Promise<void> {
+async function printDiagnostics(fixture: ClusterDemo, log: DemoLogger): Promise<void> {
   const commands = [
     ['get', 'nodes,pods,services', '-A', '-o', 'wide'],
     ['get', 'events', '-A', '--sort-by=.lastTimestamp'],
@@ -53,7 +53,7 @@ async function printDiagnostics(fixture: E2eFixture, log: DemoLogger): Promise<v
 }
 
 /** Prints instructions for exploring the cluster and blocks until the sandbox is stopped. */
-async function keepRunning({ directory, server, traffic }: E2eFixture, ok: boolean): Promise<never> {
+async function keepRunning({ directory, server, traffic }: ClusterDemo, ok: boolean): Promise<never> {
   traffic.stop()
   reportExitCode(ok ? 0 : 1)
   const enter = `test/framework/netns/enter ${basename(directory)} client`

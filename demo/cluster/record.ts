@@ -14,7 +14,6 @@ import {
   waitForReadyPods,
   waitForRespondingNode,
 } from '../../test/framework/cluster/e2e-fixture.ts'
-import { PollingHttpClient } from '../../test/framework/cluster/polling-client.ts'
 import { pollUntil } from '../../test/framework/netns/poll.ts'
 import { ensureHelmBinary } from '../../tools/generate/render-chart.ts'
 import { renderTerminalSvg, type TerminalEntry } from '../../tools/generate/terminal-svg.ts'
@@ -30,9 +29,8 @@ const LIST_SERVICES = 'kubectl metallb get services'
 
 async function record(directory: string): Promise<number> {
   const log = createDemoLogger()
-  const cluster = await buildE2eCluster(directory, log)
-  const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
-  const { client, server, neighbors, nodes } = cluster
+  const fixture = await buildE2eCluster(directory, log)
+  const { client, server, neighbors, nodes } = fixture
   const path = [dirname(server.kubectl), dirname(ensureHelmBinary()), join(ROOT, 'bin'), process.env['PATH']].join(':')
   const env = ['env', '-C', ROOT, `PATH=${path}`, `KUBECONFIG=${server.kubeconfig}`]
   const runOnClient = (command: string) => client.run([...env, 'sh', '-c', `${command} 2>&1`])

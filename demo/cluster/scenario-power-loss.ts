@@ -3,14 +3,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ANSWER_TIMEOUT_MS, countOutcomes, SLOW_ANSWER_MS } from '../../test/bench/client-failover/connections.ts'
 import { isNodeReady } from '../../test/framework/cluster/e2e-cluster.ts'
-import {
-  E2E_TIMEOUT_MS,
-  type E2eFixture,
-  runKubectl,
-  waitForRespondingNode,
-} from '../../test/framework/cluster/e2e-fixture.ts'
+import { E2E_TIMEOUT_MS, runKubectl, waitForRespondingNode } from '../../test/framework/cluster/e2e-fixture.ts'
 import { createExpectationError, pollUntil } from '../../test/framework/netns/poll.ts'
 import type { DemoLogger } from '../run-steps.ts'
+import type { ClusterDemo } from './polling-client.ts'
 
 type TimedRequest = Readonly<{ latencyMs: number | null }>
 
@@ -22,7 +18,7 @@ const MAX_FAILED_SHARE = 0.15
 const NOT_READY_TIMEOUT_MS = 100_000
 
 /** Powers off the node that announces `address`, and prints the requests until all are fast again. */
-export async function powerOffAnnouncer(fixture: E2eFixture, address: string, log: DemoLogger): Promise<string> {
+export async function powerOffAnnouncer(fixture: ClusterDemo, address: string, log: DemoLogger): Promise<string> {
   fixture.traffic.stop()
   const owner = await waitForRespondingNode(fixture, address)
   const pods = await runKubectl(
@@ -65,7 +61,7 @@ export async function powerOffAnnouncer(fixture: E2eFixture, address: string, lo
 }
 
 /** Returns the milliseconds until the client learns of another announcer. Throws unless only that one replies to ARP. */
-async function waitForMove(fixture: E2eFixture, address: string, log: DemoLogger): Promise<number> {
+async function waitForMove(fixture: ClusterDemo, address: string, log: DemoLogger): Promise<number> {
   const { neighbors } = fixture
   const [mark, startMs] = [neighbors.mark(), performance.now()]
   const movedMs = await pollUntil(
@@ -81,7 +77,7 @@ async function waitForMove(fixture: E2eFixture, address: string, log: DemoLogger
 }
 
 async function showRequestsUntilNotReady(
-  fixture: E2eFixture,
+  fixture: ClusterDemo,
   { address, node }: Readonly<{ address: string; node: string }>,
   log: DemoLogger,
 ): Promise<TimedRequest[]> {
@@ -103,7 +99,7 @@ async function showRequestsUntilNotReady(
 }
 
 /** Starts the requests of one row at a fixed rate, without waiting for their answers. */
-async function startRow({ client }: E2eFixture, address: string): Promise<Promise<TimedRequest>[]> {
+async function startRow({ client }: ClusterDemo, address: string): Promise<Promise<TimedRequest>[]> {
   const pending: Promise<TimedRequest>[] = []
   while (pending.length < REQUESTS_PER_ROW) {
     const startMs = performance.now()

@@ -6,9 +6,9 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
+import type { E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import {
   E2E_TIMEOUT_MS,
-  type E2eFixture,
   runKubectl,
   waitForLoadBalancerIp,
   waitForReadyPods,
@@ -31,7 +31,7 @@ const PEERS = readGuideBlock('2.6-peers.yaml').replaceAll(/\n {2}sourceAddress: 
  * Replaces the current configuration with the guide's and starts three routers. Resolves when each router has a route
  * to the guide's Service through every node.
  */
-export async function startGuideRouters(fixture: E2eFixture): Promise<readonly BirdRouter[]> {
+export async function startGuideRouters(fixture: E2eCluster): Promise<readonly BirdRouter[]> {
   await runKubectl(fixture, 'delete', 'service', 'shop')
   const kinds = 'bgpadvertisements,l2advertisements,bgppeers,ipaddresspools'
   await runKubectl(fixture, 'delete', kinds, ...METALLB_NAMESPACE_ARGS, '--all')
@@ -61,7 +61,7 @@ export async function startGuideRouters(fixture: E2eFixture): Promise<readonly B
   return routers
 }
 
-async function startRouter({ nodes }: E2eFixture, router: BirdRouter): Promise<void> {
+async function startRouter({ nodes }: E2eCluster, router: BirdRouter): Promise<void> {
   const { address } = router.host.config
   const password = address === ROUTERS[2] ? { password: 'bgp-shared-secret' } : {}
   const neighbors = nodes.map(({ host }) => {
@@ -82,7 +82,7 @@ export async function waitForRouteCount(router: BirdRouter, count: number): Prom
 }
 
 /** Routes the client's traffic for the Service to the first router, which falls back to the second. */
-export async function routeClientViaRouters({ client }: E2eFixture, [first]: readonly BirdRouter[]): Promise<void> {
+export async function routeClientViaRouters({ client }: E2eCluster, [first]: readonly BirdRouter[]): Promise<void> {
   await client.run(['ip', 'route', 'add', `${SERVICE_IP}/32`, 'via', ROUTERS[0] ?? ''])
   await first?.host.run(['ip', 'route', 'add', `${SERVICE_IP}/29`, 'via', ROUTERS[1] ?? ''])
 }
@@ -91,6 +91,6 @@ export async function routeClientViaRouters({ client }: E2eFixture, [first]: rea
  * Returns the time at which each of a router's BGP sessions was established, or an empty string for a session that is
  * down.
  */
-export async function getSessionStartTimes({ nodes }: E2eFixture, router: BirdRouter): Promise<string[]> {
+export async function getSessionStartTimes({ nodes }: E2eCluster, router: BirdRouter): Promise<string[]> {
   return await Promise.all(nodes.map(async ({ host }) => (await router.getSession(host.config.address)).upSince))
 }

@@ -5,7 +5,8 @@
 import { execFile } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
-import { E2E_TIMEOUT_MS, type E2eFixture } from '../framework/cluster/e2e-fixture.ts'
+import type { E2eCluster } from '../framework/cluster/e2e-cluster.ts'
+import { E2E_TIMEOUT_MS } from '../framework/cluster/e2e-fixture.ts'
 import { SEARCH_PATH } from '../framework/netns/run-command.ts'
 import { BirdRouter } from '../framework/routers/bird.ts'
 import { writeTempYaml } from './guide-cluster-fixture.ts'
@@ -16,7 +17,7 @@ export type ScriptResult = Readonly<{ status: number; stdout: string; stderr: st
  * Runs a shell script on the client host until it exits. Executables in the directory `pathPrefix` override those of
  * the system.
  */
-export async function runGuideScript(fixture: E2eFixture, text: string, pathPrefix = ''): Promise<ScriptResult> {
+export async function runGuideScript(fixture: E2eCluster, text: string, pathPrefix = ''): Promise<ScriptResult> {
   const { kubectl, kubeconfig } = fixture.server
   const env = {
     ...process.env,
@@ -47,7 +48,7 @@ metadata: { name: first-pool, namespace: metallb-system }
 
 /** Starts BIRD on the client host, with BGP sessions to the nodes at the given addresses. */
 export async function startClientRouter(
-  fixture: E2eFixture,
+  fixture: E2eCluster,
   nodes: readonly string[],
   extra: readonly string[] = [],
 ): Promise<BirdRouter> {

@@ -11,9 +11,9 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { before, test } from 'node:test'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
+import type { E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import {
   E2E_TIMEOUT_MS,
-  type E2eFixture,
   isPodReady,
   runKubectl,
   waitForRespondingNode,
@@ -50,7 +50,7 @@ const EXCLUDED = 'node.kubernetes.io/exclude-from-metallb'
 /** Address of the control plane, which stands in for a router: an on-link host that Pods reach through their node. */
 const ROUTER = '192.168.1.10'
 
-let fixture: E2eFixture
+let fixture: E2eCluster
 before(async () => {
   fixture = await createGuideCluster()
 })

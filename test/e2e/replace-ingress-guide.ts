@@ -6,7 +6,8 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { E2E_TIMEOUT_MS, type E2eFixture, runKubectl } from '../framework/cluster/e2e-fixture.ts'
+import type { E2eCluster } from '../framework/cluster/e2e-cluster.ts'
+import { E2E_TIMEOUT_MS, runKubectl } from '../framework/cluster/e2e-fixture.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { applyYaml, METALLB_NAMESPACE_ARGS } from './guide-cluster-fixture.ts'
 import { runGuideScript } from './guide-scripts.ts'
@@ -28,7 +29,7 @@ const listCodeBlocks = (language: string) =>
   Array.from(GUIDE.matchAll(new RegExp(`^\`{3}${language}\n([^]*?)^\`{3}`, 'gm')), ([, text = '']) => text)
 
 /** Deploys a Service with one Pod that responds with its name. */
-async function deployWebServer(fixture: E2eFixture, namespace: string, name: string): Promise<void> {
+async function deployWebServer(fixture: E2eCluster, namespace: string, name: string): Promise<void> {
   const web = readFileSync(join(ROOT, 'demo/cluster/manifests/web.yaml'), 'utf8')
   const manifest = web
     .replaceAll('namespace: default', `namespace: ${namespace}`)
@@ -44,7 +45,7 @@ async function deployWebServer(fixture: E2eFixture, namespace: string, name: str
  * Runs the whole guide to replacing ingress-nginx on a cluster that has the first pool, and then removes its Services
  * and reservations.
  */
-export async function runReplaceIngressGuide(fixture: E2eFixture): Promise<void> {
+export async function runReplaceIngressGuide(fixture: E2eCluster): Promise<void> {
   const waitForResponseFrom = async (address: string, pod: string) => {
     const isServedByPod = async () =>
       JSON.stringify(await fixture.client.fetch(`http://${address}/`, 1000)).includes(pod) || undefined

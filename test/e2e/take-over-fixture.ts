@@ -9,15 +9,8 @@ import { dirname, join } from 'node:path'
 import { stringify } from 'yaml'
 import type { ApiServer } from '../framework/apiserver/api-server.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
-import { buildE2eCluster } from '../framework/cluster/e2e-cluster.ts'
-import {
-  applyDemoManifest,
-  E2E_TIMEOUT_MS,
-  type E2eFixture,
-  runKubectl,
-  waitForReadyPods,
-} from '../framework/cluster/e2e-fixture.ts'
-import { PollingHttpClient } from '../framework/cluster/polling-client.ts'
+import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
+import { applyDemoManifest, E2E_TIMEOUT_MS, runKubectl, waitForReadyPods } from '../framework/cluster/e2e-fixture.ts'
 import { addHosts } from '../framework/netns/bridge-network.ts'
 import type { HostConfig, NetnsHost } from '../framework/netns/netns-host.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
@@ -43,7 +36,7 @@ const EPHEMERAL_PORTS = { first: 32_768, last: 60_999 }
 const PORTS_PER_BLOCK = 64
 const { version: PACKAGE_VERSION }: { version: string } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
 
-export type MigrationFixture = E2eFixture &
+export type MigrationFixture = E2eCluster &
   Readonly<{
     routers: readonly TestRouter[]
     /** Monitors each router's route to the BGP Service address. */
@@ -68,7 +61,7 @@ export async function createMigrationFixture(): Promise<MigrationFixture> {
   const routeMonitors = routers.map(({ host }) => new RouteMonitor(host, BGP_SERVICE_IP))
   const [probeHost] = await addHosts([PROBE_HOST])
   assert(probeHost)
-  const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client), routers, routeMonitors, probeHost }
+  const fixture = { ...cluster, routers, routeMonitors, probeHost }
   await runKubectl(fixture, 'create', 'namespace', 'metallb-system')
   await applyDemoManifest(fixture, 'web.yaml')
   await waitForReadyPods(fixture, 'deployments', 'web', 3)
@@ -157,7 +150,7 @@ export function assertNoLostRequests(
 }
 
 /** Returns the NodePort URL of the web Service, which works without any speaker. */
-export async function getNodePortUrl(fixture: E2eFixture): Promise<string> {
+export async function getNodePortUrl(fixture: E2eCluster): Promise<string> {
   const port = await runKubectl(fixture, 'get', 'service', 'web', '-o', 'jsonpath={.spec.ports[0].nodePort}')
   return `http://${fixture.nodes[0]?.host.config.address}:${port}/`
 }
@@ -187,12 +180,12 @@ const buildService = (name: string, annotations: object = {}) => ({
 /** The BGP Service. The Layer 2 Service, web, gets the first free address. */
 export const BGP_SERVICE = buildService('far', { 'metallb.io/loadBalancerIPs': BGP_SERVICE_IP })
 
-export async function applyObjects(fixture: E2eFixture, objects: readonly object[]): Promise<void> {
+export async function applyObjects(fixture: E2eCluster, objects: readonly object[]): Promise<void> {
   await applyYaml(fixture, objects.map((object) => stringify(object)).join('---\n'))
 }
 
 /** Applies the ConfigMap of objects that the stub upstream speakers read instead of querying the API server. */
-export async function applyUpstreamSpeakerObjects(fixture: E2eFixture): Promise<void> {
+export async function applyUpstreamSpeakerObjects(fixture: E2eCluster): Promise<void> {
   const nodes = fixture.nodes.map(({ name, host }) => ({
     apiVersion: 'v1',
     kind: 'Node',

@@ -11,16 +11,14 @@ import { electL2OwnerNode } from '../../../src/plan/l2-election.ts'
 import { CHART_DIRECTORY } from '../../../tools/generate/render-chart.ts'
 import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import type { ClusterNode, KubeProxyMode } from '../../framework/cluster/cluster-node.ts'
-import { buildE2eCluster } from '../../framework/cluster/e2e-cluster.ts'
+import { buildE2eCluster, type E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import {
   E2E_TIMEOUT_MS,
-  type E2eFixture,
   retryUntilAccepted,
   runKubectl,
   waitForKubeProxy,
 } from '../../framework/cluster/e2e-fixture.ts'
 import { buildDownloadImage, buildFakeNginxImage, DOWNLOAD_IMAGE } from '../../framework/cluster/images.ts'
-import { PollingHttpClient } from '../../framework/cluster/polling-client.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
@@ -136,23 +134,20 @@ export async function createDmzFixture(): Promise<DmzFixture> {
   assert(directory, 'this file must run in a sandbox')
   const archives = [await buildDownloadImage(directory), await buildFakeNginxImage(directory, NGINX)]
   const cluster = await buildE2eCluster(directory, () => {}, { archives, isDualStack: true })
-  const fixture = new DmzFixture(
-    { ...cluster, traffic: new PollingHttpClient(cluster.client) },
-    await buildDmzNetwork(cluster),
-  )
+  const fixture = new DmzFixture(cluster, await buildDmzNetwork(cluster))
   await applyYaml(fixture.cluster, PODS)
   return fixture
 }
 
 export class DmzFixture {
-  readonly cluster: E2eFixture
+  readonly cluster: E2eCluster
   readonly network: DmzNetwork
   /** The shell of the administrator, on the host `client` in the LAN. */
   readonly shell: ReaderShell
   readonly owner: ClusterNode
   #applied: Partial<DmzSetup> = { proxyMode: 'nftables' }
 
-  constructor(cluster: E2eFixture, network: DmzNetwork) {
+  constructor(cluster: E2eCluster, network: DmzNetwork) {
     const owner = cluster.nodes.find(({ name }) => name === OWNER)
     assert(owner)
     this.cluster = cluster

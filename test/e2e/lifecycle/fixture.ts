@@ -13,9 +13,8 @@ import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { buildMetallbObject, buildService } from '../../framework/apiserver/object-builders.ts'
 import type { ClusterNode } from '../../framework/cluster/cluster-node.ts'
 import { buildE2eCluster, type E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
-import { type E2eFixture, runKubectl } from '../../framework/cluster/e2e-fixture.ts'
+import { runKubectl } from '../../framework/cluster/e2e-fixture.ts'
 import { buildFakeNginxImage } from '../../framework/cluster/images.ts'
-import { PollingHttpClient } from '../../framework/cluster/polling-client.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import type { RouterAddressFamily, RouterConfig, RouterNeighborConfig } from '../../framework/routers/router.ts'
@@ -26,7 +25,7 @@ import { ServiceObserver } from './observer.ts'
 
 export type PoolName = (typeof POOLS)[number]
 
-export type LifecycleFixture = E2eFixture &
+export type LifecycleFixture = E2eCluster &
   Readonly<{
     /** The nodes that belong to the cluster now, by name. */
     members: Map<string, ClusterNode>
@@ -140,7 +139,6 @@ export async function createLifecycleFixture({
   const pools = new AddressPools(isBalanced)
   const fixture = {
     ...cluster,
-    traffic: new PollingHttpClient(client),
     members: new Map(nodes.map((node) => [node.name, node])),
     pools,
     release: ['metallb', CHART_DIRECTORY, ...(isBalanced ? ['--set=speaker.connectionForwarding=true'] : [])],

@@ -11,9 +11,6 @@ import { type ObjectLocation, waitForObjects } from '../apiserver/wait-for-objec
 import { createExpectationError, pollUntil } from '../netns/poll.ts'
 import { run } from '../netns/run-command.ts'
 import type { E2eCluster } from './e2e-cluster.ts'
-import type { PollingHttpClient } from './polling-client.ts'
-
-export type E2eFixture = E2eCluster & Readonly<{ traffic: PollingHttpClient }>
 
 export const E2E_TIMEOUT_MS = 60_000
 const DEPLOY = join(import.meta.dirname, '../../../deploy/manifests')
@@ -26,12 +23,12 @@ export async function runKubectl({ server }: E2eCluster, ...args: readonly strin
 }
 
 /** Runs `kubectl apply -k deploy/manifests`. */
-export async function installMetallb(fixture: E2eFixture): Promise<void> {
+export async function installMetallb(fixture: E2eCluster): Promise<void> {
   await runKubectl(fixture, 'apply', '-k', DEPLOY)
 }
 
 /** Runs `kubectl apply -f` on a file in the demo's manifests directory. */
-export async function applyDemoManifest(fixture: E2eFixture, file: string): Promise<void> {
+export async function applyDemoManifest(fixture: E2eCluster, file: string): Promise<void> {
   await runKubectl(fixture, 'apply', '-f', join(MANIFESTS, file))
 }
 
@@ -74,7 +71,7 @@ export async function waitForClusterObject(
 
 /** Waits until a Deployment or DaemonSet has exactly `count` ready Pods. */
 export async function waitForReadyPods(
-  fixture: E2eFixture,
+  fixture: E2eCluster,
   kind: 'deployments' | 'daemonsets',
   name: string,
   count: number,
@@ -88,7 +85,7 @@ export async function waitForReadyPods(
 const getIngressIp = (service: unknown) => getNestedField(service, 'status', 'loadBalancer', 'ingress', 0, 'ip')
 
 /** Waits until a Service in the default namespace has a load balancer IP, and returns it. */
-export async function waitForLoadBalancerIp(fixture: E2eFixture, name: string): Promise<string> {
+export async function waitForLoadBalancerIp(fixture: E2eCluster, name: string): Promise<string> {
   const ref = { path: '/api/v1/namespaces/default/services', name }
   const service = await waitForClusterObject(
     fixture,
@@ -114,7 +111,7 @@ export async function waitForKubeProxy({ nodes }: E2eCluster, ips: readonly stri
 
 /** Waits until a controller accepted by `isNew` holds the leader election Lease, and returns its Pod name. */
 export async function waitForLeader(
-  fixture: E2eFixture,
+  fixture: E2eCluster,
   isNew: (holder: string) => boolean = () => true,
 ): Promise<string> {
   return await pollUntil(
@@ -133,7 +130,7 @@ export async function waitForLeader(
  * Waits until the client receives a gratuitous ARP for the address after `mark`, and returns the sending node's name.
  */
 export async function waitForAnnouncingNode(
-  { neighbors, nodes }: E2eFixture,
+  { neighbors, nodes }: E2eCluster,
   ip: string,
   mark: number,
 ): Promise<string> {
@@ -147,7 +144,7 @@ export async function waitForAnnouncingNode(
 
 /** Waits until a node replies to the client's ARP request for the address, and returns the node's name. */
 export async function waitForRespondingNode(
-  { neighbors, nodes }: E2eFixture,
+  { neighbors, nodes }: E2eCluster,
   ip: string,
   timeoutMs = E2E_TIMEOUT_MS,
 ): Promise<string> {
@@ -160,7 +157,7 @@ export async function waitForRespondingNode(
 }
 
 /** Returns the name of the node with a MAC address. Throws if there is none. */
-function getNodeNameByMac({ nodes }: Pick<E2eFixture, 'nodes'>, mac: string): string {
+function getNodeNameByMac({ nodes }: Pick<E2eCluster, 'nodes'>, mac: string): string {
   const node = nodes.find(({ host }) => host.config.mac === mac)
   if (!node) throw createExpectationError(`received ARP from ${mac}, which is not a cluster node`)
   return node.name
@@ -168,7 +165,7 @@ function getNodeNameByMac({ nodes }: Pick<E2eFixture, 'nodes'>, mac: string): st
 
 /** Waits for a speaker Pod on the node that satisfies `accepts`, and returns its name. */
 export async function waitForSpeakerPod(
-  fixture: E2eFixture,
+  fixture: E2eCluster,
   node: string,
   accepts: (pod: unknown) => boolean,
 ): Promise<string> {

@@ -4,7 +4,8 @@
  * results.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { NetnsHost } from '../netns/netns-host.ts'
+import type { E2eCluster } from '../../test/framework/cluster/e2e-cluster.ts'
+import type { NetnsHost } from '../../test/framework/netns/netns-host.ts'
 
 export type RequestStats = Readonly<{
   succeeded: number
@@ -76,3 +77,6 @@ export function formatRequestStats({ succeeded, failed, maxGapMs, reason }: Requ
   const missed = failed === 0 ? 'none failed' : `${failed} failed (${reason})`
   return `${succeeded} requests succeeded, ${missed}, longest wait ${Math.round(maxGapMs)} ms`
 }
+
+/** The cluster of the demo, and the client that runs through its steps. */
+export type ClusterDemo = E2eCluster & Readonly<{ traffic: PollingHttpClient }>
