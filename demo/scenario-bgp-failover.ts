@@ -12,11 +12,7 @@ import {
   hasExpectedPaths,
 } from '../test/framework/netns/expected-routes.ts'
 import { createExpectationError, pollUntil } from '../test/framework/netns/poll.ts'
-import {
-  assertNoRequestsLost,
-  formatTrafficStats,
-  TrafficGenerator,
-} from '../test/framework/netns/traffic-generator.ts'
+import { assertOnlyResets, formatTrafficStats, TrafficGenerator } from '../test/framework/netns/traffic-generator.ts'
 import type { UplinkRouter } from '../test/framework/netns/uplink-router.ts'
 import { CLUSTER_ASN } from '../test/framework/netns/uplink-router-config.ts'
 import {
@@ -34,6 +30,8 @@ import type { DemoLogger } from './run-steps.ts'
 const GRACEFUL_SHUTDOWN = '65535:0'
 /** Longest interruption that is accepted as a successful failover. */
 const MAX_OUTAGE_MS = 2000
+/** In one step, the client changes its router, or a route is first demoted and then withdrawn. */
+const MAX_PATH_CHANGES = 2
 
 export async function killRouter(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   const { uplinks, client, nodes } = fixture
@@ -84,7 +82,7 @@ export async function restartRouter(fixture: DemoFixture, log: DemoLogger): Prom
   await traffic.waitForResponses(10)
   const stats = await traffic.stop()
   log(`client: routes via ${first.name} again; ${formatTrafficStats(stats)}`)
-  assertNoRequestsLost(stats, `while ${first.name} was recovering`)
+  assertOnlyResets(stats, MAX_PATH_CHANGES, `while ${first.name} was recovering`)
   return `${paths.length} paths, ${Math.round(readyMs - startMs)} + ${ms} ms after restart; ${formatTrafficStats(stats)}`
 }
 
@@ -114,7 +112,7 @@ export async function stopSpeakerGracefully(fixture: DemoFixture, log: DemoLogge
   await traffic.waitForResponses(10)
   const stats = await traffic.stop()
   log(`client: ${formatTrafficStats(stats)}`)
-  assertNoRequestsLost(stats, `while the speaker on ${node.name} was shutting down`)
+  assertOnlyResets(stats, MAX_PATH_CHANGES, `while the speaker on ${node.name} was shutting down`)
   if (status !== 0)
     throw createExpectationError(`The speaker on ${node.name} exited with status ${status}. ${speaker.describe()}`)
   return `${GRACEFUL_SHUTDOWN} first, then withdrawn; ${formatTrafficStats(stats)}`

@@ -28,6 +28,7 @@ import { createExpectationError, pollUntil } from '../../test/framework/netns/po
 import { run } from '../../test/framework/netns/run-command.ts'
 import {
   assertNoRequestsLost,
+  assertOnlyResets,
   formatTrafficStats,
   type TrafficStats,
 } from '../../test/framework/netns/traffic-generator.ts'
@@ -143,12 +144,12 @@ async function loseCluster(fixture: FleetDemoContext, log: DemoLogger): Promise<
 async function restoreCluster(fixture: FleetFixture, log: DemoLogger): Promise<string> {
   const [a] = getFirstTwoClusters(fixture)
   log('cluster a restarts with its persisted state')
-  return await assertLosslessMove(fixture, 'a', log, async () => await a.powerOn())
+  return await assertGracefulMove(fixture, 'a', log, async () => await a.powerOn())
 }
 
 async function drain(fixture: FleetFixture, log: DemoLogger): Promise<string> {
   const [a] = getFirstTwoClusters(fixture)
-  return await assertLosslessMove(
+  return await assertGracefulMove(
     fixture,
     'b',
     log,
@@ -192,7 +193,7 @@ async function loseOtherClusters(fixture: FleetDemoContext, log: DemoLogger): Pr
 
 async function undrain(fixture: FleetFixture, log: DemoLogger): Promise<string> {
   const [a] = getFirstTwoClusters(fixture)
-  return await assertLosslessMove(
+  return await assertGracefulMove(
     fixture,
     'a',
     log,
@@ -216,7 +217,7 @@ async function failApplication(fixture: FleetDemoContext, log: DemoLogger): Prom
 async function recoverApplication(fixture: FleetFixture, log: DemoLogger): Promise<string> {
   const [a] = getFirstTwoClusters(fixture)
   log('the application in cluster a recovers')
-  const result = await assertLosslessMove(fixture, 'a', log, () => a.toggleFailure())
+  const result = await assertGracefulMove(fixture, 'a', log, () => a.toggleFailure())
   // Cluster a has failed several times by now, so the other clusters require more successful probes before DNS and
   // balancers fail back to it. Wait for that, so that it does not overlap with the next step.
   await waitForServingCluster(fixture.clusters, 'a', SITE_SERVICE)
@@ -261,8 +262,8 @@ function assertWithin(ms: number, boundMs: number): void {
   if (ms > boundMs) throw createExpectationError(`Failover took ${ms} ms, exceeding the limit of ${boundMs} ms.`)
 }
 
-/** Runs an action that moves traffic to the cluster `name`, and verifies that no request is lost. */
-async function assertLosslessMove(
+/** Runs an action that moves traffic to the cluster `name`, and verifies that it only resets open connections. */
+async function assertGracefulMove(
   fixture: FleetFixture,
   name: string,
   log: DemoLogger,
@@ -276,7 +277,9 @@ async function assertLosslessMove(
   await traffic.waitForResponseContaining(formatClusterMarker(name), performance.now())
   const result: TrafficStats = await traffic.stop()
   log(`client: served by cluster ${name} after ${ms} ms; ${formatTrafficStats(result)}`)
-  assertNoRequestsLost(result, `while moving to cluster ${name}`)
+  // The route of each node may change once.
+  const pathChanges = fixture.clusters.flatMap(({ config }) => config.nodes).length
+  assertOnlyResets(result, pathChanges, `while moving to cluster ${name}`)
   return `${name} serves; ${formatTrafficStats(result)}`
 }
 

@@ -9,9 +9,10 @@ import { join } from 'node:path'
 import type { E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import { E2E_TIMEOUT_MS, runKubectl } from '../framework/cluster/e2e-fixture.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
+import { formatTrafficStats, type TrafficStats } from '../framework/netns/traffic-generator.ts'
 import { applyYaml, METALLB_NAMESPACE_ARGS } from './guide-cluster-fixture.ts'
 import { runGuideScript } from './guide-scripts.ts'
-import { HttpLoadGenerator } from './http-load-generator.ts'
+import { startTraffic } from './take-over-fixture.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const GUIDE = readFileSync(join(ROOT, 'docs/guides/replace-ingress-nginx.md'), 'utf8')
@@ -82,7 +83,8 @@ export async function runReplaceIngressGuide(fixture: E2eCluster): Promise<void>
   process.stdout.write(previewed)
   assert.match(previewed, new RegExp(`edge/gateway .*${ADDRESS}`))
   assert.notEqual(await getGatewayAddress(), ADDRESS)
-  const requests = new HttpLoadGenerator(fixture.client, `http://${ADDRESS}/`)
+  const requests = await startTraffic(fixture, `http://${ADDRESS}/`)
+  let stats: TrafficStats
   try {
     for (const [commands, pod] of [
       [move, 'gateway-'],
@@ -93,11 +95,11 @@ export async function runReplaceIngressGuide(fixture: E2eCluster): Promise<void>
       await waitForResponseFrom(ADDRESS, pod)
     }
     assert.match(await runCommands(end), /^ip-192-168-1-245-moved .* InUse +edge\/gateway /m)
-    assert.ok(requests.outageMs <= MAX_OUTAGE_MS, requests.describe())
   } finally {
-    process.stdout.write(`three moves: ${requests.describe()}\n`)
-    await requests.stop()
+    stats = await requests.stop()
   }
+  process.stdout.write(`three moves: ${formatTrafficStats(stats)}, longest outage ${stats.maxGapMs} ms\n`)
+  assert.ok(stats.maxGapMs <= MAX_OUTAGE_MS, `no response for ${stats.maxGapMs} ms`)
   await waitForResponseFrom(ADDRESS, 'gateway-')
 
   await applyYaml(fixture, RESERVATION)

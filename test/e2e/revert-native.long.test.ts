@@ -14,11 +14,11 @@ import { quoteShellArgument } from '../../src/diagnostics/suggested-object-edit.
 import { CHART_DIRECTORY, ensureHelmBinary } from '../../tools/generate/render-chart.ts'
 import { runKubectl, waitForKubeProxy, waitForRespondingNode } from '../framework/cluster/e2e-fixture.ts'
 import { pollUntil, waitUntil } from '../framework/netns/poll.ts'
-import { HttpLoadGenerator } from './http-load-generator.ts'
+import { formatTrafficStats } from '../framework/netns/traffic-generator.ts'
 import {
   applyObjects,
   applyUpstreamSpeakerObjects,
-  assertNoLostRequests,
+  assertLossOnlyAtPathChanges,
   BGP_SERVICE,
   BGP_SERVICE_IP,
   buildAdminCommand,
@@ -30,6 +30,7 @@ import {
   type MigrationFixture,
   runAsAdmin,
   runHelm,
+  startTraffic,
   waitForNextHops,
 } from './take-over-fixture.ts'
 
@@ -135,27 +136,26 @@ async function runPrintedKubectl(output: string): Promise<void> {
   await runAsAdmin(fixture, HELM, ['sh', '-c', command])
 }
 
-/** Runs `work` while a client uses both addresses. Returns its load generators, and each router's lowest number of next hops. */
+/** Runs `work` while a client uses both addresses. Returns its statistics, and each router's lowest number of next hops. */
 async function runUnderTraffic(context: TestContext, work: () => Promise<unknown>) {
-  const startLoad = (ip: string) => new HttpLoadGenerator(fixture.client, `http://${ip}/`, REQUEST_INTERVAL_MS)
-  const loads = [startLoad(L2_SERVICE_IP), startLoad(BGP_SERVICE_IP)] as const
+  const l2Traffic = await startTraffic(fixture, `http://${L2_SERVICE_IP}/`, REQUEST_INTERVAL_MS)
+  const bgpTraffic = await startTraffic(fixture, `http://${BGP_SERVICE_IP}/`, REQUEST_INTERVAL_MS)
+  const stopTraffic = () => Promise.all([l2Traffic.stop(), bgpTraffic.stop()])
+  context.after(stopTraffic)
   const [startMs, initial] = [performance.now(), await Promise.all(fixture.routers.map(countNextHops))]
-  try {
-    await work()
-  } finally {
-    await Promise.all(loads.map((load) => load.stop()))
-    context.diagnostic(`Layer 2, then BGP: ${loads.map((load) => load.describe()).join('; ')}`)
-  }
+  await work()
+  const stats = await stopTraffic()
+  context.diagnostic(`Layer 2, then BGP: ${stats.map(formatTrafficStats).join('; ')}`)
   const minNextHops = fixture.routeMonitors.map(({ changes }, index) =>
     Math.min(initial[index] ?? 0, ...changes.filter(({ atMs }) => atMs >= startMs).map(({ count }) => count)),
   )
-  return { loads, minNextHops }
+  return { stats, minNextHops }
 }
 
-/** Asserts that `work` loses no request, and takes at most one next hop from each router. */
-async function assertHarmless(context: TestContext, work: () => Promise<unknown>): Promise<void> {
-  const { loads, minNextHops } = await runUnderTraffic(context, work)
-  assertNoLostRequests(fixture, ...loads)
+/** Asserts that `work` loses requests only at path changes, and takes at most one next hop from each router. */
+async function assertGraceful(context: TestContext, work: () => Promise<unknown>): Promise<void> {
+  const { stats, minNextHops } = await runUnderTraffic(context, work)
+  assertLossOnlyAtPathChanges(fixture, ...stats)
   assert.ok(Math.min(...minNextHops) >= 2, `next hops: ${minNextHops.join(' and ')}`)
 }
 
@@ -173,21 +173,21 @@ test('revert-to-metallb stops after one node if only a router has GTSM, and its 
   const [leader = ''] = (await runKubectl(fixture, ...NAMESPACE, ...holder)).split('_')
   await runKubectl(fixture, ...NAMESPACE, 'annotate', 'pod', leader, 'controller.kubernetes.io/pod-deletion-cost=1')
   let output = ''
-  await assertHarmless(context, async () => {
+  await assertGraceful(context, async () => {
     output = await revert(2, /nobody has confirmed that node node-1 announces.*still runs on node-2 and node-3.*GTSM/s)
   })
   assert.deepEqual(await Promise.all(fixture.routers.map(countNextHops)), [2, 3])
-  const { loads } = await runUnderTraffic(context, async () => {
+  const { stats } = await runUnderTraffic(context, async () => {
     for (const index of [1, 2]) await restartSessions(2, () => configureNeighbor(index, GTSM, 'no'))
     await configureNeighbor(0, GTSM, 'no')
     await runPrintedKubectl(output)
     await waitForNextHops(fixture, 3)
   })
-  assertNoLostRequests(fixture, ...loads)
+  assertLossOnlyAtPathChanges(fixture, ...stats)
 })
 
 test('revert-to-metallb continues with --skip-node, and stops at a node whose session a router refuses', async (context) => {
-  await assertHarmless(context, async () => {
+  await assertGraceful(context, async () => {
     await configureNeighbor(1, 'shutdown')
     const flags = ['--skip-node', 'node-1', '--timeout=60s']
     await revert(2, /timed out .* node node-2: 1 of 2 BGP sessions.*still runs on node-3.*--reset-values/s, { flags })
@@ -197,7 +197,7 @@ test('revert-to-metallb continues with --skip-node, and stops at a node whose se
 })
 
 test('the printed Helm command returns from a stopped revert to metallb-ts', async (context) => {
-  await assertHarmless(context, async () => {
+  await assertGraceful(context, async () => {
     await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART_DIRECTORY, '--reset-values')
     await runKubectl(fixture, ...NAMESPACE, 'rollout', 'status', 'daemonset/metallb-speaker', '--timeout=150s')
     await runKubectl(fixture, ...NAMESPACE, 'rollout', 'status', 'deployment/metallb-controller', '--timeout=150s')
@@ -214,7 +214,7 @@ test('the printed Helm command returns from a stopped revert to metallb-ts', asy
 })
 
 test('revert-to-metallb resumes with the printed command after Helm was killed, and stops at a hidden log', async (context) => {
-  await assertHarmless(context, async () => {
+  await assertGraceful(context, async () => {
     // From the next upgrade on, the BGPSessionState of this session is stale.
     await configureNeighbor(2, 'shutdown')
     await waitUntil(async () => (await countEstablishedStates('node-3')) === 1, 'a session is down', POLL_TIMING)
@@ -235,7 +235,7 @@ test('revert-to-metallb resumes with the printed command after Helm was killed, 
 
 test('revert-to-metallb asks once, verifies every session despite a stale BGPSessionState, and exits with 0', async (context) => {
   assert.equal(await countEstablishedStates('node-3'), 1)
-  await assertHarmless(context, async () => {
+  await assertGraceful(context, async () => {
     const output = await revert(0, /is finished/, { answer: 'y' })
     assert.equal(output.match(/node-\d: MetalLB's speaker is ready.*2 of 2 BGP sessions/g)?.length, 3, output)
     assert.deepEqual([...new Set(output.match(/Check node-\d/g))], ['Check node-1'])

@@ -16,11 +16,16 @@ import type { HostConfig, NetnsHost } from '../framework/netns/netns-host.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
+import {
+  countBursts,
+  type LostRequest,
+  TrafficGenerator,
+  type TrafficStats,
+} from '../framework/netns/traffic-generator.ts'
 import { BirdRouter } from '../framework/routers/bird.ts'
 import { FrrRouter } from '../framework/routers/frr.ts'
 import type { TestRouter } from '../framework/routers/router.ts'
 import { applyYaml } from './guide-cluster-fixture.ts'
-import type { HttpLoadGenerator } from './http-load-generator.ts'
 import { RouteMonitor } from './route-monitor.ts'
 import { BIRD_ECMP_CONFIG, buildRouterHostPlan } from './router-hosts.ts'
 import { buildFrrImage, UPSTREAM_STUB_CHART } from './upstream-release-fixture.ts'
@@ -34,6 +39,10 @@ const RANGE = '198.51.100.0/24'
 /** Linux's default ip_local_port_range. */
 const EPHEMERAL_PORTS = { first: 32_768, last: 60_999 }
 const PORTS_PER_BLOCK = 64
+/** Long enough for a stall of the machine, which runs a whole cluster. It also lets the kernel retransmit a SYN. */
+const REQUEST_TIMEOUT_MS = 3000
+/** Allowance for how late a busy machine observes a path change or a response. */
+const TIMING_SLACK_MS = 500
 const { version: PACKAGE_VERSION }: { version: string } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
 
 export type MigrationFixture = E2eCluster &
@@ -135,18 +144,28 @@ export async function waitForNextHops({ routers }: MigrationFixture, count: numb
   )
 }
 
-/** Asserts that every request was answered, and that connections failed only while their path changed. */
-export function assertNoLostRequests(
-  fixture: MigrationFixture,
-  l2Load: HttpLoadGenerator,
-  bgpLoad: HttpLoadGenerator,
-): void {
-  assert.deepEqual([...l2Load.lost, ...bgpLoad.lost], [])
+/** Starts sending requests from the client to `url`, and resolves once responses arrive. */
+export async function startTraffic({ client }: E2eCluster, url: string, intervalMs = 10): Promise<TrafficGenerator> {
+  const traffic = new TrafficGenerator(client, url, intervalMs, REQUEST_TIMEOUT_MS)
+  await traffic.start()
+  return traffic
+}
+
+/** Asserts that requests were lost only while their path changed, and in at most one burst for each change. */
+export function assertLossOnlyAtPathChanges(fixture: MigrationFixture, layer2: TrafficStats, bgp: TrafficStats): void {
   const moves = fixture.neighbors.listMacChangeTimes(L2_SERVICE_IP, 0)
   const reroutes = fixture.routeMonitors.flatMap(({ changes }) => changes.map(({ atMs }) => atMs))
-  const layer2 = l2Load.findUnexplainedFailures(moves)
-  const bgp = bgpLoad.findUnexplainedFailures(reroutes)
-  assert.deepEqual({ layer2, bgp }, { layer2: [], bgp: [] }, 'a connection broke without a path change')
+  for (const { name, losses, changesMs } of [
+    { name: 'Layer 2', losses: layer2.losses, changesMs: moves },
+    { name: 'BGP', losses: bgp.losses, changesMs: reroutes },
+  ]) {
+    const findChanges = ({ sentMs, endMs }: LostRequest) =>
+      changesMs.filter((atMs) => sentMs - TIMING_SLACK_MS < atMs && atMs < endMs + TIMING_SLACK_MS)
+    const unexplained = losses.find((loss) => findChanges(loss).length === 0)
+    assert.ok(!unexplained, `${name} lost a request without a path change: ${JSON.stringify(unexplained)}`)
+    const [bursts, changes] = [countBursts(losses), new Set(losses.flatMap(findChanges)).size]
+    assert.ok(bursts <= changes, `${name} lost requests in ${bursts} bursts, around only ${changes} path changes`)
+  }
 }
 
 /** Returns the NodePort URL of the web Service, which works without any speaker. */

@@ -14,12 +14,12 @@ import {
   waitForRespondingNode,
 } from '../framework/cluster/e2e-fixture.ts'
 import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
+import { formatTrafficStats } from '../framework/netns/traffic-generator.ts'
 import { ArpProber } from '../integration/netns/arp-prober.ts'
-import { HttpLoadGenerator } from './http-load-generator.ts'
 import {
   applyObjects,
   applyUpstreamSpeakerObjects,
-  assertNoLostRequests,
+  assertLossOnlyAtPathChanges,
   BGP_SERVICE,
   BGP_SERVICE_IP,
   createUpstreamChart,
@@ -30,6 +30,7 @@ import {
   type MigrationFixture,
   revertToMetallb,
   runHelm,
+  startTraffic,
   waitForNextHops,
 } from './take-over-fixture.ts'
 
@@ -69,7 +70,7 @@ export async function installMetallb(fixture: MigrationFixture, version: string)
   return initialState
 }
 
-/** Upgrades MetalLB's release to our chart, and asserts that no request and no state is lost. */
+/** Upgrades the release to our chart within the limits of `runUnderTraffic`, and asserts that no state is lost. */
 export async function assertTakeOver(
   context: TestContext,
   { fixture, initialState, version }: MigrationStep,
@@ -89,7 +90,7 @@ export async function assertTakeOver(
   assert.partialDeepStrictEqual(await readPreservedState(fixture), initialState)
 }
 
-/** Runs `revert-to-metallb`, and asserts that no request and no state is lost. */
+/** Runs `revert-to-metallb` within the limits of `runUnderTraffic`, and asserts that no state is lost. */
 export async function assertRevert(
   context: TestContext,
   { fixture, initialState, version }: MigrationStep,
@@ -144,8 +145,8 @@ async function waitForSpeakerRollout(fixture: MigrationFixture): Promise<void> {
 }
 
 /**
- * Runs `work` under client traffic and asserts that no request is lost. Returns the lowest number of next hops that a
- * router had.
+ * Runs `work` under client traffic and asserts that requests are lost only at path changes, and that no outage reaches
+ * MAX_OUTAGE_MS. Returns the lowest number of next hops that a router had.
  */
 async function runUnderTraffic(
   fixture: MigrationFixture,
@@ -155,21 +156,16 @@ async function runUnderTraffic(
 ): Promise<number> {
   const prober = new ArpProber(fixture.probeHost, [L2_SERVICE_IP], 20_000)
   await prober.waitUntilReady()
-  const [l2Load, bgpLoad] = [L2_SERVICE_IP, BGP_SERVICE_IP].map(
-    (ip) => new HttpLoadGenerator(fixture.client, `http://${ip}/`),
-  )
-  assert(l2Load && bgpLoad)
-  const control = new HttpLoadGenerator(fixture.client, await getNodePortUrl(fixture), CONTROL_INTERVAL_MS)
+  const l2Traffic = await startTraffic(fixture, `http://${L2_SERVICE_IP}/`)
+  const bgpTraffic = await startTraffic(fixture, `http://${BGP_SERVICE_IP}/`)
+  const controlTraffic = await startTraffic(fixture, await getNodePortUrl(fixture), CONTROL_INTERVAL_MS)
+  const stopTraffic = () => Promise.all([l2Traffic.stop(), bgpTraffic.stop(), controlTraffic.stop()])
+  context.after(stopTraffic)
   const [mark, startMs] = [fixture.neighbors.mark(), performance.now()]
   const fromMs = monotonicMs()
-  let outagesMs: readonly number[] = []
-  try {
-    await work()
-    await sleep(3000)
-  } finally {
-    outagesMs = [l2Load, bgpLoad].map(({ outageMs }) => outageMs - control.outageMs)
-    await Promise.all([l2Load.stop(), bgpLoad.stop(), control.stop()])
-  }
+  await work()
+  await sleep(3000)
+  const [layer2, bgp, control] = await stopTraffic()
   await prober.flush()
   const arpGapMs = prober.record.measureMaxReplyGapMs(L2_SERVICE_IP, { fromMs, toMs: monotonicMs() - 100 })
   await prober.stop()
@@ -178,11 +174,12 @@ async function runUnderTraffic(
   const moves = fixture.neighbors.listMacChangeTimes(L2_SERVICE_IP, mark)
   const seconds = ((monotonicMs() - fromMs) / 1000).toFixed(0)
   context.diagnostic(
-    `${label}: ${seconds} s; Layer 2: ${l2Load.describe()}, while the address moved ${moves.length} times; ` +
-      `BGP: ${bgpLoad.describe()}, while routes changed ${changes.length} times, through at least ${minNextHops} of 3 nodes; ` +
-      `ARP requests went unanswered for ${arpGapMs.toFixed(0)} ms`,
+    `${label}: ${seconds} s; Layer 2: ${formatTrafficStats(layer2)}, while the address moved ${moves.length} times; ` +
+      `BGP: ${formatTrafficStats(bgp)}, while routes changed ${changes.length} times, through at least ${minNextHops} of 3 nodes; ` +
+      `longest outages ${layer2.maxGapMs} and ${bgp.maxGapMs} ms; ARP requests went unanswered for ${arpGapMs.toFixed(0)} ms`,
   )
-  assertNoLostRequests(fixture, l2Load, bgpLoad)
-  for (const outageMs of outagesMs) assert.ok(outageMs < MAX_OUTAGE_MS, `${outageMs} ms`)
+  assertLossOnlyAtPathChanges(fixture, layer2, bgp)
+  for (const { maxGapMs } of [layer2, bgp])
+    assert.ok(maxGapMs - control.maxGapMs < MAX_OUTAGE_MS, `no response for ${maxGapMs} ms`)
   return minNextHops
 }

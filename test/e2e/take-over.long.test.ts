@@ -43,7 +43,7 @@ afterEach(async (context) => {
 })
 
 for (const [at, old] of VERSIONS.entries()) {
-  test(`helm upgrade migrates from MetalLB ${old} without losing requests`, async (context) => {
+  test(`helm upgrade from MetalLB ${old} loses requests only while a path changes`, async (context) => {
     await assertTakeOver(context, { fixture, initialState, version: old })
   })
 
@@ -62,7 +62,7 @@ for (const [at, old] of VERSIONS.entries()) {
     }
   })
 
-  test(`reverting to MetalLB ${next} loses no requests`, async (context) => {
+  test(`reverting to MetalLB ${next} loses requests only while a path changes`, async (context) => {
     await assertRevert(context, { fixture, initialState, version: next })
   })
 }

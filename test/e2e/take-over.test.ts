@@ -17,10 +17,10 @@ afterEach(async (context) => {
   if ('passed' in context && !context.passed) await printDebugInfo(fixture)
 })
 
-test(`helm upgrade migrates from MetalLB ${VERSION} without losing requests`, async (context) => {
+test(`helm upgrade from MetalLB ${VERSION} loses requests only while a path changes`, async (context) => {
   await assertTakeOver(context, { fixture, initialState, version: VERSION })
 })
 
-test(`reverting to MetalLB ${VERSION} loses no requests`, async (context) => {
+test(`reverting to MetalLB ${VERSION} loses requests only while a path changes`, async (context) => {
   await assertRevert(context, { fixture, initialState, version: VERSION })
 })

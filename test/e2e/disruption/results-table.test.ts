@@ -5,7 +5,7 @@ import type { TrafficImpact } from './client-impact.ts'
 import { findUndocumentedScenarios, isWithinLimit, replaceResultsTable } from './results-table.ts'
 import { FAILURE_SCENARIOS } from './scenarios.ts'
 
-const NO_IMPACT: TrafficImpact = { sent: 100, lost: 0, retried: 0, maxGapMs: 20, lossMs: 0, reason: '', arpMs: 10 }
+const NO_IMPACT: TrafficImpact = { sent: 100, lost: 0, losses: [], maxGapMs: 20, lossMs: 0, reason: '', arpMs: 10 }
 
 const CASES: readonly Readonly<{
   name: string
@@ -80,4 +80,10 @@ test('replaceResultsTable replaces only the table and keeps the rest of the docu
 
 test('the check for undocumented failure scenarios reports every scenario if the document is empty', () => {
   assert.deepEqual(findUndocumentedScenarios('', FAILURE_SCENARIOS).length, FAILURE_SCENARIOS.length)
+})
+
+test('isWithinLimit accepts a reset only if a path may change', () => {
+  const observed = { ...NO_IMPACT, lost: 1, losses: [{ sentMs: 0, endMs: 1, isReset: true, reason: '' }] }
+  assert.equal(isWithinLimit(observed, { maxMs: 0 }), true)
+  assert.equal(isWithinLimit(observed, { maxMs: 0, isPathStable: true }), false)
 })

@@ -3,6 +3,7 @@
  * Compares the measured client impact with the documented limits, and formats the table in
  * docs/dev/failures-measured.md.
  */
+import { countBursts } from '../../framework/netns/traffic-generator.ts'
 import type { AnnouncementMode, ClientImpact, TrafficImpact } from './client-impact.ts'
 import type { FailureScenario, ImpactLimit } from './scenarios.ts'
 
@@ -15,6 +16,8 @@ const TABLE_HEADER = `| failure | announced by | longest time without an answer 
 |---|---|---|---|`
 /** Interval after which a client retransmits an ARP request. */
 const ARP_RETRY_MS = 1000
+/** In one scenario, each of the three nodes may leave and return. */
+const MAX_PATH_CHANGES = 6
 
 /** Returns one row for each scenario and announcement mode that has a documented limit. */
 function buildRows(scenarios: readonly FailureScenario[], measurements: readonly ScenarioMeasurement[]): Row[] {
@@ -29,12 +32,14 @@ function buildRows(scenarios: readonly FailureScenario[], measurements: readonly
 
 /** Reports whether the measured client impact is within a limit, scaled by `tolerance`. */
 export function isWithinLimit(
-  { lost, maxGapMs, lossMs, arpMs }: TrafficImpact,
-  { maxMs, maxArpMs }: ImpactLimit,
+  { lost, losses, maxGapMs, lossMs, arpMs }: TrafficImpact,
+  { maxMs, maxArpMs, isPathStable }: ImpactLimit,
   tolerance = 1,
 ): boolean {
   if (maxMs === null) return true
-  if (maxMs === 0) return lost === 0 && (arpMs ?? 0) <= ARP_RETRY_MS
+  const resets = losses.filter(({ isReset }) => isReset)
+  if (countBursts(resets) > (isPathStable ? 0 : MAX_PATH_CHANGES)) return false
+  if (maxMs === 0) return lost === resets.length && (arpMs ?? 0) <= ARP_RETRY_MS
   return Math.max(maxGapMs, lossMs) <= maxMs * tolerance && (arpMs ?? 0) <= (maxArpMs ?? maxMs) * tolerance
 }
 
@@ -53,8 +58,10 @@ function formatLimit({ maxMs, maxArpMs }: ImpactLimit): string {
   return maxArpMs === undefined ? `${maxMs} ms` : `${maxMs} ms, ARP ${maxArpMs} ms`
 }
 
-function formatLosses({ sent, lost, lossMs }: TrafficImpact): string {
-  return lost === 0 ? `none of ${sent}` : `${lost} of ${sent}, in ${lossMs} ms`
+function formatLosses({ sent, lost, losses, lossMs }: TrafficImpact): string {
+  const resets = losses.filter(({ isReset }) => isReset).length
+  const duration = lost > resets ? `, in ${lossMs} ms` : ''
+  return `${lost === 0 ? 'none' : lost} of ${sent}${duration}${resets > 0 ? ` (${resets} reset)` : ''}`
 }
 
 /** Replaces the results table in the Markdown document. Throws if the begin and end markers are missing. */

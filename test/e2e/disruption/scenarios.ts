@@ -29,12 +29,14 @@ import {
 /** Maximum client impact that a failure scenario may have. */
 export type ImpactLimit = Readonly<{
   /**
-   * Maximum duration in milliseconds of lost or unanswered requests. 0 means that no request may be lost, and null that
-   * the impact lasts until an operator intervenes.
+   * Maximum duration in milliseconds of lost or unanswered requests. 0 allows only the resets below, and null
+   * means that the impact lasts until an operator intervenes.
    */
   maxMs: number | null
   /** Maximum time in milliseconds without an ARP reply, if it differs from a positive `maxMs`. */
   maxArpMs?: number
+  /** True if no path changes, so that no connection may be reset. Otherwise, each change may reset the open ones. */
+  isPathStable?: boolean
 }>
 
 type ScenarioFunction = (fixture: FailureFixture) => Promise<void>
@@ -55,7 +57,8 @@ const SOLE_SURVIVOR_FAILOVER_MS = L2_FAILOVER_MS + 3000
 const MEMBERLIST_FAILOVER_MS = 9000
 const BGP_FAILOVER_MS = 1000
 const FAILOVER = { 'Layer 2': { maxMs: L2_FAILOVER_MS }, BGP: { maxMs: BGP_FAILOVER_MS } }
-const NO_IMPACT = limitBothModes(0)
+const ONLY_RESETS = limitBothModes(0)
+const NO_IMPACT = { 'Layer 2': { maxMs: 0, isPathStable: true }, BGP: { maxMs: 0, isPathStable: true } }
 /** Limit for scenarios without BFD: the shortest allowed BGP hold time. */
 const HOLD_TIME_LIMIT = { BGP: { maxMs: 3000 } }
 
@@ -70,8 +73,8 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
     limits: { ...FAILOVER, 'Layer 2': { ...FAILOVER['Layer 2'], maxArpMs: SOLE_SURVIVOR_FAILOVER_MS } },
     run: crashTwoSpeakers,
   },
-  { title: 'All speakers are upgraded', limits: NO_IMPACT, run: upgradeAllSpeakers },
-  { title: 'All nodes are upgraded', limits: NO_IMPACT, run: upgradeAllNodes },
+  { title: 'All speakers are upgraded', limits: ONLY_RESETS, run: upgradeAllSpeakers },
+  { title: 'All nodes are upgraded', limits: ONLY_RESETS, run: upgradeAllNodes },
   {
     title: 'A speaker is suspended',
     limits: {
@@ -91,7 +94,7 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   { title: 'A switch flushes its MAC table', limits: NO_IMPACT, run: flushMacTables },
   { title: 'All controllers crash', limits: NO_IMPACT, run: crashControllers },
   { title: 'etcd is restored from a backup', limits: NO_IMPACT, run: restoreEtcd, wrap: withEtcdBackup },
-  { title: 'The API server is unavailable', limits: NO_IMPACT, run: interruptApiServer },
+  { title: 'The API server is unavailable', limits: ONLY_RESETS, run: interruptApiServer },
 ]
 
 /** Runs one failure scenario on a healthy fixture, returns its client impact, and leaves the fixture healthy. */

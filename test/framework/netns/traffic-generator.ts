@@ -1,20 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * HTTP traffic generator. Sends requests at a fixed rate, each on a new connection and without waiting for the previous
- * one.
+ * one. A request is lost if this single attempt fails. Each test states which losses it allows.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { NetnsHost } from './netns-host.ts'
 import { createExpectationError, DEFAULT_TIMEOUT_MS, pollUntil } from './poll.ts'
+
+/** A failed request. Its times come from `performance.now()`. */
+export type LostRequest = Readonly<{ sentMs: number; endMs: number; isReset: boolean; reason: string }>
 
 export type TrafficStats = Readonly<{
   sent: number
   lost: number
-  /** Number of requests that were retried immediately after a connection reset. */
-  retried: number
-  /** Longest interval between two successful responses. */
+  /** The lost requests, in the order in which they were sent. */
+  losses: readonly LostRequest[]
+  /** Longest interval without a successful response, from the first one until `stop`. */
   maxGapMs: number
-  /** Time from the first lost request to the last, or 0 if none was lost. */
+  /** Time from the first to the last request that was lost without a reset, or 0. */
   lossMs: number
   /** Error of the last lost request. */
   reason: string
@@ -27,17 +29,18 @@ const REQUEST_INTERVAL_MS = 20
 const TIMEOUT_MS = 900
 
 export class TrafficGenerator {
-  readonly #client: NetnsHost
+  readonly #client: Pick<NetnsHost, 'fetch'>
   readonly #url: string
   readonly #intervalMs: number
+  readonly #timeoutMs: number
   readonly #inFlight = new Set<Promise<void>>()
   readonly #responses: RecordedResponse[] = []
-  readonly #losses: Readonly<{ sentMs: number; reason: string }>[] = []
+  readonly #losses: LostRequest[] = []
   #sent = 0
-  #retried = 0
   #timer: NodeJS.Timeout | undefined
 
-  constructor(client: NetnsHost, url: string, intervalMs = REQUEST_INTERVAL_MS) {
+  constructor(client: Pick<NetnsHost, 'fetch'>, url: string, intervalMs = REQUEST_INTERVAL_MS, timeoutMs = TIMEOUT_MS) {
+    this.#timeoutMs = timeoutMs
     this.#intervalMs = intervalMs
     this.#client = client
     this.#url = url
@@ -89,14 +92,16 @@ export class TrafficGenerator {
   /** Stops sending, waits for in-flight requests and returns the statistics. */
   async stop(): Promise<TrafficStats> {
     clearInterval(this.#timer)
-    while (this.#inFlight.size > 0) await Promise.race([...this.#inFlight, sleep(TIMEOUT_MS)])
+    const stopMs = performance.now()
+    await Promise.all(this.#inFlight)
     const times = this.#responses.map(({ ms }) => ms).toSorted((a, b) => a - b)
-    const gaps = times.slice(1).map((ms, index) => ms - (times[index] ?? ms))
+    const gaps = times.map((ms, index) => (times[index + 1] ?? stopMs) - ms)
     const losses = this.#losses.toSorted((a, b) => a.sentMs - b.sentMs)
-    const lossMs = Math.round((losses.at(-1)?.sentMs ?? 0) - (losses[0]?.sentMs ?? 0))
+    const unanswered = losses.filter(({ isReset }) => !isReset)
+    const lossMs = Math.round((unanswered.at(-1)?.sentMs ?? 0) - (unanswered[0]?.sentMs ?? 0))
     const gapMs = Math.round(gaps.reduce((longest, gap) => Math.max(longest, gap), 0))
     const reason = losses.at(-1)?.reason ?? ''
-    return { sent: this.#sent, lost: losses.length, retried: this.#retried, maxGapMs: gapMs, lossMs, reason }
+    return { sent: this.#sent, lost: losses.length, losses, maxGapMs: gapMs, lossMs, reason }
   }
 
   #startRequest(): void {
@@ -107,15 +112,10 @@ export class TrafficGenerator {
 
   async #sendRequest(): Promise<void> {
     const sentMs = performance.now()
-    let response = await this.#client.fetch(this.#url, TIMEOUT_MS)
-    // When its set of ECMP paths changes, a router rehashes open connections to other nodes, which reset them. Retry
-    // once, as a browser does. Blackholed traffic gets no reset, so it is still reported as lost.
-    if (!response.ok && response.interruption === 'reset') {
-      this.#retried++
-      response = await this.#client.fetch(this.#url, TIMEOUT_MS)
-    }
-    if (response.ok) this.#responses.push({ sentMs, ms: performance.now(), body: response.body })
-    else this.#losses.push({ sentMs, reason: response.reason })
+    const response = await this.#client.fetch(this.#url, this.#timeoutMs)
+    const endMs = performance.now()
+    if (response.ok) this.#responses.push({ sentMs, ms: endMs, body: response.body })
+    else this.#losses.push({ sentMs, endMs, isReset: response.interruption === 'reset', reason: response.reason })
   }
 }
 
@@ -124,8 +124,33 @@ export function assertNoRequestsLost({ sent, lost, reason }: TrafficStats, when:
   if (lost > 0) throw createExpectationError(`${lost} of ${sent} requests were lost ${when}: ${reason}.`)
 }
 
-/** Formats traffic statistics, for example `212 requests, 3 lost`, followed by the number of retries if any. */
-export function formatTrafficStats({ sent, lost, retried }: TrafficStats): string {
-  const retries = retried === 0 ? '' : `, ${retried} retried after a path change`
-  return `${sent} requests, ${lost === 0 ? 'none' : lost} lost${retries}`
+/**
+ * Counts the bursts among lost requests, a burst being requests that were in flight at the same moment. A path change
+ * causes at most one, by sending the open connections to a node that does not know them. How many are open depends on
+ * the machine's speed, so tests limit the bursts instead.
+ */
+export function countBursts(losses: readonly LostRequest[]): number {
+  let bursts = 0
+  let burstMs = Number.NEGATIVE_INFINITY
+  for (const { sentMs, endMs } of losses.toSorted((a, b) => a.endMs - b.endMs)) {
+    if (sentMs <= burstMs) continue
+    bursts++
+    burstMs = endMs
+  }
+  return bursts
+}
+
+/** Throws unless all lost requests were reset, in at most one burst for each of the `pathChanges`. */
+export function assertOnlyResets({ losses }: Pick<TrafficStats, 'losses'>, pathChanges: number, when: string): void {
+  if (losses.every(({ isReset }) => isReset) && countBursts(losses) <= pathChanges) return
+  const reasons = [...new Set(losses.map(({ reason }) => reason))].join(', ')
+  throw createExpectationError(
+    `${losses.length} requests were lost ${when}: ${reasons}. Expected only the resets of ${pathChanges} path changes.`,
+  )
+}
+
+/** Formats traffic statistics, for example `212 requests, 3 lost (1 reset)`. */
+export function formatTrafficStats({ sent, lost, losses }: TrafficStats): string {
+  const resets = losses.filter(({ isReset }) => isReset).length
+  return `${sent} requests, ${lost === 0 ? 'none' : lost} lost${resets === 0 ? '' : ` (${resets} reset)`}`
 }

@@ -68,10 +68,7 @@ async function waitForMessage(expected: string, observers: readonly FleetCluster
   }
 }
 
-/**
- * Sends a request and returns the responding cluster. The timeout allows for a busy machine, so only an unanswered
- * request is lost.
- */
+/** Returns the responding cluster. One request may be lost by a reset, and the next must then succeed. */
 async function fetchRespondingCluster(): Promise<string> {
   for (let attempt = 1; ; attempt++) {
     const response = await client.fetch(SERVICE_URL, TIMEOUT_MS)
