@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { removeCgroups } from '../../test/framework/cluster/host-isolation.ts'
-import { RUN_DIRECTORY_PREFIX } from '../../test/framework/netns/run-directory.ts'
+import { getRunId } from '../../test/framework/netns/run-directory.ts'
 
 /**
  * Checks for root and arranges cgroup cleanup. Cgroups outlive the sandbox, so those of killed runs are removed too.
@@ -10,6 +10,6 @@ export function prepareHost(): string | undefined {
     return 'This demo requires root, because kubelets need to create cgroups and mounts.'
   }
   removeCgroups()
-  process.on('exit', () => removeCgroups(`${RUN_DIRECTORY_PREFIX}${process.pid}`))
+  process.on('exit', () => removeCgroups(getRunId()))
   return undefined
 }

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before } from 'node:test'
 import { waitUntil } from '../framework/netns/poll.ts'
+import { getRunId } from '../framework/netns/run-directory.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const CGROUPS = '/sys/fs/cgroup'
@@ -33,7 +34,7 @@ export class ClusterDemoProcess {
   }
 
   get id(): string {
-    return `metallb-lab-${this.child.pid}`
+    return getRunId(this.child.pid)
   }
 
   /** Waits for the demo to exit and returns its exit code, or null if a signal terminated it. */

@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { readFileIfExists } from '../netns/read-file-if-exists.ts'
-import { RUN_DIRECTORY_PREFIX } from '../netns/run-directory.ts'
+import { getRunId } from '../netns/run-directory.ts'
 import { getSandboxDirectory } from '../netns/sandbox.ts'
 import { runAfterExit } from './cleanup-after-exit.ts'
 
@@ -27,7 +27,7 @@ export class ResourceCgroup {
    */
   constructor({ cores, memoryBytes }: ResourceLimits) {
     // A sandbox has its own PIDs. Its launcher removes the cgroups that are named after its directory.
-    const runId = basename(getSandboxDirectory() ?? `${RUN_DIRECTORY_PREFIX}${process.pid}`)
+    const runId = basename(getSandboxDirectory() ?? getRunId())
     const name = `${runId}-${++count}`
     const unified = existsSync(join(ROOT, 'cgroup.controllers'))
     const [cpu, memory] = unified

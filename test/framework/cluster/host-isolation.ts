@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { runAfterExit } from '../apiserver/cleanup-after-exit.ts'
 import { readFileIfExists } from '../netns/read-file-if-exists.ts'
 import { run } from '../netns/run-command.ts'
-import { isProcessAlive, RUN_DIRECTORY_PREFIX } from '../netns/run-directory.ts'
+import { belongsToDeadRun } from '../netns/run-directory.ts'
 
 const CGROUPS = '/sys/fs/cgroup'
 
@@ -62,11 +62,8 @@ export function listCgroupPids(cgroup: string): number[] {
  */
 export function removeCgroups(finishedRunId?: string): void {
   for (const hierarchy of listCgroupHierarchies()) {
-    const runs = readdirSync(hierarchy).filter((name) => name.startsWith(RUN_DIRECTORY_PREFIX))
-    for (const name of runs.filter(
-      (id) => id === finishedRunId || !isProcessAlive(Number(id.slice(RUN_DIRECTORY_PREFIX.length))),
-    )) {
-      removeCgroupTree(join(hierarchy, name))
+    for (const name of readdirSync(hierarchy)) {
+      if (name === finishedRunId || belongsToDeadRun(name)) removeCgroupTree(join(hierarchy, name))
     }
   }
 }

@@ -7,7 +7,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { removeCgroupsAfterExit } from '../cluster/host-isolation.ts'
-import { RUN_DIRECTORY_PREFIX } from './run-directory.ts'
+import { getRunId } from './run-directory.ts'
 import { runInSandbox } from './sandbox.ts'
 
 const DEFAULT_TIMEOUT_MS = 290_000
@@ -31,6 +31,6 @@ export async function runScriptInSandbox(command: readonly string[], timeoutMs =
 }
 
 if (import.meta.main) {
-  removeCgroupsAfterExit(`${RUN_DIRECTORY_PREFIX}${process.pid}`)
+  removeCgroupsAfterExit(getRunId())
   process.exitCode = await runInSandbox(process.argv.slice(2))
 }

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { runAfterExit } from '../apiserver/cleanup-after-exit.ts'
 import { removeCgroupsAfterExit } from '../cluster/host-isolation.ts'
 import { buildNativePrograms } from './network-namespace.ts'
-import { RUN_DIRECTORY_PREFIX } from './run-directory.ts'
+import { getRunId } from './run-directory.ts'
 import { runInSandbox } from './sandbox.ts'
 import { findSandboxRequirements } from './sandbox-requirements.ts'
 
@@ -17,7 +17,7 @@ async function runTestFile(testFile: string, flags: readonly string[]): Promise<
   buildNativePrograms()
   for (const { prepare } of requirements) await prepare?.()
 
-  const runId = `${RUN_DIRECTORY_PREFIX}${process.pid}`
+  const runId = getRunId()
   removeCgroupsAfterExit(runId)
   runAfterExit('rm -rf "$1"', join(tmpdir(), runId))
   const wrapper = requirements.flatMap((requirement) => requirement.wrapper ?? [])

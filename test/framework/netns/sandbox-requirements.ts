@@ -14,7 +14,7 @@ export type SandboxRequirement = Readonly<{
 
 const ROOT = join(import.meta.dirname, '../../..')
 
-/** Adds the test addresses, and drops all capabilities that a speaker lacks (deploy/manifests/speaker.yaml). */
+/** Adds the test addresses, and drops all capabilities that a speaker lacks. */
 const AS_SPEAKER = `for address in fd00::1 fd00:1::1 fd00:1::2 fd00:2::1; do ip address add $address/128 dev lo nodad; done
 exec setpriv --bounding-set -all,+net_raw --inh-caps -all,+net_raw "$@"`
 

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { after } from 'node:test'
 import type { DemoStep } from '../../../demo/run-steps.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
+import { getRunId } from '../../framework/netns/run-directory.ts'
 
 export type DemoLaunchOptions = Readonly<{ wrapper?: readonly string[]; env?: NodeJS.ProcessEnv }>
 
@@ -32,7 +33,7 @@ export class DemoProcess {
   }
 
   get directory(): string {
-    return join(tmpdir(), `metallb-lab-${this.child.pid}`)
+    return join(tmpdir(), getRunId(this.child.pid))
   }
 
   /** Waits for the demo to exit and returns its exit code, or null if a signal ended it. */

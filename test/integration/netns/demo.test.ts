@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { DEMO_STEPS, ROOTLESS_DEMO_STEPS } from '../../../demo/scenario.ts'
 import { run } from '../../framework/netns/run-command.ts'
+import { getRunId } from '../../framework/netns/run-directory.ts'
 import { type DemoLaunchOptions, DemoProcess, parseStepResults, waitForCondition } from './demo-process.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
@@ -40,7 +41,7 @@ test('the demo passes, stays up for inspection with --keep, and exits with 0 on 
     steps.map(({ name }) => [name, 'ok']),
     demo.output,
   )
-  const enter = [join(ROOT, 'test/framework/netns/enter'), `metallb-lab-${demo.child.pid}`, 'client']
+  const enter = [join(ROOT, 'test/framework/netns/enter'), getRunId(demo.child.pid), 'client']
   const seen = await run([...enter, 'ip', '-brief', 'address', 'show', 'eth0'])
   assert.match(seen, /192\.168\.1\.100\/24/)
   demo.child.kill('SIGINT')
