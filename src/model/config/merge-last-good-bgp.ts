@@ -65,7 +65,8 @@ export function mergeLastGoodBgp(
   const configs = [restrictToNodes(first.config, first.nodes)]
   const staleNodes = all.difference(first.nodes)
   let unresolved = staleNodes
-  const needed = [...partiallyValid, ...(lastValid ? [lastValid] : [])].filter((snapshot) => {
+  const needed: BgpConfigSnapshot[] = []
+  for (const snapshot of lastValid ? [...partiallyValid, lastValid] : partiallyValid) {
     const before = unresolved
     for (const clusterObjects of [current.clusterObjects, snapshot.clusterObjects]) {
       if (unresolved.size === 0) break
@@ -73,8 +74,8 @@ export function mergeLastGoodBgp(
       configs.push(restrictToNodes(evaluation.config, unresolved.intersection(evaluation.nodes)))
       unresolved = unresolved.difference(evaluation.nodes)
     }
-    return unresolved.size < before.size && snapshot !== lastValid
-  })
+    if (unresolved.size < before.size && snapshot !== lastValid) needed.push(snapshot)
+  }
   return {
     config: mergeConfigs(configs),
     staleParts: [
