@@ -23,7 +23,7 @@ import type { EventWrite } from '../lib/kube-object.ts'
 import { createLog } from '../lib/log.ts'
 import { AddressConflictReporter } from './layer2/address-conflict-reporter.ts'
 import { Speaker } from './reconciler.ts'
-import { AnnouncementReporter } from './status/announcement-reporter.ts'
+import { L2AnnouncementReporter } from './status/l2-announcement-reporter.ts'
 
 const MARK = 'secret'
 const TENANT = 'tenant'
@@ -114,15 +114,12 @@ async function runHistory(history: readonly Step[]) {
     drainOnCordon: false,
   })
   const links = { interfaces: new Set(['eth0']), arpInterfaces: ['eth0'] }
-  const reports: AnnouncementReporter = new AnnouncementReporter({
+  const reports: L2AnnouncementReporter = new L2AnnouncementReporter({
     ...common,
     localInterfaces: () => links.interfaces,
     answeringInterfaces: () => links.arpInterfaces,
-    reportsBgp: speaker.view.reportsBgp,
-    otherSender: speaker.view.findOtherBgpSender,
     event: (event) => events.push(event),
-    setL2Status: (key, answer) => void (answer && queueMicrotask(() => reports.onAnnouncementStart(key, 'layer2'))),
-    setBgpStatus: () => {},
+    setStatus: (key, answer) => void (answer && queueMicrotask(() => reports.onAnnouncementStart(key))),
   })
   const keys = new Set<string>()
   speaker.observe({
@@ -142,7 +139,6 @@ async function runHistory(history: readonly Step[]) {
         skipReasons.push({ key, text: JSON.stringify(speaker.view.findNotAnnouncedReason(key, links)) })
     }
   } finally {
-    reports.close()
     await speaker.stop()
   }
   return { events, skipReasons }

@@ -28,8 +28,8 @@ import type { AnnounceDecisionObserver } from '../announce-decision-observer.ts'
 import type { BgpSessionEvent } from '../bgp/bgp-announcer.ts'
 import type { BgpPeerStats } from '../bgp/peer-stats.ts'
 import type { SpeakerStateView } from '../read-only-state-view.ts'
-import { AnnouncementReporter, type AnnouncementReporterOptions } from './announcement-reporter.ts'
 import { BfdDownEventRecorder } from './bfd-down-events.ts'
+import { BgpAnnouncementReporter } from './bgp-announcement-reporter.ts'
 import { BgpSessionEventRecorder } from './bgp-session-events.ts'
 import { createSessionStateClient } from './bgp-session-state-client.ts'
 import { buildSessionStates } from './bgp-session-state-content.ts'
@@ -39,6 +39,7 @@ import { ClusterRateLimiter } from './cluster-rate-limiter.ts'
 import { ConfigurationStateReporter } from './configuration-state-reporter.ts'
 import { ConfigurationStateWriter } from './configuration-state-writer.ts'
 import { DeferredStatusUpdates } from './deferred-updates.ts'
+import { L2AnnouncementReporter, type L2AnnouncementReporterOptions } from './l2-announcement-reporter.ts'
 import { NotAnnouncedReporter } from './not-announced-reporter.ts'
 import { createServiceStatusClient } from './service-status-client.ts'
 import { STATUS_OBJECT_NODE_LABEL } from './service-status-diff.ts'
@@ -93,7 +94,8 @@ export class SpeakerStatusReporter {
   readonly #stateWriter: ConfigurationStateWriter
   readonly #l2Statuses: ServiceStatusReconciler<L2StatusContent>
   readonly #bgpStatuses: ServiceStatusReconciler<BgpStatusContent>
-  readonly #announcements: AnnouncementReporter
+  readonly #l2Announcements: L2AnnouncementReporter
+  readonly #bgpAnnouncements: BgpAnnouncementReporter
   readonly #sampler: StatusObjectCountLimiter<BgpStatusContent>
   /** Electing the reporter of a Service needs the plans of other nodes, which must not delay this node's routes. */
   readonly #bgpUpdates: DeferredStatusUpdates<BgpStatusContent | null>
@@ -131,8 +133,12 @@ export class SpeakerStatusReporter {
     this.#stateWriter = new ConfigurationStateWriter(this.#rateLimiter, (rateLimit) =>
       this.#createWriter(withRateLimit(api, rateLimit)),
     )
-    this.#l2Statuses = this.#createServiceStatusReconciler(L2_STATUS_KIND, 'layer2')
-    this.#bgpStatuses = this.#createServiceStatusReconciler(BGP_STATUS_KIND, 'bgp')
+    this.#l2Statuses = this.#createServiceStatusReconciler(L2_STATUS_KIND, (service) =>
+      this.#l2Announcements.onAnnouncementStart(service),
+    )
+    this.#bgpStatuses = this.#createServiceStatusReconciler(BGP_STATUS_KIND, (service) =>
+      this.#bgpAnnouncements.onAnnouncementStart(service),
+    )
     this.#sessionStates = this.#createSessionStateReconciler()
     this.#sampler = this.#createSampler()
     this.state = new ConfigurationStateReporter({
@@ -152,8 +158,14 @@ export class SpeakerStatusReporter {
     this.#bfdEvents = new BfdDownEventRecorder(peerEventOptions)
     const interfaces = createInterfaceGetters(options)
     this.#notAnnounced = this.#createNotAnnouncedReporter(interfaces)
-    this.#announcements = this.#createAnnouncementReporter(interfaces)
-    options.links.onChange(() => this.#announcements.onInterfacesChange())
+    this.#l2Announcements = new L2AnnouncementReporter({
+      ...interfaces,
+      node,
+      event: (event) => this.event(event),
+      setStatus: (service, content) => this.#l2Statuses.set(service, content),
+    })
+    this.#bgpAnnouncements = this.#createBgpAnnouncementReporter()
+    options.links.onChange(() => this.#l2Announcements.onInterfacesChange())
     this.observer = this.#createObserver()
     this.#informers = createStatusInformers(options, this.#versions)
   }
@@ -205,14 +217,14 @@ export class SpeakerStatusReporter {
    */
   onSessionEvent(event: BgpSessionEvent): void {
     if (event.type === 'conflictsChanged') return
-    this.#announcements.onSessionChange(event.peer, event.type === 'up')
+    this.#bgpAnnouncements.onSessionChange(event.peer, event.type === 'up')
     if (event.type === 'up') this.#sessions.up(event.peer, event.warning)
     else if (event.type !== 'renamed') this.#sessions[event.type](event.peer, event.reason)
   }
 
   /** Must be called when the other speakers or their published metadata change. */
   onMembersChange(): void {
-    this.#announcements.onRemoteSessionsChange()
+    this.#bgpAnnouncements.onRemoteSessionsChange()
   }
 
   /** Must be called when the state or configuration of a BGP session may have changed. */
@@ -223,7 +235,7 @@ export class SpeakerStatusReporter {
 
   /** Stops all status writes and watches. */
   async stop(): Promise<void> {
-    this.#announcements.close()
+    this.#bgpAnnouncements.close()
     this.#bgpUpdates.close()
     this.#sampler.close()
     this.#notAnnounced.close()
@@ -247,7 +259,7 @@ export class SpeakerStatusReporter {
 
   #createServiceStatusReconciler<Content>(
     statusKind: ServiceStatusKind<Content>,
-    protocol: 'layer2' | 'bgp',
+    onBegin: (service: string) => void,
   ): ServiceStatusReconciler<Content> {
     const { api, namespace, node, clock, log } = this.#options
     return new ServiceStatusReconciler({
@@ -257,7 +269,7 @@ export class SpeakerStatusReporter {
       log,
       statusKind,
       api: createServiceStatusClient(statusKind, { api, namespace, node, owner: () => this.#owner }),
-      onBegin: (service) => this.#announcements.onAnnouncementStart(service, protocol),
+      onBegin,
     })
   }
 
@@ -280,7 +292,7 @@ export class SpeakerStatusReporter {
       statusKind: BGP_STATUS_KIND,
       clock,
       liveSpeakers,
-      countServices: () => this.#announcements.routedCount,
+      countServices: () => this.#bgpAnnouncements.routedCount,
       isReporter: reportsBgp,
       isWritten: (service) => this.#bgpStatuses.has(service),
       publish: (service, content) => this.#bgpStatuses.set(service, content),
@@ -298,17 +310,15 @@ export class SpeakerStatusReporter {
     })
   }
 
-  #createAnnouncementReporter(interfaces: InterfaceGetters): AnnouncementReporter {
+  #createBgpAnnouncementReporter(): BgpAnnouncementReporter {
     const { clock, node, reportsBgp, otherSender } = this.#options
-    return new AnnouncementReporter({
-      ...interfaces,
+    return new BgpAnnouncementReporter({
       clock,
       node,
       reportsBgp,
       otherSender,
       event: (event) => this.event(event),
-      setL2Status: (service, content) => this.#l2Statuses.set(service, content),
-      setBgpStatus: (service, content) => this.#bgpUpdates.set(service, content),
+      setStatus: (service, content) => this.#bgpUpdates.set(service, content),
     })
   }
 
@@ -316,7 +326,8 @@ export class SpeakerStatusReporter {
     return {
       onPlanned: (planned) => {
         this.#holdOff.recordPlan()
-        this.#announcements.onServicePlanned(planned)
+        this.#l2Announcements.onServicePlanned(planned)
+        this.#bgpAnnouncements.onServicePlanned(planned)
         this.#notAnnounced.onServicePlanned(planned.key)
       },
       onMembersChanged: () => this.#sampler.updateMode(),
@@ -359,7 +370,7 @@ function buildNodeEvent(node: string, event: Pick<EventWrite, 'type' | 'reason' 
   return { object: { kind: 'Node', namespace: '', name: node }, uid: node, ...event }
 }
 
-type InterfaceGetters = Pick<AnnouncementReporterOptions, 'localInterfaces' | 'answeringInterfaces'>
+type InterfaceGetters = Pick<L2AnnouncementReporterOptions, 'localInterfaces' | 'answeringInterfaces'>
 
 function createInterfaceGetters(options: SpeakerStatusReporterOptions): InterfaceGetters {
   return {

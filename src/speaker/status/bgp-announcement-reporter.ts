@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reports the Services that this node announces with BGP, through ServiceBGPStatus and Events.
+ *
+ * A BGP announcement starts when its routes are sent on the first session, and the Event names the BGPPeers. Whether
+ * the routers use the routes is unknown. Many nodes start at once, so one of them emits the Event, even if only other
+ * nodes have a session.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { Clock, Timer } from '../../lib/clock.ts'
+import type { EventWrite } from '../../lib/kube-object.ts'
+import { formatList } from '../../model/message-format.ts'
+import { formatCidr } from '../../net/prefix.ts'
+import type { PeerRoute } from '../../plan/bgp.ts'
+import type { PlannedService } from '../announce-decision-observer.ts'
+import { BGP_SESSION_DOWN_REPORT_DELAY_MS } from './bgp-session-events.ts'
+import { buildNodeAssignedEvent } from './service-events.ts'
+import { BGP_STATUS_KIND, type BgpStatusContent, buildBgpStatusContent } from './service-status-kinds.ts'
+
+export type BgpAnnouncementReporterOptions = Readonly<{
+  clock: Clock
+  node: string
+  /** Returns whether this node emits the BGP `nodeAssigned` Event for the Service (`namespace/name`). */
+  reportsBgp(service: string): boolean
+  /** Returns another node that is known to send the Service's routes to a router, or null. */
+  otherSender(service: string): string | null
+  event(event: EventWrite): void
+  /** Sets the content of the Service's ServiceBGPStatus; null if this node sends no routes for it. */
+  setStatus(service: string, status: BgpStatusContent | null): void
+}>
+
+type Announcement = Readonly<{ uid: string; prefixes: readonly string[]; peers: BgpStatusContent['peers'] }>
+
+/** Derives the BGP statuses and Events from the speaker's plans. */
+export class BgpAnnouncementReporter {
+  readonly #options: BgpAnnouncementReporterOptions
+  /** Services whose routes this node should send. */
+  readonly #services = new Map<string, Announcement>()
+  /** Keys of the BGP Services that this node reports on and whose routes no known session has carried yet. */
+  readonly #unsent = new Set<string>()
+  /** Names of the BGPPeers with an established session. */
+  readonly #sessions = new Set<string>()
+  /** The most recent list of BGPPeers, shared by consecutive Services with an equal list. */
+  #sharedPeers: BgpStatusContent['peers'] = []
+  #timer: Timer | undefined
+
+  constructor(options: BgpAnnouncementReporterOptions) {
+    this.#options = options
+  }
+
+  onServicePlanned({ key, uid, bgp }: PlannedService): void {
+    const status = buildBgpStatusContent(bgp)
+    const before = this.#services.get(key)
+    if (bgp?.announce && status) {
+      if (!BGP_STATUS_KIND.same(status, { peers: this.#sharedPeers })) this.#sharedPeers = status.peers
+      this.#services.set(key, { uid, prefixes: listPrefixes(bgp.routes), peers: this.#sharedPeers })
+    } else {
+      this.#services.delete(key)
+      // While the Service exists, its status object may remain until new routes are sent, and no second start is
+      // signalled, so keep it pending.
+      if (!bgp) this.#unsent.delete(key)
+    }
+    this.#options.setStatus(key, status)
+    const now = this.#services.get(key)
+    if (before && now && (!isDeepStrictEqual(before.prefixes, now.prefixes) || this.#unsent.has(key)))
+      this.onAnnouncementStart(key)
+  }
+
+  /** The number of Services whose routes this node should send. */
+  get routedCount(): number {
+    return this.#services.size
+  }
+
+  /** Emits `nodeAssigned` for a Service that this node announces and that no earlier process on this node announced. */
+  onAnnouncementStart(key: string): void {
+    const { node, reportsBgp } = this.#options
+    const routed = this.#services.get(key)
+    if (!routed || !reportsBgp(key)) return
+    const peers = routed.peers.filter((peer) => this.#sessions.has(peer))
+    if (peers.length === 0) {
+      this.#unsent.add(key)
+      return this.onRemoteSessionsChange()
+    }
+    this.#unsent.delete(key)
+    const detail = `: routes are sent to ${formatList(peers)}`
+    this.#options.event(buildNodeAssignedEvent(key, routed.uid, { node, protocol: 'bgp', detail }))
+  }
+
+  /**
+   * Must be called when another node may have established its first BGP session. That node is named in the Event if
+   * this node still has no session a few seconds later. By then the other nodes have also loaded their BGPPeers and
+   * published whether they have a session.
+   */
+  onRemoteSessionsChange(): void {
+    if (this.#unsent.size > 0)
+      this.#timer ??= this.#options.clock.after(BGP_SESSION_DOWN_REPORT_DELAY_MS, () => this.#reportRemoteSenders())
+  }
+
+  /** Cancels the pending report. */
+  close(): void {
+    this.#timer?.cancel()
+  }
+
+  /** Records that a session with the BGPPeer came up or went down. */
+  onSessionChange(peer: string, isUp: boolean): void {
+    if (!isUp) return void this.#sessions.delete(peer)
+    this.#sessions.add(peer)
+    for (const key of this.#unsent) {
+      if (this.#services.get(key)?.peers.includes(peer)) this.onAnnouncementStart(key)
+    }
+  }
+
+  #reportRemoteSenders(): void {
+    this.#timer = undefined
+    const { reportsBgp, otherSender } = this.#options
+    for (const key of this.#unsent) {
+      const routed = this.#services.get(key)
+      if (!routed || !reportsBgp(key)) continue
+      const sender = otherSender(key)
+      if (sender === null) continue
+      this.#unsent.delete(key)
+      this.#options.event(buildNodeAssignedEvent(key, routed.uid, { node: sender, protocol: 'bgp' }))
+    }
+  }
+}
+
+/** Returns the distinct prefixes of the routes in sorted order, regardless of their peers. */
+function listPrefixes(routes: readonly PeerRoute[]): readonly string[] {
+  return [...new Set(routes.map(({ route }) => formatCidr(route.prefix)))].toSorted()
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reports the Services that this node announces on Layer 2, through ServiceL2Status and Events. `announceFailed` means
+ * that it would announce if it, or any other node, had the interfaces that the advertisements name.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { AddressClaim } from '../../l2/claimed-address-table.ts'
+import type { EventWrite } from '../../lib/kube-object.ts'
+import { formatList } from '../../model/message-format.ts'
+import type { PlannedService } from '../announce-decision-observer.ts'
+import { buildNodeAssignedEvent, buildServiceEvent } from './service-events.ts'
+import { type L2StatusContent } from './service-status-kinds.ts'
+
+export type L2AnnouncementReporterOptions = Readonly<{
+  node: string
+  /** Returns the local interfaces that an advertisement may name, whether up or down. */
+  localInterfaces(): ReadonlySet<string>
+  /** Returns the local interfaces that can currently answer ARP requests. */
+  answeringInterfaces(): readonly string[]
+  event(event: EventWrite): void
+  /** Sets the content of the Service's ServiceL2Status; null if this node does not announce it on Layer 2. */
+  setStatus(service: string, status: L2StatusContent | null): void
+}>
+
+type Announcement = Readonly<{
+  uid: string
+  claims: readonly AddressClaim[]
+  /** The addresses for which this node has none of the named interfaces. */
+  unanswerableIps: readonly string[]
+}>
+
+/** Derives the Layer 2 statuses and Events from the speaker's plans. */
+export class L2AnnouncementReporter {
+  readonly #options: L2AnnouncementReporterOptions
+  /** Services that this node should announce. */
+  readonly #services = new Map<string, Announcement>()
+  /** Keys of those whose advertisements name interfaces. */
+  readonly #restricted = new Set<string>()
+  /** The last `announceFailed` message for each Service that no node can announce. */
+  readonly #failureMessages = new Map<string, string>()
+
+  constructor(options: L2AnnouncementReporterOptions) {
+    this.#options = options
+  }
+
+  onServicePlanned({ key, uid, l2 }: PlannedService): void {
+    const lastFailure = this.#failureMessages.get(key)
+    this.#failureMessages.delete(key)
+    this.#restricted.delete(key)
+    if (l2?.announce) {
+      if (l2.claims.some(({ interfaces }) => interfaces !== 'all')) this.#restricted.add(key)
+      return this.#reportClaims(key, uid, l2.claims)
+    }
+    this.#services.delete(key)
+    this.#options.setStatus(key, null)
+    if (l2?.reason !== 'announceFailed') return
+    this.#failureMessages.set(key, l2.message)
+    if (l2.message !== lastFailure) this.#emitAnnounceFailed(key, uid, l2.message)
+  }
+
+  /** Updates the statuses and Events after the node's interfaces have changed. */
+  onInterfacesChange(): void {
+    for (const key of this.#restricted) {
+      const announced = this.#services.get(key)
+      if (announced) this.#reportClaims(key, announced.uid, announced.claims)
+    }
+  }
+
+  /** Emits `nodeAssigned` for a Service that this node announces and that no earlier process on this node announced. */
+  onAnnouncementStart(key: string): void {
+    const { node, event } = this.#options
+    const announced = this.#services.get(key)
+    if (announced) event(buildNodeAssignedEvent(key, announced.uid, { node, protocol: 'layer2' }))
+  }
+
+  #reportClaims(key: string, uid: string, claims: readonly AddressClaim[]): void {
+    const before = this.#services.get(key)
+    const unanswerableIps = listIps(claims.filter((claim) => this.#hasNoLocalInterface(claim)))
+    this.#services.set(key, { uid, claims, unanswerableIps })
+    this.#options.setStatus(key, this.#buildL2Status(claims))
+    if (before && !isDeepStrictEqual(listIps(before.claims), listIps(claims))) this.onAnnouncementStart(key)
+    if (isDeepStrictEqual(before?.unanswerableIps, unanswerableIps)) return
+    for (const ip of unanswerableIps) {
+      const named = claims.flatMap((claim) => (claim.ip === ip && claim.interfaces !== 'all' ? claim.interfaces : []))
+      this.#emitAnnounceFailed(key, uid, `${ip} is to be answered on interface ${formatList(named)}`)
+    }
+  }
+
+  /** Emits MetalLB's `announceFailed` Event. MetalLB's own message states only that an interface does not exist. */
+  #emitAnnounceFailed(key: string, uid: string, reason: string): void {
+    const { node, answeringInterfaces } = this.#options
+    const available = formatList(answeringInterfaces().toSorted()) || 'none'
+    const message = `${reason}; node ${node} has ${available}`
+    this.#options.event(buildServiceEvent(key, uid, { type: 'Warning', reason: 'announceFailed', message }))
+  }
+
+  /** Builds the Layer 2 status from the interfaces of the first announced address, as MetalLB does. */
+  #buildL2Status(claims: readonly AddressClaim[]): L2StatusContent | null {
+    const first = claims.find((claim) => !this.#hasNoLocalInterface(claim))
+    if (!first) return null
+    return { interfaces: first.interfaces === 'all' ? null : first.interfaces }
+  }
+
+  #hasNoLocalInterface({ interfaces }: AddressClaim): boolean {
+    return interfaces !== 'all' && interfaces.every((name) => !this.#options.localInterfaces().has(name))
+  }
+}
+
+function listIps(claims: readonly AddressClaim[]): readonly string[] {
+  return claims.map(({ ip }) => ip)
+}
