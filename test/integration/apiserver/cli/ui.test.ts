@@ -154,6 +154,24 @@ test('the UI shows a new Service without a reload, in the list and among the add
   await page.close()
 })
 
+test("the UI redraws the cluster overview when its content changes, but not for the status's time", async () => {
+  const status = { ...asRecord(await (await fetch(`${uiUrl}api/v1/status`)).json()) }
+  const page = await openPage('about:blank')
+  await page.route('**/api/v1/status', (route) => route.fulfill({ json: { ...status, at: new Date().toISOString() } }))
+  await page.goto(uiUrl)
+  const overview = page.locator('#answer-text')
+  const paragraph = await overview.getByText('Select a Service').elementHandle()
+  // The second poll follows the drawing of the first.
+  await page.waitForResponse('**/api/v1/status')
+  await page.waitForResponse('**/api/v1/status')
+  assert.ok(await paragraph?.isVisible(), 'the overview was replaced')
+  status['globalServices'] = [{ service: 'a/web', address: '192.0.2.1', traffic: 'b', message: '' }]
+  await overview.getByText('served by b').waitFor()
+  status['version'] = '9.9.9'
+  await overview.getByText('version 9.9.9').waitFor()
+  await page.close()
+})
+
 test('the UI never renders text from the cluster as HTML', async () => {
   const page = await openPage(`${uiUrl}#service/default/hostile`)
   await page.locator('#answer .cause', { hasText: '<img' }).waitFor()
