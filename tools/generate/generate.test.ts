@@ -5,7 +5,8 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { CRD_SOURCE_DIRECTORY } from './read-crds.ts'
+import type { StructuralSchema } from '../../src/manifests/prune-and-default.ts'
+import { CRD_SOURCE_DIRECTORY, readCrds } from './read-crds.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const TYPES = 'src/model/resources.generated.ts'
@@ -97,3 +98,14 @@ for (const { name, from, to, message } of REJECTED_CASES) {
     }
   })
 }
+
+test('every CRD field has a description', () => {
+  const undocumented: string[] = []
+  const visit = (schema: StructuralSchema, path: string): void => {
+    if (!schema.description && !path.endsWith('metadata') && !path.endsWith('[]')) undocumented.push(path)
+    for (const [name, field] of Object.entries(schema.properties ?? {})) visit(field, `${path}.${name}`)
+    if (schema.items) visit(schema.items, `${path}[]`)
+  }
+  for (const { kind, schema } of readCrds(ROOT)) visit(schema, kind)
+  assert.deepEqual(undocumented, [])
+})
