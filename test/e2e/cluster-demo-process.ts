@@ -45,7 +45,7 @@ export class ClusterDemoProcess {
   }
 
   async waitForOutput(text: string): Promise<void> {
-    await eventually(`the demo prints "${text}"`, () => {
+    await waitFor(`the demo prints "${text}"`, () => {
       assert.equal(this.child.exitCode, null, this.output)
       return this.output.includes(text)
     })
@@ -101,6 +101,6 @@ function readFileOrEmpty(file: string): string {
   }
 }
 
-export async function eventually(description: string, condition: () => boolean): Promise<void> {
+export async function waitFor(description: string, condition: () => boolean): Promise<void> {
   await waitUntil(condition, description, { timeoutMs: TIMEOUT_MS, intervalMs: 50 })
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { ClusterDemoProcess, eventually } from './cluster-demo-process.ts'
+import { ClusterDemoProcess, waitFor } from './cluster-demo-process.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
@@ -12,7 +12,7 @@ test('the cluster demo cleans up after a killed run, and with --keep its printed
   await killed.waitForOutput('all nodes are Ready')
   killed.child.kill('SIGKILL')
   await killed.waitForExit()
-  await eventually('all processes of the killed demo have exited', () => killed.listProcesses().length === 0)
+  await waitFor('all processes of the killed demo have exited', () => killed.listProcesses().length === 0)
   const next = new ClusterDemoProcess('--keep')
   await next.waitForOutput('images are loaded on all nodes')
   killed.assertCleanedUp()

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Applies the commands that `doctor` and `explain` print as the fix for a mistake, and then asks the client. */
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { ExplainResponse } from '../../src/diagnostics/explain-response.ts'
 import { type Finding, getAffectedObjectNames } from '../../src/diagnostics/finding.ts'
 import type { DoctorResponse } from '../../src/diagnostics/run-doctor-checks.ts'
+import { waitUntil } from '../framework/netns/poll.ts'
 import type { AdminShellFixture } from './mistakes-fixture.ts'
 
 const TIMEOUT_MS = 60_000
@@ -32,11 +32,11 @@ export async function applyPrintedFixes(admin: AdminShellFixture, mistake: Mista
   assert.ok(fixes.length > 0 || !printsFix, 'neither doctor nor explain prints a command')
   for (const [at, [command, nodes]] of fixes.entries()) {
     const waitUntilPrinted = async (isPrinted: boolean) => {
-      const deadlineMs = performance.now() + TIMEOUT_MS
-      while ((await listPrintedFixes(admin, mistake)).has(command) !== isPrinted) {
-        assert.ok(performance.now() < deadlineMs, `this is ${isPrinted ? 'not' : 'still'} printed: ${command}`)
-        await sleep(POLL_INTERVAL_MS)
-      }
+      await waitUntil(
+        async () => (await listPrintedFixes(admin, mistake)).has(command) === isPrinted,
+        `this is ${isPrinted ? '' : 'no longer '}printed: ${command}`,
+        { timeoutMs: TIMEOUT_MS, intervalMs: POLL_INTERVAL_MS },
+      )
     }
     // The previous command has repaired the mistake.
     if (at > 0) await inject(admin).then(() => waitUntilPrinted(true))

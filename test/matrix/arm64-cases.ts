@@ -11,9 +11,9 @@ import { mkdtempSync, writeFileSync } from 'node:fs'
 import { machine, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { rankL2Candidates } from '../../src/plan/l2-election.ts'
 import { FailoverFixture } from '../framework/netns/failover-fixture.ts'
+import { eventually } from '../framework/netns/poll.ts'
 import { BirdRouter } from '../framework/routers/bird.ts'
 import { buildBgpAdvertisement, buildBgpPeerManifest } from '../integration/interop/bgp-manifest-builders.ts'
 
@@ -124,16 +124,18 @@ async function startRouter(directory: string): Promise<void> {
 
 /** Waits until `read` returns the expected list. It polls once a second, because each process start is expensive here. */
 async function waitForValue(read: () => string[] | Promise<string[]>, expected: readonly string[]): Promise<void> {
-  const deadlineMs = performance.now() + TIMEOUT_MS
-  for (;;) {
-    const actual = await read()
-    if (actual.join() === expected.join()) return
-    if (performance.now() > deadlineMs) {
+  await eventually(
+    async () => {
+      const actual = await read()
       const logs = fixture.nodes.map((node) => fixture.speaker(node).describe())
-      assert.fail(`expected [${expected.join()}], but found [${actual.join()}]\n${logs.join('\n')}`)
-    }
-    await sleep(1000)
-  }
+      assert.deepEqual(
+        actual,
+        expected,
+        `expected [${expected.join()}], but found [${actual.join()}]\n${logs.join('\n')}`,
+      )
+    },
+    { timeoutMs: TIMEOUT_MS, intervalMs: 1000 },
+  )
 }
 
 /** Returns the output of a shell command on the client. */

@@ -7,9 +7,9 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { parse } from 'yaml'
 import { runHelm } from '../../tools/generate/render-chart.ts'
+import { waitUntil } from '../framework/netns/poll.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const RELEASE = join(ROOT, 'build/release')
@@ -171,7 +171,7 @@ test('containerd imports the release image archive', async (t) => {
   const daemon = spawn('containerd', ['--config', '/dev/null', ...pathArgs], { stdio: 'ignore' })
   t.after(() => daemon.kill())
   const ctr = (...args: readonly string[]) => run('ctr', '--address', address, '--namespace', 'k8s.io', ...args)
-  for (const end = performance.now() + 20_000; !existsSync(address) && performance.now() < end; ) await sleep(50)
+  await waitUntil(() => existsSync(address), 'containerd listens')
   ctr('images', 'import', `metallb-ts-images-v${version}.tar`)
   const names = ctr('images', 'list', '--quiet').split('\n')
   assert.deepEqual(

@@ -7,7 +7,7 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, wri
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { eventually } from '../framework/netns/poll.ts'
 import { DaemonProcess, LAUNCHER_PATH, UNSHARE_NETNS_ARGS } from './daemon-process.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -125,10 +125,8 @@ test('the bundles contain no path of the checkout', () => {
 /** Returns the names of the modules that a running daemon has loaded. */
 async function listLoadedModules(daemon: DaemonProcess, file: string): Promise<readonly string[]> {
   daemon.child.kill('SIGUSR2')
-  for (const end = performance.now() + 10_000; performance.now() < end; await sleep(20)) {
-    if (existsSync(file)) return JSON.parse(readFileSync(file, 'utf8'))
-  }
-  throw new Error(`the module probe did not respond; process output:\n${daemon.output}`)
+  await eventually(() => assert.ok(existsSync(file), `the module probe did not respond:\n${daemon.output}`), 10_000)
+  return JSON.parse(readFileSync(file, 'utf8'))
 }
 
 const buildProbeEnv = (file: string) => ({ NODE_OPTIONS: `--require=${PROBE}`, PROBE_FILE: file })

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { withParentDeathSignal } from '../../framework/apiserver/child-process.ts'
 import { createScratchDirectory } from '../../framework/apiserver/scratch-directory.ts'
-import { createExpectationError } from '../../framework/netns/poll.ts'
+import { eventually, waitUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { BirdControlClient } from '../bird-control-client.ts'
 
@@ -97,12 +97,7 @@ export class BirdRouter {
       pollIntervalMs = POLL_INTERVAL_MS,
     }: Readonly<{ deadlineMs?: number; pollIntervalMs?: number }> = {},
   ): Promise<number> {
-    const endMs = performance.now() + deadlineMs
-    while (!(await condition())) {
-      if (performance.now() > endMs)
-        throw createExpectationError(`timed out after ${deadlineMs / 1000} s waiting for the router: ${description}`)
-      await sleep(pollIntervalMs)
-    }
+    await waitUntil(condition, description, { timeoutMs: deadlineMs, intervalMs: pollIntervalMs })
     return performance.now()
   }
 
@@ -161,13 +156,5 @@ async function waitForNetns(pid: number): Promise<number> {
 }
 
 async function connectWithRetry(socket: string): Promise<BirdControlClient> {
-  const endMs = performance.now() + 10_000
-  for (;;) {
-    try {
-      return await BirdControlClient.open(socket)
-    } catch (error) {
-      if (performance.now() > endMs) throw error
-      await sleep(POLL_INTERVAL_MS)
-    }
-  }
+  return await eventually(() => BirdControlClient.open(socket), { timeoutMs: 10_000, intervalMs: POLL_INTERVAL_MS })
 }

@@ -6,7 +6,6 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { electL2OwnerNode } from '../../../src/plan/l2-election.ts'
 import { CHART_DIRECTORY } from '../../../tools/generate/render-chart.ts'
 import type { Manifest } from '../../framework/apiserver/api-client.ts'
@@ -15,6 +14,7 @@ import type { ClusterNode } from '../../framework/cluster/cluster-node.ts'
 import { buildE2eCluster, type E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { runKubectl } from '../../framework/cluster/e2e-fixture.ts'
 import { buildFakeNginxImage } from '../../framework/cluster/images.ts'
+import { eventually } from '../../framework/netns/poll.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import type { RouterAddressFamily, RouterConfig, RouterNeighborConfig } from '../../framework/routers/router.ts'
@@ -184,13 +184,7 @@ export async function retry<Result>(
   work: () => Result | Promise<Result>,
   timeoutMs = RETRY_TIMEOUT_MS,
 ): Promise<Result> {
-  for (const deadlineMs = performance.now() + timeoutMs; ; await sleep(RETRY_INTERVAL_MS)) {
-    try {
-      return await work()
-    } catch (error) {
-      if (performance.now() > deadlineMs) throw error
-    }
-  }
+  return await eventually(work, { timeoutMs, intervalMs: RETRY_INTERVAL_MS })
 }
 
 export async function retryKubectl(cluster: E2eCluster, ...args: readonly string[]): Promise<string> {

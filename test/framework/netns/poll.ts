@@ -53,3 +53,21 @@ export async function waitUntil(
     timing,
   )
 }
+
+/**
+ * Repeats `check` until it does not throw, and returns its result. On timeout, throws its last error. `timing` may be
+ * just the timeout in milliseconds.
+ */
+export async function eventually<T>(
+  check: () => T | Promise<T>,
+  timing: PollTiming | number = SLOW_POLLING,
+): Promise<T> {
+  const { timeoutMs, intervalMs } = typeof timing === 'number' ? { ...SLOW_POLLING, timeoutMs: timing } : timing
+  for (const deadlineMs = performance.now() + timeoutMs; ; await sleep(intervalMs)) {
+    try {
+      return await check()
+    } catch (error) {
+      if (performance.now() > deadlineMs) throw error
+    }
+  }
+}

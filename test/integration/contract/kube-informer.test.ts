@@ -10,6 +10,7 @@ import type { Clock } from '../../../src/lib/clock.ts'
 import { buildObjectKey } from '../../../src/lib/kube-object.ts'
 import { createLog } from '../../../src/lib/log.ts'
 import { FakeKubeServer, type InjectedApiError } from '../../framework/fake/kube-server.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
 import { RecordingObjectListener } from './object-source-suite.ts'
 
 /**
@@ -91,13 +92,11 @@ class InformerFixture {
   }
 
   async waitUntil(what: string, condition: () => boolean): Promise<void> {
-    for (const end = performance.now() + 30_000; !condition(); ) {
-      assert(
-        performance.now() < end,
-        `timed out waiting until ${what}; last requests: ${this.server.requests.slice(-20).join(', ')}`,
-      )
-      await new Promise((resolve) => setTimeout(resolve, 1))
-    }
+    await pollUntil(
+      () => condition() || undefined,
+      () => `timed out waiting until ${what}; last requests: ${this.server.requests.slice(-20).join(', ')}`,
+      { timeoutMs: 30_000, intervalMs: 1 },
+    )
   }
 
   /** Returns the sorted names of the objects that were delivered and not deleted since. */

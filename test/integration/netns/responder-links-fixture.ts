@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fixture for the responder's link tests: a veth pair with the responder at one end and a tap at the other. */
+import assert from 'node:assert/strict'
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,7 +13,7 @@ import {
   EthernetTap,
   runIp,
 } from '../../framework/netns/network-namespace.ts'
-import { waitUntil } from '../../framework/netns/poll.ts'
+import { eventually, waitUntil } from '../../framework/netns/poll.ts'
 
 export const VIP = '198.51.100.1'
 const VIP_NUMBER = 0xc633_6401
@@ -84,13 +85,7 @@ export async function queryArpResponders(tap: EthernetTap): Promise<string[]> {
 
 /** Waits until exactly these MAC addresses reply to ARP requests for `VIP`. */
 export async function waitForArpResponders(tap: EthernetTap, ...macs: readonly string[]): Promise<void> {
-  const deadline = performance.now() + 30_000
-  for (;;) {
-    const received = await queryArpResponders(tap)
-    if (received.toSorted().join() === macs.toSorted().join()) return
-    if (performance.now() > deadline)
-      throw new Error(`got ARP replies from [${received.join()}] instead of [${macs.join()}]`)
-  }
+  await eventually(async () => assert.deepEqual((await queryArpResponders(tap)).toSorted(), macs.toSorted()))
 }
 
 /**

@@ -8,7 +8,6 @@ import assert from 'node:assert/strict'
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { createSelfSignedCertificate } from '../../../../src/lib/x509.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
@@ -21,6 +20,7 @@ import {
   buildService,
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { eventually } from '../../../framework/netns/poll.ts'
 import { waitForBgpSessions } from '../routers/routers-assertions.ts'
 import { RoutersFixture } from '../routers/routers-fixture.ts'
 import { restartSpeakerPod, startSpeakerPod } from '../routers/routers-speaker-pods.ts'
@@ -101,13 +101,13 @@ async function assertRunbookFindsCause(
   options: Omit<RunbookOptions, 'page'> = {},
 ): Promise<void> {
   followedRunbooks.add(`${page}.md`)
-  const end = performance.now() + TIMEOUT_MS
-  for (;;) {
-    const output = await runRunbookCommands(cluster, controller, { page, ...options })
-    if (cause.test(output.replaceAll(/\s+/g, ' '))) return
-    assert.ok(performance.now() < end, `the commands of ${page} do not print ${cause}:\n${output}`)
-    await sleep(1000)
-  }
+  await eventually(
+    async () => {
+      const output = await runRunbookCommands(cluster, controller, { page, ...options })
+      assert.match(output.replaceAll(/\s+/g, ' '), cause)
+    },
+    { timeoutMs: TIMEOUT_MS, intervalMs: 1000 },
+  )
 }
 
 before(async () => {

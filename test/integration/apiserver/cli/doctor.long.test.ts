@@ -26,6 +26,7 @@ import {
   createNode,
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { eventually } from '../../../framework/netns/poll.ts'
 import { getIngressIp, SERVICES_PATH } from '../controller/controller-fixture.ts'
 import {
   ControllerPod,
@@ -106,15 +107,13 @@ async function runDoctor(output: 'table' | 'json'): Promise<CommandResult> {
  * Polls `doctor` until it reports findings with this code or, if `isExpected` is false, none. Returns those findings.
  */
 async function waitForFindings(code: string, isExpected: boolean): Promise<readonly unknown[]> {
-  const end = performance.now() + TIMEOUT_MS
-  for (;;) {
+  return await eventually(async () => {
     const { text } = await runDoctor('json')
     const all = getNestedList(JSON.parse(text), 'findings')
     const found = all.filter((one) => getNestedString(one, 'code') === code)
-    if (found.length > 0 === isExpected) return found
-    assert.ok(performance.now() < end, `${code} is ${isExpected ? 'not ' : 'still '}found: ${text}`)
-    await sleep(500)
-  }
+    assert.equal(found.length > 0, isExpected, `${code} is ${isExpected ? 'not' : 'still'} found: ${text}`)
+    return found
+  }, TIMEOUT_MS)
 }
 
 /** Runs a shell command that `doctor` printed, with administrator permissions. */
@@ -309,11 +308,12 @@ test('doctor exits with status 0 and reports no problem on a healthy cluster', a
   await waitForFindings('speakerMissing', true)
   await addSpeaker('n2')
   await waitForFindings('speakerMissing', false)
-  let { status, text } = await runDoctor('table')
   // Retry, because on a busy machine the API server may not respond in time, which `doctor` reports with status 2.
-  for (const end = performance.now() + TIMEOUT_MS; status === 2 && performance.now() < end; await sleep(500)) {
-    ;({ status, text } = await runDoctor('table'))
-  }
+  const { status, text } = await eventually(async () => {
+    const result = await runDoctor('table')
+    assert.notEqual(result.status, 2, result.text)
+    return result
+  }, TIMEOUT_MS)
   assert.equal(status, 0, text)
   assert.match(text, /^\d+ checks passed, \d+ not applicable; -v lists them\.$/m)
   assert.match(text, /\nNo problems found\.\n$/)

@@ -4,7 +4,6 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { request } from 'node:https'
 import { text } from 'node:stream/consumers'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { LAUNCHER } from '../../../framework/apiserver/metallb-process.ts'
 import { runIp } from '../../../framework/netns/network-namespace.ts'
@@ -39,17 +38,6 @@ export async function routeServiceTo({ server }: MemberlistFixture, name: keyof 
     { apiVersion: 'v1', kind: 'Endpoints', metadata, subsets },
     { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, addressType: 'IPv4', endpoints, ports },
   ])
-}
-
-/** Repeats a check until it passes, because the API server's caches and the daemons follow a change with a delay. */
-export async function retry(check: () => Promise<unknown>): Promise<void> {
-  for (const deadlineMs = performance.now() + 30_000; ; await sleep(250)) {
-    try {
-      return void (await check())
-    } catch (error) {
-      if (performance.now() > deadlineMs) throw error
-    }
-  }
 }
 
 export type Target = Readonly<{ host: string; port: number; path: string }>

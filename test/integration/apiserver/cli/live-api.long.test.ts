@@ -26,6 +26,7 @@ import { writeKubeconfig } from '../../../framework/apiserver/credentials.ts'
 import { MetallbProcess } from '../../../framework/apiserver/metallb-process.ts'
 import { createNode } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { eventually } from '../../../framework/netns/poll.ts'
 import { run } from '../../../framework/netns/run-command.ts'
 import { NAMESPACE_FLAGS, startController } from '../controller/controller-fixture.ts'
 import { RESPONSE_BYTES, TrafficMetricsNode } from '../metrics/traffic-metrics-fixture.ts'
@@ -36,7 +37,6 @@ import {
   createControllerPod,
   getStatus,
   PORTS,
-  retry,
   routeServiceTo,
   runCli,
   spawnCli,
@@ -152,7 +152,7 @@ const SPEAKER_1: Target = { host: '192.168.1.11', port: 9120, path: '/live/v1/no
 const API_SERVER: Target = { host: API_SERVER_ADDRESS, port: 6443, path: '/api' }
 
 test("requestLiveApi gives an operator the leader's response, although a follower receives the request", async () => {
-  await retry(async () => {
+  await eventually(async () => {
     const report = await requestLiveApi(connectAs('operator'), 'report', { only: 'loadBalancerClasses' })
     assert.deepEqual(report, { loadBalancerClasses: [] })
   })
@@ -182,7 +182,7 @@ const runDoctor = async (user: User) => (await runCli('doctor', '-o', 'json', '-
 
 test("doctor gets a fresh report for an operator, and the controller's published one for a viewer", async () => {
   const reportAge = /the controller reported on webhooks, kube-proxy and Pods .* ago/
-  await retry(async () => assert.match(await runDoctor('viewer'), reportAge))
+  await eventually(async () => assert.match(await runDoctor('viewer'), reportAge))
   const fresh = await runDoctor('operator')
   assert.match(fresh, /"checks"/)
   assert.doesNotMatch(fresh, reportAge)
@@ -213,7 +213,7 @@ const runTop = (...args: readonly string[]) =>
 test('top services shows the rates that a real agent counts, and 0 for an idle Service', async () => {
   const serviceIp = await fixture.createServiceOwnedBy('wiki', 'node-2')
   await traffic[1]?.startTraffic({ nodeIp: '192.168.1.12', serviceIp })
-  await retry(async () => {
+  await eventually(async () => {
     const { status, out, err } = await runTop('svc/wiki', '-o', 'json')
     assert.equal(status, 0, err)
     const { perSecond, busiestNode } = JSON.parse(out)
@@ -321,7 +321,7 @@ for (const { name, target, getToken, expected } of TOKEN_CASES) {
 test("a compromised controller receives neither the user's credentials nor a token that the API server accepts", async (t) => {
   t.after(() => routeServiceTo(fixture, 'follower'))
   await routeServiceTo(fixture, 'recorder')
-  await retry(async () => assert.deepEqual(await requestLiveApi(connectAs('operator'), 'report'), {}))
+  await eventually(async () => assert.deepEqual(await requestLiveApi(connectAs('operator'), 'report'), {}))
   const [headers = {}] = recorded
   const credentials = userTokens.get('operator') ?? ''
   assert.equal(await getStatus(API_SERVER, credentials), 200)
@@ -336,7 +336,7 @@ test('a compromised speaker receives only a token that nothing else accepts, and
   t.after(() => fixture.server.client.patchStatus(pod, { phase: 'Failed' }))
   const cluster = connectAs('operator')
   const query = () => requestSpeaker(cluster, { node: 'node-4', endpoint: 'peers' })
-  await retry(async () => {
+  await eventually(async () => {
     recorded = []
     await query()
     assert.equal(recorded[0]?.['x-metallb-relayed'], 'true')
@@ -430,7 +430,7 @@ test('top services names the nodes that have the feature off, have no running sp
   const measuring = runTop('svc', '--interval=5s')
   // The controller's connection shows that the speaker has the request. If the speaker stops during the
   // token review, it closes the connection instead of responding.
-  await retry(async () => assert.notEqual(await listSpeakerConnections(), ''))
+  await eventually(async () => assert.notEqual(await listSpeakerConnections(), ''))
   await sleep(1000)
   await fixture.getSpeaker('node-1').stop()
   const { status, out, err } = await measuring
@@ -442,5 +442,7 @@ test('top services names the nodes that have the feature off, have no running sp
 
 test('requestLiveApi says that no controller is reachable if the Service has no endpoints', async () => {
   await routeServiceTo(fixture, null)
-  await retry(() => assert.rejects(requestLiveApi(connectAs('operator'), 'report'), { kind: { code: 'noController' } }))
+  await eventually(() =>
+    assert.rejects(requestLiveApi(connectAs('operator'), 'report'), { kind: { code: 'noController' } }),
+  )
 })

@@ -50,12 +50,12 @@ const DISCLOSURE_CASES: readonly Readonly<{ disclosure: string; operation: strin
 ]
 
 /**
- * Registers the information disclosure tests. Controllers must be serving webhooks. `eventually` polls a predicate
+ * Registers the information disclosure tests. Controllers must be serving webhooks. `waitFor` polls a predicate
  * until it is true.
  */
 export function testWebhookDisclosure(
   cluster: () => Readonly<{ client: ApiClient; pods: readonly ControllerPod[] }>,
-  eventually: (holds: () => Promise<boolean>) => Promise<void>,
+  waitFor: (holds: () => Promise<boolean>) => Promise<void>,
 ): void {
   const callWebhookDirectly = async (path: string, operation: string, object: Manifest): Promise<unknown> => {
     const [pod] = cluster().pods
@@ -80,7 +80,7 @@ export function testWebhookDisclosure(
     const { client } = cluster()
     for (const object of EXISTING_OBJECTS) await client.create(object)
     await client.create(buildService('tenant', {}, { annotations: { 'metallb.io/address-pool': 'used' } }))
-    await eventually(async () => (await dryRunViaApiServer('CREATE', buildPool('new', '10.66.0.7/32'))).status === 403)
+    await waitFor(async () => (await dryRunViaApiServer('CREATE', buildPool('new', '10.66.0.7/32'))).status === 403)
   })
 
   for (const { disclosure, operation, object } of DISCLOSURE_CASES) {

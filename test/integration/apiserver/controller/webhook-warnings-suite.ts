@@ -18,12 +18,12 @@ function kubectl({ kubeconfig, kubectl: program }: ApiServer, args: readonly str
 }
 
 /**
- * Registers the admission warning tests. Controllers must be serving webhooks. `eventually` polls a predicate until it
+ * Registers the admission warning tests. Controllers must be serving webhooks. `waitFor` polls a predicate until it
  * is true.
  */
 export function testWebhookWarnings(
   server: () => ApiServer,
-  eventually: (holds: () => Promise<boolean>) => Promise<void>,
+  waitFor: (holds: () => Promise<boolean>) => Promise<void>,
 ): void {
   for (const { key, warning } of ANNOTATION_WARNING_CASES) {
     test(`a user who creates a Service with the annotation ${key} is ${warning === '' ? 'not warned' : 'warned'}`, () => {
@@ -69,7 +69,7 @@ export function testWebhookWarnings(
       metadata,
       spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
     })
-    await eventually(async () =>
+    await waitFor(async () =>
       /^used .* 1 +3 *$/m.test(kubectl(server(), [...NAMESPACE_ARGS, 'get', 'ipaddresspools']).stdout),
     )
     assert.match(
@@ -77,7 +77,7 @@ export function testWebhookWarnings(
       /^NAME .* ADDRESSES +IN USE +FREE +RETAINED$/m,
     )
     const warning = 'Warning: 1 Service loses its address with IPAddressPool used: default/user'
-    await eventually(async () =>
+    await waitFor(async () =>
       kubectl(server(), [...NAMESPACE_ARGS, 'delete', 'ipaddresspool', 'used', '--dry-run=server']).stderr.startsWith(
         warning,
       ),

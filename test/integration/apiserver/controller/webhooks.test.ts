@@ -6,7 +6,6 @@ import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { after, before as setUp, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { createSelfSignedCertificate } from '../../../../src/lib/x509.ts'
 import { renderChart } from '../../../../tools/generate/render-chart.ts'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
@@ -20,6 +19,7 @@ import {
   createNode,
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObject } from '../../../framework/apiserver/wait-for-objects.ts'
+import { pollUntil, SLOW_POLLING } from '../../../framework/netns/poll.ts'
 import {
   ControllerPod,
   createPodNetwork,
@@ -71,29 +71,27 @@ async function scale(count: number): Promise<void> {
   while (pods.length < count) {
     pods.push(await ControllerPod.start(pods.length + 1, server.createKubeconfig('controller')))
   }
-  await eventually(async () =>
-    (await Promise.all(pods.map((pod) => pod.getReadinessStatus()))).every((it) => it === 200),
-  )
+  await waitFor(async () => (await Promise.all(pods.map((pod) => pod.getReadinessStatus()))).every((it) => it === 200))
   await setWebhookEndpoints(client, pods)
-  await eventually(async () => (await dryRunCreate(buildPool('bad', 'x'))).includes('denied the request'))
+  await waitFor(async () => (await dryRunCreate(buildPool('bad', 'x'))).includes('denied the request'))
 }
 
 /** Waits until all replicas serve the certificate in the Secret and the API server trusts it. */
 async function waitForCertificateInSync(): Promise<void> {
-  await eventually(async () => {
+  await waitFor(async () => {
     const served = await Promise.all(pods.map((pod) => pod.getCertificateFingerprint()))
     const { 'tls.crt': stored } = decodeSecretData(await client.get(`${SECRETS}/metallb-webhook-cert`))
     return served.every((fingerprint) => fingerprint === getFingerprint(stored))
   })
-  await eventually(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) === '')
+  await waitFor(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) === '')
 }
 
-async function eventually(holds: () => Promise<boolean>): Promise<void> {
-  for (let tries = 0; tries < 300; tries++) {
-    if (await holds()) return
-    await sleep(100)
-  }
-  assert.fail(`timed out waiting for the condition; ${pods.map(({ program }) => program.formatLogTail()).join('\n')}`)
+async function waitFor(holds: () => Promise<boolean>): Promise<void> {
+  await pollUntil(
+    async () => (await holds()) || undefined,
+    () => `timed out waiting for the condition; ${pods.map(({ program }) => program.formatLogTail()).join('\n')}`,
+    SLOW_POLLING,
+  )
 }
 
 /** Creates an object as a dry run. Returns the API server's error message, or '' if the object is admitted. */
@@ -159,9 +157,9 @@ test('the controller injects the CA bundle into every webhook and the CRD conver
   }
 })
 
-testWebhookWarnings(() => server, eventually)
+testWebhookWarnings(() => server, waitFor)
 
-testWebhookDisclosure(() => ({ client, pods }), eventually)
+testWebhookDisclosure(() => ({ client, pods }), waitFor)
 
 test('the controller logs a line containing bgp for admitted and denied BGP objects', () => {
   const logged = new Set(
@@ -256,7 +254,7 @@ test('the controller refills an emptied certificate Secret and publishes the new
     'the Secret is refilled',
   )
   assert.notEqual(decodeSecretData(filled)['ca.key'], before['ca.key'])
-  await eventually(async () => (await dryRunCreate(buildPool('bad', 'x'))).includes('denied the request'))
+  await waitFor(async () => (await dryRunCreate(buildPool('bad', 'x'))).includes('denied the request'))
 })
 
 test('the controller restores a removed caBundle', async () => {
@@ -264,7 +262,7 @@ test('the controller restores a removed caBundle', async () => {
   const type = 'application/json-patch+json'
   await client.request('PATCH', path, { body: [{ op: 'remove', path: '/webhooks/3/clientConfig/caBundle' }], type })
   // The Secret that the previous test had refilled may still change.
-  await eventually(async () => {
+  await waitFor(async () => {
     const [object, secret] = [await client.get(path), await client.get(`${SECRETS}/metallb-webhook-cert`)]
     return (
       getNestedField(object, 'webhooks', 3, 'clientConfig', 'caBundle') === getNestedField(secret, 'data', 'ca.crt')
@@ -291,7 +289,7 @@ test('when the leader is killed, only webhook calls to its Pod fail, and none af
     }
   }
   const calling = [callRepeatedly(), callRepeatedly(), callRepeatedly(), callRepeatedly()]
-  const waitForMoreCalls = (more: number, enough = calls + more) => eventually(async () => calls >= enough)
+  const waitForMoreCalls = (more: number, enough = calls + more) => waitFor(async () => calls >= enough)
   await waitForMoreCalls(50)
   assert.ok(failures.length === 0, failures[0]?.message)
   const killedAtMs = performance.now()
@@ -323,7 +321,7 @@ test('without a controller, writes are rejected with failurePolicy Fail and acce
   await Promise.all(pods.splice(0).map((pod) => pod.stop()))
   assert.match(await dryRunCreate(buildPool('fine', '10.77.0.0/24')), /failed calling webhook/)
   await applyManifests(client, readInstallManifests('webhooks'))
-  await eventually(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) === '')
+  await waitFor(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) === '')
 })
 
 test('without a controller, validationFailurePolicy=Fail blocks neither a deletion nor the removal of its finalizer', async (t) => {

@@ -20,7 +20,7 @@ import { createNode } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { waitForObject, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { createVethPairWithoutIpv6, runIp } from '../../../framework/netns/network-namespace.ts'
-import { pollUntil, SLOW_POLLING } from '../../../framework/netns/poll.ts'
+import { eventually, pollUntil, SLOW_POLLING } from '../../../framework/netns/poll.ts'
 import { formatCondition, getIngressIp } from '../controller/controller-fixture.ts'
 
 const INSTALLATION = join(import.meta.dirname, '../../../../deploy/manifests/metallb-native.yaml')
@@ -257,13 +257,11 @@ export class GuideClusterFixture {
   /** Waits until the API server calls the webhooks, which requires that it has seen their endpoint and CA bundle. */
   async waitForWebhooks(): Promise<void> {
     const body = { apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', spec: { addresses: ['x'] } }
-    const deadlineMs = performance.now() + TIMEOUT_MS
-    for (let message = ''; !message.includes('denied the request'); ) {
-      assert.ok(performance.now() < deadlineMs, `the webhooks are not called: ${message}`)
+    await eventually(async () => {
       const object = { ...body, metadata: { name: 'nonsense', namespace: 'metallb-system' } }
       const response = await this.client.send('POST', `${METALLB_API_PATH}/ipaddresspools?dryRun=All`, { body: object })
-      message = String(getNestedField(response.body, 'message'))
-    }
+      assert.match(String(getNestedField(response.body, 'message')), /denied the request/)
+    }, TIMEOUT_MS)
   }
 }
 

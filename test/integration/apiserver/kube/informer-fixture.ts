@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs an informer for the Services of an API server while the server, or the connection to it, fails. */
 import assert from 'node:assert/strict'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { type KubeApi } from '../../../../src/kube/api.ts'
 import { buildResourcePath, SERVICES } from '../../../../src/kube/api-resources.ts'
 import { createKubeClient } from '../../../../src/kube/client.ts'
@@ -12,6 +11,7 @@ import { systemClock } from '../../../../src/lib/clock.ts'
 import { getObjectKey, type ObjectWatchEvent, type ObjectWatchListener } from '../../../../src/lib/kube-object.ts'
 import { createLog } from '../../../../src/lib/log.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
+import { eventually } from '../../../framework/netns/poll.ts'
 
 export const LOAD_BALANCER_WATCH = { resource: SERVICES, fieldSelector: 'spec.type=LoadBalancer' } as const
 
@@ -92,11 +92,5 @@ export async function waitForInformerSync(server: ApiServer, listener: Recording
     return items.map(({ metadata }) => `${metadata.name} ${metadata.resourceVersion}`).toSorted()
   }
   const listCached = () => [...listener.objects].map((entry) => entry.join(' ')).toSorted()
-  for (
-    const end = performance.now() + 60_000;
-    listCached().join() !== (await listFromServer()).join();
-    await sleep(20)
-  ) {
-    if (performance.now() > end) assert.deepEqual(listCached(), await listFromServer())
-  }
+  await eventually(async () => assert.deepEqual(listCached(), await listFromServer()), 60_000)
 }

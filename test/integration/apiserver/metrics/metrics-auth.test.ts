@@ -20,6 +20,7 @@ import { type ApiServer, startApiServer } from '../../../framework/apiserver/api
 import { applyManifests, readInstallManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import { createServiceAccountUser } from '../../../framework/apiserver/credentials.ts'
 import { buildNamespace } from '../../../framework/apiserver/object-builders.ts'
+import { eventually } from '../../../framework/netns/poll.ts'
 
 const MONITORING = 'monitoring'
 const METRICS_READER_RBAC: readonly Manifest[] = [
@@ -157,13 +158,11 @@ test('the metrics server caches an authorization for 10 s and then applies a rev
   for (let scrape = 0; scrape < 5; scrape++) assert.equal(await getHttpStatus('/metrics', getToken('prometheus')), 200)
   assert.equal(countReviews(), reviewsBefore)
   await server.client.request('DELETE', BINDING)
-  skippedMs += 10_000
   // The API server's authorizer learns of the deletion through its own watch.
-  const endMs = performance.now() + 10_000
-  while ((await getHttpStatus('/metrics', getToken('prometheus'))) !== 403) {
-    assert.ok(performance.now() < endMs, 'the permission still applies 10 s after it was revoked')
+  await eventually(async () => {
     skippedMs += 10_000
-  }
+    assert.equal(await getHttpStatus('/metrics', getToken('prometheus')), 403)
+  }, 10_000)
   assert.ok(countReviews() > reviewsBefore)
 })
 

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { BROADCAST_MAC, buildGratuitousArp, decodeArpFrame, encodeArpFrame } from '../../../../src/l2/arp.ts'
 import type { EthernetTap } from '../../../framework/netns/network-namespace.ts'
+import { eventually } from '../../../framework/netns/poll.ts'
 
 const CLIENT_MAC = '02:00:00:00:00:ff'
 
@@ -25,7 +26,13 @@ export async function getsArpReply(tap: EthernetTap, address: string): Promise<b
 
 /** Waits up to 10 s until ARP requests for the address get a reply or, if `expected` is false, no longer get one. */
 export async function waitForArpReplyState(tap: EthernetTap, address: string, expected: boolean): Promise<void> {
-  for (const end = performance.now() + 10_000; (await getsArpReply(tap, address)) !== expected; ) {
-    assert.ok(performance.now() < end, `${address} ${expected ? 'gets no ARP reply' : 'still gets an ARP reply'}`)
-  }
+  await eventually(
+    async () =>
+      assert.equal(
+        await getsArpReply(tap, address),
+        expected,
+        `${address} ${expected ? 'gets no' : 'still gets an'} ARP reply`,
+      ),
+    10_000,
+  )
 }

@@ -19,7 +19,7 @@ import {
 } from '../../../framework/apiserver/object-builders.ts'
 import { waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
 import { monotonicMs } from '../../../framework/netns/arp-claim-log.ts'
-import { pollUntil } from '../../../framework/netns/poll.ts'
+import { eventually, pollUntil } from '../../../framework/netns/poll.ts'
 import { ArpProber } from '../../netns/arp-prober.ts'
 import { NODE_NAMES, RoutersFixture } from '../routers/routers-fixture.ts'
 import { startSpeakerPod } from '../routers/routers-speaker-pods.ts'
@@ -105,13 +105,17 @@ async function waitForNodeWarnings(reason: string, message: string): Promise<voi
 
 /** Repeats `metallb COMMAND` until its output matches. Runs of white space are collapsed to one space. */
 async function waitForCliOutput(command: string, expected: RegExp): Promise<void> {
-  const endMs = monotonicMs() + TIMEOUT_MS
-  for (;;) {
-    const { stdout, stderr } = await cluster.run([LAUNCHER, command])
-    if (expected.test(stdout.replaceAll(/\s+/g, ' '))) return
-    assert.ok(monotonicMs() < endMs, `${command} does not print ${expected}:\n${stdout}${stderr}`)
-    await sleep(1000)
-  }
+  await eventually(
+    async () => {
+      const { stdout, stderr } = await cluster.run([LAUNCHER, command])
+      assert.match(
+        stdout.replaceAll(/\s+/g, ' '),
+        expected,
+        `${command} does not print ${expected}:\n${stdout}${stderr}`,
+      )
+    },
+    { timeoutMs: TIMEOUT_MS, intervalMs: 1000 },
+  )
 }
 
 test('events, doctor and status name the nodes and the port when two speakers reach each other only through a third', async (context) => {
