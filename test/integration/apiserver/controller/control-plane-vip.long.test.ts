@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Runs a controller with the chart's RBAC against a real API server, in a cluster whose pool contains the VIP of the API
- * server. A local HTTP server provides the statuses of the control-plane speakers. The tests run in order.
+ * server. A local HTTP server provides the statuses of the control-plane speakers. Each test has its own cluster.
  */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { after, before, test } from 'node:test'
-import { getNestedField, getNestedList } from '../../../../src/lib/unstructured.ts'
+import { after, afterEach, before, beforeEach, test } from 'node:test'
+import { CONTROLLER_REPORT_KEY } from '../../../../src/cluster-state/controller-report.ts'
+import { getNestedField, getNestedList, getNestedString } from '../../../../src/lib/unstructured.ts'
 import { renderChart } from '../../../../tools/generate/render-chart.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { applyCrds, applyManifests, readManifests } from '../../../framework/apiserver/apply-manifests.ts'
@@ -23,7 +24,7 @@ import {
   buildControlPlaneStatus,
   VIP,
 } from '../../../framework/builders/control-plane-objects.ts'
-import { pollUntil } from '../../../framework/netns/poll.ts'
+import { eventually } from '../../../framework/netns/poll.ts'
 import { CliFixture } from '../cli/cli-fixture.ts'
 import {
   buildRbacManifests,
@@ -38,6 +39,7 @@ import {
 
 const REPORT = { path: '/api/v1/namespaces/metallb-system/configmaps', name: 'metallb-controller-report' }
 const REQUEST = { annotations: { 'metallb.io/loadBalancerIPs': VIP } }
+const READY = { hostIP: '127.0.0.1', conditions: [{ type: 'Ready', status: 'True' }] }
 const speaker = createServer((_request, response) => response.end(JSON.stringify(buildControlPlaneStatus('cp-1'))))
 let cli: CliFixture
 let pod: Manifest
@@ -45,9 +47,17 @@ let pod: Manifest
 const run = async (line: string) => (await cli.run('admin', line)).output.replaceAll(/\s+/g, ' ')
 const waitForService = (name: string, holds: (service?: Manifest) => boolean) =>
   waitForObject(cli.server.client, { path: SERVICES_PATH, name }, holds, `Service ${name} is reconciled`)
-const waitForReport = (text: string) =>
-  waitForObject(cli.server.client, REPORT, (one) => JSON.stringify(one ?? {}).includes(text), `the report has ${text}`)
-const isReported = (one?: Manifest) => JSON.stringify(one ?? {}).includes('watch pods cluster-wide')
+const waitForReport = (what: string, holds: (vip: unknown) => boolean) =>
+  waitForObject(cli.server.client, REPORT, (one) => one !== undefined && holds(readVipReport(one)), what)
+const readVipReport = (configMap: Manifest): unknown =>
+  JSON.parse(getNestedString(configMap, 'data', CONTROLLER_REPORT_KEY)).controlPlane?.[0]
+const hasSpeakerStatus = (vip: unknown) =>
+  getNestedList(vip, 'observations').some((one) => getNestedField(one, 'status', 'phase') === 'Active')
+const lacksPodAccess = (state?: Manifest) =>
+  getNestedList(state, 'status', 'accessProblems').some(
+    (one) => getNestedField(one, 'subject') === 'watch pods cluster-wide',
+  )
+const isUnusable = (reservation?: Manifest) => getNestedField(reservation, 'status', 'reason') === 'Unusable'
 const isDenied = (service?: Manifest) => formatCondition(service) === 'False ControlPlaneAddress'
 
 before(async () => {
@@ -56,6 +66,10 @@ before(async () => {
     `--address=${VIP}`,
     `--port=${String(getNestedField(speaker.address(), 'port'))}`,
   ])
+})
+after(() => speaker.close())
+
+beforeEach(async () => {
   cli = await CliFixture.start()
   const { client } = cli.server
   const labels = { 'node-role.kubernetes.io/control-plane': '' }
@@ -66,35 +80,43 @@ before(async () => {
     { apiVersion: 'v1', kind: 'Node', metadata: { name: 'cp-1', labels } },
     buildPool('lan', `${VIP}-192.0.2.9`),
     buildMetallbObject('L2Advertisement', 'lan', {}),
-    buildControlPlanePod('cp-1', [`--address=${VIP}`], 'default'),
-    buildService('early'),
   ])
+})
+afterEach(async () => await cli.stop())
+
+/** Starts a controller, and asserts that it gives the VIP to the Service `early`. */
+async function assignVipToService(): Promise<void> {
+  await cli.server.client.create(buildService('early'))
   cli.controller = await startLeader(cli.server.createKubeconfig('controller'))
-})
-after(async () => {
-  speaker.close()
-  await cli.stop()
-})
+  assert.equal(await waitForAddress(cli.server, 'early'), VIP)
+}
+
+async function createReadyPod(): Promise<void> {
+  await cli.server.client.create(pod)
+  await cli.server.client.patchStatus(pod, READY)
+}
 
 test("a tenant's Pod reserves nothing, and a cluster without a VIP shows none", async () => {
-  assert.equal(await waitForAddress(cli.server, 'early'), VIP)
-  await waitForReport('version')
+  await cli.server.client.create(buildControlPlanePod('cp-1', [`--address=${VIP}`], 'default'))
+  await assignVipToService()
+  await waitForReport('the report has no VIP', (vip) => vip === undefined)
   assert.doesNotMatch((await run('status')) + (await run('doctor')), /control.?plane|VIP/i)
 })
 
 test('a Service keeps the address of a VIP whose Pod is not ready, and status reports both', async () => {
+  await assignVipToService()
   await cli.server.client.create(pod)
-  await waitForReport('its Pod has not started')
+  await waitForReport('the report has the Pod', (vip) => getNestedList(vip, 'observations').length > 0)
   const output = await run('status')
   assert.match(output, /default\/early 192\.0\.2\.1 AddressInUse.* is the VIP of the API server/)
   assert.match(output, /192\.0\.2\.1 has no known owner.*controlPlaneStatusUnavailable/)
 })
 
-test('the Service gets another address when the Pod is ready, and status and doctor show the owner', async () => {
-  const status = { hostIP: '127.0.0.1', conditions: [{ type: 'Ready', status: 'True' }] }
-  await cli.server.client.patchStatus(pod, status)
+test('a Service loses the address of a VIP whose Pod is ready, and status and doctor show the owner', async () => {
+  await assignVipToService()
+  await createReadyPod()
   await waitForService('early', (service) => getIngressIp(service) === '192.0.2.2')
-  await waitForReport('Active')
+  await waitForReport("the report has the speaker's status", hasSpeakerStatus)
   assert.match(
     await run('status'),
     /CONTROL PLANE 192\.0\.2\.1 is owned by cp-1.* 192\.0\.2\.101 \(cp-1\) Ready, used by cp-1/,
@@ -106,7 +128,7 @@ test('the Service gets another address when the Pod is ready, and status and doc
 })
 
 test('a new leader denies the VIP to a request and a reservation, and doctor reports it in spec.externalIPs', async () => {
-  await cli.controller?.stop()
+  await createReadyPod()
   const reservation = {
     apiVersion: 'ipam.metallb.io/v1alpha1',
     kind: 'AddressReservation',
@@ -121,28 +143,27 @@ test('a new leader denies the VIP to a request and a reservation, and doctor rep
   cli.controller = await startLeader(cli.server.createKubeconfig('controller'))
   await waitForService('request', isDenied)
   const target = { path: '/apis/ipam.metallb.io/v1alpha1/namespaces/metallb-system/addressreservations', name: 'vip' }
-  await waitForObject(cli.server.client, target, (one) => JSON.stringify(one).includes('is the VIP'), 'it is rejected')
+  await waitForObject(cli.server.client, target, isUnusable, 'it is rejected')
+  await waitForReport("the report has the speaker's status", hasSpeakerStatus)
   assert.match(await run('explain service request'), /192\.0\.2\.1 is the VIP of the API server, which no Service/)
   assert.match(await run('doctor'), /default\/capture.*controlPlaneAddressClaimed/)
 })
 
 test('without access to kube-system, the controller allocates, reports the permission and honours its flag', async () => {
   const { client } = cli.server
-  await cli.controller?.stop()
   const role = buildRbacManifests('metallb-system').find(
     ({ kind, metadata }) => kind === 'ClusterRole' && metadata.name === 'metallb-system:controller',
   )
   assert.ok(role)
   const rules = getNestedList(role, 'rules').filter((rule) => !getNestedList(rule, 'resources').includes('pods'))
   await client.apply({ ...role, rules })
-  await client.request('DELETE', '/apis/ipam.metallb.io/v1alpha1/namespaces/metallb-system/addressreservations/vip')
-  await applyManifests(client, [buildService('late'), buildService('second-request', {}, REQUEST)])
+  await applyManifests(client, [buildService('late'), buildService('request', {}, REQUEST)])
   const flags = [...NAMESPACE_FLAGS, `--control-plane-address=${VIP}`, '--access-check-interval=1s']
   cli.controller = startController(cli.server.createKubeconfig('controller'), flags)
   assert.notEqual(await waitForAddress(cli.server, 'late'), VIP)
-  await waitForService('second-request', isDenied)
+  await waitForService('request', isDenied)
   const state = { path: '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates', name: 'controller' }
-  await waitForObject(client, state, isReported, 'the missing permission is reported')
+  await waitForObject(client, state, lacksPodAccess, 'the missing permission is reported')
 })
 
 const SPELLINGS = [
@@ -152,17 +173,16 @@ const SPELLINGS = [
 for (const { vip, entries } of SPELLINGS) {
   test(`the chart's admission policy rejects every spelling of ${vip} in spec.externalIPs, and keeps existing entries`, async () => {
     const { client } = cli.server
+    await client.apply(buildService('capture', { externalIPs: [vip.toLowerCase()] }))
     const template = ['--show-only', 'templates/control-plane-policy.yaml']
     await applyManifests(client, readManifests(renderChart(`controlPlane: {address: "${vip}"}`, ...template)))
     const create = (entry: string) =>
       client
         .create(buildService('tenant', { externalIPs: ['192.0.2.200', entry] }), 'dryRun=All')
         .then(() => 'accepted', String)
-    const isRejected = async () =>
-      (await create(vip.toLowerCase())).includes('is the VIP of the API server') || undefined
-    await pollUntil(isRejected, () => 'the policy does not apply')
+    await eventually(async () => assert.match(await create(vip.toLowerCase()), /is the VIP of the API server/))
     for (const entry of entries) assert.notEqual(await create(entry), 'accepted', entry)
     assert.equal(await create('192.0.2.201'), 'accepted')
-    await client.apply(buildService('capture', { externalIPs: [VIP] }, { labels: { edited: 'true' } }))
+    await client.apply(buildService('capture', { externalIPs: [vip.toLowerCase()] }, { labels: { edited: 'true' } }))
   })
 }
