@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# The permissions of MetalLB 0.16, and no others. The remaining Pods of metallb-ts get them too during a revert: their
-# leader loses its Lease and reports an error, and their speakers cannot update BGPSessionStates.
+# The permissions of MetalLB 0.16, whichever version this chart stands in for. The remaining Pods of metallb-ts get them
+# too during a revert: their leader loses its Lease and reports an error, and their speakers cannot update
+# BGPSessionStates.
 {{- range $name := list "controller" "speaker" }}
 ---
 apiVersion: v1

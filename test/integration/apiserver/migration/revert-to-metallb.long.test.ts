@@ -125,15 +125,6 @@ test("revert-to-metallb keeps the speakers until MetalLB's controller is ready, 
   assert.equal(report.status, 2)
 })
 
-test("the stand-in for MetalLB's chart takes the Lease from our controller, but lets it write its ConfigurationState", () => {
-  const account = `--as=system:serviceaccount:${NAMESPACE}:metallb-controller`
-  assert.throws(() => kubectl('auth', 'can-i', account, 'update', 'leases/metallb-controller'), { stdout: /^no/ })
-  assert.equal(
-    kubectl('auth', 'can-i', account, 'patch', 'configurationstates.metallb.io', '--subresource=status'),
-    'yes\n',
-  )
-})
-
 test('revert-to-metallb resumes, and stops at a node whose speaker does not return', () => {
   const observedGeneration = getJson('deployment', 'metallb-controller').metadata.generation
   setStatus('deployment', 'metallb-controller', {
@@ -164,4 +155,14 @@ test('revert-to-metallb finishes once the node announces, and its commands remov
   const types = kubectl('get', 'services', 'web', 'db', '-o', 'jsonpath={.items[*].status.conditions[*].type}')
   assert.equal(types, 'example.com/Other example.com/Other')
   assert.equal(kubectl('get', 'ipaddresspools', '-o', 'name'), 'ipaddresspool.metallb.io/lan\n')
+})
+
+test('the stand-in for MetalLB 0.16 takes the Lease from our controller, but lets it write its ConfigurationState', () => {
+  helm('upgrade', 'metallb', createUpstreamChart({ server, directory }, '0.16.1'), '--reset-values')
+  const account = `--as=system:serviceaccount:${NAMESPACE}:metallb-controller`
+  assert.throws(() => kubectl('auth', 'can-i', account, 'update', 'leases/metallb-controller'), { stdout: /^no/ })
+  assert.equal(
+    kubectl('auth', 'can-i', account, 'patch', 'configurationstates.metallb.io', '--subresource=status'),
+    'yes\n',
+  )
 })
