@@ -75,7 +75,7 @@ test-hosted: $(INSTALLED) image ## Test doctor on kind or k3d (PLATFORM=calico, 
 bench: packages-integration native ## Run the benchmarks (BENCH=--record writes the results to the docs)
 	@node test/bench/run.ts $(BENCH)
 
-bench-cluster: packages-integration native ## Measure 10,000 Services and a fleet of ten clusters
+bench-cluster: packages-integration native ## Measure up to 10,000 Services with an API server
 	@tools/third-party/build-kubernetes >/dev/null
 	@test/bench/cluster/run $(BENCH)
 

@@ -52,3 +52,11 @@ test("the scripts behind the workflows' targets run no install scripts of npm pa
   for (const path of ['Makefile', 'tools/third-party/install', 'deploy/image/build-step'])
     assert.doesNotMatch(readRepoFile(path), /^[^#\n]*(?:npm|"\$@") (?:ci|install)\b(?!.*--ignore-scripts)/m, path)
 })
+
+test('the weekly workflow has a step for each benchmark target of the Makefile', () => {
+  const { jobs }: Workflow = parse(readRepoFile('.github/workflows/weekly.yaml'))
+  assert.deepEqual(
+    jobs['bench']?.steps?.flatMap(({ run }) => run ?? []),
+    [...COMMANDS].filter((command) => command.startsWith('make bench')),
+  )
+})

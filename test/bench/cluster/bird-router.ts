@@ -25,17 +25,6 @@ const POLL_INTERVAL_MS = 5
  */
 export type SessionAddresses = Readonly<{ router: string; node: string }>
 
-/** Session start times and prefix counters that a router reports for its established sessions. */
-export type RouterSessionStats = Readonly<{
-  /**
-   * Start time of each session in milliseconds since midnight. Apart from rounding, it is stable until the session
-   * resets.
-   */
-  sinceMs: readonly number[]
-  /** Total number of prefixes announced or withdrawn in all sessions, including redundant ones. */
-  prefixes: number
-}>
-
 export class BirdRouter {
   readonly #process: ChildProcess
   readonly #control: Pick<BirdControlClient, 'runCommand' | 'close'>
@@ -71,18 +60,6 @@ export class BirdRouter {
   async countSessions(): Promise<number> {
     const text = await this.#control.runCommand('show protocols')
     return text.split('\n').filter((line) => line.includes('Established')).length
-  }
-
-  /** Returns the statistics of the established sessions. Throws unless exactly `sessions` are established. */
-  async readSessionStats(countSessions: number): Promise<RouterSessionStats> {
-    const text = await this.#control.runCommand('show protocols all')
-    const sinceMs = [...text.matchAll(/ up +(\S.*?) +Established/g)].map(([, time]) =>
-      Date.parse(`1970-01-01T${time}Z`),
-    )
-    const countRoutes = [...text.matchAll(/Import (?:updates|withdraws): +(\d+)/g)].map(([, count]) => Number(count))
-    if (sinceMs.length !== countSessions || countRoutes.length !== 2 * countSessions)
-      throw new Error(`expected ${countSessions} established sessions: ${text}`)
-    return { sinceMs, prefixes: countRoutes.reduce((sum, count) => sum + count, 0) }
   }
 
   /**
