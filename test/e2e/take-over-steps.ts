@@ -16,6 +16,7 @@ import {
 import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
 import { formatTrafficStats } from '../framework/netns/traffic-generator.ts'
 import { ArpProber } from '../integration/netns/arp-prober.ts'
+import { writeTempYaml } from './guide-cluster-fixture.ts'
 import {
   applyObjects,
   applyUpstreamSpeakerObjects,
@@ -78,6 +79,7 @@ export async function assertTakeOver(
   const minNextHops = await runUnderTraffic(fixture, context, `from ${version}`, async () => {
     await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART, '--wait', '--timeout', '120s')
     await waitForSpeakerRollout(fixture)
+    await assertReleaseStaysComplete(fixture)
     await waitForClusterObject(
       fixture,
       { path: `${SYSTEM}/daemonsets`, name: 'metallb-frr-k8s' },
@@ -88,6 +90,12 @@ export async function assertTakeOver(
   })
   assert.ok(minNextHops >= 2, 'at most one node at a time may be without routes')
   assert.partialDeepStrictEqual(await readPreservedState(fixture), initialState)
+}
+
+/** Asserts that all objects of the release still exist after three of Flux's polls, which are 5 s apart. */
+async function assertReleaseStaysComplete(fixture: MigrationFixture): Promise<void> {
+  const [manifest] = await Promise.all([runHelm(fixture, HELM, 'get', 'manifest', 'metallb'), sleep(15_000)])
+  await runKubectl(fixture, '-n', 'metallb-system', 'get', '-o', 'name', '-f', writeTempYaml(fixture, manifest))
 }
 
 /** Runs `revert-to-metallb` within the limits of `runUnderTraffic`, and asserts that no state is lost. */

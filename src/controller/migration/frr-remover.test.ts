@@ -17,6 +17,7 @@ class FakeCluster implements KubeApi {
   readonly done: string[] = []
   daemonSet: object | null
   isUnavailable = false
+  areSpeakersReady = true
 
   constructor(annotations: object = { 'metallb.io/retired-by': 'metallb' }) {
     this.daemonSet = { metadata: { name: NAME, uid: 'u', resourceVersion: '1', annotations }, spec: {} }
@@ -36,7 +37,7 @@ class FakeCluster implements KubeApi {
   async *stream(): AsyncIterable<Buffer> {
     const excluded = parseDaemonSetExcludedNodes(this.daemonSet ?? {})
     const items = NODES.flatMap((nodeName) => {
-      const status = { conditions: [{ type: 'Ready', status: 'True' }] }
+      const status = { conditions: [{ type: 'Ready', status: this.areSpeakersReady ? 'True' : 'False' }] }
       // MetalLB's manifests and its Helm chart label the speaker Pods differently.
       const labels = nodeName === 'b' ? { component: 'speaker' } : { 'app.kubernetes.io/component': 'speaker' }
       const frr = { metadata: { name: `frr-${nodeName}`, ownerReferences: [{ uid: 'u' }] }, spec: { nodeName } }
@@ -74,7 +75,7 @@ test("removeLegacyFrr removes MetalLB's FRR from one node at a time, waits for t
   assert.deepEqual(parseDaemonSetExcludedNodes(api.daemonSet ?? {}), new Set(['a']))
   await clock.advance(10_000)
   assert.deepEqual(parseDaemonSetExcludedNodes(api.daemonSet ?? {}), new Set(['a', 'b']))
-  await clock.advance(25_000)
+  await clock.advance(55_000)
   await finished
   assert.deepEqual(api.done, [...Array<string>(3).fill(`PATCH ${NAME}`), ...CLEANUP_REQUESTS])
   assert.match(lines.at(-1) ?? '', /removed from all nodes/)
@@ -83,10 +84,30 @@ test("removeLegacyFrr removes MetalLB's FRR from one node at a time, waits for t
 test("the node-by-node removal of MetalLB's FRR Pods does not wait between nodes if there are no BGPPeers", async () => {
   const api = new FakeCluster()
   const { clock, finished } = start(api, false)
-  await clock.advance(5000)
+  await clock.advance(35_000)
   await finished
   assert.equal(api.daemonSet, null)
 })
+
+const DELETION_DELAY_CASES = [
+  { name: 'the speakers are ready', unreadyAtMs: 2500, isUnavailable: false },
+  { name: 'the speakers are ready again', unreadyAtMs: 20_000, isUnavailable: false },
+  { name: 'it sees the ready speakers at the end of an API outage', unreadyAtMs: 2500, isUnavailable: true },
+]
+for (const { name, unreadyAtMs, isUnavailable } of DELETION_DELAY_CASES) {
+  test(`removeLegacyFrr deletes nothing for 30 s after ${name}`, async () => {
+    const api = new FakeCluster()
+    const { clock } = start(api, false)
+    await clock.advance(unreadyAtMs)
+    Object.assign(api, { areSpeakersReady: false, isUnavailable })
+    await clock.advance(60_000)
+    Object.assign(api, { areSpeakersReady: true, isUnavailable: false })
+    await clock.advance(30_000)
+    assert.deepEqual(api.done.slice(NODES.length), [])
+    await clock.advance(6000)
+    assert.deepEqual(api.done.slice(NODES.length), CLEANUP_REQUESTS)
+  })
+}
 
 test('removeLegacyFrr leaves a DaemonSet without the retired-by annotation alone', async () => {
   const api = new FakeCluster({})
@@ -106,7 +127,7 @@ test('removeLegacyFrr logs and retries API errors, and resumes under the next le
   first.ended.abort()
   await first.finished
   const next = start(api)
-  await next.clock.advance(40_000)
+  await next.clock.advance(70_000)
   await next.finished
   assert.deepEqual(api.done.slice(-CLEANUP_REQUESTS.length), CLEANUP_REQUESTS)
 })
