@@ -39,6 +39,8 @@ export type FrrRemovalOptions = Readonly<{
 const RETIRED_BY_ANNOTATION = 'metallb.io/retired-by'
 const POLL_INTERVAL_MS = 1000
 const RETRY_DELAY_MS = 5000
+/** Helm 3 and Flux poll the objects of the release until all are ready at once, and fail the upgrade if one is gone. */
+const DELETION_DELAY_MS = 30_000
 /**
  * Time allowed for a speaker to establish its BGP sessions. It connects within a second after FRR has exited, and
  * retries within this time if the router refuses at first.
@@ -63,6 +65,7 @@ const FRR_CONFIGURATIONS = defineResource('frrk8s.metallb.io/v1beta1', 'frrconfi
 export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortSignal): Promise<void> {
   const { clock, log, name } = options
   let excludedAtMs = clock.monotonicMs()
+  let deleteAtMs: number | null = null
   let lastLogged = ''
   while (!signal.aborted) {
     try {
@@ -82,7 +85,9 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
           object: `DaemonSet/${options.namespace}/${name}`,
         })
       lastLogged = description
-      if (step.type === 'delete') await deleteFrrResources(options, daemonSet, signal)
+      if (step.type !== 'delete') deleteAtMs = null
+      else if (deleteAtMs === null) deleteAtMs = clock.monotonicMs() + DELETION_DELAY_MS
+      else if (clock.monotonicMs() >= deleteAtMs) await deleteFrrResources(options, daemonSet, signal)
       if (step.type === 'exclude') {
         await patchDaemonSet(options, buildNodeExclusionPatch(daemonSet, step.node), signal)
         excludedAtMs = clock.monotonicMs()
@@ -99,7 +104,8 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
 
 function describeStep(step: FrrRemovalStep): string {
   if (step.type === 'wait') return `waiting: ${step.reason}`
-  return step.type === 'exclude' ? `removing it from ${step.node}` : 'removed from all nodes, deleting its DaemonSet'
+  if (step.type === 'exclude') return `removing it from ${step.node}`
+  return `removed from all nodes, deleting its DaemonSet in ${DELETION_DELAY_MS / 1000} s`
 }
 
 async function fetchDaemonSet(
