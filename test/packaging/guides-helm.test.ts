@@ -49,6 +49,23 @@ for (const example of ['examples/helm/argo-cd.yaml', 'examples/helm/flux.yaml'])
   })
 }
 
+// No test runs Flux, and ../matrix/argo-cd/ can take only the commands from the tutorial, and not these settings.
+const GITOPS_SETTINGS = [
+  { heading: 'With Argo CD', settings: ['prune: false'] },
+  { heading: 'With Flux', settings: ['releaseName', 'targetNamespace', 'storageNamespace', 'driftDetection'] },
+  {
+    heading: 'Roll back with Argo CD or Flux',
+    settings: ['speaker.updateStrategy.type', 'OnDelete', 'upgrade.disableWait'],
+  },
+]
+for (const { heading, settings } of GITOPS_SETTINGS) {
+  test(`the migration tutorial names the settings that protect pools and routes under "${heading}"`, () => {
+    const sections = read('docs/tutorials/migrate-from-metallb.md').split(/^#+ /m)
+    const section = sections.find((text) => text.startsWith(`${heading}\n`))
+    for (const setting of settings) assert.ok(section?.includes(`\`${setting}\``), `${setting} is missing`)
+  })
+}
+
 const SCRAPED = 'prometheus: {scrapeAnnotations: true, metricsPort: 7472}'
 const MONITOR = { metadata: { namespace: 'monitoring', labels: { 'app.kubernetes.io/name': 'metallb' } } }
 const HTTP = { spec: { endpoints: [{ port: 'metrics', scheme: 'http', interval: '30s' }] } }
