@@ -55,6 +55,8 @@ export type MigrationFixture = E2eCluster &
      * that a real client never requests.
      */
     probeHost: NetnsHost
+    /** Time between two requests to each Service, if not the default of `startTraffic`. */
+    requestIntervalMs?: number
   }>
 
 export async function createMigrationFixture(): Promise<MigrationFixture> {

@@ -50,18 +50,14 @@ export type PreservedState = Readonly<{ objects: Record<string, unknown>; key: s
 type MigrationStep = Readonly<{ fixture: MigrationFixture; initialState: PreservedState; version: string }>
 
 /** Installs and configures MetalLB, waits until it announces both Services, and returns the state to preserve. */
-export async function installMetallb(fixture: MigrationFixture, version: string): Promise<PreservedState> {
+export async function installMetallb(
+  fixture: MigrationFixture,
+  version: string,
+  install: () => Promise<unknown> = () =>
+    runHelm(fixture, HELM, 'install', 'metallb', createUpstreamChart(fixture, version), '--wait', '--timeout', '60s'),
+): Promise<PreservedState> {
   await applyUpstreamSpeakerObjects(fixture)
-  await runHelm(
-    fixture,
-    HELM,
-    'install',
-    'metallb',
-    createUpstreamChart(fixture, version),
-    '--wait',
-    '--timeout',
-    '60s',
-  )
+  await install()
   await applyObjects(fixture, [...MIGRATION_CONFIG, BGP_SERVICE])
   const initialState = await readPreservedState(fixture)
   assert.deepEqual(initialState.addresses, [L2_SERVICE_IP, BGP_SERVICE_IP])
@@ -75,11 +71,10 @@ export async function installMetallb(fixture: MigrationFixture, version: string)
 export async function assertTakeOver(
   context: TestContext,
   { fixture, initialState, version }: MigrationStep,
+  upgrade = () => upgradeWithHelm(fixture),
 ): Promise<void> {
   const minNextHops = await runUnderTraffic(fixture, context, `from ${version}`, async () => {
-    await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART, '--wait', '--timeout', '120s')
-    await waitForSpeakerRollout(fixture)
-    await assertReleaseStaysComplete(fixture)
+    await upgrade()
     await waitForClusterObject(
       fixture,
       { path: `${SYSTEM}/daemonsets`, name: 'metallb-frr-k8s' },
@@ -92,8 +87,10 @@ export async function assertTakeOver(
   assert.partialDeepStrictEqual(await readPreservedState(fixture), initialState)
 }
 
-/** Asserts that all objects of the release still exist after three of Flux's polls, which are 5 s apart. */
-async function assertReleaseStaysComplete(fixture: MigrationFixture): Promise<void> {
+/** Upgrades the release, and asserts that all its objects outlast the rollout by three of Flux's polls, 5 s apart. */
+async function upgradeWithHelm(fixture: MigrationFixture): Promise<void> {
+  await runHelm(fixture, HELM, 'upgrade', 'metallb', CHART, '--wait', '--timeout', '120s')
+  await waitForSpeakerRollout(fixture)
   const [manifest] = await Promise.all([runHelm(fixture, HELM, 'get', 'manifest', 'metallb'), sleep(15_000)])
   await runKubectl(fixture, '-n', 'metallb-system', 'get', '-o', 'name', '-f', writeTempYaml(fixture, manifest))
 }
@@ -102,10 +99,11 @@ async function assertReleaseStaysComplete(fixture: MigrationFixture): Promise<vo
 export async function assertRevert(
   context: TestContext,
   { fixture, initialState, version }: MigrationStep,
+  revert = () => revertToMetallb(fixture, HELM, version),
 ): Promise<void> {
   let output = ''
   const minNextHops = await runUnderTraffic(fixture, context, `back to ${version}`, async () => {
-    output = await revertToMetallb(fixture, HELM, version)
+    output = await revert()
     await waitForSpeakerRollout(fixture)
     await waitForNextHops(fixture, 3)
   })
@@ -164,8 +162,8 @@ async function runUnderTraffic(
 ): Promise<number> {
   const prober = new ArpProber(fixture.probeHost, [L2_SERVICE_IP], 20_000)
   await prober.waitUntilReady()
-  const l2Traffic = await startTraffic(fixture, `http://${L2_SERVICE_IP}/`)
-  const bgpTraffic = await startTraffic(fixture, `http://${BGP_SERVICE_IP}/`)
+  const l2Traffic = await startTraffic(fixture, `http://${L2_SERVICE_IP}/`, fixture.requestIntervalMs)
+  const bgpTraffic = await startTraffic(fixture, `http://${BGP_SERVICE_IP}/`, fixture.requestIntervalMs)
   const controlTraffic = await startTraffic(fixture, await getNodePortUrl(fixture), CONTROL_INTERVAL_MS)
   const stopTraffic = () => Promise.all([l2Traffic.stop(), bgpTraffic.stop(), controlTraffic.stop()])
   context.after(stopTraffic)

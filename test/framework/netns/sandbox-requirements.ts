@@ -53,8 +53,12 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
   { files: 'matrix/platforms/*', prepare: () => build('tools/third-party/build-kubernetes api') },
   { files: 'matrix/platforms/network-policies.*', prepare: () => build('tools/third-party/build-helm') },
   {
-    files: 'matrix/platforms/kubelets.*',
+    files: 'matrix/{platforms/kubelets.*,argo-cd/*}',
     prepare: () => build('tools/third-party/build-kubernetes node && tools/third-party/build-helm && make image'),
+  },
+  {
+    files: 'matrix/argo-cd/*',
+    prepare: () => (process.env['ARGO_CD_BINARIES'] = build('tools/third-party/install-argo-cd')),
   },
   { files: 'matrix/quickstart.*', prepare: () => import('../../matrix/prepare-quickstart.ts') },
   { files: 'matrix/release.*', prepare: () => import('../../matrix/prepare-release.ts') },

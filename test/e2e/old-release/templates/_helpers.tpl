@@ -40,6 +40,7 @@ The container with all BGP sessions of a node. FRR does not listen, and is kille
       END
       {{- if semverCompare ">=0.16.0" .Values.version }}
       until [ -e /shared/configured ]; do sleep 0.2; done
+      (while [ -e /shared/configured ]; do sleep 1; done; kill 1) &
       {{- end }}
       sleep 3
       exec /usr/lib/frr/bgpd -f /run/bgpd.conf -i /run/bgpd.pid -z /run/zserv.api -P 0 -p 0 -n -Z -S --log stdout
@@ -47,7 +48,7 @@ The container with all BGP sessions of a node. FRR does not listen, and is kille
 
 {{/*
 A container that waits until the FRRConfiguration of its node is there. MetalLB's speakers write it when they start (POST),
-and FRR has no router to connect to without it (GET). Takes the method, what to do afterwards, and the context.
+and FRR has no router to connect to without it (GET). Takes the method and the context.
 */}}
 {{- define "frrConfiguration" -}}
 - name: frr-configuration
@@ -61,7 +62,7 @@ and FRR has no router to connect to without it (GET). Takes the method, what to 
     - --input-type=module
     - --eval
     - |
-      import { readFileSync, writeFileSync } from 'node:fs'
+      import { readFileSync, rmSync, writeFileSync } from 'node:fs'
       import { setTimeout } from 'node:timers/promises'
       const { NODE, KUBERNETES_SERVICE_HOST: host } = process.env
       const authorization = `Bearer ${readFileSync('/var/run/secrets/kubernetes.io/serviceaccount/token')}`
@@ -75,7 +76,15 @@ and FRR has no router to connect to without it (GET). Takes the method, what to 
       }
       const status = () => ask.{{ first . }}().then((answer) => answer.status, () => 0)
       while (![200, 201, 409].includes(await status())) await setTimeout(500)
-      {{ index . 1 }}
+      {{- if eq (first .) "GET" }}
+      // Like frr-k8s, it keeps its sessions while it is not allowed to read.
+      for (;;) {
+        const code = await status()
+        if (code === 200) writeFileSync('/shared/configured', '')
+        if (code === 404) rmSync('/shared/configured', { force: true })
+        await setTimeout(1000)
+      }
+      {{- end }}
 {{- end }}
 
 {{/*

@@ -48,7 +48,7 @@ spec:
       hostNetwork: true
       {{- if $hasFrrK8s }}
       initContainers:
-        {{- include "frrConfiguration" (list "POST" "" .) | nindent 8 }}
+        {{- include "frrConfiguration" (list "POST" .) | nindent 8 }}
       {{- end }}
       containers:
         # A plain memberlist member, without BFD between speakers. It reads manifest files, which contain no BGPPeer.
