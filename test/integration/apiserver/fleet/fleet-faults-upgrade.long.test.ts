@@ -87,7 +87,8 @@ test('no request reaches a returning cluster that is kept away as the guide show
   await a.powerOff()
   await setSessionsOfA('down')
   await clients.waitForCluster(b)
-  await clients.assertServedOnlyBy([b], async () => {
+  // The booting cluster refuses probes, and c may notice that before b does: see docs/reference/limits.md.
+  await clients.assertServedOnlyBy([b, c], async () => {
     await a.powerOn()
     await pollUntil(tryDrainA, () => 'fleet drain does not exit with 0', TIMEOUT_MS)
     await clients.waitForCluster(b) // This outlasts the TTL.
