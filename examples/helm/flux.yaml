@@ -42,7 +42,7 @@ spec:
   chart:
     spec:
       chart: deploy/helm/metallb
-      sourceRef: {kind: GitRepository, name: metallb-ts}
+      sourceRef: {kind: GitRepository, name: metallb-ts, namespace: flux-system}
   values:
     image: {registry: registry.example.org}
     addresses: [192.168.1.240-192.168.1.250]
