@@ -327,7 +327,7 @@ test('without a controller, writes are rejected with failurePolicy Fail and acce
 test('without a controller, validationFailurePolicy=Fail blocks neither a deletion nor the removal of its finalizer', async (t) => {
   const objects = [buildMetallbObject('BFDProfile', 'held', {}), buildPool('held', '10.78.0.0/24')]
   await applyManifests(client, readInstallManifests('webhooks'))
-  await eventually(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) === '')
+  await waitFor(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) === '')
   for (const object of objects) {
     const metadata = { ...object.metadata, finalizers: ['example.org/backup'] }
     await client.apply({ ...object, metadata })
@@ -337,7 +337,7 @@ test('without a controller, validationFailurePolicy=Fail blocks neither a deleti
     renderChart('crds: {validationFailurePolicy: Fail}', '--show-only', 'templates/webhooks.yaml'),
   )
   t.after(() => applyManifests(client, readInstallManifests('webhooks')))
-  await eventually(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) !== '')
+  await waitFor(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) !== '')
   for (const object of objects) {
     const path = await client.resolvePath(object)
     await client.request('DELETE', path)
