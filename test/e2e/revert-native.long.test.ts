@@ -37,7 +37,6 @@ import {
 const HELM = ensureHelmBinary()
 const NAMESPACE = ['-n', 'metallb-system']
 const POLL_TIMING = { timeoutMs: 90_000, intervalMs: 2000 }
-const REQUEST_INTERVAL_MS = 100
 const GTSM = 'ttl-security hops 1'
 /** Helm waits for this hook forever, so that it can be killed while its revision is pending. */
 const ENDLESS_HOOK = {
@@ -138,8 +137,8 @@ async function runPrintedKubectl(output: string): Promise<void> {
 
 /** Runs `work` while a client uses both addresses. Returns its statistics, and each router's lowest number of next hops. */
 async function runUnderTraffic(context: TestContext, work: () => Promise<unknown>) {
-  const l2Traffic = await startTraffic(fixture, `http://${L2_SERVICE_IP}/`, REQUEST_INTERVAL_MS)
-  const bgpTraffic = await startTraffic(fixture, `http://${BGP_SERVICE_IP}/`, REQUEST_INTERVAL_MS)
+  const l2Traffic = await startTraffic(fixture, `http://${L2_SERVICE_IP}/`)
+  const bgpTraffic = await startTraffic(fixture, `http://${BGP_SERVICE_IP}/`)
   const stopTraffic = () => Promise.all([l2Traffic.stop(), bgpTraffic.stop()])
   context.after(stopTraffic)
   const [startMs, initial] = [performance.now(), await Promise.all(fixture.routers.map(countNextHops))]

@@ -39,6 +39,8 @@ const RANGE = '198.51.100.0/24'
 /** Linux's default ip_local_port_range. */
 const EPHEMERAL_PORTS = { first: 32_768, last: 60_999 }
 const PORTS_PER_BLOCK = 64
+/** At 10 ms, the client falls seconds behind while Pods start on two busy cores, and its requests time out. */
+const REQUEST_INTERVAL_MS = 100
 /** Long enough for a stall of the machine, which runs a whole cluster. It also lets the kernel retransmit a SYN. */
 const REQUEST_TIMEOUT_MS = 3000
 /** Allowance for how late a busy machine observes a path change or a response. */
@@ -55,8 +57,6 @@ export type MigrationFixture = E2eCluster &
      * that a real client never requests.
      */
     probeHost: NetnsHost
-    /** Time between two requests to each Service, if not the default of `startTraffic`. */
-    requestIntervalMs?: number
   }>
 
 export async function createMigrationFixture(): Promise<MigrationFixture> {
@@ -147,8 +147,8 @@ export async function waitForNextHops({ routers }: MigrationFixture, count: numb
 }
 
 /** Starts sending requests from the client to `url`, and resolves once responses arrive. */
-export async function startTraffic({ client }: E2eCluster, url: string, intervalMs = 10): Promise<TrafficGenerator> {
-  const traffic = new TrafficGenerator(client, url, intervalMs, REQUEST_TIMEOUT_MS)
+export async function startTraffic({ client }: E2eCluster, url: string): Promise<TrafficGenerator> {
+  const traffic = new TrafficGenerator(client, url, REQUEST_INTERVAL_MS, REQUEST_TIMEOUT_MS)
   await traffic.start()
   return traffic
 }

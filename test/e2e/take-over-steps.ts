@@ -40,8 +40,6 @@ export const CHART = join(ROOT, 'deploy/helm/metallb')
 export const HELM = ensureHelmBinary()
 /** Longest acceptable outage. Some connections break when a node or a route changes, but never all of them. */
 const MAX_OUTAGE_MS = 2000
-/** Interval of the control requests, which bypass all speakers and measure stalls of the machine itself. */
-const CONTROL_INTERVAL_MS = 50
 const SYSTEM = '/apis/apps/v1/namespaces/metallb-system'
 export const KINDS = 'ipaddresspools,l2advertisements,bgpadvertisements,bgppeers'
 
@@ -162,9 +160,10 @@ async function runUnderTraffic(
 ): Promise<number> {
   const prober = new ArpProber(fixture.probeHost, [L2_SERVICE_IP], 20_000)
   await prober.waitUntilReady()
-  const l2Traffic = await startTraffic(fixture, `http://${L2_SERVICE_IP}/`, fixture.requestIntervalMs)
-  const bgpTraffic = await startTraffic(fixture, `http://${BGP_SERVICE_IP}/`, fixture.requestIntervalMs)
-  const controlTraffic = await startTraffic(fixture, await getNodePortUrl(fixture), CONTROL_INTERVAL_MS)
+  const l2Traffic = await startTraffic(fixture, `http://${L2_SERVICE_IP}/`)
+  const bgpTraffic = await startTraffic(fixture, `http://${BGP_SERVICE_IP}/`)
+  // The control requests bypass all speakers, so they measure stalls of the machine itself.
+  const controlTraffic = await startTraffic(fixture, await getNodePortUrl(fixture))
   const stopTraffic = () => Promise.all([l2Traffic.stop(), bgpTraffic.stop(), controlTraffic.stop()])
   context.after(stopTraffic)
   const [mark, startMs] = [fixture.neighbors.mark(), performance.now()]

@@ -33,8 +33,7 @@ let initialState: PreservedState
 let shell: ReaderShell
 let page: DocPageRunner
 before(async () => {
-  // During a sync, two cores leave the client too little CPU time for its usual rate.
-  fixture = { ...(await createMigrationFixture()), requestIntervalMs: 100 }
+  fixture = await createMigrationFixture()
   shell = createReaderShell(fixture)
   page = new DocPageRunner('docs/tutorials/migrate-from-metallb.md', shell)
   const chart = createUpstreamChart(fixture, VERSION)
