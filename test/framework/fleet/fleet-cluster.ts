@@ -24,7 +24,7 @@ const READY_TIMEOUT_MS = 60_000
 const DEPLOY = join(import.meta.dirname, '../../../deploy/manifests')
 const PLUGIN = join(import.meta.dirname, '../../../bin/kubectl-metallb')
 /**
- * Lowers the priority of the control plane, so that its startup does not starve routers and nodes, which would be
+ * Lowers the priority of the API server, so that its startup does not starve routers and nodes, which would be
  * separate machines in production.
  */
 const LOW_PRIORITY = ['nice', '-n', '10']
@@ -244,7 +244,7 @@ export class FleetCluster {
   ): MetallbProcess {
     const runDirectory = this.#getRunDirectory(host, name)
     const commonArgs = ['--kubeconfig', this.server.createKubeconfig(ACCOUNTS[name]), '--run-dir', runDirectory]
-    const within = [...(name === 'controller' ? LOW_PRIORITY : []), ...enterNetns(host), ...wrapperCommand]
+    const within = [...enterNetns(host), ...wrapperCommand]
     const child = new MetallbProcess([name, ...commonArgs, ...args], { wrapperCommand: within })
     this.#processes.push(child)
     return child
