@@ -156,7 +156,7 @@ const CASES: readonly Readonly<{
       publishReport(context, { backends: [{ service: 'default/web', specHash: hashBackendSpec(probed), backends }] })
     },
     status: 0,
-    expected: /PODS ✓ 1 of 1 is ready .*NOTE the controller checked .* 0 s ago/,
+    expected: /PODS ✓ 1 of 1 is ready .*NOTE the controller reported on .* 0 s ago/,
   },
   { name: 'lists the sessions', command: 'peers', status: 0, expected: /node-1 tor 10\.0\.0\.254 Established/ },
   ...['status', 'doctor', 'explain svc web', 'peers'].map((command) => ({
@@ -311,7 +311,7 @@ const CASES: readonly Readonly<{
       context.cluster.setLeader()
     },
     status: 1,
-    expected: /^Warning: the controller checked .* 4 min ago.*webhookUnreachable/,
+    expected: /^Warning: the controller reported on .* 4 min ago.*webhookUnreachable/,
   },
   {
     name: 'shows the reported Pods while the endpoints agree with them',
