@@ -19,9 +19,18 @@ import { renderParentChart } from './parent-chart.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 
+/** Helm 3 and 4 differ in the order of some kinds, and in the blank lines between documents. */
+const sortDocuments = (text: string) =>
+  text
+    .trimEnd()
+    .split(/\n+---\n/)
+    .toSorted()
+    .join('\n---\n')
+
 for (const [file, text] of generateChartOutputs()) {
   test(`the generated file ${file} matches what Helm renders from the chart`, () => {
-    assert.ok(text === readFileSync(join(ROOT, file), 'utf8'), 'run `make generate` and review the changes')
+    const committed = readFileSync(join(ROOT, file), 'utf8')
+    assert.ok(sortDocuments(text) === sortDocuments(committed), 'run `make generate` and review the changes')
   })
 }
 
