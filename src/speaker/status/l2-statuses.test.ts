@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { FakeServiceStatusApi } from '../../../test/framework/fake/service-status-api.ts'
-import { waitTimerTicks } from '../../../test/framework/fake/timer-ticks.ts'
-import { type Clock, systemClock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
 import { createLog } from '../../lib/log.ts'
 import { ClusterRateLimiter } from './cluster-rate-limiter.ts'
@@ -12,11 +11,6 @@ import { L2_STATUS_KIND, type L2StatusContent } from './service-status-kinds.ts'
 import { ServiceStatusReconciler } from './service-status-reconciler.ts'
 
 const ALL: L2StatusContent = { interfaces: null }
-const FAST_CLOCK: Clock = {
-  ...systemClock,
-  monotonicMs: () => systemClock.monotonicMs() * 100,
-  after: (delayMs, fire) => systemClock.after(delayMs / 100, fire),
-}
 
 /** A rate limiter that never waits. */
 const UNLIMITED: Pick<ClusterRateLimiter, 'waitForSlot'> = { waitForSlot: async () => {} }
@@ -25,7 +19,7 @@ const createL2Objects = () => new FakeServiceStatusApi<L2StatusContent>(L2_STATU
 
 function createFixture(
   objects: FakeServiceStatusApi<L2StatusContent>,
-  { pace = UNLIMITED, clock = FAST_CLOCK, wanted = [] as readonly string[] } = {},
+  { pace = UNLIMITED, clock = new SimClock(), wanted = [] as readonly string[] } = {},
 ) {
   const lines: string[] = []
   const begun: string[] = []
@@ -41,11 +35,7 @@ function createFixture(
   for (const service of wanted) statuses.set(service, ALL)
   objects.watch((event) => statuses.onEvent(event))
   statuses.start()
-  const flush = async () => {
-    await waitTimerTicks(90)
-    await statuses.waitUntilIdle()
-  }
-  return { statuses, lines, begun, flush }
+  return { statuses, lines, begun, flush: () => clock.advance(9000) }
 }
 
 test('ServiceL2Status is created and then written when the node announces, and deleted when it stops', async () => {
@@ -158,19 +148,18 @@ test('a ServiceL2Status rejected as invalid is not retried until it is set again
 
 test('ServiceL2Status writes respect the rate limit and write only the latest state', async () => {
   const objects = createL2Objects()
-  const pace = new ClusterRateLimiter(systemClock, {
+  const clock = new SimClock()
+  const pace = new ClusterRateLimiter(clock, {
     node: 'me',
     liveSpeakers: () => new Set(['a', 'b', 'c', 'd', 'me']),
   })
-  const { statuses, flush } = createFixture(objects, { pace })
-  const startedMs = performance.now()
+  const { statuses, flush } = createFixture(objects, { pace, clock })
   for (let index = 0; index < 15; index++) statuses.set(`default/s${index}`, ALL)
   for (let index = 0; index < 10; index++) statuses.set(`default/s${index}`, null)
+  await clock.advance(250)
+  assert.ok(objects.calls.length <= 6, `${objects.calls.length} calls in 250 ms, at a limit of 20 per second`)
   await flush()
-  const tookMs = performance.now() - startedMs
   assert.equal(objects.listServiceNodes().length, 5)
-  const calls = objects.calls.length
-  assert.ok(calls <= (tookMs / 1000) * 20 + 1, `${calls} calls in ${tookMs} ms`)
   statuses.close()
 })
 
@@ -233,7 +222,7 @@ test('ServiceL2Status is recreated if the watch reports its deletion before the 
   const write: typeof api.write = async (service, name, content) => {
     const exists = await api.write(service, name, content)
     objects.remove('l2-1')
-    await waitTimerTicks(2)
+    await setImmediate()
     return exists
   }
   t.mock.method(objects, 'createApi', () => ({ ...api, write }))
@@ -253,18 +242,12 @@ for (const { name, earlier } of HANDOVER_CASES) {
     const [objects, clock] = [createL2Objects(), new SimClock()]
     objects.put('l2-y', 'default/web', { node: 'you', answer: ALL })
     const { statuses } = createFixture(objects, { clock, wanted: earlier })
-    const advance = async (durationMs: number) => {
-      for (let elapsedMs = 0; elapsedMs < durationMs; elapsedMs += 100) {
-        await clock.advance(100)
-        await statuses.waitUntilIdle()
-      }
-    }
-    await advance(1500)
+    await clock.advance(1500)
     statuses.set('default/web', ALL)
-    await advance(3200)
+    await clock.advance(3200)
     // Its node would write it again, with an Event that looks like a move back.
     assert.ok(objects.objects.has('l2-y'))
-    await advance(2400)
+    await clock.advance(2400)
     assert.ok(!objects.objects.has('l2-y'), 'a dead node cannot delete its own object')
     statuses.close()
   })
