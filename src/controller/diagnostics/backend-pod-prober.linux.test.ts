@@ -2,8 +2,9 @@
 /** The Pods are simulated by loopback servers. An end-to-end test covers real Pods. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
+import { createServer, Socket, type TcpSocketConnectOpts } from 'node:net'
 import { after, test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { buildCoreObject, buildNodeObject } from '../../../test/framework/builders/model/kube-objects.ts'
 import { SimClock } from '../../../test/framework/fake/clock.ts'
 import { streamList } from '../../../test/framework/fake/list-stream.ts'
@@ -184,6 +185,21 @@ for (const { name, items, port, expected } of CASES) {
     )
   })
 }
+
+test('BackendPodProber finds an open port although the process stalls for longer than the connect timeout', async (t) => {
+  const stall = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 350)
+  const connect = t.mock.method(Socket.prototype, 'connect', function (this: Socket, options: TcpSocketConnectOpts) {
+    connect.mock.restore()
+    return this.connect(options).once('connectionAttempt', stall)
+  })
+  const read = createBackendPodProber(
+    createApi(() => streamList([buildReadyPod()])),
+    new SimClock(),
+  )
+  await setImmediate() // From here, the event loop runs its timers before it polls the socket.
+  const backends = await read([buildService('web', { targetPort: OPEN })])
+  assert.match(JSON.stringify(backends.get('shop/web')), /"result":"open"/)
+})
 
 test('BackendPodProber bounds the number of requests for many Services and concurrent queries', async () => {
   let requests = 0
