@@ -254,7 +254,8 @@ function probeTcpPort(host: string, port: number): Promise<ConnectResult> {
       resolve(outcome)
     }
     socket.on('connect', () => finish('open'))
-    socket.on('timeout', () => finish('timeout'))
+    // After a stall of this process, timers fire before the event loop reads an answer that came in time.
+    socket.on('timeout', () => setImmediate(finish, 'timeout'))
     socket.on('error', ({ code }: NodeJS.ErrnoException) => finish(code === 'ECONNREFUSED' ? 'refused' : 'timeout'))
   })
 }
