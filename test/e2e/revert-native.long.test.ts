@@ -76,13 +76,25 @@ async function setTtlSecurityHops(ttlSecurityHops: number | null): Promise<void>
   await runKubectl(fixture, ...NAMESPACE, 'patch', 'bgppeer', 'router-1', '--type=merge', '-p', patch)
 }
 
-/** Makes a change that restarts sessions of the FRR router, and waits until it has `count` next hops again. */
-async function restartSessions(count: number, change: () => Promise<void>): Promise<void> {
-  const changes = fixture.routeMonitors[0]?.changes ?? []
-  const start = changes.length
+/**
+ * Makes a change that restarts the FRR router's sessions with these nodes, and waits until it has `nextHops` again. The
+ * route cannot show the restart: a session can be back before the router has updated its kernel.
+ */
+async function restartSessions(
+  indexes: readonly number[],
+  nextHops: number,
+  change: () => Promise<void>,
+): Promise<void> {
+  const [router] = fixture.routers
+  assert(router)
+  const readSessions = () =>
+    Promise.all(indexes.map((index) => router.getSession(fixture.nodes[index]?.host.config.address ?? '')))
+  const previous = await readSessions()
   await change()
-  const hasRecovered = () => changes.length > start && changes.at(-1)?.count === count
-  await waitUntil(hasRecovered, `the router has ${count} next hops again`, POLL_TIMING)
+  const hasRecovered = async () =>
+    (await readSessions()).every(({ isUp, upSince }, at) => isUp && upSince !== previous[at]?.upSince) &&
+    (await countNextHops(router)) === nextHops
+  await waitUntil(hasRecovered, `the router has new sessions and ${nextHops} next hops`, POLL_TIMING)
 }
 
 async function countEstablishedStates(node: string): Promise<number> {
@@ -161,7 +173,7 @@ async function assertGraceful(context: TestContext, work: () => Promise<unknown>
 test("revert-to-metallb refuses GTSM, and removing the field restarts only that router's sessions", async (context) => {
   const { minNextHops } = await runUnderTraffic(context, async () => {
     await revert(1, /router-1 spec\.ttlSecurityHops: .*first remove this field/)
-    await restartSessions(3, () => setTtlSecurityHops(null))
+    await restartSessions([0, 1, 2], 3, () => setTtlSecurityHops(null))
   })
   assert.equal(minNextHops[1], 3)
 })
@@ -177,7 +189,7 @@ test('revert-to-metallb stops after one node if only a router has GTSM, and its 
   })
   assert.deepEqual(await Promise.all(fixture.routers.map(countNextHops)), [2, 3])
   const { stats } = await runUnderTraffic(context, async () => {
-    for (const index of [1, 2]) await restartSessions(2, () => configureNeighbor(index, GTSM, 'no'))
+    for (const index of [1, 2]) await restartSessions([index], 2, () => configureNeighbor(index, GTSM, 'no'))
     await configureNeighbor(0, GTSM, 'no')
     await runPrintedKubectl(output)
     await waitForNextHops(fixture, 3)

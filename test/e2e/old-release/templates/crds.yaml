@@ -53,6 +53,23 @@ spec:
       served: true
       storage: {{ eq $version (last $.versions) }}
       subresources: {status: {}}
-      schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+      schema:
+        openAPIV3Schema:
+          type: object
+          x-kubernetes-preserve-unknown-fields: true
+          {{- if eq $.plural "configurationstates" }}
+          # Our daemons write to this schema during a revert, and server-side apply depends on the list's type.
+          properties:
+            status:
+              type: object
+              properties:
+                result: {type: string}
+                errorSummary: {type: string}
+                conditions:
+                  type: array
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys: [type]
+                  items: {type: object, required: [type], properties: {type: {type: string}}, x-kubernetes-preserve-unknown-fields: true}
+          {{- end }}
     {{- end }}
 {{- end }}
