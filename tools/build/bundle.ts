@@ -123,7 +123,7 @@ function loadSeparately(specifier: string, path: string): Plugin {
 }
 
 if (import.meta.main) {
-  await buildBundle().catch((error: unknown) => {
+  await buildBundle(process.argv[2]).catch((error: unknown) => {
     process.stderr.write(`build: ${getErrorMessage(error)}\n`)
     process.exitCode = 1
   })

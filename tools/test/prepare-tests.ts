@@ -10,29 +10,32 @@ import { type Command, findStages, type TestStage, type TestTier } from './test-
 type PreparationStep = Readonly<{ name: string; tiers: readonly TestTier[]; command: Command }>
 
 const ROOT = join(import.meta.dirname, '../..')
-const LONG: readonly TestTier[] = ['test-all', 'test-matrix']
-const INTEGRATION: readonly TestTier[] = ['test-integration', ...LONG]
+/** The long tests run this bundle, which starts with a fraction of the CPU time that the sources need. */
+export const TEST_BUNDLE_DIRECTORY = join(ROOT, 'build/test/bundle')
+export const LONG_TIERS: readonly TestTier[] = ['test-all', 'test-matrix']
+const INTEGRATION_TIERS: readonly TestTier[] = ['test-integration', ...LONG_TIERS]
 const STEPS: readonly PreparationStep[] = [
-  { name: 'the system packages', tiers: INTEGRATION, command: ['tools/third-party/setup', 'integration'] },
-  { name: 'the C test programs', tiers: ['test', ...INTEGRATION], command: ['tools/test/build-test-programs'] },
+  { name: 'the system packages', tiers: INTEGRATION_TIERS, command: ['tools/third-party/setup', 'integration'] },
+  { name: 'the C test programs', tiers: ['test', ...INTEGRATION_TIERS], command: ['tools/test/build-test-programs'] },
   {
     name: 'the sanitized nftables agent',
-    tiers: INTEGRATION,
+    tiers: INTEGRATION_TIERS,
     command: ['tools/test/build-test-programs', 'sanitized'],
   },
-  { name: 'Kubernetes and etcd', tiers: INTEGRATION, command: ['tools/third-party/build-kubernetes', 'node'] },
-  { name: 'Helm', tiers: INTEGRATION, command: ['tools/third-party/build-helm'] },
-  { name: 'CoreDNS', tiers: INTEGRATION, command: ['tools/third-party/build-coredns'] },
-  { name: 'the oldest Node of the CLI', tiers: INTEGRATION, command: ['node', 'test/packaging/stock-node.ts'] },
+  { name: 'Kubernetes and etcd', tiers: INTEGRATION_TIERS, command: ['tools/third-party/build-kubernetes', 'node'] },
+  { name: 'Helm', tiers: INTEGRATION_TIERS, command: ['tools/third-party/build-helm'] },
+  { name: 'CoreDNS', tiers: INTEGRATION_TIERS, command: ['tools/third-party/build-coredns'] },
+  { name: 'the oldest Node of the CLI', tiers: INTEGRATION_TIERS, command: ['node', 'test/packaging/stock-node.ts'] },
   // The build downloads Debian's and npm's packages, and continues from its cached layers.
   {
     name: 'the container images',
-    tiers: INTEGRATION,
+    tiers: INTEGRATION_TIERS,
     command: ['tools/third-party/retry', 'tools/build/build-images', '--debug'],
   },
-  { name: 'kubeadm', tiers: LONG, command: ['tools/third-party/build-kubernetes', 'kubeadm'] },
-  { name: 'ExternalDNS', tiers: LONG, command: ['tools/third-party/build-external-dns'] },
-  { name: 'the Gateway API CRDs', tiers: LONG, command: ['tools/third-party/build-gateway-api'] },
+  { name: 'the bundle', tiers: LONG_TIERS, command: ['node', 'tools/build/bundle.ts', TEST_BUNDLE_DIRECTORY] },
+  { name: 'kubeadm', tiers: LONG_TIERS, command: ['tools/third-party/build-kubernetes', 'kubeadm'] },
+  { name: 'ExternalDNS', tiers: LONG_TIERS, command: ['tools/third-party/build-external-dns'] },
+  { name: 'the Gateway API CRDs', tiers: LONG_TIERS, command: ['tools/third-party/build-gateway-api'] },
   { name: 'actionlint', tiers: ['test-all'], command: ['tools/third-party/build-actionlint'] },
   {
     name: "the site's npm packages",

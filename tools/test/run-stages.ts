@@ -8,6 +8,7 @@ import { spawn } from 'node:child_process'
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { LONG_TIERS, TEST_BUNDLE_DIRECTORY } from './prepare-tests.ts'
 import {
   evaluateStageOutput,
   extractTestFailures,
@@ -98,7 +99,9 @@ async function runCommand(
   const timeoutMs = isMatrix ? MATRIX_COMMAND_TIMEOUT_MS : COMMAND_TIMEOUT_MS
   // The matrix measures times and builds releases, so it runs without the compile cache, as users do.
   const cache = isMatrix ? {} : { NODE_COMPILE_CACHE: COMPILE_CACHE_DIRECTORY }
-  const env = { ...process.env, ...cache, NO_COLOR: '1', FORCE_COLOR: '0' }
+  const usesBundle = counting === 'tests' && LONG_TIERS.includes(tier)
+  const main = usesBundle ? join(TEST_BUNDLE_DIRECTORY, 'start.cjs') : ''
+  const env = { ...process.env, ...cache, METALLB_TEST_MAIN: main, NO_COLOR: '1', FORCE_COLOR: '0' }
   const child = spawn(executable, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'], detached: true })
   const { promise, resolve } = Promise.withResolvers<number>()
   // The matrix repeats test files, and only the command line tells their runs apart.
