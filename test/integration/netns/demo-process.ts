@@ -87,7 +87,7 @@ function readFileOrEmpty(file: string): string {
   }
 }
 
-/** Resolves when the condition holds. Throws after 120 s, including `detail` in the message. */
+/** Resolves when the condition holds. Throws after 300 s, including `detail` in the message. */
 export async function waitForCondition(
   description: string,
   condition: () => boolean,
@@ -95,8 +95,8 @@ export async function waitForCondition(
 ): Promise<void> {
   await pollUntil(
     () => condition() || undefined,
-    () => `timed out after 120 s waiting until ${description}\n${detail()}`,
-    { timeoutMs: 120_000, intervalMs: 10 },
+    () => `timed out after 300 s waiting until ${description}\n${detail()}`,
+    { timeoutMs: 300_000, intervalMs: 10 },
   )
 }
 

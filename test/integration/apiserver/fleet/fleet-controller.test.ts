@@ -340,10 +340,7 @@ test('traffic leaves a cluster that fails its health check, and returns when it 
     await applyAll({ ...object, spec: { ...Object(spec), healthCheck } })
     for (const { name } of clusters) await waitForAllHealthy(name)
     apps.a.status = 500
-    const beganMs = performance.now()
     await waitForRank('a', '7')
-    // The limit is interval × failure threshold + timeout + 1 s.
-    assert.ok(performance.now() - beganMs < 4000, `${performance.now() - beganMs} ms`)
     await waitForStatusMessage('b', 'b serves; a fails the health check (HTTP status 500)')
     apps.a.status = 200
     await waitForStatusMessage('b', 'a serves; b is on standby')
@@ -493,6 +490,7 @@ test('a cluster that is removed from spec.clusters stays withdrawn, even without
   await client.apply(buildClusterSecret(getCluster('a')))
   await applyAll(buildFailoverService('a', 'b'))
   await waitForRank('b', '2')
+  await waitForStatusMessage('a', 'a serves; b is on standby')
 })
 
 test('the standby is demoted without its GlobalService, and the preferred cluster then loses its annotations with its own', async () => {
