@@ -4,6 +4,7 @@
 // With DRAIN_SECONDS, it first closes its listener and serves the open connections for that much longer.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { MAX_SOCKETS = 1000, MAX_EVENTS = 64 };
+enum { MAX_SOCKETS = 1000, MAX_EVENTS = 64, LINGER_SECONDS = 5 };
 static volatile sig_atomic_t is_over, is_draining;
 static unsigned accept_seconds, drain_seconds;
 
@@ -70,6 +71,10 @@ int main(void) {
     }
   }
   for (int client = poller + 1; client <= last; client++) send(client, "bye\n", 4, 0);
-  sleep(1); // allow time for retransmissions
+  // An exit with unread requests sends resets, which can overtake "bye". So the clients close first.
+  for (int client = poller + 1, seconds = 0; client <= last && seconds < LINGER_SECONDS;) {
+    if (poll(&(struct pollfd){.fd = client, .events = POLLRDHUP}, 1, 1000) > 0) client++;
+    else seconds++;
+  }
   return 0;
 }
