@@ -697,3 +697,12 @@ test('SwimMembership challenges a replayed alive message about a dead and forgot
   membership.applyUpdate(buildAlive('x', 6), NOW)
   assert.equal(membership.members.get('x')?.state, 'alive')
 })
+
+test('SwimMembership reports once that it was declared dead if it has refuted the suspicion too late', () => {
+  const membership = createMembership(null)
+  const updates = [buildSuspect('self', 5), buildDead('self', 4), buildDead('self', 5), buildDead('self', 5, 'c')]
+  assert.deepEqual(
+    updates.map((update) => formatEffects(membership.applyUpdate(update, NOW))),
+    [['score 1', 'alive! self 6'], [], ['declared dead by b'], []],
+  )
+})

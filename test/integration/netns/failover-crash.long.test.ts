@@ -63,7 +63,13 @@ test('with --l2-failback=manual, a speaker that was replaced while it was suspen
   const owner = fixture.getMac('node-1')
   await prober.waitForSoleOwner(owner)
   await suspendProcess(fixture.speaker('node-1').pid)
-  await prober.waitForTakeover(owner, monotonicMs())
+  // As in a larger cluster, other packets queue up between the suspect and the dead message, so they are read apart.
+  const port = `/dev/udp/${fixture.host('node-1').config.address}/7946`
+  const sendPackets = `sleep 3; for _ in {1..20}; do for _ in {1..5}; do echo >${port}; done; sleep 0.1; done`
+  await Promise.all([
+    prober.waitForTakeover(owner, monotonicMs()),
+    fixture.host('node-2').run(['bash', '-c', sendPackets]),
+  ])
   const fromMs = monotonicMs()
   fixture.speaker('node-1').signal('SIGCONT')
   await sleep(3000)
