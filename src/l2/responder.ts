@@ -118,7 +118,7 @@ export class L2Responder {
 
   /**
    * Returns whether gratuitous announcements are suspended until `confirm` is called. Replies are suspended too if
-   * another host has claimed one of the addresses.
+   * another host may have claimed one of the addresses.
    */
   get isSuspended(): boolean {
     return this.#isSuspended

@@ -63,7 +63,7 @@ struct fast_path {
   struct heartbeat heartbeat; /* watchdog of the JavaScript thread */
   bool stopping;
   bool suspended; /* a pause is not confirmed yet, so fast_path_send refuses */
-  bool replaced;  /* another host has claimed an address while suspended, so nothing is answered either */
+  bool replaced;  /* another host may have claimed an address while suspended, so nothing is answered either */
   bool passive;   /* see fast_path_set_passive */
   uint64_t pause_ns;
   uint64_t pauses;      /* number of pauses to confirm so far, which also identifies the last one */

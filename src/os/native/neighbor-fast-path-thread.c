@@ -128,7 +128,7 @@ static void send_replies(struct fast_path *fast_path) {
 
 /*
  * Reads all frames that arrived during a pause before it answers any: a late reply would take a client back from a
- * successor, whose gratuitous packets are further back in the queue.
+ * successor, whose gratuitous packets are further back in the queue. If the queue has overflowed, they may be lost.
  */
 static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
   bool was_suspended = fast_path->suspended;
@@ -143,6 +143,8 @@ static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
     fast_path->paused_ms = paused_ns / 1000000;
   }
   fast_path->replaced |= was_replaced;
+  for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next)
+    fast_path->replaced |= packet_has_dropped(interface->fd);
   send_replies(fast_path);
 }
 

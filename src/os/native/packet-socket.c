@@ -76,3 +76,9 @@ int packet_send(int fd, const uint8_t *frame, size_t len) {
     if (errno != EINTR) return -errno;
   }
 }
+
+bool packet_has_dropped(int fd) {
+  struct tpacket_stats stats;
+  socklen_t len = sizeof stats;
+  return getsockopt(fd, SOL_PACKET, PACKET_STATISTICS, &stats, &len) == 0 && stats.tp_drops > 0;
+}

@@ -30,6 +30,9 @@ int packet_bind(int fd, uint16_t ethertype, int32_t ifindex);
 /* Returns whether the socket's interface was deleted, even if a new interface has the same index. */
 bool packet_is_unbound(int fd);
 
+/* Returns whether the receive buffer has overflowed since the last call. */
+bool packet_has_dropped(int fd);
+
 /* Replaces the filter. Returns 0 or -errno. After an error, the socket has no filter and receives every frame. */
 int packet_set_filter(int fd, const packet_filter *filter);
 

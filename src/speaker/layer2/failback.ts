@@ -7,7 +7,7 @@
  */
 
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
-import type { Clock, Timer } from '../../lib/clock.ts'
+import { type Clock, sleep, type Timer } from '../../lib/clock.ts'
 import type { FailbackState } from '../../plan/planner-input.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
 import { decodeSpeakerMetadata } from '../membership/node-meta.ts'
@@ -29,6 +29,8 @@ type FailbackControllerOptions = Readonly<{
 
 /** Highest failback epoch that fits into the memberlist metadata (32 bits). */
 const MAX_EPOCH = 0xffff_ffff
+/** Iterations of the event loop that read the gossip backlog of a pause. Node reads 32 datagrams in each. */
+const BACKLOG_ITERATIONS = 16
 
 /**
  * Creates the failback controller, which delays the return of Layer 2 addresses to this node (hold-down) each time it
@@ -100,7 +102,13 @@ export class FailbackController {
   /** Tracks the memberlist resync that follows a process pause, and resolves when it completes. */
   async trackResync(resync: Promise<void>): Promise<void> {
     this.#pendingResyncs++
-    await resync.finally(() => this.#pendingResyncs--)
+    try {
+      await resync
+      // The peer may have answered after this node refuted a suspicion, and the `dead` message may still be unread.
+      for (let iteration = 0; iteration < BACKLOG_ITERATIONS; iteration++) await sleep(this.#options.clock, 0)
+    } finally {
+      this.#pendingResyncs--
+    }
   }
 
   /**
