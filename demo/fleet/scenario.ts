@@ -54,8 +54,8 @@ export const FLEET_DEMO_STEPS: readonly DemoStep<FleetDemoContext>[] = [
   { name: 'all clusters export metrics', run: scrapeMetrics },
 ]
 
-/** Documented failover limit for a cluster whose nodes have BFD sessions with the routers. */
-const MAX_ANYCAST_FAILOVER_MS = 1000
+/** The bound of docs/guides/multi-cluster/choose.md for a cluster whose nodes have BFD sessions with the routers. */
+const MAX_ANYCAST_FAILOVER_MS = 2000
 /** Long enough for the other clusters to respond to health probes, even on a busy machine. */
 const TIMEOUT_MS = 30_000
 /**
