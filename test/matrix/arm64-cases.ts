@@ -71,14 +71,15 @@ test('each speaker has an authenticated BFD session with both other speakers', a
     await waitForValue(() => listLoggedNodes(node, 'speakerBfdUp'), listOtherNodes(node))
 })
 
-test('when a speaker hangs, its addresses fail over, and BFD removes its route', async () => {
+test('when a node freezes, its addresses fail over, and BFD removes its route', async () => {
   for (const ip of [IPV4, IPV6])
     await runOnClient(`ip neighbor replace ${ip} lladdr ${fixture.getMac(OWNER)} dev eth0 nud stale`)
   const survivors = listOtherNodes(OWNER)
   const listLostNodes = () => [...new Set(survivors.flatMap((node) => listLoggedNodes(node, 'speakerLost')))]
   assert.deepEqual(listLostNodes(), [])
-  // The kernel keeps the TCP connections of a stopped process open, so BGP itself notices nothing.
+  // A node whose kernel still answers would keep its addresses. No TCP connection closes, so BGP itself notices nothing.
   fixture.speaker(OWNER).signal('SIGSTOP')
+  await fixture.partition([OWNER])
   const getSuccessorMac = (ip: string) =>
     fixture.getMac(rankL2Candidates({ candidates: survivors, ads: [], ip })[0] ?? '')
   // The client sends nothing meanwhile, so only gratuitous ARP and unsolicited advertisements can update its cache.
@@ -90,6 +91,7 @@ test('when a speaker hangs, its addresses fail over, and BFD removes its route',
 })
 
 test('a speaker that resumes takes its addresses back, and advertises its route again', async () => {
+  await fixture.heal([OWNER])
   fixture.speaker(OWNER).signal('SIGCONT')
   await waitForValue(listArpResponders, [fixture.getMac(OWNER)])
   await waitForValue(listNdpResponders, [fixture.getMac(OWNER)])
