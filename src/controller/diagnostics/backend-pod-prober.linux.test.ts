@@ -186,8 +186,9 @@ for (const { name, items, port, expected } of CASES) {
   })
 }
 
+const stall = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 350)
+
 test('BackendPodProber finds an open port although the process stalls for longer than the connect timeout', async (t) => {
-  const stall = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 350)
   const connect = t.mock.method(Socket.prototype, 'connect', function (this: Socket, options: TcpSocketConnectOpts) {
     connect.mock.restore()
     return this.connect(options).once('connectionAttempt', stall)
