@@ -19,6 +19,8 @@ const PORT = 8081
 const [FIRST_PORT, RESPONDING, HANGING] = [20_000, 180, 150]
 /** Three probes at 2 s intervals, the first within one interval, plus slack for a loaded machine. */
 const FAIL_TIMEOUT_MS = 3 * 2000 + 2000
+/** The time to allocate and check all Services depends on the machine, and is not under test. */
+const SETUP_TIMEOUT_MS = 90_000
 
 test("330 health checks in one namespace neither move another namespace's address nor delay its failover", async () => {
   const fixture = await HealthCheckFixture.build(directory)
@@ -43,8 +45,8 @@ test("330 health checks in one namespace neither move another namespace's addres
     Array.from({ length: RESPONDING + HANGING }, (_, at) => FIRST_PORT + at),
   )
   const last = `health check on port ${FIRST_PORT + RESPONDING - 1}`
-  await fixture.getSpeaker(owner).waitForLog(`${last} is passing`, 2 * FAIL_TIMEOUT_MS)
-  await fixture.getSpeaker(next).waitForLog(`${last} is failing on this node`, 2 * FAIL_TIMEOUT_MS)
+  await fixture.getSpeaker(owner).waitForLog(`${last} is passing`, SETUP_TIMEOUT_MS)
+  await fixture.getSpeaker(next).waitForLog(`${last} is failing on this node`, SETUP_TIMEOUT_MS)
   await prober.flush()
   const claimants = prober.record.listClaimants(ip, { fromMs, toMs: monotonicMs() })
   assert.deepEqual([...claimants], [owner.config.mac], "the healthy Service's address did not move")
