@@ -59,7 +59,7 @@ export const METALLB_BINARY = join(ROOT, 'bin', 'metallb')
 /** Firewall rules that drop outgoing BGP traffic. */
 const DROP_BGP_RULES = 'table ip firewall { chain out { type filter hook output priority 0; tcp dport bgp drop; }; }\n'
 /** Allows for seven processes starting at once on a machine that may be busy. */
-const READY_TIMEOUT_MS = 20_000
+const READY_TIMEOUT_MS = 60_000
 
 /** Builds the demo network and starts its components, optionally disabling one. Resolves once they are ready. */
 export async function buildDemoFixture(
