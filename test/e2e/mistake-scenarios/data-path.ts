@@ -115,18 +115,26 @@ async function startIpv6Backend({ cluster }: AdminShellFixture, service: string)
   }
 }
 
-/** Runs in the Layer 2 round, because two failures on one node would be diagnosed as one fault of that node. */
-export const IPV6_FIREWALL_SCENARIO = createDataPathScenario({
-  name: 'status reports a Layer 2 node whose firewall drops forwarded IPv6 packets',
-  async prepare(admin) {
-    const service = { selector: undefined, ipFamilies: ['IPv6'] }
-    await admin.apply(
-      await startIpv6Backend(admin, 'dropped6'),
-      ...buildL2Service('dropped6', 'fd00:1::240/128', { advertisement: selectNode('node-3'), service }),
-    )
-  },
-  ...dropForwardedPackets('dropped6', 'fd00:1::240', 'node-3'),
-})
+/**
+ * A round of its own. A second failure on the node would be diagnosed as one fault of that node, and the ARP probes of
+ * the Layer 2 round would compete for the rate limit.
+ */
+export const IPV6_FIREWALL_ROUND: ScenarioRound = {
+  name: 'a firewall in the IPv6 data path',
+  scenarios: [
+    createDataPathScenario({
+      name: 'status reports a Layer 2 node whose firewall drops forwarded IPv6 packets',
+      async prepare(admin) {
+        const service = { selector: undefined, ipFamilies: ['IPv6'] }
+        await admin.apply(
+          await startIpv6Backend(admin, 'dropped6'),
+          ...buildL2Service('dropped6', 'fd00:1::240/128', { advertisement: selectNode('node-3'), service }),
+        )
+      },
+      ...dropForwardedPackets('dropped6', 'fd00:1::240', 'node-3'),
+    }),
+  ],
+}
 
 /** Starts router 4, which spreads the client's connections over all next hops. */
 async function startMultipathRouter(admin: AdminShellFixture) {

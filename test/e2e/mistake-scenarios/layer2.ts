@@ -3,7 +3,6 @@
 import { run } from '../../framework/netns/run-command.ts'
 import type { AdminShellFixture } from '../mistakes-fixture.ts'
 import { assertReachable } from '../mistakes-printed-fixes.ts'
-import { IPV6_FIREWALL_SCENARIO } from './data-path.ts'
 import { waitForCommand } from './run-round.ts'
 import {
   ALL_NODES,
@@ -38,7 +37,6 @@ const WRONG_INTERFACE = /only on eth1.*eth0.*spec\.interfaces/
 export const LAYER2_ROUND: ScenarioRound = {
   name: 'mistakes on Layer 2',
   scenarios: [
-    IPV6_FIREWALL_SCENARIO,
     {
       name: "status reports a Layer 2 pool outside the nodes' network",
       inject: (admin) => admin.apply(...buildL2Service('subnet', '192.168.10.200/30')),
