@@ -5,12 +5,9 @@
  */
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { before, type TestContext, test } from 'node:test'
-import { quoteShellArgument } from '../../src/diagnostics/suggested-object-edit.ts'
 import { CHART_DIRECTORY, ensureHelmBinary } from '../../tools/generate/render-chart.ts'
 import { runKubectl, waitForKubeProxy, waitForRespondingNode } from '../framework/cluster/e2e-fixture.ts'
 import { pollUntil, waitUntil } from '../framework/netns/poll.ts'
@@ -21,7 +18,6 @@ import {
   assertLossOnlyAtPathChanges,
   BGP_SERVICE,
   BGP_SERVICE_IP,
-  buildAdminCommand,
   countNextHops,
   createMigrationFixture,
   createUpstreamChart,
@@ -30,6 +26,7 @@ import {
   type MigrationFixture,
   runAsAdmin,
   runHelm,
+  startAsAdmin,
   startTraffic,
   waitForNextHops,
 } from './take-over-fixture.ts'
@@ -105,11 +102,10 @@ async function countEstablishedStates(node: string): Promise<number> {
 
 type RevertRun = Readonly<{ logLevel?: string; flags?: readonly string[]; answer?: string }>
 
-/** Starts the command in a process group of its own. With an `answer`, it gets a terminal. */
 function startRevert({ logLevel = 'info', flags = [], answer }: RevertRun = {}) {
   const values = join(fixture.directory, 'old-values.yaml')
   writeFileSync(values, JSON.stringify({ native: true, speaker: { logLevel } }))
-  const plain = [
+  const command = [
     'kubectl',
     'metallb',
     'revert-to-metallb',
@@ -121,16 +117,7 @@ function startRevert({ logLevel = 'info', flags = [], answer }: RevertRun = {}) 
     '--timeout=150s',
     ...flags,
   ]
-  const command = answer
-    ? ['script', '-qec', `stty cols 200; ${plain.map(quoteShellArgument).join(' ')}`, '/dev/null']
-    : plain
-  const [program = '', ...args] = buildAdminCommand(fixture, HELM, command)
-  const child = spawn(program, args, { detached: true })
-  let output = ''
-  for (const stream of [child.stdout, child.stderr])
-    stream.setEncoding('utf8').on('data', (text: string) => (output += text))
-  child.stdout.on('data', (text: string) => answer && text.includes('[y/N]') && child.stdin.write(`${answer}\n`))
-  return { pid: child.pid, result: once(child, 'close').then(() => ({ status: child.exitCode, output })) }
+  return startAsAdmin(fixture, HELM, command, answer)
 }
 
 /** Runs the command, checks its exit status and its output, and returns that. */

@@ -3,10 +3,14 @@
  * Test fixture for the migration from MetalLB: an e2e cluster with two routers, an upstream MetalLB release, and
  * clients that connect over Layer 2 and BGP.
  */
+
 import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { stringify } from 'yaml'
+import { quoteShellArgument } from '../../src/diagnostics/suggested-object-edit.ts'
 import type { ApiServer } from '../framework/apiserver/api-server.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
@@ -252,6 +256,20 @@ export async function runAsAdmin(
   return await run(buildAdminCommand(admin, helmPath, command))
 }
 
+/** Starts a command as that administrator, in its own process group. With an `answer` to its prompts, it gets a terminal. */
+export function startAsAdmin(admin: AdminEnvironment, helmPath: string, plain: readonly string[], answer?: string) {
+  const command = answer
+    ? ['script', '-qec', `stty cols 200; ${plain.map(quoteShellArgument).join(' ')}`, '/dev/null']
+    : plain
+  const [program = '', ...args] = buildAdminCommand(admin, helmPath, command)
+  const child = spawn(program, args, { detached: true })
+  let output = ''
+  for (const stream of [child.stdout, child.stderr])
+    stream.setEncoding('utf8').on('data', (text: string) => (output += text))
+  child.stdout.on('data', (text: string) => answer && text.includes('[y/N]') && child.stdin.write(`${answer}\n`))
+  return { pid: child.pid, result: once(child, 'close').then(() => ({ status: child.exitCode, output })) }
+}
+
 /** Runs Helm in the namespace of the release. */
 export async function runHelm(admin: AdminEnvironment, helmPath: string, ...args: readonly string[]): Promise<string> {
   return await runAsAdmin(admin, helmPath, ['helm', '--namespace', 'metallb-system', ...args])
@@ -272,11 +290,16 @@ export async function revertToMetallb(admin: AdminEnvironment, helmPath: string,
     OLD: version,
     'old-values.yaml': values,
   }
-  return await runAsAdmin(
-    admin,
-    helmPath,
-    command.split(' ').map((arg) => substitutions[arg] ?? arg),
-  )
+  const args = command.split(' ').map((arg) => substitutions[arg] ?? arg)
+  if (hasLayer2Status(version)) return await runAsAdmin(admin, helmPath, args)
+  const { status, output } = await startAsAdmin(admin, helmPath, args, 'y').result
+  assert.ok(status === 2 && output.includes('are not verified. Test your addresses now'), output)
+  return output
+}
+
+/** Without ServiceL2Statuses, the revert has the administrator confirm the announcements, and ends with a warning. */
+export function hasLayer2Status(version: string): boolean {
+  return !version.startsWith('0.13.')
 }
 
 /**

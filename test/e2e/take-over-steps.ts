@@ -25,6 +25,7 @@ import {
   BGP_SERVICE_IP,
   createUpstreamChart,
   getNodePortUrl,
+  hasLayer2Status,
   isRolledOut,
   L2_SERVICE_IP,
   MIGRATION_CONFIG,
@@ -106,8 +107,15 @@ export async function assertRevert(
     await waitForNextHops(fixture, 3)
   })
   assert.ok(minNextHops >= 2, 'at most one node at a time may be without routes')
-  assert.equal(output.match(/^node-\d: .*FRR has sent routes to 2 of 2 BGP peers$/gm)?.length, 3, output)
-  assert.match(output, /^node-\d: .*it announces 1 Service on Layer 2/m)
+  assert.equal(
+    output.match(/node-\d: MetalLB's speaker is ready.*FRR has sent routes to 2 of 2 BGP peers/g)?.length,
+    3,
+    output,
+  )
+  assert.match(
+    output,
+    hasLayer2Status(version) ? /^node-\d: .*it announces 1 Service on Layer 2/m : /could not verify Layer 2/,
+  )
   assert.doesNotMatch(output, /--connection-\w+ is dropped/)
   for (const { host } of fixture.nodes) assert.doesNotMatch(await host.run(['nft', 'list', 'tables']), /metallb/)
   assert.match(output, /kubectl delete crd addressreservations\.ipam\.metallb\.io/)
