@@ -237,7 +237,7 @@ export async function applyUpstreamSpeakerObjects(fixture: E2eCluster): Promise<
 export type AdminEnvironment = Readonly<{ server: ApiServer; directory: string }>
 
 /** Returns a command line with the environment of an administrator who has Helm, kubectl and the kubectl-metallb plugin. */
-export function buildAdminCommand(
+function buildAdminCommand(
   { server, directory }: AdminEnvironment,
   helmPath: string,
   command: readonly string[],
