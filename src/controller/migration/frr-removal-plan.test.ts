@@ -144,14 +144,27 @@ test('buildNodeExclusionPatch adds the node exclusion to every nodeSelectorTerm 
   })
 })
 
-test("parseSpeakerPodMigrationState recognizes MetalLB's speakers by their termination grace period of 0", () => {
-  const status = { conditions: [{ type: 'Ready', status: 'True' }] }
-  assert.deepEqual(
-    parseSpeakerPodMigrationState({ spec: { containers: [], terminationGracePeriodSeconds: 0 }, status }),
-    SPEAKERS.old,
-  )
-  assert.deepEqual(
-    parseSpeakerPodMigrationState({ spec: { containers: [], terminationGracePeriodSeconds: 10 } }),
-    SPEAKERS.new,
-  )
-})
+for (const { source, labels, terminationGracePeriodSeconds, isMetallbTs } of [
+  {
+    source: "MetalLB's chart",
+    labels: ['app.kubernetes.io/component'],
+    terminationGracePeriodSeconds: 0,
+    isMetallbTs: false,
+  },
+  { source: "MetalLB's manifests", labels: ['component'], terminationGracePeriodSeconds: 2, isMetallbTs: false },
+  {
+    source: 'metallb-ts',
+    labels: ['component', 'app.kubernetes.io/component'],
+    terminationGracePeriodSeconds: 0,
+    isMetallbTs: true,
+  },
+]) {
+  test(`parseSpeakerPodMigrationState recognizes a speaker of ${source} by its labels`, () => {
+    const pod = {
+      metadata: { labels: Object.fromEntries(labels.map((label) => [label, 'speaker'])) },
+      spec: { containers: [], terminationGracePeriodSeconds },
+      status: { conditions: [{ type: 'Ready', status: 'True' }] },
+    }
+    assert.deepEqual(parseSpeakerPodMigrationState(pod), { isMetallbTs, isReady: true })
+  })
+}
