@@ -5,6 +5,7 @@
  * left its node. Nodes are migrated one at a time, so that the others keep their routes.
  */
 import type { V1DaemonSet, V1NodeSelectorTerm, V1Pod } from '@kubernetes/client-node'
+import { isMetallbTsPod } from '../../daemon/speaker-pods.ts'
 import { isPodReady, type Json } from '../../lib/kube-json.ts'
 
 /**
@@ -69,13 +70,10 @@ function isReady(speakers: FrrRemovalState['speakers'], node: string): boolean {
   return speakers.get(node)?.isReady === true
 }
 
-/**
- * Returns whether a speaker Pod belongs to metallb-ts and whether it is ready. MetalLB's speakers are recognized by
- * their termination grace period of 0.
- */
+/** Returns whether a speaker Pod belongs to metallb-ts and whether it is ready. */
 export function parseSpeakerPodMigrationState(pod: Json<V1Pod>): SpeakerPodMigrationState {
   return {
-    isMetallbTs: pod.spec?.terminationGracePeriodSeconds !== 0,
+    isMetallbTs: isMetallbTsPod(pod),
     isReady: isPodReady(pod),
   }
 }

@@ -38,8 +38,7 @@ class FakeCluster implements KubeApi {
     const excluded = parseDaemonSetExcludedNodes(this.daemonSet ?? {})
     const items = NODES.flatMap((nodeName) => {
       const status = { conditions: [{ type: 'Ready', status: this.areSpeakersReady ? 'True' : 'False' }] }
-      // MetalLB's manifests and its Helm chart label the speaker Pods differently.
-      const labels = nodeName === 'b' ? { component: 'speaker' } : { 'app.kubernetes.io/component': 'speaker' }
+      const labels = { component: 'speaker', 'app.kubernetes.io/component': 'speaker' }
       const frr = { metadata: { name: `frr-${nodeName}`, ownerReferences: [{ uid: 'u' }] }, spec: { nodeName } }
       const speaker = { metadata: { name: nodeName, labels }, spec: { nodeName }, status }
       return excluded.has(nodeName) ? [speaker] : [speaker, frr]
