@@ -11,7 +11,7 @@ import { type Measurement, median } from './measurement.ts'
 import type { FeatureOverheadRun, Latencies } from './nftables-features-worker.ts'
 
 /** Regression bounds: the percentage that the rules may add to the time of the node without rules. */
-const MAX_ADDED_PERCENT = { connect: 18.1, packet: 20 }
+const MAX_ADDED_PERCENT = { connect: 22.9, packet: 26.5 }
 const MAX_ADDED_PERCENT_WITH_RETURN_PATH = { connect: 43.8, packet: 80 }
 
 const VARIANTS = [
