@@ -8,10 +8,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { buildMetallbObject, buildService } from '../../framework/apiserver/object-builders.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { buildRatio, type Measurement, median } from '../measurement.ts'
 import { AllocationWatcher } from './allocation-watcher.ts'
-import { type BirdRouter, LOCAL_ASN, ROUTER_ASN } from './bird-router.ts'
 import {
   type BenchClusterFixture,
   createBenchCluster,
@@ -20,7 +20,7 @@ import {
   startSpeaker,
 } from './cluster-fixture.ts'
 import { readProcessCpuMs } from './cpu-time.ts'
-import { FrrRouter } from './frr-router.ts'
+import { FrrRouter, LOCAL_ASN, ROUTER_ASN } from './frr-router.ts'
 import { REFERENCE_WRITES_PER_SECOND, stallStatusWrites, writeReferenceLoad } from './reference-writes.ts'
 import { createEndpoints, createServices, NODE, quantile, waitForAllAssigned } from './service-churn.ts'
 
@@ -37,8 +37,9 @@ const SESSIONS = Object.keys(NODES).length
 const ROUTER = '192.168.1.1'
 const ADVERTISEMENT = buildMetallbObject('BGPAdvertisement', 'benchmark', {})
 const STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicebgpstatuses'
+const ROUTER_POLLING = { timeoutMs: 60_000, intervalMs: 10 }
 
-type Testbed = Readonly<{ fixture: BenchClusterFixture; assignments: AllocationWatcher; router: BirdRouter }>
+type Testbed = Readonly<{ fixture: BenchClusterFixture; assignments: AllocationWatcher; router: FrrRouter }>
 type Variant = Readonly<{ launcher: string; isControl: boolean; rounds: Round[] }>
 type Round = Readonly<{
   /** Time from the request that creates the BGPAdvertisement until the router has all routes. */
@@ -139,11 +140,11 @@ async function runRound(testbed: Testbed, { launcher, isControl }: Variant): Pro
   await controller.waitForLog('leading')
   const speakers = await startSpeakers(fixture, { hasPod: true })
   const resumeWrites = isControl ? await stallStatusWrites(client) : null
-  await router.waitUntil(async () => (await router.countSessions()) === SESSIONS, 'all sessions')
+  await waitUntil(async () => (await router.countSessions()) === SESSIONS, 'all sessions', ROUTER_POLLING)
   await sleep(WARM_UP_MS)
   const round = await measure(testbed, speakers, isControl)
   await client.delete(ADVERTISEMENT)
-  await router.waitUntil(async () => (await router.countRoutes()).routes === 0, 'no route')
+  await waitUntil(async () => (await router.countRoutes()) === 0, 'no route', ROUTER_POLLING)
   await stopAll([controller, ...speakers])
   await resumeWrites?.()
   for (let index = 0; index < NEW_SERVICES; index++) await client.delete(buildService(`service-${SERVICES + index}`))
@@ -160,8 +161,9 @@ async function measure(
   const before = { speakerCpuMs: readSpeakerCpuMs(), apiServerCpuMs: readProcessCpuMs(server.pid), wallMs: Date.now() }
   const startMs = performance.now()
   await server.client.create(ADVERTISEMENT)
-  const hasAllRoutes = async () => (await router.countRoutes()).routes >= SERVICES * SESSIONS
-  const convergenceMs = (await router.waitUntil(hasAllRoutes, 'all routes', { pollIntervalMs: 10 })) - startMs
+  const hasAllRoutes = async () => (await router.countRoutes()) >= SERVICES * SESSIONS
+  await waitUntil(hasAllRoutes, 'all routes', ROUTER_POLLING)
+  const convergenceMs = performance.now() - startMs
   const speakerCpuMs = readSpeakerCpuMs() - before.speakerCpuMs
   const stopLoad = new AbortController()
   const load = isControl ? writeReferenceLoad(server.client, stopLoad.signal) : null

@@ -75,8 +75,6 @@ export type SimBfdOptions = Readonly<{
   lateMs?: number
   /** Clock of the process's JavaScript timers. Defaults to `clock`. */
   processClock?: Pick<Clock, 'monotonicMs'>
-  /** Returns the interface on which packets from an address arrive. Defaults to the expected interface. */
-  getIngressDevice?: (from: string) => string
 }>
 
 export class SimBfdFastPath implements BfdFastPath {
@@ -263,9 +261,7 @@ export class SimBfdFastPath implements BfdFastPath {
     }
     const arrival = { socket, from, ttl, bytes }
     const all = [...this.#sessions].filter(([, session]) => matchesBfdSession(session, arrival))
-    const onDevice = all.filter(([, { peer }]) => this.#arrivedOnDevice(peer, from.address))
-    if (onDevice.length > 0) this.#authenticateAndHandle(onDevice, arrival)
-    else if (all.length > 0) this.#counts.interface++
+    if (all.length > 0) this.#authenticateAndHandle(all, arrival)
     else if (this.#requiresAuth(socket)) this.#counts.authFailed++
     else this.#deliverToListener({ ...arrival, session: null }, this.#unknownSourceLimit)
     this.#scheduleWakeup()
@@ -285,10 +281,6 @@ export class SimBfdFastPath implements BfdFastPath {
 
   #requiresAuth(id: FastPathId): boolean {
     return this.#sessions.values().some(({ socket, auth }) => socket === id && auth !== null)
-  }
-
-  #arrivedOnDevice({ device }: BfdFastPathPeer, from: string): boolean {
-    return device === undefined || (this.#options.getIngressDevice?.(from) ?? device) === device
   }
 
   #handlePacket([id, session]: readonly [FastPathId, Session], arrival: Omit<BfdReceivedPacket, 'session'>): void {
