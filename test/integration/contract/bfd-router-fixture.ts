@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startBfdFastPath } from '../../../src/os/bfd-fast-path.ts'
+import { waitUntil } from '../../framework/netns/poll.ts'
 import type { BfdRouterFixture, RemoteBfdFastPath } from './bfd-router-suite.ts'
 
 const PEER_SCRIPT = join(import.meta.dirname, 'bfd-router-peer-process.ts')
@@ -118,8 +119,7 @@ function buildAddressCommands(name: 'near' | 'far', host: number, suffixes: read
 
 /** Waits until both ends of every link are up. Before that, the kernel drops packets. */
 async function waitForLinksUp(pid: string): Promise<void> {
-  const endMs = performance.now() + TIMEOUT_MS
-  while (!(areLinksUp(String(process.pid)) && areLinksUp(pid)) && performance.now() < endMs) await sleep(5)
+  await waitUntil(() => areLinksUp(String(process.pid)) && areLinksUp(pid), 'both ends of each link are up')
 }
 
 function areLinksUp(pid: string): boolean {

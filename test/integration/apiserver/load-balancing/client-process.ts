@@ -67,7 +67,7 @@ class Flow {
     this.#onResult(this.#error)
   }
 
-  /** Returns the reply, or a description of the error. */
+  /** Returns the reply, or a description of the error. A UDP request is retransmitted, as the kernel does for TCP. */
   async request(timeoutMs: number, text = '?'): Promise<Reply | string> {
     if (this.#error !== undefined) return this.#error
     const timeout = setTimeout(() => this.abort('no reply'), timeoutMs)
