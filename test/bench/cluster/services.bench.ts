@@ -135,7 +135,8 @@ async function measureIdle({ server }: BenchClusterFixture): Promise<Measurement
         ({ objectRef }) => objectRef?.name === 'metallb-controller-report',
       ).length,
       unit: '',
-      threshold: 1,
+      // A new installation reports once before its webhook certificate exists, and once after.
+      threshold: 2,
     },
     {
       name: `controller: API writes for ${RELABELLED_COUNT} Services that only get a label`,
