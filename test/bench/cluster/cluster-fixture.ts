@@ -26,6 +26,7 @@ const STANDBY_PORT = 7470
 const HEALTH_PORT_OFFSET = 10_000
 /** The pool's range, with 131,072 addresses. */
 const POOL_CIDR = '198.18.0.0/15'
+export const L2_STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicel2statuses'
 
 export type BenchClusterFixture = Readonly<{ server: ApiServer; launcher: string }>
 

@@ -6,11 +6,10 @@ import type { MetallbProcess } from '../../framework/apiserver/metallb-process.t
 import { waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import type { Measurement } from '../measurement.ts'
-import { createBenchCluster, startController, startSpeaker, startStandby } from './cluster-fixture.ts'
+import { createBenchCluster, L2_STATUSES, startController, startSpeaker, startStandby } from './cluster-fixture.ts'
 import { createEndpoints, createServices, NODE } from './service-churn.ts'
 
 const NODES = { [NODE]: '192.168.1.11', 'node-2': '192.168.1.12', 'node-3': '192.168.1.13' }
-const L2_STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicel2statuses'
 /** Time for the first status writes and permission reviews. */
 const SETTLE_MS = 30_000
 /** The longest period of any request, so that each kind is counted. */

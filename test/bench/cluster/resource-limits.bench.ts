@@ -11,7 +11,13 @@ import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import { type ObjectsByName, waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
 import type { Measurement } from '../measurement.ts'
 import { AllocationWatcher } from './allocation-watcher.ts'
-import { type BenchClusterFixture, createBenchCluster, startController, startSpeaker } from './cluster-fixture.ts'
+import {
+  type BenchClusterFixture,
+  createBenchCluster,
+  L2_STATUSES,
+  startController,
+  startSpeaker,
+} from './cluster-fixture.ts'
 import { createEndpoints, createServices, waitForAllAssigned } from './service-churn.ts'
 
 const SERVICE_COUNT = 2000
@@ -52,7 +58,7 @@ async function measureWithLimits(
       '/api/v1/namespaces/default/events',
       getEventServiceName,
     )
-    const missingStatuses = await countServicesWithoutObject(client, STATUSES, getStatusServiceName)
+    const missingStatuses = await countServicesWithoutObject(client, L2_STATUSES, getStatusServiceName)
     assert.ok(
       programs.every(({ hasExited }) => !hasExited),
       programs.map((program) => program.formatLogTail()).join('\n'),
@@ -87,8 +93,6 @@ async function measureWithLimits(
     await Promise.all(programs.map((program) => program.stop()))
   }
 }
-
-const STATUSES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/servicel2statuses'
 
 const getEventServiceName = (event: unknown) =>
   getNestedField(event, 'reason') === 'IPAllocated' ? getNestedField(event, 'involvedObject', 'name') : undefined

@@ -4,11 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type AuditEvent } from '../../framework/apiserver/audit-log.ts'
 import type { MetallbProcess } from '../../framework/apiserver/metallb-process.ts'
 import { buildService } from '../../framework/apiserver/object-builders.ts'
+import { waitForObjects } from '../../framework/apiserver/wait-for-objects.ts'
 import { buildRatio, type Measurement } from '../measurement.ts'
 import { AllocationWatcher } from './allocation-watcher.ts'
 import {
   type BenchClusterFixture,
   createBenchCluster,
+  L2_STATUSES,
   restartController,
   startController,
   startSpeaker,
@@ -73,6 +75,12 @@ async function measureBurst({ server }: BenchClusterFixture, assignments: Alloca
   const startMs = performance.now()
   const lastCreate = await createServices(server.client, 0, BASE_SERVICE_COUNT)
   const lastAddress = await waitForAllAssigned(assignments, 0, BASE_SERVICE_COUNT)
+  // The speaker's writes are rate-limited. Until it has caught up, the controller looks up why Services are unannounced.
+  await waitForObjects(server.client, L2_STATUSES, {
+    holds: ({ size }) => size === BASE_SERVICE_COUNT,
+    what: 'all Services are announced',
+    deadlineMs: 120_000,
+  })
   await sleep(1500) // Wait for the events and the pool status to be written.
   const writes = filterControllerWrites(server.readAuditEvents())
   const perService =
