@@ -29,6 +29,7 @@ const BASE_SERVICE_COUNT = 2000
 const LARGE_SERVICE_COUNT = 10_000
 const CHURN_MS = 30_000
 const IDLE_MS = 10_000
+const LEASE_DURATION_MS = 15_000
 /** Number of Services that get a label change that is irrelevant to MetalLB. */
 const RELABELLED_COUNT = 200
 const WRITE_VERBS = new Set(['create', 'update', 'patch', 'delete'])
@@ -52,7 +53,7 @@ export async function bench(): Promise<readonly Measurement[]> {
     const baseChurn = await measureChurn(fixture, assignments, {
       programs,
       count: BASE_SERVICE_COUNT,
-      workingSetBoundsMb: [90, 90],
+      workingSetBoundsMb: [65, 65],
     })
     await createEndpoints(fixture.server.client, BASE_SERVICE_COUNT, LARGE_SERVICE_COUNT)
     await createServices(fixture.server.client, BASE_SERVICE_COUNT, LARGE_SERVICE_COUNT)
@@ -60,7 +61,7 @@ export async function bench(): Promise<readonly Measurement[]> {
     const largeChurn = await measureChurn(fixture, assignments, {
       programs,
       count: LARGE_SERVICE_COUNT,
-      workingSetBoundsMb: [150, 150],
+      workingSetBoundsMb: [120, 120],
     })
     const starts = await measureRestarts(fixture, assignments, controller)
     await speaker.stop()
@@ -224,7 +225,8 @@ async function measureRestarts(
       name: `${LARGE_SERVICE_COUNT.toLocaleString('en-US')} Services present: crash of the leader to the first address of another replica`,
       value: takeOverMs,
       unit: 'ms',
-      threshold: 16_000,
+      // The first reconcile depends on the machine's speed, but a standby must not need longer than a cold start.
+      threshold: LEASE_DURATION_MS + crashed.tookMs,
       timer: 'Lease duration',
     },
   ]
