@@ -65,8 +65,8 @@ export function renderCniConfig({ directory, podSubnet, ipv6 }: ClusterNodeConfi
 
 /**
  * Renders the KubeletConfiguration. Pod cgroups are nested under the node's cgroup, which requires `cgroupsPerQOS`. No
- * other cgroups are managed, because the machine may use cgroup v1 or v2 without systemd. Eviction is disabled, because
- * the machine's disk and memory are shared.
+ * other cgroups are managed, because the machine may use cgroup v1 or v2 without systemd. Eviction and image garbage
+ * collection are disabled, because the machine's disk and memory are shared.
  */
 export function renderKubeletConfig({ directory, cgroup, hasDefaultTimers }: ClusterNodeConfig): string {
   return JSON.stringify({
@@ -82,6 +82,7 @@ export function renderKubeletConfig({ directory, cgroup, hasDefaultTimers }: Clu
     evictionHard: { 'imagefs.available': '0%', 'memory.available': '0%', 'nodefs.available': '0%' },
     failCgroupV1: false,
     failSwapOn: false,
+    imageGCHighThresholdPercent: 100,
     localStorageCapacityIsolation: false,
     makeIPTablesUtilChains: false,
     ...(!hasDefaultTimers && { nodeLeaseDurationSeconds: 10, nodeStatusUpdateFrequency: '2s' }),
