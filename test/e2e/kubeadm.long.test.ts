@@ -36,6 +36,8 @@ const RETRY_INTERVAL_MS = 500
 const LIST_SIZE_MB = 20
 const LIST_CLIENTS = 16
 const IDLE_CONNECTIONS = 500
+/** kube-apiserver closes a connection after 90 s without a request, and a slow machine needs longer for the lists. */
+const KEEPALIVE_INTERVAL_MS = 30_000
 const STATIC_PODS = 'kubectl -n kube-system get pods --no-headers -l app.kubernetes.io/name=metallb-control-plane'
 const READY_STATIC_PODS = /^(?:metallb-control-plane-node-\d +2\/2 +Running +0 .*\n){3}$/
 
@@ -203,9 +205,14 @@ test(`the working set stays at most ${MAX_WORKING_SET_MB} MB while the proxy has
   let peakMb = 0
   const sampler = setInterval(() => (peakMb = Math.max(peakMb, readWorkingSetMb())), 20)
   t.after(() => clearInterval(sampler))
+  // An anonymous request would make the API server close the connection.
+  const token = (await runOnClient('kubectl create token default')).trim()
+  const headers = { ':path': '/version', authorization: `Bearer ${token}` }
   // This process is a host on the nodes' network, too.
   for (let count = 0; count < IDLE_CONNECTIONS; count++) {
     const session = connect(`https://${VIP}:6443`, { rejectUnauthorized: false })
+    const keepalive = setInterval(() => session.request(headers).resume(), KEEPALIVE_INTERVAL_MS)
+    t.after(() => clearInterval(keepalive))
     t.after(() => session.destroy())
     await once(session, 'remoteSettings')
   }
