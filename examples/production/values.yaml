@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: Apache-2.0
+# Helm values to use together with ../high-availability/values.yaml.
+networkpolicies:
+  enabled: true
+  defaultDeny: true
+  # The port that `kubectl -n default get endpointslice kubernetes` shows.
+  apiPort: 6443
+
+speaker:
+  # `kubectl drain` then also moves the node's addresses and routes.
+  extraArgs: [--drain-on-cordon]
