@@ -28,7 +28,7 @@ import { killRouter, restartRouter, stopSpeakerGracefully } from './scenario-bgp
 import { restartSpeakersDuringDownload } from './scenario-connection-forwarding.ts'
 
 const APPLIED_MESSAGE =
-  'applied: examples/bgp-multi-router: production-pool, three BGPPeers with BFD, one advertisement per peer, critical-service'
+  'applied: examples/bgp-multi-router: pool routed, three BGPPeers with BFD, one advertisement per peer, Service downloads'
 /** With this many requests, the probability that one of three nodes receives none is below one in a billion. */
 const MAX_REQUESTS = 60
 
@@ -61,8 +61,8 @@ async function startRouters(fixture: DemoFixture, log: DemoLogger): Promise<stri
 }
 
 async function compareRouters(fixture: DemoFixture, log: DemoLogger): Promise<string> {
-  const address = await waitForServiceAddress(fixture, 'critical-service')
-  log(`controller: default/critical-service has EXTERNAL-IP ${address}`)
+  const address = await waitForServiceAddress(fixture, 'downloads')
+  log(`controller: default/downloads has EXTERNAL-IP ${address}`)
   if (address !== BGP_SERVICE_ADDRESS)
     throw createExpectationError(`Expected the first address of the pool, ${BGP_SERVICE_ADDRESS}, got ${address}.`)
   const firstPaths: ReceivedRoute[] = []

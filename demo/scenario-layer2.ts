@@ -56,11 +56,11 @@ async function checkNetwork(fixture: DemoFixture, log: DemoLogger): Promise<stri
 
 async function applyBasics(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   const mark = fixture.neighbors.mark()
-  log('applied: pool first-pool (192.168.1.240-192.168.1.250), its L2Advertisement, Service nginx-service')
+  log('applied: pool lan (192.168.1.240-192.168.1.250), its L2Advertisement, Service whoami')
   for (const file of ['pool.yaml', 'deployment.yaml', 'service.yaml'])
     applyManifestFile(join(BASICS_EXAMPLE_DIR, file), fixture.manifests)
-  const address = await waitForServiceAddress(fixture, 'nginx-service')
-  log(`controller: default/nginx-service has EXTERNAL-IP ${address}`)
+  const address = await waitForServiceAddress(fixture, 'whoami')
+  log(`controller: default/whoami has EXTERNAL-IP ${address}`)
   const mac = await waitForGratuitousArp(fixture, address, mark)
   log(`client: received a gratuitous ARP: ${address} is at ${mac} (${findNodeByMac(fixture, mac)})`)
   if (address !== ADDRESS)
@@ -131,13 +131,13 @@ async function checkDownloadContinues(fixture: DemoFixture, log: DemoLogger): Pr
 }
 
 async function shareAddress(fixture: DemoFixture, log: DemoLogger): Promise<string> {
-  log('applied: Service nginx-metrics, port 9113; both Services are annotated metallb.io/allow-shared-ip: nginx')
+  log('applied: Service whoami-metrics, port 9113; both Services are annotated metallb.io/allow-shared-ip: whoami')
   for (const file of ['service.yaml', 'metrics.yaml'])
     applyManifestFile(join(SHARED_IP_MANIFESTS_DIR, file), fixture.manifests)
-  const address = await waitForServiceAddress(fixture, 'nginx-metrics')
-  log(`controller: default/nginx-metrics has EXTERNAL-IP ${address}`)
+  const address = await waitForServiceAddress(fixture, 'whoami-metrics')
+  log(`controller: default/whoami-metrics has EXTERNAL-IP ${address}`)
   if (address !== ADDRESS)
-    throw createExpectationError(`Expected default/nginx-metrics to share ${ADDRESS}, got ${address}.`)
+    throw createExpectationError(`Expected default/whoami-metrics to share ${ADDRESS}, got ${address}.`)
   const metrics = await waitForBackendResponse(fixture, `${ADDRESS}:9113`, ({ port }) => port === 9113)
   log(`client: GET http://${ADDRESS}:9113/ served by ${metrics.pod}, port 9113`)
   const web = await waitForBackendResponse(fixture, `${ADDRESS}:80`, ({ port }) => port === 80)
@@ -146,7 +146,7 @@ async function shareAddress(fixture: DemoFixture, log: DemoLogger): Promise<stri
 }
 
 async function exhaustPool(fixture: DemoFixture, log: DemoLogger): Promise<string> {
-  log(`applied: first-pool reduced to ${ADDRESS}/32, then Service blog, which does not allow sharing`)
+  log(`applied: pool lan reduced to ${ADDRESS}/32, then Service blog, which does not allow sharing`)
   for (const file of ['pool.yaml', 'blog.yaml'])
     applyManifestFile(join(FULL_POOL_MANIFESTS_DIR, file), fixture.manifests)
   const { condition, event } = await waitForAllocationFailure(fixture, 'blog')
@@ -156,11 +156,11 @@ async function exhaustPool(fixture: DemoFixture, log: DemoLogger): Promise<strin
   await waitForNoArpReply(fixture, NEXT_ADDRESS)
   const { pod } = await waitForBackendResponse(fixture, `${ADDRESS}:80`)
   log(`client: no ARP reply for ${NEXT_ADDRESS}; GET http://${ADDRESS}/ still served by ${pod}`)
-  return `blog is pending; ${ADDRESS} still serves nginx-service`
+  return `blog is pending; ${ADDRESS} still serves whoami`
 }
 
 async function deleteSharingService(fixture: DemoFixture, log: DemoLogger): Promise<string> {
-  log('deleted: Service nginx-metrics')
+  log('deleted: Service whoami-metrics')
   deleteManifestFile('metrics.yaml', fixture.manifests)
   await waitForConnectionRefused(fixture, `${ADDRESS}:9113`)
   log(`client: GET http://${ADDRESS}:9113/ is refused`)
@@ -171,7 +171,7 @@ async function deleteSharingService(fixture: DemoFixture, log: DemoLogger): Prom
 }
 
 async function deleteOwner(fixture: DemoFixture, log: DemoLogger): Promise<string> {
-  log('deleted: Service nginx-service, the last user of the address; blog is still pending')
+  log('deleted: Service whoami, the last user of the address; blog is still pending')
   deleteManifestFile('service.yaml', fixture.manifests)
   const address = await waitForServiceAddress(fixture, 'blog')
   log(`controller: default/blog has EXTERNAL-IP ${address}`)

@@ -6,14 +6,14 @@ metadata:
 status:
   addresses:
     - type: InternalIP
-      address: 192.168.1.11
+      address: 192.0.2.11
 ---
 apiVersion: discovery.k8s.io/v1
 kind: EndpointSlice
 metadata:
-  name: nginx-service-1
+  name: whoami-1
   labels:
-    kubernetes.io/service-name: nginx-service
+    kubernetes.io/service-name: whoami
 addressType: IPv4
 ports:
   - protocol: TCP
@@ -22,4 +22,4 @@ endpoints:
   - addresses: [10.244.1.10]
     nodeName: node-1
     conditions: { ready: true }
-    targetRef: { kind: Pod, name: nginx-deployment-1 }
+    targetRef: { kind: Pod, name: whoami-1 }

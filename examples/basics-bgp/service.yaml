@@ -1,13 +1,10 @@
-# Gets 203.0.113.0, the first address of the pool. With avoidBuggyIPs: true, the pool would skip .0 and .255.
+# Gets 198.51.100.0, the first address of the pool. With avoidBuggyIPs: true, the pool would skip .0 and .255.
 apiVersion: v1
 kind: Service
 metadata:
-  name: nginx-service
+  name: whoami
 spec:
   type: LoadBalancer
-  selector:
-    app: nginx
+  selector: {app.kubernetes.io/name: whoami}
   ports:
-    - protocol: TCP
-      port: 80
-      targetPort: 80
+    - port: 80

@@ -6,21 +6,11 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: nginx-service
+  name: whoami
   annotations:
     metallb.io/healthCheckNodePort: "8080"
 spec:
   type: LoadBalancer
-  selector:
-    app: nginx
+  selector: {app.kubernetes.io/name: whoami}
   ports:
-    - name: http
-      protocol: TCP
-      port: 80
-      targetPort: 80
-      nodePort: 30080
-    - name: https
-      protocol: TCP
-      port: 443
-      targetPort: 443
-      nodePort: 30443
+    - port: 80

@@ -1,44 +1,30 @@
-# The Service of an ingress controller, which is the most common use of an address. The Ingress routes by host name.
-# If you apply this together with ../basics, the Service gets the next address.
+# One address for many web sites: only the ingress controller needs a Service of type LoadBalancer.
+# Its chart usually creates that Service. Otherwise, adapt the namespace, the selector and the target ports.
 apiVersion: v1
 kind: Namespace
-metadata:
-  name: ingress-nginx
----
-# The ingress controller reads this object, metallb-ts does not.
-apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata:
-  name: nginx-ingress
-spec:
-  ingressClassName: nginx
-  rules:
-    - host: app.example.com
-      http:
-        paths:
-          - path: /
-            pathType: Prefix
-            backend:
-              service:
-                name: nginx-service
-                port:
-                  number: 80
+metadata: {name: edge}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  name: nginx-ingress
-  namespace: ingress-nginx
+  name: proxy
+  namespace: edge
+  annotations:
+    # DNS records point here, so the address must stay the same if the Service is created again.
+    metallb.io/loadBalancerIPs: 192.168.1.241
 spec:
   type: LoadBalancer
+  # The ingress controller sees the addresses of the clients.
+  externalTrafficPolicy: Local
+  selector: {app.kubernetes.io/name: traefik}
   ports:
-    - name: http
-      protocol: TCP
-      port: 80
-      targetPort: 80
-    - name: https
-      protocol: TCP
-      port: 443
-      targetPort: 443
-  selector:
-    app.kubernetes.io/name: ingress-nginx
+    - {name: web, port: 80, targetPort: web}
+    - {name: websecure, port: 443, targetPort: websecure}
+---
+# Sends all requests to the Service of ../basics. The ingress controller reads this object, metallb-ts does not.
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: whoami}
+spec:
+  defaultBackend:
+    service: {name: whoami, port: {number: 80}}

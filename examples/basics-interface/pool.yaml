@@ -1,21 +1,19 @@
-# Nodes only answer on one network interface. A node without this interface never gets an address.
-# Use this pool instead of the one in ../basics. They contain the same addresses, so the second one would be refused.
+# Use this file instead of ../basics/pool.yaml if the nodes have a network in which they must not answer, such as one for
+# storage. A node that has none of the listed interfaces never gets an address.
+apiVersion: metallb.io/v1beta1
+kind: L2Advertisement
+metadata: {name: office, namespace: metallb-system}
+spec:
+  interfaces: [eth0]
+  ipAddressPoolSelectors:
+    - matchLabels: {network: office}
+---
+# Every pool with this label is announced on that interface.
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
 metadata:
-  name: layer2-pool
+  name: office
   namespace: metallb-system
+  labels: {network: office}
 spec:
-  addresses:
-    - 192.168.1.240-192.168.1.250
----
-apiVersion: metallb.io/v1beta1
-kind: L2Advertisement
-metadata:
-  name: layer2-advertisement
-  namespace: metallb-system
-spec:
-  ipAddressPools:
-    - layer2-pool
-  interfaces:
-    - eth0
+  addresses: [192.168.1.240/29]

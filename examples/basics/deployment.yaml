@@ -1,20 +1,25 @@
-# The Pods behind the Service. metallb-ts does not read this object, only the endpoints that Kubernetes creates.
+# A web server that replies with the name of its Pod and the source address of the request.
 apiVersion: apps/v1
 kind: Deployment
-metadata:
-  name: nginx-deployment
+metadata: {name: whoami}
 spec:
-  replicas: 3
   selector:
-    matchLabels:
-      app: nginx
+    matchLabels: {app.kubernetes.io/name: whoami}
+  replicas: 3
   template:
     metadata:
-      labels:
-        app: nginx
+      labels: {app.kubernetes.io/name: whoami}
     spec:
+      # Pods on several nodes keep the Service up when one node fails.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: whoami}
       containers:
-        - name: nginx
-          image: nginx:1.14.2
-          ports:
-            - containerPort: 80
+        - name: server
+          image: docker.io/traefik/whoami:v1.10
+          # The address is only announced while a Pod is ready.
+          readinessProbe:
+            tcpSocket: {port: 80}

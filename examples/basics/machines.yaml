@@ -27,13 +27,13 @@ status:
     - type: InternalIP
       address: 192.168.1.13
 ---
-# One Pod of nginx-deployment on each node. The label names the Service.
+# One Pod of whoami on each node. The label names the Service.
 apiVersion: discovery.k8s.io/v1
 kind: EndpointSlice
 metadata:
-  name: nginx-service-1
+  name: whoami-1
   labels:
-    kubernetes.io/service-name: nginx-service
+    kubernetes.io/service-name: whoami
 addressType: IPv4
 ports:
   - protocol: TCP
@@ -42,12 +42,12 @@ endpoints:
   - addresses: [10.244.1.10]
     nodeName: node-1
     conditions: { ready: true }
-    targetRef: { kind: Pod, name: nginx-deployment-1 }
+    targetRef: { kind: Pod, name: whoami-1 }
   - addresses: [10.244.2.10]
     nodeName: node-2
     conditions: { ready: true }
-    targetRef: { kind: Pod, name: nginx-deployment-2 }
+    targetRef: { kind: Pod, name: whoami-2 }
   - addresses: [10.244.3.10]
     nodeName: node-3
     conditions: { ready: true }
-    targetRef: { kind: Pod, name: nginx-deployment-3 }
+    targetRef: { kind: Pod, name: whoami-3 }

@@ -2,12 +2,9 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: nginx-service
+  name: whoami
 spec:
   type: LoadBalancer
-  selector:
-    app: nginx
+  selector: {app.kubernetes.io/name: whoami}
   ports:
-    - protocol: TCP
-      port: 80
-      targetPort: 80
+    - port: 80

@@ -1,48 +1,37 @@
-# One advertisement of the same addresses for each router. All include the community, which identifies these routes.
+# A name for the community by which the routers' policies recognize the routes of this cluster.
+apiVersion: metallb.io/v1beta1
+kind: Community
+metadata: {name: origins, namespace: metallb-system}
+spec:
+  communities:
+    - {name: from-cluster, value: "64500:7"}
+---
+# Each router gets the same addresses, with its own path attributes.
 apiVersion: metallb.io/v1beta1
 kind: BGPAdvertisement
-metadata:
-  name: production-advertisement
-  namespace: metallb-system
+metadata: {name: primary, namespace: metallb-system}
 spec:
-  ipAddressPools:
-    - production-pool
-  aggregationLength: 32
-  communities:
-    - "64500:100"
-  peers:
-    - router-1
+  peers: [router-1]
+  ipAddressPools: [routed]
+  communities: [from-cluster]
 ---
 # router-2 is the second choice, because of a longer AS path, and a higher med for routers that compare it.
 apiVersion: metallb.io/v1beta1
 kind: BGPAdvertisement
-metadata:
-  name: prepend-advertisement
-  namespace: metallb-system
+metadata: {name: backup, namespace: metallb-system}
 spec:
-  ipAddressPools:
-    - production-pool
-  aggregationLength: 32
-  communities:
-    - "64500:100"
-  asPrepend:
-    count: 2
+  peers: [router-2]
+  ipAddressPools: [routed]
+  communities: [from-cluster]
+  asPrepend: {count: 2}
   med: 50
-  peers:
-    - router-2
 ---
 # localPref is only sent within one AS, so only the router in our AS gets it.
 apiVersion: metallb.io/v1beta1
 kind: BGPAdvertisement
-metadata:
-  name: internal-advertisement
-  namespace: metallb-system
+metadata: {name: ibgp, namespace: metallb-system}
 spec:
-  ipAddressPools:
-    - production-pool
-  aggregationLength: 32
-  communities:
-    - "64500:100"
+  peers: [router-3]
+  ipAddressPools: [routed]
+  communities: [from-cluster]
   localPref: 150
-  peers:
-    - router-3

@@ -26,13 +26,13 @@ status:
     - type: InternalIP
       address: 192.168.1.13
 ---
-# One Pod of critical-app on each node. The label names the Service.
+# One Pod of downloads on each node. The label names the Service.
 apiVersion: discovery.k8s.io/v1
 kind: EndpointSlice
 metadata:
-  name: critical-service-1
+  name: downloads-1
   labels:
-    kubernetes.io/service-name: critical-service
+    kubernetes.io/service-name: downloads
 addressType: IPv4
 ports:
   - protocol: TCP
@@ -41,12 +41,12 @@ endpoints:
   - addresses: [10.244.1.30]
     nodeName: node-1
     conditions: { ready: true }
-    targetRef: { kind: Pod, name: critical-app-1 }
+    targetRef: { kind: Pod, name: downloads-1 }
   - addresses: [10.244.2.30]
     nodeName: node-2
     conditions: { ready: true }
-    targetRef: { kind: Pod, name: critical-app-2 }
+    targetRef: { kind: Pod, name: downloads-2 }
   - addresses: [10.244.3.30]
     nodeName: node-3
     conditions: { ready: true }
-    targetRef: { kind: Pod, name: critical-app-3 }
+    targetRef: { kind: Pod, name: downloads-3 }

@@ -2,8 +2,8 @@
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
 metadata:
-  name: production-pool
+  name: routed
   namespace: metallb-system
 spec:
   addresses:
-    - 198.51.100.240-198.51.100.250
+    - 198.51.100.240/29

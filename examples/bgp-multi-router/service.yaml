@@ -2,12 +2,11 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: critical-service
+  name: downloads
+  annotations:
+    metallb.io/address-pool: routed
 spec:
   type: LoadBalancer
-  selector:
-    app: critical-app
+  selector: {app.kubernetes.io/name: downloads}
   ports:
-    - protocol: TCP
-      port: 80
-      targetPort: 8080
+    - {port: 80, targetPort: 8080}

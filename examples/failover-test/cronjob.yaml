@@ -19,4 +19,4 @@ spec:
             - name: failover-test
               # The image of your controllers, which contains the CLI.
               image: localhost/metallb-ts/controller:v0.1.0
-              command: [metallb, failover-test, default/nginx-service, --limit=1s, --metallb-namespace=metallb-system]
+              command: [metallb, failover-test, default/whoami, --limit=1s, --metallb-namespace=metallb-system]

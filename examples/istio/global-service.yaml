@@ -1,4 +1,5 @@
-# Weights for clients outside the clusters. Apply this file to all three. The name must be in a zone of fleet.dns.zones.
+# A new cluster gets 5 % of the outside clients as a canary. Apply this file to both clusters.
+# The name must be in a zone of fleet.dns.zones.
 apiVersion: fleet.metallb.io/v1alpha1
 kind: GlobalService
 metadata: {name: shop, namespace: default}
@@ -6,7 +7,6 @@ spec:
   hostnames: [shop.lb.example.com]
   policy: weighted
   clusters:
-    - {name: a, weight: 70}
-    - {name: b, weight: 20}
-    - {name: c, weight: 10}
+    - {name: old, weight: 95}
+    - {name: new, weight: 5}
   healthCheck: {http: {path: /health}}

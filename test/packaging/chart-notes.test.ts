@@ -33,7 +33,7 @@ test("the chart's NOTES suggest the imported pools instead of an example if comp
   const output = runHelm(['install', 'metallb', CHART_DIRECTORY, '--dry-run=client', '--set', 'compatibility={cilium}'])
   const [, notes = ''] = output.split(/^NOTES:$/m)
   assert.match(notes, /kubectl metallb import/)
-  assert.doesNotMatch(notes, /first-pool/)
+  assert.doesNotMatch(notes, /kind: IPAddressPool/)
 })
 
 test("the chart's NOTES warn if loadBalancerClass omits the Services without a class", () => {

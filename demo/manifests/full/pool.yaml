@@ -1,18 +1,12 @@
 # examples/basics/pool.yaml narrowed to one address, which is in use: the pool is full.
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
-metadata:
-  name: first-pool
-  namespace: metallb-system
+metadata: {name: lan, namespace: metallb-system}
 spec:
-  addresses:
-    - 192.168.1.240/32
+  addresses: [192.168.1.240/32]
 ---
 apiVersion: metallb.io/v1beta1
 kind: L2Advertisement
-metadata:
-  name: example
-  namespace: metallb-system
+metadata: {name: lan, namespace: metallb-system}
 spec:
-  ipAddressPools:
-    - first-pool
+  ipAddressPools: [lan]

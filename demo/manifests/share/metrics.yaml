@@ -2,13 +2,13 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: nginx-metrics
+  name: whoami-metrics
   annotations:
-    metallb.io/allow-shared-ip: nginx
+    metallb.io/allow-shared-ip: whoami
 spec:
   type: LoadBalancer
   selector:
-    app: nginx
+    app.kubernetes.io/name: whoami
   ports:
     - protocol: TCP
       port: 9113
@@ -17,9 +17,9 @@ spec:
 apiVersion: discovery.k8s.io/v1
 kind: EndpointSlice
 metadata:
-  name: nginx-metrics-1
+  name: whoami-metrics-1
   labels:
-    kubernetes.io/service-name: nginx-metrics
+    kubernetes.io/service-name: whoami-metrics
 addressType: IPv4
 ports:
   - protocol: TCP
@@ -28,12 +28,12 @@ endpoints:
   - addresses: [10.244.1.10]
     nodeName: node-1
     conditions: { ready: true }
-    targetRef: { kind: Pod, name: nginx-deployment-1 }
+    targetRef: { kind: Pod, name: whoami-1 }
   - addresses: [10.244.2.10]
     nodeName: node-2
     conditions: { ready: true }
-    targetRef: { kind: Pod, name: nginx-deployment-2 }
+    targetRef: { kind: Pod, name: whoami-2 }
   - addresses: [10.244.3.10]
     nodeName: node-3
     conditions: { ready: true }
-    targetRef: { kind: Pod, name: nginx-deployment-3 }
+    targetRef: { kind: Pod, name: whoami-3 }

@@ -2,14 +2,11 @@
 apiVersion: v1
 kind: Service
 metadata:
-  name: nginx-service
+  name: whoami
   annotations:
-    metallb.io/allow-shared-ip: nginx
+    metallb.io/allow-shared-ip: whoami
 spec:
   type: LoadBalancer
-  selector:
-    app: nginx
+  selector: {app.kubernetes.io/name: whoami}
   ports:
-    - protocol: TCP
-      port: 80
-      targetPort: 80
+    - port: 80

@@ -9,7 +9,7 @@ export const BGP_SERVICE_ADDRESS = '198.51.100.240'
 export const BGP_SERVICE_PREFIX = `${BGP_SERVICE_ADDRESS}/32`
 export const BGP_SERVICE_URL = `http://${BGP_SERVICE_ADDRESS}/`
 
-const COMMUNITY = '64500:100'
+const COMMUNITY = '64500:7'
 const LOCAL_PREF = 150
 
 /** Expected path attributes per router. If no localPref is sent, the router may assign one locally. */

@@ -32,7 +32,7 @@ export const CLUSTER_ASN = 64_500
 export const UPLINK_ROUTER_CONFIGS: readonly UplinkRouterConfig[] = [
   { name: 'router-1', address: '192.168.1.1', asn: 64_501, clientLink: buildClientLink(1) },
   { name: 'router-2', address: '192.168.1.2', asn: 64_501, clientLink: buildClientLink(2) },
-  { name: 'router-3', address: '192.168.1.3', asn: CLUSTER_ASN, clientLink: null, password: 'bgp-shared-secret' },
+  { name: 'router-3', address: '192.168.1.3', asn: CLUSTER_ASN, clientLink: null, password: 'replace-me' },
 ]
 
 function buildClientLink(number: number): ClientLink {

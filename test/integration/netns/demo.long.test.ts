@@ -11,7 +11,7 @@ const DISABLED_COMPONENTS: Readonly<{ component: string; step: string; message: 
   {
     component: 'controller',
     step: 'a Service gets an address',
-    message: /nginx-service was not assigned an address within 20 s\. Check the controller: controller is stopped/,
+    message: /whoami was not assigned an address within 20 s\. Check the controller: controller is stopped/,
   },
   {
     component: 'responder',

@@ -33,7 +33,7 @@ before(async () => {
   fixture = await HealthCheckFixture.build(DIRECTORY)
   for (const node of fixture.cluster.nodes) await fixture.startResponder(node, OTHER_PORT)
   fixture.applyExampleService()
-  example = await waitForServiceAddress(fixture.cluster, 'nginx-service')
+  example = await waitForServiceAddress(fixture.cluster, 'whoami')
   fixture.applyServiceCopy('checked', OTHER_PORT)
   other = await waitForServiceAddress(fixture.cluster, 'checked')
   otherProber = await fixture.startArpProber(other)
@@ -80,7 +80,7 @@ suite("the effect of two Services' health checks on which node announces their a
       [],
     )
     const [warning, ...again] = fixture.findLogEvents(owner, NEVER_PASSED_EVENT)
-    assert.deepEqual([warning?.['level'], warning?.['service'], again], ['warn', 'default/nginx-service', []])
+    assert.deepEqual([warning?.['level'], warning?.['service'], again], ['warn', 'default/whoami', []])
     assert.match(String(warning?.['msg']), /^port 8080 .* has answered 200 on no node/)
     await prober.stop()
   })

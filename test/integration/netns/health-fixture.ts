@@ -42,13 +42,13 @@ export class HealthCheckFixture {
 
   /** Applies a copy of the example's Service with another name and health check port, and the same endpoints. */
   applyServiceCopy(name: string, port: number): void {
-    const service = replaceOrFail(readFileSync(EXAMPLE_SERVICE, 'utf8'), 'nginx-service', name)
+    const service = replaceOrFail(readFileSync(EXAMPLE_SERVICE, 'utf8'), 'whoami', name)
     const copy = replaceOrFail(replaceOrFail(service, '"8080"', `"${port}"`), /^ +nodePort: .*\n/gm, '')
     const machines = readFileSync(join(BASICS_EXAMPLE_DIR, 'machines.yaml'), 'utf8')
     const slice = machines.split(/^---\n/m).find((document) => document.includes('kind: EndpointSlice'))
     assert(slice)
     const incoming = `${this.cluster.manifests}.another`
-    writeFileSync(incoming, `${copy}---\n${replaceOrFail(slice, 'nginx-service', name)}`)
+    writeFileSync(incoming, `${copy}---\n${replaceOrFail(slice, 'whoami', name)}`)
     renameSync(incoming, join(this.cluster.manifests, `${name}.yaml`))
   }
 
