@@ -23,7 +23,7 @@ test('the cluster demo cleans up after a killed run, and with --keep its printed
   )
   assert.equal(pods.match(/ metallb-speaker-\w+ +2\/2 +Running /g)?.length, 3, pods)
   assert.match(response, /"pod":"web-/)
-  assert.match(services, /^web +192\.168\.1\.240 +first-pool /m)
+  assert.match(services, /^web +192\.168\.1\.240 +lan /m)
   next.child.kill('SIGINT')
   assert.equal(await next.waitForExit(), 0, next.output)
   next.assertCleanedUp()

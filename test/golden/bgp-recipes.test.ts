@@ -11,8 +11,8 @@ import { formatEndpointSliceYaml, formatNodeYaml, formatServiceYaml } from './ma
 
 const CLI = join(import.meta.dirname, '../../bin/metallb')
 const CLUSTER = [
-  formatNodeYaml('a', 'topology.kubernetes.io/zone: zone-a'),
-  formatNodeYaml('b', 'topology.kubernetes.io/zone: zone-b'),
+  formatNodeYaml('a', 'example.com/rack: r1'),
+  formatNodeYaml('b', 'example.com/rack: r2'),
   formatServiceYaml('internal'),
   formatServiceYaml('public', '', ', labels: { exposure: public }'),
   formatEndpointSliceYaml('internal', 'a'),

@@ -89,9 +89,8 @@ test('examples/istio has a valid GlobalService whose weights match the Istio rou
     getNestedField(one, 'weight'),
   ])
   assert.deepEqual(weights, [
-    ['a', 70],
-    ['b', 20],
-    ['c', 10],
+    ['old', 95],
+    ['new', 5],
   ])
   const [rule, routing] = parseYamlDocuments(istioYaml)
   const clusters = new Map(

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Overlaps first-pool.
+# Overlaps the pool lan.
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
 metadata:

@@ -1,17 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 apiVersion: metallb.io/v1beta1
 kind: IPAddressPool
-metadata:
-  name: first-pool
-  namespace: metallb-system
+metadata: {name: lan, namespace: metallb-system}
 spec:
-  addresses:
-    - 192.168.1.240-192.168.1.250
+  addresses: [192.168.1.240-192.168.1.250]
 ---
 apiVersion: metallb.io/v1beta1
 kind: L2Advertisement
-metadata:
-  name: first-pool
-  namespace: metallb-system
+metadata: {name: lan, namespace: metallb-system}
 spec:
-  ipAddressPools: [first-pool]
+  ipAddressPools: [lan]

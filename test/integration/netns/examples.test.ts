@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Checks that every directory in examples/ has its documented result. Where published guides print a different form of
- * an example, that form is derived by undoing the one named correction, and is checked too.
- */
+/** Checks that every directory in examples/ has its documented result, and what common mistakes in them cause. */
 import assert from 'node:assert/strict'
 import { globSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -32,17 +29,9 @@ function replaceOrFail(text: string, search: string, replacement: string): strin
 
 const BASICS_WITHOUT_POOL = ['deployment', 'machines', 'service'].map((name) => readExampleFile(`basics/${name}.yaml`))
 const BASICS_WITHOUT_SERVICE = ['deployment', 'machines', 'pool'].map((name) => readExampleFile(`basics/${name}.yaml`))
-/** Variant that guides also print, with two things that the example corrects. It works but causes a warning. */
-const BGP_DEPRECATED = readExample('basics-bgp').map((text) => {
-  if (!text.includes('kind: BGPPeer')) return text
-  const old = replaceOrFail(text, 'metallb.io/v1beta2\nkind: BGPPeer', 'metallb.io/v1beta1\nkind: BGPPeer')
-  return replaceOrFail(old, '  communities:\n', '  localPref: 100\n  communities:\n')
-})
-const BGP_AS_PRINTED = BGP_DEPRECATED.map((text) =>
-  text.includes('- router1\n')
-    ? replaceOrFail(text, '    - router1\n', '    - router1.example.com\n    - router2.example.com\n')
-    : text,
-)
+const BGP = readExample('basics-bgp').join('---\n')
+const BGP_DEPRECATED = replaceOrFail(BGP, 'metallb.io/v1beta2', 'metallb.io/v1beta1')
+const BGP_WITH_HOST_NAMES = replaceOrFail(BGP, '[gateway]', '[gateway.example.net, core.example.net]')
 /** The SHA-256 of "node-3#192.168.1.240" is the lowest of the three nodes. */
 const OWNER = 'node-3'
 
@@ -52,30 +41,30 @@ type Expected = Readonly<{
   answers: ManifestEvaluation['announcements']
   routes: readonly string[]
 }>
-const NGINX_AT_240: Expected = {
+const WHOAMI_AT_240: Expected = {
   problems: [],
-  addresses: { 'default/nginx-service': '192.168.1.240' },
-  answers: { 'default/nginx-service': [`${OWNER} 192.168.1.240 all`] },
+  addresses: { 'default/whoami': '192.168.1.240' },
+  answers: { 'default/whoami': [`${OWNER} 192.168.1.240 all`] },
   routes: [],
 }
-const LOCAL_PREF = 'warning localPrefOnEbgp BGPAdvertisement/bgp-advertisement spec.localPref'
+const LOCAL_PREF = 'warning localPrefOnEbgp BGPAdvertisement/routed spec.localPref'
 
 const CASES: Readonly<{ name: string; files: string[]; expected: Expected }>[] = [
   {
     name: "example basics assigns the pool's first address and announces it from one node",
     files: readExample('basics'),
-    expected: NGINX_AT_240,
+    expected: WHOAMI_AT_240,
   },
   {
     name: 'example basics-interface announces the address on eth0 only',
     files: [...readExample('basics-interface'), ...BASICS_WITHOUT_POOL],
-    expected: { ...NGINX_AT_240, answers: { 'default/nginx-service': [`${OWNER} 192.168.1.240 eth0`] } },
+    expected: { ...WHOAMI_AT_240, answers: { 'default/whoami': [`${OWNER} 192.168.1.240 eth0`] } },
   },
   {
     name: 'examples basics and basics-interface are rejected together because their pools overlap',
     files: [...readExample('basics'), ...readExample('basics-interface')],
     expected: {
-      problems: ['error poolOverlap IPAddressPool/layer2-pool spec.addresses[0]'],
+      problems: ['error poolOverlap IPAddressPool/office spec.addresses[0]'],
       addresses: {},
       answers: {},
       routes: [],
@@ -84,20 +73,20 @@ const CASES: Readonly<{ name: string; files: string[]; expected: Expected }>[] =
   {
     name: 'example basics-gateway adds a pool that leaves the Service of basics unchanged',
     files: [...readExample('basics'), ...readExample('basics-gateway')],
-    expected: NGINX_AT_240,
+    expected: WHOAMI_AT_240,
   },
   {
     name: 'example basics-health keeps the address and owner of basics',
     files: [...BASICS_WITHOUT_SERVICE, ...readExample('basics-health')],
-    expected: NGINX_AT_240,
+    expected: WHOAMI_AT_240,
   },
   {
-    name: 'example basics-ingress gets the next address after basics, and its Ingress is ignored',
+    name: 'example basics-ingress gets the address that it requests, and its Ingress is ignored',
     files: [...readExample('basics'), ...readExample('basics-ingress')],
     expected: {
-      ...NGINX_AT_240,
-      addresses: { ...NGINX_AT_240.addresses, 'ingress-nginx/nginx-ingress': '192.168.1.241' },
-      answers: { ...NGINX_AT_240.answers, 'ingress-nginx/nginx-ingress': [] }, // It has no Pods here.
+      ...WHOAMI_AT_240,
+      addresses: { ...WHOAMI_AT_240.addresses, 'edge/proxy': '192.168.1.241' },
+      answers: { ...WHOAMI_AT_240.answers, 'edge/proxy': [] }, // It has no Pods here.
     },
   },
   {
@@ -105,28 +94,28 @@ const CASES: Readonly<{ name: string; files: string[]; expected: Expected }>[] =
     files: readExample('basics-bgp'),
     expected: {
       problems: [],
-      addresses: { 'default/nginx-service': '203.0.113.0' },
-      answers: { 'default/nginx-service': [] },
-      routes: ['node-1 → router1: 203.0.113.0/32 65000:100'],
+      addresses: { 'default/whoami': '198.51.100.0' },
+      answers: { 'default/whoami': [] },
+      routes: ['node-1 → gateway: 198.51.100.0/32 65535:65281'],
     },
   },
   {
     name: 'example basics-bgp with an eBGP localPref and the deprecated BGPPeer version works with a warning',
-    files: BGP_DEPRECATED,
+    files: [replaceOrFail(BGP_DEPRECATED, '  communities:', '  localPref: 200\n  communities:')],
     expected: {
       problems: [LOCAL_PREF],
-      addresses: { 'default/nginx-service': '203.0.113.0' },
-      answers: { 'default/nginx-service': [] },
-      routes: ['node-1 → router1: 203.0.113.0/32 65000:100'],
+      addresses: { 'default/whoami': '198.51.100.0' },
+      answers: { 'default/whoami': [] },
+      routes: ['node-1 → gateway: 198.51.100.0/32 65535:65281'],
     },
   },
   {
     name: 'example basics-bgp with host names in peers advertises no route and warns about each name',
-    files: BGP_AS_PRINTED,
+    files: [BGP_WITH_HOST_NAMES],
     expected: {
-      problems: [0, 1].map((index) => `warning unknownPeer BGPAdvertisement/bgp-advertisement spec.peers[${index}]`),
-      addresses: { 'default/nginx-service': '203.0.113.0' },
-      answers: { 'default/nginx-service': [] },
+      problems: [0, 1].map((index) => `warning unknownPeer BGPAdvertisement/routed spec.peers[${index}]`),
+      addresses: { 'default/whoami': '198.51.100.0' },
+      answers: { 'default/whoami': [] },
       routes: [],
     },
   },
@@ -135,10 +124,10 @@ const CASES: Readonly<{ name: string; files: string[]; expected: Expected }>[] =
     files: readExample('bgp-multi-router'),
     expected: {
       problems: [],
-      addresses: { 'default/critical-service': '198.51.100.240' },
-      answers: { 'default/critical-service': [] },
+      addresses: { 'default/downloads': '198.51.100.240' },
+      answers: { 'default/downloads': [] },
       routes: ['node-1', 'node-2', 'node-3'].flatMap((node) =>
-        ['router-1', 'router-2', 'router-3'].map((router) => `${node} → ${router}: 198.51.100.240/32 64500:100`),
+        ['router-1', 'router-2', 'router-3'].map((router) => `${node} → ${router}: 198.51.100.240/32 64500:7`),
       ),
     },
   },
@@ -177,7 +166,7 @@ const CASES: Readonly<{ name: string; files: string[]; expected: Expected }>[] =
   {
     name: 'examples basics and basics-bgp can be combined because their pools do not overlap',
     files: [...readExample('basics'), readExampleFile('basics-bgp/bgp.yaml')],
-    expected: NGINX_AT_240,
+    expected: WHOAMI_AT_240,
   },
 ]
 for (const { name, files, expected } of CASES) {
@@ -189,8 +178,7 @@ for (const { name, files, expected } of CASES) {
 }
 
 test('example bgp-multi-router prepends the AS path for the second router and sets localPref for the iBGP router', () => {
-  const advertisements =
-    evaluateManifests(...readExample('bgp-multi-router')).model?.bgpByPool.get('production-pool') ?? []
+  const advertisements = evaluateManifests(...readExample('bgp-multi-router')).model?.bgpByPool.get('routed') ?? []
   const seen = advertisements.map(({ peers, asPrepend, med, localPref }) => [
     [...peers].join(' '),
     { longerBy: asPrepend?.count ?? 0, med, localPref },
@@ -208,23 +196,25 @@ test('every example directory is covered by a test', () => {
   covered.add('istio') // test/golden/guide-outputs.test.ts compares its weights.
   covered.add('monitoring') // manifests.test.ts and promtool.test.ts of the API server tests use it.
   covered.add('failover-test') // test/integration/apiserver/cli/live-api.long.test.ts runs it.
+  covered.add('high-availability').add('production') // The tests in test/integration/apiserver/guides apply them.
   assert.deepEqual([...covered].toSorted(), directories.map(({ name }) => name).toSorted())
 })
 
 test("a pool overlap is reported with the other pool's name and the shared address", () => {
   const [problem] = evaluateManifests(...readExample('basics'), ...readExample('basics-interface')).problems
-  assert.match(problem?.message ?? '', /first-pool/)
+  assert.match(problem?.message ?? '', /pool lan/)
   assert.match(problem?.message ?? '', /192\.168\.1\.240/)
 })
 
 test('the error for a reference to an unknown BGPPeer lists the names of the existing peers', () => {
-  const [problem] = evaluateManifests(...BGP_AS_PRINTED).problems
-  assert.match(problem?.message ?? '', /router1\.example\.com/)
-  assert.match(problem?.message ?? '', /\brouter1\b(?!\.)/)
+  const [problem] = evaluateManifests(BGP_WITH_HOST_NAMES).problems
+  assert.match(problem?.message ?? '', /gateway\.example\.net/)
+  assert.match(problem?.message ?? '', /\bgateway\b(?!\.)/)
 })
 
 test('the deprecated BGPPeer version is parsed with its timers and router ID', () => {
-  const [peer] = evaluateManifests(...BGP_DEPRECATED).model?.peers ?? []
-  assert.deepEqual([peer?.myAsn, peer?.remoteAs, peer?.holdMs, peer?.keepaliveMs], [65001, 65000, 30_000, 10_000])
-  assert.deepEqual(peer?.routerId, { family: 'ipv4', bits: 0xc0a8010an })
+  const text = replaceOrFail(BGP_DEPRECATED, '  holdTime:', '  routerID: 192.0.2.11\n  keepaliveTime: 2s\n  holdTime:')
+  const [peer] = evaluateManifests(text).model?.peers ?? []
+  assert.deepEqual([peer?.myAsn, peer?.remoteAs, peer?.holdMs, peer?.keepaliveMs], [64500, 64496, 9000, 2000])
+  assert.deepEqual(peer?.routerId, { family: 'ipv4', bits: 0xc000020bn })
 })

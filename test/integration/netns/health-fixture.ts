@@ -43,7 +43,7 @@ export class HealthCheckFixture {
   /** Applies a copy of the example's Service with another name and health check port, and the same endpoints. */
   applyServiceCopy(name: string, port: number): void {
     const service = replaceOrFail(readFileSync(EXAMPLE_SERVICE, 'utf8'), 'whoami', name)
-    const copy = replaceOrFail(replaceOrFail(service, '"8080"', `"${port}"`), /^ +nodePort: .*\n/gm, '')
+    const copy = replaceOrFail(service, '"8080"', `"${port}"`)
     const machines = readFileSync(join(BASICS_EXAMPLE_DIR, 'machines.yaml'), 'utf8')
     const slice = machines.split(/^---\n/m).find((document) => document.includes('kind: EndpointSlice'))
     assert(slice)
@@ -127,8 +127,8 @@ export class HealthCheckFixture {
   }
 }
 
-function replaceOrFail(text: string, from: string | RegExp, to: string): string {
+function replaceOrFail(text: string, from: string, to: string): string {
   const result = text.replaceAll(from, to)
-  assert.notEqual(result, text, `the text does not contain ${String(from)}`)
+  assert.notEqual(result, text, `the text does not contain ${from}`)
   return result
 }
