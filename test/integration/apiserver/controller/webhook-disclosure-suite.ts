@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { request } from 'node:https'
-import { test } from 'node:test'
+import type { TestContext } from 'node:test'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { buildMetallbObject, buildPool, buildService } from '../../../framework/apiserver/object-builders.ts'
@@ -50,15 +50,16 @@ const DISCLOSURE_CASES: readonly Readonly<{ disclosure: string; operation: strin
 ]
 
 /**
- * Registers the information disclosure tests. Controllers must be serving webhooks. `waitFor` polls a predicate
+ * Runs the cases as subtests of `t`. Controllers must be serving webhooks. `waitFor` polls a predicate
  * until it is true.
  */
-export function testWebhookDisclosure(
-  cluster: () => Readonly<{ client: ApiClient; pods: readonly ControllerPod[] }>,
+export async function testWebhookDisclosure(
+  t: TestContext,
+  { client, pods }: Readonly<{ client: ApiClient; pods: readonly ControllerPod[] }>,
   waitFor: (holds: () => Promise<boolean>) => Promise<void>,
-): void {
+): Promise<void> {
   const callWebhookDirectly = async (path: string, operation: string, object: Manifest): Promise<unknown> => {
-    const [pod] = cluster().pods
+    const [pod] = pods
     const [before, now] = operation === 'DELETE' ? [object, null] : [null, object]
     const admissionRequest = { uid: 'u', operation, namespace: 'metallb-system', object: now, oldObject: before }
     const target = { host: pod?.address, port: WEBHOOK_PORT, path, method: 'POST', rejectUnauthorized: false }
@@ -69,39 +70,42 @@ export function testWebhookDisclosure(
     return getNestedField(JSON.parse(Buffer.concat(chunks).toString()), 'response')
   }
   const dryRunViaApiServer = async (operation: string, object: Manifest) => {
-    const { client } = cluster()
     const path = await client.resolvePath(object)
     const [method, target] =
       operation === 'DELETE' ? (['DELETE', path] as const) : (['POST', path.replace(/\/[^/]*$/, '')] as const)
     return await client.send(method, `${target}?dryRun=All`, { body: operation === 'DELETE' ? {} : object })
   }
 
-  test('the webhooks deny an overlapping pool when the request comes through the API server', async () => {
-    const { client } = cluster()
+  await t.test('the webhooks deny an overlapping pool when the request comes through the API server', async () => {
     for (const object of EXISTING_OBJECTS) await client.create(object)
     await client.create(buildService('tenant', {}, { annotations: { 'metallb.io/address-pool': 'used' } }))
     await waitFor(async () => (await dryRunViaApiServer('CREATE', buildPool('new', '10.66.0.7/32'))).status === 403)
   })
 
   for (const { disclosure, operation, object } of DISCLOSURE_CASES) {
-    test(`the webhooks do not disclose ${disclosure} to a Pod that calls them directly`, async () => {
+    await t.test(`the webhooks do not disclose ${disclosure} to a Pod that calls them directly`, async () => {
       for (const path of PATHS)
         assert.deepEqual(await callWebhookDirectly(path, operation, object), { uid: 'u', allowed: true }, path)
     })
   }
 
-  test('the webhooks tell a client that bypasses the API server whether an object is valid on its own', async () => {
-    assert.equal(getNestedField(await callWebhookDirectly('/', 'CREATE', buildPool('new', 'x')), 'allowed'), false)
-    const { client } = cluster()
-    for (const object of EXISTING_OBJECTS.toReversed()) await client.delete(object)
-    await client.delete(buildService('tenant'))
-  })
+  await t.test(
+    'the webhooks tell a client that bypasses the API server whether an object is valid on its own',
+    async () => {
+      assert.equal(getNestedField(await callWebhookDirectly('/', 'CREATE', buildPool('new', 'x')), 'allowed'), false)
+      for (const object of EXISTING_OBJECTS.toReversed()) await client.delete(object)
+      await client.delete(buildService('tenant'))
+    },
+  )
 
-  test('the webhook that compares an object with other objects has a random secret path, and each MetalLB webhook keeps its standard path', async () => {
-    const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/metallb-webhook-configuration'
-    const webhooks = [getNestedField(await cluster().client.get(path), 'webhooks')].flat()
-    const paths = webhooks.map((webhook) => String(getNestedField(webhook, 'clientConfig', 'service', 'path')))
-    assert.match(paths[6] ?? '', /^\/[0-9a-f]{32}$/)
-    assert.equal(paths.filter((one) => one.startsWith('/validate-metallb-io-v1beta')).length, 6)
-  })
+  await t.test(
+    'the webhook that compares an object with other objects has a random secret path, and each MetalLB webhook keeps its standard path',
+    async () => {
+      const path = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/metallb-webhook-configuration'
+      const webhooks = [getNestedField(await client.get(path), 'webhooks')].flat()
+      const paths = webhooks.map((webhook) => String(getNestedField(webhook, 'clientConfig', 'service', 'path')))
+      assert.match(paths[6] ?? '', /^\/[0-9a-f]{32}$/)
+      assert.equal(paths.filter((one) => one.startsWith('/validate-metallb-io-v1beta')).length, 6)
+    },
+  )
 }

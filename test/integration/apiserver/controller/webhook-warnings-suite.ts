@@ -2,7 +2,7 @@
 /** Tests the admission warnings that kubectl shows when the webhooks admit a write or deletion. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { test } from 'node:test'
+import type { TestContext } from 'node:test'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
 import { buildMetallbObject, buildPool } from '../../../framework/apiserver/object-builders.ts'
@@ -18,28 +18,32 @@ function kubectl({ kubeconfig, kubectl: program }: ApiServer, args: readonly str
 }
 
 /**
- * Registers the admission warning tests. Controllers must be serving webhooks. `waitFor` polls a predicate until it
+ * Runs the cases as subtests of `t`. Controllers must be serving webhooks. `waitFor` polls a predicate until it
  * is true.
  */
-export function testWebhookWarnings(
-  server: () => ApiServer,
+export async function testWebhookWarnings(
+  t: TestContext,
+  server: ApiServer,
   waitFor: (holds: () => Promise<boolean>) => Promise<void>,
-): void {
+): Promise<void> {
   for (const { key, warning } of ANNOTATION_WARNING_CASES) {
-    test(`a user who creates a Service with the annotation ${key} is ${warning === '' ? 'not warned' : 'warned'}`, () => {
-      const metadata = { name: 'annotated', namespace: 'default', annotations: { [key]: 'a' } }
-      const service = {
-        apiVersion: 'v1',
-        kind: 'Service',
-        metadata,
-        spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
-      }
-      const { status, stderr } = kubectl(server(), ['create', '--dry-run=server', '-f', '-'], service)
-      assert.deepEqual([status, stderr], [0, warning])
-    })
+    await t.test(
+      `a user who creates a Service with the annotation ${key} is ${warning === '' ? 'not warned' : 'warned'}`,
+      () => {
+        const metadata = { name: 'annotated', namespace: 'default', annotations: { [key]: 'a' } }
+        const service = {
+          apiVersion: 'v1',
+          kind: 'Service',
+          metadata,
+          spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
+        }
+        const { status, stderr } = kubectl(server, ['create', '--dry-run=server', '-f', '-'], service)
+        assert.deepEqual([status, stderr], [0, warning])
+      },
+    )
   }
 
-  test('the webhook warns about a BGPPeer whose BFDProfile and Secret do not exist', () => {
+  await t.test('the webhook warns about a BGPPeer whose BFDProfile and Secret do not exist', () => {
     const spec = {
       myASN: 64500,
       peerASN: 64501,
@@ -48,7 +52,7 @@ export function testWebhookWarnings(
       passwordSecret: { name: 'x' },
     }
     const { stdout, stderr } = kubectl(
-      server(),
+      server,
       ['create', '--dry-run=server', '-f', '-'],
       buildMetallbObject('BGPPeer', 'w', spec, 'v1beta2'),
     )
@@ -60,28 +64,31 @@ export function testWebhookWarnings(
     assert.match(stderr, /^Warning: BGPPeer w spec\.passwordSecret\.name: .*\(unknownSecret\); until then BGP/m)
   })
 
-  test('kubectl get shows pool usage, and deleting a pool warns which Services lose their addresses', async () => {
-    await server().client.create(buildPool('used', '10.88.0.0/30'))
-    const metadata = { name: 'user', namespace: 'default', annotations: { 'metallb.io/address-pool': 'used' } }
-    await server().client.create({
-      apiVersion: 'v1',
-      kind: 'Service',
-      metadata,
-      spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
-    })
-    await waitFor(async () =>
-      /^used .* 1 +3 *$/m.test(kubectl(server(), [...NAMESPACE_ARGS, 'get', 'ipaddresspools']).stdout),
-    )
-    assert.match(
-      kubectl(server(), [...NAMESPACE_ARGS, 'get', 'ipaddresspools']).stdout,
-      /^NAME .* ADDRESSES +IN USE +FREE +RETAINED$/m,
-    )
-    const warning = 'Warning: 1 Service loses its address with IPAddressPool used: default/user'
-    await waitFor(async () =>
-      kubectl(server(), [...NAMESPACE_ARGS, 'delete', 'ipaddresspool', 'used', '--dry-run=server']).stderr.startsWith(
-        warning,
-      ),
-    )
-    await server().client.delete(buildPool('used', '10.88.0.0/30'))
-  })
+  await t.test(
+    'kubectl get shows pool usage, and deleting a pool warns which Services lose their addresses',
+    async () => {
+      await server.client.create(buildPool('used', '10.88.0.0/30'))
+      const metadata = { name: 'user', namespace: 'default', annotations: { 'metallb.io/address-pool': 'used' } }
+      await server.client.create({
+        apiVersion: 'v1',
+        kind: 'Service',
+        metadata,
+        spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
+      })
+      await waitFor(async () =>
+        /^used .* 1 +3 *$/m.test(kubectl(server, [...NAMESPACE_ARGS, 'get', 'ipaddresspools']).stdout),
+      )
+      assert.match(
+        kubectl(server, [...NAMESPACE_ARGS, 'get', 'ipaddresspools']).stdout,
+        /^NAME .* ADDRESSES +IN USE +FREE +RETAINED$/m,
+      )
+      const warning = 'Warning: 1 Service loses its address with IPAddressPool used: default/user'
+      await waitFor(async () =>
+        kubectl(server, [...NAMESPACE_ARGS, 'delete', 'ipaddresspool', 'used', '--dry-run=server']).stderr.startsWith(
+          warning,
+        ),
+      )
+      await server.client.delete(buildPool('used', '10.88.0.0/30'))
+    },
+  )
 }

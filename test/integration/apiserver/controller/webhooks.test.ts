@@ -5,7 +5,7 @@
 import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
-import { after, before as setUp, test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { createSelfSignedCertificate } from '../../../../src/lib/x509.ts'
 import { renderChart } from '../../../../tools/generate/render-chart.ts'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
@@ -43,9 +43,43 @@ let server: ApiServer
 let client: ApiClient
 const pods: ControllerPod[] = []
 
-setUp(async () => {
+test('the controller serves its webhooks through scaling, certificate rotation and failures', async (t) => {
+  await startCluster(t)
+  await testAdmission(t)
+  await testCertificate(t)
+  await testWebhookWarnings(t, server, waitFor)
+  await testWebhookDisclosure(t, { client, pods }, waitFor)
+  await testConversion(t)
+  await testCertificateRotation(t)
+  await testControllerFailures(t)
+})
+
+test('the manifests have one validating webhook per kind with MetalLB’s names, plus webhooks for cross-object checks and Service warnings', () => {
+  const configuration = readInstallManifests('webhooks').find(({ kind }) => kind.startsWith('Validating'))
+  const webhooks = getNestedField(configuration, 'webhooks')
+  assert.ok(Array.isArray(webhooks))
+  assert.deepEqual(
+    webhooks.map((webhook) => String(getNestedField(webhook, 'name')).replace('validationwebhook.metallb.io', '')),
+    [
+      'bfdprofile',
+      'bgpadvertisement',
+      'bgppeers',
+      'community',
+      'ipaddresspool',
+      'l2advertisement',
+      'comparisonwebhook.metallb.io',
+      'servicewarningwebhook.metallb.io',
+    ],
+  )
+})
+
+async function startCluster(t: TestContext): Promise<void> {
   createPodNetwork()
   server = await startApiServer({ address: POD_BRIDGE_ADDRESS, flags: { 'enable-aggregator-routing': 'true' } })
+  t.after(async () => {
+    await Promise.all(pods.map((pod) => pod.stop()))
+    await server.stop()
+  })
   client = server.client
   await client.apply(buildNamespace())
   await applyCrds(client)
@@ -53,11 +87,7 @@ setUp(async () => {
   await applyManifests(client, readInstallManifests('webhooks').map(withFailurePolicyFail))
   await createNode(client, 'n1', { address: '10.0.0.1' })
   await createNode(client, 'n2', { address: '10.0.0.2' })
-})
-after(async () => {
-  await Promise.all(pods.map((pod) => pod.stop()))
-  await server.stop()
-})
+}
 
 /** Sets `failurePolicy: Fail`, an option for users, so that no failed webhook call goes unnoticed in these tests. */
 function withFailurePolicyFail(object: Manifest): Manifest {
@@ -111,63 +141,74 @@ async function runStep({ method, object }: AdmissionStep): Promise<{ status: num
   return { status, message: status < 300 ? '' : String(getNestedField(body, 'message')) }
 }
 
-for (const count of [1, 3]) {
-  test(`webhooks (replicas: ${count}): the controllers become ready and the API server calls them`, () => scale(count))
+async function testAdmission(t: TestContext): Promise<void> {
+  for (const count of [1, 3]) {
+    await t.test(`webhooks (replicas: ${count}): the controllers become ready and the API server calls them`, () =>
+      scale(count),
+    )
 
-  for (const step of ADMISSION_STEPS) {
-    test(`with ${count} controller replicas, the webhooks admit or deny as expected: ${step.method} ${step.object.kind} ${step.name}`, async () => {
-      const { status, message } = await runStep(step)
-      if (step.denial === '') assert.equal(message, '')
-      else assert.ok(message.includes(step.denial) && message.includes('denied the request'), message)
-      assert.equal(step.denial === '' ? status < 300 : status === 403, true, `${status}`)
-    })
+    for (const step of ADMISSION_STEPS) {
+      await t.test(
+        `with ${count} controller replicas, the webhooks admit or deny as expected: ${step.method} ${step.object.kind} ${step.name}`,
+        async () => {
+          const { status, message } = await runStep(step)
+          if (step.denial === '') assert.equal(message, '')
+          else assert.ok(message.includes(step.denial) && message.includes('denied the request'), message)
+          assert.equal(step.denial === '' ? status < 300 : status === 403, true, `${status}`)
+        },
+      )
+    }
   }
+
+  await t.test('the controller logs a line containing bgp for admitted and denied BGP objects', () => {
+    const logged = new Set(
+      pods.flatMap(({ program }) => program.lines.map(({ msg, object }) => `${msg} ${String(object)}`)),
+    )
+    assert.ok(logged.has('bgp object admitted BGPPeer/metallb-system/p'))
+    assert.ok(logged.has('bgp object refused BGPPeer/metallb-system/q'))
+  })
 }
 
-test("the webhook certificate Secret has MetalLB's keys, and all replicas serve the same certificate", async () => {
-  const secret = await client.get(`${SECRETS}/metallb-webhook-cert`)
-  const data = getNestedField(secret, 'data')
-  assert.deepEqual(Object.keys(data ?? {}).toSorted(), ['ca.crt', 'ca.key', 'tls.crt', 'tls.key'])
-  const [authority, serving] = ['ca.crt', 'tls.crt'].map(
-    (key) => new X509Certificate(decode(getNestedField(data, key))),
+async function testCertificate(t: TestContext): Promise<void> {
+  await t.test(
+    "the webhook certificate Secret has MetalLB's keys, and all replicas serve the same certificate",
+    async () => {
+      const secret = await client.get(`${SECRETS}/metallb-webhook-cert`)
+      const data = getNestedField(secret, 'data')
+      assert.deepEqual(Object.keys(data ?? {}).toSorted(), ['ca.crt', 'ca.key', 'tls.crt', 'tls.key'])
+      const [authority, serving] = ['ca.crt', 'tls.crt'].map(
+        (key) => new X509Certificate(decode(getNestedField(data, key))),
+      )
+      assert.equal(authority?.subject, 'O=metallb\nCN=cert')
+      assert.equal(serving?.checkHost(HOST), HOST)
+      for (const pod of pods) assert.equal(await pod.getCertificateFingerprint(), serving?.fingerprint256)
+      const made = pods.flatMap(({ program }) =>
+        program.lines.filter(({ msg }) => msg === 'renewed the webhook certificate'),
+      )
+      assert.equal(made.length, 1)
+    },
   )
-  assert.equal(authority?.subject, 'O=metallb\nCN=cert')
-  assert.equal(serving?.checkHost(HOST), HOST)
-  for (const pod of pods) assert.equal(await pod.getCertificateFingerprint(), serving?.fingerprint256)
-  const made = pods.flatMap(({ program }) =>
-    program.lines.filter(({ msg }) => msg === 'renewed the webhook certificate'),
+
+  await t.test(
+    'the controller injects the CA bundle into every webhook and the CRD conversion, as field manager MetalLB',
+    async () => {
+      const authority = getNestedField(await client.get(`${SECRETS}/metallb-webhook-cert`), 'data', 'ca.crt')
+      const configuration = await client.get(`${CONFIGURATIONS}/metallb-webhook-configuration`)
+      const webhooks = getNestedField(configuration, 'webhooks')
+      assert.ok(Array.isArray(webhooks))
+      assert.deepEqual(
+        webhooks.map((webhook) => getNestedField(webhook, 'clientConfig', 'caBundle')),
+        Array.from({ length: 8 }, () => authority),
+      )
+      const crd = await client.get(`${CRDS}/bgppeers.metallb.io`)
+      assert.equal(getNestedField(crd, 'spec', 'conversion', 'webhook', 'clientConfig', 'caBundle'), authority)
+      for (const object of [configuration, crd]) {
+        const managed = getNestedField(object.metadata, 'managedFields')
+        assert.ok(Array.isArray(managed) && managed.some((entry) => getNestedField(entry, 'manager') === 'MetalLB'))
+      }
+    },
   )
-  assert.equal(made.length, 1)
-})
-
-test('the controller injects the CA bundle into every webhook and the CRD conversion, as field manager MetalLB', async () => {
-  const authority = getNestedField(await client.get(`${SECRETS}/metallb-webhook-cert`), 'data', 'ca.crt')
-  const configuration = await client.get(`${CONFIGURATIONS}/metallb-webhook-configuration`)
-  const webhooks = getNestedField(configuration, 'webhooks')
-  assert.ok(Array.isArray(webhooks))
-  assert.deepEqual(
-    webhooks.map((webhook) => getNestedField(webhook, 'clientConfig', 'caBundle')),
-    Array.from({ length: 8 }, () => authority),
-  )
-  const crd = await client.get(`${CRDS}/bgppeers.metallb.io`)
-  assert.equal(getNestedField(crd, 'spec', 'conversion', 'webhook', 'clientConfig', 'caBundle'), authority)
-  for (const object of [configuration, crd]) {
-    const managed = getNestedField(object.metadata, 'managedFields')
-    assert.ok(Array.isArray(managed) && managed.some((entry) => getNestedField(entry, 'manager') === 'MetalLB'))
-  }
-})
-
-testWebhookWarnings(() => server, waitFor)
-
-testWebhookDisclosure(() => ({ client, pods }), waitFor)
-
-test('the controller logs a line containing bgp for admitted and denied BGP objects', () => {
-  const logged = new Set(
-    pods.flatMap(({ program }) => program.lines.map(({ msg, object }) => `${msg} ${String(object)}`)),
-  )
-  assert.ok(logged.has('bgp object admitted BGPPeer/metallb-system/p'))
-  assert.ok(logged.has('bgp object refused BGPPeer/metallb-system/q'))
-})
+}
 
 const FULL = {
   myASN: 64500,
@@ -193,158 +234,181 @@ const FULL = {
   dualStackAddressFamily: true,
 }
 
-test('a v1beta2 BGPPeer with every field set survives reads and patches through v1beta1', async () => {
-  await client.create(buildMetallbObject('BGPPeer', 'full', FULL, 'v1beta2'))
-  const before = await client.get(`${V1BETA2}/full`)
-  assert.deepEqual(getNestedField(before, 'spec'), FULL)
-  const seen = await client.get(`${V1BETA1}/full`)
-  assert.deepEqual([getNestedField(seen, 'spec', 'peerASN'), getNestedField(seen, 'spec', 'peerAddress')], [0, ''])
-  assert.deepEqual(Object.keys(seen.metadata.annotations ?? {}), ['metallb.io/conversion-data'])
-  const merge = 'application/merge-patch+json'
-  await client.request('PATCH', `${V1BETA1}/full`, { body: { metadata: { labels: { a: 'b' } } }, type: merge })
-  const labelled = await client.get(`${V1BETA2}/full`)
-  assert.deepEqual(getNestedField(labelled, 'spec'), FULL)
-  assert.deepEqual([labelled.metadata.labels, labelled.metadata.annotations], [{ a: 'b' }, undefined])
-  await client.request('PATCH', `${V1BETA1}/full`, {
-    body: { spec: { holdTime: '30s', keepaliveTime: '10s' } },
-    type: merge,
+async function testConversion(t: TestContext): Promise<void> {
+  await t.test('a v1beta2 BGPPeer with every field set survives reads and patches through v1beta1', async () => {
+    await client.create(buildMetallbObject('BGPPeer', 'full', FULL, 'v1beta2'))
+    const before = await client.get(`${V1BETA2}/full`)
+    assert.deepEqual(getNestedField(before, 'spec'), FULL)
+    const seen = await client.get(`${V1BETA1}/full`)
+    assert.deepEqual([getNestedField(seen, 'spec', 'peerASN'), getNestedField(seen, 'spec', 'peerAddress')], [0, ''])
+    assert.deepEqual(Object.keys(seen.metadata.annotations ?? {}), ['metallb.io/conversion-data'])
+    const merge = 'application/merge-patch+json'
+    await client.request('PATCH', `${V1BETA1}/full`, { body: { metadata: { labels: { a: 'b' } } }, type: merge })
+    const labelled = await client.get(`${V1BETA2}/full`)
+    assert.deepEqual(getNestedField(labelled, 'spec'), FULL)
+    assert.deepEqual([labelled.metadata.labels, labelled.metadata.annotations], [{ a: 'b' }, undefined])
+    await client.request('PATCH', `${V1BETA1}/full`, {
+      body: { spec: { holdTime: '30s', keepaliveTime: '10s' } },
+      type: merge,
+    })
+    const edited = await client.get(`${V1BETA2}/full`)
+    assert.deepEqual(getNestedField(edited, 'spec'), { ...FULL, holdTime: '30s', keepaliveTime: '10s' })
+    await client.request('DELETE', `${V1BETA1}/full`)
   })
-  const edited = await client.get(`${V1BETA2}/full`)
-  assert.deepEqual(getNestedField(edited, 'spec'), { ...FULL, holdTime: '30s', keepaliveTime: '10s' })
-  await client.request('DELETE', `${V1BETA1}/full`)
-})
 
-test('a v1beta1 BGPPeer keeps its timers unset after conversion, and both API versions list all peers', async () => {
-  const spec = { myASN: 64500, peerASN: 64501, peerAddress: '10.9.0.9' }
-  await client.create(buildMetallbObject('BGPPeer', 'old', spec))
-  await client.create(buildMetallbObject('BGPPeer', 'new', { ...spec, peerAddress: '10.9.0.8', vrf: 'red' }, 'v1beta2'))
-  const defaults = { peerPort: 179, disableMP: false, dualStackAddressFamily: false }
-  assert.deepEqual(getNestedField(await client.get(`${V1BETA2}/old`), 'spec'), { ...spec, ...defaults })
-  for (const path of [V1BETA1, V1BETA2]) {
-    const { items } = await client.list(path)
-    assert.deepEqual(
-      items.map(({ metadata }) => metadata.name),
-      ['new', 'old'],
-    )
-  }
-  for (const name of ['old', 'new']) await client.request('DELETE', `${V1BETA2}/${name}`)
-})
-
-test('the controller rotates a webhook certificate that expires soon and keeps both CAs in the bundle', async () => {
-  const old = await createExpiringCertificate()
-  await putSecret(old)
-  await waitForCaBundle(
-    (authorities) => authorities.includes(getFingerprint(old['ca.crt'])) && authorities.length === 2,
+  await t.test(
+    'a v1beta1 BGPPeer keeps its timers unset after conversion, and both API versions list all peers',
+    async () => {
+      const spec = { myASN: 64500, peerASN: 64501, peerAddress: '10.9.0.9' }
+      await client.create(buildMetallbObject('BGPPeer', 'old', spec))
+      await client.create(
+        buildMetallbObject('BGPPeer', 'new', { ...spec, peerAddress: '10.9.0.8', vrf: 'red' }, 'v1beta2'),
+      )
+      const defaults = { peerPort: 179, disableMP: false, dualStackAddressFamily: false }
+      assert.deepEqual(getNestedField(await client.get(`${V1BETA2}/old`), 'spec'), { ...spec, ...defaults })
+      for (const path of [V1BETA1, V1BETA2]) {
+        const { items } = await client.list(path)
+        assert.deepEqual(
+          items.map(({ metadata }) => metadata.name),
+          ['new', 'old'],
+        )
+      }
+      for (const name of ['old', 'new']) await client.request('DELETE', `${V1BETA2}/${name}`)
+    },
   )
-  const secret = await client.get(`${SECRETS}/metallb-webhook-cert`)
-  assert.notEqual(decodeSecretData(secret)['tls.crt'], old['tls.crt'])
-  await waitForCertificateInSync()
-  assert.equal(await dryRunCreate(buildPool('fine', '10.77.0.0/24')), '')
-})
+}
 
-test('the controller refills an emptied certificate Secret and publishes the new CA', async () => {
-  const before = decodeSecretData(await client.get(`${SECRETS}/metallb-webhook-cert`))
-  const body = { data: null }
-  await client.request('PATCH', `${SECRETS}/metallb-webhook-cert`, { body, type: 'application/merge-patch+json' })
-  const target = { path: SECRETS, name: 'metallb-webhook-cert' }
-  const filled = await waitForObject(
-    client,
-    target,
-    (secret) => decodeSecretData(secret)['ca.key'] !== '',
-    'the Secret is refilled',
+async function testCertificateRotation(t: TestContext): Promise<void> {
+  await t.test(
+    'the controller rotates a webhook certificate that expires soon and keeps both CAs in the bundle',
+    async () => {
+      const old = await createExpiringCertificate()
+      await putSecret(old)
+      await waitForCaBundle(
+        (authorities) => authorities.includes(getFingerprint(old['ca.crt'])) && authorities.length === 2,
+      )
+      const secret = await client.get(`${SECRETS}/metallb-webhook-cert`)
+      assert.notEqual(decodeSecretData(secret)['tls.crt'], old['tls.crt'])
+      await waitForCertificateInSync()
+      assert.equal(await dryRunCreate(buildPool('fine', '10.77.0.0/24')), '')
+    },
   )
-  assert.notEqual(decodeSecretData(filled)['ca.key'], before['ca.key'])
-  await waitFor(async () => (await dryRunCreate(buildPool('bad', 'x'))).includes('denied the request'))
-})
 
-test('the controller restores a removed caBundle', async () => {
-  const path = `${CONFIGURATIONS}/metallb-webhook-configuration`
-  const type = 'application/json-patch+json'
-  await client.request('PATCH', path, { body: [{ op: 'remove', path: '/webhooks/3/clientConfig/caBundle' }], type })
-  // The Secret that the previous test had refilled may still change.
-  await waitFor(async () => {
-    const [object, secret] = [await client.get(path), await client.get(`${SECRETS}/metallb-webhook-cert`)]
-    return (
-      getNestedField(object, 'webhooks', 3, 'clientConfig', 'caBundle') === getNestedField(secret, 'data', 'ca.crt')
+  await t.test('the controller refills an emptied certificate Secret and publishes the new CA', async () => {
+    const before = decodeSecretData(await client.get(`${SECRETS}/metallb-webhook-cert`))
+    const body = { data: null }
+    await client.request('PATCH', `${SECRETS}/metallb-webhook-cert`, { body, type: 'application/merge-patch+json' })
+    const target = { path: SECRETS, name: 'metallb-webhook-cert' }
+    const filled = await waitForObject(
+      client,
+      target,
+      (secret) => decodeSecretData(secret)['ca.key'] !== '',
+      'the Secret is refilled',
     )
+    assert.notEqual(decodeSecretData(filled)['ca.key'], before['ca.key'])
+    await waitFor(async () => (await dryRunCreate(buildPool('bad', 'x'))).includes('denied the request'))
   })
-})
+
+  await t.test('the controller restores a removed caBundle', async () => {
+    const path = `${CONFIGURATIONS}/metallb-webhook-configuration`
+    const type = 'application/json-patch+json'
+    await client.request('PATCH', path, { body: [{ op: 'remove', path: '/webhooks/3/clientConfig/caBundle' }], type })
+    // The Secret that the previous test had refilled may still change.
+    await waitFor(async () => {
+      const [object, secret] = [await client.get(path), await client.get(`${SECRETS}/metallb-webhook-cert`)]
+      return (
+        getNestedField(object, 'webhooks', 3, 'clientConfig', 'caBundle') === getNestedField(secret, 'data', 'ca.crt')
+      )
+    })
+  })
+}
 
 /** Errors that requests may get if they are in flight when a server dies. */
 const CONNECTION_CUT_PATTERN = /: (EOF|read: connection reset by peer)$/m
 
-test('when the leader is killed, only webhook calls to its Pod fail, and none after it is removed from the endpoints', async (context) => {
-  const leader = pods.find(({ program }) => program.lines.some(({ msg }) => msg === 'leading'))
-  assert.ok(leader)
-  const others = pods.filter((pod) => pod !== leader)
-  await waitForCertificateInSync()
-  const failures: { message: string; begunAtMs: number; atMs: number }[] = []
-  let calls = 0
-  const ended = new AbortController()
-  const callRepeatedly = async () => {
-    for (; !ended.signal.aborted; calls++) {
-      const begunAtMs = performance.now()
-      const message = await dryRunCreate(buildPool('fine', '10.77.0.0/24'))
-      if (message !== '') failures.push({ message, begunAtMs, atMs: performance.now() })
-    }
-  }
-  const calling = [callRepeatedly(), callRepeatedly(), callRepeatedly(), callRepeatedly()]
-  const waitForMoreCalls = (more: number, enough = calls + more) => waitFor(async () => calls >= enough)
-  await waitForMoreCalls(50)
-  assert.ok(failures.length === 0, failures[0]?.message)
-  const killedAtMs = performance.now()
-  await leader.program.kill()
-  await waitForMoreCalls(50)
-  await setWebhookEndpoints(client, others)
-  // The Lease would stay valid for another 15 s, which leader-election.test.ts covers.
-  await client.send('DELETE', LEASE)
-  await Promise.any(others.map(({ program }) => program.waitForLog('leading')))
-  const takeoverAtMs = performance.now()
-  await waitForMoreCalls(50)
-  ended.abort()
-  await Promise.all(calling)
-  context.diagnostic(`${calls} calls, of which ${failures.length} failed`)
-  for (const { message, begunAtMs, atMs } of failures) {
-    assert.ok(
-      message.includes(`${leader.address}:${WEBHOOK_PORT}`) ||
-        (begunAtMs < killedAtMs && CONNECTION_CUT_PATTERN.test(message)),
-      message,
-    )
-    assert.ok(atMs < takeoverAtMs, `a call failed after the takeover: ${message}`)
-  }
-  for (const other of others) assert.equal(await other.getReadinessStatus(), 200)
-  pods.splice(pods.indexOf(leader), 1)
-  await leader.stop()
-})
-
-test('without a controller, writes are rejected with failurePolicy Fail and accepted with the installed default', async () => {
-  await Promise.all(pods.splice(0).map((pod) => pod.stop()))
-  assert.match(await dryRunCreate(buildPool('fine', '10.77.0.0/24')), /failed calling webhook/)
-  await applyManifests(client, readInstallManifests('webhooks'))
-  await waitFor(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) === '')
-})
-
-test('without a controller, validationFailurePolicy=Fail blocks neither a deletion nor the removal of its finalizer', async (t) => {
-  const objects = [buildMetallbObject('BFDProfile', 'held', {}), buildPool('held', '10.78.0.0/24')]
-  await applyManifests(client, readInstallManifests('webhooks'))
-  await waitFor(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) === '')
-  for (const object of objects) {
-    const metadata = { ...object.metadata, finalizers: ['example.org/backup'] }
-    await client.apply({ ...object, metadata })
-  }
-  await applyManifests(
-    client,
-    renderChart('crds: {validationFailurePolicy: Fail}', '--show-only', 'templates/webhooks.yaml'),
+async function testControllerFailures(t: TestContext): Promise<void> {
+  await t.test(
+    'when the leader is killed, only webhook calls to its Pod fail, and none after it is removed from the endpoints',
+    async (context) => {
+      const leader = pods.find(({ program }) => program.lines.some(({ msg }) => msg === 'leading'))
+      assert.ok(leader)
+      const others = pods.filter((pod) => pod !== leader)
+      await waitForCertificateInSync()
+      const failures: { message: string; begunAtMs: number; atMs: number }[] = []
+      let calls = 0
+      const ended = new AbortController()
+      const callRepeatedly = async () => {
+        for (; !ended.signal.aborted; calls++) {
+          const begunAtMs = performance.now()
+          const message = await dryRunCreate(buildPool('fine', '10.77.0.0/24'))
+          if (message !== '') failures.push({ message, begunAtMs, atMs: performance.now() })
+        }
+      }
+      const calling = [callRepeatedly(), callRepeatedly(), callRepeatedly(), callRepeatedly()]
+      const waitForMoreCalls = (more: number, enough = calls + more) => waitFor(async () => calls >= enough)
+      await waitForMoreCalls(50)
+      assert.ok(failures.length === 0, failures[0]?.message)
+      const killedAtMs = performance.now()
+      await leader.program.kill()
+      await waitForMoreCalls(50)
+      await setWebhookEndpoints(client, others)
+      // The Lease would stay valid for another 15 s, which leader-election.test.ts covers.
+      await client.send('DELETE', LEASE)
+      await Promise.any(others.map(({ program }) => program.waitForLog('leading')))
+      const takeoverAtMs = performance.now()
+      await waitForMoreCalls(50)
+      ended.abort()
+      await Promise.all(calling)
+      context.diagnostic(`${calls} calls, of which ${failures.length} failed`)
+      for (const { message, begunAtMs, atMs } of failures) {
+        assert.ok(
+          message.includes(`${leader.address}:${WEBHOOK_PORT}`) ||
+            (begunAtMs < killedAtMs && CONNECTION_CUT_PATTERN.test(message)),
+          message,
+        )
+        assert.ok(atMs < takeoverAtMs, `a call failed after the takeover: ${message}`)
+      }
+      for (const other of others) assert.equal(await other.getReadinessStatus(), 200)
+      pods.splice(pods.indexOf(leader), 1)
+      await leader.stop()
+    },
   )
-  t.after(() => applyManifests(client, readInstallManifests('webhooks')))
-  await waitFor(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) !== '')
-  for (const object of objects) {
-    const path = await client.resolvePath(object)
-    await client.request('DELETE', path)
-    await client.apply(object)
-    assert.equal((await client.send('GET', path)).status, 404)
-  }
-})
+
+  await t.test(
+    'without a controller, writes are rejected with failurePolicy Fail and accepted with the installed default',
+    async () => {
+      await Promise.all(pods.splice(0).map((pod) => pod.stop()))
+      assert.match(await dryRunCreate(buildPool('fine', '10.77.0.0/24')), /failed calling webhook/)
+      await applyManifests(client, readInstallManifests('webhooks'))
+      await waitFor(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) === '')
+    },
+  )
+
+  await t.test(
+    'without a controller, validationFailurePolicy=Fail blocks neither a deletion nor the removal of its finalizer',
+    async (context) => {
+      const objects = [buildMetallbObject('BFDProfile', 'held', {}), buildPool('held', '10.78.0.0/24')]
+      await applyManifests(client, readInstallManifests('webhooks'))
+      await waitFor(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) === '')
+      for (const object of objects) {
+        const metadata = { ...object.metadata, finalizers: ['example.org/backup'] }
+        await client.apply({ ...object, metadata })
+      }
+      await applyManifests(
+        client,
+        renderChart('crds: {validationFailurePolicy: Fail}', '--show-only', 'templates/webhooks.yaml'),
+      )
+      context.after(() => applyManifests(client, readInstallManifests('webhooks')))
+      await waitFor(async () => (await dryRunCreate(buildPool('fine', '10.77.0.0/24'))) !== '')
+      for (const object of objects) {
+        const path = await client.resolvePath(object)
+        await client.request('DELETE', path)
+        await client.apply(object)
+        assert.equal((await client.send('GET', path)).status, 404)
+      }
+    },
+  )
+}
 
 // ── certificates ──
 type PemFiles = Readonly<Record<string, string>>
@@ -392,22 +456,3 @@ async function waitForCaBundle(holds: (authorities: readonly string[]) => boolea
     'the caBundle has the expected CAs',
   )
 }
-
-test('the manifests have one validating webhook per kind with MetalLB’s names, plus webhooks for cross-object checks and Service warnings', () => {
-  const configuration = readInstallManifests('webhooks').find(({ kind }) => kind.startsWith('Validating'))
-  const webhooks = getNestedField(configuration, 'webhooks')
-  assert.ok(Array.isArray(webhooks))
-  assert.deepEqual(
-    webhooks.map((webhook) => String(getNestedField(webhook, 'name')).replace('validationwebhook.metallb.io', '')),
-    [
-      'bfdprofile',
-      'bgpadvertisement',
-      'bgppeers',
-      'community',
-      'ipaddresspool',
-      'l2advertisement',
-      'comparisonwebhook.metallb.io',
-      'servicewarningwebhook.metallb.io',
-    ],
-  )
-})
