@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Follows the tutorials and also the guides that are too slow for `make test-all`. */
 import '../framework/netns/enter-sandbox.ts'
-import { setTestVariant } from '../framework/netns/test-variant.ts'
+import { test } from 'node:test'
+import { runDocPagesScenario } from '../e2e/doc-pages-scenario.ts'
 
-setTestVariant('all')
-await import('../e2e/start.long.test.ts')
+test('the tutorials and the guides work as written', (t) => runDocPagesScenario(t, { hasGuides: true }))

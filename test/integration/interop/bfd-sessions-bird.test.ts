@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests single-hop BFD sessions with BIRD. */
 import '../../framework/netns/enter-sandbox.ts'
-import { setTestVariant } from '../../framework/netns/test-variant.ts'
+import { test } from 'node:test'
+import { runBfdScenario } from './bfd-sessions-scenario.ts'
 
-setTestVariant('bird')
-await import('./bfd-sessions.test.ts')
+test('BFD sessions with BIRD detect failures and recover', (t) => runBfdScenario(t, 'bird'))

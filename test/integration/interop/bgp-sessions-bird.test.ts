@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests BGP sessions and advertised routes with BIRD. */
 import '../../framework/netns/enter-sandbox.ts'
-import { setTestVariant } from '../../framework/netns/test-variant.ts'
+import { defineBgpSessionTests } from './bgp-sessions-suite.ts'
 
-setTestVariant('bird')
-await import('./bgp-sessions.test.ts')
+await defineBgpSessionTests('bird')

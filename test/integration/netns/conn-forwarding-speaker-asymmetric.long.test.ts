@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests connection forwarding over a network interface whose forwarding role is asymmetric. */
 import '../../framework/netns/enter-sandbox.ts'
-import { setTestVariant } from '../../framework/netns/test-variant.ts'
+import { test } from 'node:test'
+import { runForwardingScenario } from './conn-forwarding-speaker-scenario.ts'
 
-setTestVariant('asymmetric')
-await import('./conn-forwarding-speaker.long.test.ts')
+test('speakers forward connections with asymmetric routes', (t) => runForwardingScenario(t, 'asymmetric'))

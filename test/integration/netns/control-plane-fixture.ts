@@ -2,7 +2,7 @@
 /**
  * Runs control-plane speakers with their nftables agents and stand-in API servers. Each test gets its own subnet and
  * hosts on the shared switch, so that tests can run concurrently. Nodes have the host numbers 11 and up, and the VIP
- * 10. In the variant `sanitized`, the agents run under AddressSanitizer.
+ * 10.
  */
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -23,8 +23,7 @@ import type { NetnsHost } from '../../framework/netns/netns-host.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
-import { isTestVariant } from '../../framework/netns/test-variant.ts'
-import { AGENT_BINARY, buildSanitizedAgent } from './conn-forwarding-fixture.ts'
+import { AGENT_BINARY } from './conn-forwarding-fixture.ts'
 import type { ServerMode } from './control-plane-server.ts'
 
 export type Family = 'IPv4' | 'IPv6'
@@ -34,6 +33,7 @@ export type SpeakerOptions = Readonly<{
   flags?: readonly string[]
   /** Environment variables, each as NAME=VALUE. */
   env?: readonly string[]
+  agentBinary?: string
 }>
 
 export const FAMILIES: readonly Family[] = ['IPv4', 'IPv6']
@@ -45,7 +45,6 @@ const VIP_NUMBER = 10
 const CLIENT_NUMBER = 100
 
 await Promise.all([buildNetwork([]), generateCertificates(DIRECTORY, ['127.0.0.1'])])
-const agentBinary = isTestVariant('sanitized') ? await buildSanitizedAgent() : AGENT_BINARY
 let subnets = 0
 
 /** A node or a client. */
@@ -107,7 +106,8 @@ export class Host {
   }
 
   /** Starts those containers of the Pod that are not running. With the key null, no key file is written. */
-  startPod({ key = KEY, address = this.#subnet.vip, flags = [], env = [] }: SpeakerOptions = {}): void {
+  startPod(options: SpeakerOptions = {}): void {
+    const { key = KEY, address = this.#subnet.vip, flags = [], env = [], agentBinary = AGENT_BINARY } = options
     if (key !== null) this.writeKey(key)
     const resolveFile = (name: string) => this.resolveFile(name)
     const { peers } = this.#subnet

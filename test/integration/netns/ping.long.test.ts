@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests that the nftables agent writes the ping rules without a sanitizer error. */
 import '../../framework/netns/enter-sandbox.ts'
-import { setTestVariant } from '../../framework/netns/test-variant.ts'
+import { test } from 'node:test'
+import { buildSanitizedAgent } from './conn-forwarding-fixture.ts'
+import { runPingScenario } from './ping-scenario.ts'
 
-setTestVariant('sanitized')
-await import('./ping.test.ts')
+test('Service addresses answer ping with the sanitized agent', async (t) =>
+  runPingScenario(t, await buildSanitizedAgent()))

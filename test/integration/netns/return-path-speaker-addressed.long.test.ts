@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests the return path of speakers on an interface with an address. */
 import '../../framework/netns/enter-sandbox.ts'
-import { setTestVariant } from '../../framework/netns/test-variant.ts'
+import { test } from 'node:test'
+import { runReturnPathScenario } from './return-path-speaker-scenario.ts'
 
-setTestVariant('addressed')
-await import('./return-path-speaker.test.ts')
+test('speakers send replies to the gateway from an interface with an address', (t) =>
+  runReturnPathScenario(t, { isAddressed: true }))

@@ -19,7 +19,7 @@ import {
   NODE_NUMBERS,
   SUBNETS,
 } from './network.ts'
-import { BalancingNode, BUNDLE_DIRECTORY, PROXY_MODE } from './node.ts'
+import { BalancingNode, BUNDLE_DIRECTORY } from './node.ts'
 
 /** `lan` and `dmz` are announced on Layer 2, and `routed` with BGP. */
 export type PoolName = 'lan' | 'dmz' | 'routed'
@@ -34,7 +34,7 @@ export type BalancingCluster = Readonly<{
 }>
 
 /** By default, there are six nodes with the features that load balancing is tested with. */
-type ClusterOptions = Readonly<{ nodeCount?: number; featureFlags?: readonly string[] }>
+type ClusterOptions = Readonly<{ nodeCount?: number; featureFlags?: readonly string[]; proxyMode?: string }>
 
 const labels = { component: 'speaker' }
 /** A speaker that stops leaves its rules in place only if its successor will have the agent's container. */
@@ -51,9 +51,9 @@ const SPEAKER_DAEMON_SET = {
 /** Creates the cluster in the current sandbox. The logs of its nodes stay in `build/test/NAME-MODE/`. */
 export async function createBalancingCluster(
   name: string,
-  { nodeCount, featureFlags }: ClusterOptions = {},
+  { nodeCount, featureFlags, proxyMode = process.env['METALLB_PROXY_MODE'] ?? 'nftables' }: ClusterOptions = {},
 ): Promise<BalancingCluster> {
-  const logDirectory = join(import.meta.dirname, `../../../../build/test/${name}-${PROXY_MODE}`)
+  const logDirectory = join(import.meta.dirname, `../../../../build/test/${name}-${proxyMode}`)
   rmSync(logDirectory, { recursive: true, force: true })
   mkdirSync(logDirectory, { recursive: true })
   await buildBundle(BUNDLE_DIRECTORY)
@@ -73,7 +73,9 @@ export async function createBalancingCluster(
       buildMetallbObject('BGPPeer', `router-${at}`, { ...session, peerAddress }, 'v1beta2'),
     ),
   ])
-  const nodes = NODE_NUMBERS.slice(0, nodeCount).map((number) => new BalancingNode(number, server, logDirectory))
+  const nodes = NODE_NUMBERS.slice(0, nodeCount).map(
+    (number) => new BalancingNode(number, server, logDirectory, proxyMode),
+  )
   if (featureFlags) for (const node of nodes) node.featureFlags = featureFlags
   await Promise.all(nodes.map((node) => node.register()))
   await Promise.all(nodes.map((node) => node.boot()))

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Repeats the tests of connection retry with kube-proxy in iptables mode. */
+/** Tests connection retry with kube-proxy in iptables mode. */
 import '../../../framework/netns/enter-sandbox.ts'
+import { test } from 'node:test'
+import { runRetryScenario } from './connection-retry-scenario.ts'
 
-process.env['METALLB_PROXY_MODE'] = 'iptables'
-await import('./connection-retry.long.test.ts')
+test('connection retry with kube-proxy in iptables mode', (t) => runRetryScenario(t, 'iptables'))

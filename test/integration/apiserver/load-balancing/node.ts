@@ -15,7 +15,6 @@ import { AGENT_BINARY, buildNetnsCommand } from '../../netns/conn-forwarding-fix
 import { buildSpeakerPod, SPEAKER_LABEL_SELECTOR } from '../speaker/speaker-memberlist-fixture.ts'
 import { formatAddresses, formatNodeAddresses, POD_CIDRS, POD_NUMBERS, runIn } from './network.ts'
 
-export const PROXY_MODE = process.env['METALLB_PROXY_MODE'] ?? 'nftables'
 export const POLLING = { timeoutMs: 180_000, intervalMs: 1000 }
 /** The speakers run the bundle, which starts much faster than the sources. */
 export const BUNDLE_DIRECTORY = createScratchDirectory('bundle')
@@ -34,17 +33,19 @@ export class BalancingNode {
   readonly #server: ApiServer
   readonly #kubeconfig: string
   readonly #logDirectory: string
+  readonly #proxyMode: string
   readonly #processes = new Map<Program, LoggedProcess>()
   #runDirectory = ''
   #processCount = 0
 
-  constructor(number: number, server: ApiServer, logDirectory: string) {
+  constructor(number: number, server: ApiServer, logDirectory: string, proxyMode: string) {
     this.number = number
     this.name = `node-${number}`
     this.pods = POD_NUMBERS.map((pod) => `${number}.${pod}`)
     this.#server = server
     this.#kubeconfig = server.createKubeconfig('speaker')
     this.#logDirectory = logDirectory
+    this.#proxyMode = proxyMode
   }
 
   get hasAgent(): boolean {
@@ -93,7 +94,7 @@ export class BalancingNode {
       join(await ensureKubernetesBinaries('node'), 'kube-proxy'),
       `--kubeconfig=${this.#server.kubeconfig}`,
       `--hostname-override=${this.name}`,
-      `--proxy-mode=${PROXY_MODE}`,
+      `--proxy-mode=${this.#proxyMode}`,
       `--cluster-cidr=${POD_CIDRS}`,
       '--conntrack-max-per-core=0', // Only the host's network namespace can set this limit.
       '--v=2',
@@ -152,7 +153,7 @@ export class BalancingNode {
 
   /** Waits until kube-proxy has rules for an address. */
   async waitForKubeProxy(ip: string): Promise<void> {
-    const hasRules = () => hasKubeProxyRules(this.name, PROXY_MODE, ip)
+    const hasRules = () => hasKubeProxyRules(this.name, this.#proxyMode, ip)
     await waitUntil(hasRules, `the rules of kube-proxy for ${ip} on ${this.name}`, POLLING)
   }
 
