@@ -676,7 +676,7 @@ test('webhook returns warnings to the client that wrote the object', async () =>
     object: buildPeerObject('p', { disableMP: true }),
   })
   assert.deepEqual(disabled.warnings, [
-    "disable mp is deprecated and has no effect since it's the default behavior now",
+    'BGPPeer spec.disableMP: this deprecated field is ignored; remove it, and set dualStackAddressFamily if one session should carry both IP families',
   ])
 })
 

@@ -39,7 +39,8 @@ const MAX_LISTED_PROBLEMS = 20
 export const BFD_PROFILE_IN_USE_CODE = 'bfdProfileInUse'
 
 const VALID: ObjectValidation = { errors: [], warnings: [], missing: [] }
-const DISABLE_MP_WARNING = "disable mp is deprecated and has no effect since it's the default behavior now"
+const DISABLE_MP_WARNING =
+  'BGPPeer spec.disableMP: this deprecated field is ignored; remove it, and set dualStackAddressFamily if one session should carry both IP families'
 
 /**
  * Validates an admission request according to the rule for its kind. Throws KubeError if the related objects cannot be

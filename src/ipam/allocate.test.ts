@@ -647,7 +647,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x'] }))] },
     fields: requestPool('b'),
     code: 'poolNotForService',
-    message: 'pool b not compatible for ip assignment: pool b is restricted to namespaces other than default',
+    message: 'pool b is restricted to namespaces other than default',
     waitsFor: [],
   },
   {
@@ -655,8 +655,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x', 'y'] }))] },
     fields: requestIps('192.0.2.9'),
     code: 'poolNotForService',
-    message:
-      'pool b not compatible for ip assignment: 192.0.2.9 belongs to pool b, which is restricted to namespaces other than default',
+    message: '192.0.2.9 belongs to pool b, which is restricted to namespaces other than default',
     waitsFor: [],
   },
   {
@@ -665,19 +664,17 @@ const FAILURE_CASES: Readonly<{
       pools: [
         buildPool(
           'p',
-          '10.0.3.100-10.0.3.130',
+          '192.0.2.0/28',
           withServiceAllocation({
-            priority: 100,
             namespaces: ['default'],
-            selectors: [buildLabelSelector('metallb.io/class', 'internal')],
+            selectors: [buildLabelSelector('team', 'billing')],
           }),
         ),
       ],
     },
-    fields: withMetallbAnnotations({ 'address-pool': 'p', loadBalancerIPs: '10.0.3.110' }),
+    fields: withMetallbAnnotations({ 'address-pool': 'p', loadBalancerIPs: '192.0.2.5' }),
     code: 'poolNotForService',
-    message:
-      'pool p not compatible for ip assignment: 10.0.3.110 belongs to pool p, which does not select this Service: it requires label metallb.io/class=internal',
+    message: '192.0.2.5 belongs to pool p, which does not select this Service: it requires label team=billing',
     waitsFor: [],
   },
   {
@@ -708,8 +705,7 @@ const FAILURE_CASES: Readonly<{
     },
     fields: requestPool('p'),
     code: 'poolNotForService',
-    message:
-      'pool p not compatible for ip assignment: pool p does not select this Service: its serviceSelectors require other labels',
+    message: 'pool p does not select this Service: its serviceSelectors require other labels',
     waitsFor: [],
   },
   {
@@ -717,7 +713,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool] },
     fields: requestIps('192.0.2.9'),
     code: 'addressInNoPool',
-    message: '["192.0.2.9"] is not allowed in config: no pool contains 192.0.2.9; request an address from a pool',
+    message: 'cannot assign ["192.0.2.9"]: no pool contains 192.0.2.9; request an address from a pool',
     waitsFor: [],
   },
   {
@@ -726,7 +722,7 @@ const FAILURE_CASES: Readonly<{
     fields: { ...PREFER_DUAL_STACK, ...requestIps('192.0.2.1', '2001:db8:9::1') },
     code: 'addressInNoPool',
     message:
-      '["192.0.2.1" "2001:db8:9::1"] is not allowed in config: no pool contains 2001:db8:9::1; request an address from a pool',
+      'cannot assign ["192.0.2.1" "2001:db8:9::1"]: no pool contains 2001:db8:9::1; request an address from a pool',
     waitsFor: [],
   },
   {
@@ -735,7 +731,7 @@ const FAILURE_CASES: Readonly<{
     fields: { ...PREFER_DUAL_STACK, ...requestIps('198.51.100.1', '2001:db8:6::1') },
     code: 'addressesInTwoPools',
     message:
-      '["198.51.100.1" "2001:db8:6::1"] is not allowed in config: 198.51.100.1 belongs to pool four, 2001:db8:6::1 belongs to pool six, and all addresses of a Service come from one pool',
+      'cannot assign ["198.51.100.1" "2001:db8:6::1"]: 198.51.100.1 belongs to pool four, 2001:db8:6::1 belongs to pool six, and all addresses of a Service come from one pool',
     waitsFor: [],
   },
   {
@@ -743,8 +739,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('a', '192.0.2.0/24', { avoidBuggyIps: true })] },
     fields: requestIps('192.0.2.0'),
     code: 'addressAvoided',
-    message:
-      '["192.0.2.0"] is not allowed in config: pool a has avoidBuggyIPs set, so it assigns no .0 or .255 addresses',
+    message: 'cannot assign ["192.0.2.0"]: pool a has avoidBuggyIPs set, so it assigns no .0 or .255 addresses',
     waitsFor: [],
   },
   {
@@ -752,8 +747,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [dualStackPool] },
     fields: requestIps('2001:db8::1'),
     code: 'familyMismatch',
-    message:
-      'requested loadBalancer IP(s) ["2001:db8::1"] does not match the ipFamily of the service: request one IPv4 address',
+    message: 'the IP families of ["2001:db8::1"] differ from those of the Service: request one IPv4 address',
     waitsFor: [],
   },
   {
@@ -761,8 +755,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [dualStackPool] },
     fields: { ...PREFER_DUAL_STACK, ...requestIps('192.0.2.1') },
     code: 'familyMismatch',
-    message:
-      'requested loadBalancer IP(s) ["192.0.2.1"] does not match the ipFamily of the service: request an IPv4 and an IPv6 address',
+    message: 'the IP families of ["192.0.2.1"] differ from those of the Service: request an IPv4 and an IPv6 address',
     waitsFor: [],
   },
   {
@@ -771,7 +764,7 @@ const FAILURE_CASES: Readonly<{
     fields: { ...IPV6_ONLY, ...requestIps('192.0.2.1', '2001:db8::1') },
     code: 'familyMismatch',
     message:
-      'requested loadBalancer IP(s) ["192.0.2.1" "2001:db8::1"] does not match the ipFamily of the service: request one IPv6 address',
+      'the IP families of ["192.0.2.1" "2001:db8::1"] differ from those of the Service: request one IPv6 address',
     waitsFor: [],
   },
   {
@@ -780,7 +773,7 @@ const FAILURE_CASES: Readonly<{
     fields: withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1', 'address-pool': 'four' }),
     code: 'poolMismatch',
     message:
-      'requested loadBalancer IP(s) ["192.0.2.1"] is not compatible with requested address pool "four": pool both contains it; request either the address or the pool',
+      'cannot assign ["192.0.2.1"] from pool "four": pool both contains it; request either the address or the pool',
     waitsFor: [],
   },
   {
@@ -836,8 +829,8 @@ const FAILURE_CASES: Readonly<{
     },
     fields: withMetallbAnnotations({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'm' }),
     code: 'sharingKeyMismatch',
-    message: `can't change sharing key for "default/web", address also in use by default/a,default/b: 198.51.100.0 is shared under the key "k", not "m"; make the keys equal`,
-    redactedMessage: `can't change sharing key for "default/web", address also in use by default/a,default/b: 198.51.100.0 is shared under the key <redacted>, not <redacted>; make the keys equal`,
+    message: `default/web cannot share an address with default/a, default/b: 198.51.100.0 is shared under the key "k", not "m"; make the keys equal`,
+    redactedMessage: `default/web cannot share an address with default/a, default/b: 198.51.100.0 is shared under the key <redacted>, not <redacted>; make the keys equal`,
     waitsFor: ['four'],
   },
   {
@@ -850,7 +843,7 @@ const FAILURE_CASES: Readonly<{
       podSelector: { app: 'x' },
     },
     code: 'trafficPolicyMismatch',
-    message: `can't change sharing key for "default/web", address also in use by default/a: sharers of 198.51.100.0 must all have externalTrafficPolicy Cluster, or all Local with one selector, or all the annotation metallb.io/allow-different-backends: "true"`,
+    message: `default/web cannot share an address with default/a: sharers of 198.51.100.0 must all have externalTrafficPolicy Cluster, or all Local with one selector, or all the annotation metallb.io/allow-different-backends: "true"`,
     waitsFor: ['four'],
   },
   {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Defines the errors that explain why a Service gets no address. The codes are stable, and docs/reference/errors.md explains each
- * one. A message keeps the phrases that MetalLB users grep for, names both sides of a conflict unless one is in another
- * namespace (model/service/tenant-redaction.ts), and ends with the smallest change that would fix the problem, if there is one.
+ * one. A message names both sides of a conflict unless one is in another namespace
+ * (model/service/tenant-redaction.ts), and ends with the smallest change that would fix the problem, if there is one.
  */
 
 import type { Diagnostic } from '../lib/diagnostic.ts'
@@ -148,7 +148,7 @@ export function createSingleStackMismatchError(): AllocationError {
  */
 export function createFamilyMismatchError(ips: readonly Ip[], familySet: FamilySet): AllocationError {
   const needs = familySet === 'dual' ? 'an IPv4 and an IPv6 address' : `one ${IP_FAMILY_NAMES[familySet]} address`
-  const message = `requested loadBalancer IP(s) ${formatIpList(ips)} does not match the ipFamily of the service: request ${needs}`
+  const message = `the IP families of ${formatIpList(ips)} differ from those of the Service: request ${needs}`
   return { code: 'familyMismatch', message }
 }
 
@@ -174,7 +174,7 @@ export function createPoolMismatchError(
   ips: readonly Ip[],
   { actualPool, requestedPool }: { actualPool: string; requestedPool: string },
 ): AllocationError {
-  const message = `requested loadBalancer IP(s) ${formatIpList(ips)} is not compatible with requested address pool ${quoteUserString(requestedPool)}: pool ${actualPool} contains it; request either the address or the pool`
+  const message = `cannot assign ${formatIpList(ips)} from pool ${quoteUserString(requestedPool)}: pool ${actualPool} contains it; request either the address or the pool`
   return { code: 'poolMismatch', message }
 }
 
@@ -184,7 +184,7 @@ export function createPoolMismatchError(
  */
 export function createPoolExcludesServiceError(pool: string, reason: string, ips: readonly Ip[] = []): AllocationError {
   const whose = ips.length > 0 ? `${ips.map(formatIp).join(' and ')} belongs to pool ${pool}, which` : `pool ${pool}`
-  return { code: 'poolNotForService', message: `pool ${pool} not compatible for ip assignment: ${whose} ${reason}` }
+  return { code: 'poolNotForService', message: `${whose} ${reason}` }
 }
 
 /** Returns the error for a Service whose eligible pools do not contain an IP family that it needs. */
@@ -243,20 +243,20 @@ export function createAutoAssignOffError(pools: readonly string[]): AllocationEr
 
 /** Returns the error for requested addresses of which `outsidePools` are not in any pool. */
 export function createAddressInNoPoolError(ips: readonly Ip[], outsidePools: readonly Ip[]): AllocationError {
-  const message = `${formatIpList(ips)} is not allowed in config: no pool contains ${outsidePools.map(formatIp).join(' or ')}; request an address from a pool`
+  const message = `cannot assign ${formatIpList(ips)}: no pool contains ${outsidePools.map(formatIp).join(' or ')}; request an address from a pool`
   return { code: 'addressInNoPool', message }
 }
 
 /** Returns the error for addresses that are in different pools. `pools` names the pool of each address. */
 export function createAddressesInTwoPoolsError(ips: readonly Ip[], pools: readonly string[]): AllocationError {
   const where = ips.map((ip, i) => `${formatIp(ip)} belongs to pool ${pools[i]}`).join(', ')
-  const message = `${formatIpList(ips)} is not allowed in config: ${where}, and all addresses of a Service come from one pool`
+  const message = `cannot assign ${formatIpList(ips)}: ${where}, and all addresses of a Service come from one pool`
   return { code: 'addressesInTwoPools', message }
 }
 
 /** Returns the error for an address that the pool's avoidBuggyIPs excludes. */
 export function createBuggyIpError(ip: Ip, pool: string): AllocationError {
-  const message = `${formatIpList([ip])} is not allowed in config: pool ${pool} has avoidBuggyIPs set, so it assigns no .0 or .255 addresses`
+  const message = `cannot assign ${formatIpList([ip])}: pool ${pool} has avoidBuggyIPs set, so it assigns no .0 or .255 addresses`
   return { code: 'addressAvoided', message }
 }
 
@@ -265,7 +265,7 @@ export function createBuggyIpError(ip: Ip, pool: string): AllocationError {
  * `user`.
  */
 export function createAddressOfOtherControllerError(service: string, address: string, user: string): AllocationError {
-  const message = `address also in use by ${describeServiceForTenant(service, user)}: another controller wrote ${address} into its status; request another address`
+  const message = `${address} belongs to ${describeServiceForTenant(service, user)}: another controller wrote it into its status; request another address`
   return { code: 'addressInUse', message }
 }
 
@@ -290,7 +290,7 @@ export function createSharingConflictError(
     const remediation = `release it there, request another address, or share it by setting the same ${SHARING_ANNOTATION}${formatImplicitSharingHint(sharing, existing)}`
     return { code: 'addressInUse', message: `${address} belongs to ${users.join(', ')}: ${remediation}` }
   }
-  const found = `can't change sharing key for "${service}", address also in use by ${users.join(',')}`
+  const found = `${service} cannot share an address with ${users.join(', ')}`
   if (mismatch === 'namespace') {
     const message = `${address} belongs to ${users.join(', ')}: request another address; ${CROSS_NAMESPACE_RULE}`
     return { code: 'addressInUse', message }

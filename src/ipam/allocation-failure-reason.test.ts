@@ -44,7 +44,8 @@ const CASES: Readonly<{
     fixture: { pools: [poolOne], others: [ingress] },
     fields: { ...shared, ...local, ...withPorts('UDP/53') },
     code: 'trafficPolicyMismatch',
-    messagePattern: /in use by default\/ingress: sharers of 192\.0\.2\.0 must all have externalTrafficPolicy Cluster/,
+    messagePattern:
+      /an address with default\/ingress: sharers of 192\.0\.2\.0 must all have externalTrafficPolicy Cluster/,
   },
   {
     name: 'portInUse when the pool is exhausted and the port is in use on the shared address',

@@ -507,7 +507,7 @@ const MESSAGES: Readonly<{
       [
         'Normal',
         'ClearAssignment',
-        'current IP for default/web not allowed by config, will attempt for new IP assignment: ["203.0.113.1"] is not allowed in config: no pool contains 203.0.113.1; request an address from a pool',
+        'default/web cannot keep its address: cannot assign ["203.0.113.1"]: no pool contains 203.0.113.1; request an address from a pool',
       ],
       ['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1"]'],
     ],
@@ -519,7 +519,7 @@ const MESSAGES: Readonly<{
       [
         'Warning',
         'LoadBalancerFailed',
-        'invalid requested loadbalancer IPs: "x" in annotation loadBalancerIPs is not an IP address',
+        'the address request is ignored: "x" in annotation loadBalancerIPs is not an IP address',
       ],
     ],
   },
@@ -580,12 +580,12 @@ test('convergeService warns once per deprecated annotation, and only when it cha
     {
       type: 'Warning',
       reason: 'deprecatedAnnotation',
-      message: 'Service uses deprecated annotation metallb.universe.tf/address-pool',
+      message: 'annotation metallb.universe.tf/address-pool is deprecated; change its prefix to metallb.io',
     },
     {
       type: 'Warning',
       reason: 'deprecatedAnnotation',
-      message: 'Service uses deprecated annotation metallb.universe.tf/loadBalancerIPs',
+      message: 'annotation metallb.universe.tf/loadBalancerIPs is deprecated; change its prefix to metallb.io',
     },
   ])
   const second = applyAllocationToService(first, given)

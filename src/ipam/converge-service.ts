@@ -256,7 +256,7 @@ function buildAnnotationWarnings(
   if (!isChanged && !error) return []
   const keys = isChanged ? Object.keys(service.annotations).filter(isDeprecatedAnnotation).toSorted() : []
   const deprecated = keys.map((key) =>
-    createWarningEvent('deprecatedAnnotation', `Service uses deprecated annotation ${key}`),
+    createWarningEvent('deprecatedAnnotation', `annotation ${key} is deprecated; change its prefix to metallb.io`),
   )
   const unknown = findUnknownAnnotations(service).map(({ message }) => message)
   return unknown.length === 0

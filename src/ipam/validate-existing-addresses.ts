@@ -82,7 +82,7 @@ export function validateExistingAddresses(
     : createAllocateFailure(requested.error)
   if (failure) {
     const { error, waitsFor } = failure
-    const message = `invalid requested loadbalancer IPs: ${error.message}` // Rule 10.
+    const message = `the address request is ignored: ${error.message}` // Rule 10.
     const text = error.code === 'objectTooLarge' ? error.message : message
     const event = kept
       ? createWarningEvent('LoadBalancerFailed', text)
@@ -176,8 +176,7 @@ export function validateStatusAddresses(
   if (usable.length === 0) return { kept: null, events }
   const found = check(usable) // Rule 8.
   if (!found.ok) {
-    const describe = (cause: string) =>
-      `current IP for ${service.key} not allowed by config, will attempt for new IP assignment: ${cause}`
+    const describe = (cause: string) => `${service.key} cannot keep its address: ${cause}`
     events.push({ type: 'Normal', reason: 'ClearAssignment', ...wrapMessage(found.error, describe) })
   }
   const valid = (found.ok ? [found] : usable.map((ip) => check([ip]))).flatMap((one) => (one.ok ? one.candidate : []))
