@@ -23,7 +23,7 @@ const TOTAL: PoolStat = (pool) => IPV4_TOTAL(pool) + IPV6_TOTAL(pool)
 const IN_USE_HELP = 'Number of addresses of the pool that are in use; a shared address is counted once.'
 const TOTAL_HELP = 'Number of usable addresses in the pool.'
 
-/** Name, help text and value of each pool gauge. The last three are aliases that third-party guides use. */
+/** Name, help text and value of each pool gauge. The last three are aliases that existing dashboards query. */
 const GAUGES: readonly (readonly [string, string, PoolStat])[] = [
   ['metallb_allocator_addresses_in_use_total', IN_USE_HELP, IN_USE],
   ['metallb_allocator_addresses_total', TOTAL_HELP, TOTAL],

@@ -319,7 +319,7 @@ test('formatHelp shows defaults and environment variables, and marks flags that 
   assert.match(help, /--old VALUE {2,}of old \(no effect here, env OLD\)\n/)
 })
 
-/** Arguments that appear in the manifests and charts of MetalLB 0.13 to 0.16 and in third-party guides. */
+/** Arguments that appear in the manifests and charts of MetalLB 0.13 to 0.16. */
 const METALLB_ARGUMENTS: readonly Readonly<{
   name: string
   component: 'controller' | 'speaker'
@@ -329,9 +329,9 @@ const METALLB_ARGUMENTS: readonly Readonly<{
   { name: 'the MetalLB 0.13 to 0.15 manifests', component: 'speaker', argv: ['--port=7472', '--log-level=info'] },
   { name: 'the MetalLB 0.16 manifests', component: 'controller', argv: ['--port=9120', '--log-level=info'] },
   {
-    name: 'a third-party guide',
+    name: 'the MetalLB chart with webhooks',
     component: 'controller',
-    argv: ['--log-level=info', '--port=7472', '--webhook-mode=enabled'],
+    argv: ['--webhook-mode=enabled'],
   },
   {
     name: 'the MetalLB chart',

@@ -7,7 +7,11 @@ import { convertCodeToApiReason, parseConditionReason } from './event-condition-
 const CASES = [
   { name: 'capitalizes a code of this project', code: 'poolExhausted', reason: 'PoolExhausted' },
   { name: "keeps MetalLB's spelling", code: 'notOwner', reason: 'notOwner' },
-  { name: 'keeps a spelling that guides rely on', code: 'healthCheckNeverPassed', reason: 'healthCheckNeverPassed' },
+  {
+    name: 'keeps a spelling that event filters rely on',
+    code: 'healthCheckNeverPassed',
+    reason: 'healthCheckNeverPassed',
+  },
   { name: 'keeps the reason of a healthy condition', code: 'Assigned', reason: 'Assigned' },
 ]
 

@@ -70,7 +70,7 @@ export type DaemonServers = Readonly<{
   close(): Promise<void>
 }>
 
-/** The port on which MetalLB 0.16 serves metrics over HTTPS. On other ports, existing guides expect plain HTTP. */
+/** The port on which MetalLB 0.16 serves metrics over HTTPS. On other ports, existing scrapers expect plain HTTP. */
 const HTTPS_METRICS_PORT = 9120
 /**
  * The default ports in a cluster. With --manifests no port is opened by default, because several daemons may share a

@@ -38,7 +38,7 @@ export function buildApiService(index: number) {
     metadata: {
       ...buildMetadata(`service-number-${index}`, index, labels),
       annotations: {
-        'metallb.io/ip-allocated-from-pool': 'production-pool',
+        'metallb.io/ip-allocated-from-pool': 'public-services',
         'kubectl.kubernetes.io/last-applied-configuration': JSON.stringify({ spec: { ports: [{ port: 80 }] } }).repeat(
           12,
         ),

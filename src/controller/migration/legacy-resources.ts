@@ -28,8 +28,8 @@ export async function findObsoleteCrds(api: Pick<KubeApi, 'request'>): Promise<r
 }
 
 /**
- * Returns a warning and a removal command if the namespace has the `config` ConfigMap of MetalLB 0.12, which many
- * guides still show. Throws KubeError.
+ * Returns a warning and a removal command if the namespace has the `config` ConfigMap of MetalLB 0.12.
+ * Throws KubeError.
  */
 export async function findLegacyConfigMap(
   api: Pick<KubeApi, 'request'>,

@@ -346,7 +346,7 @@ const CASES: readonly Readonly<{ name: string; objects: readonly KubeObject[]; e
   },
   {
     name: 'loadConfig warns about an unknown peer in a BGPAdvertisement',
-    objects: [buildBgpAdvertisement('a', { ...wide, peers: ['tor', 'router1.example.com'] })],
+    objects: [buildBgpAdvertisement('a', { ...wide, peers: ['tor', 'gateway.example.net'] })],
     expected: ['warning BGPAdvertisement/a spec.peers[1] unknownPeer'],
   },
   {
@@ -388,8 +388,8 @@ const MESSAGES: readonly Readonly<{ name: string; objects: readonly KubeObject[]
   },
   {
     name: 'the existing peers for an unknown peer',
-    objects: [buildBgpAdvertisement('a', { ...wide, peers: ['router1.example.com'] })],
-    fragments: ['router1.example.com', 'core', 'tor'],
+    objects: [buildBgpAdvertisement('a', { ...wide, peers: ['gateway.example.net'] })],
+    fragments: ['gateway.example.net', 'core', 'tor'],
   },
   {
     name: 'the closest peer for a misspelled one',
