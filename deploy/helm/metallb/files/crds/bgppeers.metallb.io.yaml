@@ -40,7 +40,7 @@ spec:
           name: Sessions
           type: string
       deprecated: true
-      deprecationWarning: v1beta1 is deprecated, please use v1beta2
+      deprecationWarning: BGPPeer v1beta1 is deprecated; change its apiVersion to v1beta2
       name: v1beta1
       schema:
         openAPIV3Schema:
@@ -198,9 +198,9 @@ spec:
                     while the peer does not respond.'
                   type: string
                   x-kubernetes-validations:
-                    - message: connect time should be between 1 seconds to 65535
+                    - message: expected a duration from 1s to 65535s
                       rule: duration(self).getSeconds() >= 1 && duration(self).getSeconds() <= 65535
-                    - message: connect time should contain a whole number of seconds
+                    - message: expected whole seconds
                       rule: duration(self).getMilliseconds() % 1000 == 0
                 disableMP:
                   description: 'Deprecated, and has no effect. Default: false.'
@@ -237,7 +237,7 @@ spec:
                       type: string
                       default: 120s
                       x-kubernetes-validations:
-                        - message: restart time should be between 1 seconds to 4095
+                        - message: expected a duration from 1s to 4095s
                           rule: duration(self) >= duration('1s') && duration(self) <= duration('4095s')
                   required:
                     - enabled
