@@ -9,10 +9,9 @@ import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getNestedField, getNestedList, getNestedString } from '../../src/lib/unstructured.ts'
 import { CHART_DIRECTORY } from '../../tools/generate/render-chart.ts'
-import { runKubectl } from '../framework/cluster/e2e-fixture.ts'
+import { applyYaml, METALLB_NAMESPACE_ARGS, runKubectl } from '../framework/cluster/e2e-fixture.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { type ConnectionForwardingFixture, createConnectionForwardingFixture, runHelm } from './connections-fixture.ts'
-import { applyYaml, METALLB_NAMESPACE_ARGS } from './guide-cluster-fixture.ts'
 import { DiagnosticsSampler, describeAlarms, runPlugin } from './healthy-cluster-sampler.ts'
 
 const STEP_TIMEOUT_MS = 90_000

@@ -8,14 +8,13 @@ import { getNestedList, getNestedString } from '../../src/lib/unstructured.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import type { ClusterNode } from '../framework/cluster/cluster-node.ts'
 import type { E2eCluster } from '../framework/cluster/e2e-cluster.ts'
-import { isPodReady, runKubectl, waitForSpeakerPod } from '../framework/cluster/e2e-fixture.ts'
+import { isPodReady, METALLB_NAMESPACE_ARGS, runKubectl, waitForSpeakerPod } from '../framework/cluster/e2e-fixture.ts'
 import { listCgroupPids } from '../framework/cluster/host-isolation.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { readFileIfExists } from '../framework/netns/read-file-if-exists.ts'
 import { createSeededRandom } from '../fuzz/manifest-mutator.ts'
 import type { BrokenConnection } from './connections-client.ts'
 import type { ConnectionForwardingFixture } from './connections-fixture.ts'
-import { METALLB_NAMESPACE_ARGS } from './guide-cluster-fixture.ts'
 
 const EVENT_COUNT = 30
 /** Delay between events. Every connection sends at least one request in this time. */

@@ -5,13 +5,12 @@
  */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import type { E2eCluster } from '../framework/cluster/e2e-cluster.ts'
-import { E2E_TIMEOUT_MS, runKubectl } from '../framework/cluster/e2e-fixture.ts'
+import { applyYaml, E2E_TIMEOUT_MS, METALLB_NAMESPACE_ARGS, runKubectl } from '../framework/cluster/e2e-fixture.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
+import { SEARCH_PATH } from '../framework/netns/run-command.ts'
 import { formatTrafficStats, type TrafficStats } from '../framework/netns/traffic-generator.ts'
-import { applyYaml, METALLB_NAMESPACE_ARGS } from './guide-cluster-fixture.ts'
-import { runGuideScript } from './guide-scripts.ts'
 import { startTraffic } from './take-over-fixture.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -43,7 +42,7 @@ async function deployWebServer(fixture: E2eCluster, namespace: string, name: str
 }
 
 /**
- * Runs the whole guide to replacing ingress-nginx on a cluster that has the first pool, and then removes its Services
+ * Runs the whole guide to replacing ingress-nginx on a cluster that has the pool lan, and then removes its Services
  * and reservations.
  */
 export async function runReplaceIngressGuide(fixture: E2eCluster): Promise<void> {
@@ -54,9 +53,13 @@ export async function runReplaceIngressGuide(fixture: E2eCluster): Promise<void>
   }
   const runCommands = async (commands = '') => {
     const script = `set -e\ncd ${fixture.directory}\n${commands.replaceAll('192.168.1.240', ADDRESS)}`
-    const { status, stdout, stderr } = await runGuideScript(fixture, script, join(ROOT, 'bin'))
-    assert.equal(status, 0, `${commands}${stdout}${stderr}`)
-    return stdout
+    const { kubectl, kubeconfig } = fixture.server
+    const env = [
+      `PATH=${ROOT}/bin:${dirname(kubectl)}:${SEARCH_PATH}`,
+      `KUBECONFIG=${kubeconfig}`,
+      `KUBECACHEDIR=${fixture.directory}/kubectl-cache`,
+    ]
+    return await fixture.client.run(['env', ...env, 'timeout', `${E2E_TIMEOUT_MS / 1000}`, 'bash', '-c', script])
   }
   const getGatewayAddress = () =>
     runKubectl(

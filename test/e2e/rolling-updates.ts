@@ -9,10 +9,9 @@ import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { runKubectl, waitForLoadBalancerIp } from '../framework/cluster/e2e-fixture.ts'
+import { applyYaml, runKubectl, waitForLoadBalancerIp } from '../framework/cluster/e2e-fixture.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import type { ConnectionForwardingFixture } from './connections-fixture.ts'
-import { applyYaml } from './guide-cluster-fixture.ts'
 import type { ConnectionCounts } from './rolling-update-client.ts'
 
 const CLIENT_SCRIPT = join(import.meta.dirname, 'rolling-update-client.ts')

@@ -2,6 +2,7 @@
 /** A scenario in which two Services with policy Local and different Pods share an address, on Layer 2 and with BGP. */
 import assert from 'node:assert/strict'
 import {
+  applyYaml,
   E2E_TIMEOUT_MS,
   runKubectl,
   waitForKubeProxy,
@@ -9,9 +10,8 @@ import {
   waitForRespondingNode,
 } from '../framework/cluster/e2e-fixture.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
+import { CLIENT_IP } from './client-router.ts'
 import type { ConnectionForwardingFixture } from './connections-fixture.ts'
-import { applyYaml } from './guide-cluster-fixture.ts'
-import { CLIENT_IP } from './guide-scripts.ts'
 import { runPlugin } from './healthy-cluster-sampler.ts'
 
 const ADDRESSES = { lan: '192.168.1.249', routed: '198.51.100.249' }

@@ -14,7 +14,13 @@ import { quoteShellArgument } from '../../src/diagnostics/suggested-object-edit.
 import type { ApiServer } from '../framework/apiserver/api-server.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
-import { applyDemoManifest, E2E_TIMEOUT_MS, runKubectl, waitForReadyPods } from '../framework/cluster/e2e-fixture.ts'
+import {
+  applyDemoManifest,
+  applyYaml,
+  E2E_TIMEOUT_MS,
+  runKubectl,
+  waitForReadyPods,
+} from '../framework/cluster/e2e-fixture.ts'
 import { addHosts } from '../framework/netns/bridge-network.ts'
 import type { HostConfig, NetnsHost } from '../framework/netns/netns-host.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
@@ -29,7 +35,6 @@ import {
 import { BirdRouter } from '../framework/routers/bird.ts'
 import { FrrRouter } from '../framework/routers/frr.ts'
 import type { TestRouter } from '../framework/routers/router.ts'
-import { applyYaml } from './guide-cluster-fixture.ts'
 import { RouteMonitor } from './route-monitor.ts'
 import { BIRD_ECMP_CONFIG, buildRouterHostPlan } from './router-hosts.ts'
 import { buildFrrImage, UPSTREAM_STUB_CHART } from './upstream-release-fixture.ts'

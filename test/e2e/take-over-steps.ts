@@ -12,11 +12,11 @@ import {
   waitForKubeProxy,
   waitForLoadBalancerIp,
   waitForRespondingNode,
+  writeTempYaml,
 } from '../framework/cluster/e2e-fixture.ts'
 import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
 import { formatTrafficStats } from '../framework/netns/traffic-generator.ts'
 import { ArpProber } from '../integration/netns/arp-prober.ts'
-import { writeTempYaml } from './guide-cluster-fixture.ts'
 import {
   applyObjects,
   applyUpstreamSpeakerObjects,

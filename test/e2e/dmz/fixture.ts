@@ -13,10 +13,13 @@ import { getNestedField } from '../../framework/apiserver/nested-field.ts'
 import type { ClusterNode, KubeProxyMode } from '../../framework/cluster/cluster-node.ts'
 import { buildE2eCluster, type E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import {
+  applyYaml,
   E2E_TIMEOUT_MS,
+  METALLB_NAMESPACE_ARGS,
   retryUntilAccepted,
   runKubectl,
   waitForKubeProxy,
+  writeTempYaml,
 } from '../../framework/cluster/e2e-fixture.ts'
 import { buildDownloadImage, buildFakeNginxImage, DOWNLOAD_IMAGE } from '../../framework/cluster/images.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
@@ -25,7 +28,6 @@ import { getSandboxDirectory } from '../../framework/netns/sandbox.ts'
 import { BirdRouter } from '../../framework/routers/bird.ts'
 import { runHelm } from '../connections-fixture.ts'
 import type { ReaderShell } from '../doc-page-runner.ts'
-import { applyYaml, METALLB_NAMESPACE_ARGS, writeTempYaml } from '../guide-cluster-fixture.ts'
 import { BIRD_ECMP_CONFIG } from '../router-hosts.ts'
 import { createReaderShell, NGINX } from '../start-fixture.ts'
 import { buildDmzNetwork, DMZ_GATEWAYS, type DmzLink, type DmzNetwork, getDmzAddresses } from './network.ts'

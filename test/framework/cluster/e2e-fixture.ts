@@ -3,6 +3,8 @@
  * Fixture for e2e tests and the cluster demo: runs kubectl and waits for cluster and ARP state, with timeouts that suit
  * a busy machine.
  */
+import { randomUUID } from 'node:crypto'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OperationalError } from '../../../src/lib/errors.ts'
 import type { Manifest } from '../apiserver/api-client.ts'
@@ -16,6 +18,7 @@ export const E2E_TIMEOUT_MS = 60_000
 const DEPLOY = join(import.meta.dirname, '../../../deploy/manifests')
 const MANIFESTS = join(import.meta.dirname, '../../../demo/cluster/manifests')
 const NAMESPACE = 'metallb-system'
+export const METALLB_NAMESPACE_ARGS = ['-n', NAMESPACE] as const
 
 /** Runs kubectl as the administrator and returns its stdout. Throws a `CommandError` with its stderr on failure. */
 export async function runKubectl({ server }: E2eCluster, ...args: readonly string[]): Promise<string> {
@@ -30,6 +33,18 @@ export async function installMetallb(fixture: E2eCluster): Promise<void> {
 /** Runs `kubectl apply -f` on a file in the demo's manifests directory. */
 export async function applyDemoManifest(fixture: E2eCluster, file: string): Promise<void> {
   await runKubectl(fixture, 'apply', '-f', join(MANIFESTS, file))
+}
+
+/** Runs `kubectl apply` on YAML text. */
+export async function applyYaml(fixture: E2eCluster, text: string): Promise<void> {
+  await runKubectl(fixture, 'apply', '-f', writeTempYaml(fixture, text))
+}
+
+/** Writes the text to a new file in the cluster's directory, and returns its path. */
+export function writeTempYaml({ directory }: E2eCluster, text: string): string {
+  const file = join(directory, `${randomUUID()}.yaml`)
+  writeFileSync(file, text)
+  return file
 }
 
 /** Retries an operation that the API server rejects because a webhook is not reachable yet. */
