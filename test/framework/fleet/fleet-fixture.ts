@@ -28,7 +28,7 @@ export type FleetFixture = Readonly<{
 }>
 
 /** Ranges that the client reaches through the routers: the anycast address and the per-cluster addresses. */
-const ROUTED_RANGES = ['203.0.113.0/24', '192.168.100.0/24']
+const ROUTED_RANGES = ['203.0.113.0/24', '198.51.100.0/24']
 const PARTITION_TABLE = 'cut'
 
 /** Builds the fixture in the current sandbox and waits until it is ready. Throws if a required binary is missing. */

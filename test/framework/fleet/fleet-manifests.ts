@@ -71,12 +71,12 @@ export const GLOBAL_HOSTNAME = `demo.${DNS_ZONE}`
 /** Name of the Service and GlobalService that have a different address in each cluster. */
 export const SITE_SERVICE = 'site'
 /** Name and anycast address of the HAProxy balancer, its container port and its node port. */
-export const BALANCER = { name: 'metallb-balancer', address: '192.168.100.200', port: 8080, nodePort: 30_082 }
+export const BALANCER = { name: 'metallb-balancer', address: '198.51.100.80', port: 8080, nodePort: 30_082 }
 /** Range of each cluster's local pool, and the address that the `site` Service requests from it. */
 const LOCAL_POOLS: Readonly<Record<string, Readonly<{ range: string; address: string }>>> = {
-  a: { range: '192.168.100.1-192.168.100.50', address: '192.168.100.10' },
-  b: { range: '192.168.100.51-192.168.100.100', address: '192.168.100.60' },
-  c: { range: '192.168.100.101-192.168.100.150', address: '192.168.100.110' },
+  a: { range: '198.51.100.16/28', address: '198.51.100.21' },
+  b: { range: '198.51.100.32/28', address: '198.51.100.37' },
+  c: { range: '198.51.100.48/28', address: '198.51.100.53' },
 }
 
 /** Returns the address of the `site` Service in a cluster. */

@@ -35,7 +35,7 @@ export const SITE_NODE_PORT = 30_081
 /** BFD timers of both routers and speakers, giving a detection time of 750 ms. */
 export const BFD_TIMERS = { intervalMs: 250, multiplier: 3 }
 /** TCP MD5 password shared by the routers and all speakers. */
-export const BGP_PASSWORD = 'secure-bgp-password'
+export const BGP_PASSWORD = 'fleet-md5-key'
 export const ROUTER_ASN = 64_501
 export const ROUTERS: readonly UplinkRouterConfig[] = [1, 2].map((number) => ({
   name: `router-${number}`,

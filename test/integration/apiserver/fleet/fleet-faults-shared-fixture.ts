@@ -12,8 +12,9 @@ import type { FleetCluster } from '../../../framework/fleet/fleet-cluster.ts'
 import { buildAnycastGlobalService, buildDnsGlobalService } from '../../../framework/fleet/fleet-manifests.ts'
 import { GLOBAL_SERVICES_PATH } from '../../../framework/fleet/fleet-traffic.ts'
 import { setUpTrafficPaths, waitForDnsTargets, waitForRouterNextHops } from '../../../framework/fleet/traffic-paths.ts'
-import { fixture } from './routers-fleet-shared-fixture.ts'
+import { startFleet } from './start-fleet.ts'
 
+export const fixture = await startFleet()
 const [first, second, third] = fixture.clusters
 assert.ok(first && second && third)
 export const [a, b, c] = [first, second, third]

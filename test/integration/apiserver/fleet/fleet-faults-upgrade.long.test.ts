@@ -15,11 +15,12 @@ import {
   b,
   buildGlobalServices,
   c,
+  fixture,
   waitForGlobalServiceMessage,
   waitForHealthyFleet,
   waitForTrafficTarget,
 } from './fleet-faults-shared-fixture.ts'
-import { fixture, TIMEOUT_MS } from './routers-fleet-shared-fixture.ts'
+import { TIMEOUT_MS } from './start-fleet.ts'
 
 /** Long enough for several evaluations by each fleet controller. */
 const SETTLE_MS = 3000

@@ -17,11 +17,12 @@ import {
   b,
   buildGlobalServices,
   c,
+  fixture,
   waitForGlobalServiceMessage,
   waitForHealthyFleet,
   waitForTrafficTarget,
 } from './fleet-faults-shared-fixture.ts'
-import { fixture, TIMEOUT_MS } from './routers-fleet-shared-fixture.ts'
+import { TIMEOUT_MS } from './start-fleet.ts'
 
 test('a cluster without the GlobalService still answers DNS queries for its hostname', async () => {
   await applyToClusters([a, b], buildGlobalServices([a, b, c]))

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests one anycast address in three clusters with fleet controllers, routers and a client: all clusters active, a
- * different problem in each, and a cut link. The tests run in order.
+ * different problem in each, and a cut link.
  */
 import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { getNestedField, getNestedList, getNestedString } from '../../../../src/lib/unstructured.ts'
-import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { buildPool } from '../../../framework/apiserver/object-builders.ts'
 import type { FleetCluster } from '../../../framework/fleet/fleet-cluster.ts'
 import { healPartitions, partitionClusters } from '../../../framework/fleet/fleet-fixture.ts'
@@ -17,10 +16,12 @@ import {
   buildAnycastGlobalService,
   buildDemoObjects,
 } from '../../../framework/fleet/fleet-manifests.ts'
+import { applyToAllClusters } from '../../../framework/fleet/fleet-traffic.ts'
 import { waitForRouterNextHops } from '../../../framework/fleet/traffic-paths.ts'
 import { pollUntil } from '../../../framework/netns/poll.ts'
-import { fixture, forEachMember, TIMEOUT_MS } from './routers-fleet-shared-fixture.ts'
+import { startFleet, TIMEOUT_MS } from './start-fleet.ts'
 
+const fixture = await startFleet()
 const { client, clusters, routers } = fixture
 const [a, b, c] = clusters
 assert.ok(a && b && c)
@@ -34,26 +35,21 @@ const AN_HOUR_AHEAD = [
   'NODE_OPTIONS=--import="data:text/javascript,const now = Date.now; Date.now = () => now() + 3_600_000"',
 ]
 
-async function applyObjects(cluster: FleetCluster, objects: readonly Manifest[]): Promise<void> {
-  await cluster.kubectl(['apply', '-f', '-'], JSON.stringify({ apiVersion: 'v1', kind: 'List', items: objects }))
-}
-
 /** Applies the demo application without BFD, which could drop a session and move routes on a busy machine. */
-async function applyApplication(cluster: FleetCluster): Promise<void> {
-  const objects = buildDemoObjects(cluster.config).map(({ spec, ...object }) => {
-    const { bfdProfile: _, ...rest } = Object(spec)
-    return { ...object, ...(spec !== undefined && { spec: rest }) }
-  })
-  await applyObjects(cluster, objects)
+async function applyApplication(): Promise<void> {
+  await applyToAllClusters(clusters, (config) =>
+    buildDemoObjects(config).map(({ spec, ...object }) => {
+      const { bfdProfile: _, ...rest } = Object(spec)
+      return { ...object, ...(spec !== undefined && { spec: rest }) }
+    }),
+  )
 }
 
 /** Applies the same GlobalService with these spec fields to all clusters. */
 async function applyGlobalService(spec: object): Promise<void> {
   const { spec: common, ...object } = buildAnycastGlobalService([])
   const { address, healthCheck } = Object(common)
-  await forEachMember(
-    async ({ cluster }) => await applyObjects(cluster, [{ ...object, spec: { address, healthCheck, ...spec } }]),
-  )
+  await applyToAllClusters(clusters, () => [{ ...object, spec: { address, healthCheck, ...spec } }])
 }
 
 /** Waits until `kubectl get globalservices` shows this message in each of the clusters. */
@@ -128,63 +124,69 @@ const setUp = async () => {
   for (const { router, config } of routers) {
     await router.runCommand(`configure terminal\nrouter bgp ${config.asn}\nbgp bestpath as-path multipath-relax`)
   }
-  const secrets: string[] = []
-  await forEachMember(async ({ cluster }) => {
-    await cluster.kubectl(['apply', '-f', '-'], JSON.stringify(buildPool('lan', '192.168.100.0/24')))
-    await applyApplication(cluster)
-    await cluster.installServiceRules(ANYCAST_ADDRESS)
-    secrets.push(await cluster.joinFleet())
-  })
-  await forEachMember(async ({ cluster }) => void (await cluster.kubectl(['apply', '-f', '-'], secrets.join('---\n'))))
+  await applyToAllClusters(clusters, () => [buildPool('lan', '198.51.100.0/24')])
+  await applyApplication()
+  await Promise.all(clusters.map((cluster) => cluster.installServiceRules(ANYCAST_ADDRESS)))
+  const secrets = await Promise.all(clusters.map((cluster) => cluster.joinFleet()))
+  await Promise.all(clusters.map((cluster) => cluster.kubectl(['apply', '-f', '-'], secrets.join('---\n'))))
 }
 
-test('with the GlobalService policy "all", routers spread clients over all clusters except one that fails its health check', async () => {
+test('a GlobalService keeps its anycast address reachable through faults in three clusters', async (t) => {
   await setUp()
-  await applyGlobalService({})
-  await waitForMessage('a, b and c serve')
-  await waitForRouterNextHops(fixture, [a, b, c])
-  await runWithTraffic([a, b, c], async () => await sleep(SETTLE_MS / 3))
-  b.toggleFailure()
-  await waitForRouterNextHops(fixture, [a, c])
-  await waitForMessage('a and c serve; b fails the health check (HTTP status 500)')
-  await runWithTraffic([a, c], async () => {
-    b.toggleFailure()
-    await waitForRouterNextHops(fixture, [a, b, c])
-  })
-})
 
-test('the fleet reports clock skew, a missing Service and a missing pool while traffic continues', async () => {
-  await runWithTraffic([a], async () => {
-    await b.kubectl(['delete', 'service', 'demo-app'])
-    await c.kubectl(['delete', 'ipaddresspool', 'all-clusters', '-n', 'metallb-system'])
-    await a.restartFleetController(AN_HOUR_AHEAD)
-    await waitForMessage('a serves; b has no such Service; c has no pool with the address')
-    await waitForMemberHealth([a, b], ({ code }) => code === 'memberMissing')
-    await waitForMemberHealth([b, c], ({ code }) => code === 'addressInNoPool')
-    await waitForMemberHealth([c, a], ({ code, message }) => {
-      return (
-        code === 'clockSkew' &&
-        message === 'the clock of cluster a is 60 min ahead of the local clock; synchronize both with NTP'
-      )
-    })
-  })
-  await a.restartFleetController()
-  await forEachMember(async ({ cluster }) => await applyApplication(cluster))
-  await waitForMessage('a, b and c serve')
-})
+  await t.test(
+    'with the GlobalService policy "all", routers spread clients over all clusters except one that fails its health check',
+    async () => {
+      await applyGlobalService({})
+      await waitForMessage('a, b and c serve')
+      await waitForRouterNextHops(fixture, [a, b, c])
+      await runWithTraffic([a, b, c], async () => await sleep(SETTLE_MS / 3))
+      b.toggleFailure()
+      await waitForRouterNextHops(fixture, [a, c])
+      await waitForMessage('a and c serve; b fails the health check (HTTP status 500)')
+      await runWithTraffic([a, c], async () => {
+        b.toggleFailure()
+        await waitForRouterNextHops(fixture, [a, b, c])
+      })
+    },
+  )
 
-test('a cut link between two clusters moves no traffic', async () => {
-  await applyGlobalService({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover' })
-  await waitForMessage('a serves; b is on standby', [a, b])
-  await waitForRouterNextHops(fixture, [a])
-  await sleep(SETTLE_MS)
-  const responders = await runWithTraffic([a], async () => {
-    await partitionClusters(a, b)
-    await waitForMemberHealth([a, b], isHealthUnknown)
-    await waitForMemberHealth([b, a], isHealthUnknown)
+  await t.test(
+    'the fleet reports clock skew, a missing Service and a missing pool while traffic continues',
+    async () => {
+      await runWithTraffic([a], async () => {
+        await b.kubectl(['delete', 'service', 'demo-app'])
+        await c.kubectl(['delete', 'ipaddresspool', 'all-clusters', '-n', 'metallb-system'])
+        await a.restartFleetController(AN_HOUR_AHEAD)
+        await waitForMessage('a serves; b has no such Service; c has no pool with the address')
+        await waitForMemberHealth([a, b], ({ code }) => code === 'memberMissing')
+        await waitForMemberHealth([b, c], ({ code }) => code === 'addressInNoPool')
+        await waitForMemberHealth([c, a], ({ code, message }) => {
+          return (
+            code === 'clockSkew' &&
+            message === 'the clock of cluster a is 60 min ahead of the local clock; synchronize both with NTP'
+          )
+        })
+      })
+      await a.restartFleetController()
+      await applyApplication()
+      await waitForMessage('a, b and c serve')
+    },
+  )
+
+  await t.test('a cut link between two clusters moves no traffic', async () => {
+    await applyGlobalService({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover' })
+    await waitForMessage('a serves; b is on standby', [a, b])
+    await waitForRouterNextHops(fixture, [a])
     await sleep(SETTLE_MS)
-    await healPartitions()
+    const responders = await runWithTraffic([a], async () => {
+      await partitionClusters(a, b)
+      await waitForMemberHealth([a, b], isHealthUnknown)
+      await waitForMemberHealth([b, a], isHealthUnknown)
+      await sleep(SETTLE_MS)
+      await healPartitions()
+    })
+    assert.deepEqual([...responders], ['a'])
+    await waitForMessage('a serves; b is on standby', [a, b])
   })
-  assert.deepEqual([...responders], ['a'])
-  await waitForMessage('a serves; b is on standby', [a, b])
 })
