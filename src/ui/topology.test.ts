@@ -115,3 +115,9 @@ test("the UI's topology map labels the vertex that stands for the omitted addres
   const rest = buildTopology({ ...STATUS, services }, { kind: '', name: '' }).addresses.at(-1)
   assert.deepEqual([rest?.title, rest?.subtitle], ['5 more', 'addresses'])
 })
+
+test("the UI's topology map labels a node that does not answer the other speakers", () => {
+  const status = { ...STATUS, nodes: [buildNodeRow('n1', { unresponsive: true })] }
+  const { nodes } = buildTopology(status, { kind: '', name: '' })
+  assert.partialDeepStrictEqual(nodes, [{ title: 'n1', subtitle: 'no answer', tone: 'bad' }])
+})
