@@ -39,7 +39,8 @@ const CASES: Readonly<{
     others: [],
     old: LAN,
     updated: null,
-    warning: /^2 Services lose their addresses .*; since no pool is left, that happens 10 s after the next is created$/,
+    warning:
+      /^2 Services lose their addresses .*; announcements end in 10 s, but EXTERNAL-IP stays until a pool exists$/,
   },
   {
     name: 'a pool is deleted',

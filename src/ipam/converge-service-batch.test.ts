@@ -31,6 +31,20 @@ const ORDER_CASES: Readonly<{ name: string; pools: Pool[]; services: Service[]; 
     services: [buildService('a', { createdMs: 2 }), buildService('b', { createdMs: 1 })],
     result: ['b: 192.0.2.0', 'a: 192.0.2.1'],
   },
+  ...Object.entries({
+    'spec.loadBalancerIP': { loadBalancerIp: '192.0.2.0' },
+    'the annotation': withMetallbAnnotations({ loadBalancerIPs: '192.0.2.0' }),
+    'the deprecated annotation': { annotations: { 'metallb.universe.tf/loadBalancerIPs': '192.0.2.0' } },
+  }).map(([field, request]) => ({
+    name: `serves a request in ${field} before older Services that accept any address`,
+    pools: [a],
+    services: [
+      buildService('any'),
+      buildService('mover', withIngressIps('203.0.113.1')),
+      buildService('static', { ...request, createdMs: 9 }),
+    ],
+    result: ['static: 192.0.2.0', 'mover: 192.0.2.1', 'any: 192.0.2.2'],
+  })),
   {
     name: 'treats a Service without a creation time as the oldest',
     pools: [a],

@@ -22,6 +22,7 @@ const buildPool = (name: string, addresses: string): KubeObject => ({
   spec: { addresses: [addresses] },
 })
 const A = buildPool('a', '192.0.2.1-192.0.2.9')
+const NARROWED = buildPool('a', '192.0.2.1-192.0.2.3')
 const B = buildPool('b', '198.51.100.1-198.51.100.9')
 const buildAssignedService = (name: string, ip: string): KubeObject => ({
   apiVersion: 'v1',
@@ -97,11 +98,55 @@ test('MissingPoolGracePeriod keeps addresses while the IPAddressPool CRD is miss
   assert.equal(await after(10_000), 'db 192.0.2.1')
 })
 
-test('Controller releases addresses immediately when the leader observes the deletion of their pool', async () => {
-  const { api, after } = await createFixture(A, B, buildAssignedService('db', '198.51.100.1'))
-  assert.equal(await after(0), 'db 198.51.100.1')
-  api.delete('IPAddressPool', 'metallb-system', 'b')
-  assert.equal(await after(0), 'db 192.0.2.1')
+/** Starts a controller with two pools, and deletes the one of the Service `db` after `uptimeMs`. */
+async function deletePoolInUse(uptimeMs = 60_000) {
+  const fixture = await createFixture(A, B, buildAssignedService('db', '198.51.100.7'))
+  await fixture.after(uptimeMs)
+  fixture.api.delete('IPAddressPool', 'metallb-system', 'b')
+  await fixture.after(0)
+  return fixture
+}
+
+for (const uptimeMs of [0, 60_000]) {
+  test(`Controller releases an address 10 s after its pool is deleted, ${uptimeMs} ms into its term`, async () => {
+    const { after } = await deletePoolInUse(uptimeMs)
+    assert.equal(await after(9900), 'db 198.51.100.7')
+    assert.equal(await after(100), 'db 192.0.2.1')
+  })
+}
+
+for (const name of ['b', 'renamed']) {
+  test(`Controller keeps an address each time that its deleted pool returns within 10 s as ${name}`, async () => {
+    const { api, after } = await deletePoolInUse()
+    for (let round = 0; round < 2; round++) {
+      await after(9000)
+      api.apply(buildPool(name, '198.51.100.1-198.51.100.9'))
+      await after(0)
+      assert.equal(await after(60_000), 'db 198.51.100.7')
+      api.delete('IPAddressPool', 'metallb-system', name)
+      await after(0)
+    }
+  })
+}
+
+test('Controller does not wait longer for a deleted pool because the Service or another pool changes', async () => {
+  const { api, after } = await deletePoolInUse()
+  await after(5000)
+  api.apply(NARROWED, buildAssignedService('db', '198.51.100.7'))
+  await after(0)
+  assert.equal(await after(4900), 'db 198.51.100.7')
+  assert.equal(await after(100), 'db 192.0.2.1')
+})
+
+test('Controller does not add the grace period of a changed pool to that of the last pool', async () => {
+  const { api, after } = await deletePoolInUse()
+  api.delete('IPAddressPool', 'metallb-system', 'a')
+  await after(0)
+  await after(60_000)
+  api.apply(buildPool('b', '198.51.100.1/32'))
+  await after(0)
+  assert.equal(await after(9900), 'db 198.51.100.7')
+  assert.equal(await after(100), 'db 198.51.100.1')
 })
 
 test('the controller keeps the addresses of Services that are restored before their pools', async () => {
@@ -169,7 +214,6 @@ test('the grace period for a missing pool does not delay releasing the address o
   assert.equal(await after(0), 'web ')
 })
 
-const NARROWED = buildPool('a', '192.0.2.1-192.0.2.3')
 const NEW = withReplacesAnnotation(buildPool('new', '192.0.2.4-192.0.2.9'), 'a')
 
 /** Returns the current Service `web` with its address-pool annotation set to `name`. */

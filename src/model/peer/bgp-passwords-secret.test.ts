@@ -91,6 +91,63 @@ for (const { name, peers, secrets } of CASES) {
   })
 }
 
+/** Peers first use `keysBefore` of a valid Secret. `expected` has the passwords that a new speaker finds afterwards. */
+const DAMAGE_CASES: Readonly<{
+  name: string
+  secret?: KubeObject
+  keysBefore?: string[]
+  keys?: string[]
+  expected: Record<string, string>
+}>[] = [
+  { name: 'keeps the password of a deleted Secret', expected: { password: 's3cret' } },
+  {
+    name: 'keeps the password of a renamed key',
+    secret: buildBgpSecret({ data: { renamed: toBase64('new') } }),
+    expected: { password: 's3cret' },
+  },
+  {
+    name: 'keeps the password of a Secret that returns with an unsupported type',
+    secret: buildBgpSecret({ type: 'kubernetes.io/tls' }),
+    expected: { password: 's3cret' },
+  },
+  {
+    name: 'keeps the password for the last valid version of a BGPPeer that names a missing key',
+    secret: buildBgpSecret(),
+    keys: ['typo'],
+    expected: { password: 's3cret' },
+  },
+  {
+    name: 'updates one key while another is missing',
+    secret: buildBgpSecret({ data: { pw: toBase64('new') } }),
+    keysBefore: ['password', 'pw'],
+    expected: { password: 's3cret', pw: 'new' },
+  },
+  { name: 'gives no empty password for a key that it never copied', keys: ['pw'], expected: { password: 's3cret' } },
+  { name: 'drops the password once no BGPPeer names its Secret', keys: [], expected: {} },
+]
+for (const { name, secret, keysBefore = ['password'], keys = keysBefore, expected } of DAMAGE_CASES) {
+  test(`buildBgpPasswordsSecretData ${name}`, () => {
+    const before = buildBgpPasswordsSecretData(
+      keysBefore.map((key) => buildPeerWithSecret('bgp', key)),
+      () => buildBgpSecret(),
+    )
+    const peers = keys.map((key) => buildPeerWithSecret('bgp', key))
+    const data = buildBgpPasswordsSecretData(peers, () => secret, before)
+    const copies = listCopiedSecrets(buildCoreObject('Secret', BGP_PASSWORDS_SECRET_NAME, { data }))
+    const found = [...keysBefore, ...keys].flatMap((key) =>
+      loadPasswords([buildPeerWithSecret('bgp', key)], ...copies)
+        .filter(({ problems }) => problems.length === 0)
+        .map(({ password }) => [key, password]),
+    )
+    assert.deepEqual(Object.fromEntries(found), expected)
+    assert.deepEqual(
+      buildBgpPasswordsSecretData(peers, () => secret, data),
+      data,
+      'a new controller changes nothing',
+    )
+  })
+}
+
 test('buildBgpPasswordsSecretData copies only the passwords that peers reference', () => {
   const tls = buildCoreObject('Secret', 'tls', { type: 'kubernetes.io/tls', data: { 'tls.key': toBase64('a key') } })
   const memberlistSecret = buildCoreObject('Secret', 'memberlist', {

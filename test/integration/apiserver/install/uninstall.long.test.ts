@@ -175,7 +175,7 @@ test('no Service loses its address when the CRDs and then the pools are recreate
   assert.deepEqual(await listAssignedAddresses(server), addresses)
 })
 
-test('deleting a pool immediately releases the addresses of its Services', async () => {
+test('deleting a pool releases the addresses of its Services', async () => {
   await startWithServices()
   await server.client.delete(buildPool('b'))
   const waitForNoAddress = (name: string) =>

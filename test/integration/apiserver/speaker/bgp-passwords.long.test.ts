@@ -145,3 +145,14 @@ test('a speaker that starts without the copied passwords reports the pending Sec
   controller = await startComponent('controller', 'controller-b', CONTROLLER_PORT)
   await waitUntil(() => router.totalSessions > totalSessions, 'a session of the new speaker', 20_000)
 })
+
+test('after the Secret is deleted, a new controller reports it, and a new speaker has the last password', async () => {
+  await client.delete(buildPasswordSecret(''))
+  await controller.waitForLog(({ code }) => code === 'unknownSecret')
+  await Promise.all([controller.stop(), speaker.kill()])
+  controller = await startComponent('controller', 'controller-c', CONTROLLER_PORT)
+  await Promise.all([controller.waitForLog('leading'), controller.waitForLog(({ code }) => code === 'unknownSecret')])
+  const { totalSessions } = router
+  speaker = await startComponent('speaker', 'speaker-c', SPEAKER_PORT)
+  await waitUntil(() => router.totalSessions > totalSessions, 'a session of the new speaker', 20_000)
+})
