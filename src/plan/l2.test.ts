@@ -156,33 +156,6 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     message: /10\.0\.0\.1 of default\/web.*BGP only/,
   },
   {
-    name: 'with allow-shared-ip if its advertisement has serviceSelectors',
-    testCase: {
-      service: buildService({ ...web, annotations: { 'metallb.io/allow-shared-ip': 'key' } }),
-      spec: { l2: [selective] },
-    },
-    reason: 'sharedIPWithServiceSelector',
-    message: /selective/,
-  },
-  {
-    name: 'with an empty legacy allow-shared-ip annotation if its advertisement has serviceSelectors',
-    testCase: {
-      service: buildService({ ...web, annotations: { 'metallb.universe.tf/allow-shared-ip': '' } }),
-      spec: { l2: [selective] },
-    },
-    reason: 'sharedIPWithServiceSelector',
-    message: /allow-shared-ip/,
-  },
-  {
-    name: 'for a sharing conflict before the node selector is checked',
-    testCase: {
-      service: buildService({ ...web, annotations: { 'metallb.io/allow-shared-ip': 'key' } }),
-      spec: { l2: [{ ...selective, nodes: new Set() }] },
-    },
-    reason: 'sharedIPWithServiceSelector',
-    message: /selective/,
-  },
-  {
     name: 'with announceFailed on the would-be owner if no node has the interface',
     testCase: { spec: { l2: [onEth1] }, fields: withoutEth1 },
     reason: 'announceFailed',
@@ -430,6 +403,14 @@ const OWNER_CASES: Readonly<{ name: string; testCase: Case; owner: string | null
     name: 'accepts endpoints without addresses under policy Local',
     testCase: { service: buildService(local), endpoints: [{ ...buildReadyEndpoint('node-a'), addresses: 0 }] },
     owner: 'node-a',
+  },
+  {
+    name: 'allows a shared address with serviceSelectors',
+    testCase: {
+      service: buildService({ ...web, annotations: { 'metallb.io/allow-shared-ip': 'k' } }),
+      spec: { l2: [selective] },
+    },
+    owner: 'node-b',
   },
   {
     name: 'allows a shared address without serviceSelectors',

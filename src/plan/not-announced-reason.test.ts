@@ -138,17 +138,6 @@ const REASON_CASES: Readonly<{
     endpoints: ON_A,
     expected: /^noPeer: /,
   },
-  {
-    name: 'prefers a Layer 2 sharing conflict to the BGP reason',
-    spec: {
-      nodes: NODES,
-      l2: [buildL2Advertisement(NAMES, { serviceSelectors: [buildLabelSelector('app', 'x')] })],
-      bgp: [buildBgpAdvertisement(NAMES)],
-    },
-    fields: { labels: { app: 'x' }, annotations: { 'metallb.io/allow-shared-ip': '' } },
-    endpoints: ON_A,
-    expected: /^sharedIPWithServiceSelector: /,
-  },
 ]
 for (const { name, spec, fields, endpoints, expected } of REASON_CASES) {
   test(`when explaining why no node announces a Service, checkAnyNodeAnnounces ${name}`, () => {

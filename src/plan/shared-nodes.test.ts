@@ -6,6 +6,7 @@ import {
   buildBgpAdvertisement,
   buildClusterState,
   buildL2Advertisement,
+  buildLabelSelector,
   buildNode,
   buildPeer,
   buildPool,
@@ -251,5 +252,27 @@ for (const plan of [planL2, planBgp]) {
       )
     })
     fc.assert(property, { numRuns: 200 })
+  })
+}
+
+for (const { name, lacksAnnotation = false, selected, expected } of [
+  { name: 'elects separately by default', lacksAnnotation: true, selected: [[A, B], [B]], expected: [[A], [B]] },
+  { name: 'elects a common node with allow-different-backends', selected: [[A, B], [B]], expected: [[B], [B]] },
+  { name: 'ignores an older sharer that no advertisement selects', selected: [null, [B]], expected: [[], [B]] },
+]) {
+  test(`planL2 for sharers with their own advertisements ${name}`, () => {
+    const group = buildSharers(selected.map(() => ({ pods: NODES, lacksAnnotation }))).map((sharer, at) => ({
+      ...sharer,
+      service: { ...sharer.service, labels: { app: `s${at}` } },
+    }))
+    const l2 = selected.flatMap((nodes, at) =>
+      nodes ? buildL2Advertisement(nodes, { serviceSelectors: [buildLabelSelector('app', `s${at}`)] }) : [],
+    )
+    const { model } = buildClusterState({ nodes: NODES.map((node) => buildNode(node)), l2 })
+    const clusterState = { ...buildState(group), model }
+    const announcers = group.map(({ service, endpoints }) =>
+      NODES.filter((node) => planL2(service, endpoints, { clusterState, node }).announce),
+    )
+    assert.deepEqual(announcers, expected)
   })
 }

@@ -3,7 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildNode } from '../../../test/framework/builders/diagnostics/cluster-snapshot.ts'
-import { buildNodeObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
+import {
+  buildHostnameSelector,
+  buildL2Advertisement,
+  buildNodeObject,
+  NAMESPACE,
+} from '../../../test/framework/builders/model/kube-objects.ts'
 import type { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
 import {
   buildLoadBalancer,
@@ -11,7 +16,7 @@ import {
   readClusterStatus,
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { describeCompetingLoadBalancer } from '../../diagnostics/competing-load-balancers.ts'
-import { CONFIGURATION_STATES, NODES, PODS, SERVICES } from '../../kube/api-resources.ts'
+import { CONFIGURATION_STATES, L2_ADVERTISEMENTS, NODES, PODS, SERVICES } from '../../kube/api-resources.ts'
 
 function putSpeakerState({ cluster }: FakeCommandContext, status: object): void {
   cluster.api.put(CONFIGURATION_STATES, { metadata: { namespace: NAMESPACE, name: 'speaker-node-1' }, status })
@@ -86,5 +91,31 @@ for (const { name, state, address = '10.0.2.15', ready = 'True', expected } of [
       expected,
     )
     if (findings[0]?.code === 'duplicateNodeAddress') assert.match(findings[0].message, /10.0.2.15.*--node-ip/)
+  })
+}
+
+for (const { name, state, severity } of [
+  { name: 'before a probe fails', state: {}, severity: 'warning' },
+  { name: 'instead of duplicateResponder', state: buildProbeFailure('duplicateResponder'), severity: 'error' },
+]) {
+  test(`status names the advertisements that select different nodes for a shared address ${name}`, async () => {
+    const context = createDiagnosedCluster()
+    const { api } = context.cluster
+    api.put(NODES, buildNodeObject('node-2'))
+    api.put(L2_ADVERTISEMENTS, buildL2Advertisement('lan', { nodeSelectors: [buildHostnameSelector('node-1')] }))
+    api.put(L2_ADVERTISEMENTS, buildL2Advertisement('wide', { serviceSelectors: [{ matchLabels: { app: 'mail' } }] }))
+    for (const [app, port] of Object.entries({ web: 80, mail: 25 })) {
+      const service = buildLoadBalancer(`default/${app}`, '192.0.2.10', { ports: [{ port, protocol: 'TCP' }] })
+      const annotations = { ...service.metadata.annotations, 'metallb.io/allow-shared-ip': 'key' }
+      api.put(SERVICES, { ...service, metadata: { ...service.metadata, annotations, labels: { app } } })
+    }
+    putSpeakerState(context, state)
+    const { findings } = await readClusterStatus(context)
+    const found = findings.filter(({ code }) => ['sharedIPNodeMismatch', 'duplicateResponder'].includes(code))
+    assert.deepEqual(
+      found.map((finding) => [finding.severity, finding.code, finding.concerns?.toSorted()]),
+      [[severity, 'sharedIPNodeMismatch', ['Service default/mail', 'Service default/web']]],
+    )
+    assert.match(found[0]?.message ?? '', /L2Advertisements lan and wide .* 192\.0\.2\.10/)
   })
 }
