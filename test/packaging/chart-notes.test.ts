@@ -49,3 +49,17 @@ test("the chart's NOTES warn if loadBalancerClass omits the Services without a c
   })
   assert.deepEqual(warns, [false, true, false])
 })
+
+for (const { values, isPlain } of [
+  { values: 'prometheus.metricsPort=7472', isPlain: true },
+  { values: 'prometheus.metricsPort=9120', isPlain: false },
+  { values: 'prometheus.metricsPort=7472,prometheus.secureMetricsPort=7472', isPlain: false },
+]) {
+  test(`the chart's NOTES ${isPlain ? 'name the value that restores' : 'are silent about'} HTTPS with ${values}`, () => {
+    const output = runHelm(['install', 'metallb', CHART_DIRECTORY, '--dry-run=client', '--set', values])
+    const [manifest = '', notes = ''] = output.split(/^NOTES:$/m)
+    assert.equal(/--port=9120|--metrics-secure/.test(manifest), !isPlain)
+    if (isPlain) assert.match(notes, /plain HTTP.*MetalLB 0\.16.*prometheus\.secureMetricsPort=7472/)
+    else assert.doesNotMatch(notes, /metricsPort/i)
+  })
+}

@@ -114,6 +114,29 @@ for (const { policy, value = 'speaker.connectionForwarding=auto', hasAgent } of 
   })
 }
 
+const LOW_DEFAULT = { type: 'Container', default: { memory: '64Mi' } }
+const CPU_MINIMUM = { type: 'Container', min: { cpu: '60m' } }
+const MORE_CONTAINERS =
+  'speaker.ping=true,controlPlane.enabled=true,controlPlane.address=192.0.2.9,controlPlane.peers={192.0.2.1}'
+for (const { limit, values = 'rbac.create=true', requests } of [
+  { limit: LOW_DEFAULT, requests: [] },
+  { limit: LOW_DEFAULT, values: 'speaker.connectionForwarding=false', requests: [] },
+  { limit: LOW_DEFAULT, values: 'controller.resources.requests.memory=48Mi', requests: ['48Mi'] },
+  { limit: CPU_MINIMUM, values: MORE_CONTAINERS, requests: [] },
+  { limit: { type: 'Container', max: { 'ephemeral-storage': '1Gi' } }, requests: ['32Mi', '96Mi', '96Mi'] },
+]) {
+  test(`Helm renders Pods that the LimitRange ${JSON.stringify(limit)} admits with ${values}`, (t) => {
+    const scope = ['--namespace', 'metallb-system']
+    apply([{ apiVersion: 'v1', metadata: { name: 'budget' }, ...buildLimitRange(limit) }], ...scope)
+    t.after(() => kubectl(['delete', 'LimitRange', 'budget', ...scope]))
+    const template = ['template', 'metallb', CHART_DIRECTORY, '--dry-run=server', `--set=crds.enabled=false,${values}`]
+    const text = runHelm(['--kubeconfig', server.kubeconfig, ...scope, ...template])
+    const objects = parseAllDocuments(text).flatMap((document): Manifest[] => document.toJS() ?? [])
+    apply(objects.flatMap(buildWorkloadPods), '--dry-run=server')
+    assert.deepEqual((text.match(/(?<=^ +memory: ).*/gm) ?? []).toSorted(), requests)
+  })
+}
+
 const INSTALLED = /^metallb \S+ is installed in the namespace metallb-system\.$/
 
 test('the Helm notes suggest a pool only if none exists, and warn when metrics switch to HTTPS', () => {
