@@ -132,8 +132,8 @@ test('Allocator defers only Services that need a free address of a pool that is 
   ]
   assert.deepEqual(apply(buildService('web'), ...others), [
     'holder=192.0.2.3',
-    'elsewhere=203.0.113.0',
     'exact=203.0.113.9',
+    'elsewhere=203.0.113.0',
   ])
   reportProbeReplies('192.0.2.1')
   assert.deepEqual(reconcile(), [])

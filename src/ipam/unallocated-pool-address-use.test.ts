@@ -64,7 +64,7 @@ const SCENARIOS: readonly Readonly<{ name: string; steps: (readonly [readonly Ch
     steps: [
       [
         [buildForeignService('ngf', A), buildLanPool(), buildService('web'), buildServiceRequesting('x', A)],
-        [`web ${B}`, 'x addressInUse', '2 used'],
+        ['x addressInUse', `web ${B}`, '2 used'],
       ],
       [[buildForeignService('ngf', C)], [`x ${A}`, '3 used']],
       [['ngf'], ['2 used']],
