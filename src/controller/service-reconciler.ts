@@ -145,11 +145,10 @@ export class ServiceReconciler {
 
   /** Returns whether a guard keeps the allocator from changing the Service for now. */
   #shouldDefer(service: Service): boolean {
-    return Boolean(
-      this.#competingControllerGuard?.isYielded(service.key) ||
-        this.#missingPoolGrace?.shouldDefer(service) ||
-        this.#poolChangeGrace?.shouldDefer(service),
-    )
+    if (this.#competingControllerGuard?.isYielded(service.key)) return true
+    if (!this.#missingPoolGrace?.shouldDefer(service)) return this.#poolChangeGrace?.shouldDefer(service) ?? false
+    this.#poolChangeGrace?.expire(service.key) // The two periods must not add up.
+    return true
   }
 
   #onServiceRemoved(key: string, object: KubeObject): void {

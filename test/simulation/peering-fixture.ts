@@ -254,6 +254,7 @@ export class PeeringNode {
       source: api.createClient(),
       responder,
       log: this.log,
+      clock,
       bgpAnnouncer: this.peering,
       namespace: objects.NAMESPACE,
       node: 'iris1',

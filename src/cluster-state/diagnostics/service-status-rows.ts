@@ -13,6 +13,7 @@ import type { ConfigModel } from '../../model/config/config-model.ts'
 import { type EntriesOf, lenientObject, RawText } from '../../model/schema.ts'
 import type { Service } from '../../model/service/service.ts'
 import { parseIp } from '../../net/ip.ts'
+import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { checkAdvertisedExternally, isIntentionallyNotAnnounced } from '../../plan/not-announced-reason.ts'
 import type { ClusterView } from '../cluster-view.ts'
 import type { CachedService } from '../service-cache.ts'
@@ -55,7 +56,7 @@ function buildCheckedServiceRow(
   announcers: AnnouncersByService,
 ): ServiceStatusRow {
   const { model } = view.configuration
-  const current = updateStatusFromConfig(entry, model)
+  const current = updateStatusFromConfig(entry, model, announcers)
   const row = buildServiceRow({ ...entry, current }, announcers)
   const problem =
     row.state === 'Pending' || row.code === OTHER_LOAD_BALANCER_REASON
@@ -75,9 +76,17 @@ function buildCheckedServiceRow(
 
 /**
  * Corrects what follows from the configuration: whether another program advertises a Service, behind which its condition
- * lags, and its pool, whose annotation the controller does not restore.
+ * lags, and its pool, whose annotation the controller does not restore. Without any pool, it writes no condition.
  */
-function updateStatusFromConfig({ current }: CachedService, model: ConfigModel | null): CachedService['current'] {
+function updateStatusFromConfig(
+  { service, current }: CachedService,
+  model: ConfigModel | null,
+  announcers: AnnouncersByService,
+): CachedService['current'] {
+  if (model?.pools.length === 0 && announcers && !announcers.get(service.key)?.length) {
+    const assigned = resolveAssignedAddresses(service, model)
+    if (!assigned.ok) return { ...current, announced: { status: 'False', ...assigned.skipped } }
+  }
   const ip = parseIp(current.ips[0] ?? '')
   const pool = ip && model?.poolIndex.find(ip)
   const external = model && pool && checkAdvertisedExternally(pool, model)
