@@ -118,7 +118,7 @@ const SCENARIOS: readonly Readonly<{ name: string; scenario: FailureScenario; ex
   {
     name: 'a node is powered off but still Ready in Kubernetes',
     scenario: { conditions: { speakerUnreachable: UNREACHABLE_MESSAGE } },
-    expected: ['speakerUnreachable: node-1, node-2', 'noSession: node-3; BGPPeer tor'],
+    expected: ['speakerUnreachable: node-3; BGPPeer tor'],
   },
   {
     name: "a Service uses a node's address",

@@ -115,6 +115,11 @@ export function needsAttention({ severity, acknowledgedBy }: Pick<Finding, 'seve
   return severity === 'error' || (severity === 'warning' && acknowledgedBy === undefined)
 }
 
+/** Reports whether a finding names an unresponsive node. It is shown first, because it makes other checks fail. */
+export function namesUnresponsiveNode({ code, group }: Finding): boolean {
+  return code === 'speakerUnreachable' && group === 'nodes'
+}
+
 /** Orders findings for display: errors, warnings, acknowledged warnings, notes. */
 export function compareFindings(a: Finding, b: Finding): number {
   return rankFinding(a) - rankFinding(b)

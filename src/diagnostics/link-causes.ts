@@ -7,25 +7,38 @@ import { listAdvertisementCauses } from './config-findings.ts'
 import { type CauseReference, type Finding, getAffectedObjectNames, type ObjectLabel } from './finding.ts'
 import { fillPlaceholders, type NotAnnouncedEntry } from './not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
+import { listUnresponsiveNodes } from './speaker-liveness.ts'
 import type { ServiceStatusRow } from './status-response.ts'
 
 type CauseFields = Pick<Finding, 'causedBy' | 'sharedMessage' | 'mergeKey'>
 
-/** Derives the cause fields of findings from the catalogue and a snapshot. Fields that a check has set are kept. */
+/** Kubernetes still sends connections to the Pods of an unresponsive node, so they also fail through healthy nodes. */
+const UNRESPONSIVE_NODE_SYMPTOMS: ReadonlySet<FindingCode> = new Set([
+  'dataPathFailed',
+  'webhookUnreachable',
+  'noSpeakerOnEligibleNodes',
+])
+
+/** Derives the cause fields of findings from the catalogue and a snapshot. */
 export class CauseLinker {
   readonly #snapshot: FullSnapshot
   readonly #rows: ReadonlyMap<string, ServiceStatusRow>
   readonly #causes = new Map<string, readonly CauseReference[]>()
+  readonly #unresponsive: readonly CauseReference[]
 
   constructor(snapshot: FullSnapshot) {
     this.#snapshot = snapshot
     this.#rows = new Map(snapshot.overview.services.map((row) => [row.service, row]))
+    const nodes = listUnresponsiveNodes(snapshot.overview.nodes).map((node) => `Node ${node}` as const)
+    this.#unresponsive = referTo(['speakerUnreachable'], nodes)
   }
 
-  /** Returns the finding with its cause fields. */
+  /** Returns the finding with its cause fields. Those that a check has set are kept, unless a node is unresponsive. */
   link(finding: Finding): Finding {
     const row = this.#rows.get(getAffectedObjectNames(finding, 'Service')[0] ?? '')
     const { code, concerns = [] } = finding
+    if (this.#unresponsive.length > 0 && UNRESPONSIVE_NODE_SYMPTOMS.has(code))
+      return { ...finding, causedBy: this.#unresponsive, concerns: concerns.filter((one) => !one.startsWith('Node ')) }
     const { causedBy = [], causedOnSameObjectBy = [], mergeBy } = describeCode(code)
     const causes = [...causedBy.map((cause) => ({ code: cause })), ...referTo(causedOnSameObjectBy, concerns)]
     const fields = row?.code === code && mergeBy !== 'cause' ? this.#linkService(row, code) : buildMergeKey(finding)

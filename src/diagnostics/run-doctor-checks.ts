@@ -3,7 +3,13 @@
 
 import { Acknowledgements } from './acknowledgements.ts'
 import type { CheckOutcome, DoctorCheck, FullSnapshot } from './checks/check.ts'
-import { type CheckGroup, type Finding, getAffectedObjectNames, needsAttention } from './finding.ts'
+import {
+  type CheckGroup,
+  type Finding,
+  getAffectedObjectNames,
+  namesUnresponsiveNode,
+  needsAttention,
+} from './finding.ts'
 import { CauseLinker } from './link-causes.ts'
 import { type MergedFinding, mergeFindings } from './merge-findings.ts'
 import { type DiagnosticInput, findUnreadableReason } from './status-response.ts'
@@ -50,7 +56,9 @@ export function runDoctorChecks(snapshot: FullSnapshot, checks: readonly DoctorC
     })
     return { check, outcome, found: new Set(found) }
   })
-  const merged = mergeFindings(runs.flatMap(({ found }) => [...found]))
+  const merged = mergeFindings(runs.flatMap(({ found }) => [...found])).toSorted(
+    (a, b) => Number(namesUnresponsiveNode(b.finding)) - Number(namesUnresponsiveNode(a.finding)),
+  )
   const findings = merged.map((one) => addAcknowledgeCommand(one, acknowledgements))
   const results = runs.map(({ check: { group, subject, inputs = [] }, outcome, found }): DoctorCheckResult => {
     const isOwn = (finding: Finding) => found.has(finding)

@@ -136,7 +136,7 @@ function listNamed<Row extends Readonly<{ name: string }>>(
 ): Listing {
   const items = rows
     .filter(({ name }) => query.name === '' || name === query.name)
-    .toSorted((a, b) => compareStrings(a.name, b.name))
+    .toSorted((a, b) => Number('unresponsive' in b) - Number('unresponsive' in a) || compareStrings(a.name, b.name))
   return { items, names: items.map(({ name }) => name), render: (options) => render(items, options) }
 }
 

@@ -343,7 +343,7 @@ const CASES: readonly Readonly<{
       fixture.report('node-2', { drain: { remaining: 1 } })
       fixture.reportUnreachable()
     },
-    expected: ['error speakerUnreachable', 'note nodeDrained'],
+    expected: ['error speakerUnreachable'],
   },
   {
     name: 'a speaker that starts after a reboot',

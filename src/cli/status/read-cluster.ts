@@ -9,7 +9,7 @@ import {
 import type { StatusSources } from '../../cluster-state/diagnostics/status-sources.ts'
 import { fetchServiceEndpoints } from '../../cluster-state/service-endpoints.ts'
 import { readLastGoodConfigMap } from '../../daemon/last-good-configmap.ts'
-import type { Finding } from '../../diagnostics/finding.ts'
+import { type Finding, namesUnresponsiveNode } from '../../diagnostics/finding.ts'
 import type { DoctorCheckResult, DoctorResponse } from '../../diagnostics/run-doctor-checks.ts'
 import type { StatusResponse } from '../../diagnostics/status-response.ts'
 import type { Clock } from '../../lib/clock.ts'
@@ -151,7 +151,10 @@ export async function buildClusterStatus({ sources, controller }: ClusterReading
   return {
     ...status,
     version: controller.report?.version ?? status.version,
-    findings: controller.missingLeader === null ? status.findings : [NO_LEADER_FINDING, ...status.findings],
+    findings:
+      controller.missingLeader === null
+        ? status.findings
+        : status.findings.toSpliced(status.findings.filter(namesUnresponsiveNode).length, 0, NO_LEADER_FINDING),
     unchecked: [...new Set(unchecked)],
   }
 }

@@ -8,6 +8,7 @@ import {
   type Finding,
   formatFindingSubject,
   getAffectedObjectNames,
+  namesUnresponsiveNode,
 } from '../../diagnostics/finding.ts'
 import { canNodeAnnounce, listBgpOnlyNodes, listNodeOptOutReasons } from '../../diagnostics/status-findings.ts'
 import {
@@ -71,7 +72,8 @@ export function renderClusterStatus(
   const { width } = layout
   const fitLine = (line: string) => (line.length + 2 <= width ? line : wrapText(line, { width: width - 2, indent: 0 }))
   // A node that drops traffic also makes other checks fail, so its finding comes first.
-  const isFirst = ({ title }: SectionSummary) => Number(title === 'DATA PATH' && groups.has(title))
+  const firstTitle = response.findings.some(namesUnresponsiveNode) ? 'NODES' : 'DATA PATH'
+  const isFirst = ({ title }: SectionSummary) => Number(title === firstTitle && groups.has(title))
   const sections = [...others, ...known]
     .toSorted((a, b) => isFirst(b) - isFirst(a))
     .map(({ title, summary, rest = [] }) => {

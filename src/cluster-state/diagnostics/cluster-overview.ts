@@ -8,8 +8,10 @@ import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
 import { adoptFindingCode } from '../../diagnostics/finding.ts'
 import { addNodeMaintenance } from '../../diagnostics/node-maintenance.ts'
 import {
+  listUnresponsiveNodes,
   markDeadSpeakerBgpSessionsUnknown,
   markDeadSpeakerServicesNotAnnounced,
+  markUnresponsiveNodes,
 } from '../../diagnostics/speaker-liveness.ts'
 import { canNodeAnnounce } from '../../diagnostics/status-findings.ts'
 import {
@@ -42,14 +44,15 @@ import { markUnannouncedAddress } from './unannounced-addresses.ts'
 
 /** Builds the overview. Each Service has the code of its own condition, and no root cause yet. */
 export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): ClusterOverview {
-  const { speakers, rollout, sessions, conflicts, states } = cluster
+  const { speakers, rollout, sessions, conflicts } = cluster
+  const states = cluster.states ?? []
   const globalServices = hasSharedService(view) ? cluster.globalServices : []
   const { configuration } = view
   const announcers = view.listAnnouncers()
   // Without the Nodes, the reports of live speakers cannot be distinguished from those that dead speakers have left behind.
   const hasReports = findUnreadableReason(view, 'Node', 'ConfigurationState') === undefined
   const nodeRows = buildNodeRows(view, cluster, announcers)
-  const nodes = addNodeMaintenance(nodeRows, { rollout, states: states ?? [], nowMs })
+  const nodes = markUnresponsiveNodes(addNodeMaintenance(nodeRows, { rollout, states, nowMs }), states)
   const rows = markDeadSpeakerServicesNotAnnounced(buildServiceRows(view, announcers), nodes)
   const bgp = {
     view,
@@ -58,7 +61,9 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
   }
   const hasPeers = findUnreadableReason(view, 'Node', 'BGPPeer') === undefined
   const services = rows.map((row) => (hasPeers ? markUnannouncedAddress(row, bgp) : row)).toSorted(compareServiceRows)
-  const reports = { nodes, services, states: states ?? [], model: configuration.model, speakers }
+  const unresponsive = new Set(listUnresponsiveNodes(nodes))
+  const liveStates = states.filter(({ node }) => !unresponsive.has(node))
+  const reports = { nodes, services, states: liveStates, model: configuration.model, speakers }
   const summaries: Partial<ClusterOverview> = {}
   if (hasReports) for (const feature of DIAGNOSTICS_FEATURES) Object.assign(summaries, feature.summarize?.(reports))
   const staleParts = listStaleConfigParts(configuration)
@@ -80,7 +85,7 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
     nodes,
     pools: (configuration.model?.pools ?? []).map((pool) => buildPoolRow(pool, view)),
     services,
-    sessions: sessions && markDeadSpeakerBgpSessionsUnknown(sessions, nodes, states ?? []),
+    sessions: sessions && markDeadSpeakerBgpSessionsUnknown(sessions, nodes, states),
     conflicts: conflicts && filterCurrentConflicts(conflicts, services),
     // In the JSON output, this key precedes `reservations`.
     ...(summaries.l2Probe && { l2Probe: summaries.l2Probe }),

@@ -87,8 +87,13 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
   if (findings.length === 0 && nodes.some(({ speaker }) => speaker === null)) return reportUnreadable(overview, 'Pod')
   if (expectedNodes.length === 0) return { notApplicable: 'no node is known to need a speaker' }
   const running = expectedNodes.filter(
-    ({ ready, lastResort, speaker, pod, maintenance }) =>
-      ready && lastResort !== 'notReady' && speaker === true && pod === undefined && maintenance !== 'down',
+    ({ ready, unresponsive, lastResort, speaker, pod, maintenance }) =>
+      ready &&
+      !unresponsive &&
+      lastResort !== 'notReady' &&
+      speaker === true &&
+      pod === undefined &&
+      maintenance !== 'down',
   )
   const drained = expectedNodes.filter((node) => node.drained !== null).length
   const summary = `${running.length} of ${expectedNodes.length} ready with a running speaker`

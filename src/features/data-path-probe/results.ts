@@ -7,12 +7,8 @@ import {
   isDataPathFailure,
   type OnDemandDataPathProbes,
 } from '../../diagnostics/data-path-result.ts'
-import type {
-  ClusterOverview,
-  NodeStatusRow,
-  ObservedDataPathResult,
-  ServiceStatusRow,
-} from '../../diagnostics/status-response.ts'
+import { hasRunningSpeaker } from '../../diagnostics/status-findings.ts'
+import type { ClusterOverview, ObservedDataPathResult, ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { type ConfigurationState } from '../../model/configuration-state.ts'
 import {
   type DataPathNodeCounts,
@@ -128,10 +124,6 @@ function isAnnounced({ state, unannouncedAddress }: ServiceStatusRow): boolean {
 function listProbedNodes({ announcers, balancingTargets = [] }: ServiceStatusRow) {
   const targets = announcers?.some(({ protocol }) => protocol === 'layer2') ? balancingTargets : []
   return [...(announcers ?? []), ...targets.map((node) => ({ node, protocol: 'layer2' }))]
-}
-
-function hasRunningSpeaker({ ready, speaker }: NodeStatusRow): boolean {
-  return ready && speaker !== false
 }
 
 /** Returns a function that tells whether a result is about a current address and announcer of its Service. */

@@ -3,6 +3,7 @@
 
 import { CONDITION_TYPE_PREFIX, type FixedSeverityCode } from '../../diagnostics/catalogue.ts'
 import { buildFact, type ExplainStep } from '../../diagnostics/explain-response.ts'
+import { hasRunningSpeaker } from '../../diagnostics/status-findings.ts'
 import {
   findUnreadableReason,
   type NodeStatusRow,
@@ -27,9 +28,9 @@ const hasProblem = (state: ConfigurationState) =>
 /** Reads `status.pingEnabled` from the ConfigurationStates of the running speakers. Returns null if none has it. */
 export function summarizePing(
   states: readonly ConfigurationState[],
-  nodes: readonly Pick<NodeStatusRow, 'name' | 'ready' | 'speaker'>[],
+  nodes: readonly Pick<NodeStatusRow, 'name' | 'ready' | 'speaker' | 'unresponsive'>[],
 ): PingSummary | null {
-  const running = new Set(nodes.flatMap(({ name, ready, speaker }) => (ready && speaker !== false ? name : [])))
+  const running = new Set(nodes.filter(hasRunningSpeaker).map(({ name }) => name))
   const reports = states.filter((state) => running.has(state.node))
   if (!reports.some(isEnabled)) return null
   return { impairedNodes: reports.filter((state) => !isEnabled(state) || hasProblem(state)).map(({ node }) => node) }
