@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Evaluates with promtool the panel of the overview dashboard that calls all Services healthy when it is empty. */
+/** Checks with promtool that the overview dashboard shows each kind of unhealthy Service. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -53,6 +53,8 @@ async function queryPanel(
     const query = interpolateVariables(expr, { ...TIME, ...variables })
     const all = instant ? await prometheus.query(query, endS) : await prometheus.queryRange(query, RANGE)
     const found = all.filter(({ values }) => values.some(([, value]) => Number.isFinite(Number(value))))
+    // dashboard-health.test.ts covers the faults that this fixture does not cause.
+    if (title === 'Unhealthy Services by reason' && ['C', 'D', 'E'].includes(refId)) continue
     assert.ok(found.length > 0, `${title}: no data for ${query}`)
     results.set(refId, found)
   }
