@@ -116,6 +116,13 @@ const OUTAGES: readonly (Case & Readonly<{ state?: string }>)[] = [
     arrange: (fixture) => fixture.report('node-3', ['node-4'], { age: 20 }),
   },
   {
+    name: 'it had reported one of the two speakers that report it',
+    arrange(fixture) {
+      fixture.report('node-3', ['node-1'], { age: 40 })
+      fixture.report('node-2', ['node-3'])
+    },
+  },
+  {
     name: 'no other node announces its Service',
     arrange: ({ api }) => api.delete(SERVICE_L2_STATUSES, { namespace: NAMESPACE, name: 'l2-web' }),
     state: 'NotAnnounced',
@@ -187,6 +194,21 @@ const LIVE_NODES: readonly Case[] = [
   },
   { name: 'is behind a firewall', arrange: (fixture) => fixture.report('node-3', ['node-1']) },
   { name: 'has written its state since', arrange: (fixture) => fixture.report('node-3', [], { age: 1 }) },
+  {
+    name: 'has written its state since, but before a report about another node',
+    arrange(fixture) {
+      fixture.report('node-3', [], { age: 3 })
+      fixture.report('node-2', ['node-4'], { age: 1 })
+    },
+  },
+  {
+    name: 'is missed only by a speaker that has just started',
+    arrange(fixture) {
+      fixture.report('node-1', [])
+      fixture.putSpeaker('node-2', { running: { startedAt: fixture.ago(15) } })
+      fixture.report('node-2', ['node-1', 'node-3'])
+    },
+  },
 ]
 
 for (const { name, arrange, codes = ['speakerUnreachable'] } of LIVE_NODES) {

@@ -138,6 +138,17 @@ test('Controller does not wait longer for a deleted pool because the Service or 
   assert.equal(await after(100), 'db 192.0.2.1')
 })
 
+test('Controller waits 10 s for a renamed pool although the Service named it before the old one was deleted', async () => {
+  const { api, after } = await createFixture(A, B, buildAssignedService('web', '192.0.2.7'))
+  await after(60_000)
+  api.apply(withPoolAnnotation(api, 'new'))
+  await after(0)
+  api.delete('IPAddressPool', 'metallb-system', 'a')
+  await after(0)
+  assert.equal(await after(9900), 'web 192.0.2.7')
+  assert.equal(await after(100), 'web ')
+})
+
 test('Controller does not add the grace period of a changed pool to that of the last pool', async () => {
   const { api, after } = await deletePoolInUse()
   api.delete('IPAddressPool', 'metallb-system', 'a')

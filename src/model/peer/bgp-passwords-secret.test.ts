@@ -117,6 +117,11 @@ const DAMAGE_CASES: Readonly<{
     expected: { password: 's3cret' },
   },
   {
+    name: 'keeps the password if the new one is too long for TCP MD5',
+    secret: buildBgpSecret({ data: { password: toBase64('p'.repeat(88)) } }),
+    expected: { password: 's3cret' },
+  },
+  {
     name: 'updates one key while another is missing',
     secret: buildBgpSecret({ data: { pw: toBase64('new') } }),
     keysBefore: ['password', 'pw'],
