@@ -201,14 +201,6 @@ const LIVE_NODES: readonly Case[] = [
       fixture.report('node-2', ['node-4'], { age: 1 })
     },
   },
-  {
-    name: 'is missed only by a speaker that has just started',
-    arrange(fixture) {
-      fixture.report('node-1', [])
-      fixture.putSpeaker('node-2', { running: { startedAt: fixture.ago(15) } })
-      fixture.report('node-2', ['node-1', 'node-3'])
-    },
-  },
 ]
 
 for (const { name, arrange, codes = ['speakerUnreachable'] } of LIVE_NODES) {

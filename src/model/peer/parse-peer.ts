@@ -109,7 +109,7 @@ function checkSession(
 ): void {
   if (Buffer.byteLength(password ?? '') > MAX_BGP_PASSWORD_BYTES) {
     const field = passwordSecret?.name ? 'spec.passwordSecret' : 'spec.password'
-    const message = `the password is longer than the TCP MD5 limit of ${MAX_BGP_PASSWORD_BYTES} bytes, so there can be no session; use a shorter one, here and on the router`
+    const message = `the password is longer than the TCP MD5 limit of ${MAX_BGP_PASSWORD_BYTES} bytes, so it cannot be used; choose a shorter one, here and on the router`
     reporter.warning('passwordTooLong', field, message)
   }
   if (passive && !listens) {
