@@ -135,6 +135,7 @@ const ENTRIES = {
   selectsNoNode: {},
   ineffectiveExclusion: {},
   ineffectiveRestriction: {},
+  sharedIPNodeMismatch: { severity: 'warning', omitsObject: true },
   deprecatedAnnotation: {},
   unknownAnnotation: {},
   foreignAddressAnnotation: {},

@@ -72,7 +72,7 @@ async function collectFindings(sources: StatusSources) {
   const subject = {
     draft: loadConfig(objects, { namespace }),
     objects,
-    services: [],
+    services: Array.from(view.services.values(), ({ service }) => service),
     ...collectNonServiceAddresses(view, cluster.serviceCidrs),
     invalidKinds: unusable,
   }

@@ -15,6 +15,7 @@ import { lintAdvertisements } from '../lint/advertisements.ts'
 import type { LintRule } from '../lint/lint-context.ts'
 import { lintNodeSelectors } from '../lint/node-selectors.ts'
 import { lintPools } from '../lint/pools.ts'
+import { lintSharedAddresses } from '../lint/shared-addresses.ts'
 import { buildTransitionNote, isWithinRolloutGrace } from '../rollout.ts'
 import { hasFinding } from '../speaker-findings.ts'
 import type { DiagnosticInput } from '../status-response.ts'
@@ -52,7 +53,7 @@ export const CONFIGURATION_CHECKS: readonly DoctorCheck[] = [
   }),
   { group: 'configuration', subject: 'AddressReservations', inputs: ['AddressReservation'], run: checkReservations },
   createLintCheck('Acknowledged warnings', lintAcknowledgedCodes, ['Node', 'BGPPeer']),
-  createLintCheck('Advertisements', lintAdvertisements, ['BGPPeer', 'Node']),
+  { group: 'configuration', subject: 'Advertisements', inputs: ['BGPPeer', 'Node'], run: checkAdvertisements },
   createLintCheck('Node selectors', lintNodeSelectors, ['Node', 'BGPPeer']),
 ]
 
@@ -77,6 +78,14 @@ function findRejection(state: ConfigurationState, nowMs: number): Finding | null
   // A speaker may see a new object before the Secret that it needs.
   if (isWithinRolloutGrace(sinceMs, nowMs)) return buildTransitionNote(message, concerns)
   return createFinding('speakerConfigInvalid', message, { concerns })
+}
+
+function checkAdvertisements({ lintContext }: ClusterSnapshot): CheckOutcome {
+  const mismatches = Array.from(
+    lintSharedAddresses(lintContext.services, lintContext.draft.model),
+    ([{ key }, message]) => createFinding('sharedIPNodeMismatch', message, { concerns: [`Service ${key}`] }),
+  )
+  return summarizeObjects([...configProblemsToFindings(lintAdvertisements(lintContext), lintContext), ...mismatches])
 }
 
 function createLintCheck(subject: string, rule: LintRule, inputs: readonly DiagnosticInput[]): DoctorCheck {

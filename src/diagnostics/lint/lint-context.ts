@@ -18,7 +18,7 @@ export type LintContext = Readonly<{
   draft: LoadedConfig
   /** All valid objects, without duplicates. */
   objects: readonly KubeObject[]
-  /** The valid Services of type LoadBalancer that this load balancer handles, ordered by key. */
+  /** The valid Services of type LoadBalancer that this load balancer handles. `check` orders them by key. */
   services: readonly Service[]
   /** The other valid Services: LoadBalancers of other classes, and any Service with spec.externalIPs. */
   others?: readonly Service[]

@@ -7,6 +7,8 @@ import type { Pool } from '../pool/pool.ts'
 export type L2Advertisement = Readonly<{
   name: string
   nodes: ReadonlySet<string>
+  /** The nodeSelectors, if there are any and no Node is known (see node-overlap.ts). */
+  unresolvedSelectors?: readonly Selector[]
   /** Interfaces on which to announce. An empty list means every interface. */
   interfaces: readonly string[]
   serviceSelectors: readonly Selector[]
@@ -87,7 +89,7 @@ function groupByPool<A>(
  * Returns a key that is equal for L2Advertisements with the same effect. The key is JSON, so it never collides with an
  * object name.
  */
-function getEquivalenceKey({ nodes, interfaces, serviceSelectors }: L2Advertisement): string {
+function getEquivalenceKey({ nodes, unresolvedSelectors, interfaces, serviceSelectors }: L2Advertisement): string {
   const selectors = serviceSelectors.map((selector) => JSON.stringify(selector)).toSorted()
-  return JSON.stringify([[...nodes].toSorted(), [...new Set(interfaces)].toSorted(), selectors])
+  return JSON.stringify([unresolvedSelectors ?? [...nodes].toSorted(), [...new Set(interfaces)].toSorted(), selectors])
 }

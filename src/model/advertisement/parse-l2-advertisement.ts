@@ -2,9 +2,10 @@
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { parseLabelSelector, parseLabelSelectors } from '../config/parse-selector.ts'
 import type { ProblemReporter } from '../config/problem-collector.ts'
-import { selectNodes, selectPools } from '../config/resolve-selectors.ts'
+import { selectPools } from '../config/resolve-selectors.ts'
 import { matchesSelector, type Selector } from '../label-selector.ts'
 import type { Node } from '../node/node.ts'
+import { resolveNodeSelection } from '../node/node-overlap.ts'
 import type { Pool } from '../pool/pool.ts'
 import type { L2AdvertisementSpec } from '../resources.generated.ts'
 import type { AdvertisementWithPools, L2Advertisement } from './advertisement.ts'
@@ -21,17 +22,17 @@ export function parseL2Advertisement(
   reporter: ProblemReporter,
 ): AdvertisementWithPools<L2Advertisement> {
   const spec = (object.spec ?? {}) as L2AdvertisementSpec
-  const eligible = selectNodes(parseLabelSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), nodes)
+  const selection = resolveNodeSelection(parseLabelSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), nodes)
   const preferences = (spec.preferredNodeSelectors ?? []).map(({ weight, preference }, index) => {
     const field = `spec.preferredNodeSelectors[${index}].preference`
     return { weight, selector: parseLabelSelector(preference, field, reporter) }
   })
   const advertisement = {
     name: object.metadata.name,
-    nodes: eligible,
+    ...selection,
     interfaces: spec.interfaces ?? [],
     serviceSelectors: parseLabelSelectors(spec.serviceSelectors, 'spec.serviceSelectors', reporter),
-    scores: scoreNodes(preferences, eligible, nodes),
+    scores: scoreNodes(preferences, selection.nodes, nodes),
   }
   return { advertisement, pools: selectPools(spec, pools, reporter) }
 }

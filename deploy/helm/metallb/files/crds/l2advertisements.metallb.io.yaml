@@ -183,7 +183,7 @@ spec:
                       - weight
                 serviceSelectors:
                   description: 'Labels of the Services to which this advertisement applies. One matching selector is enough. Services that
-                    share an address are not announced by an advertisement with this field. Default: all Services.'
+                    share an address should be selected by the same advertisements. Default: all Services.'
                   type: array
                   items:
                     description: Matches Services by their labels. An empty selector matches all of them.

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Lint rule for Services that share an address, but whose L2Advertisements can make them elect different nodes. */
+
+import { getStatusAddresses } from '../../ipam/service-address-index.ts'
+import type { L2Advertisement } from '../../model/advertisement/advertisement.ts'
+import type { ConfigModel } from '../../model/config/config-model.ts'
+import { matchesAnySelector, type Selector } from '../../model/label-selector.ts'
+import { formatList, getNames } from '../../model/message-format.ts'
+import type { Service } from '../../model/service/service.ts'
+import { allowsDifferentBackends, hasAnnotation } from '../../model/service/service-annotations.ts'
+import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
+import { rankL2Candidates } from '../../plan/l2-election.ts'
+
+/** Returns the message of the warning `sharedIPNodeMismatch` for each affected Service. Addresses are read from the status. */
+export function lintSharedAddresses(services: readonly Service[], model: ConfigModel): ReadonlyMap<Service, string> {
+  const uses = services.flatMap((service) => {
+    const assigned = hasAnnotation(service, 'allow-shared-ip') ? resolveAssignedAddresses(service, model) : null
+    if (!assigned?.ok) return []
+    const ads = (model.l2ByPool.get(assigned.pool.name) ?? []).filter((ad) =>
+      matchesAnySelector(ad.serviceSelectors, service.labels),
+    )
+    return getStatusAddresses(service).map((ip) => ({ service, ads, ip }))
+  })
+  const messages = new Map<Service, string>()
+  for (const [ip, sharers] of Map.groupBy(uses, (use) => use.ip)) {
+    const names = new Set(sharers.flatMap(({ ads }) => getNames(ads)))
+    // With allow-different-backends, the election is among the common nodes.
+    if (names.size < 2 || sharers.some(({ service }) => allowsDifferentBackends(service))) continue
+    const selections = sharers.map(({ ads }) => listCandidates(ads, ip, model).join())
+    // A sharer without candidates adds no announcer.
+    if (new Set(selections.filter(Boolean)).size < 2) continue
+    const message = `L2Advertisements ${formatList([...names].toSorted())} select or prefer different nodes for the Services that share ${ip}, so two nodes can answer for it; select these Services with the same advertisements`
+    for (const { service } of sharers) messages.set(service, message)
+  }
+  return messages
+}
+
+/** Returns the selected nodes in the order of the election. Without Nodes, the selectors stand in for them. */
+function listCandidates(ads: readonly L2Advertisement[], ip: string, model: ConfigModel): readonly string[] {
+  if (model.nodes.size === 0 && ads.some((ad) => !ad.unresolvedSelectors)) return ['all']
+  const selected = ads.flatMap((ad) => ad.unresolvedSelectors?.map(getSelectorKey) ?? [...ad.nodes])
+  return rankL2Candidates({ candidates: [...new Set(selected)], ads, ip })
+}
+
+function getSelectorKey({ requirements }: Selector): string {
+  return requirements
+    .map(({ key, operator, values }) => `${key} ${operator} ${values.toSorted().join()}`)
+    .toSorted()
+    .join()
+}
