@@ -37,14 +37,7 @@ Without rbac.create, the user may not be allowed to list them, and a forbidden l
 {{- $found = append $found (print "ResourceQuota " .metadata.name) }}
 {{- end }}
 {{- end }}
-{{- range $limitRange := (lookup "v1" "LimitRange" .Release.Namespace "").items }}
-{{- range .spec.limits }}
-{{- range pick . "min" "max" "default" "defaultRequest" "maxLimitRequestRatio" }}
-{{- if pick . "cpu" "memory" }}{{ $found = append $found (print "LimitRange " $limitRange.metadata.name) }}{{ end }}
-{{- end }}
-{{- end }}
-{{- end }}
-{{- uniq $found | join ", " }}
+{{- append $found (include "metallb.limitRanges" .) | compact | join ", " }}
 {{- end }}
 {{- end }}
 
@@ -62,6 +55,9 @@ most those. Other limits are not inherited, because each implies a request, such
 {{- $_ := set $requests $name $limit }}
 {{- end }}
 {{- end }}
+{{- end }}
+{{- if include "metallb.limitRanges" . }}{{/* It admits what the speaker requests. */}}
+{{- $requests = pick (.Values.speaker.resources.requests | default dict) "cpu" "memory" }}
 {{- end }}
 {{- $default := dict "requests" $requests }}
 {{- with $limits }}{{ $_ := set $default "limits" . }}{{ end }}

@@ -110,7 +110,7 @@ spec:
             timeoutSeconds: 5
             periodSeconds: 5
           resources:
-            {{- .resources | default (dict "requests" (dict "cpu" "50m" "memory" "96Mi")) | toYaml | nindent 12 }}
+            {{- include "metallb.containerResources" (list $ .resources (dict "requests" (dict "cpu" "50m" "memory" "96Mi"))) | nindent 12 }}
           securityContext:
             {{- include "metallb.rootSecurityContext" "NET_RAW" | nindent 12 }}
           volumeMounts:
@@ -124,7 +124,7 @@ spec:
           command: [/nftables-agent]
           args: [--control-plane]
           resources:
-            {{- $.Values.nftablesAgent.resources | default (dict "requests" (dict "cpu" "5m" "memory" "8Mi")) | toYaml | nindent 12 }}
+            {{- include "metallb.containerResources" (list $ $.Values.nftablesAgent.resources (dict "requests" (dict "cpu" "5m" "memory" "8Mi"))) | nindent 12 }}
           securityContext:
             {{- include "metallb.rootSecurityContext" "NET_ADMIN" | nindent 12 }}
           volumeMounts:

@@ -51,7 +51,7 @@ frontend readiness
             timeoutSeconds: 2
             httpGet: {path: /readyz, port: readiness}
           resources:
-            {{- $balancer.resources | default (dict "requests" (dict "cpu" "20m" "memory" "64Mi")) | toYaml | nindent 12 }}
+            {{- include "metallb.containerResources" (list $ $balancer.resources (dict "requests" (dict "cpu" "20m" "memory" "64Mi"))) | nindent 12 }}
 ---
 apiVersion: v1
 kind: Service

@@ -56,7 +56,7 @@
                 - {{ trimSuffix "." . | quote }}
                 {{- end }}
           resources:
-            {{- $dns.resources | default (dict "requests" (dict "cpu" "20m" "memory" "96Mi")) | toYaml | nindent 12 }}
+            {{- include "metallb.containerResources" (list $ $dns.resources (dict "requests" (dict "cpu" "20m" "memory" "96Mi"))) | nindent 12 }}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -71,7 +71,7 @@
           ports:
             - {name: control, containerPort: 17473}
           resources:
-            {{- $dns.resources | default (dict "requests" (dict "cpu" "5m" "memory" "32Mi")) | toYaml | nindent 12 }}
+            {{- include "metallb.containerResources" (list $ $dns.resources (dict "requests" (dict "cpu" "5m" "memory" "32Mi"))) | nindent 12 }}
 ---
 apiVersion: v1
 kind: Service

@@ -117,7 +117,7 @@ for (const { policy, value = 'speaker.connectionForwarding=auto', hasAgent } of 
 const LOW_DEFAULT = { type: 'Container', default: { memory: '64Mi' } }
 const CPU_MINIMUM = { type: 'Container', min: { cpu: '60m' } }
 const MORE_CONTAINERS =
-  'speaker.ping=true,controlPlane.enabled=true,controlPlane.address=192.0.2.9,controlPlane.peers={192.0.2.1}'
+  'speaker.ping=true,controlPlane.enabled=true,controlPlane.secretName=vip,controlPlane.address=192.0.2.9,controlPlane.peers={192.0.2.1}'
 for (const { limit, values = 'rbac.create=true', requests } of [
   { limit: LOW_DEFAULT, requests: [] },
   { limit: LOW_DEFAULT, values: 'speaker.connectionForwarding=false', requests: [] },
