@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Provides helpers that query the test routers and wait for their BGP sessions, BFD sessions and routes. */
-import assert from 'node:assert/strict'
 import { pollUntil, SLOW_POLLING } from '../../../framework/netns/poll.ts'
 import type { ReceivedRoute } from '../../../framework/routers/router.ts'
 import { NODE_NAMES, type NodeName, ROUTER_NAMES, type RouterName, type RoutersFixture } from './routers-fixture.ts'
@@ -25,7 +24,7 @@ export async function waitForBgpSessions(fixture: RoutersFixture, expected: Expe
 }
 
 /** Returns the nodes with which a router has an established BGP session. */
-export async function listEstablishedNodes(fixture: RoutersFixture, name: RouterName): Promise<NodeName[]> {
+async function listEstablishedNodes(fixture: RoutersFixture, name: RouterName): Promise<NodeName[]> {
   const up: NodeName[] = []
   for (const node of NODE_NAMES.filter((each) => fixture.getAddress(each) !== '')) {
     const { isUp } = await fixture.router(name).getSession(fixture.getAddress(node))
@@ -40,6 +39,17 @@ export async function listEstablishedNodes(fixture: RoutersFixture, name: Router
  */
 export async function getBgpSessionId(fixture: RoutersFixture, name: RouterName, node: NodeName): Promise<string> {
   return (await fixture.router(name).getSession(fixture.getAddress(node))).upSince
+}
+
+/** Returns the result of `getBgpSessionId` for each node. */
+export async function listBgpSessionIds(fixture: RoutersFixture, name: RouterName): Promise<string[]> {
+  return await Promise.all(NODE_NAMES.map((node) => getBgpSessionId(fixture, name, node)))
+}
+
+/** Returns the start time of each session of a router, and the number of UPDATEs that it has received in it. */
+export async function snapshotSessions(fixture: RoutersFixture, name: RouterName): Promise<string[]> {
+  const all = await Promise.all(NODE_NAMES.map((node) => fixture.router(name).getSession(fixture.getAddress(node))))
+  return all.map(({ upSince, updates }) => `${upSince} ${updates}`)
 }
 
 /** Returns all paths of a router as sorted `PREFIX NODE [AS PATH] COMMUNITIES` strings. */
@@ -116,15 +126,6 @@ export async function getFrrNeighbor(
   return JSON.parse(await fixture.frr[name].runCommand(`show bgp neighbors ${address} json`))[address]
 }
 
-/** Applies configuration lines to FRR's bgpd in `configure terminal` mode. */
-export async function configureFrr(
-  fixture: RoutersFixture,
-  name: 'router-1' | 'router-2',
-  text: string,
-): Promise<void> {
-  await fixture.frr[name].runCommand(`configure terminal\n${text.trim()}`)
-}
-
 /** Drops all packets between one node and one router. Returns a function that restores the link. */
 export async function cutRouterLink(
   fixture: RoutersFixture,
@@ -140,13 +141,6 @@ export async function cutRouterLink(
   ]
   await fixture.host(name).run(['nft', '-f', '-'], `${rules.join('\n')}\n`)
   return async () => void (await fixture.host(name).run(['nft', 'delete', 'table', 'ip', 'cut']))
-}
-
-/** Runs kubectl, asserts that it succeeds, and returns its stdout. */
-export async function kubectlOrFail({ cluster }: RoutersFixture, ...args: readonly string[]): Promise<string> {
-  const { status, stdout, stderr } = await cluster.kubectl(...args)
-  assert.equal(status, 0, stderr)
-  return stdout
 }
 
 async function formatSpeakerPeers(fixture: RoutersFixture): Promise<string> {

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Provides the network for the BGP guide tests: three nodes, three routers (FRR and BIRD) and a client in network
- * namespaces on one link, plus an API server. Each node runs a speaker with the permissions of its Pod. The guides run
- * one after the other in the same cluster, each with its own host addresses.
+ * Provides three nodes, three routers (two FRR, one BIRD) and a client in network namespaces on one link, plus an API
+ * server. Each node runs a speaker with the permissions of its Pod.
  */
 import assert from 'node:assert/strict'
 import { chmodSync, existsSync, mkdirSync } from 'node:fs'
@@ -18,12 +17,7 @@ import { getSandboxDirectory } from '../../../framework/netns/sandbox.ts'
 import { BirdRouter } from '../../../framework/routers/bird.ts'
 import { FrrRouter } from '../../../framework/routers/frr.ts'
 import type { RouterNeighborConfig, TestRouter } from '../../../framework/routers/router.ts'
-import {
-  CONTROL_PLANE_ADDRESS,
-  type CommandResult,
-  type ComponentStartOptions,
-  GuideClusterFixture,
-} from '../guides/guide-fixture.ts'
+import { CONTROL_PLANE_ADDRESS, type ComponentStartOptions, GuideClusterFixture } from '../guides/guide-fixture.ts'
 
 export const NODE_NAMES = ['node-1', 'node-2', 'node-3'] as const
 export const ROUTER_NAMES = ['router-1', 'router-2', 'router-3'] as const
@@ -31,7 +25,7 @@ export type NodeName = (typeof NODE_NAMES)[number]
 export type RouterName = (typeof ROUTER_NAMES)[number]
 export type HostName = NodeName | RouterName | 'client'
 const HOSTS: readonly HostName[] = [...NODE_NAMES, ...ROUTER_NAMES, 'client']
-/** Address of each host for one guide, in CIDR notation. */
+/** Address of each host, in CIDR notation. */
 export type HostAddresses = Readonly<Partial<Record<HostName, string>>>
 /** BGP settings of a test router for its sessions with the cluster's nodes. */
 export type RouterOptions = Readonly<
@@ -125,7 +119,7 @@ export class RoutersFixture {
     return router
   }
 
-  /** Returns the currently assigned address of a host, or '' if it has none. */
+  /** Returns the assigned address of a host, or '' if it has none. */
   getAddress(name: HostName): string {
     return this.#addresses[name]?.split('/')[0] ?? ''
   }
@@ -134,27 +128,17 @@ export class RoutersFixture {
     return NODE_NAMES.find((name) => this.getAddress(name) === address)
   }
 
-  /** Replaces the addresses of all hosts, and updates the Node objects to match. */
+  /** Adds the addresses to the hosts, and creates the Node objects. Call it once. */
   async assignAddresses(addresses: HostAddresses): Promise<void> {
-    for (const name of HOSTS) {
-      const [before, after] = [this.#addresses[name], addresses[name]]
-      if (before !== undefined) await this.host(name).run(['ip', 'address', 'delete', before, 'dev', 'eth0'])
-      if (after !== undefined) await this.host(name).run(['ip', 'address', 'add', after, 'dev', 'eth0'])
-    }
-    const isFirst = Object.keys(this.#addresses).length === 0
     this.#addresses = addresses
-    const { client } = this.cluster
-    if (isFirst) {
-      const labels = { 'kubernetes.io/os': 'linux' }
-      await this.cluster.addNodes(
-        Object.fromEntries(NODE_NAMES.map((name) => [name, { address: this.getAddress(name), labels }])),
-      )
+    for (const name of HOSTS) {
+      const address = addresses[name]
+      if (address !== undefined) await this.host(name).run(['ip', 'address', 'add', address, 'dev', 'eth0'])
     }
-    for (const name of NODE_NAMES.filter((each) => addresses[each] !== undefined)) {
-      const node = { apiVersion: 'v1', kind: 'Node', metadata: { name } }
-      const found = [{ type: 'InternalIP', address: this.getAddress(name) }]
-      if (!isFirst) await client.patchStatus(node, { addresses: found })
-    }
+    const labels = { 'kubernetes.io/os': 'linux' }
+    await this.cluster.addNodes(
+      Object.fromEntries(NODE_NAMES.map((name) => [name, { address: this.getAddress(name), labels }])),
+    )
   }
 
   /** Starts or restarts a router. */
@@ -207,17 +191,19 @@ export class RoutersFixture {
     return speaker
   }
 
-  /** Runs a command of the image as if in the Pod of a node's speaker or of the controller. */
-  async execInPod(pod: NodeName | 'controller', ...command: readonly string[]): Promise<CommandResult> {
-    const [program = '', ...args] = command
-    return await this.cluster.run([...this.buildPodCommand(pod, program), ...args])
-  }
-
-  /** Returns the command line that starts a binary as if in the given Pod. */
-  buildPodCommand(pod: NodeName | 'controller', program: string): readonly string[] {
+  /** Runs a vtysh command against a node's speaker or the controller. Asserts success, and returns the output. */
+  async runVtysh(pod: NodeName | 'controller', command: string): Promise<string> {
     const directory = pod === 'controller' ? this.#controllerDirectory : getRunDirectory(pod)
-    const tool = program === 'vtysh' ? [LAUNCHER, 'vtysh', '--run-dir', directory] : [program]
-    return pod === 'controller' ? tool : ['ip', 'netns', 'exec', pod, ...tool]
+    const { status, stdout, stderr } = await this.cluster.run([
+      LAUNCHER,
+      'vtysh',
+      '--run-dir',
+      directory,
+      '-c',
+      command,
+    ])
+    assert.deepEqual([status, stderr], [0, ''])
+    return stdout
   }
 
   /** Returns the BGP peers that a node's speaker reports. */
@@ -273,9 +259,7 @@ function createRouterDirectory(name: RouterName): string {
   return directory
 }
 
-/**
- * Builds a host's network plan. The host reaches the API server through this address, which is the same for all guides.
- */
+/** Builds a host's network plan, with the address through which it reaches the API server. */
 function buildHostPlan(name: HostName, index: number): HostConfig {
   const last = 11 + index
   // A router forwards packets back onto the same link, and must not send redirects that would take it out of the path.
