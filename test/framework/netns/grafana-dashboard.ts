@@ -21,13 +21,9 @@ export type GrafanaDashboard = Readonly<{
   panels: readonly GrafanaPanel[]
 }>
 
-/**
- * Parses dashboard JSON, either in import format or wrapped in a `dashboard` field as Grafana's API expects. A collapsed
- * row is followed by its panels, as if it were expanded.
- */
+/** Parses dashboard JSON. A collapsed row is followed by its panels, as if it were expanded. */
 export function parseDashboard(text: string): GrafanaDashboard {
-  const content: GrafanaDashboard | Readonly<{ dashboard: GrafanaDashboard }> = JSON.parse(text)
-  const dashboard = 'dashboard' in content ? content.dashboard : content
+  const dashboard: GrafanaDashboard = JSON.parse(text)
   const panels = dashboard.panels.flatMap((panel) =>
     panel.type === 'row' ? [{ ...panel, targets: [] }, ...(panel.panels ?? [])] : [panel],
   )

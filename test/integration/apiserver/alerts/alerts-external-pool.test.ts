@@ -14,7 +14,7 @@ import { buildCoreObject, buildNodeObject, buildPoolObject } from '../../../fram
 import { SimClock } from '../../../framework/fake/clock.ts'
 import { MemoryApiServer } from '../../../framework/fake/memory-api-server.ts'
 import { formatSeriesValues, testAlertRules } from '../../../framework/netns/promtool.ts'
-import { ALERT_RULE_SETS } from './alerts-rules.ts'
+import { CHART_RULES } from './alerts-rules.ts'
 
 const NO_ANNOUNCEMENTS: SpeakerStatusReader = {
   startWatch: () => ({
@@ -61,7 +61,7 @@ test('MetalLBServiceNotAnnounced fires for an unadvertised pool only while that 
     }
   }
   await testAlertRules({
-    rules: ALERT_RULE_SETS.chart,
+    rules: CHART_RULES,
     series: [...new Set(scrapes.flatMap((scrape) => [...scrape.keys()]))].map((series) => ({
       series,
       values: formatSeriesValues(scrapes.map((scrape) => scrape.get(series))),

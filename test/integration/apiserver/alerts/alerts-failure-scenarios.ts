@@ -6,17 +6,6 @@ import { SERVICES_PATH } from '../controller/controller-fixture.ts'
 import { waitForBgpSessions } from '../routers/routers-assertions.ts'
 import { type HostName, NODE_NAMES } from '../routers/routers-fixture.ts'
 import type { AlertsFixture } from './alerts-fixture.ts'
-import type { RuleSetName } from './alerts-rules.ts'
-
-const AVAILABLE = 'kube_deployment_status_replicas_available{deployment="controller",namespace="metallb-system"}'
-const UNAVAILABLE = 'kube_daemonset_status_number_unavailable{daemonset="speaker",namespace="metallb-system"}'
-
-/** Values that kube-state-metrics reports for a healthy installation. */
-export const HEALTHY_KUBE_STATE_METRICS = {
-  'kube_deployment_spec_replicas{deployment="controller",namespace="metallb-system"}': 3,
-  [AVAILABLE]: 3,
-  [UNAVAILABLE]: 0,
-} as const
 
 export type FailureScenario = Readonly<{
   /** Injects the failure. Resolves with a function that repairs it. */
@@ -27,10 +16,8 @@ export type FailureScenario = Readonly<{
   targets?: number
   /** Simulated duration of the failure in minutes. */
   minutes: number
-  /** The complete list of alerts, per rule set, that are firing at the end of the failure. */
-  fires: Readonly<Partial<Record<RuleSetName, readonly string[]>>>
-  /** Values that kube-state-metrics reports during the failure. */
-  kubeStateMetrics?: Readonly<Partial<Record<keyof typeof HEALTHY_KUBE_STATE_METRICS, number>>>
+  /** All alerts that are firing at the end of the failure. */
+  fires: readonly string[]
 }>
 
 type Repair = () => Promise<unknown>
@@ -49,12 +36,7 @@ function buildSessionFailures(fixture: AlertsFixture): Readonly<Record<string, F
       },
       observedExpr: 'sum(metallb_bgp_session_up) == 3 and sum(metallb_bfd_session_up) == 3',
       minutes: 5,
-      fires: {
-        chart: ['MetalLBBGPSessionDown', 'MetalLBBFDSessionDown'],
-        availability: ['MetalLBBGPSessionDown', 'MetalLBBFDSessionDown'],
-        enterprise: ['MetalLBBGPSessionDown'],
-        clusters: ['MetalLBNoActiveEndpoints'],
-      },
+      fires: ['MetalLBBGPSessionDown', 'MetalLBBFDSessionDown'],
     },
     'alerts when BFD packets are lost between a node and a router': {
       inject: async () =>
@@ -62,7 +44,7 @@ function buildSessionFailures(fixture: AlertsFixture): Readonly<Record<string, F
       // The BGP session goes down with the BFD session, and is then re-established without BFD.
       observedExpr: 'sum(metallb_bfd_session_up) == 5 and sum(metallb_bgp_session_up) == 6',
       minutes: 5,
-      fires: { chart: ['MetalLBBFDSessionDown'], availability: ['MetalLBBFDSessionDown'] },
+      fires: ['MetalLBBFDSessionDown'],
     },
     'alerts when BGP sessions flap three times': {
       inject: async () => {
@@ -74,7 +56,7 @@ function buildSessionFailures(fixture: AlertsFixture): Readonly<Record<string, F
       },
       observedExpr: 'sum(metallb_bgp_session_up) == 6',
       minutes: 2,
-      fires: { chart: ['MetalLBBGPSessionFlapping'] },
+      fires: ['MetalLBBGPSessionFlapping'],
     },
   }
 }
@@ -90,13 +72,7 @@ function buildComponentFailures(fixture: AlertsFixture): Readonly<Record<string,
       observedExpr: 'sum(metallb_bgp_session_up) == 4',
       targets: 3,
       minutes: 5,
-      fires: {
-        chart: ['MetalLBSpeakerDown'],
-        availability: ['MetalLBSpeakerDown'],
-        enterprise: ['MetalLBSpeakerDown'],
-        clusters: ['MetalLBClusterDown'],
-      },
-      kubeStateMetrics: { [UNAVAILABLE]: 1 },
+      fires: ['MetalLBSpeakerDown'],
     },
     'alerts when a speaker is partitioned from the memberlist': {
       inject: async () => {
@@ -106,7 +82,7 @@ function buildComponentFailures(fixture: AlertsFixture): Readonly<Record<string,
       },
       observedExpr: 'min(metallb_speaker_memberlist_members) == 1',
       minutes: 5,
-      fires: { chart: ['MetalLBSpeakerNotInMemberlist'] },
+      fires: ['MetalLBSpeakerNotInMemberlist'],
     },
     'alerts when no controller is running': {
       inject: async () => {
@@ -116,13 +92,7 @@ function buildComponentFailures(fixture: AlertsFixture): Readonly<Record<string,
       observedExpr: 'sum(metallb_bgp_session_up) == 6',
       targets: 3,
       minutes: 5,
-      fires: {
-        chart: ['MetalLBControllerDown'],
-        availability: ['MetalLBControllerDown', 'MetalLBControllerCritical'],
-        enterprise: ['MetalLBControllerDown'],
-        clusters: ['MetalLBClusterDown'],
-      },
-      kubeStateMetrics: { [AVAILABLE]: 0 },
+      fires: ['MetalLBControllerDown'],
     },
   }
 }
@@ -144,31 +114,26 @@ function buildServiceFailures(fixture: AlertsFixture): Readonly<Record<string, F
       inject: create('small', 4),
       observedExpr: 'metallb_allocator_addresses_in_use_total == metallb_allocator_addresses_total',
       minutes: 10,
-      fires: {
-        chart: [
-          'MetalLBAddressPoolExhausted',
-          ...[75, 85, 95].map((percent) => `MetalLBAddressPoolUsage${percent}Percent`),
-        ],
-        availability: ['MetalLBPoolExhaustion'],
-        enterprise: ['MetalLBIPPoolExhausted'],
-        clusters: ['MetalLBIPPoolExhausted'],
-      },
+      fires: [
+        'MetalLBAddressPoolExhausted',
+        ...[75, 85, 95].map((percent) => `MetalLBAddressPoolUsage${percent}Percent`),
+      ],
     },
     'alerts when a BGPPeer references a missing BFD profile': {
       inject: async () => {
-        const peer = { myASN: 64_512, peerASN: 64_501, peerAddress: '192.168.1.3', bfdProfile: 'missing' }
+        const peer = { myASN: 64_496, peerASN: 64_510, peerAddress: '192.0.2.252', bfdProfile: 'missing' }
         await cluster.client.apply(buildMetallbObject('BGPPeer', 'invalid', peer, 'v1beta2'))
         return async () => await cluster.kubectl('delete', 'bgppeer', 'invalid', '-n', 'metallb-system')
       },
       observedExpr: 'sum(metallb_k8s_client_config_stale_bool) == 4',
       minutes: 2,
-      fires: { chart: ['MetalLBStaleConfig'] },
+      fires: ['MetalLBStaleConfig'],
     },
     'alerts when no advertisement selects the pool of a Service': {
       inject: create('unadvertised', 1),
       observedExpr: 'sum(metallb_services_unannounced) == 1',
       minutes: 5,
-      fires: { chart: ['MetalLBServiceNotAnnounced'] },
+      fires: ['MetalLBServiceNotAnnounced'],
     },
     'alerts when an external host claims the address of a Service': {
       inject: async () => {
@@ -180,14 +145,14 @@ function buildServiceFailures(fixture: AlertsFixture): Readonly<Record<string, F
           '0.5',
           '-S',
           await cluster.waitForAddress('local'),
-          '192.168.1.1',
+          fixture.routers.getAddress('router-1'),
         ]
         const externalHost = fixture.routers.host('client').spawn(claiming, 'pipe')
         return async () => externalHost.kill()
       },
       observedExpr: 'sum(metallb_layer2_conflicts_total) > 0',
       minutes: 1,
-      fires: { chart: ['MetalLBAddressConflict'] },
+      fires: ['MetalLBAddressConflict'],
     },
   }
 }

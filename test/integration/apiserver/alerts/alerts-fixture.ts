@@ -14,15 +14,8 @@ import {
 } from '../../../framework/apiserver/object-builders.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { type Prometheus, startPrometheus } from '../../../framework/netns/prometheus.ts'
-import type { MonitoredPod } from '../../../framework/netns/service-monitors.ts'
-import { readGuideBlock } from '../guides/guide-text.ts'
 import { NODE_NAMES, type NodeName, RoutersFixture } from '../routers/routers-fixture.ts'
-import {
-  buildChartScrapeConfigs,
-  listMonitoredPods,
-  restartSpeakerPod,
-  startSpeakerPod,
-} from '../routers/routers-speaker-pods.ts'
+import { buildChartScrapeConfigs, restartSpeakerPod, startSpeakerPod } from '../routers/routers-speaker-pods.ts'
 import { SCRAPE_INTERVAL_MS } from './alerts-scrape-recorder.ts'
 
 const PROMETHEUS_PORT = 9090
@@ -30,27 +23,25 @@ const CONTROLLER_OPTIONS = {
   args: ['--port=7472', '--health-probe-port=0'],
   env: { METALLB_ML_SECRET_NAME: 'memberlist' },
 } as const
-/** Host addresses, as in the high-availability guide. */
 const ADDRESSES = {
-  'node-1': '192.168.1.10/24',
-  'node-2': '192.168.1.11/24',
-  'node-3': '192.168.1.12/24',
-  'router-1': '192.168.1.1/24',
-  'router-2': '192.168.1.2/24',
-  client: '192.168.1.99/24',
+  'node-1': '192.0.2.21/24',
+  'node-2': '192.0.2.22/24',
+  'node-3': '192.0.2.23/24',
+  'router-1': '192.0.2.253/24',
+  'router-2': '192.0.2.254/24',
+  client: '192.0.2.50/24',
 } as const
+const ROUTERS = ['router-1', 'router-2'] as const
+const [CLUSTER_ASN, ROUTER_ASN] = [64_496, 64_510]
 const BFD = { intervalMs: 300, multiplier: 3 }
-const ROUTER_PASSWORDS = { 'router-1': 'bgp-secret-1', 'router-2': 'bgp-secret-2' } as const
 
 export class AlertsFixture {
   readonly routers: RoutersFixture
   readonly prometheus: Prometheus
-  readonly pods: readonly MonitoredPod[]
   controller: MetallbProcess
 
   constructor(routers: RoutersFixture, prometheus: Prometheus) {
     this.routers = routers
-    this.pods = listMonitoredPods(routers)
     this.controller = routers.controller
     this.prometheus = prometheus
   }
@@ -78,7 +69,7 @@ export class AlertsFixture {
     const fixture = new AlertsFixture(routers, prometheus)
     await Promise.all([
       ...NODE_NAMES.map(async (node) => await startSpeakerPod(routers, node)),
-      ...(['router-1', 'router-2'] as const).map(async (name) => await fixture.startRouter(name)),
+      ...ROUTERS.map(async (name) => await fixture.startRouter(name)),
     ])
     return fixture
   }
@@ -91,13 +82,19 @@ export class AlertsFixture {
   /** Configures a BGP session from each node to both routers, and creates one BGP and one layer 2 Service. */
   async configure(): Promise<void> {
     const { cluster } = this.routers
-    await cluster.kubectl('label', 'node', ...NODE_NAMES, 'metallb.universe.tf/speaker=true')
-    await cluster.applyOrFail(readGuideBlock('1.7-bgp.yaml'))
-    await cluster.client.apply(buildPool('lan', '192.168.1.240/29'))
-    await cluster.client.apply(buildPool('small', '192.168.1.248/30'))
-    await cluster.client.apply(buildPool('unadvertised', '192.0.2.0/24'))
+    await cluster.client.apply(buildMetallbObject('BFDProfile', 'defaults', {}))
+    for (const name of ROUTERS) {
+      const peerAddress = this.routers.getAddress(name)
+      const spec = { myASN: CLUSTER_ASN, peerASN: ROUTER_ASN, peerAddress, bfdProfile: 'defaults' }
+      await cluster.client.apply(buildMetallbObject('BGPPeer', name, spec, 'v1beta2'))
+    }
+    await cluster.client.apply(buildPool('edge', '203.0.113.16/28'))
+    await cluster.client.apply(buildPool('lan', '192.0.2.128/29'))
+    await cluster.client.apply(buildPool('small', '192.0.2.136/30'))
+    await cluster.client.apply(buildPool('unadvertised', '198.51.100.0/24'))
+    await cluster.client.apply(buildMetallbObject('BGPAdvertisement', 'edge', { ipAddressPools: ['edge'] }))
     await cluster.client.apply(buildMetallbObject('L2Advertisement', 'lan', { ipAddressPools: ['lan', 'small'] }))
-    await this.createService('routed', 'bgp-pool')
+    await this.createService('routed', 'edge')
     await this.createService('local', 'lan')
   }
 
@@ -116,7 +113,7 @@ export class AlertsFixture {
     await restartSpeakerPod(this.routers, node)
   }
 
-  async startRouter(name: keyof typeof ROUTER_PASSWORDS): Promise<void> {
-    await this.routers.startRouter(name, { asn: 64_501, remoteAs: 64_512, bfd: BFD, password: ROUTER_PASSWORDS[name] })
+  async startRouter(name: (typeof ROUTERS)[number]): Promise<void> {
+    await this.routers.startRouter(name, { asn: ROUTER_ASN, remoteAs: CLUSTER_ASN, bfd: BFD })
   }
 }

@@ -3,7 +3,7 @@
 
 import { pollUntil, SLOW_POLLING } from '../../../framework/netns/poll.ts'
 import type { Prometheus, PrometheusSeries } from '../../../framework/netns/prometheus.ts'
-import { ALERT_RULE_SETS } from './alerts-rules.ts'
+import { CHART_RULES } from './alerts-rules.ts'
 
 /**
  * Prometheus scrape interval in milliseconds. It is also the scrape timeout, which a speaker must meet on a busy
@@ -15,7 +15,7 @@ const SCRAPE_RECORDED_MS = SCRAPE_INTERVAL_MS + 200
 /** Number of consecutive scrapes that must observe the same state. */
 const STEADY_SCRAPE_COUNT = 2
 /** Names of the metrics that the alert rules query. */
-const METRICS = new Set(['up', ...(JSON.stringify(ALERT_RULE_SETS).match(/\bmetallb_\w+/g) ?? [])])
+const METRICS = new Set(['up', ...(JSON.stringify(CHART_RULES).match(/\bmetallb_\w+/g) ?? [])])
 const RECORDED_SELECTOR = `{__name__=~"${[...METRICS].join('|')}"}`
 
 /** Timestamps of Prometheus scrapes in Unix seconds. */

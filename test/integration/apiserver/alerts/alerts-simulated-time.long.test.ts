@@ -26,7 +26,7 @@ import {
   type InputSeries,
   testAlertRules,
 } from '../../../framework/netns/promtool.ts'
-import { ALERT_RULE_SETS, type RuleSetName } from './alerts-rules.ts'
+import { CHART_RULES } from './alerts-rules.ts'
 
 const STEPS_MS = { minute: 60_000, hour: 3_600_000 } as const
 const HOURS_PER_DAY = 24
@@ -88,21 +88,17 @@ class SimulatedController {
     return this.#scrapes.length - 1
   }
 
-  /** Asserts which alerts of a rule set fire at the given moments. `extraSeries` are the series of other components. */
-  async assertAlerts(
-    ruleSet: RuleSetName,
-    moments: readonly AlertExpectation[],
-    extraSeries: readonly InputSeries[] = [],
-  ): Promise<void> {
+  /** Asserts which alerts of the chart fire at the given moments. `extraSeries` are the series of other components. */
+  async assertAlerts(moments: readonly AlertExpectation[], extraSeries: readonly InputSeries[] = []): Promise<void> {
     const names = [...(this.#scrapes[0]?.keys() ?? [])]
     const buildTimeline = (series: string) => formatSeriesValues(this.#scrapes.map((scrape) => scrape.get(series)))
     const speaker = { series: SPEAKER_SERIES, values: formatSeriesValues(this.#scrapes.map(() => 1)) }
     const series = [...names.map((name) => ({ series: name, values: buildTimeline(name) })), speaker, ...extraSeries]
-    await testAlertRules({ rules: ALERT_RULE_SETS[ruleSet], series, moments, step: this.#step })
+    await testAlertRules({ rules: CHART_RULES, series, moments, step: this.#step })
   }
 }
 
-test('MetalLBAllocationFailure fires when a Service has no address for five minutes', async (t) => {
+test('MetalLBAllocationFailure fires when a Service has no address for five minutes', async () => {
   const controller = new SimulatedController('192.0.2.1-192.0.2.2', 'minute')
   for (const name of ['first', 'second']) controller.create(name)
   const full = await controller.advance(15)
@@ -112,18 +108,11 @@ test('MetalLBAllocationFailure fires when a Service has no address for five minu
   controller.delete('third')
   const after = await controller.advance(10)
   const usage = [75, 85, 95].map((percent) => `MetalLBAddressPoolUsage${percent}Percent`)
-  for (const { ruleSet, others } of [
-    { ruleSet: 'chart', others: ['MetalLBAddressPoolExhausted', ...usage] },
-    { ruleSet: 'availability', others: ['MetalLBPoolExhaustion'] },
-  ] as const) {
-    await t.test(ruleSet, async () => {
-      const withoutAlert = [full, early, after].map((at) => ({ at, alerts: others }))
-      await controller.assertAlerts(ruleSet, [
-        ...withoutAlert,
-        { at: late, alerts: ['MetalLBAllocationFailure', ...others] },
-      ])
-    })
-  }
+  const poolAlerts = ['MetalLBAddressPoolExhausted', ...usage]
+  await controller.assertAlerts([
+    ...[full, early, after].map((at) => ({ at, alerts: poolAlerts })),
+    { at: late, alerts: ['MetalLBAllocationFailure', ...poolAlerts] },
+  ])
 })
 
 test('MetalLBGatewayUnreachable fires when a gateway is silent for a minute', async () => {
@@ -131,7 +120,7 @@ test('MetalLBGatewayUnreachable fires when a gateway is silent for a minute', as
   const last = await controller.advance(10)
   const values = formatSeriesValues(Array.from({ length: last + 1 }, (_, at) => Number(at < 4 || at > 6)))
   const moments = [...[4, 7].map((at) => ({ at, alerts: [] })), { at: 5, alerts: ['MetalLBGatewayUnreachable'] }]
-  await controller.assertAlerts('chart', moments, [{ series: 'metallb_gateway_up{gateway="192.0.2.1"}', values }])
+  await controller.assertAlerts(moments, [{ series: 'metallb_gateway_up{gateway="192.0.2.1"}', values }])
 })
 
 test('MetalLBDataPathFailed fires as a warning when a probe fails for five minutes, and not for a shorter failure', async () => {
@@ -151,7 +140,7 @@ test('MetalLBDataPathFailed fires as a warning when a probe fails for five minut
     { at: 15, severity: 'warning', alerts: ['MetalLBDataPathFailed'] },
     { at: 15, severity: 'critical', alerts: [] },
   ]
-  await controller.assertAlerts('chart', moments, [{ series, values }])
+  await controller.assertAlerts(moments, [{ series, values }])
 })
 
 test('MetalLBAddressUnresponsive fires as a warning when the ARP probes of an address fail for five minutes', async () => {
@@ -164,10 +153,10 @@ test('MetalLBAddressUnresponsive fires as a warning when the ARP probes of an ad
     { at: 7, severity: 'critical', alerts: [] },
   ]
   const series = 'metallb_layer2_probe_failed{ip="192.0.2.1",code="addressUnresponsive"}'
-  await controller.assertAlerts('chart', moments, [{ series, values }])
+  await controller.assertAlerts(moments, [{ series, values }])
 })
 
-test('MetalLBControllerDown fires when one of three controllers stops while another one leads', async (t) => {
+test('MetalLBControllerDown fires when one of three controllers stops while another one leads', async () => {
   const leader = new SimulatedController('192.0.2.0/27', 'minute')
   const [begin, end] = [5, 20]
   const last = await leader.advance(30)
@@ -176,19 +165,12 @@ test('MetalLBControllerDown fires when one of three controllers stops while anot
     return { series, values: formatSeriesValues(values) }
   }
   const target = 'job="metallb-controller",instance="192.0.2.9:7472"'
-  const deployment = 'deployment="controller",namespace="metallb-system"'
   const extraSeries = [
     buildOutageSeries(`up{${target}}`, 1, 0),
     buildOutageSeries(`metallb_build_info{program="controller",${target}}`, 1, undefined),
-    buildOutageSeries(`kube_deployment_status_replicas_available{${deployment}}`, 3, 2),
-    buildOutageSeries(`kube_deployment_spec_replicas{${deployment}}`, 3, 3),
   ]
   const withoutAlert = [begin - 1, begin, last].map((at) => ({ at, alerts: [] }))
-  for (const ruleSet of ['chart', 'availability', 'enterprise'] as const) {
-    await t.test(ruleSet, async () => {
-      await leader.assertAlerts(ruleSet, [...withoutAlert, { at: end, alerts: ['MetalLBControllerDown'] }], extraSeries)
-    })
-  }
+  await leader.assertAlerts([...withoutAlert, { at: end, alerts: ['MetalLBControllerDown'] }], extraSeries)
 })
 
 /** An outage pattern: from the tenth minute on, one of several replicas responds to Prometheus only in some minutes. */
@@ -236,27 +218,10 @@ for (const { name, isUp, ...fires } of OUTAGES) {
         { series: `metallb_build_info{program="${program}",${target}}`, values: formatSeriesValues(built) },
       ]
       const moments = minutes.map((at) => ({ at, alerts: at >= first && at <= last ? [alert] : [] }))
-      await leader.assertAlerts('chart', moments, extraSeries)
+      await leader.assertAlerts(moments, extraSeries)
     })
   }
 }
-
-test('MetalLBHighServiceAllocations fires when ten Services per minute are created for five minutes', async () => {
-  const controller = new SimulatedController('192.0.2.0/24', 'minute')
-  const before = await controller.advance(5)
-  for (let minute = 0; minute < 5; minute++) {
-    for (let count = 0; count < 10; count++) controller.create(`${minute}-${count}`)
-    await controller.advance(1)
-  }
-  const during = await controller.advance(1)
-  const after = await controller.advance(10)
-  const alerts = ['MetalLBHighServiceAllocations']
-  await controller.assertAlerts('enterprise', [
-    { at: before, alerts: [] },
-    { at: during, alerts },
-    { at: after, alerts: [] },
-  ])
-})
 
 test('MetalLBStaleConfig and MetalLBConfigNotLoaded fire until an invalid initial configuration is corrected', async () => {
   const controller = new SimulatedController('192.0.2.0/27', 'minute')
@@ -265,7 +230,7 @@ test('MetalLBStaleConfig and MetalLBConfigNotLoaded fire until an invalid initia
   controller.loadPoolConfig('192.0.2.0/27')
   const corrected = await controller.advance(1)
   const alerts = ['MetalLBStaleConfig', 'MetalLBConfigNotLoaded']
-  await controller.assertAlerts('chart', [
+  await controller.assertAlerts([
     { at: 0, alerts: [] },
     { at: invalid, alerts },
     { at: corrected, alerts: [] },
@@ -284,7 +249,7 @@ test('MetalLBAddressPoolFullSoon fires for a pool that gains three Services per 
     moments.push({ at, alerts: day < 7 ? [] : ['MetalLBAddressPoolFullSoon'] })
   }
   controller.setPool('192.0.2.0/24')
-  await controller.assertAlerts('chart', [...moments, { at: await controller.advance(2), alerts: [] }])
+  await controller.assertAlerts([...moments, { at: await controller.advance(2), alerts: [] }])
 })
 
 test('MetalLBAddressPoolFullSoon does not fire after a single burst of new Services', async () => {
@@ -292,7 +257,7 @@ test('MetalLBAddressPoolFullSoon does not fire after a single burst of new Servi
   const moments = [{ at: await controller.advance(HOURS_PER_DAY), alerts: [] }]
   for (let count = 0; count < 20; count++) controller.create(String(count))
   for (let day = 1; day <= 7; day++) moments.push({ at: await controller.advance(HOURS_PER_DAY), alerts: [] })
-  await controller.assertAlerts('chart', moments)
+  await controller.assertAlerts(moments)
 })
 
 test('MetalLBCertificateExpiring fires in the last week of the webhook certificate, until it is renewed', async () => {
@@ -303,7 +268,7 @@ test('MetalLBCertificateExpiring fires in the last week of the webhook certifica
   controller.expiresAtMs = HOURS_PER_YEAR * STEPS_MS.hour
   const after = await controller.advance(1)
   const alerts = ['MetalLBCertificateExpiring']
-  await controller.assertAlerts('chart', [
+  await controller.assertAlerts([
     { at: before, alerts: [] },
     { at: within, alerts },
     { at: after, alerts: [] },

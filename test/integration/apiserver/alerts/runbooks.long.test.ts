@@ -7,7 +7,7 @@ import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { after, before, test } from 'node:test'
+import { after, type TestContext, test } from 'node:test'
 import { createSelfSignedCertificate } from '../../../../src/lib/x509.ts'
 import type { Manifest } from '../../../framework/apiserver/api-client.ts'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
@@ -110,7 +110,7 @@ async function assertRunbookFindsCause(
   )
 }
 
-before(async () => {
+async function configureCluster(): Promise<void> {
   await fixture.assignAddresses(ADDRESSES)
   await restartController(['--disable-cert-rotation', '--cert-dir', await writeExpiringCertificate()])
   await createPod(cluster.server, { component: 'controller', name: CONTROLLER, node: 'node-1', address: '10.1.0.1' })
@@ -128,123 +128,152 @@ before(async () => {
   await Promise.all(NODES.map(async (node) => await startSpeakerPod(fixture, node)))
   for (const name of ['first', 'second', 'third']) await createService(name, 'small')
   await createService('dark', 'forgotten')
-})
+}
 
-test('the runbooks find the causes of an exhausted pool, a pending Service and an unannounced Service', async () => {
-  await assertRunbookFindsCause('MetalLBAddressPoolExhausted', /small: 2 of 2 .* default\/first: 10\.0\.0\.10/, {
-    placeholders: { POOL: 'small' },
-  })
-  const third = { placeholders: { 'NAMESPACE/SERVICE': 'default/third' } }
-  await assertRunbookFindsCause(
-    'MetalLBAllocationFailure',
-    /default\/third Pending .* pool small is full,.* SUGGESTED FIX kubectl /,
-    third,
-  )
-  const unannounced = { placeholders: { 'NAMESPACE/SERVICE': 'default/dark' } }
-  await assertRunbookFindsCause(
-    'MetalLBServiceNotAnnounced',
-    /1 NotAnnounced, .* default\/dark \S+ NotAnnounced .*: see unadvertisedPool .* service default\/dark: .* add an L2Advertisement .* SUGGESTED FIX kubectl /,
-    unannounced,
-  )
-})
-
-test('the gateway runbook finds the gateway that does not answer', async () => {
-  const pool = buildMetallbObject('IPAddressPool', 'dmz', {
-    addresses: ['10.0.0.110/32'],
-    autoAssign: false,
-    gateways: ['10.0.0.254'],
-  })
-  await applyManifests(cluster.client, [
-    pool,
-    buildMetallbObject('L2Advertisement', 'dmz', { ipAddressPools: ['dmz'] }),
-  ])
-  await restartSpeakers({ sendsProbes: false, flags: ['--return-path'] })
-  await assertRunbookFindsCause(
-    'MetalLBGatewayUnreachable',
-    /gateway 10\.0\.0\.254 of pool dmz does not answer ARP on eth0.*\(gatewayUnreachable\)/,
-  )
-  await cluster.kubectl('-n', NAMESPACE, 'delete', 'l2advertisement/dmz', 'ipaddresspool/dmz')
-})
-
-test('the data path runbook finds the node that does not forward connections', async () => {
-  // These nodes have no kube-proxy, so every probe fails.
-  await restartSpeakers({ sendsProbes: true })
-  await assertRunbookFindsCause(
-    'MetalLBDataPathFailed',
-    /connects? through .* kube-proxy or its replacement runs on .*\(dataPathFailed\)/,
-  )
-  await restartSpeakers({ sendsProbes: false })
-})
-
-test('the runbooks find the causes of a down BGP session, a down BFD session and a flapping session', async () => {
-  await assertRunbookFindsCause(
-    'MetalLBBGPSessionDown',
-    /node-1, node-2; BGPPeer tor-1 .* 10\.0\.0\.1 .* connection refused/,
-  )
-  await assertRunbookFindsCause('MetalLBBFDSessionDown', /node-1 10\.0\.0\.2 Established down/)
-  await waitForBgpSessions(fixture, { 'router-2': NODES })
-  await fixture.stopRouter('router-2')
-  // The speakers report this ten seconds later, which a later test waits for.
-  await fixture.host('node-2').run(['nft', BLOCK_GOSSIP_RULESET])
-  await assertRunbookFindsCause(
-    'MetalLBBGPSessionFlapping',
-    /"node-1" has lost its BGP session with peer "tor-2": the peer has closed/,
-  )
-})
-
-test("the address conflict runbook finds the external host that uses a Service's address", async () => {
-  const client = fixture.host('client')
-  await client.run(['ip', 'address', 'add', `${CONFLICTING_ADDRESS}/32`, 'dev', 'eth0'])
-  client.spawn(['arping', '-U', '-c', '10', '-I', 'eth0', '-S', CONFLICTING_ADDRESS, CONFLICTING_ADDRESS], 'pipe')
-  await assertRunbookFindsCause(
-    'MetalLBAddressConflict',
-    /default\/first 10\.0\.0\.100 Conflict .*host 02:00:\S+ .*on interface eth0 .* \(addressConflict\)/,
-  )
-})
-
-test('the runbooks find a firewall that blocks the memberlist port, and then a dead node', async () => {
-  await assertRunbookFindsCause('MetalLBSpeakerNotInMemberlist', /✗ Memberlist between speakers: [^✗!]* open port 7946/)
-  await fixture.speaker('node-2').kill()
-  const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-2' } }
-  await cluster.client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown' }] })
-  await assertRunbookFindsCause('MetalLBSpeakerDown', /node-2; [^(]* the node does not report to Kubernetes/, {
-    placeholders: { POD: 'speaker-node-2' },
+test('the runbooks reveal the cause of each failure as failures accumulate in one cluster', async (t) => {
+  await configureCluster()
+  await testServiceRunbooks(t)
+  await testNetworkRunbooks(t)
+  await testControllerRunbooks(t)
+  await t.test('every runbook is covered by a test', () => {
+    // These need no cluster, and src/features/control-plane/cli/status.linux.test.ts runs their commands.
+    const vipRunbooks = ['NoOwner', 'NoReadyBackend', 'NodeProblem'].map((name) => `MetalLBControlPlane${name}.md`)
+    assert.deepEqual(
+      [...followedRunbooks, ...FLEET_RUNBOOKS, ...vipRunbooks].toSorted(),
+      readdirSync(RUNBOOKS_DIRECTORY).toSorted(),
+    )
   })
 })
 
-test('the runbooks find an expiring webhook certificate and an invalid object that the API server accepted', async () => {
-  await assertRunbookFindsCause(
-    'MetalLBCertificateExpiring',
-    /the webhook certificate expires at .* renew the files in --cert-dir/,
+async function testServiceRunbooks(t: TestContext): Promise<void> {
+  await t.test(
+    'the runbooks find the causes of an exhausted pool, a pending Service and an unannounced Service',
+    async () => {
+      await assertRunbookFindsCause('MetalLBAddressPoolExhausted', /small: 2 of 2 .* default\/first: 10\.0\.0\.10/, {
+        placeholders: { POOL: 'small' },
+      })
+      const third = { placeholders: { 'NAMESPACE/SERVICE': 'default/third' } }
+      await assertRunbookFindsCause(
+        'MetalLBAllocationFailure',
+        /default\/third Pending .* pool small is full,.* SUGGESTED FIX kubectl /,
+        third,
+      )
+      const unannounced = { placeholders: { 'NAMESPACE/SERVICE': 'default/dark' } }
+      await assertRunbookFindsCause(
+        'MetalLBServiceNotAnnounced',
+        /1 NotAnnounced, .* default\/dark \S+ NotAnnounced .*: see unadvertisedPool .* service default\/dark: .* add an L2Advertisement .* SUGGESTED FIX kubectl /,
+        unannounced,
+      )
+    },
   )
-  await applyManifests(cluster.client, [buildMetallbObject('BGPAdvertisement', 'tagged', { communities: ['nowhere'] })])
-  await assertRunbookFindsCause(
-    'MetalLBStaleConfig',
-    /not applied because of errors .* BGPAdvertisement tagged spec\.communities\[0\]: "nowhere".*"kind":"IPAddressPool"/,
-  )
-})
 
-test('the runbooks find a configuration that was never valid and a controller without RBAC permissions', async () => {
-  await cluster.kubectl('-n', NAMESPACE, 'delete', 'configmap', 'metallb-last-valid')
-  await applyManifests(cluster.client, [buildPool('wrong', `${CONFLICTING_ADDRESS}/32`)])
-  await restartController()
-  await assertRunbookFindsCause(
-    'MetalLBConfigNotLoaded',
-    /no pools are in use, .* IPAddressPool wrong spec\.addresses\[0\]: .* overlaps/,
-  )
-  await cluster.kubectl('-n', NAMESPACE, 'delete', 'rolebinding', 'controller')
-  await restartController()
-  await assertRunbookFindsCause(
-    'MetalLBControllerDown',
-    /controller-a .* Running .* Lease could not be read .* is forbidden/,
-  )
-})
+  await t.test('the gateway runbook finds the gateway that does not answer', async () => {
+    const pool = buildMetallbObject('IPAddressPool', 'dmz', {
+      addresses: ['10.0.0.110/32'],
+      autoAssign: false,
+      gateways: ['10.0.0.254'],
+    })
+    await applyManifests(cluster.client, [
+      pool,
+      buildMetallbObject('L2Advertisement', 'dmz', { ipAddressPools: ['dmz'] }),
+    ])
+    await restartSpeakers({ sendsProbes: false, flags: ['--return-path'] })
+    await assertRunbookFindsCause(
+      'MetalLBGatewayUnreachable',
+      /gateway 10\.0\.0\.254 of pool dmz does not answer ARP on eth0.*\(gatewayUnreachable\)/,
+    )
+    await cluster.kubectl('-n', NAMESPACE, 'delete', 'l2advertisement/dmz', 'ipaddresspool/dmz')
+  })
 
-test('every runbook is covered by a test', () => {
-  // These need no cluster, and src/features/control-plane/cli/status.linux.test.ts runs their commands.
-  const vipRunbooks = ['NoOwner', 'NoReadyBackend', 'NodeProblem'].map((name) => `MetalLBControlPlane${name}.md`)
-  assert.deepEqual(
-    [...followedRunbooks, ...FLEET_RUNBOOKS, ...vipRunbooks].toSorted(),
-    readdirSync(RUNBOOKS_DIRECTORY).toSorted(),
+  await t.test('the data path runbook finds the node that does not forward connections', async () => {
+    // These nodes have no kube-proxy, so every probe fails.
+    await restartSpeakers({ sendsProbes: true })
+    await assertRunbookFindsCause(
+      'MetalLBDataPathFailed',
+      /connects? through .* kube-proxy or its replacement runs on .*\(dataPathFailed\)/,
+    )
+    await restartSpeakers({ sendsProbes: false })
+  })
+}
+
+async function testNetworkRunbooks(t: TestContext): Promise<void> {
+  await t.test(
+    'the runbooks find the causes of a down BGP session, a down BFD session and a flapping session',
+    async () => {
+      await assertRunbookFindsCause(
+        'MetalLBBGPSessionDown',
+        /node-1, node-2; BGPPeer tor-1 .* 10\.0\.0\.1 .* connection refused/,
+      )
+      await assertRunbookFindsCause('MetalLBBFDSessionDown', /node-1 10\.0\.0\.2 Established down/)
+      await waitForBgpSessions(fixture, { 'router-2': NODES })
+      await fixture.stopRouter('router-2')
+      // The speakers report this ten seconds later, which a later step waits for.
+      await fixture.host('node-2').run(['nft', BLOCK_GOSSIP_RULESET])
+      await assertRunbookFindsCause(
+        'MetalLBBGPSessionFlapping',
+        /"node-1" has lost its BGP session with peer "tor-2": the peer has closed/,
+      )
+    },
   )
-})
+
+  await t.test("the address conflict runbook finds the external host that uses a Service's address", async () => {
+    const client = fixture.host('client')
+    await client.run(['ip', 'address', 'add', `${CONFLICTING_ADDRESS}/32`, 'dev', 'eth0'])
+    client.spawn(['arping', '-U', '-c', '10', '-I', 'eth0', '-S', CONFLICTING_ADDRESS, CONFLICTING_ADDRESS], 'pipe')
+    await assertRunbookFindsCause(
+      'MetalLBAddressConflict',
+      /default\/first 10\.0\.0\.100 Conflict .*host 02:00:\S+ .*on interface eth0 .* \(addressConflict\)/,
+    )
+  })
+
+  await t.test('the runbooks find a firewall that blocks the memberlist port, and then a dead node', async () => {
+    await assertRunbookFindsCause(
+      'MetalLBSpeakerNotInMemberlist',
+      /✗ Memberlist between speakers: [^✗!]* open port 7946/,
+    )
+    await fixture.speaker('node-2').kill()
+    const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-2' } }
+    await cluster.client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown' }] })
+    await assertRunbookFindsCause('MetalLBSpeakerDown', /node-2; [^(]* the node does not report to Kubernetes/, {
+      placeholders: { POD: 'speaker-node-2' },
+    })
+  })
+}
+
+async function testControllerRunbooks(t: TestContext): Promise<void> {
+  await t.test(
+    'the runbooks find an expiring webhook certificate and an invalid object that the API server accepted',
+    async () => {
+      await assertRunbookFindsCause(
+        'MetalLBCertificateExpiring',
+        /the webhook certificate expires at .* renew the files in --cert-dir/,
+      )
+      await applyManifests(cluster.client, [
+        buildMetallbObject('BGPAdvertisement', 'tagged', { communities: ['nowhere'] }),
+      ])
+      await assertRunbookFindsCause(
+        'MetalLBStaleConfig',
+        /not applied because of errors .* BGPAdvertisement tagged spec\.communities\[0\]: "nowhere".*"kind":"IPAddressPool"/,
+      )
+    },
+  )
+
+  await t.test(
+    'the runbooks find a configuration that was never valid and a controller without RBAC permissions',
+    async () => {
+      await cluster.kubectl('-n', NAMESPACE, 'delete', 'configmap', 'metallb-last-valid')
+      await applyManifests(cluster.client, [buildPool('wrong', `${CONFLICTING_ADDRESS}/32`)])
+      await restartController()
+      await assertRunbookFindsCause(
+        'MetalLBConfigNotLoaded',
+        /no pools are in use, .* IPAddressPool wrong spec\.addresses\[0\]: .* overlaps/,
+      )
+      await cluster.kubectl('-n', NAMESPACE, 'delete', 'rolebinding', 'controller')
+      await restartController()
+      await assertRunbookFindsCause(
+        'MetalLBControllerDown',
+        /controller-a .* Running .* Lease could not be read .* is forbidden/,
+      )
+    },
+  )
+}

@@ -4,8 +4,6 @@
  * nodes and three routers, of which one is down and one was briefly down; a Service without an address; a Service that
  * no node announces; a Service with traffic; and a node whose speaker has died.
  */
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { applyManifests } from '../../../framework/apiserver/apply-manifests.ts'
 import {
   buildEndpointSlice,
@@ -16,7 +14,6 @@ import {
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
 import { pollUntil, SLOW_POLLING } from '../../../framework/netns/poll.ts'
 import { type Prometheus, startPrometheus } from '../../../framework/netns/prometheus.ts'
-import { CONTROL_PLANE_ADDRESS } from '../guides/guide-fixture.ts'
 import { NODE_NAMES, type NodeName, ROUTER_NAMES, RoutersFixture } from '../routers/routers-fixture.ts'
 import { buildChartScrapeConfigs, startSpeakerPod } from '../routers/routers-speaker-pods.ts'
 import { TrafficMetricsNode } from './traffic-metrics-fixture.ts'
@@ -24,13 +21,13 @@ import { TrafficMetricsNode } from './traffic-metrics-fixture.ts'
 /** Metrics port of the controller and of each speaker. */
 const METRICS_PORT = 7472
 const ADDRESSES = {
-  'node-1': '192.168.1.10/24',
-  'node-2': '192.168.1.11/24',
-  'node-3': '192.168.1.12/24',
-  'router-1': '192.168.1.1/24',
-  'router-2': '192.168.1.2/24',
-  'router-3': '192.168.1.3/24',
-  client: '192.168.1.100/24',
+  'node-1': '192.0.2.10/24',
+  'node-2': '192.0.2.11/24',
+  'node-3': '192.0.2.12/24',
+  'router-1': '192.0.2.1/24',
+  'router-2': '192.0.2.2/24',
+  'router-3': '192.0.2.3/24',
+  client: '192.0.2.100/24',
 } as const
 const ROUTER_OPTIONS = { asn: 64_501, remoteAs: 64_500, bfd: { intervalMs: 1000, multiplier: 3 } }
 const L2_SERVICE_NAMES = ['web', 'shop', 'mail', 'dns', 'chat', 'wiki']
@@ -49,10 +46,10 @@ const requestPool = (name: string) => ({ annotations: { 'metallb.io/address-pool
 const PROFILE = buildMetallbObject('BFDProfile', 'fast', { receiveInterval: 1000, transmitInterval: 1000 })
 const CONFIGURATION = [
   ...peers,
-  buildPool('lan', '192.168.1.200-192.168.1.219'),
+  buildPool('lan', '192.0.2.200-192.0.2.219'),
   buildMetallbObject('L2Advertisement', 'lan', { ipAddressPools: ['lan'] }),
-  buildMetallbObject('IPAddressPool', 'edge', { addresses: ['10.0.100.0/28'], autoAssign: false }),
-  buildMetallbObject('IPAddressPool', 'legacy', { addresses: ['10.0.200.1/32'], autoAssign: false }),
+  buildMetallbObject('IPAddressPool', 'edge', { addresses: ['203.0.113.0/28'], autoAssign: false }),
+  buildMetallbObject('IPAddressPool', 'legacy', { addresses: ['198.51.100.1/32'], autoAssign: false }),
   buildMetallbObject('BGPAdvertisement', 'edge', { ipAddressPools: ['edge', 'legacy'] }),
 ]
 /** The Services that have endpoints. */
@@ -61,38 +58,6 @@ const SERVICES = [
   buildService('api', {}, requestPool('edge')),
   buildService('old', {}, requestPool('legacy')),
 ]
-
-/**
- * Builds a Prometheus configuration from the chart's monitors. The job `metallb` belongs to another guide and keeps
- * only `up`.
- */
-function buildPrometheusConfig(directory: string, fixture: RoutersFixture): object {
-  const rules = join(directory, 'kube-state-metrics.json')
-  writeFileSync(rules, JSON.stringify({ groups: [{ name: 'kube-state-metrics', rules: KUBE_STATE_METRICS_RULES }] }))
-  return {
-    global: { scrape_interval: '1s', evaluation_interval: '1s' },
-    rule_files: [rules],
-    scrape_configs: [
-      ...buildChartScrapeConfigs(fixture),
-      {
-        job_name: 'metallb',
-        static_configs: [
-          { targets: [`${CONTROL_PLANE_ADDRESS}:${METRICS_PORT}`], labels: { namespace: 'metallb-system' } },
-        ],
-        metric_relabel_configs: [{ regex: '.*', action: 'drop' }],
-      },
-    ],
-  }
-}
-
-/** Recording rules that stand in for kube-state-metrics, which does not run here. */
-const KUBE_STATE_METRICS_RULES = [
-  ['kube_deployment_status_replicas_available', 'deployment', 'controller', 1],
-  ['kube_daemonset_status_number_ready', 'daemonset', 'speaker', 2],
-  ['kube_daemonset_status_desired_number_scheduled', 'daemonset', 'speaker', 3],
-].map(([record, kind, name, value]) => {
-  return { record, expr: `vector(${value})`, labels: { [String(kind)]: name, namespace: 'metallb-system' } }
-})
 
 export type DashboardFixture = Readonly<{
   fixture: RoutersFixture
@@ -120,7 +85,8 @@ export async function startDashboardFixture(): Promise<DashboardFixture> {
     ...(['router-1', 'router-2'] as const).map(async (name) => await fixture.startRouter(name, ROUTER_OPTIONS)),
   ])
   const directory = createScratchDirectory('prometheus')
-  const prometheus = await startPrometheus({ directory, port: 9090, config: buildPrometheusConfig(directory, fixture) })
+  const config = { global: { scrape_interval: '1s' }, scrape_configs: buildChartScrapeConfigs(fixture) }
+  const prometheus = await startPrometheus({ directory, port: 9090, config })
   /** Waits until the PromQL expression has a value, and returns the time of that sample. */
   const waitForExpr = async (expr: string): Promise<number> => {
     const probe = async () => (await prometheus.query(expr))[0]?.values[0]?.[0]

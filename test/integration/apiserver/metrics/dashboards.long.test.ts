@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests that every panel of the chart's dashboards and of the guides' dashboards has data. A real Prometheus evaluates
- * the queries against the metrics of real controllers and speakers.
+ * Tests the panels of the chart's dashboards, and the metric names and labels that custom dashboards and alerts rely
+ * on. A real Prometheus evaluates the queries against the metrics of real controllers and speakers.
  */
 import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
@@ -12,11 +12,9 @@ import {
   buildTimeVariables,
   type GrafanaDashboard,
   interpolateVariables,
-  listLabelQueries,
   parseDashboard,
 } from '../../../framework/netns/grafana-dashboard.ts'
 import type { PrometheusSeries } from '../../../framework/netns/prometheus.ts'
-import { readGuideBlock } from '../guides/guide-text.ts'
 import { NODE_NAMES } from '../routers/routers-fixture.ts'
 import { startDashboardFixture } from './dashboards-fixture.ts'
 
@@ -44,7 +42,7 @@ const RANGE = { startS: endS - rangeS, endS, stepS: 1 }
 async function queryPanel(
   dashboard: GrafanaDashboard,
   title: string,
-  variables = {},
+  variables: typeof DEFAULT_VARIABLES,
 ): Promise<Map<string, PrometheusSeries[]>> {
   const panel = dashboard.panels.find((one) => one.title === title)
   assert.ok(panel, title)
@@ -122,8 +120,8 @@ test("the dashboard's BGP session table shows the router that is down and the ro
   const liveNodes = NODE_NAMES.filter((node) => node !== failedNode)
   const sessions = new Map(await queryTableRows(ROUTERS, 'Unhealthy sessions'))
   for (const node of liveNodes) {
-    assert.equal(sessions.get(`${node} 192.168.1.3`), 0)
-    assert.equal(sessions.get(`${node} 192.168.1.2`), 1)
+    assert.equal(sessions.get(`${node} 192.0.2.3`), 0)
+    assert.equal(sessions.get(`${node} 192.0.2.2`), 1)
   }
 })
 
@@ -151,18 +149,32 @@ test('each query in the guide to traffic metrics has data', async () => {
   for (const query of queries) assert.notDeepEqual(await prometheus.query(query, endS), [], query)
 })
 
-test('1.18: every panel of the high-availability dashboard has data', async () => {
-  const dashboard = parseDashboard(readGuideBlock('1.18-grafana.json'))
-  for (const { title } of dashboard.panels) await queryPanel(dashboard, title)
-  const [pools = []] = (await queryPanel(dashboard, 'IP Pool Utilization')).values()
-  assert.deepEqual(new Set(pools.map(({ metric }) => metric['pool'])), new Set(['edge', 'lan', 'legacy']))
+/** Returns the last value of each series of an expression, keyed by one of its labels. */
+async function queryByLabel(expr: string, label: string): Promise<Record<string, number>> {
+  const series = await prometheus.query(expr, endS)
+  return Object.fromEntries(series.map(({ metric, values }) => [metric[label] ?? '', Number(values[0]?.[1])]))
+}
+
+test('Prometheus reports each Pod as up or down in the job of its component', async () => {
+  const speakers = Object.fromEntries(NODE_NAMES.map((node) => [`speaker-${node}`, Number(node !== failedNode)]))
+  assert.deepEqual(await queryByLabel('up{job="metallb-speaker"}', 'pod'), speakers)
+  assert.deepEqual(await queryByLabel('up{job="metallb-controller"}', 'pod'), { controller: 1 })
 })
 
-test('4.13: every panel of the enterprise dashboard has data for its namespace variable', async () => {
-  const dashboard = parseDashboard(readGuideBlock('4.13-grafana.json'))
-  const [variable] = listLabelQueries(dashboard)
-  assert.ok(variable)
-  const [namespace] = await prometheus.listLabelValues(variable.series, variable.label)
-  assert.equal(namespace, 'metallb-system')
-  for (const { title } of dashboard.panels) await queryPanel(dashboard, title, { namespace })
-})
+const POOL_SIZES = { edge: 16, lan: 20, legacy: 1 }
+const POOL_USAGE = { edge: 1, lan: 7, legacy: 1 }
+for (const [metric, label, expected] of [
+  ['metallb_allocator_addresses_total', 'pool', POOL_SIZES],
+  ['metallb_ip_addresses_total', 'pool', POOL_SIZES],
+  ['metallb_allocator_addresses_in_use_total', 'pool', POOL_USAGE],
+  ['metallb_allocator_addresses_in_use', 'pool', POOL_USAGE],
+  ['metallb_ip_addresses_in_use_total', 'pool', POOL_USAGE],
+  ['metallb_allocator_addresses_allocated_total', 'pool', POOL_USAGE],
+  // Two speakers are running, and the third router is down.
+  ['metallb_bgp_session_up', 'peer', { '192.0.2.1:179': 2, '192.0.2.2:179': 2, '192.0.2.3:179': 0 }],
+  ['metallb_bfd_session_up', 'peer', { '192.0.2.1': 2, '192.0.2.2': 2, '192.0.2.3': 0 }],
+] as const) {
+  test(`custom dashboards and alerts can query ${metric} by ${label}`, async () => {
+    assert.deepEqual(await queryByLabel(`sum by (${label}) (${metric}{namespace="metallb-system"})`, label), expected)
+  })
+}

@@ -55,8 +55,8 @@ async function renderAllMetrics(): Promise<string> {
 }
 
 /**
- * Expected lint warnings. These metric names from MetalLB and the guides break Prometheus conventions, but dashboards
- * and alerts rely on them.
+ * Expected lint warnings. These metric names break Prometheus conventions, but dashboards and alerts written for
+ * MetalLB rely on them.
  */
 const INHERITED_LINT_WARNINGS = [
   'metallb_allocator_addresses_in_use_total non-counter metrics should not have "_total" suffix',

@@ -37,7 +37,7 @@ export async function restartSpeakerPod(
 }
 
 /** Returns the controller Pod and all speaker Pods as Prometheus targets. */
-export function listMonitoredPods(fixture: RoutersFixture): readonly MonitoredPod[] {
+function listMonitoredPods(fixture: RoutersFixture): readonly MonitoredPod[] {
   const speakers = NODE_NAMES.map((node) =>
     buildMonitoredPod('speaker', `speaker-${node}`, fixture.host(node).config.address),
   )
