@@ -45,8 +45,8 @@ const EXAMPLES: readonly [name: string, file: string, ...path: string[]][] = [
   ['prometheus-operator', 'examples/helm/prometheus-operator.yaml'],
   ['argo-cd', 'examples/helm/argo-cd.yaml', 'spec', 'source', 'helm', 'valuesObject'],
   ['flux', 'examples/helm/flux.yaml', 'spec', 'values'],
-  ['enterprise', 'test/integration/apiserver/guides/blocks/4.3-values.yaml'],
-  ['metallb', 'test/packaging/metallb-values.yaml'],
+  ['high-availability', 'examples/high-availability/values.yaml'],
+  ['production', 'examples/production/values.yaml'],
 ]
 
 /** Returns the path of the Helm binary, building it first if necessary. */

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Provides the cluster in which the guides' code blocks are tested: a real API server, the install manifests applied
+ * Provides the cluster in which guides and examples are tested: a real API server, the install manifests applied
  * with `kubectl apply -f`, a controller with its service account's permissions and webhooks enabled, and a user's
  * kubectl.
  */
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { copyFileSync, writeFileSync } from 'node:fs'
+import { copyFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { formatProblem, type Problem } from '../../../../src/lib/config-problem.ts'
 import { queryLocalDaemon } from '../../../../src/server/admin-socket-client.ts'
@@ -130,6 +130,13 @@ export class GuideClusterFixture {
     return await this.run([this.server.kubectl, ...args])
   }
 
+  /** Runs kubectl, asserts that it succeeds, and returns its stdout. */
+  async kubectlOrFail(...args: readonly string[]): Promise<string> {
+    const { status, stdout, stderr } = await this.kubectl(...args)
+    assert.equal(status, 0, stderr)
+    return stdout
+  }
+
   /** Runs `kubectl apply -f -` with this text as input. */
   async apply(text: string): Promise<CommandResult> {
     return await this.run([this.server.kubectl, 'apply', '-f', '-'], text)
@@ -140,14 +147,6 @@ export class GuideClusterFixture {
     const result = await this.apply(text)
     assert.equal(result.status, 0, result.stderr)
     return result
-  }
-
-  /** Applies a guide's partial DaemonSet as a strategic merge patch to the installed speaker DaemonSet. */
-  async patchSpeaker(text: string): Promise<CommandResult> {
-    const file = join(createScratchDirectory('patch'), 'patch.yaml')
-    writeFileSync(file, text)
-    const resourceArgs = ['daemonset', 'speaker', '-n', 'metallb-system']
-    return await this.kubectl('patch', ...resourceArgs, '--type', 'strategic', '--patch-file', file)
   }
 
   /** Runs a command to completion as a user would, with kubectl in PATH. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tests the Helm chart against a real API server without Pods: published values files for MetalLB's chart, the release
+ * Tests the Helm chart against a real API server without Pods: values written for MetalLB's chart, the release
  * notes, the rollback to MetalLB's chart, and a complete installation and removal (install-and-uninstall-suite.ts).
  */
 import assert from 'node:assert/strict'
@@ -18,10 +18,9 @@ import { createScratchDirectory } from '../../../framework/apiserver/scratch-dir
 import { renderParentChart } from '../../../packaging/parent-chart.ts'
 import { enforcePodSecurityByDefault, registerInstallAndUninstallTests } from './install-and-uninstall-suite.ts'
 
-type PublicValuesFile = Readonly<{ source: string; values: object; parent?: true; noticed?: readonly string[] }>
-const { files }: { files: readonly PublicValuesFile[] } = parse(
-  readFileSync(join(import.meta.dirname, 'public-values.yaml'), 'utf8'),
-  { merge: true, maxAliasCount: -1 },
+type ValuesCase = Readonly<{ name: string; values: object; parent?: true; noticed?: readonly string[] }>
+const VALUES_CASES: readonly ValuesCase[] = parse(
+  readFileSync(join(import.meta.dirname, 'metallb-values-cases.yaml'), 'utf8'),
 )
 
 let server: ApiServer
@@ -63,8 +62,8 @@ function buildWorkloadPods({ metadata, spec }: Manifest): object[] {
   return template ? [{ ...asRecord(template), apiVersion: 'v1', kind: 'Pod', metadata }] : []
 }
 
-for (const { source, values, parent, noticed = [] } of files) {
-  test(source, () => {
+for (const { name, values, parent, noticed = [] } of VALUES_CASES) {
+  test(`the chart renders valid objects from values with ${name}`, () => {
     const text = parent ? renderParentChart(JSON.stringify({ metallb: values })) : renderChart(JSON.stringify(values))
     const notices = [...text.matchAll(/^# (\S+) (?:has no effect|works;)/gm)].map(([, key = '']) => key)
     assert.deepEqual(notices.toSorted(), noticed)

@@ -2,7 +2,7 @@
 /** Applies deploy/manifests with kubectl to a real API server, both as a single file and as a kustomization. */
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { parseAllDocuments } from 'yaml'
@@ -22,6 +22,7 @@ const ROOT = join(import.meta.dirname, '../../../..')
 const MANIFESTS_DIRECTORY = join(ROOT, 'deploy/manifests')
 const RENDERED = join(MANIFESTS_DIRECTORY, 'metallb-native.yaml')
 let server: ApiServer
+let installOutput: string
 
 before(async () => {
   const users = [
@@ -32,6 +33,7 @@ before(async () => {
   ]
   // Enable the ServiceAccount admission plugin, which mounts tokens into Pods.
   server = await startApiServer({ users, flags: { 'disable-admission-plugins': '' } })
+  installOutput = kubectl('apply', '-f', RENDERED, '--warnings-as-errors')
 })
 after(async () => await server.stop())
 
@@ -51,7 +53,7 @@ function formatKindAndName({ kind, metadata }: Manifest): string {
 }
 
 test('one kubectl apply of the install manifests creates every object without a warning', () => {
-  const lines = kubectl('apply', '-f', RENDERED, '--warnings-as-errors').trimEnd().split('\n')
+  const lines = installOutput.trimEnd().split('\n')
   assert.deepEqual(
     lines.filter((line) => !line.endsWith(' created')),
     [],
@@ -88,6 +90,39 @@ for (const { name, workload, spec } of METALLB_PATCHES) {
   test(`${workload} of the install manifests accepts a patch for ${name}, as MetalLB's does`, () => {
     const patch = JSON.stringify({ spec })
     assert.match(kubectl('patch', workload, '-n', 'metallb-system', '--dry-run=server', '-p', patch), /patched/)
+  })
+}
+
+test('the speaker container stays root, which NET_RAW requires, when a patch makes its Pod non-root', () => {
+  const securityContext = { runAsUser: 1000, runAsNonRoot: true }
+  const flags = ['--dry-run=server', '-o', 'json', '-p', JSON.stringify({ spec: buildPodPatch({ securityContext }) })]
+  const { spec } = JSON.parse(kubectl('patch', 'daemonset/speaker', '-n', 'metallb-system', ...flags))
+  const containers = [{ name: 'speaker', securityContext: { runAsUser: 0, runAsNonRoot: false } }]
+  assert.partialDeepStrictEqual(spec, buildPodPatch({ securityContext, containers }))
+})
+
+for (const [name, kind] of Object.entries({ controller: 'Deployment', speaker: 'DaemonSet' })) {
+  const labels = { app: 'metallb', component: name }
+  const getObject = (type: string) => JSON.parse(kubectl('get', type, name, '-n', 'metallb-system', '-o', 'json'))
+
+  test(`the ${name} has the labels and the port that budgets, policies and monitors for MetalLB select`, () => {
+    const allLabels = { ...labels, 'app.kubernetes.io/name': 'metallb', 'app.kubernetes.io/component': name }
+    assert.partialDeepStrictEqual(getObject(kind).spec.template.metadata.labels, allLabels)
+    const ports = [{ name: 'monitoring', port: 7472 }]
+    assert.partialDeepStrictEqual(getObject('Service'), { metadata: { labels: allLabels }, spec: { ports } })
+  })
+
+  test(`a hand-written ${kind} with MetalLB's selector and the install manifests apply over each other`, () => {
+    const installed = getObject(kind).spec.template
+    const template = { metadata: { labels }, spec: { containers: [{ name, image: 'example.org/own' }] } }
+    const spec = { selector: { matchLabels: labels }, template }
+    const file = join(createScratchDirectory(name), 'workload.json')
+    writeFileSync(file, JSON.stringify({ apiVersion: 'apps/v1', kind, metadata: { name }, spec }))
+    kubectl('apply', '-n', 'metallb-system', '-f', file)
+    const { containers, volumes } = getObject(kind).spec.template.spec
+    assert.deepEqual([containers.length, containers[0].env, volumes], [1, undefined, undefined])
+    kubectl('apply', '-f', RENDERED, '--selector', `component=${name}`)
+    assert.deepEqual(getObject(kind).spec.template, installed)
   })
 }
 
