@@ -9,6 +9,7 @@ import { parse, parseAllDocuments } from 'yaml'
 import { renderChart } from '../../../../tools/generate/render-chart.ts'
 import { readRepoFile } from '../../../conventions/repo-files.ts'
 import { createScratchDirectory } from '../../../framework/apiserver/scratch-directory.ts'
+import { replaceOrFail } from '../../../framework/builders/replace-or-fail.ts'
 import type { FleetCluster } from '../../../framework/fleet/fleet-cluster.ts'
 import {
   buildDemoObjects,
@@ -26,7 +27,6 @@ import {
 } from '../../../framework/netns/grafana-dashboard.ts'
 import { pollUntil, SLOW_POLLING, waitUntil } from '../../../framework/netns/poll.ts'
 import { type Prometheus, type PrometheusSeries, startPrometheus } from '../../../framework/netns/prometheus.ts'
-import { replaceOrFail } from '../guides/guide-text.ts'
 import { startFleet, TIMEOUT_MS } from './start-fleet.ts'
 
 const [VALUES = '', CLUSTER_VALUES = '', FEDERATION_JOBS = ''] = parseCodeBlocks(
