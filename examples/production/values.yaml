@@ -7,5 +7,5 @@ networkpolicies:
   apiPort: 6443
 
 speaker:
-  # `kubectl drain` then also moves the node's addresses and routes.
+  # `kubectl drain` then also moves the node's addresses and routes. Helm replaces this list, so add your own arguments.
   extraArgs: [--drain-on-cordon]

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Lists the failure scenarios of docs/dev/failures-measured.md in the order of its table.
- * The limits come from a widely used guide to MetalLB high availability, or from this project.
  */
 
 import { type AnnouncementMode, type ClientImpact, measureClientImpact } from './client-impact.ts'

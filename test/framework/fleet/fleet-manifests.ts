@@ -28,7 +28,7 @@ const HEALTH_CHECK = {
 export const MAX_FAILURE_DETECTION_MS = 5000
 
 /** Builds the application's EndpointSlice, with one ready Pod on each node. */
-export function buildDemoEndpointSlice({ nodes }: FleetClusterConfig): Manifest {
+function buildDemoEndpointSlice({ nodes }: FleetClusterConfig): Manifest {
   const slice = buildEndpointSlice(APP, [])
   const conditions = { ready: true, serving: true, terminating: false }
   const endpoints = nodes.map(({ name, podAddress }) => ({ addresses: [podAddress], conditions, nodeName: name }))

@@ -36,7 +36,7 @@ export const SITE_NODE_PORT = 30_081
 export const BFD_TIMERS = { intervalMs: 250, multiplier: 3 }
 /** TCP MD5 password shared by the routers and all speakers. */
 export const BGP_PASSWORD = 'fleet-md5-key'
-export const ROUTER_ASN = 64_501
+const ROUTER_ASN = 64_501
 export const ROUTERS: readonly UplinkRouterConfig[] = [1, 2].map((number) => ({
   name: `router-${number}`,
   address: `10.0.0.${number}`,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests faults during the maintenance of one of three clusters. The tests run in order; */
+/** Tests faults during the maintenance of one of three clusters. The tests run in order. */
 import '../../../framework/netns/enter-sandbox.ts'
 import { afterEach, beforeEach, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'

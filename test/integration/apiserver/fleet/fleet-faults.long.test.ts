@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Tests faults in three clusters with routers, DNS servers and balancers. The tests run in order; */
+/** Tests faults in three clusters with routers, DNS servers and balancers. The tests run in order. */
 import '../../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

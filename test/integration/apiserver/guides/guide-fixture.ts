@@ -79,8 +79,7 @@ export class GuideClusterFixture {
     const flags = { 'enable-aggregator-routing': 'true' }
     const server = await startApiServer({ audit: false, flags, ...(isWired && { address: CONTROL_PLANE_ADDRESS }) })
     const cluster = new GuideClusterFixture(server)
-    const { status, stderr } = await cluster.install()
-    assert.equal(status, 0, stderr)
+    await cluster.kubectlOrFail('apply', '-f', INSTALLATION)
     await applyManifests(server.client, [WEBHOOK_ENDPOINT])
     return cluster
   }
@@ -119,11 +118,6 @@ export class GuideClusterFixture {
     const program = new MetallbProcess([name, ...commonFlags, ...args], { env })
     this.programs.push(program)
     return program
-  }
-
-  /** Applies the install manifests as the installation guide describes. */
-  async install(): Promise<CommandResult> {
-    return await this.kubectl('apply', '-f', INSTALLATION)
   }
 
   async kubectl(...args: readonly string[]): Promise<CommandResult> {

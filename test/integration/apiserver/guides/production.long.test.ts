@@ -50,7 +50,7 @@ test('a pool with serviceSelectors names the label that a Service lacks, and the
   const patch = JSON.stringify({ spec: { serviceAllocation } })
   await cluster.waitForAddress('back-office', 'shop')
   await cluster.kubectlOrFail('-n', 'metallb-system', 'patch', 'ipaddresspool/internal', '--type=merge', '-p', patch)
-  await cluster.waitForAssignedCondition('back-office', 'False NoAvailablePool', 'shop')
+  await cluster.waitForAssignedCondition('back-office', 'False AutoAssignOff', 'shop')
 
   const annotations = { 'metallb.io/loadBalancerIPs': '192.0.2.150' }
   await cluster.client.create(buildService('wiki', {}, { annotations }))

@@ -158,6 +158,8 @@ test('the examples on a cluster of three nodes', async (t) => {
   })
 
   await t.test('kubectl drain succeeds on one node, and the application regains its three Pods', async () => {
+    // The node lifecycle controller, which adds this taint to a cordoned node, does not run here.
+    await kubectl('taint', 'node', 'a', 'node.kubernetes.io/unschedulable:NoSchedule')
     assert.match(await drain(), /node\/a drained/)
     const isHealthy = '--for=jsonpath={.status.currentHealthy}=3'
     await kubectl('wait', '--namespace=default', 'pdb/portal', isHealthy, `--timeout=${TIMEOUT_MS}ms`)
