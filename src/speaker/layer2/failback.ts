@@ -24,6 +24,8 @@ type FailbackControllerOptions = Readonly<{
   failback: FailbackDelay
   clock: Clock
   listPeers(): readonly PeerSpeaker[]
+  /** Returns the state of a crashed speaker of this node whose addresses have not moved. */
+  getInherited?(): FailbackState | undefined
   publish(state: FailbackState): void
 }>
 
@@ -46,6 +48,7 @@ export function createFailbackController(
   const failback = new FailbackController({
     ...options,
     listPeers,
+    getInherited: () => speakerList.predecessor?.failback,
     publish: (state) => speakerList.updateMetadata({ failback: state }),
   })
   speakerList.onChange(() => failback.onMembersChanged())
@@ -88,6 +91,8 @@ export class FailbackController {
     for (const { failback: state } of active) this.#latestEpoch = Math.max(this.#latestEpoch, state?.epoch ?? 0)
     const wasAlone = this.#isAlone
     this.#isAlone = active.length === 0
+    const inherited = !this.#hasStarted && this.#options.getInherited?.()
+    if (inherited) return this.#setState(inherited)
     // A node that has lost all peers may be the partitioned one. If the peers really were dead, they return with a
     // later epoch.
     if (!this.#hasStarted || (this.#isAlone && !wasAlone)) this.#beginHoldDown()
@@ -128,7 +133,7 @@ export class FailbackController {
   markStarted(): void {
     this.#hasStarted = true
     const isEnabledOnAllPeers = this.#options.listPeers().every(({ failback: state }) => state !== undefined)
-    this.#setState({ ...this.#state, holdDown: isEnabledOnAllPeers && this.#hasOtherOwner })
+    this.#setState({ ...this.#state, holdDown: this.#state.holdDown && isEnabledOnAllPeers && this.#hasOtherOwner })
   }
 
   /** Advances the epoch and begins hold-down, because peers have taken over this node's addresses or may do so. */
