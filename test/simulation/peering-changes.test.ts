@@ -38,6 +38,19 @@ test("a change of the local Node's labels opens and closes the session of a BGPP
   await node.stop()
 })
 
+test('sessionDown is logged with the address of the session that ended, also after a change of peerAddress', async () => {
+  const { sim, node } = await startConnectedNode()
+  const spine = (await sim.startRouter(SPINE_ADDRESS)).getSession(NODE_IPV4)
+  sim.api.apply(buildTorPeer({ peerAddress: SPINE_ADDRESS }))
+  await sim.waitUntil(() => spine.prefixes.includes(SERVICE_PREFIX), 60_000, 'the new router has the route')
+  await node.stop()
+  const lines = node.lines.filter((line) => line.includes('sessionDown'))
+  assert.deepEqual(
+    lines.map((line) => /"peer":"(.*?):179"/.exec(line)?.[1]),
+    [TOR_ADDRESS, SPINE_ADDRESS],
+  )
+})
+
 test('editing one BGPPeer resets only its session', async () => {
   const sim = new PeeringSimulation(buildTorPeer(), buildSpinePeer())
   const [tor, spine] = [

@@ -18,6 +18,7 @@ const makePod = (...ownerReferences: readonly object[]) => ({
   metadata: { name: 'speaker-x', deletionTimestamp: '2026-01-01T00:00:00Z', ownerReferences },
 })
 const SPEAKER_POD = makePod(makeOwner('DaemonSet'))
+const UNDELETED_POD = { metadata: { name: 'speaker-x', ownerReferences: [makeOwner('DaemonSet')] } }
 const makeDaemonSet = (more: object = {}) => ({ metadata: { name: 'speaker', uid: 'u1', ...more } })
 const TERMINATING = { deletionTimestamp: '2026-01-01T00:00:00Z' }
 
@@ -42,6 +43,11 @@ test('isDaemonSetDeleted requests only the Pod, its DaemonSet and its namespace'
     makeDaemonSet(),
   ])
   assert.deepEqual([deleted, paths, lines], [false, [POD_PATH, SET_PATH, NAMESPACE_PATH], []])
+})
+
+test('isDaemonSetDeleted is true after one request if the Pod is not being deleted, as in a reboot', async () => {
+  const { deleted, paths, lines } = await runLookup([UNDELETED_POD, makeDaemonSet()])
+  assert.deepEqual([deleted, paths, lines], [true, [POD_PATH], []])
 })
 
 const DELETION_CASES: readonly Readonly<{
@@ -120,6 +126,11 @@ const SUCCESSORS: readonly Readonly<{
     responses: [SPEAKER_POD, withContainers('speaker', 'nftables-agent'), createApiError('forbidden')],
     expected: false,
   },
+  {
+    name: 'is false if the Pod is not being deleted',
+    responses: [UNDELETED_POD, withContainers('speaker', 'nftables-agent')],
+    expected: false,
+  },
   { name: 'is true if the request is forbidden', responses: [createApiError('forbidden')], expected: true },
   { name: 'is true if the request is unauthorized', responses: [createApiError('unauthorized')], expected: true },
   { name: 'is null if the API server is unavailable', responses: [createApiError('unavailable')], expected: null },
@@ -157,7 +168,7 @@ test('isDaemonSetDeleted returns false and logs once on any API error', async ()
     }
   }
   const { deleted, lines } = await runLookup([createApiError('notFound')])
-  assert.deepEqual([deleted, lines.length], [false, 1], 'the Pod is not found')
+  assert.deepEqual([deleted, lines.length], [false, 1], 'a force-deleted Pod is not found, and is replaced at once')
 })
 
 /**
