@@ -13,6 +13,8 @@ const HELD: ConnectionRecord = { ...FAILED, closedMs: 30_000, latencyMs: 1, path
 const ROLLOUT = { variant: 'defaults', event: 'rollout', routeChangesMs: [1000, 25_000], connections: [HELD] } as const
 const REBOOT = { event: 'reboot', outage: { node: 'dead', returnMs: 20_000 } }
 const POWER_LOSS = { ...REBOOT, event: 'power-loss' }
+const GRACEFUL_KILL = { variant: 'no-agent', event: 'graceful-kill', routeChangesMs: [] } as const
+const OPEN_AT_START: ConnectionRecord = { ...HELD, openedMs: -1000 }
 
 const repeat = (count: number, record: ConnectionRecord) => Array.from({ length: count }, () => record)
 
@@ -41,6 +43,14 @@ const CASES: readonly (Partial<BgpEventResult> & { name: string; variant?: Varia
     variant: 'no-agent',
     connections: [...repeat(3, HELD), buildBroken(2000)],
     exceeded: ['not reset in the control'],
+  },
+  { name: 'accepts a graceful restart that changed no route', ...GRACEFUL_KILL, connections: [OPEN_AT_START, HELD] },
+  { name: 'rejects a graceful restart that met no connection', ...GRACEFUL_KILL, exceeded: ['reset or hung'] },
+  {
+    name: 'rejects one reset in a graceful restart',
+    ...GRACEFUL_KILL,
+    connections: [OPEN_AT_START, buildBroken(2000)],
+    exceeded: ['reset or hung'],
   },
   {
     name: 'accepts resets where the ingress node or the Pod died',
@@ -98,6 +108,6 @@ test("formatComparison shows the bounds of a router's restart and of the control
     { ...ROLLOUT, variant: 'no-agent' },
     { ...ROLLOUT, event: 'router', routerRecoveryMs: 8001 },
   ]).split('\n')
-  assert(rows.includes('| router: all next hops are back | ≤ 8,000 ms | ✖ 8,001 ms | – |'))
-  assert(rows.includes('| rollout: local, not reset in the control | ≤ 70 % | – | ✖ 100 % |'))
+  assert(rows.includes('| router: all next hops are back | ✖ 8,001 ms | ≤ 8,000 ms | – | – |'))
+  assert(rows.includes('| rollout: local, not reset in the control | – | – | ✖ 100 % | ≤ 70 % |'))
 })

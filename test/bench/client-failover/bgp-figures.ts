@@ -23,6 +23,8 @@ export type BgpEventResult = Readonly<{
 
 /** The event that must reset connections without the agent, to show that the benchmark can fail. */
 export const CONTROL_EVENT = 'rollout'
+/** The events for which the BGPPeers have graceful restart. */
+export const GRACEFUL_RESTART_EVENTS: ReadonlySet<string> = new Set(['graceful-rollout', 'graceful-kill'])
 
 const SERIES = ['cluster', 'local']
 const MAX_ROUTINE_FAILED_PERCENT = 0.5
@@ -47,8 +49,14 @@ export function buildBgpFigures(result: BgpEventResult): Measurement[] {
   return figures
 }
 
-/** Returns the figures that have a bound without the agent. */
-export function buildControlFigures(result: BgpEventResult): Measurement[] {
+/** Returns the figures of one event without the agent. Only graceful restart and the control have bounds. */
+export function buildNoAgentBgpFigures(result: BgpEventResult): Measurement[] {
+  const figures = buildBgpFigures(result)
+  if (GRACEFUL_RESTART_EVENTS.has(result.event)) return figures
+  return [...figures.map((figure) => ({ ...figure, threshold: null })), ...buildControlFigures(result)]
+}
+
+function buildControlFigures(result: BgpEventResult): Measurement[] {
   if (result.event !== CONTROL_EVENT) return []
   return buildForEachSeries(result, ({ connections, routeChangesMs }) => {
     const open = selectOpenAt(connections, routeChangesMs)
@@ -64,11 +72,14 @@ function buildForEachSeries(result: BgpEventResult, build: (result: BgpEventResu
   })
 }
 
-function buildConnectionFigures({ connections, routeChangesMs, outage }: BgpEventResult): Measurement[] {
+function buildConnectionFigures({ event, connections, routeChangesMs, outage }: BgpEventResult): Measurement[] {
   const selectNew = (fromMs: number, toMs = Infinity) =>
     connections.filter(({ openedMs }) => openedMs >= fromMs && openedMs < toMs)
-  if (!outage)
-    return [buildBrokenFigure(connections, routeChangesMs), buildFailedFigure(selectNew(0), MAX_ROUTINE_FAILED_PERCENT)]
+  if (!outage) {
+    // With graceful restart, no route should change.
+    const timesMs = GRACEFUL_RESTART_EVENTS.has(event) ? [0, ...routeChangesMs] : routeChangesMs
+    return [buildBrokenFigure(connections, timesMs), buildFailedFigure(selectNew(0), MAX_ROUTINE_FAILED_PERCENT)]
+  }
   const { node, returnMs } = outage
   // A connection without an answer has no known path, and counts as failed.
   const alive = connections.filter(
@@ -92,8 +103,8 @@ function buildConnectionFigures({ connections, routeChangesMs, outage }: BgpEven
   return [...duringOutage, ...afterReturn.map((figure) => ({ ...figure, name: `${figure.name} after the return` }))]
 }
 
-function buildBrokenFigure(connections: readonly ConnectionRecord[], routeChangesMs: readonly number[]): Measurement {
-  const open = selectOpenAt(connections, routeChangesMs).length
+function buildBrokenFigure(connections: readonly ConnectionRecord[], timesMs: readonly number[]): Measurement {
+  const open = selectOpenAt(connections, timesMs).length
   const value = open === 0 ? Number.NaN : connections.filter(({ broken }) => broken).length
   return { name: 'reset or hung', value, unit: '', threshold: 0, note: `${open} open` }
 }

@@ -8,8 +8,11 @@ import { chmodSync, mkdirSync } from 'node:fs'
 import { constants, getPriority, setPriority } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { getNestedField } from '../../../src/lib/unstructured.ts'
+import { retry } from '../../e2e/lifecycle/fixture.ts'
 import { RouteMonitor } from '../../e2e/route-monitor.ts'
 import { buildRouterHostPlan } from '../../e2e/router-hosts.ts'
+import type { Manifest } from '../../framework/apiserver/api-client.ts'
 import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts'
 import { CONTROL_PLANE, type E2eCluster } from '../../framework/cluster/e2e-cluster.ts'
 import { E2E_TIMEOUT_MS } from '../../framework/cluster/e2e-fixture.ts'
@@ -42,11 +45,17 @@ export const BGP_CONFIGURATION = [
     transmitInterval: BFD.intervalMs,
     detectMultiplier: BFD.multiplier,
   }),
-  ...ROUTER_ADDRESSES.map((peerAddress, index) => {
-    const spec = { myASN: CLUSTER_ASN, peerASN: ROUTER_ASN, peerAddress, bfdProfile: 'routers' }
-    return buildMetallbObject('BGPPeer', `router-${index + 1}`, spec, 'v1beta2')
-  }),
+  ...buildPeers(false),
 ]
+
+/** Returns a BGPPeer with BFD for each router. */
+export function buildPeers(hasGracefulRestart: boolean): Manifest[] {
+  const gracefulRestart = { enabled: hasGracefulRestart }
+  return ROUTER_ADDRESSES.map((peerAddress, index) => {
+    const spec = { myASN: CLUSTER_ASN, peerASN: ROUTER_ASN, peerAddress, bfdProfile: 'routers', gracefulRestart }
+    return buildMetallbObject('BGPPeer', `router-${index + 1}`, spec, 'v1beta2')
+  })
+}
 
 /** Configures the gateway, starts the routers, and monitors their routes to `ips`, which are in 198.51.100.0/24. */
 export async function startRouters({ directory, nodes }: E2eCluster, ips: readonly string[]): Promise<BenchRouter[]> {
@@ -74,6 +83,36 @@ export async function waitForNextHops(routers: readonly BenchRouter[], ...counts
   for (const { frr, routes } of routers) {
     const hasNextHops = () => routes.every(({ changes }) => counts.includes(changes.at(-1)?.count ?? 0))
     await waitUntil(hasNextHops, `${frr.name} has ${counts.join(' or ')} next hops for each Service`, ROUTE_POLLING)
+  }
+}
+
+/**
+ * Waits until all BGP sessions are established with or without graceful restart, BFD is up, and no route is stale. The
+ * next hops do not show this, because graceful restart keeps them.
+ */
+export async function waitForSessions(routers: readonly BenchRouter[], hasGracefulRestart: boolean): Promise<void> {
+  for (const router of routers) await retry(() => assertSessions(router, hasGracefulRestart))
+}
+
+async function assertSessions({ frr, config }: BenchRouter, hasGracefulRestart: boolean): Promise<void> {
+  const neighbors: unknown = JSON.parse(await frr.runCommand('show bgp neighbors json'))
+  const bfdSessions: readonly Readonly<{ peer: string; status: string }>[] = JSON.parse(
+    await frr.runDaemonCommand('bfdd', 'show bfd peers json'),
+  )
+  const routes = await frr.listRoutes()
+  for (const { address } of config.neighbors) {
+    const restartSeconds = getNestedField(neighbors, address, 'gracefulRestartInfo', 'timers', 'receivedRestartTimer')
+    const session = {
+      state: getNestedField(neighbors, address, 'bgpState'),
+      hasGracefulRestart: Number(restartSeconds) > 0,
+      isBfdUp: bfdSessions.some(({ peer, status }) => peer === address && status === 'up'),
+      isStale: routes.some(({ peer, stale }) => peer === address && stale),
+    }
+    assert.deepEqual(
+      session,
+      { state: 'Established', hasGracefulRestart, isBfdUp: true, isStale: false },
+      `the session of ${frr.name} with ${address} has not settled: ${JSON.stringify(session)}`,
+    )
   }
 }
 

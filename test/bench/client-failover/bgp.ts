@@ -2,15 +2,18 @@
 /** Causes the events of the BGP benchmark while a client uses the Services. */
 import { globSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { applyObjects } from '../../e2e/lifecycle/fixture.ts'
 import { runKubectl } from '../../framework/cluster/e2e-fixture.ts'
-import { type BgpEventResult, CONTROL_EVENT } from './bgp-figures.ts'
+import { type BgpEventResult, CONTROL_EVENT, GRACEFUL_RESTART_EVENTS } from './bgp-figures.ts'
 import {
   type BenchRouter,
   BGP_CONFIGURATION,
+  buildPeers,
   CLIENT_GATEWAY,
   restartRouter,
   startRouters,
   waitForNextHops,
+  waitForSessions,
 } from './bgp-routers.ts'
 import { MARGIN_MS, startClient } from './client.ts'
 import { type BenchCluster, rollSpeakers, waitForPods } from './cluster.ts'
@@ -33,16 +36,18 @@ const WITHDRAWN_MS = 7000
 /** The node returns before Kubernetes has noticed its absence, unlike after the power loss. */
 const REBOOT_MS = 25_000
 
-/** The kill follows the rollout, which resets the kubelet's restart backoff. */
+/** Each kill follows a rollout, which resets the kubelet's restart backoff. */
 const EVENTS: Readonly<Record<string, BgpEvent>> = {
-  rollout: async (cluster) => ({ startUnixMs: await runTimed(() => rollSpeakers(cluster)) }),
-  kill: async (cluster) => ({ startUnixMs: await killSpeaker(cluster) }),
+  rollout: causeRollout,
+  kill: causeKill,
   drain: (cluster) => withdrawNode(cluster, 'annotate', 'metallb.io/drain'),
   exclude: (cluster) => withdrawNode(cluster, 'label', 'node.kubernetes.io/exclude-from-external-load-balancers'),
   'pod-terminates': deleteEchoPod,
   router: async ({ routers }) => ({ startUnixMs: Date.now(), routerRecoveryMs: await restartRouter(routers) }),
   'power-loss': async (cluster) => await endOutage(cluster, await cutPower(cluster), POWER_OFF_MS),
   reboot: async (cluster) => await endOutage(cluster, await shutDown(cluster), REBOOT_MS),
+  'graceful-rollout': causeRollout,
+  'graceful-kill': causeKill,
 }
 
 export const BGP: BenchProtocol = {
@@ -50,7 +55,10 @@ export const BGP: BenchProtocol = {
   title: 'BGP',
   services: SERVICES,
   configuration: BGP_CONFIGURATION,
-  events: { 'no-agent': [CONTROL_EVENT], defaults: Object.keys(EVENTS) },
+  events: {
+    'no-agent': [CONTROL_EVENT, ...GRACEFUL_RESTART_EVENTS],
+    defaults: Object.keys(EVENTS).filter((name) => !GRACEFUL_RESTART_EVENTS.has(name)),
+  },
   async prepare(cluster) {
     const routers = await startRouters(cluster, ADDRESSES)
     return Object.entries(EVENTS).map(([name, cause]) => ({
@@ -61,10 +69,14 @@ export const BGP: BenchProtocol = {
 }
 
 async function measureEvent(cluster: BgpCluster, event: string, cause: BgpEvent): Promise<BgpEventResult> {
+  const hasGracefulRestart = GRACEFUL_RESTART_EVENTS.has(event)
+  await applyObjects(cluster, ...buildPeers(hasGracefulRestart))
+  await waitForSessions(cluster.routers, hasGracefulRestart)
   await waitUntilHealthy(cluster)
   const client = await startClient(cluster, { targets: SERVICES, holding: HOLDING, gateway: CLIENT_GATEWAY })
   await sleep(MARGIN_MS)
   const { startUnixMs, ...times } = await cause(cluster)
+  if (hasGracefulRestart) await waitForSessions(cluster.routers, true)
   await waitUntilHealthy(cluster)
   await sleep(MARGIN_MS)
   const startMs = performance.now() - (Date.now() - startUnixMs)
@@ -79,6 +91,14 @@ async function measureEvent(cluster: BgpCluster, event: string, cause: BgpEvent)
 async function waitUntilHealthy(cluster: BgpCluster): Promise<void> {
   await waitForPods(cluster, ADDRESSES)
   await waitForNextHops(cluster.routers, cluster.nodes.length)
+}
+
+async function causeRollout(cluster: BgpCluster): Promise<EventTimes> {
+  return { startUnixMs: await runTimed(() => rollSpeakers(cluster)) }
+}
+
+async function causeKill(cluster: BgpCluster): Promise<EventTimes> {
+  return { startUnixMs: await killSpeaker(cluster) }
 }
 
 /** Gives the victim an annotation or label that withdraws its routes, and removes it again. */

@@ -35,6 +35,11 @@ export async function blockLink({ victim }: BenchCluster, seconds: number): Prom
   return await runTimedScript(`${setState} disabled; sleep ${seconds}; ${setState} forwarding`)
 }
 
+/** Takes the victim's switch port down, so that its link has no carrier. */
+export async function dropCarrier({ victim }: BenchCluster, seconds: number): Promise<number> {
+  return await runTimedScript(`ip link set ${victim.name} down; sleep ${seconds}; ip link set ${victim.name} up`)
+}
+
 /** Stops the victim's speaker, and lets it continue. */
 export async function stallSpeaker(cluster: BenchCluster): Promise<number> {
   const pid = getSpeakerPid(cluster)

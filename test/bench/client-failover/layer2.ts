@@ -8,7 +8,16 @@ import { buildMetallbObject } from '../../framework/apiserver/object-builders.ts
 import { waitForRespondingNode } from '../../framework/cluster/e2e-fixture.ts'
 import { HAS_LINEAR_SYN_TIMEOUTS, MARGIN_MS, type RunningClient, startClient } from './client.ts'
 import { type BenchCluster, readSpeakerMemoryMib, rollSpeakers, waitForPods } from './cluster.ts'
-import { blockLink, cutPower, killSpeaker, POWER_OFF_MS, runTimed, shutDown, stallSpeaker } from './faults.ts'
+import {
+  blockLink,
+  cutPower,
+  dropCarrier,
+  killSpeaker,
+  POWER_OFF_MS,
+  runTimed,
+  shutDown,
+  stallSpeaker,
+} from './faults.ts'
 import { type Layer2EventResult, NODE_OUTAGES, OLD_CLIENT_SUFFIX } from './figures.ts'
 import type { BenchProtocol } from './protocol.ts'
 
@@ -32,6 +41,7 @@ const HOLDING = { everyNth: 5, pausesMs: [500] }
 /** Time in which a new speaker returns the memory that it needed only for its start. */
 const IDLE_MS = 30_000
 const GAP_SECONDS = [0.7, 2, 4]
+const CARRIER_LOSS: Layer2Event = { name: 'no-carrier-2s', cause: (cluster) => dropCarrier(cluster, 2) }
 
 /** The rollout follows the outages, because it resets the kubelet's restart backoff. */
 const EVENTS: readonly Layer2Event[] = [
@@ -43,6 +53,7 @@ const EVENTS: readonly Layer2Event[] = [
     name: `gap-${seconds}s`,
     cause: (cluster: BenchCluster) => blockLink(cluster, seconds),
   })),
+  CARRIER_LOSS,
   { name: 'stall', cause: stallSpeaker },
   { name: 'kill', cause: killSpeaker },
 ]
@@ -53,7 +64,7 @@ export const LAYER2: BenchProtocol = {
   title: 'Layer 2',
   services: SERVICES,
   configuration: [buildMetallbObject('L2Advertisement', 'lan', {})],
-  events: { 'no-agent': EVENT_NAMES, defaults: EVENT_NAMES },
+  events: { 'no-agent': EVENT_NAMES, defaults: EVENT_NAMES.filter((name) => name !== CARRIER_LOSS.name) },
   prepare: async (cluster) =>
     EVENTS.map((event) => ({ name: event.name, measure: () => measureEvent(cluster, event) })),
 }

@@ -13,7 +13,7 @@ export type BenchProtocol = Readonly<{
   services: readonly BenchService[]
   /** The metallb.io objects besides the pool. */
   configuration: readonly Manifest[]
-  /** The events that each variant runs unless some are named. `defaults` runs all. */
+  /** The events that each variant runs unless some are named. */
   events: Readonly<Record<Variant, readonly string[]>>
   /** Adds what the protocol needs to the network, and returns all events in their order. */
   prepare(cluster: BenchCluster): Promise<readonly BenchEvent[]>

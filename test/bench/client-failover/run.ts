@@ -33,7 +33,7 @@ const USAGE = `usage: make bench-failover BENCH="[PROTOCOL] [VARIANT] [EVENT...]
        make bench-failover BENCH="[PROTOCOL] --record"
   PROTOCOL    ${PROTOCOLS.map(({ name }) => name).join(', ')} (default: each that has the events)
   VARIANT     ${VARIANTS.map(({ name }) => name).join(', ')} (default: both)
-${PROTOCOLS.map(({ name, events }) => `  EVENT       of ${name}: ${events.defaults.join(', ')}`).join('\n')}
+${PROTOCOLS.map((protocol) => `  EVENT       of ${protocol.name}: ${listEvents(protocol).join(', ')}`).join('\n')}
   --iptables  run kube-proxy in iptables mode instead of nftables mode
   --set       set a value of the chart
   --record    run everything, and replace the recorded run in docs/dev/`
@@ -63,12 +63,16 @@ function parseOptions(): Options | undefined {
   })
   const events = names.filter((given) => ![...PROTOCOLS, ...VARIANTS].some(({ name }) => name === given))
   const protocols = selectByName(PROTOCOLS, names).filter((protocol) =>
-    events.every((event) => protocol.events.defaults.includes(event)),
+    events.every((event) => listEvents(protocol).includes(event)),
   )
   const namedProtocols = PROTOCOLS.filter(({ name }) => names.includes(name)).length
   const isPartialRecording = values.record && tokens.length > 1 + namedProtocols
   if (protocols.length === 0 || namedProtocols > 1 || isPartialRecording) return undefined
   return { ...values, protocols, variants: selectByName(VARIANTS, names), events }
+}
+
+function listEvents({ events }: BenchProtocol): string[] {
+  return [...new Set([...events.defaults, ...events['no-agent']])]
 }
 
 /** Returns the named items, or all if none of them is named. */
@@ -101,11 +105,11 @@ async function runBenchmark(directory: string, options: Options): Promise<number
       log(`${variant}, load ${loadavg()[0]?.toFixed(1)}\n${formatReport(buildFigures(result))}`)
     }
   }
-  const figures = buildVariantFigures(results, 'defaults')
-  if (figures.length > 0) log(`all figures with the defaults\n${formatReport(figures)}`)
+  for (const { name } of options.variants)
+    log(`${name}: all figures\n${formatReport(buildVariantFigures(results, name))}`)
   log(`the time series and the logs of the Pods are in ${output}`)
   if (options.record) recordRun(protocol, results, initialLoad)
-  return [...figures, ...buildVariantFigures(results, 'no-agent')].some(exceedsThreshold) ? 1 : 0
+  return VARIANTS.flatMap(({ name }) => buildVariantFigures(results, name)).some(exceedsThreshold) ? 1 : 0
 }
 
 function savePodLogs({ nodes }: BenchCluster, output: string): void {
