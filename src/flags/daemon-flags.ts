@@ -238,7 +238,7 @@ export const SPEAKER_FLAGS = {
     defaultValue: false,
   }),
   'l2-bfd-interval': defineOptionalDurationFlag({
-    help: 'interval of BFD packets between speakers; the failure detector marks a node dead after four missed packets; 0 disables it; default: 100ms, or 1s with --ml-wan-config or a CPU limit below 100m',
+    help: 'interval of BFD packets between speakers; the failure detector marks a node dead after four missed packets; 0 disables it; default: automatic (100ms plus a grace period of 4.25s for a node without connection forwarding, or 1s with --ml-wan-config or a CPU limit below 100m); an explicit interval has no grace period',
     example: '100ms',
     min: '10ms',
     max: '10s',

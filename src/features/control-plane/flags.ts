@@ -54,7 +54,10 @@ export const CONTROL_PLANE_FLAGS = {
     help: 'UDP port for BFD between the nodes',
     defaultValue: CONTROL_PLANE_PORTS.bfd,
   }),
-  'l2-bfd-interval': SPEAKER_FLAGS['l2-bfd-interval'],
+  'l2-bfd-interval': {
+    ...SPEAKER_FLAGS['l2-bfd-interval'],
+    help: 'interval of BFD packets between control-plane speakers; the VIP moves after four missed packets; 0 leaves the detection to the memberlist; default: 100ms',
+  },
   'proxy-port': defineIntegerFlag({
     help: 'first TCP port of the proxy to the API servers of other nodes; each further port of the VIP uses the next one',
     defaultValue: CONTROL_PLANE_PORTS.proxy,
