@@ -133,7 +133,7 @@ export class PeeringSimulation {
 export type PeeringNodeOptions = Partial<
   Pick<
     BgpSessionReconcilerOptions,
-    'drainMs' | 'ignoreExcludeLabel' | 'isRemoved' | 'listen' | 'acceptedOpenWithoutCapabilities'
+    'drainMs' | 'ignoreExcludeLabel' | 'lacksReplacementPod' | 'listen' | 'acceptedOpenWithoutCapabilities'
   >
 > &
   Readonly<{ links?: readonly Link[]; addresses?: readonly string[] }>

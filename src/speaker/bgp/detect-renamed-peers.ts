@@ -23,7 +23,8 @@ export function findRenamedPeers(
   })
 }
 
-function subtractByName(peers: readonly Peer[], others: readonly Peer[]): readonly Peer[] {
+/** Returns the peers whose names are not among `others`. */
+export function subtractByName(peers: readonly Peer[], others: readonly Peer[]): readonly Peer[] {
   const names = new Set(others.map(({ name }) => name))
   return peers.filter(({ name }) => !names.has(name))
 }

@@ -20,9 +20,9 @@ const makeNode = (fields: Partial<Node> = {}): Node => ({
   cordoned: false,
   ...fields,
 })
-const DEFAULTS = { ignoreExcludeLabel: false, daemonSetDeleted: false, drainOnCordon: false }
+const DEFAULTS = { ignoreExcludeLabel: false, noReplacementPod: false, drainOnCordon: false }
 const IGNORE_LABEL = { ...DEFAULTS, ignoreExcludeLabel: true }
-const DAEMON_SET_DELETED = { ...DEFAULTS, daemonSetDeleted: true }
+const NO_REPLACEMENT_POD = { ...DEFAULTS, noReplacementPod: true }
 
 const REASONS: readonly Readonly<{
   name: string
@@ -88,16 +88,16 @@ const REASONS: readonly Readonly<{
     code: 'nodeDrained',
   },
   {
-    name: 'daemonSetDeleted if the DaemonSet is deleted',
+    name: 'noReplacementPod if no Pod replaces the speaker',
     input: makeNode(),
-    settings: DAEMON_SET_DELETED,
-    code: 'daemonSetDeleted',
+    settings: NO_REPLACEMENT_POD,
+    code: 'noReplacementPod',
   },
   {
-    name: 'daemonSetDeleted even for an unknown Node',
+    name: 'noReplacementPod even for an unknown Node',
     input: undefined,
-    settings: DAEMON_SET_DELETED,
-    code: 'daemonSetDeleted',
+    settings: NO_REPLACEMENT_POD,
+    code: 'noReplacementPod',
   },
 ]
 for (const { name, input, settings, code } of REASONS) {

@@ -282,8 +282,8 @@ async function replaceSpeaker(): Promise<void> {
   )
   await client.create(invalidPeer)
   assert.ok(speaker)
-  await speaker.stop()
   await client.delete({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'speaker-a', namespace: 'metallb-system' } })
+  await speaker.stop()
   const podOptions = { program: 'speaker', name: 'speaker-b', port: SPEAKER_PORT, isUnnamed: true } as const
   programs[2] = await startPod(server, podOptions)
   await client.create(buildService('owned'))
