@@ -31,6 +31,8 @@ export type DiagnosticsFeature = FeatureChecks &
     explainPath?(explained: ExplainedService): readonly ExplainStep[]
     /** Returns steps that apply only to an announced Service. They follow the step about its Pods. */
     explainAnnounced?(explained: ExplainedService): readonly ExplainStep[]
+    /** Returns steps about a node that can announce on Layer 2. `state` is its speaker's report. */
+    explainLayer2Node?(state: ConfigurationState): readonly ExplainStep[]
     /** Returns steps about a pool. `ads` are its advertisements. */
     explainPool?(
       pool: Pool,

@@ -2,7 +2,8 @@
 
 import type { DiagnosticsFeature } from '../../cluster-state/diagnostics/feature.ts'
 import { listLiveSpeakerStates } from '../../diagnostics/checks/speaker-reports.ts'
-import { addBalancingTargets } from './balancing-report.ts'
+import { buildFact } from '../../diagnostics/explain-response.ts'
+import { addBalancingTargets, findNodeObstacle } from './balancing-report.ts'
 import { BALANCING_CHECK, FORWARDING_CHECK } from './checks.ts'
 import { explainBalancing } from './shares.ts'
 import { explainConnectionForwarding, summarizeConnectionForwarding } from './status.ts'
@@ -16,6 +17,14 @@ export const FORWARDING_DIAGNOSTICS: DiagnosticsFeature = {
   extendSnapshot(snapshot) {
     const services = addBalancingTargets(snapshot.overview.services, listLiveSpeakerStates(snapshot))
     return { ...snapshot, overview: { ...snapshot.overview, services } }
+  },
+  explainLayer2Node(state) {
+    const obstacle = findNodeObstacle(state)
+    if (!obstacle && state.status.forwardedConnections === undefined) return []
+    const delay = obstacle
+      ? `4.7 s after it fails, because a move resets connections; ${obstacle.message}`
+      : '0.5 s after it fails, because connection forwarding is on'
+    return [{ title: 'Layer 2 failover', facts: [buildFact('note', `by default, its addresses move ${delay}`)] }]
   },
   explainPath(explained) {
     const facts = explainBalancing(explained)

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildL2Advertisement, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
+import { createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-cluster.ts'
+import { CONFIGURATION_STATES, L2_ADVERTISEMENTS } from '../../kube/api-resources.ts'
+import { runExplain } from './main.ts'
+
+const NO_FAILOVER_TIME = /^node node-1: (?!.*addresses move)/
+
+for (const { name, status, advertisement = {}, expected } of [
+  {
+    name: 'gives a failover time of 0.5 s if the speaker forwards connections',
+    status: { forwardedConnections: 0 },
+    expected: /move 0\.5 s after it fails, because connection forwarding is on/,
+  },
+  {
+    name: 'gives a failover time of 4.7 s if forwarding is not configured',
+    status: {},
+    expected: /move 4\.7 s after it fails.*connection forwarding is off/,
+  },
+  {
+    name: 'gives the reason why the speaker has left forwarding off',
+    status: { autoForwarding: { offReason: 'kube-proxy uses IPVS' } },
+    expected: /move 4\.7 s after it fails.*connection forwarding is off: kube-proxy uses IPVS/,
+  },
+  {
+    name: 'gives no failover time while the speaker has not decided on forwarding',
+    status: { autoForwarding: { offReason: '' } },
+    expected: NO_FAILOVER_TIME,
+  },
+  {
+    name: 'gives no failover time if no L2Advertisement selects the node',
+    status: { forwardedConnections: 0 },
+    advertisement: { nodeSelectors: [{ matchLabels: { rack: 'b' } }] },
+    expected: NO_FAILOVER_TIME,
+  },
+]) {
+  test(`explain node ${name}`, async () => {
+    const context = createDiagnosedCluster()
+    const { api } = context.cluster
+    api.put(L2_ADVERTISEMENTS, buildL2Advertisement('lan', advertisement))
+    api.put(CONFIGURATION_STATES, { metadata: { namespace: NAMESPACE, name: 'speaker-node-1' }, status })
+    await context.run(() => runExplain(context, ['node', 'node-1'], { output: 'table' }))
+    assert.match(context.stdout.replaceAll(/\s+/g, ' '), expected)
+  })
+}
