@@ -14,6 +14,7 @@ import {
   getRunDirectory,
   METALLB_BINARY,
 } from '../test/framework/netns/demo-fixture.ts'
+import { FAST_DETECTOR_FLAG } from '../test/framework/netns/failover-fixture.ts'
 import { reportExitCode } from '../test/framework/netns/sandbox.ts'
 import { UPLINK_ROUTER_KINDS, type UplinkRouterKind } from '../test/framework/netns/uplink-router-config.ts'
 import { formatResultTable } from './result-table.ts'
@@ -43,7 +44,14 @@ async function runNetnsDemo(directory: string, { keep, broken, routers }: Option
   log('creating a switch, three nodes, three routers and a client in separate network namespaces')
   log('kube-proxy is emulated on each node by nftables rules generated from the EndpointSlices')
   const hasConnectionForwarding = isRealRoot()
-  const fixture = await buildDemoFixture(directory, { broken, routers, hasConnectionForwarding, hasPing: true })
+  const speakerFlags = hasConnectionForwarding ? [] : [FAST_DETECTOR_FLAG]
+  const fixture = await buildDemoFixture(directory, {
+    broken,
+    routers,
+    hasConnectionForwarding,
+    hasPing: true,
+    speakerFlags,
+  })
   log('the controller and three speakers are ready, each in a separate process; speakers have only CAP_NET_RAW')
   log('each node also runs the nftables agent, with CAP_NET_ADMIN')
   if (!hasConnectionForwarding)

@@ -116,6 +116,8 @@ async function killOwner(fixture: DemoFixture, log: DemoLogger): Promise<string>
   while (mac === before) mac = await waitForGratuitousArp(fixture, ADDRESS, fixture.neighbors.mark())
   const ms = Math.round(performance.now() - killedMs)
   log(`client: received a gratuitous ARP after ${ms} ms: ${ADDRESS} is at ${mac} (${findNodeByMac(fixture, mac)})`)
+  const cause = fixture.hasConnectionForwarding ? 'connection forwarding' : 'speaker.failureDetector.interval=100ms'
+  log(`note: ${cause} gives this speed; the default without forwarding is about 5 s`)
   const responder = await waitForArpReply(fixture, ADDRESS)
   if (responder !== mac)
     throw createExpectationError(`${ADDRESS} was announced by ${mac}, but the ARP reply came from ${responder}.`)

@@ -9,7 +9,7 @@ import { queryLocalDaemon } from '../../src/server/admin-socket-client.ts'
 import { selectBfdMeshPeers } from '../../src/speaker/membership/bfd-mesh-peer-selection.ts'
 import type { MembersResponse } from '../../src/speaker/membership/memberlist-debug.ts'
 import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
-import { FailoverFixture } from '../framework/netns/failover-fixture.ts'
+import { FAST_DETECTOR_FLAG, FailoverFixture } from '../framework/netns/failover-fixture.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
@@ -69,7 +69,7 @@ async function waitForFullMembership(node: string): Promise<void> {
 async function measureFailover(victims: readonly string[], size: number): Promise<number> {
   // Start speakers sequentially, because CPU-starved speakers declare each other dead, which adds even more load.
   for (const node of nodes.slice(0, size).filter((candidate) => !running.has(candidate))) {
-    await fixture.start(node)
+    await fixture.start(node, { flags: [FAST_DETECTOR_FLAG] })
     running.add(node)
   }
   for (const node of victims) await waitForFullMembership(node)

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { monotonicMs, type TimeSpan } from '../framework/netns/arp-claim-log.ts'
-import { FailoverFixture, type SpeakerLaunchOptions } from '../framework/netns/failover-fixture.ts'
+import { FAST_DETECTOR_FLAG, FailoverFixture, type SpeakerLaunchOptions } from '../framework/netns/failover-fixture.ts'
 import { generateServiceAddresses } from '../framework/netns/failover-manifests.ts'
 import { pollUntil } from '../framework/netns/poll.ts'
 import { getSandboxDirectory, initSandbox } from '../framework/netns/sandbox.ts'
@@ -47,7 +47,7 @@ export class FailoverTestbed {
     initSandbox()
     const addresses = generateServiceAddresses(SERVICES)
     const fixture = await FailoverFixture.build({ directory, addresses, preferred: OWNER_NODE, launcher: [launcher] })
-    await Promise.all(fixture.nodes.map((node, index) => fixture.start(node, speakers[index])))
+    await Promise.all(fixture.nodes.map((node, index) => fixture.start(node, withFastDetector(speakers[index]))))
     const probedAddresses = addresses.filter((_, index) => index % (SERVICES / PROBED_ADDRESS_COUNT) === 0)
     const testbed = new FailoverTestbed(fixture, new ArpProber(fixture.host('client'), probedAddresses), speakers)
     await testbed.prober.waitUntilReady()
@@ -59,7 +59,7 @@ export class FailoverTestbed {
   async restart(): Promise<void> {
     await this.fixture.speaker(OWNER_NODE).waitForExit()
     this.#restartedMs = monotonicMs()
-    await this.fixture.start(OWNER_NODE, this.#speakers[0])
+    await this.fixture.start(OWNER_NODE, withFastDetector(this.#speakers[0]))
   }
 
   /**
@@ -130,6 +130,11 @@ export class FailoverTestbed {
     }
     return times
   }
+}
+
+/** The benchmarks measure the failure detector, whose speed and false alarms the grace period would hide. */
+function withFastDetector(options: SpeakerLaunchOptions = {}): SpeakerLaunchOptions {
+  return { ...options, flags: [FAST_DETECTOR_FLAG, ...(options.flags ?? [])] }
 }
 
 /** Sleeps for `durationMs` and returns the start and end times. */

@@ -8,7 +8,9 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { before, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { electL2OwnerNode } from '../../src/plan/l2-election.ts'
+import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
 import { getNestedField } from '../framework/apiserver/nested-field.ts'
 import { buildE2eCluster, CONTROL_PLANE, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import {
@@ -37,6 +39,8 @@ const NODES = ['node-1', 'node-2', 'node-3']
 const POOL = Array.from({ length: 11 }, (_, at) => `192.168.1.${240 + at}`)
 /** A pool address that node-3 wins as soon as it has a speaker. */
 const SERVICE_IP = POOL.find((ip) => electL2OwnerNode({ candidates: NODES, ads: [], ip }) === 'node-3') ?? ''
+/** A restarted speaker that has opened its port but is slow to become ready is left to the memberlist. */
+const MAX_CRASH_GAP_MS = 9000
 const EDGE_LABEL = 'example.org/edge'
 /** Includes settings for FRR, which a patch that was written for MetalLB may still have. */
 const HARDENING_PATCH = `
@@ -221,14 +225,24 @@ test('hardened Pods announce, fail over and can be inspected with kubectl', asyn
     assert.ok(!addresses.includes(SERVICE_IP), addresses)
   })
 
-  await t.test('another node answers ARP within a second after a speaker crashes', async () => {
-    const { next, gapMs } = await measureFailover('node-3', async () => {
+  await t.test(
+    'a crashed speaker keeps its address for the grace period, and answers after its restart',
+    async (step) => {
+      const prober = new ArpProber(fixture.client, [SERVICE_IP])
+      step.after(() => prober.stop())
+      const mac = getNodeMac('node-3')
+      await prober.waitForSoleOwner(mac)
+      const fromMs = monotonicMs()
       process.kill(Number(await findSpeakerPid('node-3')), 'SIGKILL')
-    })
-    assert.notEqual(next, '')
-    assert.ok(gapMs < 1000, `${gapMs} ms`)
-    await waitForArpResponder('node-3')
-  })
+      await sleep(DETECTOR_GRACE_MS)
+      await prober.waitForSoleOwner(mac, 1000, E2E_TIMEOUT_MS)
+      const takeoverMs =
+        prober.record.findFirstReplyFromOther(SERVICE_IP, mac, fromMs)?.atMs ?? Number.POSITIVE_INFINITY
+      assert.ok(takeoverMs - fromMs >= DETECTOR_GRACE_MS, `another node answered after ${takeoverMs - fromMs} ms`)
+      const gapMs = prober.record.measureMaxReplyGapMs(SERVICE_IP, { fromMs, toMs: monotonicMs() })
+      assert.ok(gapMs < MAX_CRASH_GAP_MS, `${gapMs} ms`)
+    },
+  )
 
   await t.test('deselecting the announcing node causes no outage, and its successor logs that it leads', async () => {
     const since = `--since-time=${new Date().toISOString()}`

@@ -33,14 +33,15 @@ function buildRows(scenarios: readonly FailureScenario[], measurements: readonly
 /** Reports whether the measured client impact is within a limit, scaled by `tolerance`. */
 export function isWithinLimit(
   { lost, losses, maxGapMs, lossMs, arpMs }: TrafficImpact,
-  { maxMs, maxArpMs, isPathStable }: ImpactLimit,
+  { maxMs, maxArpMs, graceMs = 0, isPathStable }: ImpactLimit,
   tolerance = 1,
 ): boolean {
   if (maxMs === null) return true
   const resets = losses.filter(({ isReset }) => isReset)
   if (countBursts(resets) > (isPathStable ? 0 : MAX_PATH_CHANGES)) return false
   if (maxMs === 0) return lost === resets.length && (arpMs ?? 0) <= ARP_RETRY_MS
-  return Math.max(maxGapMs, lossMs) <= maxMs * tolerance && (arpMs ?? 0) <= (maxArpMs ?? maxMs) * tolerance
+  const scale = (limitMs: number) => graceMs + limitMs * tolerance
+  return Math.max(maxGapMs, lossMs) <= scale(maxMs) && (arpMs ?? 0) <= scale(maxArpMs ?? maxMs)
 }
 
 /** Returns one message for each measurement that exceeds its documented limit. */
@@ -54,8 +55,9 @@ export function findLimitViolations(
     .map((row) => `${formatCells(row).join(', ')}; the limit is ${formatLimit(row.limit)}: ${row.observed.reason}`)
 }
 
-function formatLimit({ maxMs, maxArpMs }: ImpactLimit): string {
-  return maxArpMs === undefined ? `${maxMs} ms` : `${maxMs} ms, ARP ${maxArpMs} ms`
+function formatLimit({ maxMs, maxArpMs, graceMs }: ImpactLimit): string {
+  const limit = maxArpMs === undefined ? `${maxMs} ms` : `${maxMs} ms, ARP ${maxArpMs} ms`
+  return graceMs === undefined ? limit : `${limit} after a grace period of ${graceMs} ms`
 }
 
 function formatLosses({ sent, lost, losses, lossMs }: TrafficImpact): string {

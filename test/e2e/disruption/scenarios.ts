@@ -3,6 +3,7 @@
  * Lists the failure scenarios of docs/dev/failures-measured.md in the order of its table.
  */
 
+import { DETECTOR_GRACE_MS } from '../../../src/speaker/membership/config.ts'
 import { type AnnouncementMode, type ClientImpact, measureClientImpact } from './client-impact.ts'
 import { crashControllers, interruptApiServer, restoreEtcd, withEtcdBackup } from './control-plane-scenarios.ts'
 import type { FailureFixture } from './failure-fixture.ts'
@@ -34,6 +35,8 @@ export type ImpactLimit = Readonly<{
   maxMs: number | null
   /** Maximum time in milliseconds without an ARP reply, if it differs from a positive `maxMs`. */
   maxArpMs?: number
+  /** Fixed wait in milliseconds that is added to both maximums. A busy machine does not prolong it. */
+  graceMs?: number
   /** True if no path changes, so that no connection may be reset. Otherwise, each change may reset the open ones. */
   isPathStable?: boolean
 }>
@@ -50,12 +53,13 @@ export type FailureScenario = Readonly<{
 
 const limitBothModes = (maxMs: number | null) => ({ 'Layer 2': { maxMs }, BGP: { maxMs } })
 const L2_FAILOVER_MS = 2000
-/** A speaker that has lost both of its peers at once waits another 3 s. */
-const SOLE_SURVIVOR_FAILOVER_MS = L2_FAILOVER_MS + 3000
 /** Without connection forwarding, a stalled speaker is left to the memberlist. */
 const MEMBERLIST_FAILOVER_MS = 9000
 const BGP_FAILOVER_MS = 1000
 const FAILOVER = { 'Layer 2': { maxMs: L2_FAILOVER_MS }, BGP: { maxMs: BGP_FAILOVER_MS } }
+/** A crashed speaker's node still serves clients during the grace period, but does not reply to ARP. */
+const CRASH_FAILOVER = { ...FAILOVER, 'Layer 2': { maxMs: L2_FAILOVER_MS, maxArpMs: 5000 } }
+const NODE_FAILOVER = { ...FAILOVER, 'Layer 2': { maxMs: L2_FAILOVER_MS, graceMs: DETECTOR_GRACE_MS } }
 const ONLY_RESETS = limitBothModes(0)
 const NO_IMPACT = { 'Layer 2': { maxMs: 0, isPathStable: true }, BGP: { maxMs: 0, isPathStable: true } }
 /** Limit for scenarios without BFD: the shortest allowed BGP hold time. */
@@ -66,12 +70,8 @@ const REROUTE_LIMIT = { BGP: { maxMs: 2000 } }
 
 export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
   { title: 'A speaker stops', limits: FAILOVER, run: restartSpeaker },
-  { title: 'A speaker crashes', limits: FAILOVER, run: crashSpeaker },
-  {
-    title: 'Two of three speakers crash',
-    limits: { ...FAILOVER, 'Layer 2': { ...FAILOVER['Layer 2'], maxArpMs: SOLE_SURVIVOR_FAILOVER_MS } },
-    run: crashTwoSpeakers,
-  },
+  { title: 'A speaker crashes', limits: CRASH_FAILOVER, run: crashSpeaker },
+  { title: 'Two of three speakers crash', limits: CRASH_FAILOVER, run: crashTwoSpeakers },
   { title: 'All speakers are upgraded', limits: ONLY_RESETS, run: upgradeAllSpeakers },
   { title: 'All nodes are upgraded', limits: ONLY_RESETS, run: upgradeAllNodes },
   {
@@ -83,11 +83,11 @@ export const FAILURE_SCENARIOS: readonly FailureScenario[] = [
     run: suspendSpeaker,
   },
   { title: 'A speaker is CPU-throttled', limits: NO_IMPACT, run: throttleSpeaker },
-  { title: 'A node dies', limits: FAILOVER, run: powerOffNode },
+  { title: 'A node dies', limits: NODE_FAILOVER, run: powerOffNode },
   { title: 'A node dies, without BFD', limits: HOLD_TIME_LIMIT, run: powerOffNode, wrap: withoutBfd },
   { title: 'A router dies', limits: REROUTE_LIMIT, run: failRouter },
   { title: 'A router dies, without BFD', limits: REROUTE_LIMIT, run: failRouter, wrap: withoutBfd },
-  { title: 'The network is partitioned', limits: FAILOVER, run: partitionNetwork },
+  { title: 'The network is partitioned', limits: NODE_FAILOVER, run: partitionNetwork },
   { title: 'A firewall separates speakers', limits: FAILOVER, run: blockSpeakerTraffic },
   { title: 'A cable loses packets', limits: limitBothModes(null), run: injectPacketLoss },
   { title: 'A switch flushes its MAC table', limits: NO_IMPACT, run: flushMacTables },

@@ -7,7 +7,7 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
-import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
+import { FAST_DETECTOR_FLAG, type FailoverFixture } from '../../framework/netns/failover-fixture.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
 import type { ArpProber } from './arp-prober.ts'
 import { createFailoverFixture, createSecretDirectory, startArpProber } from './failover-setup.ts'
@@ -29,7 +29,7 @@ async function startAuthenticatedSpeakers(
   owners: readonly string[],
 ): Promise<{ fixture: FailoverFixture; prober: ArpProber }> {
   const fixture = await createFailoverFixture()
-  await fixture.startAll({ secret: createSecretDirectory('a-secret-of-22-letters') })
+  await fixture.startAll({ secret: createSecretDirectory('a-secret-of-22-letters'), flags: [FAST_DETECTOR_FLAG] })
   const prober = await startArpProber(
     fixture,
     owners.flatMap((node) => fixture.findAddressesByRanking([node], 2)),
@@ -79,7 +79,7 @@ test("BFD packets that a dead node's address receives move no address when repla
 test('replaying the BFD handshake and steady-state packets moves no address', async () => {
   const fixture = await createFailoverFixture()
   const ports = await Promise.all(fixture.nodes.map((node) => openTap(node)))
-  await fixture.startAll({ secret: createSecretDirectory('a-secret-of-22-letters') })
+  await fixture.startAll({ secret: createSecretDirectory('a-secret-of-22-letters'), flags: [FAST_DETECTOR_FLAG] })
   const prober = await startArpProber(
     fixture,
     fixture.nodes.flatMap((node) => fixture.findAddressesByRanking([node], 2)),

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
+import { FAST_DETECTOR_FLAG } from '../../framework/netns/failover-fixture.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
 import { assertSoleOwner, createFailoverFixture, createSecretDirectory, startArpProber } from './failover-setup.ts'
 import { openTap, startReplay, startSynFlood } from './packet-spoofer.ts'
@@ -62,7 +63,7 @@ test(`a speaker joins the memberlist despite ${HALF_OPEN} half-open connections 
 
 test('a UDP flood with forged peer addresses moves no address and does not delay failover', async (context) => {
   const fixture = await createFailoverFixture()
-  await fixture.startAll({ secret: createSecretDirectory(SECRET) })
+  await fixture.startAll({ secret: createSecretDirectory(SECRET), flags: [FAST_DETECTOR_FLAG] })
   const prober = await startArpProber(fixture, fixture.findAddressesByRanking(['node-1', 'node-2'], 2))
   const owner = fixture.getMac('node-1')
   await prober.waitForSoleOwner(owner)

@@ -7,6 +7,7 @@ import { suite, test } from 'node:test'
 import { systemClock as clock } from '../../../src/lib/clock.ts'
 import { CONTROL_PLANE_PORTS } from '../../../src/model/node/control-plane.ts'
 import { NftablesAgentClient } from '../../../src/nftables-agent/agent-client.ts'
+import { DETECTOR_GRACE_MS } from '../../../src/speaker/membership/config.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
 import { AGENT_BINARY } from './conn-forwarding-fixture.ts'
 import { FAMILIES, type Host, Subnet, startPair, TABLE } from './control-plane-fixture.ts'
@@ -34,6 +35,17 @@ suite('a running control-plane speaker', { concurrency: 4 }, () => {
     for (const from of [client, other]) await from.waitForAnswer(owner)
     other.startPod()
     await other.waitForAnswer(other)
+  })
+
+  test('takes over the VIP of a dead node without a grace period', async (t) => {
+    const { owner, other, client } = await startPair(new Subnet(t))
+    await sleep(2000) // By then the BFD session is up.
+    const diedMs = performance.now()
+    await Promise.all([owner.run('ip link set eth0 down'), owner.stop('SIGKILL')])
+    await other.waitForStatus('has the VIP', (status) => status.owner === other.name)
+    const elapsedMs = performance.now() - diedMs
+    assert.ok(elapsedMs < DETECTOR_GRACE_MS, `${elapsedMs} ms`)
+    await client.waitForAnswer(other)
   })
 
   test('wins back the clients of a lost node, which may have announced the VIP before it became passive', async (t) => {

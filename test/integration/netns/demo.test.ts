@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { DEMO_STEPS, ROOTLESS_DEMO_STEPS } from '../../../demo/scenario.ts'
+import { DETECTOR_GRACE_MS } from '../../../src/speaker/membership/config.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { getRunId } from '../../framework/netns/run-directory.ts'
 import { type DemoLaunchOptions, DemoProcess, parseStepResults, waitForCondition } from './demo-process.ts'
@@ -32,6 +33,10 @@ type Launch = [args: readonly string[], options?: DemoLaunchOptions]
 const startDemo = (...launch: Launch) => new DemoProcess('demo/demo.ts', ...launch)
 const IS_ROOT = process.getuid?.() === 0
 
+function assertFastFailover(output: string): void {
+  assert.ok(Number(/announced it (\d+) ms after/.exec(output)?.[1]) < DETECTOR_GRACE_MS, output)
+}
+
 test('the demo passes, stays up for inspection with --keep, and exits with 0 on Ctrl-C', async () => {
   const demo = startDemo(['--keep'])
   await demo.waitForOutput('The demo keeps running until Ctrl-C')
@@ -41,6 +46,7 @@ test('the demo passes, stays up for inspection with --keep, and exits with 0 on 
     steps.map(({ name }) => [name, 'ok']),
     demo.output,
   )
+  assertFastFailover(demo.output)
   const enter = [join(ROOT, 'test/framework/netns/enter'), getRunId(demo.child.pid), 'client']
   const seen = await run([...enter, 'ip', '-brief', 'address', 'show', 'eth0'])
   assert.match(seen, /192\.168\.1\.100\/24/)
@@ -57,6 +63,8 @@ test('the demo passes without root privileges, in a user namespace with BIRD as 
     ROOTLESS_DEMO_STEPS.map(({ name }) => [name, 'ok']),
   )
   assert.match(demo.output, /skipping load balancing and connection forwarding/)
+  assertFastFailover(demo.output)
+  assert.match(demo.output, /interval=100ms gives this speed/)
   assert.match(demo.output, /router-1: BIRD /)
   demo.assertCleanedUp()
 })

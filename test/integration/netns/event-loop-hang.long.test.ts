@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { rankL2Candidates } from '../../../src/plan/l2-election.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
+import { FAST_DETECTOR_FLAG } from '../../framework/netns/failover-fixture.ts'
 import { generateServiceAddresses } from '../../framework/netns/failover-manifests.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
 import { assertSoleOwner, startArpProber, startSpeakerCluster } from './failover-setup.ts'
@@ -41,7 +42,7 @@ test("other nodes announce existing and new Services while a speaker's main thre
 })
 
 test('a main thread stall of 1.5 s, the worst case for long work, causes no failover', async () => {
-  const { fixture, prober, owner } = await startSpeakerCluster()
+  const { fixture, prober, owner } = await startSpeakerCluster({ flags: [FAST_DETECTOR_FLAG] })
   const hungMs = monotonicMs()
   await withMainThreadSuspended(fixture.speaker('node-1').pid, () => sleep(1500))
   await sleep(1500)

@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SHUTDOWN_TIMEOUT_MS } from '../../../src/daemon/lifecycle.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
+import { FAST_DETECTOR_FLAG } from '../../framework/netns/failover-fixture.ts'
 import { sleep, suspendProcess } from '../../framework/netns/network-namespace.ts'
 import {
   assertSoleOwner,
@@ -22,11 +23,11 @@ const MAX_FAILOVER_MS = 2000
 /** A speaker whose port accepts connections is left to the memberlist, unless it has connection forwarding. */
 const MAX_MEMBERLIST_FAILOVER_MS = 9000
 const MAX_DUAL_OWNER_MS = 2000
-/** Half of the outage that a crash causes. */
+/** Half of the shortest outage that a crash causes. */
 const MAX_HANDOVER_GAP_MS = 200
 
-test('other nodes take over from a crashed speaker within 2 s, and it regains its addresses after a restart', async () => {
-  const { fixture, prober, owner } = await startSpeakerCluster()
+test('with an explicit interval, other nodes take over from a crashed speaker within 2 s, and it regains its addresses after a restart', async () => {
+  const { fixture, prober, owner } = await startSpeakerCluster({ flags: [FAST_DETECTOR_FLAG] })
   const crashedMs = monotonicMs()
   fixture.speaker('node-1').signal('SIGKILL')
   const elapsedMs = (await prober.waitForTakeover(owner, crashedMs)) - crashedMs
@@ -78,7 +79,7 @@ test('with --l2-failback=manual, a speaker that was replaced while it was suspen
 })
 
 test('suspending a speaker for 150 ms causes no failover', async () => {
-  const { fixture, prober, owner } = await startSpeakerCluster()
+  const { fixture, prober, owner } = await startSpeakerCluster({ flags: [FAST_DETECTOR_FLAG] })
   const hungMs = monotonicMs()
   await suspendProcess(fixture.speaker('node-1').pid)
   await sleep(150)

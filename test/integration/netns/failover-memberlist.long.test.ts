@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { deriveMemberlistKey } from '../../../src/gossip/crypto.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
+import { FAST_DETECTOR_FLAG } from '../../framework/netns/failover-fixture.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
 import { createFailoverFixture, createSecretDirectory, startArpProber } from './failover-setup.ts'
 import { SERF_COMPATIBLE_LAUNCHER, SerfMemberProcess } from './serf-member.ts'
@@ -52,7 +53,7 @@ for (const secret of ['', SECRET]) {
     )
     await serf.program.waitForLog('agent: Serf agent starting')
     const plan = secret === '' ? {} : { secret: createSecretDirectory(secret) }
-    await Promise.all(['node-1', 'node-2'].map((node) => fixture.start(node, plan)))
+    await Promise.all(['node-1', 'node-2'].map((node) => fixture.start(node, { ...plan, flags: [FAST_DETECTOR_FLAG] })))
     await serf.waitForStatus('node-1', 'alive', 5000)
     await serf.waitForStatus('node-2', 'alive', 5000)
     const speakerSide = await startArpProber(fixture, fixture.findAddressesByRanking(['node-1', 'node-2'], 2))

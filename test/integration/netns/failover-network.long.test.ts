@@ -4,14 +4,15 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
+import { FAST_DETECTOR_FLAG } from '../../framework/netns/failover-fixture.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
 import { assertSoleOwner, createFailoverFixture, startArpProber, startSpeakerCluster } from './failover-setup.ts'
 
 const MAX_FAILOVER_MS = 2000
 const MAX_DUAL_OWNER_MS = 2000
 
-test("other nodes take over while the owner's link is down, and it is the sole owner again afterwards", async () => {
-  const { fixture, prober, owner } = await startSpeakerCluster()
+test("with an explicit interval, other nodes take over while the owner's link is down, and it is the sole owner again afterwards", async () => {
+  const { fixture, prober, owner } = await startSpeakerCluster({ flags: [FAST_DETECTOR_FLAG] })
   const linkDownMs = monotonicMs()
   await fixture.setLinkState('node-1', 'down')
   const elapsedMs = (await prober.waitForTakeover(owner, linkDownMs)) - linkDownMs
@@ -24,8 +25,8 @@ test("other nodes take over while the owner's link is down, and it is the sole o
   await prober.waitForSoleOwner(owner)
 })
 
-test('both sides of a partition announce every address, and the split brain ends within 2 s of healing', async () => {
-  const { fixture, prober, owner } = await startSpeakerCluster()
+test('with an explicit interval, both sides of a partition announce every address, and the split brain ends within 2 s of healing', async () => {
+  const { fixture, prober, owner } = await startSpeakerCluster({ flags: [FAST_DETECTOR_FLAG] })
   const remoteProber = await startArpProber(fixture, prober.ips, 'visitor')
   const partitioned = ['node-2', 'node-3', 'visitor']
   const partitionedMs = monotonicMs()

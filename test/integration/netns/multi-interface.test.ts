@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
+import { DETECTOR_GRACE_MS } from '../../../src/speaker/membership/config.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { PARTITION_SWITCH } from '../../framework/netns/bridge-network.ts'
 import type { FailoverFixture } from '../../framework/netns/failover-fixture.ts'
@@ -15,7 +16,7 @@ const NODES = ['node-1', 'node-2'] as const
 const [FIRST, SECOND] = NODES
 const VRRP = { four: '192.168.1.90/24', six: '2001:db8::90/64' }
 /** Same limit as for a node failure. */
-const MAX_FAILOVER_MS = 2000
+const MAX_FAILOVER_MS = DETECTOR_GRACE_MS + 2000
 const QUIET_MS = 100
 
 const runIpBatch = (fixture: FailoverFixture, host: string, ...lines: readonly string[]) =>

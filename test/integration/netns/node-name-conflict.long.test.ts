@@ -3,6 +3,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DETECTOR_GRACE_MS } from '../../../src/speaker/membership/config.ts'
 import { monotonicMs } from '../../framework/netns/arp-claim-log.ts'
 import { sleep } from '../../framework/netns/network-namespace.ts'
 import { assertSoleOwner, createFailoverFixture, startArpProber } from './failover-setup.ts'
@@ -23,7 +24,7 @@ test('the speaker of a cloned machine logs the name conflict and announces nothi
   const span = { fromMs: copiedMs, toMs: monotonicMs() }
   for (const ip of prober.ips) assert.deepEqual([...prober.record.listClaimants(ip, span)], [fixture.getMac('node-1')])
   fixture.speaker('node-1').signal('SIGKILL')
-  await prober.waitForSoleOwner(fixture.getMac('visitor'), 1000)
+  await prober.waitForSoleOwner(fixture.getMac('visitor'), 1000, DETECTOR_GRACE_MS + 10_000)
 })
 
 test('a crashed node that returns with a new IP address rejoins the memberlist promptly', async () => {

@@ -21,7 +21,7 @@ import { createOperatorKubeconfig } from './operator-user.ts'
 
 const PLUGIN_PATH = join(import.meta.dirname, '../../../../bin/kubectl-metallb')
 /**
- * Maximum outage in milliseconds. The client probes every 5 ms; after a crash, another node needs 400 ms to take over.
+ * Maximum outage in milliseconds. The client probes every 5 ms; detecting a crash takes at least 400 ms.
  */
 const MAX_GAP_MS = 300
 const STATES = '/apis/metallb.io/v1beta1/namespaces/metallb-system/configurationstates'

@@ -9,6 +9,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { buildGratuitousArp, encodeArpFrame } from '../../../../src/l2/arp.ts'
+import { DETECTOR_GRACE_MS } from '../../../../src/speaker/membership/config.ts'
 import { getNestedField } from '../../../framework/apiserver/nested-field.ts'
 import { buildService } from '../../../framework/apiserver/object-builders.ts'
 import { type ObjectsByName, waitForObjects } from '../../../framework/apiserver/wait-for-objects.ts'
@@ -18,8 +19,8 @@ import { waitUntil } from '../../../framework/netns/poll.ts'
 import { ArpProber } from '../../netns/arp-prober.ts'
 import { MemberlistFixture, NODE_NAMES, type NodeName, SPEAKER_LABEL_SELECTOR } from './speaker-memberlist-fixture.ts'
 
-/** Twice the 1 s failover target, to allow for a busy machine. */
-const MAX_FAILOVER_MS = 2000
+/** These speakers have no connection forwarding. The 2 s allow for the detection on a busy machine. */
+const MAX_FAILOVER_MS = DETECTOR_GRACE_MS + 2000
 const EXTERNAL_HOST_MAC = '02:00:00:00:00:ff'
 /** No host has this address. */
 const UNUSED_ADDRESS = '192.168.1.99'
