@@ -6,7 +6,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runInBackground } from '../../src/lib/background-task.ts'
-import { type LinkSpec, SimSpeakerCluster, type SpeakerNodeSettings } from '../framework/fake/speaker-cluster.ts'
+import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
+import {
+  FAST_DETECTOR,
+  type LinkSpec,
+  SimSpeakerCluster,
+  type SpeakerNodeSettings,
+} from '../framework/fake/speaker-cluster.ts'
 import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
 
 const THREE_NODES = { nodes: 3, services: 12 }
@@ -73,8 +79,8 @@ for (const { title, outageMs, down: downLink } of OUTAGES) {
   })
 }
 
-test('a node whose kernel reports the carrier loss late does not declare its only peer dead', async () => {
-  const cluster = await SimSpeakerCluster.startAll({ ...THREE_NODES, nodes: 2 })
+test('with the fast detector, a node whose kernel reports the carrier loss late does not declare its only peer dead', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ ...THREE_NODES, nodes: 2 }, FAST_DETECTOR)
   const node = cluster.getNode(0)
   const own = cluster.listOwnedAddresses(node)
   cluster.isolate(node)
@@ -206,18 +212,18 @@ test('a node that rejoins notices within 2.5 s that a peer died during its outag
   assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
-test('with --l2-failback=manual, a node does not reclaim addresses after a link outage', async () => {
+test('with --l2-failback=manual, a node does not reclaim addresses after a link outage that outlasts the grace period', async () => {
   const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { electionOptions: { failback: 'manual' } })
   const node = cluster.getOwner(cluster.ips[0] ?? '')
   unplug(cluster, node)
-  await cluster.advance(1000)
+  await cluster.advance(DETECTOR_GRACE_MS + 1000)
   replug(cluster, node)
   assert.equal(await cluster.runUntil(() => listClaims(node).length > 0, 5000), false)
   assert.deepEqual(cluster.findOwnershipViolations(), [])
 })
 
-test('no address moves when the switch that carries memberlist traffic is off for 2 s and clients use another NIC', async () => {
-  const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { links: TWO_NICS })
+test('with the fast detector, no address moves when the switch that carries memberlist traffic is off for 2 s and clients use another NIC', async () => {
+  const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { ...FAST_DETECTOR, links: TWO_NICS })
   const record = cluster.startRecording(cluster.ips, 50)
   for (const node of cluster.nodes) unplug(cluster, node, [UNPLUGGED, CLIENT_LINK])
   await cluster.advance(2000)
@@ -241,7 +247,7 @@ test('with two NICs, a node whose client-facing link is down still detects a dea
   const cluster = await SimSpeakerCluster.startAll(THREE_NODES, { links: TWO_NICS })
   cluster.setLinks(cluster.getNode(0), ['eth0', { ...CLIENT_LINK, carrier: false }])
   cluster.crash(cluster.getNode(1))
-  await cluster.advance(500)
+  await cluster.advance(DETECTOR_GRACE_MS + 500)
   assert.deepEqual(
     [countEvents(cluster.getNode(0), 'speakerLost'), cluster.listOwnedAddresses(cluster.getNode(2))],
     [1, cluster.ips],

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { rankL2Candidates } from '../../src/plan/l2-election.ts'
+import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
 import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
@@ -45,7 +46,7 @@ for (const [outage, startOutage] of Object.entries(OUTAGES)) {
       'a new cluster must elect the same owners as MetalLB',
     )
     const endOutage = await startOutage(cluster, cluster.getNode(0))
-    await cluster.advance(4_000)
+    await cluster.advance(DETECTOR_GRACE_MS + 4_000)
     const held = [1, 2].map((number) => cluster.listOwnedAddresses(cluster.getNode(number)))
     const holdsAll = () =>
       [1, 2].every((at) => cluster.listOwnedAddresses(cluster.getNode(at)).length === held[at - 1]?.length)
@@ -88,7 +89,7 @@ test('with manual failback, a rejoining node moves no address, but takes over wh
   await cluster.advance(4_000)
   assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(1)), cluster.ips)
   cluster.crash(cluster.getNode(1))
-  await cluster.advance(1_000)
+  await cluster.advance(DETECTOR_GRACE_MS + 1_000)
   assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(2)), cluster.ips)
 })
 

@@ -2,12 +2,13 @@
 /** Tests two nodes between which the gossip port is blocked while the BFD port is open, in simulated time. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
 import { checkGossipPort } from '../../src/speaker/node-checks/gossip-port-check.ts'
 import { MEMBERLIST_PORT, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
 
 /** Time in milliseconds allowed for a failover. BFD needs four intervals of 100 ms. */
-const FAILOVER_MS = 450
+const FAILOVER_MS = DETECTOR_GRACE_MS + 450
 
 function formatFindings({ name, membership }: SimSpeakerNode): string {
   const found = checkGossipPort(name, MEMBERLIST_PORT, membership.speakerList.members())
@@ -84,7 +85,7 @@ test('two nodes fall back to TCP pings without a relay when only the UDP gossip 
   assert.deepEqual([member?.reachableVia, cluster.countLogEvents('speakerIndirectOnly')], [{ way: 'tcp' }, 0])
 })
 
-test('with the gossip port blocked, a crash still fails over within 450 ms', async () => {
+test('with the gossip port blocked, a crash still fails over within the grace period plus 450 ms', async () => {
   const { cluster, ends } = await blockGossipPortWithoutRelay()
   cluster.crash(ends[0])
   assert.ok(await cluster.waitForUniqueOwners(FAILOVER_MS))
@@ -120,7 +121,7 @@ test('with the gossip port blocked, a drain leaves no address unannounced and co
 test('with the gossip port blocked, the peer announces all addresses of a node drained just after the relaying node died', async () => {
   const { cluster, ends } = await blockGossipPort(3)
   cluster.crash(cluster.getNode(2))
-  await cluster.advance(1000)
+  await cluster.advance(DETECTOR_GRACE_MS + 1000)
   cluster.setDrained(0)
   await cluster.advance(15_000)
   assert.deepEqual(cluster.listOwnedAddresses(ends[1]), cluster.ips)

@@ -2,7 +2,7 @@
 /** Tests in simulated time that speakers which start and shut down gracefully never leave an address unannounced. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
+import { FAST_DETECTOR, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
 // The leaving speaker notifies all members and keeps announcing for 500 ms while they replan and take over.
 for (const { nodes, loss } of [
@@ -77,9 +77,9 @@ for (const { name, betweenMs } of [
   })
 }
 
-test('50 speakers that start simultaneously converge within 3 s and recover from a crash within 410 ms', async (context) => {
+test('with the fast detector, 50 speakers that start simultaneously converge within 3 s and recover from a crash within 410 ms', async (context) => {
   const cluster = new SimSpeakerCluster({ nodes: 50 })
-  await cluster.start(Array.from({ length: 50 }, () => ({})))
+  await cluster.start(Array.from({ length: 50 }, () => FAST_DETECTOR))
   assert.ok(await cluster.waitForUniqueOwners(3_000 - cluster.clock.monotonicMs()))
   context.diagnostic(`every address had one owner after ${cluster.clock.monotonicMs()} ms`)
   await cluster.advance(3_000)

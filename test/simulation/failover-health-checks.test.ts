@@ -5,6 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
 import { buildServiceObjects, formatSimNodeName, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
 const PORT = 8080
@@ -66,16 +67,16 @@ test('addresses are spread over the nodes whose health check passes, and over al
   assert.ok(record.stop().maxUnansweredMs <= 20, `${record.maxUnansweredMs} ms`)
 })
 
-test("when the last node that passes a Service's health check crashes, the failing nodes take over within half a second", async () => {
+test("when the last node that passes a Service's health check crashes, the failing nodes take over within the grace period plus half a second", async () => {
   const cluster = await startWithHealthChecks(3)
   cluster.getNode(2).healthyPorts.add(PORT)
   await cluster.advance(RISE_MS)
   assert.deepEqual(cluster.listOwnedAddresses(cluster.getNode(2)), cluster.ips)
   const record = cluster.startRecording()
   cluster.crash(cluster.getNode(2))
-  await cluster.advance(1_000)
+  await cluster.advance(DETECTOR_GRACE_MS + 1_000)
   assert.ok(cluster.hasUniqueOwners())
-  assert.ok(record.stop().maxUnansweredMs <= 420, `${record.maxUnansweredMs} ms`)
+  assert.ok(record.stop().maxUnansweredMs <= DETECTOR_GRACE_MS + 420, `${record.maxUnansweredMs} ms`)
 })
 
 test('a shared address has one owner, and its health check applies only while all Services use the same port', async () => {

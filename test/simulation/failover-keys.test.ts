@@ -5,6 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
 import { SimSpeakerCluster, type SpeakerNodeSettings } from '../framework/fake/speaker-cluster.ts'
 
 const CLUSTER_KEY = { key: new Uint8Array(32).fill(7) }
@@ -37,11 +38,11 @@ test('a speaker that restarts with a different memberlist key logs the split bra
   assert.equal(log.filter(({ event }) => event === 'memberlistKeyMismatch').length, 1)
 })
 
-test('speakers with the same key form one memberlist and detect a crash within 410 ms', async () => {
+test('speakers with the same key form one memberlist and detect a crash within the grace period plus 410 ms', async () => {
   const cluster = await SimSpeakerCluster.startAll({ nodes: 3 }, CLUSTER_KEY)
   const record = cluster.startRecording()
   cluster.crash(cluster.getOwner(cluster.ips[0] ?? ''))
-  await cluster.advance(1_000)
-  assert.ok(record.stop().maxUnansweredMs <= 410)
+  await cluster.advance(DETECTOR_GRACE_MS + 1_000)
+  assert.ok(record.stop().maxUnansweredMs <= DETECTOR_GRACE_MS + 410)
   assert.deepEqual([cluster.findOwnershipViolations(), cluster.countLogEvents('memberlistKeyMismatch')], [[], 0])
 })

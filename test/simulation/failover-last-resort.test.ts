@@ -2,6 +2,7 @@
 /** Tests in simulated time that a node which cannot forward traffic ranks last in the Layer 2 election. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
 import { buildPoolObject } from '../framework/builders/model/kube-objects.ts'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import type { SimSpeakerNode } from '../framework/fake/speaker-node.ts'
@@ -95,7 +96,7 @@ test('a labelled control-plane node announces while the only worker has no speak
   await cluster.advance(2000)
   assert.deepEqual([countOwned(cluster, 0), countOwned(cluster, 1)], [0, 8])
   cluster.crash(worker)
-  await cluster.advance(2000)
+  await cluster.advance(DETECTOR_GRACE_MS + 2000)
   assert.equal(countOwned(cluster, 0), 8)
 })
 
@@ -139,13 +140,13 @@ test('a bridge that loses its carrier twice gets addresses back only when it is 
   const share = countOwned(cluster, 1)
   const setCarrier = async (number: number, carrier: boolean) => {
     cluster.setLinks(cluster.getNode(number), buildLinks(carrier))
-    await cluster.advance(1000)
+    await cluster.advance((carrier ? 0 : DETECTOR_GRACE_MS) + 1000)
     return countOwned(cluster, 1)
   }
   const counts: number[] = []
   for (const carrier of [false, true, false, true, false, true]) counts.push(await setCarrier(1, carrier))
   assert.deepEqual(counts, [0, share, 0, 0, 0, 0])
   assert.deepEqual([await setCarrier(0, false), await setCarrier(0, true)], [8, 0])
-  await cluster.advance(28_000)
+  await cluster.advance(28_000 - DETECTOR_GRACE_MS)
   assert.ok(share > 0 && countOwned(cluster, 1) === share)
 })

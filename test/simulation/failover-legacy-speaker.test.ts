@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeHex } from '../../src/net/mac-and-hex.ts'
+import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
 import { formatSimNodeAddress, MEMBERLIST_PORT, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import { SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
 
@@ -41,15 +42,15 @@ test('the addresses of a crashed legacy speaker fail over within 9 s, the member
   assert.equal(record.maxDuplicateMs, 0)
 })
 
-test('a legacy speaker takes over within 520 ms when BFD detects the crash of a metallb-ts speaker', async () => {
+test('a legacy speaker takes over within the grace period plus 520 ms when BFD detects the crash of a metallb-ts speaker', async () => {
   const [cluster, legacy] = await startMixedCluster(3)
   const victim = cluster.getNode(0)
   const record = cluster.startRecording(cluster.listOwnedAddresses(victim))
   cluster.crash(victim)
-  await cluster.advance(3_000)
+  await cluster.advance(DETECTOR_GRACE_MS + 3_000)
   assert.ok(cluster.hasUniqueOwners())
   assert.ok(cluster.ips.every((ip) => legacy.electOwner(ip) !== victim.name))
-  assert.ok(record.stop().maxUnansweredMs <= 520, `${record.maxUnansweredMs} ms`)
+  assert.ok(record.stop().maxUnansweredMs <= DETECTOR_GRACE_MS + 520, `${record.maxUnansweredMs} ms`)
 })
 
 test('the addresses of a legacy speaker that leaves gracefully are taken over within 10 ms', async () => {
@@ -124,7 +125,7 @@ test('a legacy speaker keeps all addresses until the new speaker has a valid con
 test('a speaker that restarts after a crash is not elected by a legacy speaker before it can announce', async () => {
   const [cluster] = await startMixedCluster(5)
   cluster.crash(cluster.getNode(0))
-  await cluster.advance(1_000)
+  await cluster.advance(DETECTOR_GRACE_MS + 1_000)
   const record = cluster.startRecording(cluster.ips, 1)
   const joining = await cluster.addSpeaker(0)
   await cluster.advance(5_000)

@@ -5,6 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
 import { buildServiceObjects, type LinkSpec, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import { rankByHash, SimUpstreamSpeaker } from '../framework/fake/upstream-speaker.ts'
 
@@ -35,16 +36,17 @@ const LOSSES: Readonly<{ name: string; interfaces: string[]; loss: Parameters<ty
   { name: "the node loses its address in the pool's subnet", interfaces: [], loss: { addresses: [] } },
 ]
 for (const { name, interfaces, loss } of LOSSES) {
-  test(`peers take over immediately when ${name}, and hand the addresses back on recovery`, async () => {
+  const graceMs = loss?.carrier === false ? DETECTOR_GRACE_MS : 0
+  test(`peers take over ${graceMs ? 'after the grace period' : 'immediately'} when ${name}, and hand the addresses back on recovery`, async () => {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 3, services: 12, interfaces }, { links: buildLinks() })
     const node = cluster.getNode(0)
     assert.notDeepEqual(cluster.listOwnedAddresses(node), [])
-    for (const { currentLinks, elected } of [
-      { currentLinks: buildLinks(loss), elected: ALL.slice(1) },
-      { currentLinks: buildLinks(), elected: ALL },
+    for (const { currentLinks, elected, waitMs } of [
+      { currentLinks: buildLinks(loss), elected: ALL.slice(1), waitMs: graceMs },
+      { currentLinks: buildLinks(), elected: ALL, waitMs: 0 },
     ] as const) {
       cluster.setLinks(node, currentLinks)
-      await cluster.advance(20)
+      await cluster.advance(waitMs + 20)
       assertElectedAmong(cluster, elected)
     }
   })
@@ -76,7 +78,7 @@ test("nodes outside the pool's subnet take over when the only node in it crashes
   await cluster.advance(3_000)
   assertElectedAmong(cluster, ['node0'])
   cluster.crash(cluster.getNode(0))
-  await cluster.advance(500)
+  await cluster.advance(DETECTOR_GRACE_MS + 500)
   assertElectedAmong(cluster, ALL.slice(1))
 })
 
@@ -104,7 +106,7 @@ for (const { condition, interfaces, makeIneligible } of INELIGIBILITY_CASES) {
     await cluster.start([{ links: buildLinks() }, { links: buildLinks() }])
     const legacy = await SimUpstreamSpeaker.join(cluster, 2)
     makeIneligible(cluster)
-    await cluster.advance(1_000)
+    await cluster.advance(DETECTOR_GRACE_MS + 1_000)
     for (const { speaker } of cluster.nodes) {
       const leaders = [...speaker.view.leaders()]
       assert.ok(leaders.some(({ leader }) => leader === 'node0'))

@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { runInBackground } from '../../src/lib/background-task.ts'
+import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
 import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
 const CLONE_INDEX = 3
@@ -28,7 +29,7 @@ test('a cloned node logs the name conflict and announces nothing until the origi
   assert.ok(logEntry?.level === 'error')
   for (const address of [original.address, clone.address]) assert.ok(logEntry.msg.includes(address), logEntry.msg)
   cluster.crash(original)
-  await cluster.advance(500)
+  await cluster.advance(DETECTOR_GRACE_MS + 500)
   assert.deepEqual(cluster.findOwnershipViolations(), [])
   await cluster.runUntilSettled(started, 10_000)
   await cluster.advance(1000)

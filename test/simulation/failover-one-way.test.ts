@@ -6,14 +6,14 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
+import { FAST_DETECTOR, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 import { rankByHash } from '../framework/fake/upstream-speaker.ts'
 
 // The owner immediately receives the dead message about itself and refutes it to all members. They relay the refutation
 // in their gossip rounds, every 200 ms to three members each.
 for (const nodes of [3, 4, 10]) {
-  test(`one-way loss from an address's owner to its successor among ${nodes} nodes causes no outage and at most 700 ms with two owners`, async (context) => {
-    const cluster = await SimSpeakerCluster.startAll({ nodes, seed: nodes })
+  test(`with the fast detector, one-way loss from an address's owner to its successor among ${nodes} nodes causes no outage and at most 700 ms with two owners`, async (context) => {
+    const cluster = await SimSpeakerCluster.startAll({ nodes, seed: nodes }, FAST_DETECTOR)
     const [ip = ''] = cluster.ips
     const names = rankByHash(
       cluster.nodes.map(({ name }) => name),
@@ -66,16 +66,16 @@ for (const direction of ['cannot receive', 'cannot send'] as const) {
 
 // A false failure needs four consecutive losses at about eleven packets per second. On one path, that happens once in
 // 31 hours at 3 % loss, in four hours at 5 %, in 16 minutes at 10 %, and every minute at 20 %.
-test('3 % packet loss for 5 minutes causes no failover', async () => {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: 5 })
+test('with the fast detector, 3 % packet loss for 5 minutes causes no failover', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: 5 }, FAST_DETECTOR)
   const before = cluster.countLogEvents('serviceAnnounced')
   cluster.network.setLoss('*', '*', 0.03)
   await cluster.advance(300_000)
   assert.deepEqual([cluster.countLogEvents('speakerLost'), cluster.countLogEvents('serviceAnnounced') - before], [0, 0])
 })
 
-test('20 % packet loss between speakers for 5 minutes causes no outage and at most 700 ms with two owners of an address', async (context) => {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: 6 })
+test('with the fast detector, 20 % packet loss between speakers for 5 minutes causes no outage and at most 700 ms with two owners of an address', async (context) => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 3, seed: 6 }, FAST_DETECTOR)
   cluster.network.setLoss('*', '*', 0.2)
   const record = cluster.startRecording(cluster.ips, 20)
   await cluster.advance(300_000)

@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { selectBfdMeshPeers } from '../../src/speaker/membership/bfd-mesh-peer-selection.ts'
-import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
+import { FAST_DETECTOR, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
-test('when a node crashes together with all its BFD mesh peers, failover takes at most 2 s and moves no other address', async () => {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 34 })
+test('with the fast detector, when a node crashes together with all its BFD mesh peers, failover takes at most 2 s and moves no other address', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 34 }, FAST_DETECTOR)
   const victim = cluster.getOwner(cluster.ips[0] ?? '')
   const names = cluster.nodes.map(({ name }) => name)
   const meshPeers = selectBfdMeshPeers(victim.name, names)
@@ -26,7 +26,7 @@ test('when a node crashes together with all its BFD mesh peers, failover takes a
   assert.ok(cluster.hasUniqueOwners())
 
   // In a memberlist of this size, the peers replan only the Services that depend on the returning node.
-  const restarted = await cluster.restart(names.indexOf(victim.name))
+  const restarted = await cluster.restart(names.indexOf(victim.name), FAST_DETECTOR)
   await cluster.advance(1_000)
   assert.deepEqual(
     [cluster.getOwner(cluster.ips[0] ?? '').name, cluster.findOwnershipViolations()],

@@ -5,9 +5,10 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
+import { DETECTOR_GRACE_MS } from '../../src/speaker/membership/config.ts'
+import { FAST_DETECTOR, SimSpeakerCluster } from '../framework/fake/speaker-cluster.ts'
 
-for (const cutMs of [2_000, 10_000, 40_000, 100_000]) {
+for (const cutMs of [DETECTOR_GRACE_MS + 2_000, 10_000, 40_000, 100_000]) {
   test(`every address has one owner within 2 s after a partition of ${cutMs / 1000} s into halves heals`, async (context) => {
     const cluster = await SimSpeakerCluster.startAll({ nodes: 6, services: 6, seed: cutMs })
     const record = cluster.startRecording(cluster.ips, 50)
@@ -30,8 +31,8 @@ for (const cutMs of [2_000, 10_000, 40_000, 100_000]) {
 }
 
 for (const cutMs of [300, 1_000, 20_000]) {
-  test(`a ${cutMs} ms link outage on one of four nodes fails over only after 460 ms, and converges within 2 s of recovery`, async () => {
-    const cluster = await SimSpeakerCluster.startAll({ nodes: 4, seed: cutMs })
+  test(`with the fast detector, a ${cutMs} ms link outage on one of four nodes fails over only after 460 ms, and converges within 2 s of recovery`, async () => {
+    const cluster = await SimSpeakerCluster.startAll({ nodes: 4, seed: cutMs }, FAST_DETECTOR)
     const node = cluster.getOwner(cluster.ips[0] ?? '')
     const others = cluster.nodes.filter((each) => each !== node)
     const owned = cluster.listOwnedAddresses(node)
@@ -51,8 +52,8 @@ for (const cutMs of [300, 1_000, 20_000]) {
   })
 }
 
-test('33 speakers with a partial BFD mesh converge within 2 s after a partition and then detect a crash in 460 ms', async () => {
-  const cluster = await SimSpeakerCluster.startAll({ nodes: 33 })
+test('with the fast detector, 33 speakers with a partial BFD mesh converge within 2 s after a partition and then detect a crash in 460 ms', async () => {
+  const cluster = await SimSpeakerCluster.startAll({ nodes: 33 }, FAST_DETECTOR)
   cluster.isolate(...cluster.nodes.slice(0, 16))
   await cluster.advance(1_000)
   cluster.network.heal()
