@@ -30,6 +30,11 @@ export class PingLossTracker {
     if (ping && ping.result !== 'acked') ping.result = isDirect(ping.name) ? 'acked' : 'lost'
   }
 
+  /** Forgets the unanswered pings to a member that has changed, because it may have been restarting. */
+  discardPending(name: string): void {
+    for (const [sequence, ping] of this.#pings) if (ping.name === name && !ping.result) this.#pings.delete(sequence)
+  }
+
   /** Returns the results by member name. */
   count(nowMs: number): ReadonlyMap<string, PingCounts> {
     const counts = new Map<string, PingCounts>()
