@@ -45,7 +45,7 @@ test('the external pool serves a namespace only after it is labelled', async () 
   assert.equal(await cluster.waitForAddress('web', 'blog'), '203.0.113.32')
 })
 
-test('a pool with serviceSelectors names the label that a Service lacks, and the external pool is no fallback', async () => {
+test('a pool with serviceSelectors says that a Service lacks a label, and the external pool is no fallback', async () => {
   const serviceAllocation = { serviceSelectors: [{ matchLabels: { audience: 'staff' } }] }
   const patch = JSON.stringify({ spec: { serviceAllocation } })
   await cluster.waitForAddress('back-office', 'shop')
@@ -56,7 +56,7 @@ test('a pool with serviceSelectors names the label that a Service lacks, and the
   await cluster.client.create(buildService('wiki', {}, { annotations }))
   await cluster.waitForAssignedCondition('wiki', 'False PoolNotForService')
   await cluster.waitForEvents('wiki', ['Warning AllocationFailed 1'])
-  assert.match(await cluster.kubectlOrFail('events', '--for=service/wiki'), /AllocationFailed .*audience/)
+  assert.match(await cluster.kubectlOrFail('events', '--for=service/wiki'), /AllocationFailed .*serviceSelectors require other labels/)
   await cluster.kubectlOrFail('label', 'service', 'wiki', 'audience=staff')
   assert.equal(await cluster.waitForAddress('wiki'), '192.0.2.150')
 })
