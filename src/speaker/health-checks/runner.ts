@@ -35,6 +35,8 @@ export type HealthCheckRunnerOptions = Readonly<{
   address(): string | null
   /** Publishes this node's health check results to the other members. */
   publishResults(states: HealthCheckResults): void
+  /** Returns the last results of a crashed speaker of this node whose addresses have not moved. */
+  getInherited?(): HealthCheckResults | undefined
   recordEvent(recordEvent: EventWrite): void
   /** Receives the `healthCheckNeverPassed` finding when it changes, and an empty list when it is resolved. */
   reportFindings?(findings: readonly Finding[]): void
@@ -68,7 +70,7 @@ export class HealthCheckRunner {
   #selected: readonly HealthCheckKey[] = []
   /**
    * Health checks that peers passed before this node started announcing. They are published as failing until the first
-   * local result is available.
+   * local result is available, unless one is inherited.
    */
   readonly #awaited = new Set<HealthCheckKey>()
   /** Health checks that have passed on some node since this speaker learned of them. */
@@ -239,7 +241,8 @@ export class HealthCheckRunner {
       const state = this.#scheduler?.getStatus(parseHealthCheckKey(check)) ?? 'unknown'
       if (state === 'passing') this.#everPassed.add(check)
       if (state !== 'unknown') this.#awaited.delete(check)
-      states.set(check, state !== 'unknown' ? state : this.#awaited.has(check) ? 'failing' : 'pending')
+      const assumed = this.#awaited.has(check) ? (this.#options.getInherited?.()?.get(check) ?? 'failing') : 'pending'
+      states.set(check, state === 'unknown' ? assumed : state)
     }
     this.#options.publishResults(states)
   }
