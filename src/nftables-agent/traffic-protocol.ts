@@ -90,10 +90,7 @@ export class TrafficReadingDecoder {
       return undefined
     }
     const errno = bytes.readUInt16BE(ERRNO_OFFSET)
-    if (errno !== 0) {
-      const reason = `the nftables agent (container "nftables-agent") cannot read the traffic counters (${getSystemErrorName(-errno)}); read its log`
-      return { ok: false, reason }
-    }
+    if (errno !== 0) return { ok: false, reason: getSystemErrorName(-errno) }
     const tableHandles = { ipv4: readValue(bytes, 0), ipv6: readValue(bytes, 1) }
     return { ok: true, ports: this.#decodePorts(), tableHandles }
   }

@@ -83,7 +83,7 @@ export async function runGet(context: CommandContext, args: readonly string[], o
 }
 
 /** Resolves the Service that the arguments name. `namespace` is '' for all namespaces. Throws a usage error. */
-export function resolveQuery({ kind, name }: Readonly<{ kind: Kind; name: string }>, namespace: string): Query {
+function resolveQuery({ kind, name }: Readonly<{ kind: Kind; name: string }>, namespace: string): Query {
   if (kind !== 'service' || name === '') return { kind, namespace, name }
   if (namespace === '') throw createUsageError('a Service cannot be retrieved by name across all namespaces')
   return { kind, ...parseNamespacedName(`service/${name}`, namespace) }
@@ -152,7 +152,7 @@ function listServices(rows: readonly ServiceStatusRow[], { namespace, name }: Qu
  * Builds rows from nothing but the Services of a namespace. The controller's classes are unknown, so a Service with a
  * class is listed only if the controller has left a condition or a pool annotation on it.
  */
-export async function readTenantServiceRows({ api }: Cluster, namespace: string): Promise<readonly ServiceStatusRow[]> {
+async function readTenantServiceRows({ api }: Cluster, namespace: string): Promise<readonly ServiceStatusRow[]> {
   const trimmer = new ObjectTrimmer(SERVICES)
   const objects = await listObjects(api, SERVICES, namespace === '' ? {} : { namespace })
   return objects.flatMap((raw) => {

@@ -4,7 +4,7 @@ import { get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { isDeepStrictEqual } from 'node:util'
-import type { ServiceTraffic } from '../../../src/features/traffic/response.ts'
+import type { ServiceTraffic } from '../../../src/features/traffic/speaker/traffic-totals.ts'
 import { TRAFFIC_COUNTERS } from '../../../src/nftables-agent/traffic-protocol.ts'
 import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
@@ -39,13 +39,17 @@ export async function scrapeTraffic(socketPath: string): Promise<Traffic> {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       get({ socketPath, path: '/metrics', agent: false }, resolve).on('error', reject)
     })
-    const body = await text(response)
-    return body.includes('\nmetallb_traffic_metrics_up 1') ? body : undefined
+    return parseTraffic(await text(response))
   }
-  const metrics = await pollUntil(scrape, () => `${socketPath} serves no traffic metrics`, TIMEOUT_MS)
+  return await pollUntil(scrape, () => `${socketPath} serves no traffic metrics`, TIMEOUT_MS)
+}
+
+/** Sums the series of the Services that match the pattern `service`. Returns undefined without current counters. */
+export function parseTraffic(metrics: string, service = '.*'): Traffic | undefined {
+  if (!metrics.includes('\nmetallb_traffic_metrics_up 1')) return undefined
   const sum = (name: string, direction: string) =>
     metrics
-      .matchAll(new RegExp(`^metallb_service_${name}_total{.*direction="${direction}"} (\\d+)`, 'gm'))
+      .matchAll(new RegExp(`^metallb_service_${name}_total{service="${service}",direction="${direction}"} (\\d+)`, 'gm'))
       .reduce((total, [, value]) => total + Number(value), 0)
   return {
     packetsIn: sum('packets', 'in'),

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect } from 'node:net'
-import type { TestContext } from 'node:test'
+import { mock, type TestContext } from 'node:test'
 import { listAddressEntries, listGatewayEntries } from '../../../src/features/return-path/speaker/nftables-entries.ts'
 import { MIN_PAUSE_MS } from '../../../src/features/traffic/speaker/counter-poller.ts'
 import { type Clock, systemClock } from '../../../src/lib/clock.ts'
@@ -22,6 +22,7 @@ import {
   toTrafficEntry,
 } from '../../../src/nftables-agent/traffic-protocol.ts'
 import { buildTrafficMetrics } from '../../framework/builders/speaker/traffic-metrics-fixture.ts'
+import { pollUntil } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import {
   applyNftScript,
@@ -35,6 +36,7 @@ import {
   runIpBatch,
   SERVICE_IPS,
   stopForwardingFixture,
+  TIMEOUT_MS,
   waitForCondition,
 } from './conn-forwarding-fixture.ts'
 import { buildSctpInit, buildSegment, sendRawPackets, TCP_FLAGS } from './conn-forwarding-forged-packets.ts'
@@ -43,6 +45,7 @@ import {
   assertCountersMatchCapture,
   exchangeData,
   NO_TRAFFIC,
+  parseTraffic,
   startCapture,
   startEchoServer,
   type Traffic,
@@ -97,28 +100,40 @@ async function startNode(t: TestContext, binary: string) {
   return { agent, paths }
 }
 
-/** Skips the pause between reads, which would only slow down the tests. */
-const clock: Clock = {
-  ...systemClock,
-  after: (delayMs, fire) => systemClock.after(delayMs === MIN_PAUSE_MS ? 0 : delayMs, fire),
-}
-
 /** Starts the traffic metrics of a new speaker, with one Service for each protocol on the same addresses. */
 async function startSpeaker(socketPath: string) {
   const client = new NftablesAgentClient({
     socketPath,
     tables: ['traffic', 'returnPath'],
-    clock,
+    clock: systemClock,
     onChange() {},
   })
-  const { feature, plan } = buildTrafficMetrics({ agent: client, clock })
+  const reads = mock.method(client, 'readTraffic').mock
+  let finishedReads = 0
+  const clock: Clock = {
+    ...systemClock,
+    after(delayMs, fire) {
+      if (delayMs !== MIN_PAUSE_MS) return systemClock.after(delayMs, fire)
+      // This pause follows each read, and would only slow down the tests.
+      finishedReads = reads.callCount()
+      return systemClock.after(0, fire)
+    },
+  }
+  const { feature, metrics, plan } = buildTrafficMetrics({ agent: client, clock })
+  /** Returns the metrics of a Service after a new read of the counters, or undefined if that fails. */
+  const scrape = async (name: string) => {
+    const earlierReads = reads.callCount()
+    feature.onAgentChange()
+    await waitForCondition('a new read has finished', () => finishedReads > earlierReads)
+    return parseTraffic(await metrics.render(), `default/${name}`)
+  }
   const setPorts = (name: string, protocol: string, ports: readonly number[]) =>
     plan({ key: `default/${name}`, ips: SERVICE_IPS, ports: ports.map((port) => ({ protocol, port })) })
   for (const name of ['tcp', 'udp', 'sctp']) setPorts(name, name.toUpperCase(), [80, ...Object.values(PORTS)])
   client.start()
   await client.waitUntilWritten()
   const close = () => [feature, client].map((one) => one.close())
-  return { client, feature, setPorts, close }
+  return { client, scrape, setPorts, close }
 }
 
 /** The router drops replies to this source. */
@@ -147,13 +162,7 @@ export async function runTrafficMetricsScenario(t: TestContext, binary: string):
   t.after(() => speaker.close())
 
   async function readService(name: string): Promise<Traffic> {
-    let traffic = NO_TRAFFIC
-    await waitForCondition('the counters can be read', async () => {
-      const snapshot = await speaker.feature.read()
-      if (snapshot.ok) traffic = snapshot.services.find(({ service }) => service === `default/${name}`) ?? NO_TRAFFIC
-      return snapshot.ok
-    })
-    return addTraffic(NO_TRAFFIC, traffic)
+    return await pollUntil(() => speaker.scrape(name), () => 'the counters cannot be read', TIMEOUT_MS)
   }
 
   /** Asserts that `action` adds this many SYNs to a Service. The Pod's retransmitted replies are ignored. */
@@ -248,7 +257,7 @@ export async function runTrafficMetricsScenario(t: TestContext, binary: string):
       await sendSyns(2)
       agent.process.signal('SIGKILL')
       await agent.process.waitForExit()
-      assert.match(JSON.stringify(await speaker.feature.read()), /"ok":false.*is unreachable/)
+      assert.equal(await speaker.scrape('moved'), undefined)
       await sendSyns(3)
       await agent.restart([binary])
     })

@@ -2,7 +2,7 @@
 /** Registers the Prometheus counters of the Services' traffic. */
 
 import type { MetricRegistry } from '../../../lib/metric-registry.ts'
-import type { ServiceTraffic } from '../response.ts'
+import type { ServiceTraffic } from './traffic-totals.ts'
 
 const COUNTERS = [
   {

@@ -17,16 +17,15 @@ import type { PlanContext } from '../../../plan/planner-input.ts'
 import { type NftablesFeature } from '../../../speaker/nftables/feature.ts'
 import type { ServicePlans } from '../../../speaker/planner.ts'
 import type { CachedService } from '../../../speaker/service-cache.ts'
-import type { TrafficSnapshot } from '../response.ts'
 import { CounterPoller } from './counter-poller.ts'
 import { registerTrafficMetrics } from './metrics.ts'
 import { TrafficTotals } from './traffic-totals.ts'
 
 export type TrafficFeatureOptions = Readonly<{
-  agent: Pick<NftablesAgentClient, 'setEntries' | 'listOverQuota' | 'getTableState' | 'readTraffic'>
+  agent: Pick<NftablesAgentClient, 'setEntries' | 'listOverQuota' | 'readTraffic'>
   links: Pick<LinkMonitor, 'list'> & Readonly<{ onChange(listener: () => void): void }>
   clock: Clock
-  log: Pick<Log, 'warn'>
+  log: Pick<Log, 'warn' | 'debug'>
 }>
 
 /**
@@ -35,7 +34,6 @@ export type TrafficFeatureOptions = Readonly<{
  */
 export class TrafficFeature implements NftablesFeature {
   readonly #options: TrafficFeatureOptions
-  readonly #startedAtMs: number
   readonly #totals: TrafficTotals
   readonly #poller: CounterPoller
   readonly #replanListeners: (() => void)[] = []
@@ -46,7 +44,6 @@ export class TrafficFeature implements NftablesFeature {
   constructor(options: TrafficFeatureOptions) {
     const { agent, links, clock } = options
     this.#options = options
-    this.#startedAtMs = clock.wallMs()
     this.#poller = new CounterPoller(clock, () => this.#readCounters())
     this.#totals = new TrafficTotals({
       setEntries: (owner, keys) => agent.setEntries('traffic', owner, keys.map(toTrafficEntry)),
@@ -91,38 +88,21 @@ export class TrafficFeature implements NftablesFeature {
   }
 
   registerMetrics(metrics: MetricRegistry): void {
-    registerTrafficMetrics(metrics, () => (this.#poller.current.ok ? this.#totals.list() : null))
-  }
-
-  /** Reads the counters and resolves to the totals since the speaker started. It fails after 3 s, and never rejects. */
-  async read(): Promise<TrafficSnapshot> {
-    const { agent } = this.#options
-    const result = await this.#poller.refresh()
-    if (!result.ok) return result
-    const incomplete = this.#withTooManyPorts.union(new Set(listUncountedServices(agent.listOverQuota('traffic'))))
-    const state = agent.getTableState('traffic')
-    return {
-      ...result,
-      startedAtMs: this.#startedAtMs,
-      services: Array.from(this.#totals.list(), (one) => ({ ...one })),
-      ...(incomplete.size > 0 && { incomplete: [...incomplete] }),
-      ...(state.code === 'failing' && { writeError: state.reason }),
-    }
+    registerTrafficMetrics(metrics, () => (this.#poller.isCurrent ? this.#totals.list() : null))
   }
 
   close(): void {
     this.#poller.close()
   }
 
-  /** Adds the kernel's counters to the totals. Resolves to null, or to the reason why the totals are not current. */
-  async #readCounters(): Promise<string | null> {
-    const { agent } = this.#options
+  /** Adds the kernel's counters to the totals. Resolves to whether the totals are current. */
+  async #readCounters(): Promise<boolean> {
+    const { agent, log } = this.#options
     const finishRead = this.#totals.beginRead()
     const reading = await agent.readTraffic()
     if (reading.ok) await finishRead(reading)
-    if (this.#disabledReason !== null || reading.ok) return this.#disabledReason
-    const state = agent.getTableState('traffic')
-    return state.code === 'failing' ? state.reason : reading.reason
+    else log.debug?.('cannot read the traffic counters', { error: reading.reason })
+    return reading.ok && this.#disabledReason === null
   }
 
   #checkDataPlane(): void {
@@ -153,13 +133,9 @@ function explainTooManyPorts(service: string): string {
   return `the traffic metrics of ${service} cover only its first ${MAX_TRAFFIC_METRICS_PORTS} ports; move the others to Services that share its address`
 }
 
-function listUncountedServices(overQuota: ReadonlySet<string>): readonly string[] {
-  // The names of released ports contain a space, and are no Services.
-  return [...overQuota].filter((owner) => !owner.includes(' '))
-}
-
 function listIncompleteFindings(withTooManyPorts: ReadonlySet<string>, overQuota: ReadonlySet<string>): Finding[] {
-  const uncounted = listUncountedServices(overQuota)
+  // The names of released ports contain a space, and are no Services.
+  const uncounted = [...overQuota].filter((owner) => !owner.includes(' '))
   const [service] = uncounted.length > 0 ? uncounted : withTooManyPorts
   if (service === undefined) return []
   const message =

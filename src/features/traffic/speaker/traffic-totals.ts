@@ -4,7 +4,10 @@
 import { TimeSlicer } from '../../../lib/time-slicer.ts'
 import type { IpFamily } from '../../../net/ip.ts'
 import { TRAFFIC_COUNTERS, type TrafficKey, type TrafficReading } from '../../../nftables-agent/traffic-protocol.ts'
-import type { ServiceTraffic } from '../response.ts'
+
+/** The totals of the Service `namespace/name` on this node. docs/reference/metrics.md defines what is counted. */
+export type ServiceTraffic = Readonly<MutableTraffic>
+type MutableTraffic = { service: string } & Record<(typeof TRAFFIC_COUNTERS)[number], number>
 
 export type TrafficTotalsOptions = Readonly<{
   /** Replaces the ports that the kernel counts for an owner. Its name starts with the key of a Service. */
@@ -15,7 +18,6 @@ export type TrafficTotalsOptions = Readonly<{
 
 /** Ports that a Service no longer has. They stay in the kernel under the name `owner` until their last read. */
 type Release = Readonly<{ owner: string; keys: readonly TrafficKey[] }>
-type MutableTraffic = { -readonly [Field in keyof ServiceTraffic]: ServiceTraffic[Field] }
 
 /** While the counters cannot be read, the oldest releases beyond this number lose their unread traffic. */
 export const MAX_PENDING_RELEASES = 10_000

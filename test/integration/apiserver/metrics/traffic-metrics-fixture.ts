@@ -7,7 +7,7 @@ import { runIp } from '../../../framework/netns/network-namespace.ts'
 import { AGENT_BINARY, applyNftScript, buildNetnsCommand } from '../../netns/conn-forwarding-fixture.ts'
 
 /** Each request opens a new connection, and gets a response of this size. */
-export const RESPONSE_BYTES = 10_000
+const RESPONSE_BYTES = 10_000
 const SERVER = `require('http').createServer((_, response) => response.end('x'.repeat(${RESPONSE_BYTES}))).listen(8080, () => console.log('ready'))`
 
 export class TrafficMetricsNode {
