@@ -51,3 +51,19 @@ test('CoalescingTaskRunner runs nothing after close', async () => {
   await new Promise(setImmediate)
   assert.equal(runs, 0)
 })
+
+for (const when of ['before', 'during']) {
+  test(`CoalescingTaskRunner resolves a pending idle() if it is closed ${when} a run`, async (context) => {
+    const loop = new CoalescingTaskRunner(function* () {
+      loop.trigger()
+      loop.close()
+      yield
+    })
+    const onIdle = context.mock.fn()
+    loop.trigger()
+    void loop.idle().then(onIdle)
+    if (when === 'before') loop.close()
+    await new Promise(setImmediate)
+    assert.equal(onIdle.mock.callCount(), 1)
+  })
+}

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { queryObjects } from 'node:v8'
 import { SimClock } from '../../../../test/framework/fake/clock.ts'
 import { ScriptedKubeApi } from '../../../../test/framework/fake/scripted-api.ts'
 import type { KubeObject, ObjectWatchEvent } from '../../../lib/kube-object.ts'
@@ -111,4 +112,18 @@ test('the fleet controller treats the addresses of a local Node as protected unt
   assert.equal(cache.findProtectedNetworks(ip).length, 1)
   cache.applyEvents([buildDeletedEvent(node)], false)
   assert.deepEqual(cache.findProtectedNetworks(ip), [])
+})
+
+test('LocalClusterCache retains no list of networks for a deleted Node', () => {
+  const { cache } = createFixture()
+  const nodeCount = 1000
+  const status = { addresses: [{ type: 'InternalIP', address: '10.0.0.1' }] }
+  const before = queryObjects(Array, { format: 'count' })
+  for (let index = 0; index < nodeCount; index++) {
+    const node = buildObject('Node', `n${index}`, { status })
+    cache.applyEvents([buildAppliedEvent(node), buildDeletedEvent(node)], false)
+  }
+  const retained = queryObjects(Array, { format: 'count' }) - before
+  cache.close()
+  assert.ok(retained < nodeCount / 2, `${retained} arrays are retained`)
 })
