@@ -27,9 +27,9 @@ export class CoalescingTaskRunner {
     this.#schedule()
   }
 
-  /** Resolves when no run is in progress or pending. */
+  /** Resolves when no run is in progress or pending, or the runner is closed. */
   idle(): Promise<void> {
-    if (!this.#scheduled) return Promise.resolve()
+    if (this.isIdle) return Promise.resolve()
     return new Promise((resolve) => this.#idleWaiters.push(resolve))
   }
 
@@ -40,6 +40,8 @@ export class CoalescingTaskRunner {
 
   close(): void {
     this.#closed = true
+    this.#scheduled = false
+    this.#resolveIdleWaiters()
   }
 
   #schedule(): void {
@@ -63,6 +65,10 @@ export class CoalescingTaskRunner {
       }
     }
     if (this.#running || this.#triggered) this.#schedule()
-    else for (const resolve of this.#idleWaiters.splice(0)) resolve()
+    else this.#resolveIdleWaiters()
+  }
+
+  #resolveIdleWaiters(): void {
+    for (const resolve of this.#idleWaiters.splice(0)) resolve()
   }
 }

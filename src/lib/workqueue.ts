@@ -97,10 +97,11 @@ export class WorkQueue {
     return new Promise((resolve) => this.#idleWaiters.push(resolve))
   }
 
-  /** Stops starting new work. Work in progress runs to completion. */
+  /** Stops starting new work. Work in progress runs to completion, and `idle` then resolves. */
   close(): void {
     this.#closed = true
     for (const key of this.#delayed.keys()) this.#cancelDelay(key)
+    this.#notifyIfIdle()
   }
 
   #cancelDelay(key: string): void {
@@ -109,7 +110,8 @@ export class WorkQueue {
   }
 
   #isIdle(): boolean {
-    return this.#ready.isEmpty && this.#expedited.size === 0 && this.#processing.size === 0 && this.#failures.size === 0
+    if (this.#processing.size > 0) return false
+    return this.#closed || (this.#ready.isEmpty && this.#expedited.size === 0 && this.#failures.size === 0)
   }
 
   #startWorkers(): void {
@@ -136,6 +138,10 @@ export class WorkQueue {
     else if (this.#requeued.has(key)) this.#ready.add(getTenantOfKey(key), key)
     this.#requeued.delete(key)
     this.#startWorkers()
+    this.#notifyIfIdle()
+  }
+
+  #notifyIfIdle(): void {
     if (this.#isIdle()) for (const resolve of this.#idleWaiters.splice(0)) resolve()
   }
 

@@ -71,7 +71,7 @@ export function suggestValueFix(value: unknown, schema: StructuralSchema): strin
     case 'string':
       return suggestStringFix(value, schema)
     case 'array':
-      if (Array.isArray(value)) return 'add an entry'
+      if (Array.isArray(value)) return value.length < (schema.minItems ?? 0) ? 'add an entry' : 'remove the extra entries'
       return 'put each entry on a line of its own that starts with "- "'
     case 'object':
       if (Array.isArray(value)) return 'remove the "- " in front of its fields'
