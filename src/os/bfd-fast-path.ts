@@ -4,6 +4,7 @@
  * sends and receives BFD packets.
  */
 import { close } from 'node:fs'
+import { constants } from 'node:os'
 import { OperationalError } from '../lib/errors.ts'
 import type { BfdFastPathCounters, BfdSessionCounters } from '../net/bfd-counters.ts'
 import type {
@@ -24,10 +25,7 @@ import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
 const EVENT_PACKET = 0
 const EVENT_DETECT_TIMEOUT = 1
 const EVENT_ECHO_TIMEOUT = 3
-const EADDRINUSE = -98
-const EADDRNOTAVAIL = -99
-const EAFNOSUPPORT = -97
-const ENODEV = -19
+const { EADDRINUSE, EADDRNOTAVAIL, EAFNOSUPPORT, ENODEV } = constants.errno
 const COUNTER_COUNT = 9
 const SESSION_COUNTER_COUNT = 5
 /** Maximum length of an interface name: the kernel's IFNAMSIZ without the terminating NUL. */
@@ -207,7 +205,7 @@ function encodeAddress({ address, port }: SocketAddress): Uint8Array {
 function encodeDevice(device: string | undefined): Uint8Array {
   const name = Buffer.from(device ?? '')
   if (name.length > MAX_INTERFACE_NAME_BYTES || name.includes(0))
-    throw createSystemError(ENODEV, `use the interface '${device}'`)
+    throw createSystemError(-ENODEV, `use the interface '${device}'`)
   return name
 }
 
@@ -217,17 +215,17 @@ function decodeAddress(bytes: Uint8Array): SocketAddress {
 }
 
 function toNetworkError(result: number, action: string): Error {
-  if (result === EADDRINUSE)
+  if (result === -EADDRINUSE)
     return new OperationalError<NetworkErrorDetails>(
       { code: 'addressInUse' },
       `cannot ${action}: the address is already in use by another process`,
     )
-  if (result === EADDRNOTAVAIL)
+  if (result === -EADDRNOTAVAIL)
     return new OperationalError<NetworkErrorDetails>(
       { code: 'noAddress' },
       `cannot ${action}: this node does not have the address`,
     )
-  if (result === EAFNOSUPPORT)
+  if (result === -EAFNOSUPPORT)
     return new OperationalError<NetworkErrorDetails>(
       { code: 'noAddress' },
       `cannot ${action}: the socket has a different IP family`,

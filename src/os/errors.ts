@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import { constants } from 'node:os'
 import { getSystemErrorName } from 'node:util'
 import { OperationalError } from '../lib/errors.ts'
 
@@ -7,11 +8,7 @@ export type OsError = Readonly<{
   code: 'noAddon' | 'noCapability' | 'noLink' | 'linkDown' | 'system'
 }>
 
-const EPERM = 1
-const EACCES = 13
-const ENODEV = 19
-const ENXIO = 6
-const ENETDOWN = 100
+const { EPERM, EACCES, ENODEV, ENXIO, ENETDOWN } = constants.errno
 
 /**
  * Creates an OperationalError for a negative errno. `action` completes the message "cannot …" and should name the

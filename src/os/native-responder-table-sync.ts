@@ -4,6 +4,7 @@
  * addresses that this node announces.
  */
 import { close } from 'node:fs'
+import { constants } from 'node:os'
 import { formatIp, parseIp } from '../net/ip.ts'
 import { decodeIpFromBytes, encodeIpToBytes, IPV6_UNSPECIFIED } from '../net/ip-bytes.ts'
 import type { Link } from '../net/links.ts'
@@ -24,8 +25,7 @@ import { createSystemError } from './errors.ts'
 import type { NativeAddon, NativeHandle } from './native-addon.ts'
 import { NativeResponderTable } from './native-responder-table.ts'
 
-const ENOMEM = -12
-const ENODEV = -19
+const { ENOMEM, ENODEV } = constants.errno
 /**
  * Maximum number of values in a BPF filter. A longer list uses up the kernel's socket option memory and gains little.
  */
@@ -137,7 +137,7 @@ export class NativeResponderTableSyncer {
       )
       // Ignore a deleted link, which the link monitor will report. Without a filter all frames pass, so nothing is
       // missed.
-      if (result < 0 && result !== ENODEV)
+      if (result < 0 && result !== -ENODEV)
         throw createSystemError(result, `attach a socket filter on interface ${link.name}`)
     }
   }
@@ -151,10 +151,10 @@ export class NativeResponderTableSyncer {
     const tryProgram = (program: readonly BpfInstruction[]) => attempt(encodeBpfProgram(program))
     let result = tryProgram(this.#params.filter(this.#cover))
     for (const limit of FALLBACK_FILTER_LIMITS) {
-      if (result !== ENOMEM) break
+      if (result !== -ENOMEM) break
       result = tryProgram(this.#params.filter(computeBpfFilterPrefixSet(numbers, limit)))
     }
-    return result === ENOMEM ? attempt(NO_FILTER) : result
+    return result === -ENOMEM ? attempt(NO_FILTER) : result
   }
 }
 

@@ -4,13 +4,13 @@
  * where they are announced. Addresses with the same last three bytes share a group.
  */
 
+import { constants } from 'node:os'
 import type { Link } from '../net/links.ts'
 import type { LinkSelection } from '../net/neighbor-fast-path.ts'
 import { createSystemError } from './errors.ts'
 import type { NativeAddon } from './native-addon.ts'
 
-const ENOMEM = -12
-const ENODEV = -19
+const { ENOMEM, ENODEV } = constants.errno
 /** Retry interval after a failed join. The usual causes, no free descriptor or no kernel memory, are transient. */
 const RETRY_MS = 1000
 /**
@@ -195,17 +195,17 @@ class LinkGroups {
 
   #join(number: number): void {
     const group = toGroupAddress(number)
-    let result = ENOMEM
+    let result = -ENOMEM
     for (const socket of this.#sockets) {
       result = this.#joinWithSocket(socket, group)
-      if (result !== ENOMEM) break
+      if (result !== -ENOMEM) break
     }
-    if (result === ENOMEM) {
+    if (result === -ENOMEM) {
       const socket = this.#native.multicastOpen()
       if (socket >= 0) this.#sockets.unshift(socket)
       result = socket < 0 ? socket : this.#joinWithSocket(socket, group)
     }
-    if (result === 0 || result === ENODEV || this.#joinAllMulticast()) {
+    if (result === 0 || result === -ENODEV || this.#joinAllMulticast()) {
       this.#missing.delete(number)
       return
     }
@@ -227,7 +227,7 @@ class LinkGroups {
     if (this.#allMulticastSocket !== undefined) return true
     const socket = this.#native.multicastJoinAll(this.#index)
     if (socket >= 0) this.#allMulticastSocket = socket
-    return socket >= 0 || socket === ENODEV // A deleted link needs no groups.
+    return socket >= 0 || socket === -ENODEV // A deleted link needs no groups.
   }
 }
 

@@ -4,6 +4,7 @@
  * thread that sends the replies.
  */
 
+import { constants } from 'node:os'
 import type { Link } from '../net/links.ts'
 import { formatMac } from '../net/mac-and-hex.ts'
 import {
@@ -24,7 +25,7 @@ import { loadNativeAddon, type NativeHandle } from './native-addon.ts'
 import { formatIpFromWireBytes, NativeResponderTableSyncer, parseIpToWireBytes } from './native-responder-table-sync.ts'
 import { NdpMulticastGroups } from './ndp-multicast-groups.ts'
 
-const ECANCELED = -125
+const { ECANCELED } = constants.errno
 /** Event kinds of the native neighbour thread. The values must match its C enum. */
 const EVENT_SUSPENDED = 0
 const EVENT_LINK_DOWN = 2
@@ -98,7 +99,7 @@ class LinuxNeighborFastPath implements NeighborFastPath {
   send({ protocol, index }: InterfaceWithNeighborProtocol, frame: Uint8Array): FrameSendResult {
     const result = this.#protocols[protocol].send(index, frame)
     if (result === 0) return 'sent'
-    return result === ECANCELED ? 'suspended' : 'lost'
+    return result === -ECANCELED ? 'suspended' : 'lost'
   }
 
   confirm(): void {

@@ -4,6 +4,7 @@
  * device. Each function sets an option on a descriptor and throws an OperationalError if the kernel rejects it.
  * `action` completes the message "cannot …".
  */
+import { constants } from 'node:os'
 import { getSystemErrorName } from 'node:util'
 import { OperationalError } from '../lib/errors.ts'
 import { type Ip, type IpFamily, parseIp } from '../net/ip.ts'
@@ -28,11 +29,7 @@ export type TtlSettings = Readonly<{
 }>
 
 const MAX_MD5_KEY_BYTES = 80
-const ENOMEM = 12
-const ENODEV = 19
-const EINVAL = 22
-const NO_SUCH_OPTION = new Set([92, 95]) // ENOPROTOOPT, EOPNOTSUPP
-const NO_MEMORY = new Set([ENOMEM, 105]) // ENOBUFS
+const { EINVAL, ENOBUFS, ENOMEM, ENOPROTOOPT, EOPNOTSUPP } = constants.errno
 const ADDRESS_ERRORS = new Set(['EADDRINUSE', 'EADDRNOTAVAIL', 'EACCES'])
 
 /**
@@ -73,9 +70,9 @@ export function setTcpMd5Key(fd: number, { family, first, prefixBits }: Cidr, ke
 
 function createMd5KeyError(result: number): OperationalError<TcpError> {
   const action = 'use a TCP MD5 password'
-  if (NO_SUCH_OPTION.has(-result))
+  if (result === -ENOPROTOOPT || result === -EOPNOTSUPP)
     return new OperationalError({ code: 'noMd5' }, `cannot ${action}: the kernel is built without CONFIG_TCP_MD5SIG`)
-  if (NO_MEMORY.has(-result)) {
+  if (result === -ENOMEM || result === -ENOBUFS) {
     const reason = 'the socket has no memory for more keys; raise the sysctl net.core.optmem_max'
     return new OperationalError({ code: 'tooManyKeys' }, `cannot ${action}: ${reason}`)
   }
@@ -113,7 +110,7 @@ export function bindToAddress(fd: number, { address, port }: SocketAddress, acti
       `cannot ${action}: the link-local address ${address} needs an interface, as in fe80::1%eth0`,
     )
   const code = getSystemErrorName(result)
-  if (result === -ENODEV || !ADDRESS_ERRORS.has(code)) throw createSystemError(result, action)
+  if (!ADDRESS_ERRORS.has(code)) throw createSystemError(result, action)
   throw toNetworkError(Object.assign(new Error(code), { code }), action)
 }
 
