@@ -71,7 +71,8 @@ export function suggestValueFix(value: unknown, schema: StructuralSchema): strin
     case 'string':
       return suggestStringFix(value, schema)
     case 'array':
-      if (Array.isArray(value)) return value.length < (schema.minItems ?? 0) ? 'add an entry' : 'remove the extra entries'
+      if (Array.isArray(value))
+        return value.length < (schema.minItems ?? 0) ? 'add an entry' : 'remove the extra entries'
       return 'put each entry on a line of its own that starts with "- "'
     case 'object':
       if (Array.isArray(value)) return 'remove the "- " in front of its fields'

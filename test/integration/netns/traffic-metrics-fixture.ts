@@ -49,7 +49,9 @@ export function parseTraffic(metrics: string, service = '.*'): Traffic | undefin
   if (!metrics.includes('\nmetallb_traffic_metrics_up 1')) return undefined
   const sum = (name: string, direction: string) =>
     metrics
-      .matchAll(new RegExp(`^metallb_service_${name}_total{service="${service}",direction="${direction}"} (\\d+)`, 'gm'))
+      .matchAll(
+        new RegExp(`^metallb_service_${name}_total{service="${service}",direction="${direction}"} (\\d+)`, 'gm'),
+      )
       .reduce((total, [, value]) => total + Number(value), 0)
   return {
     packetsIn: sum('packets', 'in'),

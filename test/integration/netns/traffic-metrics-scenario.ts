@@ -162,7 +162,11 @@ export async function runTrafficMetricsScenario(t: TestContext, binary: string):
   t.after(() => speaker.close())
 
   async function readService(name: string): Promise<Traffic> {
-    return await pollUntil(() => speaker.scrape(name), () => 'the counters cannot be read', TIMEOUT_MS)
+    return await pollUntil(
+      () => speaker.scrape(name),
+      () => 'the counters cannot be read',
+      TIMEOUT_MS,
+    )
   }
 
   /** Asserts that `action` adds this many SYNs to a Service. The Pod's retransmitted replies are ignored. */

@@ -2,7 +2,6 @@
 /** Builds the speaker's traffic metrics without a speaker. */
 
 import { TrafficFeature, type TrafficFeatureOptions } from '../../../../src/features/traffic/speaker/traffic-feature.ts'
-import { createLog } from '../../../../src/lib/log.ts'
 import { MetricRegistry } from '../../../../src/lib/metric-registry.ts'
 import type { Link } from '../../../../src/net/links.ts'
 import { buildClusterState, buildPool, buildService } from '../plan/cluster-state-fixture.ts'
@@ -15,7 +14,7 @@ export function buildTrafficMetrics(options: Pick<TrafficFeatureOptions, 'agent'
   let links: readonly Link[] = []
   const feature = new TrafficFeature({
     ...options,
-    log: { debug: createLog('none').debug, warn: (message) => warnings.push(message) },
+    log: { debug: undefined, warn: (message) => warnings.push(message) },
     links: { list: () => links, onChange: (listener) => listeners.push(listener) },
   })
   const metrics = new MetricRegistry()
