@@ -66,6 +66,12 @@ const SELECTIONS = [
     output: /write -- before it\nusage: npm test/,
   },
   {
+    name: 'reports the coverage of the sources',
+    args: ['--coverage', join(ROOT, 'src/net/ip.test.ts')],
+    status: 0,
+    output: / ip\.ts [^]*end of coverage report/,
+  },
+  {
     name: 'finds a file relative to the directory in which npm was called',
     args: ['sample.test.ts', '--test-name-pattern=passes'],
     env: { INIT_CWD: scratch },
