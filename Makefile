@@ -31,7 +31,7 @@ check: native ## Run the static checks and the unit tests
 test: packages-test native ## Run make check, golden tests and smoke tests (STAGES="lint unit" selects)
 	@node tools/test/run-tests.ts $(or $(STAGES),test)
 
-test-integration: packages-integration native ## Test with routers, an API server, Helm and kubelets (needs root)
+test-integration: packages-test native ## Test with routers, an API server, Helm and kubelets (needs root)
 	@node tools/test/run-tests.ts $(or $(STAGES),test-integration)
 
 generate: $(INSTALLED) ## Regenerate *.generated.ts, the reference pages and the chart snapshots
@@ -59,10 +59,10 @@ quickstart-kind: ## Install on a new kind cluster, and show a failover
 ##@ Longer tests and benchmarks
 .PHONY: test-all test-matrix test-cli test-hosted bench bench-cluster bench-failover bench-fleet soak
 
-test-all: packages-integration native ## Run make test, make test-integration and the long tests (needs root)
+test-all: packages-test native ## Run make test, make test-integration and the long tests (needs root)
 	@node tools/test/run-tests.ts $(or $(STAGES),test-all)
 
-test-matrix: packages-integration native ## Test other versions, kernels and platforms, and a release (STAGES=kernels)
+test-matrix: packages-test native ## Test other versions, kernels and platforms, and a release (STAGES=kernels)
 	@node tools/test/run-tests.ts $(or $(STAGES),test-matrix)
 
 # The stage `cli` without the test runner, which needs Linux.

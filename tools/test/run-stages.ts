@@ -8,7 +8,7 @@ import { spawn } from 'node:child_process'
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { LONG_TIERS, TEST_BUNDLE_DIRECTORY } from './prepare-tests.ts'
+import { TEST_BUNDLE_DIRECTORY, usesTestBundle } from './prepare-tests.ts'
 import {
   evaluateStageOutput,
   extractTestFailures,
@@ -89,18 +89,13 @@ async function runStage(stage: TestStage, interrupt: AbortSignal): Promise<Comma
  * Runs a command to completion and returns its output and result. Spawn failures and timeouts are reported in `output`.
  * The command leads a process group, which is stopped on timeout or when the runner is interrupted.
  */
-async function runCommand(
-  { counting, tier }: TestStage,
-  command: Command,
-  interrupt: AbortSignal,
-): Promise<CommandResult> {
+async function runCommand(stage: TestStage, command: Command, interrupt: AbortSignal): Promise<CommandResult> {
   const [executable = '', ...args] = command
-  const isMatrix = tier === 'test-matrix'
+  const isMatrix = stage.tier === 'test-matrix'
   const timeoutMs = isMatrix ? MATRIX_COMMAND_TIMEOUT_MS : COMMAND_TIMEOUT_MS
   // The matrix measures times and builds releases, so it runs without the compile cache, as users do.
   const cache = isMatrix ? {} : { NODE_COMPILE_CACHE: COMPILE_CACHE_DIRECTORY }
-  const usesBundle = counting === 'tests' && LONG_TIERS.includes(tier)
-  const main = usesBundle ? join(TEST_BUNDLE_DIRECTORY, 'start.cjs') : ''
+  const main = usesTestBundle(stage) ? join(TEST_BUNDLE_DIRECTORY, 'start.cjs') : ''
   const env = { ...process.env, ...cache, METALLB_TEST_MAIN: main, NO_COLOR: '1', FORCE_COLOR: '0' }
   const child = spawn(executable, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'], detached: true })
   const { promise, resolve } = Promise.withResolvers<number>()
@@ -127,7 +122,7 @@ async function runCommand(
   const code = await promise
   clearTimeout(timeout)
   interrupt.removeEventListener('abort', stop)
-  return { output, outcome: evaluateStageOutput(counting, output, code) }
+  return { output, outcome: evaluateStageOutput(stage.counting, output, code) }
 }
 
 function signalGroup(leader: number | undefined, signal: NodeJS.Signals): void {
