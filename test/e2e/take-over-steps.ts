@@ -15,6 +15,7 @@ import {
   writeTempYaml,
 } from '../framework/cluster/e2e-fixture.ts'
 import { monotonicMs } from '../framework/netns/arp-claim-log.ts'
+import { StallMonitor } from '../framework/netns/stall-monitor.ts'
 import { formatTrafficStats } from '../framework/netns/traffic-generator.ts'
 import { ArpProber } from '../integration/netns/arp-prober.ts'
 import {
@@ -166,6 +167,11 @@ async function runUnderTraffic(
   label: string,
   work: () => Promise<void>,
 ): Promise<number> {
+  const stalls = await StallMonitor.start(fixture.client)
+  context.after(() => {
+    stalls.stop()
+    context.diagnostic(`${label}: ${stalls.describe()}`)
+  })
   const prober = new ArpProber(fixture.probeHost, [L2_SERVICE_IP], 20_000)
   await prober.waitUntilReady()
   const l2Traffic = await startTraffic(fixture, `http://${L2_SERVICE_IP}/`)
@@ -179,6 +185,7 @@ async function runUnderTraffic(
   await work()
   await sleep(3000)
   const [layer2, bgp, control] = await stopTraffic()
+  stalls.stop()
   await prober.flush()
   const arpGapMs = prober.record.measureMaxReplyGapMs(L2_SERVICE_IP, { fromMs, toMs: monotonicMs() - 100 })
   await prober.stop()

@@ -7,8 +7,15 @@ import { countBursts } from '../../framework/netns/traffic-generator.ts'
 import type { AnnouncementMode, ClientImpact, TrafficImpact } from './client-impact.ts'
 import type { FailureScenario, ImpactLimit } from './scenarios.ts'
 
-export type ScenarioMeasurement = Readonly<{ title: string; seconds: number; impact: ClientImpact }>
-type Row = Readonly<{ scenario: FailureScenario; mode: AnnouncementMode; observed: TrafficImpact; limit: ImpactLimit }>
+/** `conditions` describes the client's stalls and the machine's load during the scenario. */
+export type ScenarioMeasurement = Readonly<{ title: string; seconds: number; impact: ClientImpact; conditions: string }>
+type Row = Readonly<{
+  scenario: FailureScenario
+  mode: AnnouncementMode
+  observed: TrafficImpact
+  limit: ImpactLimit
+  conditions: string
+}>
 
 const BEGIN = '<!-- measured: begin -->'
 const END = '<!-- measured: end -->'
@@ -23,10 +30,11 @@ const MAX_PATH_CHANGES = 6
 function buildRows(scenarios: readonly FailureScenario[], measurements: readonly ScenarioMeasurement[]): Row[] {
   return scenarios.flatMap((scenario) => {
     const { title, limits } = scenario
-    const impact = measurements.find((item) => item.title === title)?.impact
-    if (!impact) return []
+    const measurement = measurements.find((item) => item.title === title)
+    if (!measurement) return []
+    const { impact, conditions } = measurement
     const modes = (['Layer 2', 'BGP'] as const).flatMap((mode) => (limits[mode] ? [[mode, limits[mode]] as const] : []))
-    return modes.map(([mode, limit]) => ({ scenario, mode, observed: impact[mode], limit }))
+    return modes.map(([mode, limit]) => ({ scenario, mode, observed: impact[mode], limit, conditions }))
   })
 }
 
@@ -52,7 +60,10 @@ export function findLimitViolations(
 ): string[] {
   return buildRows(scenarios, measurements)
     .filter(({ observed, limit }) => !isWithinLimit(observed, limit, tolerance))
-    .map((row) => `${formatCells(row).join(', ')}; the limit is ${formatLimit(row.limit)}: ${row.observed.reason}`)
+    .map(
+      (row) =>
+        `${formatCells(row).join(', ')}; the limit is ${formatLimit(row.limit)}: ${row.observed.reason}; ${row.conditions}`,
+    )
 }
 
 function formatLimit({ maxMs, maxArpMs, graceMs }: ImpactLimit): string {

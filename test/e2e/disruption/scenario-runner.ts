@@ -4,23 +4,23 @@
  * scenario that fails, because the remaining state is unknown. Command-line arguments select scenarios by title.
  */
 import { getErrorMessage } from '../../../src/lib/errors.ts'
-import type { ClientImpact } from './client-impact.ts'
+import { StallMonitor } from '../../framework/netns/stall-monitor.ts'
 import { FailureFixture } from './failure-fixture.ts'
+import type { ScenarioMeasurement } from './results-table.ts'
 import { FAILURE_SCENARIOS, type FailureScenario, runScenario } from './scenarios.ts'
 
-export type ScenarioResult = Readonly<
-  { title: string; seconds: number; impact: ClientImpact } | { title: string; failure: string }
->
+export type ScenarioResult = ScenarioMeasurement | Readonly<{ title: string; failure: string }>
 
 async function tryScenario(fixture: FailureFixture, scenario: FailureScenario): Promise<ScenarioResult> {
   const { title } = scenario
+  const stalls = await StallMonitor.start(fixture.client)
   const startMs = performance.now()
   try {
-    const impact = await runScenario(fixture, scenario)
-    return { title, seconds: (performance.now() - startMs) / 1000, impact }
+    const impact = await runScenario(fixture, scenario).finally(() => stalls.stop())
+    return { title, seconds: (performance.now() - startMs) / 1000, impact, conditions: stalls.describe() }
   } catch (error) {
     const logs = fixture.processes.map((component) => component.formatLogTail()).join('\n')
-    return { title, failure: `${getErrorMessage(error)}\n${logs}` }
+    return { title, failure: `${getErrorMessage(error)}\n${stalls.describe()}\n${logs}` }
   }
 }
 

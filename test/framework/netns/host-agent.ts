@@ -25,6 +25,8 @@ export type AgentRequest =
   | { id: number; type: 'download'; url: string; moreBytes: number }
   /** Sends one UDP datagram to the discard port, only to make the kernel send an ARP request for the address. */
   | { id: number; type: 'resolveNeighbor'; ip: string }
+  /** Responds at once, without using the network. */
+  | { id: number; type: 'ping' }
 
 const DISCARD_PORT = 9
 /** Node also reports ECONNRESET, with the message "socket hang up", if a proxy closes the connection without a response. */
@@ -99,6 +101,7 @@ function triggerNeighborLookup(ip: string): Promise<AgentResponse> {
 }
 
 function handleRequest(request: AgentRequest): Promise<AgentResponse> {
+  if (request.type === 'ping') return Promise.resolve({ ok: true, body: '' })
   if (request.type === 'download') return download(request.url, request.moreBytes)
   if (request.type === 'fetch') return fetchOnce(request.url, request.timeoutMs, request.localPort)
   return triggerNeighborLookup(request.ip)

@@ -67,6 +67,11 @@ export class NetnsHost {
     return await this.#sendToAgent({ type: 'resolveNeighbor', ip })
   }
 
+  /** Resolves when the agent process has responded. It sends no packet. */
+  async pingAgent(): Promise<void> {
+    await this.#sendToAgent({ type: 'ping' })
+  }
+
   /** Schedules the agent before the sandbox's other processes, so that their load does not time its requests out. */
   prioritizeAgent(): void {
     this.#agent ??= this.#startAgent()
