@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { buildRatio, type Measurement, median } from './measurement.ts'
-import { exceedsThreshold, formatReport, mergeRuns, prependRun, shouldRerun } from './report.ts'
+import { exceedsThreshold, formatReport, mergeRuns, shouldRerun, updateResultsTable } from './report.ts'
 
 const buildMeasurement = (value: number, threshold: number | null): Measurement => ({
   name: 'memory',
@@ -49,48 +50,48 @@ test('the benchmark report marks failed measurements and ends with the summary l
   )
 })
 
-const INTRODUCTION = '# Benchmarks\n\n## Memory\n\n| memory | by hand |\n'
+const buildDocument = (...rows: readonly string[]) =>
+  ['| figure | measured | bound | conditions |', '|---|---|---|---|', ...rows, '', '| memory | by hand |', ''].join(
+    '\n',
+  )
 
-function recordRun(document: string, date: string, names: readonly string[]): string {
-  const measurements = names.map((name) => ({ ...buildMeasurement(12.345, 150), name }))
-  return prependRun(document, { date, commit: 'abc', machine: '2 cores', measurements }, 'make bench')
+function recordRun(document: string, measurements: readonly Measurement[]): string {
+  const run = { date: '2026-01-02', commit: 'abc', machine: '2 cores', measurements }
+  return updateResultsTable(document, run, 'make bench')
 }
 
-test('prependRun records benchmark runs newest first, with their command, below the hand-written sections', () => {
-  const once = recordRun(INTRODUCTION, '2026-01-01', ['memory'])
-  const twice = recordRun(once, '2026-01-02', ['heap'])
-  assert.deepEqual(twice.match(/^## .*$/gm), ['## Memory', '## 2026-01-02, abc', '## 2026-01-01, abc'])
-  assert.match(once, /\n`make bench` on 2 cores\n[^]*\n\| memory \| 12\.3 MB \| ≤ 150 MB \|\n$/)
-  assert.ok(twice.endsWith(once.slice(once.indexOf('## 2026'))))
-})
-
-test('prependRun keeps only the latest row of a figure, and removes a run that has no rows left', () => {
-  const once = recordRun(INTRODUCTION, '2026-01-01', ['memory', 'heap'])
-  const twice = recordRun(once, '2026-01-02', ['memory'])
-  assert.equal(twice, recordRun(recordRun(INTRODUCTION, '2026-01-01', ['heap']), '2026-01-02', ['memory']))
-  assert.ok(twice.startsWith(INTRODUCTION))
-  assert.doesNotMatch(recordRun(twice, '2026-01-03', ['heap']), /2026-01-01/)
-})
-
-test('merging benchmark runs keeps the best value of each measurement and notes the number of runs', () => {
-  const noted = { ...buildMeasurement(20, 10), name: 'answer', note: 'against 5 µs' }
-  const twice = mergeRuns([noted, buildMeasurement(5, null)], [{ ...noted, value: 12 }, buildMeasurement(7, null)], 2)
-  assert.deepEqual(
-    twice.map(({ value, note }) => [value, note]),
-    [
-      [12, 'against 5 µs, best of 2 runs'],
-      [5, 'best of 2 runs'],
-    ],
-  )
-  const thrice = mergeRuns(twice, [{ ...noted, value: 9 }, buildMeasurement(4, null)], 3)
-  assert.deepEqual(
-    thrice.map(({ value, note }) => [value, note]),
-    [
-      [9, 'against 5 µs, best of 3 runs'],
-      [4, 'best of 3 runs'],
-    ],
+test('updateResultsTable replaces the row of a figure, appends a new one, and keeps all other text', () => {
+  const other = '| memory at rest | 2 MB | – | earlier |'
+  const heap = { ...buildMeasurement(3, null), name: 'heap', note: 'median of 3 runs' }
+  assert.equal(
+    recordRun(buildDocument('| memory | 1 MB | – | earlier |', other), [heap, buildMeasurement(12.345, 150)]),
+    buildDocument(
+      '| memory | 12.3 MB | ≤ 150 MB | `make bench`, 2026-01-02, abc, 2 cores |',
+      other,
+      '| heap | 3 MB | – | `make bench`, 2026-01-02, abc, 2 cores (median of 3 runs) |',
+    ),
   )
 })
+
+test('updateResultsTable finds the table of docs/dev/benchmarks.md, which has one row for each figure', () => {
+  const document = readFileSync(new URL('../../docs/dev/benchmarks.md', import.meta.url), 'utf8')
+  assert.equal(recordRun(document, []), document)
+})
+
+const MEDIAN_CASES = [
+  { name: 'one miss', values: [20, 8, 9], expected: 9 },
+  { name: 'two misses', values: [20, 12, 9], expected: 12 },
+  { name: 'a failed measurement and a miss', values: [Number.NaN, 9, 12], expected: 12 },
+  { name: 'two failed measurements', values: [Number.NaN, 9, Number.NaN], expected: Number.NaN },
+]
+for (const { name, values, expected } of MEDIAN_CASES) {
+  test(`mergeRuns keeps the median and its note after ${name}`, () => {
+    const runs = values.map((value) => [{ ...buildMeasurement(value, 10), note: `saw ${value}` }])
+    assert.deepEqual(mergeRuns(runs), [
+      { ...buildMeasurement(expected, 10), note: `saw ${expected}, median of 3 runs` },
+    ])
+  })
+}
 
 const INVARIANT_CASES: Readonly<{ name: string; values: number[]; worst: number }>[] = [
   { name: 'violation in the first run', values: [1, 0, 0], worst: 1 },
@@ -102,11 +103,7 @@ const INVARIANT_CASES: Readonly<{ name: string; values: number[]; worst: number 
 ]
 for (const { name, values, worst } of INVARIANT_CASES) {
   test(`merging benchmark runs keeps the worst value of a measurement whose threshold is 0: ${name}`, () => {
-    const [first = [], ...others] = values.map((value) => [{ ...buildMeasurement(value, 0), note: 'seen' }])
-    const [merged] = others.reduce<readonly Measurement[]>(
-      (before, after, index) => mergeRuns(before, after, index + 2),
-      first,
-    )
+    const [merged] = mergeRuns(values.map((value) => [{ ...buildMeasurement(value, 0), note: 'seen' }]))
     assert.equal(merged?.value, worst)
     assert.equal(merged?.note, 'seen, worst of 3 runs')
     assert.equal(exceedsThreshold(merged), worst !== 0)

@@ -8,11 +8,7 @@ import type { Measurement } from './measurement.ts'
  */
 export type BenchRun = Readonly<{ date: string; commit: string; machine: string; measurements: readonly Measurement[] }>
 
-const RUN_COUNT_SUFFIX = /(?:, )?(?:best|worst) of \d+ runs$/
-
-/** Matches the position before the heading of a recorded run, which starts with its date. */
-const RUN_START = /^(?=## \d{4}-\d\d-\d\d)/m
-const TABLE_HEADER_LINES = ['| figure | measured | bound |', '|---|---|---|']
+const TABLE_HEADER = '| figure | measured | bound | conditions |'
 
 /** Reports whether the measurement exceeds its threshold. */
 export function exceedsThreshold({ value, threshold }: Measurement): boolean {
@@ -34,32 +30,27 @@ export function shouldRerun(measurement: Measurement): boolean {
 }
 
 /**
- * Merges the measurements of `runs` runs by keeping the smaller value of each. For a threshold of 0 it keeps the larger
- * value, because one violation is a failure.
+ * Merges an odd number of runs by keeping the median of each measurement. For a threshold of 0 it keeps the worst value,
+ * because one violation is a failure.
  */
-export function mergeRuns(
-  before: readonly Measurement[],
-  after: readonly Measurement[],
-  runs: number,
-): readonly Measurement[] {
-  return before.map((measurement) => {
-    const rerun = after.find(({ name }) => name === measurement.name) ?? measurement
-    const { note = '', ...selected } = isInvariant(measurement)
-      ? selectWorse(measurement, rerun)
-      : measurement.value <= rerun.value
-        ? measurement
-        : rerun
-    const baseNote = note.replace(RUN_COUNT_SUFFIX, '')
-    return {
-      ...selected,
-      note: `${baseNote}${baseNote === '' ? '' : ', '}${isInvariant(measurement) ? 'worst' : 'best'} of ${runs} runs`,
-    }
+export function mergeRuns(runs: readonly (readonly Measurement[])[]): readonly Measurement[] {
+  return (runs[0] ?? []).map((first) => {
+    const missing = { ...first, value: Number.NaN }
+    const sorted = runs
+      .map((run) => run.find(({ name }) => name === first.name) ?? missing)
+      .toSorted((a, b) => computeExcess(a) - computeExcess(b))
+    const selected = sorted.at(isInvariant(first) ? -1 : Math.floor(runs.length / 2)) ?? missing
+    return appendNote(selected, `${isInvariant(first) ? 'worst' : 'median'} of ${runs.length} runs`)
   })
 }
 
-function selectWorse(one: Measurement, other: Measurement): Measurement {
-  // A failed measurement (NaN) is the worst value.
-  return one.value >= other.value || Number.isNaN(one.value) ? one : other
+/** Returns how far a value is above its threshold, which may differ between runs. A failed measurement is the worst. */
+function computeExcess({ value, threshold }: Measurement): number {
+  return Number.isNaN(value) ? Number.MAX_VALUE : value - (threshold ?? 0)
+}
+
+function appendNote(measurement: Measurement, text: string): Measurement {
+  return { ...measurement, note: measurement.note ? `${measurement.note}, ${text}` : text }
 }
 
 /**
@@ -82,25 +73,22 @@ export function formatReport(measurements: readonly Measurement[]): string {
 }
 
 /**
- * Returns the text of docs/dev/benchmarks.md with this run of `command` inserted above the earlier ones. These lose the
- * rows that it has measured again, and a run without rows is removed.
+ * Returns the text of docs/dev/benchmarks.md with this run of `command` in its table of results. Each figure replaces the
+ * row of the same name, or is appended. Throws if the document has no such table.
  */
-export function prependRun(document: string, run: BenchRun, command: string): string {
-  const [introduction = '', ...sections] = document.split(RUN_START)
-  const isSuperseded = (line: string) => run.measurements.some(({ name }) => line.startsWith(`| ${name} |`))
-  const earlier = sections
-    .map((section) => section.split('\n').filter((line) => !isSuperseded(line)))
-    .filter((lines) => lines.some((line) => line.startsWith('| ') && !TABLE_HEADER_LINES.includes(line)))
-    .map((lines) => lines.join('\n'))
-  return `${[introduction, formatRunSection(run, command), ...earlier].map((text) => text.trimEnd()).join('\n\n')}\n`
-}
-
-function formatRunSection({ date, commit, machine, measurements }: BenchRun, command: string): string {
-  const rows = measurements.map(
-    (measurement) =>
-      `| ${measurement.name} | ${formatAmount(measurement.value, measurement.unit)} | ${formatThreshold(measurement)} |`,
-  )
-  return [`## ${date}, ${commit}`, '', `\`${command}\` on ${machine}`, '', ...TABLE_HEADER_LINES, ...rows].join('\n')
+export function updateResultsTable(document: string, run: BenchRun, command: string): string {
+  const lines = document.split('\n')
+  const start = lines.indexOf(TABLE_HEADER)
+  if (start < 0)
+    throw new Error(`cannot record the run: the document must have a table that starts with ${TABLE_HEADER}`)
+  const end = lines.indexOf('', start)
+  const rows = new Map(lines.slice(start, end).map((line) => [line.split('|')[1]?.trim(), line]))
+  for (const measurement of run.measurements) {
+    const { name, value, unit, note } = measurement
+    const conditions = `\`${command}\`, ${run.date}, ${run.commit}, ${run.machine}${note ? ` (${note})` : ''}`
+    rows.set(name, `| ${name} | ${formatAmount(value, unit)} | ${formatThreshold(measurement)} | ${conditions} |`)
+  }
+  return lines.toSpliced(start, end - start, ...rows.values()).join('\n')
 }
 
 /** Formats the bound of a measurement, or a dash if it has none. */

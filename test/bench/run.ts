@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Implements `make bench`. Runs every *.bench.ts in this directory and exits with status 1 if a measurement exceeds its
- * threshold. `--brief` shortens the measurements, and `--record` adds the run to docs/dev/benchmarks.md. Positional
+ * threshold. `--brief` shortens the measurements, and `--record` updates the table in docs/dev/benchmarks.md. Positional
  * arguments select benchmarks by name, and `--folder` selects another directory under test/.
  */
 import { fork } from 'node:child_process'
@@ -12,10 +12,9 @@ import { parseArgs } from 'node:util'
 import { buildBenchEnv } from './bench-scale.ts'
 import { describeRun } from './describe-run.ts'
 import type { Measurement } from './measurement.ts'
-import { exceedsThreshold, formatReport, mergeRuns, prependRun, shouldRerun } from './report.ts'
+import { exceedsThreshold, formatReport, mergeRuns, shouldRerun, updateResultsTable } from './report.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const MAX_RUNS = 3
 const RESULTS_DOCUMENT = join(ROOT, 'docs/dev/benchmarks.md')
 
 const { values: flags, positionals: names } = parseArgs({
@@ -42,26 +41,19 @@ async function measure(file: string): Promise<readonly Measurement[]> {
   })
 }
 
-/**
- * Runs a benchmark, and repeats it up to two times while a measurement exceeds its threshold. Other load on the machine
- * can only increase a time, so each measurement is the best of its runs, as its note states. Measurements with a
- * threshold of 0 are the exception: they never cause a repeat, and the worst value is kept.
- */
+/** Runs a benchmark. After a miss that other load could have caused, it merges three runs. */
 async function measureWithRetries(file: string): Promise<readonly Measurement[]> {
-  let best = await measure(file)
-  for (let runs = 2; runs <= MAX_RUNS; runs++) {
-    const failed = best.filter(shouldRerun)
-    if (failed.length === 0) break
-    process.stderr.write(`${file}, repeating for:\n${formatReport(failed)}`)
-    best = mergeRuns(best, await measure(file), runs)
-  }
-  return best
+  const first = await measure(file)
+  const missed = first.filter(shouldRerun)
+  if (missed.length === 0) return first
+  process.stderr.write(`${file}, running twice more for:\n${formatReport(missed)}`)
+  return mergeRuns([first, await measure(file), await measure(file)])
 }
 
 function record(measurements: readonly Measurement[]): void {
   const command = `make ${flags.folder.replace('/', '-')}${names.length > 0 ? ` BENCH="${names.join(' ')}"` : ''}`
   const run = { ...describeRun(initialLoad), measurements }
-  writeFileSync(RESULTS_DOCUMENT, prependRun(readFileSync(RESULTS_DOCUMENT, 'utf8'), run, command))
+  writeFileSync(RESULTS_DOCUMENT, updateResultsTable(readFileSync(RESULTS_DOCUMENT, 'utf8'), run, command))
 }
 
 const initialLoad = loadavg()[0] ?? 0
