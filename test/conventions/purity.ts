@@ -24,6 +24,7 @@ const PURE_FILES = [
   'bfd-mesh-peer-selection.ts',
   'speaker/lifecycle-fsm.ts',
   'join-fsm.ts',
+  'failback-fsm.ts',
   'sorted-map.ts',
 ]
 /**

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The failback hold-down as a pure state machine. failback.ts supplies the events and runs the timer.
+ *
+ *     starting ── started ──► active ◄──► heldDown
+ *
+ * A started node is `heldDown` while it publishes a hold-down and a peer with an earlier epoch announces. Without such
+ * a peer it is `active`, but keeps the published hold-down, which takes effect when one appears.
+ */
+import type { FailbackState } from '../../plan/planner-input.ts'
+
+export type HoldDownState = Readonly<{
+  phase: 'starting' | 'active' | 'heldDown'
+  /** What the peers are told. It stays the same object for the duration of one hold-down. */
+  published: FailbackState
+  /** The highest epoch that an announcing peer has had. */
+  latestEpoch: number
+  isAlone: boolean
+}>
+
+export type HoldDownEvent =
+  /** `inherited` is the state of a crashed speaker of this node whose addresses have not moved. */
+  | Readonly<{ type: 'membersChanged'; inherited: FailbackState | undefined }>
+  /** The first plan is complete. */
+  | Readonly<{ type: 'started'; hasOtherOwner: boolean }>
+  /** Peers have taken over this node's addresses, or may do so. */
+  | Readonly<{ type: 'replaced' }>
+  /** The delay has passed, or an operator has requested the failback. */
+  | Readonly<{ type: 'released' }>
+
+/** A live peer speaker. Its failback state is absent if it runs without --l2-failback. */
+type PeerSpeaker = Readonly<{ announces: boolean; failback?: FailbackState }>
+
+/** Highest failback epoch that fits into the memberlist metadata (32 bits). */
+const MAX_EPOCH = 0xffff_ffff
+
+export const INITIAL_HOLD_DOWN_STATE: HoldDownState = {
+  phase: 'starting',
+  published: { epoch: 0, holdDown: true },
+  latestEpoch: 0,
+  isAlone: true,
+}
+
+/** Applies an event to the state of the hold-down, given the peers that are alive now. */
+export function advanceHoldDown(
+  state: HoldDownState,
+  event: HoldDownEvent,
+  peers: readonly PeerSpeaker[],
+): HoldDownState {
+  const epochs = peers.filter(({ announces }) => announces).map(({ failback }) => failback?.epoch ?? 0)
+  const enter = (next: HoldDownState): HoldDownState => {
+    if (next.phase === 'starting' && event.type !== 'started') return next
+    const { epoch, holdDown } = next.published
+    return { ...next, phase: holdDown && Math.min(...epochs) < epoch ? 'heldDown' : 'active' }
+  }
+  switch (event.type) {
+    case 'membersChanged': {
+      const next = { ...state, latestEpoch: Math.max(state.latestEpoch, ...epochs), isAlone: epochs.length === 0 }
+      if (state.phase === 'starting')
+        return event.inherited ? { ...next, published: event.inherited } : beginHoldDown(next)
+      // A node that has lost all peers may be the partitioned one. If the peers really were dead, they return with a
+      // later epoch.
+      return enter(next.isAlone && !state.isAlone ? beginHoldDown(next) : next)
+    }
+    case 'started':
+      return enter(event.hasOtherOwner && peers.every(({ failback }) => failback) ? state : endHoldDown(state))
+    case 'replaced':
+      return enter(beginHoldDown(state))
+    case 'released':
+      return enter(endHoldDown(state))
+  }
+}
+
+function beginHoldDown(state: HoldDownState): HoldDownState {
+  const epoch = Math.max(state.latestEpoch, state.phase === 'starting' ? 0 : state.published.epoch) + 1
+  return { ...state, published: { epoch: Math.min(epoch, MAX_EPOCH), holdDown: true } }
+}
+
+function endHoldDown(state: HoldDownState): HoldDownState {
+  return { ...state, published: { ...state.published, holdDown: false } }
+}
