@@ -20,6 +20,7 @@ import {
   type DataPathResultListener,
   type DataPathTarget,
   type DataPathTargetSpec,
+  type DataPathTargetState,
   DataPathTargetTable,
   isSkipped,
 } from './target-table.ts'
@@ -44,6 +45,7 @@ export const SERVICES_PER_BATCH = 32
 const BATCH_INTERVAL_MS = 20
 /** Long enough to confirm a new failure. */
 export const ON_DEMAND_DATA_PATH_TIMEOUT_MS = 12_000
+/** Also limits the rate of the probes that an on-demand request sends outside the rate limit. */
 const ON_DEMAND_POLL_INTERVAL_MS = 100
 
 export class DataPathProber {
@@ -126,14 +128,15 @@ export class DataPathProber {
     const startMs = clock.monotonicMs()
     const startWallMs = clock.wallMs()
     for (const target of chosen) if (service !== null && target.outcome === 'ok') this.#table.flaps.observe(target)
-    this.#addOnDemand(chosen)
+    // A retry keeps its delay, or frequent requests would confirm a failure within a moment.
+    this.#addOnDemand(chosen.filter((target) => !this.#hasState(target, 'retrying', 'retryingInSeries')))
     const isDone = (target: DataPathTarget) =>
-      !this.#table.has(target) ||
-      (isFresh(target, startWallMs) && !this.#isInSeries(target) && !this.#mayBeRepaired(target))
+      !this.#table.has(target) || (isFresh(target, startWallMs) && this.#hasState(target, 'settled', 'retrying'))
     while (this.#isRunning && !chosen.every(isDone) && clock.monotonicMs() - startMs < timeoutMs) {
-      this.#addOnDemand(chosen.filter((one) => this.#isInSeries(one)))
-      for (const target of chosen.filter((one) => this.#mayBeRepaired(one)))
-        if (!this.#inFlight.has(target)) runInBackground('probing the data path', this.#probe(target))
+      this.#addOnDemand(chosen.filter((target) => this.#hasState(target, 'inSeries', 'suspected')))
+      for (const target of chosen)
+        if (this.#hasState(target, 'suspected', 'recovering') && !this.#inFlight.has(target))
+          runInBackground('probing the data path', this.#probe(target))
       await sleep(clock, ON_DEMAND_POLL_INTERVAL_MS)
     }
     const results = chosen.flatMap((target) => this.#getOnDemandResult(target, startWallMs) ?? [])
@@ -149,34 +152,19 @@ export class DataPathProber {
 
   #getOnDemandResult(target: DataPathTarget, startWallMs: number): DataPathResult | null {
     if (!this.#table.has(target)) return null
-    const isUnconfirmed =
-      this.#isRetrying(target) || (this.#isInSeries(target) && this.#table.flaps.isSuspected(target))
-    if (isUnconfirmed) return { ...target, outcome: 'pending', probedAtMs: 0 }
+    if (this.#hasState(target, 'retrying', 'retryingInSeries', 'suspected'))
+      return { ...target, outcome: 'pending', probedAtMs: 0 }
     return isFresh(target, startWallMs) ? target : null
   }
 
-  /** Reports whether a working target is in a series of probes that looks for intermittent failures. */
-  #isInSeries(target: DataPathTarget): boolean {
-    return target.outcome === 'ok' && this.#table.flaps.isObserved(target)
-  }
-
-  /** Reports whether a target has failed repeatedly, but has passed its last probe. */
-  #mayBeRepaired(target: DataPathTarget): boolean {
-    const { flaps } = this.#table
-    return (flaps.isFlapping(target) || flaps.isSuspected(target)) && !this.#table.isFailing(target)
+  #hasState(target: DataPathTarget, ...states: DataPathTargetState[]): boolean {
+    return states.includes(this.#table.getState(target))
   }
 
   #addOnDemand(targets: readonly DataPathTarget[]): void {
-    for (const target of targets) {
-      // A retry keeps its delay, or frequent requests would confirm a failure within a moment.
-      if (!isSkipped(target) && !this.#isRetrying(target) && !this.#inFlight.has(target))
-        this.#table.schedule.addOnDemand(target)
-    }
+    for (const target of targets)
+      if (!isSkipped(target) && !this.#inFlight.has(target)) this.#table.schedule.addOnDemand(target)
     this.#probeNext()
-  }
-
-  #isRetrying(target: DataPathTarget): boolean {
-    return this.#table.isFailing(target) && !isDataPathFailure(target.outcome)
   }
 
   #scheduleSync(delayMs: number): void {

@@ -29,6 +29,21 @@ export type DataPathTargetSpec = DataPathAssignment &
 export type DataPathTarget = Omit<DataPathTargetSpec, 'outcome'> &
   Pick<DataPathResult, 'service'> & { outcome: DataPathOutcome; probedAtMs: number }
 
+/** How far the probes of a target are from a confirmed result. A series of probes looks for intermittent failures. */
+export type DataPathTargetState =
+  /** The outcome needs no confirmation, whether it is good or bad. */
+  | 'settled'
+  /** The last probe has failed, and retries must confirm that. */
+  | 'retrying'
+  /** The target works, and is in a series. */
+  | 'inSeries'
+  /** As `retrying`, during a series. */
+  | 'retryingInSeries'
+  /** The last probe has passed, after repeated failures in a series that are too few to report. */
+  | 'suspected'
+  /** The target was reported after repeated failures, and may have been repaired. */
+  | 'recovering'
+
 /** Called when the outcome of a target changes. `previous` is null for a new target, and `current` for a removed one. */
 export type DataPathResultListener = (previous: DataPathResult | null, current: DataPathResult | null) => void
 
@@ -75,6 +90,18 @@ export class DataPathTargetTable {
 
   isFailing(target: DataPathTarget): boolean {
     return this.#streaks.has(target)
+  }
+
+  /** Returns the state of a target. One that is skipped or has been removed is `settled`. */
+  getState(target: DataPathTarget): DataPathTargetState {
+    const { flaps } = this
+    const isFailing = this.isFailing(target)
+    if (target.outcome === 'ok' && flaps.isObserved(target)) {
+      if (isFailing) return 'retryingInSeries'
+      return flaps.isSuspected(target) ? 'suspected' : 'inSeries'
+    }
+    if (isFailing) return isDataPathFailure(target.outcome) ? 'settled' : 'retrying'
+    return flaps.isFlapping(target) || flaps.isSuspected(target) ? 'recovering' : 'settled'
   }
 
   /** Replaces the targets of a Service. Unchanged ones keep their results, and with `isChange` new ones get priority. */
