@@ -22,3 +22,14 @@ for (const { name, entry, expected } of CASES) {
     assert.deepEqual(rows, expected)
   })
 }
+
+test('renderTerminalSvg starts each animation after the last keyframe, so that a still shows the last screen', () => {
+  const svg = renderTerminalSvg('title', [{ command: 'a', output: 'b' }])
+  const lastPercent = Math.max(...[...svg.matchAll(/([\d.]+)% \{/g)].map(([, percent]) => Number(percent)))
+  const timings = [...svg.matchAll(/(\d+)ms -(\d+)ms/g)]
+  assert.equal(timings.length, 2)
+  for (const [, totalMs, skippedMs] of timings) {
+    const startPercent = (100 * Number(skippedMs)) / Number(totalMs)
+    assert.ok(startPercent > lastPercent && startPercent < 100, `starts at ${startPercent} %`)
+  }
+})

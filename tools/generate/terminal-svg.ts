@@ -29,17 +29,21 @@ export function renderTerminalSvg(title: string, entries: readonly TerminalEntry
     `transform: translateY(${-Math.max(0, index + 1 - VISIBLE_ROWS) * ROW_HEIGHT_PX}px)`
   const [textWidth, textHeight] = [Math.ceil(COLUMNS * CHAR_WIDTH_PX), VISIBLE_ROWS * ROW_HEIGHT_PX]
   const [width, height] = [textWidth + 2 * PADDING_PX, textHeight + 2 * PADDING_PX]
+  // The loop starts in its final pause, because some viewers show only the first frame.
+  const timing = `${totalMs}ms ${FINAL_PAUSE_MS / 2 - totalMs}ms infinite`
   // Each row has a cover in the background colour, which moves off to the right: in steps for a command, otherwise at once.
+  // It rests there, so that it hides nothing in a viewer without CSS transforms.
+  const uncover = (chars: number) => `transform: translateX(${Math.ceil(chars * CHAR_WIDTH_PX) - textWidth}px)`
   const keyframes = rows.map(({ text, startMs, typingMs }, index) => {
-    const typing = `${toPercent(startMs)} { transform: none; animation-timing-function: steps(${text.length || 1}) }`
-    const typed = `${toPercent(startMs + typingMs + 10)} { transform: translateX(${Math.ceil(text.length * CHAR_WIDTH_PX)}px) }`
-    return `@keyframes r${index} { 0% { transform: none } ${typing} ${typed} }`
+    const typing = `${toPercent(startMs)} { ${uncover(0)}; animation-timing-function: steps(${text.length || 1}) }`
+    const typed = `${toPercent(startMs + typingMs + 10)} { ${uncover(text.length)} }`
+    return `@keyframes r${index} { 0% { ${uncover(0)} } ${typing} ${typed} }`
   })
   const scrolling = rows.map(({ startMs }, index) => `${toPercent(startMs)} { ${scrollTo(index)} }`)
   const elements = rows.map(({ text, kind }, index) => {
     const y = index * ROW_HEIGHT_PX
     const content = escapeXml(text).replace(/^\$ /, kind === 'command' ? '<tspan>$$</tspan> ' : '$$ ')
-    const cover = `<rect y="${y}" width="${textWidth}" height="${ROW_HEIGHT_PX}" style="animation-name: r${index}"/>`
+    const cover = `<rect x="${textWidth}" y="${y}" width="${textWidth}" height="${ROW_HEIGHT_PX}" style="animation-name: r${index}"/>`
     return `<text class="${kind}" y="${y + 13}" xml:space="preserve">${content}</text>${cover}`
   })
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" role="img">
@@ -51,8 +55,8 @@ text { font: 13px Menlo, "DejaVu Sans Mono", "Liberation Mono", Consolas, monosp
 .command { fill: #ffffff }
 .command tspan { fill: #3fb950 }
 .remark { fill: #e3b341 }
-g { ${scrollTo(rows.length - 1)}; animation: scroll ${totalMs}ms step-end infinite }
-g rect { fill: ${BACKGROUND}; transform: translateX(${textWidth}px); animation: ${totalMs}ms step-start infinite }
+g { ${scrollTo(rows.length - 1)}; animation: scroll ${timing} step-end }
+g rect { fill: ${BACKGROUND}; animation: ${timing} step-start }
 @media (prefers-reduced-motion: reduce) { g, g rect { animation: none !important } }
 @keyframes scroll { ${scrolling.join(' ')} }
 ${keyframes.join('\n')}
