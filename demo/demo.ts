@@ -17,7 +17,7 @@ import {
 import { FAST_DETECTOR_FLAG } from '../test/framework/netns/failover-fixture.ts'
 import { reportExitCode } from '../test/framework/netns/sandbox.ts'
 import { UPLINK_ROUTER_KINDS, type UplinkRouterKind } from '../test/framework/netns/uplink-router-config.ts'
-import { formatResultTable } from './result-table.ts'
+import { formatResultTable, type StepResult } from './result-table.ts'
 import { runDemo } from './run-demo.ts'
 import { createDemoLogger, runSteps } from './run-steps.ts'
 import { DEMO_STEPS, ROOTLESS_DEMO_STEPS } from './scenario.ts'
@@ -59,10 +59,18 @@ async function runNetnsDemo(directory: string, { keep, broken, routers }: Option
   if (broken) log(`disabled: ${broken}`)
   const rows = await runSteps(hasConnectionForwarding ? DEMO_STEPS : ROOTLESS_DEMO_STEPS, fixture, log)
   const ok = rows.every(({ outcome }) => outcome === 'ok')
-  process.stdout.write(`\n${formatResultTable(rows)}\n`)
+  process.stdout.write(`\n${formatResultTable(rows)}\n\n${formatVerdict(rows)}\n`)
   if (keep) await keepRunning(fixture, ok)
-  if (!ok) process.stdout.write('\nRun with --keep to keep the network and logs for troubleshooting.\n')
+  const purpose = ok ? 'explore this network yourself' : 'keep the network and logs for troubleshooting'
+  process.stdout.write(`To ${purpose}, run: make demo DEMO=--keep\n`)
   return ok ? 0 : 1
+}
+
+function formatVerdict(rows: readonly StepResult[]): string {
+  const failed = rows.find(({ outcome }) => outcome === 'FAILED')
+  return failed
+    ? `The demo failed at the step "${failed.name}".`
+    : `All ${rows.length} steps passed. Those marked opt-in show features that are off by default.`
 }
 
 /**

@@ -125,6 +125,7 @@ export async function assertDemoFailsAtStep<Fixture>(
   const demo = new DemoProcess('demo/demo.ts', ['--break', component])
   assert.equal(await demo.waitForExit(), 1, demo.output)
   assert.match(demo.output, message)
+  assert.ok(demo.output.includes(`The demo failed at the step "${step}".`), demo.output)
   const at = scenario.findIndex(({ name }) => name === step)
   const outcomes = scenario.map(({ name }, index) => [name, index < at ? 'ok' : index === at ? 'FAILED' : 'skipped'])
   assert.deepEqual(parseStepResults(scenario, demo.output), outcomes)
