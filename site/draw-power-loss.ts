@@ -9,8 +9,9 @@ const DOCS = join(import.meta.dirname, '../docs')
 const SERIES = 'cluster-announcer'
 const [FIRST_SECOND, LAST_SECOND] = [-5, 59]
 const PANELS = [
-  { variant: 'defaults', title: "With the chart's defaults", topPx: 68 },
-  { variant: 'no-agent', title: 'With the nftables agent off', topPx: 214 },
+  { variant: 'defaults', title: "metallb-ts with the chart's defaults", topPx: 68 },
+  { variant: 'no-agent', title: 'metallb-ts without the nftables agent', topPx: 214 },
+  { variant: 'metallb', title: 'MetalLB 0.16.1', topPx: 360 },
 ]
 const OUTCOMES = [
   { column: 'fast', name: 'succeeded', color: '#0969da' },
@@ -18,11 +19,16 @@ const OUTCOMES = [
   { column: 'failed', name: 'failed', color: '#cf222e' },
 ]
 
-const [header = [], ...rows] = readFileSync(join(DOCS, 'dev/power-loss.csv'), 'utf8')
-  .trimEnd()
-  .split('\n')
-  .map((line) => line.split(','))
-const records = rows.map((row) => Object.fromEntries(header.map((name, index) => [name, row[index]])))
+// MetalLB's series has its own file, because each recorded run replaces ours.
+const records = ['dev/power-loss.csv', 'dev/power-loss-metallb.csv'].flatMap((path) => readRecords(path))
+
+function readRecords(path: string): Record<string, string | undefined>[] {
+  const [header = [], ...rows] = readFileSync(join(DOCS, path), 'utf8')
+    .trimEnd()
+    .split('\n')
+    .map((line) => line.split(','))
+  return rows.map((row) => Object.fromEntries(header.map((name, index) => [name, row[index]])))
+}
 
 /** Returns pairs of a second and the number of connections that were opened in it and had the outcome. */
 function selectPoints(variant: string, column: string): number[][] {
@@ -32,7 +38,7 @@ function selectPoints(variant: string, column: string): number[][] {
     .filter(([second = 0]) => second >= FIRST_SECOND && second <= LAST_SECOND)
 }
 
-const chart = echarts.init(null, null, { renderer: 'svg', ssr: true, width: 760, height: 360 })
+const chart = echarts.init(null, null, { renderer: 'svg', ssr: true, width: 760, height: 506 })
 chart.setOption({
   animation: false,
   backgroundColor: '#ffffff',
