@@ -12,7 +12,7 @@ export type BgpNotDialingReason = Readonly<{
   reason:
     | 'notListening'
     | 'sourceAddressMissing'
-    | 'noNeighbour'
+    | 'noNeighbor'
     | 'interfaceMissing'
     | 'waitsForBfd'
     | 'nodeLeaving'

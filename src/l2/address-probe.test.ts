@@ -58,7 +58,7 @@ test("broadcast and unicast ARP probes come from the link's address, never from 
   ])
 })
 
-test('neighbour solicitations go to the solicited-node group or to a given MAC address', () => {
+test('neighbor solicitations go to the solicited-node group or to a given MAC address', () => {
   const { probe, sent } = createFixture([LINK])
   probe.sendProbe('2001:db8::9')
   const unicast = encodeProbe(LINK, 'fe80::1', { ip: '2001:db8::9', to: REMOTE_MAC })
@@ -84,7 +84,7 @@ test('AddressProbe sends nothing and opens no socket on a link without a permane
   assert.deepEqual({ results, sent, opened }, { results: [false, false], sent: [], opened: [] })
 })
 
-test('AddressProbe returns ARP replies and neighbour advertisements and ignores other frames', () => {
+test('AddressProbe returns ARP replies and neighbor advertisements and ignores other frames', () => {
   const { probe, incoming } = createFixture([LINK])
   probe.sendProbe('10.0.0.9')
   probe.sendProbe('2001:db8::9')

@@ -30,7 +30,7 @@ function checkExclusion(link: Link, exclude: readonly InterfaceNamePattern[]): U
  *
  * The link must be an Ethernet interface that is up. For a port of a bridge or bond, the master interface replies
  * instead, but a VRF device has no link layer, so its members reply themselves. ARP needs no address on the link, but
- * neighbour advertisements are sent from its link-local address.
+ * neighbor advertisements are sent from its link-local address.
  */
 export function explainUnusableLink(
   link: Link,

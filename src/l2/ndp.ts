@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Encodes and decodes neighbour solicitations and advertisements over Ethernet (RFC 4861 §4.3, §4.4). The native fast
+ * Encodes and decodes neighbor solicitations and advertisements over Ethernet (RFC 4861 §4.3, §4.4). The native fast
  * path replies to solicitations; this codec builds unsolicited advertisements and probes, and parses frames. Offsets in
  * bytes:
  *
@@ -36,7 +36,7 @@ export type NeighborAdvertisement = NdpAddresses &
 export type NdpFrame = NeighborSolicitation | NeighborAdvertisement
 
 /**
- * Reason why bytes are not a valid neighbour solicitation or advertisement: truncated, another EtherType (such as a
+ * Reason why bytes are not a valid neighbor solicitation or advertisement: truncated, another EtherType (such as a
  * VLAN tag), no ICMPv6 header directly after the IPv6 header, another message type, or a violation of RFC 4861 §7.1
  * (hop limit, checksum, code, multicast target, options).
  */
@@ -70,7 +70,7 @@ const OPTION_BYTES = 8
 const ALL_NODES = { destination: '33:33:00:00:00:01', destinationIp: 'ff02::1' } as const
 
 /**
- * Decodes a neighbour solicitation or advertisement, including its Ethernet header. Trailing bytes are ignored as
+ * Decodes a neighbor solicitation or advertisement, including its Ethernet header. Trailing bytes are ignored as
  * padding.
  */
 export function decodeNdpFrame(bytes: Uint8Array): NdpFrame | MalformedNdp {
@@ -127,7 +127,7 @@ function readOption(bytes: Uint8Array, optionType: number): string | null | unde
   return found
 }
 
-/** Encodes a neighbour solicitation or advertisement, with a link-layer address option if `linkLayer` is set. */
+/** Encodes a neighbor solicitation or advertisement, with a link-layer address option if `linkLayer` is set. */
 export function encodeNdpFrame(frame: NdpFrame): Uint8Array {
   const length = OPTIONS_OFFSET - ICMP_OFFSET + (frame.linkLayer === null ? 0 : OPTION_BYTES)
   const bytes = new Uint8Array(ICMP_OFFSET + length)
@@ -177,7 +177,7 @@ function readIpText(bytes: Uint8Array, at: number): string {
 }
 
 /**
- * Builds an unsolicited neighbour advertisement (RFC 4861 §7.2.6) that announces to all nodes that `target` is at
+ * Builds an unsolicited neighbor advertisement (RFC 4861 §7.2.6) that announces to all nodes that `target` is at
  * `mac`. Its source is the link-local address.
  */
 export function buildUnsolicitedAdvertisement(target: string, mac: string, linkLocal: string): NeighborAdvertisement {

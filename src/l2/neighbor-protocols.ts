@@ -22,7 +22,7 @@ export const NEIGHBOR_PROTOCOL_OPS: Readonly<Record<NeighborProtocol, NeighborPr
   arp: {
     name: 'ARP',
     supportsLink: supportsArp,
-    // Send both a request and a reply, because some neighbours accept only one of them. The frames are reused and only
+    // Send both a request and a reply, because some neighbors accept only one of them. The frames are reused and only
     // the address is rewritten, because a thousand addresses may move at once.
     createRoundBuilder({ mac }) {
       const frames = (['request', 'reply'] as const).map((operation) =>

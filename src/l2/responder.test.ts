@@ -277,7 +277,7 @@ const ADVERTISED = ['eth1 advertisement from fe80::1 to ff02::1']
 const ANSWERED = [`eth1 advertisement from ${VIP6} to fe80::99`]
 const buildIpv6Link = (fields: Partial<Link> = {}) => link(1, { linkLocal: 'fe80::1', ...fields })
 
-test('L2Responder replies to neighbour solicitations for an IPv6 claim and sends five unsolicited advertisements', async () => {
+test('L2Responder replies to neighbor solicitations for an IPv6 claim and sends five unsolicited advertisements', async () => {
   const { responder, sendSolicitation, sendArpRequest, sent, nextTick, clock } = setUp([buildIpv6Link()])
   responder.set('ns/s', [buildClaim('all', VIP6)])
   await nextTick()

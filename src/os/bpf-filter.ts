@@ -180,7 +180,7 @@ export function toNdpFilterKey(address: Uint8Array): number {
 }
 
 /**
- * Returns a BPF program that accepts only neighbour solicitations and advertisements for addresses that this node
+ * Returns a BPF program that accepts only neighbor solicitations and advertisements for addresses that this node
  * announces.
  */
 export function buildNdpFilter(covered: BpfFilterPrefixSet): BpfInstruction[] {

@@ -26,7 +26,7 @@ import { formatIpFromWireBytes, NativeResponderTableSyncer, parseIpToWireBytes }
 import { NdpMulticastGroups } from './ndp-multicast-groups.ts'
 
 const { ECANCELED } = constants.errno
-/** Event kinds of the native neighbour thread. The values must match its C enum. */
+/** Event kinds of the native neighbor thread. The values must match its C enum. */
 const EVENT_SUSPENDED = 0
 const EVENT_LINK_DOWN = 2
 

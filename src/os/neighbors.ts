@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the neighbour table of this network namespace (rtnetlink(7)). Needs no capability.
+ * Reads the neighbor table of this network namespace (rtnetlink(7)). Needs no capability.
  *
  *   ndmsg  u8 family · 3 bytes of padding · s32 interface index · u16 state · u8 flags · u8 type
  *   nda_cacheinfo  u32 confirmed · u32 used · u32 updated, each in clock ticks ago · u32 references
@@ -33,7 +33,7 @@ const CLOCK_TICK_MS = 10
 const MAC_BYTES = 6
 
 /**
- * Returns the MAC addresses of the permanent neighbour entries for an IP address, by interface index. The result is
+ * Returns the MAC addresses of the permanent neighbor entries for an IP address, by interface index. The result is
  * empty if the table cannot be read.
  */
 export function listPermanentNeighbors(ip: Ip): ReadonlyMap<number, string> {
@@ -46,7 +46,7 @@ export function listPermanentNeighbors(ip: Ip): ReadonlyMap<number, string> {
 }
 
 /**
- * Returns the default gateways whose neighbour entry is incomplete or failed, with the time since that entry last
+ * Returns the default gateways whose neighbor entry is incomplete or failed, with the time since that entry last
  * changed. Sends no packet.
  */
 export function listUnresolvedGateways(links: readonly Link[]) {

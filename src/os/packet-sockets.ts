@@ -28,7 +28,7 @@ const ARP = { operationAt: 20, reply: 2 } as const
 const NDP = { nextHeaderAt: 20, icmpv6: 58, typeAt: 54, advertisement: 136 } as const
 const IPPROTO_TCP = 6
 /**
- * BPF conditions that match ARP replies, or neighbour advertisements whose ICMPv6 header directly follows the IPv6
+ * BPF conditions that match ARP replies, or neighbor advertisements whose ICMPv6 header directly follows the IPv6
  * header.
  */
 const REPLY_FILTERS: Readonly<Record<NeighborProtocol, readonly BpfInstruction[]>> = {
@@ -45,14 +45,14 @@ const WHOLE_FRAME = 0xffff_ffff
 const MAX_FRAME_BYTES = 1514
 
 /**
- * Opens a packet socket that receives all ARP replies or neighbour advertisements on a link. Throws an OperationalError
+ * Opens a packet socket that receives all ARP replies or neighbor advertisements on a link. Throws an OperationalError
  * with code `noCapability`, `noLink`, `linkDown` or `system`.
  */
 export function openArpNdpProbeSocket(protocol: NeighborProtocol, link: Link): ArpNdpProbeSocket {
   return openPacketSocket(link, ETHER_TYPES[protocol], REPLY_FILTERS[protocol])
 }
 
-/** Byte offset of the last 32 bits of the address for which an ARP reply or a neighbour advertisement is sent. */
+/** Byte offset of the last 32 bits of the address for which an ARP reply or a neighbor advertisement is sent. */
 const REPLY_ADDRESS_OFFSETS = { arp: 28, ndp: 74 } as const
 /** The offset at which a BPF program reads the index of the receiving interface (SKF_AD_OFF + SKF_AD_IFINDEX). */
 const INTERFACE_INDEX_OFFSET = 0xffff_f008

@@ -54,12 +54,12 @@ test('parseNameServers ignores comments and strips zone identifiers', () => {
   assert.deepEqual(parseNameServers(text), ['192.0.2.53', 'fe80::1'])
 })
 
-const NEIGHBOURS = `IP address       HW type     Flags       HW address            Mask     Device
+const NEIGHBORS = `IP address       HW type     Flags       HW address            Mask     Device
 192.0.2.11       0x1         0x2         02:00:00:00:00:11     *        eth0
 192.0.2.12       0x1         0x0         00:00:00:00:00:00     *        eth0
 `
 test('findMacInArpTable matches the whole IP address and ignores unresolved entries', () => {
-  const found = ['192.0.2.11', '192.0.2.1', '192.0.2.12'].map((ip) => findMacInArpTable(NEIGHBOURS, ip))
+  const found = ['192.0.2.11', '192.0.2.1', '192.0.2.12'].map((ip) => findMacInArpTable(NEIGHBORS, ip))
   assert.deepEqual(found, ['02:00:00:00:00:11', null, null])
 })
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the routes, neighbours and sysctls of this network namespace from procfs (proc_net(5), ip-sysctl). */
+/** Reads the routes, neighbors and sysctls of this network namespace from procfs (proc_net(5), ip-sysctl). */
 import { readFileSync } from 'node:fs'
 import { endianness } from 'node:os'
 import { formatIp, type IpFamily } from '../net/ip.ts'
@@ -102,7 +102,7 @@ export function parseNameServers(resolver: string): readonly string[] {
 }
 
 /**
- * Returns the IPv4 default gateway that has this MAC address in the kernel's neighbour table, or null if there is none.
+ * Returns the IPv4 default gateway that has this MAC address in the kernel's neighbor table, or null if there is none.
  */
 export function findGatewayByMac(mac: string): string | null {
   return readIpv4DefaultGateways().find((gateway) => lookUpNeighborMac(gateway) === mac) ?? null
@@ -142,8 +142,8 @@ function parseDefaultRoutes(routes: string): readonly (readonly string[])[] {
  * Returns the MAC address of `ip` from the contents of /proc/net/arp, or null. Unresolved entries, whose MAC address is
  * all zeros, are ignored.
  */
-export function findMacInArpTable(neighbours: string, ip: string): string | null {
-  const row = parseRows(neighbours).find(([address, , , mac]) => address === ip && mac !== '00:00:00:00:00:00')
+export function findMacInArpTable(neighbors: string, ip: string): string | null {
+  const row = parseRows(neighbors).find(([address, , , mac]) => address === ip && mac !== '00:00:00:00:00:00')
   return row?.[3] ?? null
 }
 

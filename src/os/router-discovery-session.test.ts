@@ -16,7 +16,7 @@ function setUp(random = 0) {
     clock,
     random: () => random,
     send: (type) => sent.push(`${type === 'advertisement' ? 'A' : 'S'}${clock.monotonicMs() / 1000}`),
-    onChange: () => changes.push(link.neighbours.join(' ')),
+    onChange: () => changes.push(link.neighbors.join(' ')),
   })
   return { clock, link, changes, sent: () => sent.splice(0).join(' ') }
 }
@@ -68,7 +68,7 @@ test('IPv6 router discovery replies to a flood of router solicitations at most o
     await clock.advance(1)
   }
   assert.equal(sent(), 'A5 A6 A7 A8 S8')
-  assert.deepEqual(link.neighbours, [])
+  assert.deepEqual(link.neighbors, [])
 })
 
 /** An advertisement from a router: its time, sender and router lifetime. */

@@ -2,7 +2,7 @@
 /**
  * IPv6 router discovery on one link (RFC 4861 §6.2, §6.3), for unnumbered BGP. It schedules router advertisements and
  * solicitations and tracks the routers on the link. Advertisements carry a router lifetime of 0, so that no host uses
- * this node as its default router. FRR 8.4 still learns its neighbour from them (tested: zebra notifies bgpd
+ * this node as its default router. FRR 8.4 still learns its neighbor from them (tested: zebra notifies bgpd
  * immediately) and never expires it.
  */
 import type { Clock, Timer } from '../lib/clock.ts'
@@ -65,7 +65,7 @@ export class RouterDiscoverySession {
    * Returns the addresses of the discovered routers. Advertised lifetimes are ignored, because they only limit use as a
    * default router, and any host on the link can forge them.
    */
-  get neighbours(): readonly string[] {
+  get neighbors(): readonly string[] {
     return [...this.#lastSeenMs.keys()]
   }
 
@@ -85,7 +85,7 @@ export class RouterDiscoverySession {
   #recordRouter(router: string, nowMs: number): boolean {
     const isNew = !this.#lastSeenMs.has(router)
     if (isNew && this.#lastSeenMs.size >= MAX_ROUTERS) {
-      const stale = this.neighbours.find((one) => nowMs - (this.#lastSeenMs.get(one) ?? 0) >= STALE_ROUTER_MS)
+      const stale = this.neighbors.find((one) => nowMs - (this.#lastSeenMs.get(one) ?? 0) >= STALE_ROUTER_MS)
       if (stale === undefined) return false
       this.#lastSeenMs.delete(stale)
     }

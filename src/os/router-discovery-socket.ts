@@ -57,8 +57,8 @@ export class RouterDiscoverySocket {
     this.#discovery = new RouterDiscoverySession({ ...options, send: (type) => this.#send(type) })
   }
 
-  get neighbours(): readonly string[] {
-    return this.#discovery.neighbours
+  get neighbors(): readonly string[] {
+    return this.#discovery.neighbors
   }
 
   /**

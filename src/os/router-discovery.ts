@@ -53,7 +53,7 @@ class LinuxRouterDiscovery implements RouterDiscovery {
   }
 
   listRouters(link: string): readonly string[] {
-    return this.#sockets.get(link)?.neighbours ?? []
+    return this.#sockets.get(link)?.neighbors ?? []
   }
 
   onChange(listener: () => void): void {
@@ -75,7 +75,7 @@ class LinuxRouterDiscovery implements RouterDiscovery {
     for (const [name, socket] of this.#sockets) {
       const link = links.get(name)
       if (link && this.#watchedLinks.has(name) && isUsable(link) && socket.matchesLink(link)) continue
-      if (socket.neighbours.length > 0) this.#notify()
+      if (socket.neighbors.length > 0) this.#notify()
       socket.close()
       this.#sockets.delete(name)
     }

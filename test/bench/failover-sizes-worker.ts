@@ -35,10 +35,10 @@ const nodes = Array.from({ length: Math.max(...sizes) }, (_, index) => `node-${i
 const fixture = await FailoverFixture.build({ directory, nodes, preferred: OWNER_NODE, launcher: [launcher] })
 // All network namespaces share one limit of 1,024 learned neighbor entries, and 34 nodes need 1,122. Permanent entries
 // are exempt.
-const neighbours = nodes.map(
-  (node) => `neighbour add ${fixture.host(node).config.address} lladdr ${fixture.getMac(node)} dev eth0`,
+const neighbors = nodes.map(
+  (node) => `neighbor add ${fixture.host(node).config.address} lladdr ${fixture.getMac(node)} dev eth0`,
 )
-for (const node of nodes) await run(['ip', '-n', node, '-batch', '-'], neighbours.join('\n'))
+for (const node of nodes) await run(['ip', '-n', node, '-batch', '-'], neighbors.join('\n'))
 const prober = new ArpProber(fixture.host('client'), fixture.addresses.slice(0, 1), 10_000)
 await prober.waitUntilReady()
 const running = new Set<string>()

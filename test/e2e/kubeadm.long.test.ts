@@ -114,7 +114,7 @@ async function runPlugin(command: string): Promise<string> {
 
 /** Returns the node whose MAC address the client uses for the VIP. */
 async function findOwner(): Promise<KubeadmNode> {
-  const entry = await runOnClient(`kubectl get --raw /readyz; ip neighbour show ${VIP}`)
+  const entry = await runOnClient(`kubectl get --raw /readyz; ip neighbor show ${VIP}`)
   return machines.nodes.find(({ host }) => entry.includes(host.config.mac)) ?? assert.fail(entry)
 }
 
@@ -328,7 +328,7 @@ test('helm uninstall removes the RBAC objects, and leaves the static Pods and th
   await runOnClient('kubectl delete service web && helm uninstall metallb -n metallb-system --wait')
   await waitForOutput(() => runOnClient('kubectl -n metallb-system get pods'), /^No resources found/)
   assert.doesNotMatch(await runOnClient(roles), /metallb/)
-  await runOnClient(`ip neighbour flush to ${VIP}`)
+  await runOnClient(`ip neighbor flush to ${VIP}`)
   await waitForOutput(() => runOnClient(STATIC_PODS), READY_STATIC_PODS)
 })
 

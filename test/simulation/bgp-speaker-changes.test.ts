@@ -198,13 +198,13 @@ test('BgpSpeaker lists a peer that cannot be dialled, with the reason', async ()
     ...buildPeerConfig('spine', '10.0.9.9'),
     transport: {
       dial: null,
-      dialBlocker: { reason: 'noNeighbour', message: 'nobody on eth1 says that it is a router' },
+      dialBlocker: { reason: 'noNeighbor', message: 'nobody on eth1 says that it is a router' },
     },
   }
   node.speaker.configure([...buildPeerConfigs(), peerConfig])
   await sim.clock.advance(MINUTE_MS)
   const { to, dialBlocker, session } = node.getPeerStatus('spine')
-  assert.deepEqual([to, dialBlocker?.reason, session.state], [null, 'noNeighbour', 'Idle'])
+  assert.deepEqual([to, dialBlocker?.reason, session.state], [null, 'noNeighbor', 'Idle'])
   assert.equal(node.sockets.dials.length, 3)
 })
 

@@ -177,7 +177,7 @@ test('an unnumbered BGPPeer waits for a router advertisement, keeps the session 
   const other = (await sim.startRouter('fe80::2', DUAL_STACK, [NODE_LINK_LOCAL])).getSession(NODE_LINK_LOCAL)
   const node = await new PeeringNode(sim, { addresses: [NODE_LINK_LOCAL] }).start()
   await sim.advance(5000)
-  assert.deepEqual([node.getPeerState(), node.routers.watched], ['noNeighbour', ['eth0']])
+  assert.deepEqual([node.getPeerState(), node.routers.watched], ['noNeighbor', ['eth0']])
   node.routers.setRouters('eth0', ROUTER_LINK_LOCAL)
   await sim.waitUntil(() => tor.prefixes.includes(SERVICE_PREFIX), 10_000, 'the router has the route')
   assert.deepEqual(node.sockets.dials.at(-1)?.to, { address: `${ROUTER_LINK_LOCAL}%eth0`, port: 179 })
@@ -225,7 +225,7 @@ test('an unnumbered BGPPeer waits for its missing interface', async () => {
   await sim.advance(1000)
   assert.equal(node.getPeerState(), 'interfaceMissing')
   node.links.replace([ETH0])
-  assert.equal(node.getPeerState(), 'noNeighbour')
+  assert.equal(node.getPeerState(), 'noNeighbor')
   await node.stop()
 })
 

@@ -38,7 +38,7 @@ test('renderPeersTable lists all peers and the number of suppressed routes', () 
   PEER    ADDRESS                    AS        STATE        AGE     ROUTES  BFD  LAST ERROR
   tor-a   10.0.0.1                   64501     Established  62 min  2       Up
   tor-b   [fd00::2]:1790 in VRF red  external  Active       65 s    -            cannot connect to fd00::2: connection refused
-  uplink  eth1                       external  noNeighbour  65 s    -            no router has been heard on eth1
+  uplink  eth1                       external  noNeighbor  65 s    -            no router has been heard on eth1
 
 1 route is suppressed; run "metallb peers NAME" for details.
 `,
@@ -135,7 +135,7 @@ ROUTES SUPPRESSED
 
 test('renderPeerDetails shows why a peer is not connected', () => {
   const text = renderPeerDetails(filterResponseByPeer(RESPONSE, 'uplink'), NOW_MS)
-  assert.match(text, /^ {2}blocked by {2}no router has been heard on eth1 \(noNeighbour\)$/m)
+  assert.match(text, /^ {2}blocked by {2}no router has been heard on eth1 \(noNeighbor\)$/m)
   assert.match(text, /^ROUTES SENT\n {2}none$/m)
   assert.match(
     renderPeerDetails(filterResponseByPeer(RESPONSE, 'tor-b'), NOW_MS),

@@ -32,7 +32,7 @@ export type TcpProbeOptions = Readonly<{
   isNode?: boolean
 }>
 
-/** Time without a reply after which the next hop is resolved again, as a client's neighbour cache would do. */
+/** Time without a reply after which the next hop is resolved again, as a client's neighbor cache would do. */
 const ARP_RETRY_MS = 1000
 /** Load balancing passes on no SYN with this TTL. It might choose the sender, which drops packets from its own address. */
 const UNBALANCED_TTL = 20

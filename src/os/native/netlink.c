@@ -81,7 +81,7 @@ static int is_default_route(const struct nlmsghdr *message) {
 
 /*
  * Selects the messages to return. Only the first ADDRESS_LIMIT host addresses (/32, /128) of each link and family are
- * kept, except on lo or with link scope. Of the neighbour entries, only permanent and unresolved ones are kept.
+ * kept, except on lo or with link scope. Of the neighbor entries, only permanent and unresolved ones are kept.
  */
 static int is_wanted(const struct nlmsghdr *message, struct run *run) {
   if (message->nlmsg_type == RTM_NEWLINK) return 1;

@@ -38,7 +38,7 @@ const buildConfig = (
   const tor = buildPeer('tor', ['n1'], fields)
   const { links = [ETH0] } = path
   const route = tor.address && new SimLinks(links).lookUpRoute({ to: tor.address, from: null, device: tor.vrf })
-  return buildBfdSessionConfig(tor, { ...PROFILE, ...profile }, { links, route, neighbour: null, live: null, ...path })
+  return buildBfdSessionConfig(tor, { ...PROFILE, ...profile }, { links, route, neighbor: null, live: null, ...path })
 }
 const formatEndpoints = (found: BfdSessionConfig | null) =>
   found && [found.address, found.local, found.link ?? '-', found.device ?? '-'].join(' ')
@@ -56,7 +56,7 @@ test("buildBfdSessionConfig uses FRR's defaults for unset profile fields", () =>
 })
 
 const UNNUMBERED = { address: null, interface: 'eth0' }
-const discovered = { neighbour: 'fe80::1' }
+const discovered = { neighbor: 'fe80::1' }
 const OFF_LINK = { address: mustParseIp('198.51.100.1') }
 const ON_LINK = { link: 'eth0', isOnLink: true, source: '192.168.1.10' }
 const ENDPOINT_CASES: readonly Readonly<{
@@ -142,7 +142,7 @@ const CHANGE_CASES: readonly Readonly<{
   {
     name: 'the unnumbered router stops advertising',
     before: UNNUMBERED,
-    path: { ...discovered, neighbour: null },
+    path: { ...discovered, neighbor: null },
     after: UNNUMBERED,
     keepsSession: true,
   },

@@ -22,17 +22,17 @@ function createDebugLog(peerStats = SAMPLE_PEER_STATS): { bgp: BgpDebugLog; line
 
 const KEEPALIVE = { type: 'keepalive' } as const
 
-const NEIGHBOR_CASES: readonly Readonly<{ neighbour: string; expected: readonly string[] }>[] = [
-  { neighbour: '10.0.0.1', expected: ['tor-a'] },
-  { neighbour: 'fd00::2', expected: ['tor-b'] },
-  { neighbour: 'eth1', expected: ['uplink'] },
-  { neighbour: 'tor-b', expected: ['tor-b'] },
-  { neighbour: '10.0.0.10', expected: [] },
-  { neighbour: '', expected: [] },
+const NEIGHBOR_CASES: readonly Readonly<{ neighbor: string; expected: readonly string[] }>[] = [
+  { neighbor: '10.0.0.1', expected: ['tor-a'] },
+  { neighbor: 'fd00::2', expected: ['tor-b'] },
+  { neighbor: 'eth1', expected: ['uplink'] },
+  { neighbor: 'tor-b', expected: ['tor-b'] },
+  { neighbor: '10.0.0.10', expected: [] },
+  { neighbor: '', expected: [] },
 ]
-for (const { neighbour, expected } of NEIGHBOR_CASES) {
-  test(`BgpDebugLog selects the peers that match the neighbor ${JSON.stringify(neighbour)}`, () =>
-    assert.deepEqual(createDebugLog().bgp.debugBgp(neighbour, true), expected))
+for (const { neighbor, expected } of NEIGHBOR_CASES) {
+  test(`BgpDebugLog selects the peers that match the neighbor ${JSON.stringify(neighbor)}`, () =>
+    assert.deepEqual(createDebugLog().bgp.debugBgp(neighbor, true), expected))
 }
 
 test('BgpDebugLog matches a link-local neighbor with and without its zone', () => {

@@ -52,9 +52,9 @@ export class BgpDebugLog implements AdminCommands {
     this.#peerStats = peerStats
   }
 
-  debugBgp(neighbour: string, on: boolean): readonly string[] {
+  debugBgp(neighbor: string, on: boolean): readonly string[] {
     const views = [...this.#peerStats.peers()]
-    const names = views.filter((view) => matchesNeighbor(view, this.#peerStats.configured(view.name), neighbour))
+    const names = views.filter((view) => matchesNeighbor(view, this.#peerStats.configured(view.name), neighbor))
     for (const { name } of names) {
       if (on) this.#names.add(name)
       else this.#names.delete(name)
@@ -77,10 +77,10 @@ export class BgpDebugLog implements AdminCommands {
 function matchesNeighbor(
   { name, to }: BgpPeerStatus,
   peer: BgpPeerDisplayConfig | undefined,
-  neighbour: string,
+  neighbor: string,
 ): boolean {
   const address = peer?.address ? formatIp(peer.address) : null
-  return [name, to?.address, to?.address.replace(/%.*$/s, ''), peer?.interface, address].includes(neighbour)
+  return [name, to?.address, to?.address.replace(/%.*$/s, ''), peer?.interface, address].includes(neighbor)
 }
 
 function decodeSent(bytes: Uint8Array): BgpMessage | MalformedMessage {

@@ -14,7 +14,7 @@ const CONTEXT: BgpPeerContext = {
   node: 'n1',
   routerId: 7,
   links: [ETH0],
-  neighbour: null,
+  neighbor: null,
   bfdUp: null,
   strictStart: false,
   listens: true,
@@ -84,7 +84,7 @@ for (const { name, fields, expected } of CONFIGS) {
 }
 
 const LOCAL_SOURCE = { sourceAddress: mustParseIp('192.168.1.10') }
-const discovered = { neighbour: 'fe80::1' }
+const discovered = { neighbor: 'fe80::1' }
 const unnumbered = { address: null, interface: 'eth0' }
 const DIALS: Readonly<{ name: string; fields: Partial<Peer>; context: Partial<BgpPeerContext>; expected: object }>[] = [
   {
@@ -167,7 +167,7 @@ const BLOCKED_CASES: Readonly<{
     name: 'an interface without a discovered router',
     fields: unnumbered,
     context: {},
-    reason: 'noNeighbour',
+    reason: 'noNeighbor',
     message: /interface eth0/,
   },
   {

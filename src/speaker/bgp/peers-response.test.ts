@@ -106,7 +106,7 @@ test('buildPeersResponse reports null fields and the blocking reason for session
   )
   assert.equal(getNestedField(down, 'capabilities', 'received'), null)
   assert.deepEqual(getNestedField(idle, 'dialBlocker'), {
-    reason: 'noNeighbour',
+    reason: 'noNeighbor',
     message: 'no router has been heard on eth1',
   })
   assert.deepEqual([getNestedField(idle, 'address'), getNestedField(idle, 'interface')], [null, 'eth1'])

@@ -11,7 +11,7 @@ import type { RouterDiscovery } from '../../net/router-discovery.ts'
 /** Maximum number of sessions per interface, because a host on the link could forge any number of routers. */
 const MAX_SESSIONS_PER_INTERFACE = 4
 
-type DiscoveredSession = Readonly<{ peer: Peer; neighbour: string | null }>
+type DiscoveredSession = Readonly<{ peer: Peer; neighbor: string | null }>
 
 /** Finds the link-local addresses of unnumbered BGP peers and assigns each router a session. */
 export class UnnumberedPeerDiscovery {
@@ -39,13 +39,13 @@ export class UnnumberedPeerDiscovery {
 
   /**
    * Returns the named sessions of a BGPPeer. An unnumbered peer has one session per router on its interface, with
-   * `neighbour` set to the router's link-local address. `up` holds the addresses of all established sessions.
+   * `neighbor` set to the router's link-local address. `up` holds the addresses of all established sessions.
    */
   listSessions(peer: Peer, up: ReadonlySet<string | undefined>): readonly DiscoveredSession[] {
-    if (peer.interface === null) return [{ peer, neighbour: null }]
+    if (peer.interface === null) return [{ peer, neighbor: null }]
     const [first = null, ...others] = this.#assignSlots(peer.interface, up)
-    const more = others.map((neighbour, at) => ({ peer: { ...peer, name: `${peer.name}%${at + 2}` }, neighbour }))
-    return [{ peer, neighbour: first }, ...more]
+    const more = others.map((neighbor, at) => ({ peer: { ...peer, name: `${peer.name}%${at + 2}` }, neighbor }))
+    return [{ peer, neighbor: first }, ...more]
   }
 
   /**

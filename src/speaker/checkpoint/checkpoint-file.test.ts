@@ -212,8 +212,8 @@ for (const chars of [1200, 1900, 4000, 300_000]) {
   test(`the speaker's checkpoint omits only the namespace that exceeds its quota with objects of ${chars} characters`, async () => {
     const [path, padding] = [createTempPath(), 'x'.repeat(chars)]
     const flood = Array.from({ length: 2 ** 24 / chars }, (_, index) => createSlice('a', index, padding))
-    const neighbours = ['a-b', 'a0'].map((namespace) => createSlice(namespace, 0, ''))
-    await writeCheckpoint(path, neighbours, flood, [createSlice('a', 0, ''), createSlice('b', 0, '')])
+    const neighbors = ['a-b', 'a0'].map((namespace) => createSlice(namespace, 0, ''))
+    await writeCheckpoint(path, neighbors, flood, [createSlice('a', 0, ''), createSlice('b', 0, '')])
     assert.deepEqual(readValues(path), ['a-b', 'a0', 'b'])
     assert.ok(statSync(path).size < 14 * 2 ** 20, 'the file and its journal fit into the volume of 32 MiB')
   })

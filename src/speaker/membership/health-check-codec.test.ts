@@ -17,7 +17,7 @@ const VECTORS: Readonly<{ name: string; checks: [HealthCheckKey, HealthCheckResu
   { name: 'none', checks: [], hex: '' },
   { name: 'the lowest port', checks: [['1/', 'passing']], hex: '04' },
   {
-    name: 'neighbours',
+    name: 'neighbors',
     checks: [
       ['2/', 'passing'],
       ['2/healthz', 'failing'],

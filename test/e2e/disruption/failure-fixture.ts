@@ -143,7 +143,7 @@ export class FailureFixture {
   async waitForSteadyState(): Promise<void> {
     const { mac } = this.getHost('node-1').config
     await this.prober.waitForSoleOwner(mac)
-    const neighbor = async () => await this.client.run(['ip', 'neighbour', 'show', L2_SERVICE_IP])
+    const neighbor = async () => await this.client.run(['ip', 'neighbor', 'show', L2_SERVICE_IP])
     await pollUntil(
       async () => ((await neighbor()).includes(mac) ? true : undefined),
       async () => `expected the client's neighbor entry to be ${mac}, but it is: ${await neighbor()}`,

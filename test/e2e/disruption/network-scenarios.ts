@@ -120,7 +120,7 @@ export async function flushMacTables(fixture: FailureFixture): Promise<void> {
   for (let times = 0; times < 3; times++) {
     await run(['bridge', 'fdb', 'flush', 'dev', 'switch', 'dynamic'])
     const hosts = [fixture.client, ...fixture.routers.map(({ router }) => router.host)]
-    await Promise.all(hosts.map((host) => host.run(['ip', 'neighbour', 'flush', 'dev', 'eth0'])))
+    await Promise.all(hosts.map((host) => host.run(['ip', 'neighbor', 'flush', 'dev', 'eth0'])))
     await sleep(500)
   }
 }

@@ -41,7 +41,7 @@ const SERVICES = ['198.18.0.1', '2001:db8:1::1']
 /** How tcpdump prints each kind of packet. */
 const PACKETS = {
   'gratuitous ARP': /Request who-has 198\.18\.0\.1 .*tell 198\.18\.0\.1,/,
-  'unsolicited neighbour advertisement': /> ff02::1: ICMP6, neighbor advertisement, tgt is 2001:db8:1::1,/,
+  'unsolicited neighbor advertisement': /> ff02::1: ICMP6, neighbor advertisement, tgt is 2001:db8:1::1,/,
   'ARP probe': /Request who-has 192\.168\.1\.12 tell /,
   'NDP probe': /neighbor solicitation, who has 2001:db8::77,/,
   'MLD report': /multicast listener report/,
@@ -76,11 +76,11 @@ async function probeAll(fixture: FailoverFixture, addresses: readonly string[]):
   for (let round = 0; round < ROUNDS; round++) await probeFrom(fixture, PROBER, addresses)
 }
 
-/** Fails if a host has a neighbour entry whose MAC address is not that of the expected host. Returns the number of entries. */
+/** Fails if a host has a neighbor entry whose MAC address is not that of the expected host. Returns the number of entries. */
 async function assertNeighbors(fixture: FailoverFixture, owners: ReadonlyMap<string, string>): Promise<number> {
   let count = 0
   for (const host of [DHCPCD, NETWORKD, 'client']) {
-    for (const [line, address = '', mac] of (await runIp(fixture, host, 'neighbour')).matchAll(
+    for (const [line, address = '', mac] of (await runIp(fixture, host, 'neighbor')).matchAll(
       /^(\S+) .*lladdr (\S+)/gm,
     )) {
       const owner = owners.get(address)

@@ -74,11 +74,11 @@ function writeManifests({ service, pods, drained }: ClusterState): void {
   renameSync(join(DIRECTORY, 'next'), join(MANIFESTS, 'objects.json'))
 }
 
-/** Waits until the router's neighbour cache sends both addresses to the node. */
+/** Waits until the router's neighbor cache sends both addresses to the node. */
 async function waitForOwner(node: number): Promise<void> {
   const mac = (await run(buildNetnsCommand(`node-${node}`, 'cat', '/sys/class/net/uplink/address'))).trim()
   await waitForCondition(`the router sends both addresses to node-${node}`, async () => {
-    const lines = (await run(['ip', '-n', 'router', 'neighbour'])).split('\n')
+    const lines = (await run(['ip', '-n', 'router', 'neighbor'])).split('\n')
     return SERVICE_IPS.every((address) => lines.some((line) => line.startsWith(`${address} `) && line.includes(mac)))
   })
 }

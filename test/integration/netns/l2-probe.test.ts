@@ -43,7 +43,7 @@ test('ARP/NDP probes distinguish a conflicting host, a switch filter, kube-proxy
       `duplicateResponder ${bound}: node-1 answers, and node-2 answers, too: its kernel does`,
     ],
   )
-  const learnt = await fixture.host('visitor').run(['ip', '-4', 'neighbour'])
+  const learnt = await fixture.host('visitor').run(['ip', '-4', 'neighbor'])
   // node-1 also probes the address if it starts well before node-2. Each neighbor entry must be correct, whichever node
   // caused it.
   const entries = learnt.match(/^\S+ dev eth0 lladdr \S+/gm) ?? []

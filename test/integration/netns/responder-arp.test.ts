@@ -71,7 +71,7 @@ test("a Linux client resolves the responder's address by ARP", async () => {
   const datagram = `const s = require('node:dgram').createSocket('udp4'); s.send('x', 9, '${VIP}', () => s.close())`
   runInClient(process.execPath, '-e', datagram) // Sending it makes the kernel resolve the address.
   const mac = readInterfaceMac('near')
-  await waitUntil(() => runInClient('ip', 'neigh', 'show', VIP).includes(`lladdr ${mac}`), 'the neighbour entry')
+  await waitUntil(() => runInClient('ip', 'neigh', 'show', VIP).includes(`lladdr ${mac}`), 'the neighbor entry')
 })
 
 test('the responder sends five rounds of gratuitous ARP request and reply, 1.1 s apart', async () => {

@@ -105,7 +105,7 @@ const CLAIMS: [string, string, (mac: string) => Uint8Array, answered: boolean][]
     (mac) => encodeArpFrame({ ...buildGratuitousArp('request', VIP_NUMBER, mac), ...TO_ROUTER }),
     false,
   ],
-  ['a neighbour advertisement', VIP6, (mac) => encodeNdp(buildUnsolicitedAdvertisement(VIP6, mac, 'fe80::ff')), false],
+  ['a neighbor advertisement', VIP6, (mac) => encodeNdp(buildUnsolicitedAdvertisement(VIP6, mac, 'fe80::ff')), false],
   ['a DAD probe', VIP6, (mac) => encodeNdp({ ...PROBE, source: mac }), true],
 ]
 

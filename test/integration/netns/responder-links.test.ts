@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { startLinkMonitor } from '../../../src/os/link-monitor.ts'
 import { startNeighborFastPath } from '../../../src/os/neighbor-fast-path.ts'
-import { lookUpNeighborMac as macOfNeighbour } from '../../../src/os/procfs.ts'
+import { lookUpNeighborMac } from '../../../src/os/procfs.ts'
 import {
   createVethPairWithoutIpv6,
   EthernetTap,
@@ -254,7 +254,7 @@ test("the MAC address of a neighbor is read from the kernel's neighbor table", (
   deferCleanup(() => runIp('link', 'del', 'near'))
   runIp('link', 'set', 'near', 'up')
   runIp('neigh', 'add', '198.51.100.7', 'lladdr', '02:00:00:00:00:07', 'dev', 'near')
-  assert.deepEqual(['198.51.100.7', '198.51.100.8'].map(macOfNeighbour), ['02:00:00:00:00:07', null])
+  assert.deepEqual(['198.51.100.7', '198.51.100.8'].map(lookUpNeighborMac), ['02:00:00:00:00:07', null])
 })
 
 test('the native ARP/NDP responder detaches 100 interfaces without blocking on each socket close', async () => {

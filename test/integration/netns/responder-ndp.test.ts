@@ -85,7 +85,7 @@ test("an unsolicited neighbor advertisement overrides a Linux client's existing 
   client.adoptInterface('far', CLIENT)
   client.run('ip', 'neigh', 'replace', VIP, 'lladdr', HOST_MAC, 'dev', 'far', 'nud', 'reachable')
   await startResponder([VIP])
-  await waitUntil(() => client.showNeighbor(VIP).includes(`lladdr ${mac}`), 'the new neighbour entry')
+  await waitUntil(() => client.showNeighbor(VIP).includes(`lladdr ${mac}`), 'the new neighbor entry')
 })
 
 test('a Linux host fails duplicate address detection for a claimed address, and the responder reports the conflict', async () => {

@@ -94,7 +94,7 @@ async function waitForGateways(node: number, text: string): Promise<void> {
 
 async function waitForOwner(node: number): Promise<void> {
   await waitForCondition(`the router sends both addresses to node-${node}`, async () => {
-    const lines = (await run(['ip', '-n', 'router', 'neighbour', 'show', 'dev', 'dmz'])).split('\n')
+    const lines = (await run(['ip', '-n', 'router', 'neighbor', 'show', 'dev', 'dmz'])).split('\n')
     return SERVICE_IPS.every((ip) => lines.some((line) => line.startsWith(`${ip} `) && line.includes(getMac(node))))
   })
 }
@@ -194,7 +194,7 @@ export async function runReturnPathScenario(t: TestContext, options: ScenarioOpt
   )
 
   await t.test(
-    'a node does not route the neighbour advertisement that is addressed to a Service back to the router',
+    'a node does not route the neighbor advertisement that is addressed to a Service back to the router',
     async () => {
       assert.match(await listNftObjects('router', 'table', 'inet', 'firewall'), /counter packets 0 /)
     },
@@ -249,7 +249,7 @@ export async function runReturnPathScenario(t: TestContext, options: ScenarioOpt
         await runIpBatch('router', ['link set dmz address 02:00:00:00:80:fd'])
         await applyNftScript('router', 'delete table bridge silence')
         await waitForGateways(2, 'answers on dmz from 02:00:00:00:80:fd')
-        if (isAddressed) await runIpBatch('node-2', ['neighbour flush dev dmz']) // The kernel would take half a minute.
+        if (isAddressed) await runIpBatch('node-2', ['neighbor flush dev dmz']) // The kernel would take half a minute.
         destroySockets(await openConnections())
       },
     )

@@ -121,7 +121,7 @@ after(async () => {
 async function isReachable({ address, router }: typeof IPV4, source = router): Promise<boolean> {
   const url = address.includes(':') ? `[${address}]` : address
   // With a cached MAC address, the switch floods the request, and br_netfilter lets the other node answer it.
-  await cluster.client.run(['ip', 'neighbour', 'flush', 'to', address])
+  await cluster.client.run(['ip', 'neighbor', 'flush', 'to', address])
   return await cluster.client.run(['curl', '-gsf', '--noproxy', '*', '-m', '3', '--interface', source, url]).then(
     () => true,
     () => false,

@@ -212,7 +212,7 @@ test('ReturnPath sends no probe from a Service address once the speaker hands it
   assert.deepEqual(probes, [])
 })
 
-test('ReturnPath takes the result of the previous speaker from the permanent neighbour entry', async () => {
+test('ReturnPath takes the result of the previous speaker from the permanent neighbor entry', async () => {
   const { feature, probes, describeRoute } = startNode(UNADDRESSED, {}, { neighbors: new Map([[4, ROUTER_MAC]]) })
   await feature.waitUntilReady()
   assert.deepEqual([probes, describeRoute()], [[], `eth2 ${ROUTER_MAC}`])

@@ -83,7 +83,7 @@ export class GatewayProbeSender implements GatewayProbeTransport {
     return this.#options.claims.values().find(isOnInterface)?.ip ?? null
   }
 
-  /** A group address in a neighbour entry would send the replies of Services to every host on the link. */
+  /** A group address in a neighbor entry would send the replies of Services to every host on the link. */
   #isOtherHost(mac: string): boolean {
     // The lowest bit of the first byte marks a group address (IEEE 802).
     const isUnicast = Number.parseInt(mac.slice(0, 2), 16) % 2 === 0 && mac !== '00:00:00:00:00:00'

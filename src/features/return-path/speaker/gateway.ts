@@ -19,7 +19,7 @@ import type { GatewaySnapshot } from './status.ts'
 export type ReturnPathKernel = Readonly<{
   isStrict(link: string): boolean
   lookUpDefaultRoute(family: IpFamily): RouteEgress | null
-  /** Returns the MAC addresses of the permanent neighbour entries for an address, by interface index. */
+  /** Returns the MAC addresses of the permanent neighbor entries for an address, by interface index. */
   listPermanentNeighbors(ip: Ip): ReadonlyMap<number, string>
 }>
 
@@ -112,7 +112,7 @@ export class Gateway {
   }
 
   /**
-   * Without an address on the link, a restarted speaker may not probe until it announces again. The neighbour entry that
+   * Without an address on the link, a restarted speaker may not probe until it announces again. The neighbor entry that
    * the agent keeps while the gateway answers has the result of the previous process.
    */
   #createMonitor(): GatewayMonitor {

@@ -113,7 +113,7 @@ export const SAMPLE_PEERS: readonly BgpPeerStatus[] = [
   {
     name: 'uplink',
     to: null,
-    dialBlocker: { reason: 'noNeighbour', message: 'no router has been heard on eth1' },
+    dialBlocker: { reason: 'noNeighbor', message: 'no router has been heard on eth1' },
     session: IDLE,
     routes: NO_SENT_ROUTES,
     received: NO_RECEIVED_ROUTES,

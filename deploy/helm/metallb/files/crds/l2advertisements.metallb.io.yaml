@@ -30,7 +30,7 @@ spec:
       schema:
         openAPIV3Schema:
           description: An L2Advertisement makes addresses reachable on the local network. For each address, one node replies to ARP
-            requests (IPv4) or neighbour solicitations (IPv6).
+            requests (IPv4) or neighbor solicitations (IPv6).
           type: object
           properties:
             apiVersion:
