@@ -56,7 +56,10 @@ test('a pool with serviceSelectors says that a Service lacks a label, and the ex
   await cluster.client.create(buildService('wiki', {}, { annotations }))
   await cluster.waitForAssignedCondition('wiki', 'False PoolNotForService')
   await cluster.waitForEvents('wiki', ['Warning AllocationFailed 1'])
-  assert.match(await cluster.kubectlOrFail('events', '--for=service/wiki'), /AllocationFailed .*serviceSelectors require other labels/)
+  assert.match(
+    await cluster.kubectlOrFail('events', '--for=service/wiki'),
+    /AllocationFailed .*serviceSelectors require other labels/,
+  )
   await cluster.kubectlOrFail('label', 'service', 'wiki', 'audience=staff')
   assert.equal(await cluster.waitForAddress('wiki'), '192.0.2.150')
 })
