@@ -38,7 +38,7 @@ test('renderPeersTable lists all peers and the number of suppressed routes', () 
   PEER    ADDRESS                    AS        STATE        AGE     ROUTES  BFD  LAST ERROR
   tor-a   10.0.0.1                   64501     Established  62 min  2       Up
   tor-b   [fd00::2]:1790 in VRF red  external  Active       65 s    -            cannot connect to fd00::2: connection refused
-  uplink  eth1                       external  noNeighbor  65 s    -            no router has been heard on eth1
+  uplink  eth1                       external  noNeighbor   65 s    -            no router has been heard on eth1
 
 1 route is suppressed; run "metallb peers NAME" for details.
 `,

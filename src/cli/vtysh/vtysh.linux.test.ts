@@ -83,7 +83,7 @@ test('vtysh "show bgp summary" prints one line per neighbor', () => {
 Neighbor  V  AS        MsgRcvd  MsgSent  Up/Down   State/PfxRcd  PfxSnt  Peer
 10.0.0.1  4  64501     44       46       01:02:03  0             2       tor-a
 fd00::2   4  external  0        0        never     Active        0       tor-b
-eth1      4  external  0        0        never     noNeighbor   0       uplink
+eth1      4  external  0        0        never     noNeighbor    0       uplink
 
 3 neighbors, 1 established
 `,
