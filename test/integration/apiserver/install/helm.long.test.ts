@@ -136,7 +136,7 @@ for (const { limit, values = 'rbac.create=true', requests } of [
   })
 }
 
-const INSTALLED = /^metallb \S+ is installed in the namespace metallb-system\.$/
+const INSTALLED = /^metallb \S+ is installed in the namespace metallb-system\.\s+About your values:\s+.*plain HTTP.*$/
 
 test('the Helm notes suggest a pool only if none exists, and warn when metrics switch to HTTPS', () => {
   const plain = ['--set', 'prometheus.metricsPort=7472']
