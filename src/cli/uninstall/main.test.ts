@@ -316,3 +316,26 @@ test("uninstall neither waits for nor touches the static Pod of the API server's
   assert.equal(await run(), 0)
   assert.ok(!api.requests.some(({ method, path }) => method !== 'GET' && path.includes('kube-system')))
 })
+
+/** Leaves the pools' CRD terminating for `reason`, until it is patched. */
+function stallCrdDeletion(api: MemoryKubeApi, reason: string): void {
+  const resource = CUSTOM_RESOURCE_DEFINITIONS.plural
+  const status = { conditions: [{ type: 'Terminating', status: 'True', reason }] }
+  api.put(CUSTOM_RESOURCE_DEFINITIONS, { ...buildPoolCrd({ retainFor: {} }), status })
+  api.intercept({ verb: 'delete', resource }, () => ({}))
+  api.intercept({ verb: 'patch', resource }, () => api.delete(CUSTOM_RESOURCE_DEFINITIONS, POOL_CRD))
+}
+
+for (const reason of ['InstanceDeletionFailed', 'InstanceDeletionCheck']) {
+  test(`uninstall requeues a CRD whose finalizer has stopped with ${reason}`, async () => {
+    const { api, run } = setUp()
+    stallCrdDeletion(api, reason)
+    assert.equal(await run(), 0)
+  })
+}
+
+test('uninstall does not write to a CRD whose finalizer is running, and names it after the timeout', async () => {
+  const { api, run } = setUp()
+  stallCrdDeletion(api, 'InstanceDeletionInProgress')
+  await assert.rejects(run(), /not finished deleting CustomResourceDefinition ipaddresspools\.metallb\.io/)
+})
