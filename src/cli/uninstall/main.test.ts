@@ -335,7 +335,8 @@ for (const reason of ['InstanceDeletionFailed', 'InstanceDeletionCheck']) {
 }
 
 test('uninstall does not write to a CRD whose finalizer is running, and names it after the timeout', async () => {
-  const { api, run } = setUp()
+  const { context, api, run } = setUp()
   stallCrdDeletion(api, 'InstanceDeletionInProgress')
-  await assert.rejects(run(), /not finished deleting CustomResourceDefinition ipaddresspools\.metallb\.io/)
+  assert.equal(await run(), 2)
+  assert.match(context.stderr, /not finished deleting CustomResourceDefinition ipaddresspools\.metallb\.io/)
 })

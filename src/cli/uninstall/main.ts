@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `uninstall`: prints the plan, asks for confirmation, removes the leftovers and waits until they are gone. */
 import { hasKubeErrorCode, ignoreNotFound, type KubeApi } from '../../kube/api.ts'
-import { BGP_PEERS, NODES, SERVICES } from '../../kube/api-resources.ts'
+import { BGP_PEERS, CUSTOM_RESOURCE_DEFINITIONS, NODES, SERVICES } from '../../kube/api-resources.ts'
 import { deleteObject, getObject, patchObject } from '../../kube/objects.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import { findCondition } from '../../lib/kube-object.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
+import { getNestedString } from '../../lib/unstructured.ts'
 import { formatList } from '../../model/message-format.ts'
 import { findFormerNamespace } from '../cluster/discovery.ts'
 import type { CommandContext } from '../command-context.ts'
@@ -128,6 +130,7 @@ async function execute(
   for (const deletion of remaining) await deleteIfUnchanged(api, deletion)
   const { outcome } = await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS }, async () => {
     const found = await Promise.all(remaining.map((deletion) => getObject(api, deletion.resource, deletion)))
+    for (const object of found) await requeueFailedCrdDeletion(api, object)
     remaining = remaining.filter(
       ({ uid }, index) => found[index] !== null && (found[index]?.metadata?.uid ?? '') === uid,
     )
@@ -168,4 +171,16 @@ async function deleteIfUnchanged(api: KubeApi, { resource, namespace, name, uid 
     // A conflict means that the object was replaced since the plan, or that the namespace is already being deleted.
     if (!hasKubeErrorCode(error, 'notFound', 'conflict')) throw error
   }
+}
+
+/**
+ * The API server's CRD finalizer fails while the kind's watch cache starts, and drops its retry after a conflict. The CRD
+ * then stays until the next resync, up to five minutes later, unless it changes.
+ */
+async function requeueFailedCrdDeletion(api: KubeApi, object: unknown): Promise<void> {
+  const { reason } = findCondition(object, 'Terminating')
+  if (reason !== 'InstanceDeletionFailed' && reason !== 'InstanceDeletionCheck') return
+  const name = getNestedString(object, 'metadata', 'name')
+  const annotations = { 'metallb.io/requeued': getNestedString(object, 'metadata', 'resourceVersion') }
+  await ignoreNotFound(patchObject(api, CUSTOM_RESOURCE_DEFINITIONS, { name, patch: { metadata: { annotations } } }))
 }
