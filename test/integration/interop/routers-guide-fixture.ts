@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
 import { asRecord, getNestedString } from '../../../src/lib/unstructured.ts'
+import { replaceOrFail } from '../../framework/builders/replace-or-fail.ts'
 import type { LoggedProcess } from '../../framework/netns/logged-process.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
@@ -39,11 +40,6 @@ function readGuideBlock(title: string): string {
   const found = blocks.find((text) => text.startsWith(`# ${title}\n`))
   assert.ok(found, `the guide has no block # ${title}`)
   return found
-}
-
-export function replaceOrFail(text: string, pattern: RegExp, replacement: string): string {
-  assert.match(text, pattern)
-  return text.replace(pattern, replacement)
 }
 
 export const GUIDE_ROUTER_CONFIGS = {

@@ -3,6 +3,7 @@
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { replaceOrFail } from '../../framework/builders/replace-or-fail.ts'
 import { pollUntil, SLOW_POLLING } from '../../framework/netns/poll.ts'
 import { run } from '../../framework/netns/run-command.ts'
 import { buildServiceWithEndpoint } from './bgp-manifest-builders.ts'
@@ -17,7 +18,6 @@ import {
   POOL_ADDRESS_IPV6,
   POOL_EDGE_ADDRESS,
   ROUTERS,
-  replaceOrFail,
   routers,
   runPrefixList,
   startRoutersAndSpeakers,

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { globSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { replaceOrFail } from '../../framework/builders/replace-or-fail.ts'
 import { evaluateManifests, type ManifestEvaluation, summarizeProblems } from './evaluate-manifests.ts'
 
 const EXAMPLES = join(import.meta.dirname, '../../../examples')
@@ -20,11 +21,6 @@ function readExample(directory: string): string[] {
   const names = globSync('*.yaml', { cwd: join(EXAMPLES, directory) }).toSorted()
   assert.notEqual(names.length, 0, directory)
   return names.map((name) => readExampleFile(`${directory}/${name}`))
-}
-
-function replaceOrFail(text: string, search: string, replacement: string): string {
-  assert.ok(text.includes(search), `the example has no ${search}`)
-  return text.replace(search, replacement)
 }
 
 const BASICS_WITHOUT_POOL = ['deployment', 'machines', 'service'].map((name) => readExampleFile(`basics/${name}.yaml`))
