@@ -4,6 +4,7 @@
 import { describeCode, type FindingCode } from './catalogue.ts'
 import type { FullSnapshot } from './checks/check.ts'
 import { listAdvertisementCauses } from './config-findings.ts'
+import type { DATA_PATH_FAILED_CODE } from './data-path-result.ts'
 import { type CauseReference, type Finding, getAffectedObjectNames, type ObjectLabel } from './finding.ts'
 import { fillPlaceholders, type NotAnnouncedEntry } from './not-announced-report.ts'
 import { buildNotAnnouncedRemediation } from './remediation-hints.ts'
@@ -13,7 +14,7 @@ import type { ServiceStatusRow } from './status-response.ts'
 type CauseFields = Pick<Finding, 'causedBy' | 'sharedMessage' | 'mergeKey'>
 
 /** Kubernetes still sends connections to the Pods of an unresponsive node, so they also fail through healthy nodes. */
-const UNRESPONSIVE_NODE_SYMPTOMS: ReadonlySet<FindingCode> = new Set([
+const UNRESPONSIVE_NODE_SYMPTOMS: ReadonlySet<FindingCode | typeof DATA_PATH_FAILED_CODE> = new Set([
   'dataPathFailed',
   'webhookUnreachable',
   'noSpeakerOnEligibleNodes',
