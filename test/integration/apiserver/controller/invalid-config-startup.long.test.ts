@@ -165,7 +165,11 @@ test('the stored last valid configuration has no passwords, and after a restart 
     buildPeer('odd', '10.0.0.4', NODE_NAME, locked),
   ])
   await waitForErrorSummary(`speaker-${NODE_NAME}`, /^$/)
+  const copy = { path: '/api/v1/namespaces/metallb-system/secrets', name: 'metallb-bgp-passwords' }
+  await waitForObject(client, copy, (secret) => secret !== undefined, 'the password is copied')
   await client.delete(SECRET)
+  // The speakers' copy outlives the Secret.
+  await client.delete({ ...SECRET, metadata: { ...SECRET.metadata, name: copy.name } })
   await waitForErrorSummary(`speaker-${NODE_NAME}`, /the last valid BGP configuration on node-1 stays in use/)
   await restartBoth()
   await speaker.waitForLog('ready')
