@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Runs the 30 s tests concurrently: an API server that fails every request for that long, and the short soak test. */
+/** Tests an API server that fails every request for 30 s, and runs a soak test of the same length. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
@@ -79,9 +79,7 @@ async function runOutage(
   return requests
 }
 
-describe('the controller and its informers withstand API server outages and 30 s of Service churn', {
-  concurrency: true,
-}, () => {
+describe('the controller and its informers withstand API server outages', { concurrency: true }, () => {
   for (const outage of OUTAGES) {
     for (const { jitter, random } of [
       { jitter: 'short', random: 0 },
@@ -93,15 +91,16 @@ describe('the controller and its informers withstand API server outages and 30 s
     test(`the controller backs off during an outage with HTTP ${outage.name}, keeps its allocations and recovers promptly`, (context) =>
       testControllerOutage(outage, (message) => context.diagnostic(message)))
   }
+})
 
-  test('30 s of Service churn cause no resource growth and no duplicate or lost address', async (context) => {
-    const env = { ...process.env, SOAK_SECONDS: '30' }
-    const command = [process.execPath, join(SOAK, 'soak.ts')]
-    const { stdout } = await promisify(execFile)(join(SOAK, 'run-in-netns'), command, { env }).catch((error: unknown) =>
-      assert.fail(`${String(getNestedField(error, 'stdout'))}${String(getNestedField(error, 'stderr'))}`),
-    )
-    for (const line of stdout.trimEnd().split('\n')) context.diagnostic(line)
-  })
+// It starts another API server. Beside the tests above, that load could cost a controller its short Lease too early.
+test('30 s of Service churn cause no resource growth and no duplicate or lost address', async (context) => {
+  const env = { ...process.env, SOAK_SECONDS: '30' }
+  const command = [process.execPath, join(SOAK, 'soak.ts')]
+  const { stdout } = await promisify(execFile)(join(SOAK, 'run-in-netns'), command, { env }).catch((error: unknown) =>
+    assert.fail(`${String(getNestedField(error, 'stdout'))}${String(getNestedField(error, 'stderr'))}`),
+  )
+  for (const line of stdout.trimEnd().split('\n')) context.diagnostic(line)
 })
 
 type JitterCase = Readonly<{ jitter: string; random: number; diagnose: (message: string) => void }>
@@ -152,7 +151,7 @@ async function testControllerOutage(outage: Outage, diagnose: (message: string) 
   await waitForObjects(server.client, EVENTS, {
     holds: hasOneEventEach([1, 2, 3].map(getServiceName)),
     what: 'all three Services have an event',
-  })
+  }).catch((error: unknown) => assert.fail(`${String(error)}\n${controller.formatLogTail()}`))
   const requests = await runOutage(proxy, outage, async () => {
     await server.client.delete(ours(2))
     for (const number of [4, 5]) await server.client.create(ours(number))
