@@ -106,7 +106,19 @@ test('no request reaches a returning cluster that is kept away as the guide show
   await clients.waitForCluster(a)
 })
 
+/** Clients reach the HAProxy of any cluster, so one response from a does not show that all of them have switched. */
+async function waitForBalancersOnA(): Promise<void> {
+  for (const cluster of fixture.clusters) {
+    const isOnA = async () => {
+      const active = (await cluster.readBalancerServers()).filter(({ name, isUp }) => isUp && name.startsWith('active'))
+      return (active.length === 1 && active[0]?.name === 'active1') || undefined
+    }
+    await pollUntil(isOnA, () => `the HAProxy of ${cluster.name} does not send all clients to a`, TIMEOUT_MS)
+  }
+}
+
 test('a cluster that is removed as documented stops announcing while its DNS server keeps answering', async () => {
+  await waitForBalancersOnA()
   await clients.waitForCluster(a)
   await clients.assertServedOnlyBy([a], async () => {
     await applyToClusters(fixture.clusters, buildGlobalServices([a, b]))
