@@ -14,8 +14,8 @@ const NAMESPACE_ARGS = ['-n', 'metallb-system']
 const LIMITS = ['controller', 'speaker'].map(
   (name) => `--set=${name}.resources.limits.cpu=25m,${name}.resources.limits.memory=100Mi`,
 )
-/** The time in which three failures of a liveness probe restart a container. */
-const LIVENESS_WINDOW_MS = 30_000
+/** The time after which a failing liveness probe restarts a controller. */
+const LIVENESS_WINDOW_MS = 60_000
 
 test('with limits of 25m and 100Mi, all Pods of the chart become ready without a restart', async (t) => {
   const directory = getSandboxDirectory() ?? assert.fail('this file must run in a sandbox')
