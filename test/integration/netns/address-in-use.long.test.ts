@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Tests that addresses in use by nodes and other hosts are not allocated, with two speakers, a controller and a real
- * API server on real links. ../netns/
+ * API server on real links.
  */
 import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
