@@ -40,6 +40,8 @@ const ALL_NODES = { destination: '33:33:00:00:00:01', destinationIp: 'ff02::1' }
 export class SimNeighborFastPath implements NeighborFastPath {
   /** Every frame sent, in order. */
   readonly sent: { index: number; frame: Uint8Array }[] = []
+  /** Packet tap that sees each frame that is no reply, such as a gratuitous ARP. */
+  onSend: (index: number, frame: Uint8Array) => void = () => {}
   readonly #attached: Readonly<Record<NeighborProtocol, Map<number, Link>>> = { arp: new Map(), ndp: new Map() }
   readonly #addresses = new Map<string, Address>()
   readonly #drops: { arp: Record<ArpDropReason, number>; ndp: Record<NdpDropReason, number> } = {
@@ -85,6 +87,7 @@ export class SimNeighborFastPath implements NeighborFastPath {
     if (!this.#attached[protocol].has(index)) return 'lost'
     if (this.#isSuspended || this.#isPassive) return 'suspended'
     this.sent.push({ index, frame: frame.slice() })
+    this.onSend(index, frame)
     return 'sent'
   }
 

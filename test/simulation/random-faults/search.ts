@@ -84,7 +84,8 @@ async function checkSeed<Setup, Cluster>(options: SearchOptions<Setup, Cluster>,
   })
 }
 
-function buildHistoryArbitrary<Setup, Cluster>({
+/** Returns the generator of a search's histories. */
+export function buildHistoryArbitrary<Setup, Cluster>({
   simulation,
   setups,
   durationsMs,

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The link between the nodes and the clients' router. The Layer 2 invariants see the cluster only through it. */
+import assert from 'node:assert/strict'
+import { decodeArpFrame } from '../../../src/l2/arp.ts'
+import { decodeNdpFrame, encodeNdpFrame, getSolicitedNodeGroup } from '../../../src/l2/ndp.ts'
+import type { Clock } from '../../../src/lib/clock.ts'
+import { formatIp } from '../../../src/net/ip.ts'
+import { buildArpRequest } from '../../framework/fake/arp-responder-recorder.ts'
+import type { SimNeighborFastPath } from '../../framework/fake/neighbor-fast-path.ts'
+
+/** A node's interface on the clients' link. */
+export type NodeInterface = Readonly<{
+  node: string
+  fastPath: SimNeighborFastPath
+  linkIndex: number
+  /** Returns whether the speaker runs, and a frame that it sends now reaches the router. */
+  isReachable(): boolean
+}>
+
+const ROUTER_MAC = '02:00:00:00:ff:fe'
+const ROUTER_LINK_LOCAL = 'fe80::fffe'
+
+/** A router whose neighbor cache never expires. It is the worst case, since only an announcement corrects an entry. */
+export class ClientNetwork {
+  /** The number of gratuitous ARP frames and unsolicited neighbor advertisements that have reached the router. */
+  announcementCount = 0
+  readonly #clock: Clock
+  readonly #interfaces = new Map<string, NodeInterface>()
+  /** The neighbor cache: the node for each address. */
+  readonly #cache = new Map<string, string>()
+  /** For each node, the last time at which one of its announcements did not reach the router. */
+  readonly #lastLossMs = new Map<string, number>()
+  readonly #requests = new Map<string, Uint8Array>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Connects a node's speaker, in place of its previous one. */
+  attach(iface: NodeInterface): void {
+    const { node, fastPath, linkIndex } = iface
+    this.#interfaces.set(node, iface)
+
+    fastPath.onSend = (index, frame) => {
+      const isCurrentSpeaker = this.#interfaces.get(node) === iface
+      if (isCurrentSpeaker && index === linkIndex) this.#receiveAnnouncement(iface, frame)
+    }
+  }
+
+  /** Sends an ARP request or a neighbor solicitation, and returns the nodes that reply. The cache does not change. */
+  listResponders(ip: string): string[] {
+    const request = this.#requests.get(ip) ?? buildRequest(ip)
+    this.#requests.set(ip, request)
+
+    const responders: string[] = []
+    for (const iface of this.#interfaces.values()) {
+      if (!iface.isReachable()) continue
+
+      iface.fastPath.sent.length = 0
+      iface.fastPath.receive(iface.linkIndex, request)
+      if (iface.fastPath.sent.length > 0) responders.push(iface.node)
+    }
+    return responders
+  }
+
+  /** Returns the node to which the router sends the traffic for an address, or undefined if it has no entry. */
+  lookUp(ip: string): string | undefined {
+    return this.#cache.get(ip)
+  }
+
+  /** Returns the last time at which an announcement of a node was lost, in monotonic milliseconds, or -Infinity. */
+  getLastLossMs(node: string): number {
+    return this.#lastLossMs.get(node) ?? -Infinity
+  }
+
+  #receiveAnnouncement({ node, isReachable }: NodeInterface, frame: Uint8Array): void {
+    if (!isReachable()) {
+      this.#lastLossMs.set(node, this.#clock.monotonicMs())
+      return
+    }
+
+    this.announcementCount++
+    this.#cache.set(readAnnouncedAddress(frame), node)
+  }
+}
+
+function buildRequest(ip: string): Uint8Array {
+  if (!ip.includes(':')) return buildArpRequest(ip)
+
+  return encodeNdpFrame({
+    type: 'solicitation',
+    ...getSolicitedNodeGroup(ip),
+    source: ROUTER_MAC,
+    sourceIp: ROUTER_LINK_LOCAL,
+    target: ip,
+    linkLayer: ROUTER_MAC,
+  })
+}
+
+function readAnnouncedAddress(frame: Uint8Array): string {
+  const arp = decodeArpFrame(frame)
+  if (!('malformed' in arp)) return formatIp({ family: 'ipv4', bits: BigInt(arp.senderIp) })
+
+  const ndp = decodeNdpFrame(frame)
+  assert.ok(!('malformed' in ndp), 'a speaker sent a frame that is neither ARP nor NDP')
+  return ndp.target
+}

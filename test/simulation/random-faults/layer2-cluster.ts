@@ -1,0 +1,285 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The cluster of the Layer 2 histories: its machines, their speakers, and the network between them. */
+import { sleep } from '../../../src/lib/clock.ts'
+import type { FailbackDelay } from '../../../src/speaker/layer2/failback.ts'
+import type { SimClock } from '../../framework/fake/clock.ts'
+import type { MemoryApiServer } from '../../framework/fake/memory-api-server.ts'
+import type { SimNetwork } from '../../framework/fake/network.ts'
+import {
+  buildNodeObject,
+  formatSimNodeAddress,
+  formatSimNodeName,
+  type LinkSpec,
+  SimSpeakerCluster,
+} from '../../framework/fake/speaker-cluster.ts'
+import { SIM_GATEWAY, type SimSpeakerNode } from '../../framework/fake/speaker-node.ts'
+import { ApiConnection } from './api-connection.ts'
+import { ClientNetwork } from './client-network.ts'
+import { type HistoryContext, pick } from './history.ts'
+import { HEALTH_CHECK_PORT, WorkloadScheduler } from './layer2-workloads.ts'
+
+export type Layer2Setup = Readonly<{
+  nodeCount: number
+  /** Value of --l2-failback. */
+  failback: FailbackDelay
+  /** The nodes that have connection forwarding. The others get the grace period. */
+  forwarding: 'no' | 'some' | 'all'
+  /** With two links, the speakers use eth0, and the clients eth1. */
+  linkCount: number
+}>
+
+/** What is true of a machine, whether or not its speaker runs. `Layer2Cluster.update` changes it. */
+export type HostConditions = Readonly<{
+  /** Whether its Node object exists. */
+  isInCluster: boolean
+  hasCarrier: boolean
+  /** The carrier of eth1. It has no effect with one link. */
+  hasClientCarrier: boolean
+  isHealthy: boolean
+  forwardsConnections: boolean
+  reachesApiServer: boolean
+  isDrained: boolean
+  /** The number of times that an operator has requested a failback. */
+  failbackRequests: number
+}>
+
+/** A machine. Only `Layer2Cluster` changes its fields. */
+export type Host = {
+  readonly index: number
+  readonly name: string
+  readonly address: string
+  conditions: HostConditions
+  /** `exited` means that the kernel runs, but no speaker does. */
+  state: 'off' | 'exited' | 'starting' | 'running' | 'paused' | 'stopping'
+  /** The latest speaker, which may have ended. */
+  process: Readonly<{ node: SimSpeakerNode; api: ApiConnection; key: Uint8Array }> | null
+}
+
+/** Adds a fault to the simulated network, which is healthy otherwise. */
+export type NetworkFault = (network: SimNetwork) => void
+
+export const MAX_NODES = 7
+const WARM_UP_MS = 6000
+
+export class Layer2Cluster {
+  readonly setup: Layer2Setup
+  readonly clock: SimClock
+  readonly note: HistoryContext['note']
+  readonly api: MemoryApiServer
+  readonly clients: ClientNetwork
+  readonly workloads: WorkloadScheduler
+  /** All machines, including those that have not joined the cluster or have left it. */
+  readonly hosts: readonly Host[]
+  /** The memberlist key in the Secret. A speaker reads it when it starts. */
+  key: Uint8Array = new Uint8Array(16)
+  /** Whether a fault has occurred that only a periodic push/pull or join can repair. */
+  needsPeriodicRepair = false
+  readonly #speakers: SimSpeakerCluster
+  readonly #networkFaults = new Set<NetworkFault>()
+
+  constructor(setup: Layer2Setup, { clock, seed, note }: HistoryContext) {
+    this.setup = setup
+    this.clock = clock
+    this.note = note
+
+    const interfaces = setup.linkCount === 2 ? ['eth1'] : []
+    this.#speakers = new SimSpeakerCluster({ nodes: 0, services: 0, interfaces, clock, seed })
+    this.api = this.#speakers.api
+    this.clients = new ClientNetwork(clock)
+
+    this.hosts = Array.from({ length: MAX_NODES }, (_, index) => createHost(index, setup))
+    for (const host of this.hosts) {
+      this.#speakers.network.addHost(host.address)
+      this.#speakers.network.kill(host.address)
+      this.#writeNodeObject(host)
+    }
+
+    const names = this.nodes.map(({ name }) => name)
+    this.workloads = new WorkloadScheduler(this.api, names)
+  }
+
+  /** Creates a cluster, and resolves when its speakers have announced all addresses. */
+  static async start(setup: Layer2Setup, context: HistoryContext): Promise<Layer2Cluster> {
+    const cluster = new Layer2Cluster(setup, context)
+
+    for (const host of cluster.nodes) await cluster.startSpeaker(host)
+    await cluster.clock.advance(WARM_UP_MS)
+
+    return cluster
+  }
+
+  /** The machines that have a Node object. */
+  get nodes(): readonly Host[] {
+    return this.hosts.filter(({ conditions }) => conditions.isInCluster)
+  }
+
+  pickNode(selector: number): Host {
+    return pick(this.nodes, selector)
+  }
+
+  sleep(durationMs: number): Promise<void> {
+    return sleep(this.clock, durationMs)
+  }
+
+  /** Changes the conditions of a machine. Its speaker, its Node object and the network follow. */
+  update(host: Host, changes: Partial<HostConditions>): void {
+    host.conditions = { ...host.conditions, ...changes }
+
+    if ('isInCluster' in changes || 'isDrained' in changes || 'failbackRequests' in changes) this.#writeNodeObject(host)
+    this.#rewire()
+    this.#informSpeaker(host)
+  }
+
+  /** Applies a fault to the network for a while. */
+  async disturbNetwork(fault: NetworkFault, durationMs: number): Promise<void> {
+    this.#networkFaults.add(fault)
+    this.#rewire()
+
+    await this.sleep(durationMs)
+
+    this.#networkFaults.delete(fault)
+    this.#rewire()
+  }
+
+  /** Returns the addresses of all machines except the given ones. */
+  listOtherAddresses(...excluded: readonly Host[]): string[] {
+    return this.hosts.filter((host) => !excluded.includes(host)).map(({ address }) => address)
+  }
+
+  /** Starts a speaker on a machine that has none. Resolves once its process exists, which is before it is ready. */
+  async startSpeaker(host: Host): Promise<void> {
+    const { key } = this
+    host.state = 'starting'
+    this.#speakers.network.kill(host.address)
+
+    const api = new ApiConnection(this.api.createClient())
+    const node = await this.#speakers.addSpeaker(host.index, {
+      key,
+      source: api.source,
+      links: this.#listLinks(host),
+      electionOptions: { failback: this.setup.failback },
+    })
+    host.process = { node, api, key }
+    host.state = 'running'
+
+    this.clients.attach({
+      node: host.name,
+      fastPath: node.neighborFastPath,
+      linkIndex: node.links.list().at(-1)?.index ?? 0,
+      isReachable: () => this.#reachesClients(host),
+    })
+    this.#informSpeaker(host)
+    this.#rewire()
+    void node.speaker.start()
+  }
+
+  /** Ends a speaker without warning. With `off`, its machine stops too. */
+  killSpeaker(host: Host, state: 'off' | 'exited'): void {
+    const node = this.#speakers.getNode(host.index)
+    host.state = state
+
+    if (state === 'off') this.#speakers.crash(node)
+    else this.#speakers.kill(node)
+  }
+
+  /** Sends SIGTERM to a speaker, and resolves when it has exited. */
+  async stopSpeaker(host: Host): Promise<void> {
+    host.state = 'stopping'
+    await this.#speakers.getNode(host.index).speaker.stop()
+
+    this.killSpeaker(host, 'exited')
+  }
+
+  /** Pauses a speaker for a while. `SimSpeakerCluster` describes the three ways. */
+  async pauseSpeaker(host: Host, way: 'hang' | 'stop' | 'sleep', durationMs: number): Promise<void> {
+    const node = this.#speakers.getNode(host.index)
+    host.state = 'paused'
+    this.#speakers[way](node)
+    this.#rewire()
+
+    await this.sleep(durationMs)
+
+    host.state = 'running'
+    this.#speakers.resume(node)
+    this.#informSpeaker(host)
+    this.#rewire()
+  }
+
+  /** Rebuilds the state of the network from the carriers and the current faults. */
+  #rewire(): void {
+    const { network } = this.#speakers
+    network.heal()
+
+    for (const host of this.hosts) {
+      network.setLoss(host.address, '*', 0)
+      if (!host.conditions.hasCarrier) {
+        network.partition([host.address], [SIM_GATEWAY, ...this.listOtherAddresses(host)])
+      }
+    }
+    for (const applyFault of this.#networkFaults) applyFault(network)
+
+    // The API server is behind the gateway.
+    for (const { process, state, conditions, address } of this.hosts) {
+      const isCutOff = network.isPartitioned(address, SIM_GATEWAY)
+      process?.api.setUp(state === 'running' && conditions.reachesApiServer && !isCutOff)
+    }
+  }
+
+  /** Lets a speaker observe the conditions of its machine. A paused speaker sees only the last ones when it resumes. */
+  #informSpeaker(host: Host): void {
+    if (host.state !== 'running') return
+    const { isHealthy, forwardsConnections } = host.conditions
+    const node = this.#speakers.getNode(host.index)
+
+    if (isHealthy) node.healthyPorts.add(HEALTH_CHECK_PORT)
+    else node.healthyPorts.delete(HEALTH_CHECK_PORT)
+
+    node.membership.speakerList.updateMetadata({ forwardsConnections })
+    this.#speakers.setLinks(node, this.#listLinks(host))
+  }
+
+  #listLinks({ index, conditions }: Host): LinkSpec[] {
+    const linkLocal = `fe80::${index + 1}`
+    const eth0 = { name: 'eth0', linkLocal, carrier: conditions.hasCarrier }
+    const eth1 = { name: 'eth1', linkLocal, carrier: conditions.hasClientCarrier, addresses: [] }
+
+    return this.setup.linkCount === 2 ? [eth0, eth1] : [eth0]
+  }
+
+  #reachesClients({ state, conditions, address }: Host): boolean {
+    if (state !== 'running' && state !== 'stopping') return false
+    if (this.setup.linkCount === 2) return conditions.hasClientCarrier
+
+    return !this.#speakers.network.isPartitioned(address, SIM_GATEWAY)
+  }
+
+  #writeNodeObject({ index, name, conditions }: Host): void {
+    if (!conditions.isInCluster) {
+      this.api.delete('Node', '', name)
+      return
+    }
+
+    const object = buildNodeObject(index)
+    const annotations = {
+      ...(conditions.isDrained && { 'metallb.io/drain': '' }),
+      ...(conditions.failbackRequests > 0 && { 'metallb.io/failback': String(conditions.failbackRequests) }),
+    }
+    this.api.put({ ...object, metadata: { ...object.metadata, annotations } })
+  }
+}
+
+function createHost(index: number, { nodeCount, forwarding }: Layer2Setup): Host {
+  const conditions: HostConditions = {
+    isInCluster: index < nodeCount,
+    hasCarrier: true,
+    hasClientCarrier: true,
+    isHealthy: true,
+    forwardsConnections: forwarding === 'all' || (forwarding === 'some' && index % 2 === 0),
+    reachesApiServer: true,
+    isDrained: false,
+    failbackRequests: 0,
+  }
+  const name = formatSimNodeName(index)
+
+  return { index, name, address: formatSimNodeAddress(index), conditions, state: 'off', process: null }
+}

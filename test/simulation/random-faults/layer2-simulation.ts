@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Puts together the cluster, the faults and the invariants of the Layer 2 histories. */
+import fc from 'fast-check'
+import type { Simulation } from './history.ts'
+import { Layer2Cluster, type Layer2Setup, MAX_NODES } from './layer2-cluster.ts'
+import { LAYER2_FAULTS } from './layer2-faults.ts'
+import { assertRecovery, assertWinnersAnswer, FAST_REPAIR_MS, PERIODIC_REPAIR_MS } from './layer2-invariants.ts'
+
+export const LAYER2_SIMULATION: Simulation<Layer2Setup, Layer2Cluster> = {
+  describeSetup,
+  start: (setup, context) => Layer2Cluster.start(setup, context),
+  faults: LAYER2_FAULTS,
+  checkInvariants,
+}
+
+const SETUPS: fc.Arbitrary<Layer2Setup> = fc.record({
+  // Small clusters have the most special cases, and are the cheapest to simulate.
+  nodeCount: fc.oneof(
+    fc.integer({ min: 2, max: 4 }),
+    fc.integer({ min: 2, max: 3 }),
+    fc.integer({ min: 1, max: MAX_NODES }),
+  ),
+  failback: fc.constantFrom(0, 0, 20_000, 'manual'),
+  forwarding: fc.constantFrom('no', 'some', 'all'),
+  linkCount: fc.constantFrom(1, 1, 2),
+})
+
+export const LAYER2_SEARCH = {
+  simulation: LAYER2_SIMULATION,
+  setups: SETUPS,
+  // BFD expires after 0.4 s, the watchdog after 2.5 s and the grace period after 4.65 s. A dead member is reaped after 30 s.
+  durationsMs: [300, 700, 2000, 3000, 3800, 4200, 4500, 4800, 6000, 9000, 15_000, 40_000],
+}
+
+function describeSetup({ nodeCount, failback, forwarding, linkCount }: Layer2Setup): string {
+  const links = linkCount === 1 ? 'one link' : 'a second link for the clients'
+
+  return `A cluster of ${nodeCount} with ${links}, --l2-failback=${failback}, and forwarding on ${forwarding} nodes.`
+}
+
+async function checkInvariants(cluster: Layer2Cluster): Promise<void> {
+  const { clock, clients, nodes } = cluster
+  const liveNodes = nodes.map(({ name, conditions }) => ({ name, isDrained: conditions.isDrained }))
+  const expected = cluster.workloads.listExpectedOwners(liveNodes)
+  const ips = expected.filter(({ winner }) => winner !== null).map(({ ip }) => ip)
+
+  const repairMs = cluster.needsPeriodicRepair ? PERIODIC_REPAIR_MS : FAST_REPAIR_MS
+  await assertRecovery({ clock, clients, ips, repairMs })
+
+  if (cluster.setup.failback === 'manual') {
+    cluster.note('an operator requests the failback of all nodes')
+    for (const host of nodes) cluster.update(host, { failbackRequests: host.conditions.failbackRequests + 1 })
+
+    await assertRecovery({ clock, clients, ips, repairMs: FAST_REPAIR_MS })
+  }
+
+  assertWinnersAnswer(clients, expected)
+}
