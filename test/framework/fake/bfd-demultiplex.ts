@@ -14,5 +14,12 @@ export function matchesBfdSession({ socket, peer }: SessionKey, arrival: Omit<Bf
 
 /** Returns the Your Discriminator field of a BFD control packet, or 0 if the sender does not know it yet. */
 export function readYourDiscriminator(bytes: Uint8Array): number {
-  return bytes.length < 12 ? 0 : new DataView(bytes.buffer, bytes.byteOffset).getUint32(8)
+  return bytes.length < 12 ? 0 : readUint(bytes, 8, 12)
+}
+
+/** Reads a big-endian number. A DataView would cost more than all other handling of a packet. */
+export function readUint(bytes: Uint8Array, start: number, end: number): number {
+  let value = 0
+  for (let at = start; at < end; at++) value = value * 256 + (bytes[at] ?? 0)
+  return value
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** In-memory BFD fast path: a model of the native BFD thread on a simulated clock and network. */
 
+import { areBytesEqual } from '../../../src/gossip/member.ts'
 import type { Clock, Timer } from '../../../src/lib/clock.ts'
 import { OperationalError } from '../../../src/lib/errors.ts'
 import type { BfdFastPathCounters, BfdSessionCounters } from '../../../src/net/bfd-counters.ts'
@@ -38,6 +39,7 @@ import {
   tryAdmitPacket,
   type UnknownSourceRateLimit,
 } from './bfd-rate-limits.ts'
+import { skipEventLoopAfterTimer } from './clock.ts'
 import { SimWatchdog } from './watchdog.ts'
 
 const NEVER = Number.POSITIVE_INFINITY
@@ -109,6 +111,7 @@ export class SimBfdFastPath implements BfdFastPath {
   readonly #unread: (() => void)[] = []
   /** Events that have not been delivered to JavaScript yet. */
   #events: (() => void)[] = []
+  #hasPosted = false
   #busy = false
   #closed = false
 
@@ -138,7 +141,7 @@ export class SimBfdFastPath implements BfdFastPath {
     const id = ++this.#lastId
     this.#sockets.set(
       id,
-      this.#bind(local, ttl, (bytes, from) => this.#receive(id, from, bytes)),
+      this.#bind(local, ttl, (bytes, from) => this.#runThread(() => this.#receive(id, from, bytes))),
     )
     return id
   }
@@ -248,20 +251,31 @@ export class SimBfdFastPath implements BfdFastPath {
     if (!busy) for (const event of this.#events.splice(0)) event()
   }
 
+  readonly #wakeUp = (): void => this.#runThread(() => this.#tick())
+
+  /** Runs one step of the native thread. Most steps have no event for JavaScript. */
+  #runThread(step: () => void): void {
+    this.#hasPosted = false
+    step()
+    if (!this.#hasPosted) skipEventLoopAfterTimer()
+  }
+
   #receive(socket: FastPathId, from: SocketAddress, datagram: Uint8Array): void {
     if (this.#heartbeat.overdueMs > 0) {
       if (this.#unread.length < MAX_RECEIVE_QUEUE) this.#unread.push(() => this.#receive(socket, from, datagram))
       return
     }
     this.#detectSuspension()
-    const [ttl, bytes] = [datagram[0] ?? null, Uint8Array.from(datagram.subarray(TTL_BYTES))]
+    const ttl = datagram[0] ?? null
+    const bytes = new Uint8Array(datagram.slice(TTL_BYTES))
     if (bytes.length > MAX_BYTES) {
       this.#counts.oversized++
       return
     }
     const arrival = { socket, from, ttl, bytes }
-    const all = [...this.#sessions].filter(([, session]) => matchesBfdSession(session, arrival))
-    if (all.length > 0) this.#authenticateAndHandle(all, arrival)
+    const matching: [FastPathId, Session][] = []
+    for (const entry of this.#sessions) if (matchesBfdSession(entry[1], arrival)) matching.push(entry)
+    if (matching.length > 0) this.#authenticateAndHandle(matching, arrival)
     else if (this.#requiresAuth(socket)) this.#counts.authFailed++
     else this.#deliverToListener({ ...arrival, session: null }, this.#unknownSourceLimit)
     this.#scheduleWakeup()
@@ -290,7 +304,7 @@ export class SimBfdFastPath implements BfdFastPath {
     }
     const hasDiscriminator = readYourDiscriminator(arrival.bytes) !== 0
     if (hasDiscriminator) session.counts.controlIn++
-    if (arrival.bytes.length > 0 && Buffer.compare(arrival.bytes, session.state.expected) === 0) {
+    if (arrival.bytes.length > 0 && areBytesEqual(arrival.bytes, session.state.expected)) {
       this.#counts.accepted++
       resetDetectionTimer(session.timer, this.#options.clock.monotonicMs())
     } else this.#deliverToListener({ ...arrival, session: id }, session.rateLimits[hasDiscriminator ? 1 : 0])
@@ -314,6 +328,7 @@ export class SimBfdFastPath implements BfdFastPath {
     const deliver = () => {
       if (!this.#closed) event()
     }
+    this.#hasPosted = true
     if (this.#busy) this.#events.push(deliver)
     else queueMicrotask(deliver)
   }
@@ -324,7 +339,9 @@ export class SimBfdFastPath implements BfdFastPath {
     this.#counts.sent++
     counts.controlOut++
     this.#lastSequence = Math.max(this.#lastSequence + 1, Math.floor(this.#options.clock.monotonicMs() * 1000))
-    const datagram = Uint8Array.of(socket.ttl, ...(auth ? auth.sign(packet, this.#lastSequence) : packet))
+    const payload = auth ? auth.sign(packet, this.#lastSequence) : packet
+    const datagram = new Uint8Array(TTL_BYTES + payload.length).fill(socket.ttl)
+    datagram.set(payload, TTL_BYTES)
     if (socket.datagrams) socket.datagrams.send(peer.to, datagram)
     else
       socket.bound.then(
@@ -390,7 +407,7 @@ export class SimBfdFastPath implements BfdFastPath {
     this.#wakeupTimer?.cancel()
     this.#wakeupMs = firstMs
     const { clock } = this.#options
-    this.#wakeupTimer = firstMs === NEVER ? undefined : clock.after(firstMs - clock.monotonicMs(), () => this.#tick())
+    this.#wakeupTimer = firstMs === NEVER ? undefined : clock.after(firstMs - clock.monotonicMs(), this.#wakeUp)
   }
 
   #bind(local: SocketAddress, ttl: number, onReceived: (bytes: Uint8Array, from: SocketAddress) => void): Socket {
@@ -411,7 +428,8 @@ export class SimBfdFastPath implements BfdFastPath {
   }
 
   #jitterIntervalMs({ intervalUs, detectMult }: BfdFastPathSession): number {
-    const [minFactor, maxFactor] = [0.75, detectMult === 1 ? 0.9 : 1]
+    const minFactor = 0.75
+    const maxFactor = detectMult === 1 ? 0.9 : 1
     return Math.max(1, (intervalUs / 1000) * (minFactor + (maxFactor - minFactor) * this.#options.random()))
   }
 }

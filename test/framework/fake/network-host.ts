@@ -180,14 +180,14 @@ export class SimHost implements SocketFactory {
   }
 
   #sendDatagram(local: SocketAddress, to: SocketAddress, bytes: Uint8Array): void {
-    const isValid = to.port >= 1 && to.port <= 65_535 && parseIp(to.address) !== undefined
+    const target = this.#deps.findHost(to.address)
+    const isValid = to.port >= 1 && to.port <= 65_535 && (target !== undefined || parseIp(to.address) !== undefined)
     if (!isValid || bytes.length > MAX_DATAGRAM_BYTES || isIpv6(local.address) !== isIpv6(to.address)) return
     const wildcard = local.address === '0.0.0.0' || local.address === '::'
     const address = wildcard ? this.#selectSourceAddress(to) : local.address
     if (address === undefined) return
     this.sent.datagrams++
     this.sent.bytes += bytes.length
-    const target = this.#deps.findHost(to.address)
     const delayMs = target === undefined ? null : this.sampleDelayTo(target)
     if (target === undefined || delayMs === null || this.#deps.isFirewalled(address, to)) return
     const datagram = { from: { address, port: local.port }, to, bytes: new Uint8Array(bytes) }
