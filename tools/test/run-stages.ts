@@ -8,7 +8,7 @@ import { spawn } from 'node:child_process'
 import { appendFileSync, writeFileSync } from 'node:fs'
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { TEST_BUNDLE_DIRECTORY, usesTestBundle } from './prepare-tests.ts'
+import { usesTestBundle } from './prepare-tests.ts'
 import {
   evaluateStageOutput,
   extractTestFailures,
@@ -95,7 +95,7 @@ async function runCommand(stage: TestStage, command: Command, interrupt: AbortSi
   const timeoutMs = isMatrix ? MATRIX_COMMAND_TIMEOUT_MS : COMMAND_TIMEOUT_MS
   // The matrix measures times and builds releases, so it runs without the compile cache, as users do.
   const cache = isMatrix ? {} : { NODE_COMPILE_CACHE: COMPILE_CACHE_DIRECTORY }
-  const main = usesTestBundle(stage) ? join(TEST_BUNDLE_DIRECTORY, 'start.cjs') : ''
+  const main = usesTestBundle(stage) ? join(import.meta.dirname, 'start-test-bundle.cjs') : ''
   const env = { ...process.env, ...cache, METALLB_TEST_MAIN: main, NO_COLOR: '1', FORCE_COLOR: '0' }
   const child = spawn(executable, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'], detached: true })
   const { promise, resolve } = Promise.withResolvers<number>()
