@@ -150,6 +150,8 @@ export class Layer2Cluster {
   async startSpeaker(host: Host): Promise<void> {
     const { key } = this
     host.state = 'starting'
+    // A speaker that misses its peers at the start has no BFD session with them, so only the join loop finds them.
+    this.needsPeriodicRepair ||= this.#networkFaults.size > 0
     this.#speakers.network.kill(host.address)
 
     const api = new ApiConnection(this.api.createClient())
