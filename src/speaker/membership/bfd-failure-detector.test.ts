@@ -46,6 +46,7 @@ function createFixture(meta: Uint8Array, { answers = false } = {}) {
     onLost() {},
     onSessionExpired() {},
     onReconnected() {},
+    onSessionRestored() {},
     clock,
     log: createLog('none'),
   })

@@ -434,7 +434,10 @@ export class SimBfdFastPath implements BfdFastPath {
   }
 }
 
-function closeWhenBound({ bound }: Socket): void {
+function closeWhenBound({ bound, datagrams: open }: Socket): void {
+  // A new session may take the same port in this tick.
+  if (open) return open.close()
+
   bound.then(
     (datagrams) => datagrams.close(),
     () => {},
