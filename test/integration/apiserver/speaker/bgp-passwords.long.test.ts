@@ -9,6 +9,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { asRecord } from '../../../../src/lib/unstructured.ts'
 import { extractCommands } from '../../../conventions/doc-commands.ts'
 import type { ApiClient, Manifest } from '../../../framework/apiserver/api-client.ts'
 import type { ApiServer } from '../../../framework/apiserver/api-server.ts'
@@ -154,5 +155,18 @@ test('after the Secret is deleted, a new controller reports it, and a new speake
   await Promise.all([controller.waitForLog('leading'), controller.waitForLog(({ code }) => code === 'unknownSecret')])
   const { totalSessions } = router
   speaker = await startComponent('speaker', 'speaker-c', SPEAKER_PORT)
+  await waitUntil(() => router.totalSessions > totalSessions, 'a session of the new speaker', 20_000)
+})
+
+test('after the BGPPeer names a missing Secret, a new speaker under a new controller has the last password', async () => {
+  const spec = { ...asRecord(PEER['spec']), passwordSecret: { name: 'renamed' } }
+  await applyManifests(client, [{ ...PEER, spec }])
+  await controller.waitForLog(({ code, msg }) => code === 'unknownSecret' && msg.includes('renamed'))
+  await Promise.all([controller.stop(), speaker.kill()])
+
+  controller = await startComponent('controller', 'controller-d', CONTROLLER_PORT)
+  await controller.waitForLog('leading')
+  const { totalSessions } = router
+  speaker = await startComponent('speaker', 'speaker-d', SPEAKER_PORT)
   await waitUntil(() => router.totalSessions > totalSessions, 'a session of the new speaker', 20_000)
 })
