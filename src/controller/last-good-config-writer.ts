@@ -17,7 +17,13 @@ import type { Log } from '../lib/log.ts'
 import type { LastGoodConfig } from '../model/config/merge-last-good.ts'
 
 export type LastGoodConfigWriterOptions = KubeApiWithNamespace &
-  Readonly<{ mayWrite(): boolean; clock: Clock; log: Log }>
+  Readonly<{
+    mayWrite(): boolean
+    /** Receives each configuration that is to be stored, and null when leadership is lost. */
+    onChange?(config: LastGoodConfig | null): void
+    clock: Clock
+    log: Log
+  }>
 
 /** Minimum interval between two writes, because objects that are applied together arrive one at a time. */
 const MIN_WRITE_INTERVAL_MS = 1000
@@ -77,12 +83,14 @@ export class LastGoodConfigWriter {
   save(config: LastGoodConfig): void {
     if (config === this.#config) return
     this.#config = config
+    this.#options.onChange?.(config)
     this.#job.trigger()
   }
 
   /** Discards the pending write and the cached ConfigMap content. Called when leadership is lost. */
   reset(): void {
     this.#config = null
+    this.#options.onChange?.(null)
     this.#publisher.stored = null
   }
 

@@ -106,6 +106,7 @@ class Cluster {
       load: () => this.#clock.advance(1000).then(() => this.#savedConfig),
       save: (config: LastGoodConfig) => {
         this.#savedConfig = serializeLastGoodConfig(config)
+        copier.setLastGoodConfig(config)
       },
       reset: () => {},
     }
@@ -161,8 +162,8 @@ const MISTAKES: Readonly<Record<string, (cluster: Cluster) => Promise<void>>> = 
     cluster.apply(buildSecret('new', { typo: 'left-new' }), buildLeftPeer({ name: 'new' })),
   'names a Secret of the wrong type': (cluster) =>
     cluster.apply(buildSecret('new', { password: 'left-new' }, 'kubernetes.io/tls'), buildLeftPeer({ name: 'new' })),
-  'names a Secret whose password is too long': (cluster) =>
-    cluster.apply(buildSecret('new', { password: 'x'.repeat(81) }), buildLeftPeer({ name: 'new' })),
+  'gets too long a password in its Secret': (cluster) =>
+    cluster.apply(buildSecret('left', { password: 'x'.repeat(81) })),
   'names a missing key': (cluster) => cluster.apply(buildLeftPeer({ name: 'left', key: 'typo' })),
   'names a usable Secret and a missing BFDProfile': (cluster) =>
     cluster.apply(buildSecret('new', { password: 'left-new' }), buildLeftPeer({ name: 'new' }, { bfdProfile: 'none' })),

@@ -7,6 +7,7 @@ import { MemoryApiServer } from '../../../test/framework/fake/memory-api-server.
 import { createApiError, ScriptedKubeApi } from '../../../test/framework/fake/scripted-api.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { createLog } from '../../lib/log.ts'
+import { EMPTY_MERGED_CONFIG } from '../../model/config/merge-last-good.ts'
 import { BGP_PASSWORDS_SECRET_NAME } from '../../model/peer/bgp-passwords-secret.ts'
 import { BgpPasswordCopier } from './bgp-password-copier.ts'
 
@@ -36,6 +37,7 @@ async function createFixture({
     log: createLog('info', (line) => lines.push(line)),
   })
   await copier.start({ onEvents: () => {}, onProblems: () => {} })
+  copier.setLastGoodConfig(EMPTY_MERGED_CONFIG.lastGood)
   await clock.advance(0)
   const takeWrites = () => api.requests.splice(0).map(({ method, body }) => [method, Object(body).data])
   return { objects: store, api, clock, copier, lines, state, takeWrites }
@@ -80,7 +82,7 @@ test('BgpPasswordCopier copies no BGP passwords as a follower and catches up whe
   const { state, clock, copier, takeWrites } = await createFixture({ isLeader: false, objects: [buildPeer('a')] })
   assert.deepEqual(takeWrites(), [])
   state.isLeader = true
-  copier.trigger()
+  copier.setLastGoodConfig(EMPTY_MERGED_CONFIG.lastGood)
   await clock.advance(0)
   assert.deepEqual(takeWrites(), [['POST', { a: NONE }]])
 })

@@ -113,7 +113,7 @@ const DAMAGE_CASES: Readonly<{
   {
     name: 'keeps the password for the last valid version of a BGPPeer that names a missing key',
     secret: buildBgpSecret(),
-    keys: ['typo'],
+    keys: ['password', 'typo'],
     expected: { password: 's3cret' },
   },
   {
@@ -127,7 +127,12 @@ const DAMAGE_CASES: Readonly<{
     keysBefore: ['password', 'pw'],
     expected: { password: 's3cret', pw: 'new' },
   },
-  { name: 'gives no empty password for a key that it never copied', keys: ['pw'], expected: { password: 's3cret' } },
+  {
+    name: 'gives no empty password for a key that it never copied',
+    keys: ['password', 'pw'],
+    expected: { password: 's3cret' },
+  },
+  { name: 'drops the password once no BGPPeer names its key', keys: ['typo'], expected: {} },
   { name: 'drops the password once no BGPPeer names its Secret', keys: [], expected: {} },
 ]
 for (const { name, secret, keysBefore = ['password'], keys = keysBefore, expected } of DAMAGE_CASES) {
