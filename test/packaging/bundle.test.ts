@@ -3,10 +3,11 @@
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually } from '../framework/netns/poll.ts'
 import { DaemonProcess, LAUNCHER_PATH, UNSHARE_NETNS_ARGS } from './daemon-process.ts'
 
@@ -149,6 +150,43 @@ for (const { name, command } of DAEMONS) {
     assert.deepEqual(modules.filter(isUndici), [])
     assert.equal(await daemon.stop(), 0, daemon.output)
   })
+}
+
+/** Builds the images' launcher for a copy of dist/ instead of /usr/lib/metallb, and returns its path. */
+function buildImageLauncher(): string {
+  const home = mkdtempSync(join(scratch, 'home-'))
+  cpSync(DIST, home, { recursive: true })
+  symlinkSync(process.execPath, join(home, 'node'))
+
+  const launcher = join(home, 'metallb')
+  const source = readFileSync(join(ROOT, 'deploy/image/launcher.c'), 'utf8').replace('/usr/lib/metallb', home)
+  rmSync(launcher)
+  execFileSync('gcc', ['-x', 'c', '-o', launcher, '-'], { input: source })
+  return launcher
+}
+
+const LAUNCHERS = [
+  { name: 'shell launcher', getPath: () => LAUNCHER_PATH },
+  { name: "images' launcher", getPath: buildImageLauncher },
+]
+for (const launcher of LAUNCHERS) {
+  for (const { name, command } of DAEMONS) {
+    test(`a ${name} of the ${launcher.name} neither opens a debugger nor ends on SIGUSR1`, async (t) => {
+      const manifests = mkdtempSync(join(scratch, 'manifests-'))
+      cpSync(join(ROOT, 'examples/basics'), manifests, { recursive: true })
+      const words = command.map((word) => (word === LAUNCHER_PATH ? launcher.getPath() : word))
+      const daemon = new DaemonProcess([...words, '--manifests', manifests])
+      t.after(async () => await daemon.stop())
+      await daemon.ready
+
+      daemon.child.kill('SIGUSR1')
+      await sleep(1000)
+
+      assert.equal(await daemon.stop(), 0, daemon.output)
+      // Node reports every attempt to open the debugger, also one that finds its port in use.
+      assert.doesNotMatch(daemon.output, /Debugger listening|Starting inspector/)
+    })
+  }
 }
 
 test("the test's probe of loaded modules detects undici in a process that calls fetch", async (t) => {
