@@ -26,7 +26,7 @@ export async function issueCertificate(
   validity: CertificateValidity,
 ): Promise<PemKeyPair> {
   const request: CertificateRequest = { subject, validity }
-  const args = ['--max-semi-space-size=1', ENTRY_POINT, JSON.stringify(request)]
+  const args = ['--max-semi-space-size=1', '--disable-sigusr1', ENTRY_POINT, JSON.stringify(request)]
   try {
     const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: TIMEOUT_MS })
     return JSON.parse(stdout)
