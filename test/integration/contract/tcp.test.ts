@@ -4,9 +4,11 @@ import '../../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
+import { constants } from 'node:os'
 import { test } from 'node:test'
 import { dialTcp } from '../../../src/os/bgp-tcp-dial.ts'
 import { listenForBgpPeers } from '../../../src/os/bgp-tcp-listen.ts'
+import { loadNativeAddon } from '../../../src/os/native-addon.ts'
 import { createVethPairWithoutIpv6, enableIpv6, runIp } from '../../framework/netns/network-namespace.ts'
 import { waitUntil } from '../../framework/netns/poll.ts'
 import { failOnError } from './sockets-fixture.ts'
@@ -40,6 +42,22 @@ await waitUntil(() => readLinkLocal('near') !== '' && readLinkLocal('far') !== '
 
 defineMd5Tests()
 defineGtsmTests()
+
+test('a BGP listener on all addresses accepts its IPv4 peers on a kernel without IPv6', async (t) => {
+  const addon = loadNativeAddon()
+  const openSocket = addon.tcpOpen.bind(addon)
+  t.mock.method(addon, 'tcpOpen', (family: 4 | 6) =>
+    family === 6 ? -constants.errno.EAFNOSUPPORT : openSocket(family),
+  )
+  const peers = new Map(['127.0.0.1', 'fd00::1'].map((address) => [address, { md5: MD5_PASSWORD }]))
+
+  const server = await startTcpServer({ peers }, '::')
+
+  await assertConnects(server, { address: '127.0.0.1', md5: MD5_PASSWORD })
+  await assertDropped(server, { address: '127.0.0.1' })
+  await assertRejectsWithCode(startTcpServer({ peers }, 'fd00::1'), 'system', /EAFNOSUPPORT/)
+  closeTcpServer(server)
+})
 
 test('BGP TCP sockets send with TTL 255 and DSCP CS6 by default', async () => {
   const server = await startTcpServer({ peers: new Map([['127.0.0.0/8', {}]]) }, '127.0.0.1')
