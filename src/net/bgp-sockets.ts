@@ -33,7 +33,10 @@ export type BgpDialOptions = Readonly<{
 export type BgpPeerSecurity = Readonly<{ md5?: string; minTtl?: number }>
 
 export type BgpListenOptions = Readonly<{
-  /** Address to listen on. `::` also accepts IPv4 and reports plain IPv4 addresses. Port 0 picks a free port. */
+  /**
+   * Address to listen on. `::` also accepts IPv4, even on a kernel without IPv6, and reports plain IPv4 addresses. Port
+   * 0 picks a free port.
+   */
   local: SocketAddress
   /** Interface or VRF device to bind to. Without it, connections through a VRF are not accepted. */
   device?: string

@@ -27,6 +27,7 @@ import { getSocketDescriptor } from './socket-descriptor.ts'
 import {
   bindToAddress,
   bindToDevice,
+  isIpv6Supported,
   openTcpDescriptor,
   parseScopedAddress,
   setTcpMd5Key,
@@ -51,6 +52,10 @@ const MAX_SYN_BYTES = 128
  * `noCapability`, `noLink`, `badPassword`, `noMd5`, `tooManyKeys` or `system`.
  */
 export async function listenForBgpPeers(options: BgpTcpListenOptions): Promise<BgpTcpListener> {
+  if (options.local.address === '::' && !isIpv6Supported()) {
+    return await listenForBgpPeers({ ...options, local: { ...options.local, address: '0.0.0.0' } })
+  }
+
   const action = `listen on TCP ${formatSocketAddress(options.local)}`
   const { ip } = parseScopedAddress(options.local.address)
   const rules = parsePeerAccessRules(options.peers)

@@ -29,7 +29,7 @@ export type TtlSettings = Readonly<{
 }>
 
 const MAX_MD5_KEY_BYTES = 80
-const { EINVAL, ENOBUFS, ENOMEM, ENOPROTOOPT, EOPNOTSUPP } = constants.errno
+const { EAFNOSUPPORT, EINVAL, ENOBUFS, ENOMEM, ENOPROTOOPT, EOPNOTSUPP } = constants.errno
 const ADDRESS_ERRORS = new Set(['EADDRINUSE', 'EADDRNOTAVAIL', 'EACCES'])
 
 /**
@@ -40,6 +40,14 @@ export function openTcpDescriptor(family: IpFamily, action: string): number {
   const fd = loadNativeAddon().tcpOpen(family === 'ipv6' ? 6 : 4)
   if (fd < 0) throw createSystemError(fd, action)
   return fd
+}
+
+/** Returns whether the kernel has IPv6 sockets. It has none if it was booted with `ipv6.disable=1`. */
+export function isIpv6Supported(): boolean {
+  const addon = loadNativeAddon()
+  const result = addon.tcpOpen(6)
+  if (result >= 0) addon.tcpClose(result)
+  return result !== -EAFNOSUPPORT
 }
 
 /**
