@@ -4,8 +4,11 @@
  * include every chain that a client's packet or its forwarded copy traverses. Prefixes stand in for Calico's ipsets.
  */
 
-/** Returns Calico's default rules, with a NetworkPolicy that allows only port 80 to reach the Pod. */
-const buildCalicoRules = () => `*raw
+/**
+ * Returns Calico's rules, with a NetworkPolicy that allows only port 80 to reach the Pod, and a host endpoint with a
+ * preDNAT policy that allows all TCP. Any such policy makes Calico drop INVALID packets in the mangle table.
+ */
+export const buildCalicoRules = () => `*raw
 :cali-PREROUTING -
 :cali-OUTPUT -
 -A PREROUTING -j cali-PREROUTING
@@ -18,10 +21,18 @@ COMMIT
 *mangle
 :cali-PREROUTING -
 :cali-POSTROUTING -
+:cali-from-host-endpoint -
+:cali-fh-uplink -
 -A PREROUTING -j cali-PREROUTING
 -A POSTROUTING -j cali-POSTROUTING
 -A cali-PREROUTING -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
 -A cali-PREROUTING -m mark --mark 0x10000/0x10000 -j ACCEPT
+-A cali-PREROUTING -j cali-from-host-endpoint
+-A cali-PREROUTING -m mark --mark 0x10000/0x10000 -j ACCEPT
+-A cali-from-host-endpoint -i uplink -g cali-fh-uplink
+-A cali-fh-uplink -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
+-A cali-fh-uplink -m conntrack --ctstate INVALID -j DROP
+-A cali-fh-uplink -p tcp -j MARK --set-xmark 0x10000/0x10000
 -A cali-POSTROUTING -m mark --mark 0x10000/0x10000 -j RETURN
 -A cali-POSTROUTING -j MARK --set-xmark 0x0/0xf0000
 COMMIT
