@@ -34,12 +34,13 @@ const STEP_MS = 10
 
 /** Simulated clock, network and seeded random source shared by the nodes and routers of a BgpSpeaker test. */
 export class BgpSpeakerSimulation {
-  readonly clock = new SimClock()
+  readonly clock: SimClock
   readonly network: SimNetwork
   readonly peers: SimBgpNetwork
   readonly random: () => number
 
-  constructor(seed = 1) {
+  constructor(seed = 1, clock = new SimClock()) {
+    this.clock = clock
     this.network = new SimNetwork(this.clock, { seed })
     this.peers = new SimBgpNetwork(this.clock, this.network)
     this.random = createSeededRandom(seed)

@@ -14,7 +14,7 @@ import type { Link } from '../../src/net/links.ts'
 import { registerPeerMetrics } from '../../src/speaker/bgp/metrics.ts'
 import { BgpSessionReconciler } from '../../src/speaker/bgp/session-reconciler.ts'
 import type { BgpSessionReconcilerOptions } from '../../src/speaker/bgp/session-reconciler-options.ts'
-import { Speaker } from '../../src/speaker/reconciler.ts'
+import { Speaker, type SpeakerOptions } from '../../src/speaker/reconciler.ts'
 import { type BgpStatusContent, buildBgpStatusContent } from '../../src/speaker/status/service-status-kinds.ts'
 import * as objects from '../framework/builders/model/kube-objects.ts'
 import { SimBfdFastPath } from '../framework/fake/bfd-fast-path.ts'
@@ -133,14 +133,21 @@ export class PeeringSimulation {
 export type PeeringNodeOptions = Partial<
   Pick<
     BgpSessionReconcilerOptions,
-    'drainMs' | 'ignoreExcludeLabel' | 'lacksReplacementPod' | 'listen' | 'acceptedOpenWithoutCapabilities'
+    'clock' | 'drainMs' | 'ignoreExcludeLabel' | 'lacksReplacementPod' | 'listen' | 'acceptedOpenWithoutCapabilities'
   >
 > &
+  Partial<Pick<SpeakerOptions, 'source' | 'loadLastGoodConfig'>> &
   Readonly<{ links?: readonly Link[]; addresses?: readonly string[] }>
+
+/** The parts of a `PeeringSimulation` that a node uses. */
+export type PeeringEnvironment = Pick<
+  PeeringSimulation,
+  'bgp' | 'clock' | 'datagrams' | 'api' | 'listForeignConnections' | 'waitUntil'
+>
 
 /** The speaker under test on node `iris1`, with a record of its log, session events and status. */
 export class PeeringNode {
-  readonly sim: PeeringSimulation
+  readonly sim: PeeringEnvironment
   readonly links: SimLinks
   readonly routers = new SimRouterDiscovery()
   readonly sockets: SimPeerSockets
@@ -162,14 +169,14 @@ export class PeeringNode {
   hasBfdFastPath = false
 
   constructor(
-    sim: PeeringSimulation,
+    sim: PeeringEnvironment,
     { links = [ETH0], addresses = [NODE_IPV4, NODE_IPV6, NODE_LINK_LOCAL], ...options }: PeeringNodeOptions = {},
   ) {
     this.sim = sim
     this.links = new SimLinks(links)
     this.sockets = sim.bgp.peers.addHost(addresses)
     const network = sim.datagrams.addHost(addresses)
-    const { clock } = sim
+    const { clock = sim.clock } = options
     this.peering = new BgpSessionReconciler({
       node: 'iris1',
       links: this.links,
@@ -193,7 +200,7 @@ export class PeeringNode {
       if (event.type !== 'conflictsChanged')
         this.sessionEvents.push(`${event.type} ${event.peer}${'reason' in event ? `: ${event.reason}` : ''}`)
     })
-    this.speaker = this.#createSpeaker(options.ignoreExcludeLabel ?? false)
+    this.speaker = this.#createSpeaker(options)
     registerPeerMetrics(this.metrics, this.peering.stats)
   }
 
@@ -241,8 +248,8 @@ export class PeeringNode {
     return this.lines.map((line) => /"event":"(\w+)"/.exec(line)?.[1] ?? '')
   }
 
-  #createSpeaker(ignoreExcludeLabel: boolean): Speaker {
-    const { clock, api } = this.sim
+  #createSpeaker(options: PeeringNodeOptions): Speaker {
+    const { clock = this.sim.clock, source = this.sim.api.createClient(), loadLastGoodConfig } = options
     const responder = new L2Responder({
       fastPath: new SimNeighborFastPath(),
       links: this.links,
@@ -251,7 +258,8 @@ export class PeeringNode {
       excludeInterfaces: [],
     })
     const speaker = new Speaker({
-      source: api.createClient(),
+      source,
+      loadLastGoodConfig,
       responder,
       log: this.log,
       clock,
@@ -259,7 +267,7 @@ export class PeeringNode {
       namespace: objects.NAMESPACE,
       node: 'iris1',
       classes: [],
-      ignoreExcludeLabel,
+      ignoreExcludeLabel: options.ignoreExcludeLabel ?? false,
       drainOnCordon: false,
     })
     speaker.observe({

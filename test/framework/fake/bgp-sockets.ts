@@ -55,6 +55,7 @@ export class SimPeerSockets implements BgpSockets {
   setPeersCalls = 0
   /** Peer allowlist of each device. */
   readonly #access = new Map<string, ReadonlyMap<string, BgpPeerSecurity>>()
+  readonly #streams: ByteStream[] = []
   readonly #network: SocketFactory
   readonly #addresses: readonly string[]
   readonly #bgpNetwork: SimBgpNetwork
@@ -91,12 +92,22 @@ export class SimPeerSockets implements BgpSockets {
     const from = dial.from ?? this.#selectLocalAddress(to.address)
     if (!this.#addresses.includes(stripZone(from)))
       throw new OperationalError({ code: 'noAddress' }, `cannot connect from ${from}: this machine has no such address`)
-    if (!this.#bgpNetwork.passwordsMatch(dial, from)) {
-      await this.#bgpNetwork.sleep(dial.timeoutMs)
-      throw new OperationalError({ code: 'timeout' }, `cannot connect to ${to.address} port ${to.port}: no answer`)
+    if (this.#bgpNetwork.passwordsMatch(dial, from)) {
+      const stream = await this.#network.connectStream(to, { timeoutMs: dial.timeoutMs })
+      this.#streams.push(stream)
+
+      // The listener may have changed its password while the SYN was being retransmitted.
+      if (this.#bgpNetwork.passwordsMatch(dial, from)) return toPeerStream(stream, { address: from, port: 40_000 })
+      stream.destroy()
     }
-    const stream = await this.#network.connectStream(to, { timeoutMs: dial.timeoutMs })
-    return toPeerStream(stream, { address: from, port: 40_000 })
+
+    await this.#bgpNetwork.sleep(dial.timeoutMs)
+    throw new OperationalError({ code: 'timeout' }, `cannot connect to ${to.address} port ${to.port}: no answer`)
+  }
+
+  /** Resets all connections, as the kernel does for a process that has died. */
+  resetConnections(): void {
+    for (const stream of this.#streams.splice(0)) stream.destroy()
   }
 
   async listen({ local, device = '', peers, onStream, onError }: BgpListenOptions): Promise<BgpListenSocket> {
@@ -120,6 +131,7 @@ export class SimPeerSockets implements BgpSockets {
   async #serve({ local, onStream, onError }: BgpListenOptions): Promise<StreamServer> {
     const onReceived = (stream: ByteStream): void => {
       if (this.findAccess(stream.remote.address) === undefined) return stream.destroy()
+      this.#streams.push(stream)
       onStream(toPeerStream(stream, { address: this.#selectLocalAddress(stream.remote.address), port: local.port }))
     }
     if (local.address !== '::') return this.#network.listenStreams({ local, onReceived, onError })
