@@ -12,6 +12,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Problem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { replaceSecretsWithCopies } from '../peer/bgp-passwords-secret.ts'
 import type { Pool } from '../pool/pool.ts'
 import {
   CONFIG_FALLBACK_PARTS,
@@ -96,7 +97,17 @@ export function mergeWithLastGoodConfig(
     }
 
   const { model } = loadConfig([...clusterObjects, ...(layer2 ?? [])], options)
-  const bgp = mergeLastGoodBgp(snapshot, lastGood.bgp, { nodes: model.nodes, scope: options })
+  const context = { nodes: model.nodes, scope: options }
+
+  // The controller reports a deleted Secret as an error, but speakers still have its password and go on applying edits.
+  // The history must include those edits, because a new speaker falls back to it.
+  const speakerObjects = replaceSecretsWithCopies(snapshot.objects)
+  const history =
+    speakerObjects === snapshot.objects
+      ? lastGood.bgp
+      : mergeLastGoodBgp({ ...snapshot, objects: speakerObjects }, lastGood.bgp, context).history
+
+  const bgp = mergeLastGoodBgp(snapshot, history, context)
   const staleParts = (['pools', 'layer2'] as const).flatMap((part): StaleConfigPart[] =>
     listInvalidInPart(part).length === 0 ? [] : [{ part, nodes: null, hasFallback: lastGood[part] !== null }],
   )
