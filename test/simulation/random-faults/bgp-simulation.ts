@@ -8,10 +8,6 @@ import type { Simulation } from './history.ts'
 
 const MAX_STARTUP_MS = 10_000
 
-// The speaker measures its time slices in real time. On a busy machine, it would pack the routes into other UPDATEs,
-// and a history would not replay exactly.
-performance.now = () => 0
-
 export const BGP_SIMULATION: Simulation<BgpSetup, BgpCluster> = {
   describeSetup: (setup) => ROUTER_NAMES.map((name) => describeRouter(name, setup[name])).join('\n'),
 

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { decodeArpFrame } from '../../../src/l2/arp.ts'
 import { decodeNdpFrame, encodeNdpFrame, getSolicitedNodeGroup } from '../../../src/l2/ndp.ts'
-import type { Clock } from '../../../src/lib/clock.ts'
 import { formatIp } from '../../../src/net/ip.ts'
 import { buildArpRequest } from '../../framework/fake/arp-responder-recorder.ts'
 import type { SimNeighborFastPath } from '../../framework/fake/neighbor-fast-path.ts'
@@ -24,17 +23,11 @@ const ROUTER_LINK_LOCAL = 'fe80::fffe'
 export class ClientNetwork {
   /** The number of gratuitous ARP frames and unsolicited neighbor advertisements that have reached the router. */
   announcementCount = 0
-  readonly #clock: Clock
   readonly #interfaces = new Map<string, NodeInterface>()
   /** The neighbor cache: the node for each address. */
   readonly #cache = new Map<string, string>()
-  /** For each node, the last time at which one of its announcements did not reach the router. */
-  readonly #lastLossMs = new Map<string, number>()
+  readonly #nodesWithLostFrames = new Set<string>()
   readonly #requests = new Map<string, Uint8Array>()
-
-  constructor(clock: Clock) {
-    this.#clock = clock
-  }
 
   /** Connects a node's speaker, in place of its previous one. */
   attach(iface: NodeInterface): void {
@@ -68,17 +61,18 @@ export class ClientNetwork {
     return this.#cache.get(ip)
   }
 
-  /** Returns the last time at which an announcement of a node was lost, in monotonic milliseconds, or -Infinity. */
-  getLastLossMs(node: string): number {
-    return this.#lastLossMs.get(node) ?? -Infinity
+  /** Returns whether the last announcement of a node did not reach the router. */
+  isLastAnnouncementLost(node: string): boolean {
+    return this.#nodesWithLostFrames.has(node)
   }
 
   #receiveAnnouncement({ node, isReachable }: NodeInterface, frame: Uint8Array): void {
     if (!isReachable()) {
-      this.#lastLossMs.set(node, this.#clock.monotonicMs())
+      this.#nodesWithLostFrames.add(node)
       return
     }
 
+    this.#nodesWithLostFrames.delete(node)
     this.announcementCount++
     this.#cache.set(readAnnouncedAddress(frame), node)
   }

@@ -51,6 +51,10 @@ export type Simulation<Setup, Cluster> = Readonly<{
 /** A fault that lasts longer than this is stuck, for example on a speaker that never finishes its shutdown. */
 const MAX_FAULTS_MS = 3_600_000
 
+// Speakers measure their time slices in real time. On a busy machine, they would interleave differently, and a history
+// would not replay exactly.
+performance.now = () => 0
+
 /** Returns the choice that the `target` or `variant` of an event selects. */
 export function pick<Choice>(choices: readonly Choice[], selector: number): Choice {
   const choice = choices[selector % choices.length]

@@ -12,7 +12,7 @@ import {
   type LinkSpec,
   SimSpeakerCluster,
 } from '../../framework/fake/speaker-cluster.ts'
-import { SIM_GATEWAY, type SimSpeakerNode } from '../../framework/fake/speaker-node.ts'
+import { SIM_GATEWAY } from '../../framework/fake/speaker-node.ts'
 import { ApiConnection } from './api-connection.ts'
 import { ClientNetwork } from './client-network.ts'
 import { type HistoryContext, pick } from './history.ts'
@@ -51,8 +51,8 @@ export type Host = {
   conditions: HostConditions
   /** `exited` means that the kernel runs, but no speaker does. */
   state: 'off' | 'exited' | 'starting' | 'running' | 'paused' | 'stopping'
-  /** The latest speaker, which may have ended. */
-  process: Readonly<{ node: SimSpeakerNode; api: ApiConnection; key: Uint8Array }> | null
+  /** The latest speaker's connection to the API server. */
+  api: ApiConnection | null
 }
 
 /** Adds a fault to the simulated network, which is healthy otherwise. */
@@ -85,7 +85,7 @@ export class Layer2Cluster {
     const interfaces = setup.linkCount === 2 ? ['eth1'] : []
     this.#speakers = new SimSpeakerCluster({ nodes: 0, services: 0, interfaces, clock, seed })
     this.api = this.#speakers.api
-    this.clients = new ClientNetwork(clock)
+    this.clients = new ClientNetwork()
 
     this.hosts = Array.from({ length: MAX_NODES }, (_, index) => createHost(index, setup))
     for (const host of this.hosts) {
@@ -148,7 +148,6 @@ export class Layer2Cluster {
 
   /** Starts a speaker on a machine that has none. Resolves once its process exists, which is before it is ready. */
   async startSpeaker(host: Host): Promise<void> {
-    const { key } = this
     host.state = 'starting'
     // A speaker that misses its peers at the start has no BFD session with them, so only the join loop finds them.
     this.needsPeriodicRepair ||= this.#networkFaults.size > 0
@@ -156,12 +155,12 @@ export class Layer2Cluster {
 
     const api = new ApiConnection(this.api.createClient())
     const node = await this.#speakers.addSpeaker(host.index, {
-      key,
+      key: this.key,
       source: api.source,
       links: this.#listLinks(host),
       electionOptions: { failback: this.setup.failback },
     })
-    host.process = { node, api, key }
+    host.api = api
     host.state = 'running'
 
     this.clients.attach({
@@ -221,9 +220,9 @@ export class Layer2Cluster {
     for (const applyFault of this.#networkFaults) applyFault(network)
 
     // The API server is behind the gateway.
-    for (const { process, state, conditions, address } of this.hosts) {
+    for (const { api, state, conditions, address } of this.hosts) {
       const isCutOff = network.isPartitioned(address, SIM_GATEWAY)
-      process?.api.setUp(state === 'running' && conditions.reachesApiServer && !isCutOff)
+      api?.setUp(state === 'running' && conditions.reachesApiServer && !isCutOff)
     }
   }
 
@@ -283,5 +282,5 @@ function createHost(index: number, { nodeCount, forwarding }: Layer2Setup): Host
   }
   const name = formatSimNodeName(index)
 
-  return { index, name, address: formatSimNodeAddress(index), conditions, state: 'off', process: null }
+  return { index, name, address: formatSimNodeAddress(index), conditions, state: 'off', api: null }
 }

@@ -1,10 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Puts together the cluster, the faults and the invariants of the Layer 2 histories. */
-import fc from 'fast-check'
+import * as fc from 'fast-check'
+import type { FailbackDelay } from '../../../src/speaker/layer2/failback.ts'
 import type { Simulation } from './history.ts'
 import { Layer2Cluster, type Layer2Setup, MAX_NODES } from './layer2-cluster.ts'
 import { LAYER2_FAULTS } from './layer2-faults.ts'
-import { assertRecovery, assertWinnersAnswer, FAST_REPAIR_MS, PERIODIC_REPAIR_MS } from './layer2-invariants.ts'
+import {
+  type AddressView,
+  assertRecovery,
+  assertWinnersAnswer,
+  FAST_REPAIR_MS,
+  PERIODIC_REPAIR_MS,
+} from './layer2-invariants.ts'
+import { WORKLOADS } from './layer2-workloads.ts'
 
 export const LAYER2_SIMULATION: Simulation<Layer2Setup, Layer2Cluster> = {
   describeSetup,
@@ -20,7 +28,7 @@ const SETUPS: fc.Arbitrary<Layer2Setup> = fc.record({
     fc.integer({ min: 2, max: 3 }),
     fc.integer({ min: 1, max: MAX_NODES }),
   ),
-  failback: fc.constantFrom(0, 0, 20_000, 'manual'),
+  failback: fc.constantFrom<FailbackDelay[]>(0, 0, 20_000, 'manual'),
   forwarding: fc.constantFrom('no', 'some', 'all'),
   linkCount: fc.constantFrom(1, 1, 2),
 })
@@ -45,14 +53,31 @@ async function checkInvariants(cluster: Layer2Cluster): Promise<void> {
   const ips = expected.filter(({ winner }) => winner !== null).map(({ ip }) => ip)
 
   const repairMs = cluster.needsPeriodicRepair ? PERIODIC_REPAIR_MS : FAST_REPAIR_MS
-  await assertRecovery({ clock, clients, ips, repairMs })
+  const isKnownLimit = (view: AddressView) => isLossUnobservable(cluster, view) || hasMissedPodMove(cluster, view)
+  await assertRecovery({ clock, clients, ips, repairMs, isKnownLimit })
 
   if (cluster.setup.failback === 'manual') {
     cluster.note('an operator requests the failback of all nodes')
     for (const host of nodes) cluster.update(host, { failbackRequests: host.conditions.failbackRequests + 1 })
 
-    await assertRecovery({ clock, clients, ips, repairMs: FAST_REPAIR_MS })
+    await assertRecovery({ clock, clients, ips, repairMs: FAST_REPAIR_MS, isKnownLimit })
   }
 
   assertWinnersAnswer(clients, expected)
+}
+
+/** A node without a peer cannot notice that its link, which kept its carrier, has lost its announcements. */
+function isLossUnobservable({ nodes, clients }: Layer2Cluster, { responders }: AddressView): boolean {
+  return nodes.length === 1 && responders.some((node) => clients.isLastAnnouncementLost(node))
+}
+
+/**
+ * A speaker that has missed a Pod's move can disagree with its peers after a further event, and none of them can tell.
+ * See docs/reference/limits.md#layer-2.
+ */
+function hasMissedPodMove({ nodes }: Layer2Cluster, { ip, responders, cached }: AddressView): boolean {
+  const [service = ''] = WORKLOADS.find(({ ips }) => ips.includes(ip))?.services ?? []
+  const involved = nodes.filter(({ name }) => name === cached || responders.includes(name))
+
+  return involved.some(({ api }) => api?.servicesWithLateEndpoints.has(service))
 }

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { relative } from 'node:path'
 import { test } from 'node:test'
-import fc from 'fast-check'
-import { type FaultEvent, type History, playHistory, type Simulation } from './history.ts'
+import * as fc from 'fast-check'
+import { type FaultEvent, type History, pick, playHistory, type Simulation } from './history.ts'
 
 export type SearchOptions<Setup, Cluster> = Readonly<{
   /** The beginning of the tests' titles. */
@@ -20,7 +20,8 @@ export type SearchOptions<Setup, Cluster> = Readonly<{
 }>
 
 const SEEDS_PER_TEST = 50
-const MAX_FAULTS = 7
+const MAX_FAULTS = 9
+const MAX_FAULT_KINDS = 6
 /** Gaps between the beginnings of two faults. Most are shorter than a fault, so that faults overlap. */
 const MAX_GAPS_MS = [500, 3000, 6000, 12_000]
 /** `target` and `variant` are below this number, which every count of choices up to 7 divides. */
@@ -96,17 +97,20 @@ export function buildHistoryArbitrary<Setup, Cluster>({
   const durations = fc.oneof(
     ...durationsMs.map((ms) => fc.noShrink(fc.integer({ min: Math.round(ms * 0.9), max: Math.round(ms * 1.1) }))),
   )
-  const events: fc.Arbitrary<FaultEvent> = fc.record({
-    fault: fc.noShrink(fc.constantFrom(...Object.keys(simulation.faults))),
+  const events = fc.record({
+    row: selectors,
     afterMs: gaps,
     durationMs: durations,
     target: selectors,
     variant: selectors,
   })
 
-  return fc.record({
-    events: fc.array(events, { minLength: 1, maxLength: MAX_FAULTS, size: 'max' }),
-    setup: setups,
-    seed: fc.noShrink(fc.nat(9999)),
-  })
+  // Each history uses only a few kinds of fault, so that it often repeats and combines them (swarm testing).
+  const names = Object.keys(simulation.faults)
+  const kinds = fc.noShrink(fc.shuffledSubarray(names, { minLength: 2, maxLength: MAX_FAULT_KINDS }))
+  const eventLists = fc
+    .tuple(kinds, fc.array(events, { minLength: 1, maxLength: MAX_FAULTS, size: 'max' }))
+    .map(([faults, list]) => list.map(({ row, ...event }): FaultEvent => ({ fault: pick(faults, row), ...event })))
+
+  return fc.record({ events: eventLists, setup: setups, seed: fc.noShrink(fc.nat(9999)) })
 }
