@@ -8,7 +8,7 @@
  */
 
 import { runInBackground } from '../../../lib/background-task.ts'
-import { systemClock as clock, type Timer } from '../../../lib/clock.ts'
+import type { Timer } from '../../../lib/clock.ts'
 import { formatIp, type Ip } from '../../../net/ip.ts'
 import { lookUpNeighborMac } from '../../../os/procfs.ts'
 import { isLiveMember } from '../../../speaker/membership/join-loop.ts'
@@ -42,7 +42,7 @@ export class ControlPlaneSpeaker {
   readonly #gate = new StartupGate()
   readonly #speaker: Speaker
   readonly #otherKeys: OtherKeyDetector
-  readonly #startedMs = clock.monotonicMs()
+  readonly #startedMs: number
   /** Null once this node may use the VIP. */
   #check: AddressCheck | null = null
   #deadMembers: ReadonlySet<string> = new Set()
@@ -53,16 +53,18 @@ export class ControlPlaneSpeaker {
   #reannounceTimer: Timer | undefined
 
   constructor(host: ControlPlaneHost, resources: ControlPlaneResources) {
-    const { flags, settings, node, responder, log } = host
+    const { flags, settings, node, responder, clock, log, deps } = host
     const { membership, local, proxies, probeSources } = resources
     this.#host = host
     this.#resources = resources
+    this.#startedMs = clock.monotonicMs()
     this.#source = new MemberObjectSource(settings.address)
     this.#speaker = new Speaker({
       planHooks: this.#gate.hooks,
       source: this.#source,
       responder,
       membership,
+      clock,
       log,
       node,
       namespace: VIP_NAMESPACE,
@@ -84,6 +86,7 @@ export class ControlPlaneSpeaker {
       onStates,
       clock,
       log,
+      deps,
     })
     const listSuspects = () => (membership.speakerList.hasReceivedUndecryptableGossip ? this.#listMissingPeers() : [])
     this.#otherKeys = new OtherKeyDetector({ port: flags['ml-bindport'], listSuspects, clock })
@@ -110,7 +113,6 @@ export class ControlPlaneSpeaker {
         timing,
         getLink,
         onChange: () => this.#reconcile(),
-        clock,
       })
     }
     this.#reconcile()
@@ -213,7 +215,7 @@ export class ControlPlaneSpeaker {
   /** A member that is cut off announces the VIP until its API server fails, so the majority wins the clients back. */
   #reannounceLater(): void {
     this.#reannounceTimer?.cancel()
-    this.#reannounceTimer = clock.after(REANNOUNCE_DELAY_MS, () => {
+    this.#reannounceTimer = this.#host.clock.after(REANNOUNCE_DELAY_MS, () => {
       if (hasMajority(this.forwarder.backends.listStates(), this.#livePeers)) this.#host.responder.reannounce()
     })
   }
@@ -237,7 +239,7 @@ export class ControlPlaneSpeaker {
   }
 
   #observe(): NodeObservations {
-    const { flags, settings, links, findNetwork } = this.#host
+    const { flags, settings, links, findNetwork, clock } = this.#host
     const { membership, key } = this.#resources
     const { speakerList } = membership
     const nowMs = clock.monotonicMs()

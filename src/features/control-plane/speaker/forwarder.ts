@@ -5,11 +5,23 @@ import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { ControlPlaneSettings } from '../../../model/node/control-plane.ts'
 import { formatIp, type Ip } from '../../../net/ip.ts'
-import { NftablesAgentClient } from '../../../nftables-agent/agent-client.ts'
+import { NftablesAgentClient, type NftablesAgentClientOptions } from '../../../nftables-agent/agent-client.ts'
 import { ApiServerProbe } from './api-server-probe.ts'
-import { BackendMonitor } from './backend-monitor.ts'
+import { BackendMonitor, type BackendMonitorOptions } from './backend-monitor.ts'
 import { listControlPlaneEntries } from './nftables-entries.ts'
 import type { TcpProxy } from './tcp-proxy.ts'
+
+/** The part of the nftables agent's client that the forwarder uses. */
+export type ForwarderAgent = Pick<
+  NftablesAgentClient,
+  'state' | 'start' | 'setEntries' | 'waitUntilWritten' | 'countOpenConnections' | 'resetStaleConnections' | 'close'
+>
+
+/** The system dependencies of the forwarder. */
+export type ForwarderDeps = Readonly<{
+  createAgent(options: NftablesAgentClientOptions): ForwarderAgent
+  createApiServerProbe: BackendMonitorOptions['createProbe']
+}>
 
 export type ForwarderOptions = Readonly<{
   settings: ControlPlaneSettings
@@ -25,7 +37,13 @@ export type ForwarderOptions = Readonly<{
   onStates(): void
   clock: Clock
   log: Log
+  deps: ForwarderDeps | undefined
 }>
+
+const SYSTEM_DEPS: ForwarderDeps = {
+  createAgent: (options) => new NftablesAgentClient(options),
+  createApiServerProbe: (options) => new ApiServerProbe(options),
+}
 
 const HEARTBEAT_INTERVAL_MS = 1000
 /** Counting intervals keeps a pause of this process from being mistaken for one of the agent. */
@@ -34,7 +52,7 @@ const MAX_MISSED_HEARTBEATS = 3
 export class Forwarder {
   readonly backends: BackendMonitor
   readonly #options: ForwarderOptions
-  readonly #agent: NftablesAgentClient
+  readonly #agent: ForwarderAgent
   #isEnabled = false
   #hasWrittenEntries = false
   #heartbeatTimer: Timer
@@ -42,15 +60,15 @@ export class Forwarder {
 
   /** Starts probing the API servers. The table stays empty until `enable`, which already shows whether the agent works. */
   constructor(options: ForwarderOptions) {
-    const { settings, localIp, socketPath, onChange, onStates, clock, log } = options
+    const { settings, localIp, socketPath, onChange, onStates, clock, log, deps = SYSTEM_DEPS } = options
     this.#options = options
-    this.#agent = new NftablesAgentClient({ socketPath, tables: ['controlPlane'], clock, onChange })
+    this.#agent = deps.createAgent({ socketPath, tables: ['controlPlane'], clock, onChange })
     this.#agent.start()
     this.#heartbeatTimer = clock.after(HEARTBEAT_INTERVAL_MS, () => this.#checkAgent())
     this.backends = new BackendMonitor({
       localAddress: formatIp(localIp),
       port: settings.ports[0].targetPort,
-      createProbe: (probe) => new ApiServerProbe(probe),
+      createProbe: deps.createApiServerProbe,
       onSelected: () => this.#writeEntries(),
       onStates,
       resetConnections: (address) => this.#resetConnections(address),

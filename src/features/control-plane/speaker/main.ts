@@ -35,7 +35,8 @@ export async function main(flags: ControlPlaneFlags, warnings: readonly string[]
   const settings = parseSettings(flags)
   const serverFlags = { ...parseFlags(COMMON_FLAGS, [], {}).values, ...flags, 'metrics-secure': false }
   const daemon = await initializeDaemon('control-plane-speaker', serverFlags, warnings)
-  const host = openHost({ flags, settings, node: flags['node-name'] || hostname().toLowerCase(), log: daemon.log })
+  const node = flags['node-name'] || hostname().toLowerCase()
+  const host = openHost({ flags, settings, node, clock: daemon.clock, log: daemon.log })
   const progress: Progress = { speaker: null, problem: null }
   registerObservability(daemon, host, progress)
   const speaker = await createSpeakerWhenPossible(daemon, host, progress)

@@ -3,6 +3,7 @@
 
 import { LAN_GOSSIP_CONFIG } from '../../../gossip/config.ts'
 import type { InterfaceNamePattern } from '../../../l2/interface-filter.ts'
+import type { Clock } from '../../../lib/clock.ts'
 import { OperationalError } from '../../../lib/errors.ts'
 import type { Log } from '../../../lib/log.ts'
 import type { ControlPlaneSettings } from '../../../model/node/control-plane.ts'
@@ -18,8 +19,10 @@ import {
 } from '../../../speaker/membership/config.ts'
 import type { MembershipCoordinator } from '../../../speaker/membership/coordinator.ts'
 import { createSpeakerMembership } from '../../../speaker/membership/setup.ts'
+import type { SpeakerMembershipDeps } from '../../../speaker/membership/setup-options.ts'
 import type { ControlPlaneFlags } from '../flags.ts'
 import type { ControlPlaneProblem } from '../status.ts'
+import type { ForwarderDeps } from './forwarder.ts'
 import { type GossipKey, hasJoinedBefore, readGossipKey } from './host-files.ts'
 import { findLocalNetwork, type LocalNetwork, type LocalNetworkResult } from './local-network.ts'
 import { TcpProxy } from './tcp-proxy.ts'
@@ -30,11 +33,14 @@ export type ControlPlaneHost = Layer2Components &
     flags: ControlPlaneFlags
     settings: ControlPlaneSettings
     node: string
+    clock: Clock
     log: Log
     /** Returns this node's current place in the network of the VIP. The result is the same until an interface changes. */
     findNetwork(): LocalNetworkResult
     /** Matches every interface except the one in the network of the VIP. */
     excludeInterfaces: readonly InterfaceNamePattern[]
+    /** System dependencies that tests replace. Defaults to the real network, nftables agent and API servers. */
+    deps?: SpeakerMembershipDeps & ForwarderDeps
   }>
 
 export type ControlPlaneResources = Readonly<{
@@ -51,7 +57,9 @@ export type AcquireResult =
   | Readonly<{ ok: false; problem: ControlPlaneProblem }>
 
 /** Starts watching the interfaces, and creates a responder that uses only the one in the network of the VIP. */
-export function openHost(options: Pick<ControlPlaneHost, 'flags' | 'settings' | 'node' | 'log'>): ControlPlaneHost {
+export function openHost(
+  options: Pick<ControlPlaneHost, 'flags' | 'settings' | 'node' | 'clock' | 'log'>,
+): ControlPlaneHost {
   const { flags, settings, log } = options
   const links = watchLinks(log)
   let cache: Readonly<{ links: readonly Link[]; result: LocalNetworkResult }> | undefined
@@ -129,7 +137,8 @@ function buildBfdConfig(flags: ControlPlaneFlags): MemberlistConfig['bfd'] {
   return intervalMs === 0 ? null : { intervalMs, detectMult: DETECT_MULT, port: flags['l2-bfd-port'] }
 }
 
-function createMembership(
+/** Creates the memberlist of the VIP. Throws an OperationalError if its port cannot be bound. */
+export function createMembership(
   host: ControlPlaneHost,
   { key, local, probeSources }: Pick<ControlPlaneResources, 'key' | 'local' | 'probeSources'>,
 ): Promise<MembershipCoordinator> {
