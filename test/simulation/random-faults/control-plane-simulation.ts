@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Puts together the cluster, the faults and the invariants of the histories of the API server's virtual IP (VIP). */
+import assert from 'node:assert/strict'
+import * as fc from 'fast-check'
+import { ControlPlaneCluster, type ControlPlaneSetup } from './control-plane-cluster.ts'
+import { CONTROL_PLANE_FAULTS } from './control-plane-faults.ts'
+import type { HistoryContext, Simulation } from './history.ts'
+import { assertRecovery, FAST_REPAIR_MS, PERIODIC_REPAIR_MS } from './layer2-invariants.ts'
+
+/** After this time without a request, a passive node no longer counts the next one as repeated. */
+const REQUEST_FORGOTTEN_MS = 2000
+const WATCH_INTERVAL_MS = 1000
+
+export const CONTROL_PLANE_SIMULATION: Simulation<ControlPlaneSetup, ControlPlaneCluster> = {
+  describeSetup,
+  start: startAndWatch,
+  faults: CONTROL_PLANE_FAULTS,
+  checkInvariants,
+}
+
+const SETUPS: fc.Arbitrary<ControlPlaneSetup> = fc.record({
+  // Three nodes are the usual control plane.
+  nodeCount: fc.constantFrom(1, 2, 2, 3, 3, 3, 3, 5),
+  family: fc.constantFrom('IPv4', 'IPv6'),
+  rejectsProbes: fc.constantFrom(false, false, false, true),
+})
+
+export const CONTROL_PLANE_SEARCH = {
+  simulation: CONTROL_PLANE_SIMULATION,
+  setups: SETUPS,
+  // BFD expires after 0.4 s. An API server is unresponsive after 1.25 s, and loses etcd after 2 s. A drain takes 3 s, an
+  // announcement 4.4 s, and a dead member is reaped after 30 s.
+  durationsMs: [300, 450, 700, 1300, 2200, 3000, 4500, 6500, 9000, 20_000, 40_000],
+}
+
+function describeSetup({ nodeCount, family, rejectsProbes }: ControlPlaneSetup): string {
+  const probes = rejectsProbes ? 'reject' : 'accept'
+
+  return `A control plane of ${nodeCount} with an ${family} VIP, whose API servers ${probes} the health probes.`
+}
+
+async function startAndWatch(setup: ControlPlaneSetup, context: HistoryContext): Promise<ControlPlaneCluster> {
+  const cluster = await ControlPlaneCluster.start(setup, context)
+  const watch = (): void => {
+    assertMajorityHasClients(cluster)
+    cluster.clock.after(WATCH_INTERVAL_MS, watch)
+  }
+
+  watch()
+  return cluster
+}
+
+/** The VIP never fails back, so any node may be its owner. */
+async function checkInvariants(cluster: ControlPlaneCluster): Promise<void> {
+  const { clock, clients, vip } = cluster
+  const repairMs = cluster.needsPeriodicRepair ? PERIODIC_REPAIR_MS : FAST_REPAIR_MS
+
+  await assertRecovery({ clock, clients, ips: [vip], repairMs })
+  await assertOwnerIsNotPassive(cluster)
+}
+
+/**
+ * This holds during the faults: a node that has lost etcd's quorum for long does not keep or draw the clients, if a node
+ * with the quorum can serve them. API servers that reject the probes are exempt, as docs/reference/limits.md says.
+ */
+function assertMajorityHasClients(cluster: ControlPlaneCluster): void {
+  const { clock, clients, nodes, setup, vip } = cluster
+  const stableMs = clock.monotonicMs() - cluster.lastChangeMs
+  if (stableMs < FAST_REPAIR_MS || setup.rejectsProbes) return
+
+  const majority = nodes.filter(({ quorumLostMs }) => quorumLostMs === null)
+  const canServe = majority.some((node) => cluster.reachesClients(node) && node.conditions.agent === 'running')
+  const cached = clients.lookUp(vip)
+  const isInMajority = majority.some(({ name }) => name === cached)
+
+  assert.ok(isInMajority || !canServe, `the router sends ${vip} to ${cached}, which is cut off from the majority`)
+}
+
+/** The owner answers a client's first request. `assertRecovery` repeats its requests, which a passive node answers too. */
+async function assertOwnerIsNotPassive({ clock, clients, vip }: ControlPlaneCluster): Promise<void> {
+  await clock.advance(REQUEST_FORGOTTEN_MS)
+
+  assert.equal(clients.listResponders(vip).length, 1, `the owner of ${vip} has stayed passive`)
+}
