@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Histories of the API server's virtual IP (VIP) that run whichever seeds are selected. */
+import { test } from 'node:test'
+import { CONTROL_PLANE_SIMULATION } from './control-plane-simulation.ts'
+import { playHistory } from './history.ts'
+
+const THREE_NODES = { nodeCount: 3, family: 'IPv4', rejectsProbes: false } as const
+/** The `target` of a fault that hits the node which has the clients. */
+const OWNER = 0
+
+test('ControlPlaneSpeaker wins the clients back from a node that starts just as it is cut off', async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 7106,
+    setup: THREE_NODES,
+    events: [{ fault: 'startWhileCutOff', afterMs: 2441, durationMs: 21_018, target: 49, variant: 0 }],
+  })
+})
+
+test('ControlPlaneSpeaker does not send a deferred announcement after it has been cut off', async () => {
+  await playHistory(CONTROL_PLANE_SIMULATION, {
+    seed: 1,
+    setup: THREE_NODES,
+    events: [
+      // Each restart of a peer makes the owner announce again. The rate limit defers the second time by 26 s.
+      { fault: 'shutdown', afterMs: 0, durationMs: 1000, target: 1, variant: 0 },
+      { fault: 'shutdown', afterMs: 4000, durationMs: 1000, target: 5, variant: 0 },
+      { fault: 'lostPeers', afterMs: 4000, durationMs: 60_000, target: OWNER, variant: 0 },
+    ],
+  })
+})
