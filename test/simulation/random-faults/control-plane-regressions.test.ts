@@ -16,6 +16,16 @@ test('ControlPlaneSpeaker wins the clients back from a node that starts just as 
   })
 })
 
+test('ControlPlaneSpeaker wins the clients back from the minority, wherever a cluster of five splits', async () => {
+  for (let target = 0; target < 5; target++) {
+    await playHistory(CONTROL_PLANE_SIMULATION, {
+      seed: 1,
+      setup: { ...THREE_NODES, nodeCount: 5 },
+      events: [{ fault: 'split', afterMs: 0, durationMs: 15_000, target, variant: 0 }],
+    })
+  }
+})
+
 test('ControlPlaneSpeaker does not send a deferred announcement after it has been cut off', async () => {
   await playHistory(CONTROL_PLANE_SIMULATION, {
     seed: 1,

@@ -31,7 +31,7 @@ import { StartupGate } from './startup-gate.ts'
 const AGENT_START_GRACE_MS = 5000
 /** How long a gratuitous ARP or NDP packet of another host for the VIP is reported. */
 const CONFLICT_REPORT_MS = 60_000
-/** Time after the loss of a member by which this node has noticed all others that it has lost. */
+/** Time after the loss of a node by which this node has noticed all others that it has lost. */
 const REANNOUNCE_DELAY_MS = 2000
 
 export class ControlPlaneSpeaker {
@@ -46,6 +46,8 @@ export class ControlPlaneSpeaker {
   /** Null once this node may use the VIP. */
   #check: AddressCheck | null = null
   #deadMembers: ReadonlySet<string> = new Set()
+  /** The number of API servers that are `Unresponsive`, which includes those of members that have just died. */
+  #silentCount = 0
   #conflict: Readonly<{ mac: string; atMs: number }> | null = null
   #stateError: string | null = null
   #isStopping = false
@@ -75,7 +77,11 @@ export class ControlPlaneSpeaker {
     })
     probeSources.setSpeaker(this.#speaker)
     const onChange = () => this.#reconcile()
-    const onStates = () => this.#updatePassiveMode()
+    const onStates = () => {
+      if (this.#isStopping) return
+      this.#updatePassiveMode()
+      this.#reannounceAfterLoss()
+    }
     const ports = { proxyPort: flags['proxy-port'], socketPath: flags['nftables-agent-socket'] }
     this.forwarder = new Forwarder({
       ...ports,
@@ -208,12 +214,20 @@ export class ControlPlaneSpeaker {
     backends.setBackends([...settings.peers.map(formatIp), ...others.map(({ address }) => address)])
     const dead = new Set(others.flatMap(({ state, address }) => (state === 'dead' ? [address] : [])))
     for (const address of dead.difference(this.#deadMembers)) backends.markUnreachable(address)
-    if (!dead.isSubsetOf(this.#deadMembers)) this.#reannounceLater()
     this.#deadMembers = dead
   }
 
-  /** A member that is cut off announces the VIP until its API server fails, so the majority wins the clients back. */
-  #reannounceLater(): void {
+  /**
+   * A node that is cut off announces the VIP until its API server fails, so the majority wins the clients back. The sign
+   * is a silent API server, because no member dies if the node's speaker was restarting.
+   */
+  #reannounceAfterLoss(): void {
+    const states = [...this.forwarder.backends.listStates().values()]
+    const silentCount = states.filter((state) => state === 'Unresponsive').length
+    const hasLostNode = silentCount > this.#silentCount
+    this.#silentCount = silentCount
+    if (!hasLostNode) return
+
     this.#reannounceTimer?.cancel()
     this.#reannounceTimer = this.#host.clock.after(REANNOUNCE_DELAY_MS, () => {
       if (hasMajority(this.forwarder.backends.listStates(), this.#livePeers)) this.#host.responder.reannounce()
@@ -228,7 +242,7 @@ export class ControlPlaneSpeaker {
   #updatePassiveMode(): void {
     const { responder, log } = this.#host
     const isPassive = isCutOff(this.forwarder.backends.listStates(), this.#livePeers)
-    if (this.#isStopping || isPassive === this.#isPassive) return
+    if (isPassive === this.#isPassive) return
     this.#isPassive = isPassive
     responder.setPassive(isPassive)
     log.info(
