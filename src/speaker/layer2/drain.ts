@@ -2,7 +2,8 @@
 /**
  * Drains and undrains this node on Layer 2 using make-before-break, so that some node always replies to ARP/NDP. Both
  * directions pass through the same handover step, in which peers see this node as drained while it replies. On a drain
- * the peers therefore start before it stops, and on an undrain it starts before they stop.
+ * the peers therefore start before it stops, and on an undrain it starts before they stop. It sends no gratuitous packets
+ * during that step.
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
 

@@ -76,7 +76,7 @@ export class ControlPlaneCluster {
     this.setup = setup
     this.clock = clock
     this.note = note
-    this.clients = new ClientNetwork(clock)
+    this.clients = new ClientNetwork()
     this.#network = new SimNetwork(clock, { seed })
     this.#random = createSeededRandom(seed + 1)
 

@@ -2,6 +2,7 @@
 /** The cluster of the Layer 2 histories: its machines, their speakers, and the network between them. */
 import { sleep } from '../../../src/lib/clock.ts'
 import type { FailbackDelay } from '../../../src/speaker/layer2/failback.ts'
+import { MIN_REPAIR_INTERVAL_MS } from '../../../src/speaker/membership/reannouncer.ts'
 import type { SimClock } from '../../framework/fake/clock.ts'
 import type { MemoryApiServer } from '../../framework/fake/memory-api-server.ts'
 import type { SimNetwork } from '../../framework/fake/network.ts'
@@ -76,6 +77,7 @@ export class Layer2Cluster {
   needsPeriodicRepair = false
   readonly #speakers: SimSpeakerCluster
   readonly #networkFaults = new Set<NetworkFault>()
+  #lastOutageEndMs = -Infinity
 
   constructor(setup: Layer2Setup, { clock, seed, note }: HistoryContext) {
     this.setup = setup
@@ -139,6 +141,11 @@ export class Layer2Cluster {
 
     this.#networkFaults.delete(fault)
     this.#rewire()
+
+    // The catch-up after an earlier outage may still hold back the next one, and may itself have been held back.
+    const nowMs = this.clock.monotonicMs()
+    this.needsPeriodicRepair ||= nowMs - this.#lastOutageEndMs < 2 * MIN_REPAIR_INTERVAL_MS
+    this.#lastOutageEndMs = nowMs
   }
 
   /** Returns the addresses of all machines except the given ones. */

@@ -73,7 +73,7 @@ function isLossUnobservable({ nodes, clients }: Layer2Cluster, { responders }: A
 
 /**
  * A speaker that has missed a Pod's move can disagree with its peers after a further event, and none of them can tell.
- * See docs/reference/limits.md#layer-2.
+ * See docs/reference/limits.md#layer-2-and-bgp.
  */
 function hasMissedPodMove({ nodes }: Layer2Cluster, { ip, responders, cached }: AddressView): boolean {
   const [service = ''] = WORKLOADS.find(({ ips }) => ips.includes(ip))?.services ?? []
