@@ -10,18 +10,21 @@ type Workflow = Readonly<{ jobs: { test: { strategy: { matrix: { stage: readonly
 
 const TEST_FILES = listRepoFiles().filter(isTest)
 const isInMatrix = (path: string) => path.startsWith('test/matrix/')
-const listFiles = (target: string) => findStages(target).flatMap(({ commands }) => commands.flat().filter(isTest))
+const listFiles = (stages: readonly TestStage[]) => stages.flatMap(({ commands }) => commands.flat().filter(isTest))
 const listNames = (stages: readonly TestStage[]) => stages.map(({ name }) => name)
 
 test('make test-all runs each test file outside test/matrix/ exactly once', () => {
+  // This stage repeats files of the stage `simulation` with other seeds.
+  const stages = findStages('test-all').filter(({ name }) => name !== 'random-faults-new')
+
   assert.deepEqual(
-    listFiles('test-all').toSorted(),
+    listFiles(stages).toSorted(),
     TEST_FILES.filter((path) => !isInMatrix(path)),
   )
 })
 
 test('make test-matrix runs each test file in test/matrix/', () => {
-  const staged = new Set(listFiles('test-matrix'))
+  const staged = new Set(listFiles(findStages('test-matrix')))
   assert.deepEqual(
     TEST_FILES.filter((path) => isInMatrix(path) && !staged.has(path)),
     [],
@@ -30,7 +33,7 @@ test('make test-matrix runs each test file in test/matrix/', () => {
 
 test('make test-matrix names only test files that exist', () => {
   assert.deepEqual(
-    listFiles('test-matrix').filter((path) => !TEST_FILES.includes(path)),
+    listFiles(findStages('test-matrix')).filter((path) => !TEST_FILES.includes(path)),
     [],
   )
 })

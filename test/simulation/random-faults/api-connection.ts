@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-import type { ObjectSource, ObjectWatchEvent, ObjectWatchListener } from '../../../src/lib/kube-object.ts'
+import type { ObjectSource } from '../../../src/lib/kube-object.ts'
 
 /** A speaker's connection to the API server. While it is down, requests and watch events wait, as they do in TCP. */
 export class ApiConnection {
   readonly source: ObjectSource
-  /** The Services whose EndpointSlice has changed while the connection was down. */
-  readonly servicesWithLateEndpoints = new Set<string>()
-  #isUp = false
+  #isConnected = false
   readonly #waiting: (() => void)[] = []
 
   /** Creates a connection that is down. */
@@ -14,34 +12,29 @@ export class ApiConnection {
     this.source = {
       ...client,
       start: async (listener) => {
-        await this.#waitUntilUp()
-        await client.start({ ...listener, onEvents: (events) => this.#deliverEvents(events, listener) })
+        await this.#waitUntilConnected()
+        await client.start({
+          ...listener,
+          onEvents: (events) => this.#runWhenConnected(() => listener.onEvents(events)),
+        })
       },
-      refresh: () => this.#waitUntilUp(),
+      refresh: () => this.#waitUntilConnected(),
     }
   }
 
-  setUp(isUp: boolean): void {
-    this.#isUp = isUp
-    if (!isUp) return
+  setConnected(isConnected: boolean): void {
+    this.#isConnected = isConnected
+    if (!isConnected) return
 
-    for (const deliver of this.#waiting.splice(0)) deliver()
+    for (const action of this.#waiting.splice(0)) action()
   }
 
-  #deliverEvents(events: readonly ObjectWatchEvent[], listener: ObjectWatchListener): void {
-    for (const { object } of events) {
-      if (!this.#isUp && object.kind === 'EndpointSlice') this.servicesWithLateEndpoints.add(object.metadata.name)
-    }
-
-    this.#deliver(() => listener.onEvents(events))
+  #runWhenConnected(action: () => void): void {
+    if (this.#isConnected) action()
+    else this.#waiting.push(action)
   }
 
-  #deliver(deliver: () => void): void {
-    if (this.#isUp) deliver()
-    else this.#waiting.push(deliver)
-  }
-
-  #waitUntilUp(): Promise<void> {
-    return new Promise((resolve) => this.#deliver(resolve))
+  #waitUntilConnected(): Promise<void> {
+    return new Promise((resolve) => this.#runWhenConnected(resolve))
   }
 }

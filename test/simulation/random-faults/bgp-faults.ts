@@ -16,7 +16,7 @@ const PEER_MISTAKES = [{ holdTime: '1s' }, { bfdProfile: 'unknown' }, { peerAddr
 const ADVERTISEMENT_MISTAKES = [{ communities: ['unknown'] }, { aggregationLength: 16 }, { localPref: 'high' }]
 
 export const BGP_FAULTS = {
-  async 'router restarts'(cluster, { target, variant, durationMs }) {
+  async routerRestarts(cluster, { target, variant, durationMs }) {
     const router = pick(ROUTER_NAMES, target)
     const death = pick(DEATHS, variant)
     if (!cluster.routers.has(router)) return
@@ -25,20 +25,20 @@ export const BGP_FAULTS = {
     await cluster.restartRouter(router, death, durationMs)
   },
 
-  async 'router clears the session'(cluster, { target }) {
+  async routerClearsTheSession(cluster, { target }) {
     const router = pick(ROUTER_NAMES, target)
     cluster.note(`${router} clears its session`)
     cluster.routers.get(router)?.clearSession()
   },
 
-  async 'link loses packets'(cluster, { target, variant, durationMs }) {
+  async linkLosesPackets(cluster, { target, variant, durationMs }) {
     const router = pick(ROUTER_NAMES, target)
     const percent = pick([30, 60, 100, 100], variant)
     cluster.note(`the link to ${router} loses ${percent} % of its packets for ${durationMs} ms`)
     await cluster.losePackets(router, percent / 100, durationMs)
   },
 
-  async 'link flaps'(cluster, { target, variant, durationMs }) {
+  async linkFlaps(cluster, { target, variant, durationMs }) {
     const router = pick(ROUTER_NAMES, target)
     const phaseMs = pick([500, 2500, 4000], variant)
     cluster.note(`the link to ${router} goes down and up every ${phaseMs} ms, for ${durationMs} ms`)
@@ -49,7 +49,7 @@ export const BGP_FAULTS = {
     }
   },
 
-  async 'node loses its carrier'(cluster, { variant, durationMs }) {
+  async nodeLosesItsCarrier(cluster, { variant, durationMs }) {
     // Some network managers remove the addresses of an interface that has no carrier.
     const addresses = pick([ETH0.addresses, []], variant)
     cluster.note(`the node loses its carrier for ${durationMs} ms, and keeps ${addresses.length} addresses`)
@@ -59,7 +59,7 @@ export const BGP_FAULTS = {
     cluster.setInterface(ETH0)
   },
 
-  async 'speaker dies'(cluster, { variant, durationMs }) {
+  async speakerDies(cluster, { variant, durationMs }) {
     const death = pick(DEATHS, variant)
     if (!cluster.isSpeakerRunning) return
 
@@ -67,24 +67,24 @@ export const BGP_FAULTS = {
     await cluster.replaceSpeaker(death, durationMs)
   },
 
-  async 'speaker is replaced'(cluster, { durationMs }) {
+  async speakerIsReplaced(cluster, { durationMs }) {
     if (!cluster.isSpeakerRunning) return
 
     cluster.note('the speaker gets SIGTERM')
     await cluster.replaceSpeaker('sigterm', durationMs)
   },
 
-  async 'controller is replaced'(cluster) {
+  async controllerIsReplaced(cluster) {
     cluster.note('the controller is replaced')
     await cluster.controller.start()
   },
 
-  'node is drained'(cluster, event) {
+  nodeIsDrained(cluster, event) {
     const change = pick([{ isDrained: true }, { isDrained: true }, { isExcluded: true }], event.variant)
     return edit(cluster, event, { title: 'the Node', object: cluster.config.node, change })
   },
 
-  'Service changes'(cluster, event) {
+  serviceChanges(cluster, event) {
     const service = pick(cluster.config.services, event.target)
     const changes = [
       { exists: !service.exists },
@@ -98,7 +98,7 @@ export const BGP_FAULTS = {
     return edit(cluster, event, { title: `Service ${service.name}`, object: service, change })
   },
 
-  'BGPPeer changes'(cluster, event) {
+  peerChanges(cluster, event) {
     const peer = cluster.config.peers[pickRouter(event)]
     const changes: Partial<PeerConfig>[] = [
       { exists: !peer.exists },
@@ -112,11 +112,11 @@ export const BGP_FAULTS = {
     return editPeer(cluster, event, pick(changes, event.variant))
   },
 
-  'BGPPeer becomes invalid'(cluster, event) {
+  peerBecomesInvalid(cluster, event) {
     return editPeer(cluster, event, { mistake: pick(PEER_MISTAKES, event.variant) })
   },
 
-  'BGPAdvertisement changes'(cluster, event) {
+  advertisementChanges(cluster, event) {
     const { advertisement, peers } = cluster.config
     const changes = [
       { exists: !advertisement.exists },
@@ -131,12 +131,12 @@ export const BGP_FAULTS = {
     })
   },
 
-  'BGPAdvertisement becomes invalid'(cluster, event) {
+  advertisementBecomesInvalid(cluster, event) {
     const change = { mistake: pick(ADVERTISEMENT_MISTAKES, event.variant) }
     return edit(cluster, event, { title: 'the BGPAdvertisement', object: cluster.config.advertisement, change })
   },
 
-  'BGPPeer names another Secret'(cluster, event) {
+  peerNamesAnotherSecret(cluster, event) {
     const secretName = cluster.generateName('secret')
     const password = cluster.routerPasswords[pickRouter(event)] ?? 'unexpected'
     const state = pick(['usable', ...UNUSABLE_SECRET_STATES] as const, event.variant)
@@ -146,15 +146,15 @@ export const BGP_FAULTS = {
     return editPeer(cluster, event, { secretName })
   },
 
-  'Secret becomes unusable'(cluster, event) {
+  secretBecomesUnusable(cluster, event) {
     return editSecret(cluster, event, { state: pick(UNUSABLE_SECRET_STATES, event.variant) })
   },
 
-  'Secret gets a wrong password'(cluster, event) {
+  secretGetsAWrongPassword(cluster, event) {
     return editSecret(cluster, event, { password: cluster.generateName('wrong') })
   },
 
-  async 'password is rotated'(cluster, event) {
+  async passwordIsRotated(cluster, event) {
     const router = pickRouter(event)
     const { secretName } = cluster.config.peers[router]
     if (secretName === null) return

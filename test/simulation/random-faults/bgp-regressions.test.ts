@@ -24,12 +24,12 @@ function play(...events: readonly FaultEvent[]): Promise<void> {
   return playHistory(BGP_SIMULATION, { seed: 1, setup, events })
 }
 
-const DELETE_SECRET = buildEvent('Secret becomes unusable')
-const NAME_MISSING_SECRET = buildEvent('BGPPeer names another Secret', 1)
-const ADD_COMMUNITY = buildEvent('BGPAdvertisement changes', 3)
-const BREAK_ADVERTISEMENT = buildEvent('BGPAdvertisement becomes invalid')
-const REPLACE_CONTROLLER = buildEvent('controller is replaced')
-const REPLACE_SPEAKER = buildEvent('speaker is replaced')
+const DELETE_SECRET = buildEvent('secretBecomesUnusable')
+const NAME_MISSING_SECRET = buildEvent('peerNamesAnotherSecret', 1)
+const ADD_COMMUNITY = buildEvent('advertisementChanges', 3)
+const BREAK_ADVERTISEMENT = buildEvent('advertisementBecomesInvalid')
+const REPLACE_CONTROLLER = buildEvent('controllerIsReplaced')
+const REPLACE_SPEAKER = buildEvent('speakerIsReplaced')
 
 test('a new speaker keeps the session of a BGPPeer that was changed to name a missing Secret', () =>
   play(NAME_MISSING_SECRET, REPLACE_CONTROLLER, REPLACE_SPEAKER))

@@ -26,7 +26,7 @@ export class ClientNetwork {
   readonly #interfaces = new Map<string, NodeInterface>()
   /** The neighbor cache: the node for each address. */
   readonly #cache = new Map<string, string>()
-  readonly #nodesWithLostFrames = new Set<string>()
+  readonly #nodesWhoseLastAnnouncementWasLost = new Set<string>()
   readonly #requests = new Map<string, Uint8Array>()
 
   /** Connects a node's speaker, in place of its previous one. */
@@ -61,18 +61,17 @@ export class ClientNetwork {
     return this.#cache.get(ip)
   }
 
-  /** Returns whether the last announcement of a node did not reach the router. */
   isLastAnnouncementLost(node: string): boolean {
-    return this.#nodesWithLostFrames.has(node)
+    return this.#nodesWhoseLastAnnouncementWasLost.has(node)
   }
 
   #receiveAnnouncement({ node, isReachable }: NodeInterface, frame: Uint8Array): void {
     if (!isReachable()) {
-      this.#nodesWithLostFrames.add(node)
+      this.#nodesWhoseLastAnnouncementWasLost.add(node)
       return
     }
 
-    this.#nodesWithLostFrames.delete(node)
+    this.#nodesWhoseLastAnnouncementWasLost.delete(node)
     this.announcementCount++
     this.#cache.set(readAnnouncedAddress(frame), node)
   }

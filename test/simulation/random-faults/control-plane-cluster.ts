@@ -13,7 +13,9 @@ import { SimNetwork } from '../../framework/fake/network.ts'
 import { createSeededRandom, linkOf } from '../../framework/fake/speaker-cluster.ts'
 import { ClientNetwork } from './client-network.ts'
 import { ControlPlaneProcess, type Pause } from './control-plane-process.ts'
+import { FaultyNetwork, type Machine } from './faulty-network.ts'
 import { type HistoryContext, pick } from './history.ts'
+import type { SpeakerCluster } from './speaker-faults.ts'
 
 export type ControlPlaneSetup = Readonly<{
   nodeCount: number
@@ -35,16 +37,12 @@ export type ControlPlaneNode = {
   readonly address: string
   readonly link: Link
   conditions: NodeConditions
-  /** `exited` means that the kernel and the API server run, but no speaker does. */
-  state: 'off' | 'exited' | 'starting' | 'running' | 'paused' | 'stopping'
+  state: Machine['state']
   /** The latest speaker, which may have ended. */
   process: ControlPlaneProcess | null
   /** Since when its etcd member has not reached a majority of the members, or null if it does. */
   quorumLostMs: number | null
 }
-
-/** Adds a fault to the simulated network, which is healthy otherwise. */
-export type NetworkFault = (network: SimNetwork) => void
 
 export const HEALTHY: NodeConditions = { hasCarrier: true, apiServer: 'running', agent: 'running' }
 /** An API server stays ready without etcd's quorum until its health check of etcd has timed out. */
@@ -56,7 +54,7 @@ const SUBNETS = {
 }
 const WARM_UP_MS = 6000
 
-export class ControlPlaneCluster {
+export class ControlPlaneCluster implements SpeakerCluster {
   readonly setup: ControlPlaneSetup
   readonly clock: SimClock
   readonly note: HistoryContext['note']
@@ -64,12 +62,10 @@ export class ControlPlaneCluster {
   readonly vip: string
   readonly gateway: string
   readonly nodes: readonly ControlPlaneNode[]
-  /** Whether a fault has occurred that only a periodic push/pull or join can repair. */
-  needsPeriodicRepair = false
+  readonly network: FaultyNetwork
   /** When a fault last began or ended, in monotonic milliseconds. */
   lastChangeMs = 0
   readonly #network: SimNetwork
-  readonly #networkFaults = new Set<NetworkFault>()
   readonly #random: () => number
 
   constructor(setup: ControlPlaneSetup, { clock, seed, note }: HistoryContext) {
@@ -87,6 +83,15 @@ export class ControlPlaneCluster {
 
     this.#network.addHost(this.gateway)
     for (const { address } of this.nodes) this.#network.addHost(address)
+
+    this.network = new FaultyNetwork({
+      network: this.#network,
+      machines: this.nodes,
+      gateway: this.gateway,
+      gossipPort: CONTROL_PLANE_PORTS.memberlist,
+      clock,
+      onChange: () => this.#updateQuorum(),
+    })
   }
 
   /** Creates a cluster, and resolves when its speakers have announced the VIP. */
@@ -99,16 +104,11 @@ export class ControlPlaneCluster {
     return cluster
   }
 
-  /** Selects a node. Half of the selectors mean the one that has the VIP's clients, since its faults matter most. */
+  /** Selects a node. Half of the selectors mean the one to which the router sends the VIP, since its faults matter most. */
   pickNode(selector: number): ControlPlaneNode {
     const owner = this.nodes.find(({ name }) => name === this.clients.lookUp(this.vip))
 
     return owner && selector % 2 === 0 ? owner : pick(this.nodes, Math.floor(selector / 2))
-  }
-
-  /** Returns the addresses of all nodes except the given ones. */
-  listOtherAddresses(...excluded: readonly ControlPlaneNode[]): string[] {
-    return this.nodes.filter((node) => !excluded.includes(node)).map(({ address }) => address)
   }
 
   sleep(durationMs: number): Promise<void> {
@@ -119,26 +119,12 @@ export class ControlPlaneCluster {
   update(node: ControlPlaneNode, changes: Partial<NodeConditions>): void {
     node.conditions = { ...node.conditions, ...changes }
 
-    this.#rewire()
+    this.network.refresh()
     node.process?.observe(getCurrentLink(node), node.conditions.agent)
   }
 
-  /** Applies a fault to the network for a while. */
-  async disturbNetwork(fault: NetworkFault, durationMs: number): Promise<void> {
-    this.#networkFaults.add(fault)
-    this.#rewire()
-
-    await this.sleep(durationMs)
-
-    this.#networkFaults.delete(fault)
-    this.#rewire()
-  }
-
-  /** Starts a speaker on a machine that has none. Resolves once its process exists, which is before it is ready. */
   async startSpeaker(node: ControlPlaneNode): Promise<void> {
-    // A speaker has no BFD session with a peer that it has never met, so only the periodic join finds that peer.
-    this.needsPeriodicRepair ||= this.#networkFaults.size > 0
-
+    this.network.recordSpeakerStart()
     node.state = 'starting'
     this.#network.kill(node.address)
 
@@ -166,17 +152,15 @@ export class ControlPlaneCluster {
     node.state = 'running'
   }
 
-  /** Ends a speaker without warning. With `off`, its machine stops too. */
   killSpeaker(node: ControlPlaneNode, state: 'off' | 'exited'): void {
     node.state = state
     node.process?.kill()
 
     this.#network.kill(node.address)
     if (state === 'exited') this.#network.addHost(node.address) // The kernel refuses connections.
-    this.#rewire()
+    this.network.refresh()
   }
 
-  /** Sends SIGTERM to a speaker, and resolves when it has exited. */
   async stopSpeaker(node: ControlPlaneNode): Promise<void> {
     node.state = 'stopping'
     await node.process?.terminate()
@@ -189,7 +173,7 @@ export class ControlPlaneCluster {
     node.state = 'paused'
     this.#network.suspend(node.address, way === 'hang' ? [CONTROL_PLANE_PORTS.bfd] : [])
     node.process?.pause(way)
-    this.#rewire()
+    this.network.refresh()
 
     await this.sleep(durationMs)
 
@@ -197,22 +181,11 @@ export class ControlPlaneCluster {
     node.state = 'running'
     this.#network.resume(node.address)
     node.process?.resume({ isClaimed: hasLostClients && this.reachesClients(node) })
-    this.#rewire()
+    this.network.refresh()
   }
 
-  /** Rebuilds the state of the network and of etcd from the carriers and the current faults. */
-  #rewire(): void {
-    const network = this.#network
-    network.heal()
+  #updateQuorum(): void {
     this.lastChangeMs = this.clock.monotonicMs()
-
-    for (const node of this.nodes) {
-      network.setLoss(node.address, '*', 0)
-      if (!node.conditions.hasCarrier) {
-        network.partition([node.address], [this.gateway, ...this.listOtherAddresses(node)])
-      }
-    }
-    for (const applyFault of this.#networkFaults) applyFault(network)
 
     for (const node of this.nodes) {
       const hasQuorum = this.#listReachableNodes(node).length > this.nodes.length / 2

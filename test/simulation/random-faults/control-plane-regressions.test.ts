@@ -44,7 +44,7 @@ test('ControlPlaneSpeaker announces again when gossip returns to a peer that has
     seed: 6721,
     setup: { ...THREE_NODES, nodeCount: 2 },
     events: [
-      { fault: 'gap', afterMs: 2671, durationMs: 2993, target: OWNER, variant: 0 },
+      { fault: 'blackhole', afterMs: 2671, durationMs: 2993, target: OWNER, variant: 0 },
       // BFD keeps the peer in the owner's memberlist, while the peer forgets the owner.
       { fault: 'blockedGossipPort', afterMs: 2989, durationMs: 37_414, target: 77, variant: 0 },
     ],

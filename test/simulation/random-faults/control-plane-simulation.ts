@@ -5,7 +5,7 @@ import * as fc from 'fast-check'
 import { ControlPlaneCluster, type ControlPlaneSetup } from './control-plane-cluster.ts'
 import { CONTROL_PLANE_FAULTS } from './control-plane-faults.ts'
 import type { HistoryContext, Simulation } from './history.ts'
-import { assertRecovery, FAST_REPAIR_MS, PERIODIC_REPAIR_MS } from './layer2-invariants.ts'
+import { assertRecovery, FAST_REPAIR_MS } from './layer2-invariants.ts'
 
 /** After this time without a request, a passive node no longer counts the next one as repeated. */
 const REQUEST_FORGOTTEN_MS = 2000
@@ -42,7 +42,7 @@ function describeSetup({ nodeCount, family, rejectsProbes }: ControlPlaneSetup):
 async function startAndWatch(setup: ControlPlaneSetup, context: HistoryContext): Promise<ControlPlaneCluster> {
   const cluster = await ControlPlaneCluster.start(setup, context)
   const watch = (): void => {
-    assertMajorityHasClients(cluster)
+    assertRouterPointsAtMajority(cluster)
     cluster.clock.after(WATCH_INTERVAL_MS, watch)
   }
 
@@ -53,17 +53,17 @@ async function startAndWatch(setup: ControlPlaneSetup, context: HistoryContext):
 /** The VIP never fails back, so any node may be its owner. */
 async function checkInvariants(cluster: ControlPlaneCluster): Promise<void> {
   const { clock, clients, vip } = cluster
-  const repairMs = cluster.needsPeriodicRepair ? PERIODIC_REPAIR_MS : FAST_REPAIR_MS
+  const { repairMs } = cluster.network
 
   await assertRecovery({ clock, clients, ips: [vip], repairMs })
   await assertOwnerIsNotPassive(cluster)
 }
 
 /**
- * This holds during the faults: a node that has lost etcd's quorum for long does not keep or draw the clients, if a node
- * with the quorum can serve them. API servers that reject the probes are exempt, as docs/reference/limits.md says.
+ * This also holds during the faults: after 10 s without a change, the router points at a node with etcd's quorum, if one
+ * can serve. API servers that reject the probes are `AssumedReady`, which docs/reference/limits.md exempts.
  */
-function assertMajorityHasClients(cluster: ControlPlaneCluster): void {
+function assertRouterPointsAtMajority(cluster: ControlPlaneCluster): void {
   const { clock, clients, nodes, setup, vip } = cluster
   const stableMs = clock.monotonicMs() - cluster.lastChangeMs
   if (stableMs < FAST_REPAIR_MS || setup.rejectsProbes) return

@@ -49,7 +49,7 @@ export type Simulation<Setup, Cluster> = Readonly<{
 }>
 
 /** A fault that lasts longer than this is stuck, for example on a speaker that never finishes its shutdown. */
-const MAX_FAULTS_MS = 3_600_000
+const ALL_FAULTS_TIMEOUT_MS = 3_600_000
 
 // Speakers measure their time slices in real time. On a busy machine, they would interleave differently, and a history
 // would not replay exactly.
@@ -110,6 +110,6 @@ async function playFaults<Setup, Cluster>(
   const allFaults = Promise.all(running)
   allFaults.then(markOver, markOver)
 
-  assert.ok(await clock.runUntil(() => isOver, MAX_FAULTS_MS), 'a fault did not end')
+  assert.ok(await clock.runUntil(() => isOver, ALL_FAULTS_TIMEOUT_MS), 'a fault did not end')
   await allFaults
 }

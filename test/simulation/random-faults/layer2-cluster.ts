@@ -2,22 +2,23 @@
 /** The cluster of the Layer 2 histories: its machines, their speakers, and the network between them. */
 import { sleep } from '../../../src/lib/clock.ts'
 import type { FailbackDelay } from '../../../src/speaker/layer2/failback.ts'
-import { MIN_REPAIR_INTERVAL_MS } from '../../../src/speaker/membership/reannouncer.ts'
 import type { SimClock } from '../../framework/fake/clock.ts'
 import type { MemoryApiServer } from '../../framework/fake/memory-api-server.ts'
-import type { SimNetwork } from '../../framework/fake/network.ts'
 import {
   buildNodeObject,
   formatSimNodeAddress,
   formatSimNodeName,
   type LinkSpec,
+  MEMBERLIST_PORT,
   SimSpeakerCluster,
 } from '../../framework/fake/speaker-cluster.ts'
-import { SIM_GATEWAY } from '../../framework/fake/speaker-node.ts'
+import { SIM_GATEWAY, type SimSpeakerNode } from '../../framework/fake/speaker-node.ts'
 import { ApiConnection } from './api-connection.ts'
 import { ClientNetwork } from './client-network.ts'
+import { FaultyNetwork, type Machine } from './faulty-network.ts'
 import { type HistoryContext, pick } from './history.ts'
-import { HEALTH_CHECK_PORT, WorkloadScheduler } from './layer2-workloads.ts'
+import { HEALTH_CHECK_PORT, type PodPlacement, type Workload, WorkloadScheduler } from './layer2-workloads.ts'
+import type { SpeakerCluster } from './speaker-faults.ts'
 
 export type Layer2Setup = Readonly<{
   nodeCount: number
@@ -31,8 +32,8 @@ export type Layer2Setup = Readonly<{
 
 /** What is true of a machine, whether or not its speaker runs. `Layer2Cluster.update` changes it. */
 export type HostConditions = Readonly<{
-  /** Whether its Node object exists. */
-  isInCluster: boolean
+  /** Its Node object. `dead` means that the machine is off for good, and `unreachable` that Kubernetes knows it. */
+  node: 'absent' | 'live' | 'dead' | 'unreachable'
   hasCarrier: boolean
   /** The carrier of eth1. It has no effect with one link. */
   hasClientCarrier: boolean
@@ -50,34 +51,29 @@ export type Host = {
   readonly name: string
   readonly address: string
   conditions: HostConditions
-  /** `exited` means that the kernel runs, but no speaker does. */
-  state: 'off' | 'exited' | 'starting' | 'running' | 'paused' | 'stopping'
+  state: Machine['state']
   /** The latest speaker's connection to the API server. */
   api: ApiConnection | null
+  /** The workloads whose Pods have moved while its speaker could not reach the API server. */
+  readonly missedPodMoves: Set<Workload>
 }
-
-/** Adds a fault to the simulated network, which is healthy otherwise. */
-export type NetworkFault = (network: SimNetwork) => void
 
 export const MAX_NODES = 7
 const WARM_UP_MS = 6000
 
-export class Layer2Cluster {
+export class Layer2Cluster implements SpeakerCluster {
   readonly setup: Layer2Setup
   readonly clock: SimClock
   readonly note: HistoryContext['note']
   readonly api: MemoryApiServer
+  readonly network: FaultyNetwork
   readonly clients: ClientNetwork
   readonly workloads: WorkloadScheduler
   /** All machines, including those that have not joined the cluster or have left it. */
   readonly hosts: readonly Host[]
   /** The memberlist key in the Secret. A speaker reads it when it starts. */
   key: Uint8Array = new Uint8Array(16)
-  /** Whether a fault has occurred that only a periodic push/pull or join can repair. */
-  needsPeriodicRepair = false
   readonly #speakers: SimSpeakerCluster
-  readonly #networkFaults = new Set<NetworkFault>()
-  #lastOutageEndMs = -Infinity
 
   constructor(setup: Layer2Setup, { clock, seed, note }: HistoryContext) {
     this.setup = setup
@@ -96,6 +92,15 @@ export class Layer2Cluster {
       this.#writeNodeObject(host)
     }
 
+    this.network = new FaultyNetwork({
+      network: this.#speakers.network,
+      machines: this.hosts,
+      gateway: SIM_GATEWAY,
+      gossipPort: MEMBERLIST_PORT,
+      clock,
+      onChange: () => this.#updateApiConnections(),
+    })
+
     const names = this.nodes.map(({ name }) => name)
     this.workloads = new WorkloadScheduler(this.api, names)
   }
@@ -110,9 +115,9 @@ export class Layer2Cluster {
     return cluster
   }
 
-  /** The machines that have a Node object. */
+  /** The machines that are in the cluster, and have not died for good. */
   get nodes(): readonly Host[] {
-    return this.hosts.filter(({ conditions }) => conditions.isInCluster)
+    return this.hosts.filter(({ conditions }) => conditions.node === 'live')
   }
 
   pickNode(selector: number): Host {
@@ -127,37 +132,27 @@ export class Layer2Cluster {
   update(host: Host, changes: Partial<HostConditions>): void {
     host.conditions = { ...host.conditions, ...changes }
 
-    if ('isInCluster' in changes || 'isDrained' in changes || 'failbackRequests' in changes) this.#writeNodeObject(host)
-    this.#rewire()
+    if ('node' in changes || 'isDrained' in changes || 'failbackRequests' in changes) this.#writeNodeObject(host)
+    this.network.refresh()
     this.#informSpeaker(host)
   }
 
-  /** Applies a fault to the network for a while. */
-  async disturbNetwork(fault: NetworkFault, durationMs: number): Promise<void> {
-    this.#networkFaults.add(fault)
-    this.#rewire()
+  placePods(workload: Workload, placement: PodPlacement): void {
+    this.workloads.place(workload, placement)
 
-    await this.sleep(durationMs)
-
-    this.#networkFaults.delete(fault)
-    this.#rewire()
-
-    // The catch-up after an earlier outage may still hold back the next one, and may itself have been held back.
-    const nowMs = this.clock.monotonicMs()
-    this.needsPeriodicRepair ||= nowMs - this.#lastOutageEndMs < 2 * MIN_REPAIR_INTERVAL_MS
-    this.#lastOutageEndMs = nowMs
+    for (const host of this.nodes) {
+      if (!this.#reachesApiServer(host)) host.missedPodMoves.add(workload)
+    }
   }
 
-  /** Returns the addresses of all machines except the given ones. */
-  listOtherAddresses(...excluded: readonly Host[]): string[] {
-    return this.hosts.filter((host) => !excluded.includes(host)).map(({ address }) => address)
+  getSpeaker(host: Host): SimSpeakerNode {
+    return this.#speakers.getNode(host.index)
   }
 
-  /** Starts a speaker on a machine that has none. Resolves once its process exists, which is before it is ready. */
   async startSpeaker(host: Host): Promise<void> {
     host.state = 'starting'
-    // A speaker that misses its peers at the start has no BFD session with them, so only the join loop finds them.
-    this.needsPeriodicRepair ||= this.#networkFaults.size > 0
+    host.missedPodMoves.clear()
+    this.network.recordSpeakerStart()
     this.#speakers.network.kill(host.address)
 
     const api = new ApiConnection(this.api.createClient())
@@ -177,67 +172,54 @@ export class Layer2Cluster {
       isReachable: () => this.#reachesClients(host),
     })
     this.#informSpeaker(host)
-    this.#rewire()
+    this.network.refresh()
     void node.speaker.start()
   }
 
-  /** Ends a speaker without warning. With `off`, its machine stops too. */
   killSpeaker(host: Host, state: 'off' | 'exited'): void {
-    const node = this.#speakers.getNode(host.index)
+    const node = this.getSpeaker(host)
     host.state = state
 
     if (state === 'off') this.#speakers.crash(node)
     else this.#speakers.kill(node)
   }
 
-  /** Sends SIGTERM to a speaker, and resolves when it has exited. */
   async stopSpeaker(host: Host): Promise<void> {
     host.state = 'stopping'
-    await this.#speakers.getNode(host.index).speaker.stop()
+    await this.getSpeaker(host).speaker.stop()
 
     this.killSpeaker(host, 'exited')
   }
 
-  /** Pauses a speaker for a while. `SimSpeakerCluster` describes the three ways. */
+  /** `sleep` is the system sleep of the whole machine. */
   async pauseSpeaker(host: Host, way: 'hang' | 'stop' | 'sleep', durationMs: number): Promise<void> {
-    const node = this.#speakers.getNode(host.index)
+    const node = this.getSpeaker(host)
     host.state = 'paused'
     this.#speakers[way](node)
-    this.#rewire()
+    this.network.refresh()
 
     await this.sleep(durationMs)
 
     host.state = 'running'
     this.#speakers.resume(node)
     this.#informSpeaker(host)
-    this.#rewire()
+    this.network.refresh()
   }
 
-  /** Rebuilds the state of the network from the carriers and the current faults. */
-  #rewire(): void {
-    const { network } = this.#speakers
-    network.heal()
+  #updateApiConnections(): void {
+    for (const host of this.hosts) host.api?.setConnected(host.state === 'running' && this.#reachesApiServer(host))
+  }
 
-    for (const host of this.hosts) {
-      network.setLoss(host.address, '*', 0)
-      if (!host.conditions.hasCarrier) {
-        network.partition([host.address], [SIM_GATEWAY, ...this.listOtherAddresses(host)])
-      }
-    }
-    for (const applyFault of this.#networkFaults) applyFault(network)
-
-    // The API server is behind the gateway.
-    for (const { api, state, conditions, address } of this.hosts) {
-      const isCutOff = network.isPartitioned(address, SIM_GATEWAY)
-      api?.setUp(state === 'running' && conditions.reachesApiServer && !isCutOff)
-    }
+  /** The API server is behind the gateway. */
+  #reachesApiServer({ conditions, address }: Host): boolean {
+    return conditions.reachesApiServer && !this.#speakers.network.isPartitioned(address, SIM_GATEWAY)
   }
 
   /** Lets a speaker observe the conditions of its machine. A paused speaker sees only the last ones when it resumes. */
   #informSpeaker(host: Host): void {
     if (host.state !== 'running') return
     const { isHealthy, forwardsConnections } = host.conditions
-    const node = this.#speakers.getNode(host.index)
+    const node = this.getSpeaker(host)
 
     if (isHealthy) node.healthyPorts.add(HEALTH_CHECK_PORT)
     else node.healthyPorts.delete(HEALTH_CHECK_PORT)
@@ -262,7 +244,7 @@ export class Layer2Cluster {
   }
 
   #writeNodeObject({ index, name, conditions }: Host): void {
-    if (!conditions.isInCluster) {
+    if (conditions.node === 'absent') {
       this.api.delete('Node', '', name)
       return
     }
@@ -272,13 +254,15 @@ export class Layer2Cluster {
       ...(conditions.isDrained && { 'metallb.io/drain': '' }),
       ...(conditions.failbackRequests > 0 && { 'metallb.io/failback': String(conditions.failbackRequests) }),
     }
-    this.api.put({ ...object, metadata: { ...object.metadata, annotations } })
+    const ready = { type: 'Ready', status: conditions.node === 'unreachable' ? 'Unknown' : 'True' }
+    const status = { ...Object(object['status']), conditions: [ready] }
+    this.api.put({ ...object, metadata: { ...object.metadata, annotations }, status })
   }
 }
 
 function createHost(index: number, { nodeCount, forwarding }: Layer2Setup): Host {
   const conditions: HostConditions = {
-    isInCluster: index < nodeCount,
+    node: index < nodeCount ? 'live' : 'absent',
     hasCarrier: true,
     hasClientCarrier: true,
     isHealthy: true,
@@ -289,5 +273,13 @@ function createHost(index: number, { nodeCount, forwarding }: Layer2Setup): Host
   }
   const name = formatSimNodeName(index)
 
-  return { index, name, address: formatSimNodeAddress(index), conditions, state: 'off', api: null }
+  return {
+    index,
+    name,
+    address: formatSimNodeAddress(index),
+    conditions,
+    state: 'off',
+    api: null,
+    missedPodMoves: new Set(),
+  }
 }

@@ -1,47 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The faults of the Layer 2 histories. To add one, add a row to the table. */
-import { MEMBERLIST_PORT } from '../../framework/fake/speaker-cluster.ts'
-import { SIM_GATEWAY } from '../../framework/fake/speaker-node.ts'
 import { type Fault, type FaultEvent, pick } from './history.ts'
-import type { Host, HostConditions, Layer2Cluster, NetworkFault } from './layer2-cluster.ts'
+import type { HostConditions, Layer2Cluster } from './layer2-cluster.ts'
 import { POOL, WORKLOADS } from './layer2-workloads.ts'
+import { SPEAKER_FAULTS } from './speaker-faults.ts'
 
 type Layer2Fault = Fault<Layer2Cluster>
-type Switch = Exclude<keyof HostConditions, 'failbackRequests' | 'isInCluster'>
+type Switch = Exclude<keyof HostConditions, 'failbackRequests' | 'node'>
 
 const DAY_MS = 86_400_000
 /** The time from one speaker's start to the next one's shutdown in a rollout. */
 const ROLLOUT_STEP_MS = 2500
+/** Kubernetes' default of --node-monitor-grace-period, after which it marks a silent Node as unreachable. */
+const NODE_MONITOR_GRACE_MS = 50_000
+
+const loseApiServer = toggle('reachesApiServer', 'the connection to the API server')
 
 export const LAYER2_FAULTS: Readonly<Record<string, Layer2Fault>> = {
+  ...SPEAKER_FAULTS,
+
   // Processes and machines
-  crash: replaceSpeaker('crashes', async (cluster, host) => cluster.killSpeaker(host, 'exited')),
-  powerLoss: replaceSpeaker('loses power', async (cluster, host) => cluster.killSpeaker(host, 'off')),
-  shutdown: replaceSpeaker('shuts down', (cluster, host) => cluster.stopSpeaker(host)),
-  hang: pauseSpeaker('hang', 'hangs in its main thread'),
-  sigstop: pauseSpeaker('stop', 'gets SIGSTOP'),
-  systemSleep: pauseSpeaker('sleep', 'goes into system sleep'),
-  crashOfAll: crashAllSpeakers,
-  startWhileCutOff,
+  systemSleep: putToSleep,
+  slowStart: restartWithSlowApiServer,
+  crashOfAll: hitAllNodes(SPEAKER_FAULTS.crash, [0, 100, 400]),
+  shutdownOfAll: hitAllNodes(SPEAKER_FAULTS.shutdown, [0, 4000]),
+  nodeDeath: turnOffForGood,
   clockStep: stepWallClockBack,
 
   // The conditions of one node
-  carrierLoss: flipCondition('hasCarrier', 'has no carrier on eth0'),
-  clientCarrierLoss: flipCondition('hasClientCarrier', 'has no carrier on eth1'),
-  failedHealthCheck: flipCondition('isHealthy', 'fails its health check'),
-  forwardingChange: flipCondition('forwardsConnections', 'has its connection forwarding switched'),
-  apiServerOutage: flipCondition('reachesApiServer', 'cannot reach the API server'),
-
-  // The network
-  gap: disturbNode('passes no packets, but keeps its carrier', isolate),
-  lostPeers: disturbNode('reaches its gateway, but no peer', (cluster, host) => separate(cluster, [host])),
-  blockedGossipPort: disturbNode('has its gossip port blocked', blockGossipPort, { needsPeriodicRepair: true }),
-  packetLoss: loseOutgoingPackets,
-  split: splitInTwo,
+  carrierLoss: toggle('hasCarrier', 'the carrier of eth0'),
+  clientCarrierLoss: toggle('hasClientCarrier', 'the carrier of eth1'),
+  failedHealthCheck: toggle('isHealthy', 'the health'),
+  forwardingChange: toggle('forwardsConnections', 'the connection forwarding'),
+  apiServerOutage: loseApiServer,
 
   // Operators
-  drain: flipCondition('isDrained', 'is drained'),
+  drain: toggle('isDrained', 'the drain'),
   lastingDrain: drainForGood,
+  missedDrain: drainDuringBlackhole,
   failback: requestFailback,
   rollout: restartEachSpeaker,
   keyChange: changeKey,
@@ -51,112 +47,73 @@ export const LAYER2_FAULTS: Readonly<Record<string, Layer2Fault>> = {
   nodeRemoval: removeNode,
 }
 
-/** Returns a fault that ends a node's speaker, and later starts a new one. */
-function replaceSpeaker(phrase: string, end: (cluster: Layer2Cluster, host: Host) => Promise<void>): Layer2Fault {
-  return async (cluster, { target, durationMs }) => {
-    const host = cluster.pickNode(target)
-    if (host.state !== 'running') return
-
-    cluster.note(`${host.name} ${phrase}`)
-    await end(cluster, host)
-    await cluster.sleep(durationMs)
-
-    cluster.note(`${host.name} starts`)
-    await cluster.startSpeaker(host)
-  }
-}
-
-function pauseSpeaker(way: 'hang' | 'stop' | 'sleep', phrase: string): Layer2Fault {
-  return async (cluster, { target, durationMs }) => {
-    const host = cluster.pickNode(target)
-    if (host.state !== 'running') return
-
-    cluster.note(`${host.name} ${phrase} for ${durationMs} ms`)
-    await cluster.pauseSpeaker(host, way, durationMs)
-  }
-}
-
 /** Returns a fault that inverts a condition of a node for a while. Two such faults can make the condition flap. */
-function flipCondition(condition: Switch, phrase: string): Layer2Fault {
+function toggle(condition: Switch, noun: string): Layer2Fault {
   return async (cluster, { target, durationMs }) => {
     const host = cluster.pickNode(target)
-    const flip = () => cluster.update(host, { [condition]: !host.conditions[condition] })
+    const invert = (): void => {
+      const isOn = !host.conditions[condition]
+      cluster.note(`${noun} of ${host.name} goes ${isOn ? 'on' : 'off'}`)
+      cluster.update(host, { [condition]: isOn })
+    }
 
-    cluster.note(`${host.name} ${phrase} for ${durationMs} ms`)
-    flip()
+    invert()
     await cluster.sleep(durationMs)
-    flip()
+    invert()
   }
 }
 
-function disturbNode(
-  phrase: string,
-  buildFault: (cluster: Layer2Cluster, host: Host) => NetworkFault,
-  { needsPeriodicRepair = false } = {},
-): Layer2Fault {
-  return async (cluster, { target, durationMs }) => {
-    const host = cluster.pickNode(target)
-    cluster.needsPeriodicRepair ||= needsPeriodicRepair
+/** Returns a fault that hits one node after the other, with one of the given intervals. */
+function hitAllNodes(fault: Layer2Fault, intervalsMs: readonly number[]): Layer2Fault {
+  return async (cluster, event) => {
+    const intervalMs = pick(intervalsMs, event.variant)
 
-    cluster.note(`${host.name} ${phrase} for ${durationMs} ms`)
-    await cluster.disturbNetwork(buildFault(cluster, host), durationMs)
+    const hits = cluster.nodes.map(async (_, index) => {
+      await cluster.sleep(index * intervalMs)
+      await fault(cluster, { ...event, target: event.target + index })
+    })
+    await Promise.all(hits)
   }
 }
 
-function isolate(cluster: Layer2Cluster, host: Host): NetworkFault {
-  return (network) => network.partition([host.address], [SIM_GATEWAY, ...cluster.listOtherAddresses(host)])
-}
-
-/** Separates some nodes from the others. Both sides still reach the gateway and the clients. */
-function separate(cluster: Layer2Cluster, side: readonly Host[]): NetworkFault {
-  const addresses = side.map(({ address }) => address)
-
-  return (network) => network.partition(addresses, cluster.listOtherAddresses(...side))
-}
-
-function blockGossipPort(cluster: Layer2Cluster, host: Host): NetworkFault {
-  return (network) => {
-    for (const other of cluster.listOtherAddresses(host)) network.blockPort(host.address, other, MEMBERLIST_PORT)
-  }
-}
-
-async function loseOutgoingPackets(cluster: Layer2Cluster, { target, variant, durationMs }: FaultEvent): Promise<void> {
-  const host = cluster.pickNode(target)
-  const percent = pick([30, 70, 100], variant)
-
-  cluster.note(`${host.name} loses ${percent} % of its packets to the other nodes for ${durationMs} ms`)
-  await cluster.disturbNetwork((network) => network.setLoss(host.address, '*', percent / 100), durationMs)
-}
-
-async function splitInTwo(cluster: Layer2Cluster, { target, durationMs }: FaultEvent): Promise<void> {
-  const half = Math.ceil(cluster.nodes.length / 2)
-  const side = Array.from({ length: half }, (_, offset) => cluster.pickNode(target + offset))
-  const names = side.map(({ name }) => name)
-
-  cluster.note(`the cluster splits in two for ${durationMs} ms, with ${names.join(', ')} on one side`)
-  await cluster.disturbNetwork(separate(cluster, side), durationMs)
-}
-
-async function crashAllSpeakers(cluster: Layer2Cluster, event: FaultEvent): Promise<void> {
-  const staggerMs = pick([0, 100, 400], event.variant)
-  const crash = replaceSpeaker('crashes', async (_, host) => cluster.killSpeaker(host, 'exited'))
-
-  const crashes = cluster.nodes.map(async (_, index) => {
-    await cluster.sleep(index * staggerMs)
-    await crash(cluster, { ...event, target: event.target + index })
-  })
-  await Promise.all(crashes)
-}
-
-async function startWhileCutOff(cluster: Layer2Cluster, { target, durationMs }: FaultEvent): Promise<void> {
+async function putToSleep(cluster: Layer2Cluster, { target, durationMs }: FaultEvent): Promise<void> {
   const host = cluster.pickNode(target)
   if (host.state !== 'running') return
 
-  cluster.note(`${host.name} shuts down`)
-  await cluster.stopSpeaker(host)
+  cluster.note(`${host.name} goes into system sleep for ${durationMs} ms`)
+  await cluster.pauseSpeaker(host, 'sleep', durationMs)
+}
 
-  cluster.note(`${host.name} starts, and reaches no peer for ${durationMs} ms`)
-  await Promise.all([cluster.disturbNetwork(separate(cluster, [host]), durationMs), cluster.startSpeaker(host)])
+/** The new speaker has its ports open, but cannot join until it has listed the API objects. */
+async function restartWithSlowApiServer(cluster: Layer2Cluster, event: FaultEvent): Promise<void> {
+  const startDelayMs = pick([200, 1000, 2500], event.variant)
+  const outage = { ...event, durationMs: event.durationMs + startDelayMs }
+
+  await Promise.all([SPEAKER_FAULTS.crash(cluster, event), loseApiServer(cluster, outage)])
+}
+
+/** A node misses the gossip about a peer's drain, in an outage that is often too short for a failover. */
+async function drainDuringBlackhole(cluster: Layer2Cluster, event: FaultEvent): Promise<void> {
+  const outage = { ...event, durationMs: pick([1500, 3000], event.variant) }
+
+  await Promise.all([
+    SPEAKER_FAULTS.blackhole(cluster, outage),
+    drainForGood(cluster, { ...event, target: event.target + 1 }),
+  ])
+}
+
+async function turnOffForGood(cluster: Layer2Cluster, { target }: FaultEvent): Promise<void> {
+  const host = cluster.pickNode(target)
+  if (host.state !== 'running' || cluster.nodes.length === 1) return
+
+  cluster.note(`${host.name} loses power for good`)
+  cluster.killSpeaker(host, 'off')
+  cluster.update(host, { node: 'dead' })
+
+  await cluster.sleep(NODE_MONITOR_GRACE_MS)
+
+  cluster.note(`Kubernetes marks ${host.name} as unreachable`)
+  cluster.update(host, { node: 'unreachable' })
 }
 
 async function stepWallClockBack(cluster: Layer2Cluster): Promise<void> {
@@ -181,8 +138,8 @@ async function requestFailback(cluster: Layer2Cluster, { target }: FaultEvent): 
 /** Restarts one speaker after the other. Like the DaemonSet controller, it waits for one that is not available. */
 async function restartEachSpeaker(cluster: Layer2Cluster): Promise<void> {
   for (const host of cluster.hosts) {
-    while (host.conditions.isInCluster && host.state !== 'running') await cluster.sleep(ROLLOUT_STEP_MS)
-    if (!host.conditions.isInCluster) continue
+    while (cluster.nodes.includes(host) && host.state !== 'running') await cluster.sleep(ROLLOUT_STEP_MS)
+    if (!cluster.nodes.includes(host)) continue
 
     cluster.note(`a rollout replaces the speaker of ${host.name}`)
     await cluster.stopSpeaker(host)
@@ -215,18 +172,18 @@ async function movePod(cluster: Layer2Cluster, { target, variant, durationMs }: 
   const to = cluster.pickNode(target).name
 
   cluster.note(`a Pod of ${workload.ips[0]} moves from ${from} to ${to}, and terminates for ${durationMs} ms`)
-  workloads.place(workload, { ready: [...others, to], terminating: [from] })
+  cluster.placePods(workload, { ready: [...others, to], terminating: [from] })
 
   await cluster.sleep(durationMs)
-  workloads.place(workload, { ready: workloads.getPlacement(workload).ready })
+  cluster.placePods(workload, { ready: workloads.getPlacement(workload).ready })
 }
 
 async function addNode(cluster: Layer2Cluster): Promise<void> {
-  const host = cluster.hosts.find(({ conditions, state }) => !conditions.isInCluster && state === 'off')
+  const host = cluster.hosts.find(({ conditions }) => conditions.node === 'absent')
   if (!host) return
 
   cluster.note(`${host.name} joins the cluster`)
-  cluster.update(host, { isInCluster: true })
+  cluster.update(host, { node: 'live' })
   await cluster.startSpeaker(host)
 }
 
@@ -237,5 +194,5 @@ async function removeNode(cluster: Layer2Cluster, { target }: FaultEvent): Promi
 
   cluster.note(`${host.name} is turned off, and leaves the cluster`)
   cluster.killSpeaker(host, 'off')
-  cluster.update(host, { isInCluster: false })
+  cluster.update(host, { node: 'absent' })
 }

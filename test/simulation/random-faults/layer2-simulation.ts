@@ -1,18 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Puts together the cluster, the faults and the invariants of the Layer 2 histories. */
+import assert from 'node:assert/strict'
 import * as fc from 'fast-check'
 import type { FailbackDelay } from '../../../src/speaker/layer2/failback.ts'
 import type { Simulation } from './history.ts'
 import { Layer2Cluster, type Layer2Setup, MAX_NODES } from './layer2-cluster.ts'
 import { LAYER2_FAULTS } from './layer2-faults.ts'
-import {
-  type AddressView,
-  assertRecovery,
-  assertWinnersAnswer,
-  FAST_REPAIR_MS,
-  PERIODIC_REPAIR_MS,
-} from './layer2-invariants.ts'
-import { WORKLOADS } from './layer2-workloads.ts'
+import { type AddressView, assertRecovery, assertWinnersAnswer, FAST_REPAIR_MS } from './layer2-invariants.ts'
 
 export const LAYER2_SIMULATION: Simulation<Layer2Setup, Layer2Cluster> = {
   describeSetup,
@@ -52,7 +46,7 @@ async function checkInvariants(cluster: Layer2Cluster): Promise<void> {
   const expected = cluster.workloads.listExpectedOwners(liveNodes)
   const ips = expected.filter(({ winner }) => winner !== null).map(({ ip }) => ip)
 
-  const repairMs = cluster.needsPeriodicRepair ? PERIODIC_REPAIR_MS : FAST_REPAIR_MS
+  const { repairMs } = cluster.network
   const isKnownLimit = (view: AddressView) => isLossUnobservable(cluster, view) || hasMissedPodMove(cluster, view)
   await assertRecovery({ clock, clients, ips, repairMs, isKnownLimit })
 
@@ -64,6 +58,19 @@ async function checkInvariants(cluster: Layer2Cluster): Promise<void> {
   }
 
   assertWinnersAnswer(clients, expected)
+  assertAllMembersAreAlive(cluster)
+}
+
+/** No member stays missing or suspect. The clients would notice that only at the next fault. */
+function assertAllMembersAreAlive(cluster: Layer2Cluster): void {
+  for (const observer of cluster.nodes) {
+    const members = cluster.getSpeaker(observer).membership.speakerList.members()
+
+    for (const { name } of cluster.nodes) {
+      const state = members.find((member) => member.name === name)?.state ?? 'missing'
+      assert.ok(state === 'alive', `${observer.name} still considers ${name} ${state}`)
+    }
+  }
 }
 
 /** A node without a peer cannot notice that its link, which kept its carrier, has lost its announcements. */
@@ -76,8 +83,8 @@ function isLossUnobservable({ nodes, clients }: Layer2Cluster, { responders }: A
  * See docs/reference/limits.md#layer-2-and-bgp.
  */
 function hasMissedPodMove({ nodes }: Layer2Cluster, { ip, responders, cached }: AddressView): boolean {
-  const [service = ''] = WORKLOADS.find(({ ips }) => ips.includes(ip))?.services ?? []
   const involved = nodes.filter(({ name }) => name === cached || responders.includes(name))
+  const missedMoves = involved.flatMap(({ missedPodMoves }) => [...missedPodMoves])
 
-  return involved.some(({ api }) => api?.servicesWithLateEndpoints.has(service))
+  return missedMoves.some(({ ips }) => ips.includes(ip))
 }

@@ -85,7 +85,6 @@ async function checkSeed<Setup, Cluster>(options: SearchOptions<Setup, Cluster>,
   })
 }
 
-/** Returns the generator of a search's histories. */
 export function buildHistoryArbitrary<Setup, Cluster>({
   simulation,
   setups,
