@@ -2,8 +2,7 @@
 /**
  * Drains and undrains this node on Layer 2 using make-before-break, so that some node always replies to ARP/NDP. Both
  * directions pass through the same handover step, in which peers see this node as drained while it replies. On a drain
- * the peers therefore start before it stops, and on an undrain it starts before they stop. It sends no gratuitous packets
- * during that step.
+ * the peers therefore start before it stops, and on an undrain it starts before they stop.
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
 
@@ -19,11 +18,15 @@ export type Layer2DrainStep = Readonly<{ drained: boolean; isHandingOver: boolea
  */
 export const HANDOVER_MS = 3000
 
+/** Time in which the peers learn of an undrain, before a drain may follow it. */
+const MIN_UNDRAINED_MS = 1000
+
 /** Emits the steps of a make-before-break drain or undrain of this node's Layer 2 addresses. */
 export class Layer2DrainSequencer {
   readonly #clock: Clock
   readonly #onStep: (step: Layer2DrainStep) => void
   #isDrained = false
+  /** Set while a drain or an undrain is in progress. */
   #timer: Timer | undefined
 
   constructor(clock: Clock, onStep: (step: Layer2DrainStep) => void) {
@@ -37,12 +40,31 @@ export class Layer2DrainSequencer {
    */
   set(isDrained: boolean, { isAnnouncing }: Readonly<{ isAnnouncing: boolean }>): void {
     if (isDrained === this.#isDrained) return
+    const isRevokingUndrain = isDrained && this.#timer !== undefined
     this.#isDrained = isDrained
     this.#timer?.cancel()
-    const finalStep = { drained: isDrained, isHandingOver: false }
-    if (!isAnnouncing) return this.#onStep(finalStep)
+
+    if (!isAnnouncing) return this.#finish()
+    if (!isRevokingUndrain) return this.#beginHandover()
+
+    // This node has already drawn the traffic. The peers announce the addresses only if they have released them first.
+    this.#onStep({ drained: false, isHandingOver: false })
+    this.#timer = this.#clock.after(MIN_UNDRAINED_MS, () => this.#beginHandover())
+  }
+
+  #beginHandover(): void {
     this.#onStep({ drained: true, isHandingOver: true })
-    this.#timer = this.#clock.after(HANDOVER_MS, () => this.#onStep(finalStep))
+    this.#timer = this.#clock.after(HANDOVER_MS, () => this.#finish())
+  }
+
+  #finish(): void {
+    this.#timer = undefined
+    this.#onStep({ drained: this.#isDrained, isHandingOver: false })
+  }
+
+  /** Whether this node is to be drained, also if it has not begun or finished the handover. */
+  get isDrained(): boolean {
+    return this.#isDrained
   }
 
   close(): void {

@@ -31,7 +31,7 @@ import { StartupGate } from './startup-gate.ts'
 const AGENT_START_GRACE_MS = 5000
 /** How long a gratuitous ARP or NDP packet of another host for the VIP is reported. */
 const CONFLICT_REPORT_MS = 60_000
-/** Time after the loss of a node by which this node has noticed all others that it has lost. */
+/** Time to detect every node that was lost in the same partition. */
 const REANNOUNCE_DELAY_MS = 2000
 
 export class ControlPlaneSpeaker {
@@ -218,8 +218,8 @@ export class ControlPlaneSpeaker {
   }
 
   /**
-   * A node that is cut off announces the VIP until its API server fails, so the majority wins the clients back. The sign
-   * is a silent API server, because no member dies if the node's speaker was restarting.
+   * An isolated node may announce the VIP until its API server fails, so the majority announces it again. The trigger
+   * is an unresponsive API server, because gossip misses a node whose speaker was restarting.
    */
   #reannounceAfterLoss(): void {
     const states = [...this.forwarder.backends.listStates().values()]
