@@ -111,7 +111,7 @@ export class SimBfdFastPath implements BfdFastPath {
   readonly #unread: (() => void)[] = []
   /** Events that have not been delivered to JavaScript yet. */
   #events: (() => void)[] = []
-  #hasPosted = false
+  #hasQueuedMicrotask = false
   #busy = false
   #closed = false
 
@@ -255,9 +255,9 @@ export class SimBfdFastPath implements BfdFastPath {
 
   /** Runs one step of the native thread. Most steps have no event for JavaScript. */
   #runThread(step: () => void): void {
-    this.#hasPosted = false
+    this.#hasQueuedMicrotask = false
     step()
-    if (!this.#hasPosted) skipEventLoopAfterTimer()
+    if (!this.#hasQueuedMicrotask) skipEventLoopAfterTimer()
   }
 
   #receive(socket: FastPathId, from: SocketAddress, datagram: Uint8Array): void {
@@ -328,7 +328,7 @@ export class SimBfdFastPath implements BfdFastPath {
     const deliver = () => {
       if (!this.#closed) event()
     }
-    this.#hasPosted = true
+    this.#hasQueuedMicrotask = true
     if (this.#busy) this.#events.push(deliver)
     else queueMicrotask(deliver)
   }
@@ -342,12 +342,13 @@ export class SimBfdFastPath implements BfdFastPath {
     const payload = auth ? auth.sign(packet, this.#lastSequence) : packet
     const datagram = new Uint8Array(TTL_BYTES + payload.length).fill(socket.ttl)
     datagram.set(payload, TTL_BYTES)
-    if (socket.datagrams) socket.datagrams.send(peer.to, datagram)
-    else
-      socket.bound.then(
-        (datagrams) => datagrams.send(peer.to, datagram),
-        () => {},
-      )
+    if (socket.datagrams) return socket.datagrams.send(peer.to, datagram)
+
+    this.#hasQueuedMicrotask = true
+    socket.bound.then(
+      (datagrams) => datagrams.send(peer.to, datagram),
+      () => {},
+    )
   }
 
   #tick(): void {
@@ -373,6 +374,7 @@ export class SimBfdFastPath implements BfdFastPath {
 
   #sendEcho(session: Session): void {
     this.#counts.sent++
+    this.#hasQueuedMicrotask = true
     this.#echoes.send(session)
     const { intervalUs } = session.echo
     session.echo.sendAtMs = this.#options.clock.monotonicMs() + this.#jitterIntervalMs({ ...session.state, intervalUs })
