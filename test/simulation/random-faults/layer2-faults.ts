@@ -11,6 +11,8 @@ type Switch = Exclude<keyof HostConditions, 'failbackRequests' | 'node'>
 const DAY_MS = 86_400_000
 /** The time from one speaker's start to the next one's shutdown in a rollout. */
 const ROLLOUT_STEP_MS = 2500
+/** This outlasts the retransmissions of an update, but the memberlist declares nobody dead meanwhile. */
+const MISSED_GOSSIP_MS = 1500
 /** Kubernetes' default of --node-monitor-grace-period, after which it marks a silent Node as unreachable. */
 const NODE_MONITOR_GRACE_MS = 50_000
 
@@ -37,7 +39,6 @@ export const LAYER2_FAULTS: Readonly<Record<string, Layer2Fault>> = {
   // Operators
   drain: toggle('isDrained', 'the drain'),
   lastingDrain: drainForGood,
-  missedDrain: drainDuringBlackhole,
   failback: requestFailback,
   rollout: restartEachSpeaker,
   keyChange: changeKey,
@@ -45,6 +46,11 @@ export const LAYER2_FAULTS: Readonly<Record<string, Layer2Fault>> = {
   podMove: movePod,
   nodeJoin: addNode,
   nodeRemoval: removeNode,
+
+  // Chance alone would rarely put an outage on the second in which an update is gossiped.
+  missedDrain: hideEndFromPeer(drainForGood),
+  missedCarrier: hideEndFromPeer(toggle('hasClientCarrier', 'the carrier of eth1')),
+  missedRestart: hideEndFromPeer(SPEAKER_FAULTS.shutdown),
 }
 
 /** Returns a fault that inverts a condition of a node for a while. Two such faults can make the condition flap. */
@@ -92,14 +98,12 @@ async function restartWithSlowApiServer(cluster: Layer2Cluster, event: FaultEven
   await Promise.all([SPEAKER_FAULTS.crash(cluster, event), loseApiServer(cluster, outage)])
 }
 
-/** A node misses the gossip about a peer's drain, in an outage that is often too short for a failover. */
-async function drainDuringBlackhole(cluster: Layer2Cluster, event: FaultEvent): Promise<void> {
-  const outage = { ...event, durationMs: pick([1500, 3000], event.variant) }
-
-  await Promise.all([
-    SPEAKER_FAULTS.blackhole(cluster, outage),
-    drainForGood(cluster, { ...event, target: event.target + 1 }),
-  ])
+/** Returns a fault at whose end the next node briefly passes no packets, so that it misses the gossip about that end. */
+function hideEndFromPeer(fault: Layer2Fault): Layer2Fault {
+  return async (cluster, event) => {
+    await fault(cluster, event)
+    await SPEAKER_FAULTS.blackhole(cluster, { ...event, target: event.target + 1, durationMs: MISSED_GOSSIP_MS })
+  }
 }
 
 async function turnOffForGood(cluster: Layer2Cluster, { target }: FaultEvent): Promise<void> {

@@ -20,7 +20,8 @@ export type SearchOptions<Setup, Cluster> = Readonly<{
 }>
 
 const SEEDS_PER_TEST = 50
-const MAX_FAULTS = 9
+/** The most faults of a short and of a long history. */
+const MAX_FAULTS = [3, 10]
 const MAX_FAULT_KINDS = 6
 /** Gaps between the beginnings of two faults. Most are shorter than a fault, so that faults overlap. */
 const MAX_GAPS_MS = [500, 3000, 6000, 12_000]
@@ -107,8 +108,11 @@ export function buildHistoryArbitrary<Setup, Cluster>({
   // Each history uses only a few kinds of fault, so that it often repeats and combines them (swarm testing).
   const names = Object.keys(simulation.faults)
   const kinds = fc.noShrink(fc.shuffledSubarray(names, { minLength: 2, maxLength: MAX_FAULT_KINDS }))
+
+  // The invariants apply after the last fault, so a long history can hide what its first faults have broken.
+  const lists = fc.oneof(...MAX_FAULTS.map((maxLength) => fc.array(events, { minLength: 1, maxLength, size: 'max' })))
   const eventLists = fc
-    .tuple(kinds, fc.array(events, { minLength: 1, maxLength: MAX_FAULTS, size: 'max' }))
+    .tuple(kinds, lists)
     .map(([faults, list]) => list.map(({ row, ...event }): FaultEvent => ({ fault: pick(faults, row), ...event })))
 
   return fc.record({ events: eventLists, setup: setups, seed: fc.noShrink(fc.nat(9999)) })
