@@ -61,7 +61,8 @@ async function checkInvariants(cluster: ControlPlaneCluster): Promise<void> {
 
 /**
  * This also holds during the faults: after 10 s without a change, the router points at a node with etcd's quorum, if one
- * can serve. API servers that reject the probes are `AssumedReady`, which docs/reference/limits.md exempts.
+ * can serve. docs/reference/limits.md exempts two cases: API servers that reject the probes, and so are `AssumedReady`,
+ * and a side on which too few speakers run.
  */
 function assertRouterPointsAtMajority(cluster: ControlPlaneCluster): void {
   const { clock, clients, nodes, setup, vip } = cluster
@@ -69,7 +70,10 @@ function assertRouterPointsAtMajority(cluster: ControlPlaneCluster): void {
   if (stableMs < FAST_REPAIR_MS || setup.rejectsProbes) return
 
   const majority = nodes.filter(({ quorumLostMs }) => quorumLostMs === null)
-  const canServe = majority.some((node) => cluster.reachesClients(node) && node.conditions.agent === 'running')
+  const speakers = majority.filter((node) => cluster.reachesClients(node))
+  if (speakers.length <= nodes.length / 2) return
+
+  const canServe = speakers.some((node) => node.conditions.agent === 'running')
   const cached = clients.lookUp(vip)
   const isInMajority = majority.some(({ name }) => name === cached)
 
