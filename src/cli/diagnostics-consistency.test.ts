@@ -19,7 +19,7 @@ import {
 import { explain } from '../cluster-state/diagnostics/explain.ts'
 import { buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { type ClusterFacts } from '../diagnostics/cluster-facts.ts'
-import { type Finding, formatFindingSubject, needsAttention } from '../diagnostics/finding.ts'
+import { type Finding, formatObjects, needsAttention } from '../diagnostics/finding.ts'
 import { type BgpSessionStatusRow, isServiceUnhealthy } from '../diagnostics/status-response.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { parseConfigurationState } from '../model/configuration-state.ts'
@@ -94,12 +94,12 @@ const SCENARIOS: readonly Readonly<{ name: string; scenario: FailureScenario; ex
       down: ['node-1', 'node-2'],
       objects: [buildServiceWithoutSession('a', '192.0.2.2'), buildServiceWithoutSession('b', '192.0.2.3')],
     },
-    expected: ['noSession: node-1, node-2; BGPPeer tor; 2 Services: shop/a, shop/b'],
+    expected: ['noSession: 2 Nodes (node-1, node-2), BGPPeer tor, 2 Services (shop/a, shop/b)'],
   },
   {
     name: 'a node is powered off while its BGP session is still reported as Established',
     scenario: { objects: [buildNodeObject('node-3', {}, { conditions: [{ type: 'Ready', status: 'Unknown' }] })] },
-    expected: ['nodeLost: node-3; BGPPeer tor'],
+    expected: ['nodeLost: Node node-3, BGPPeer tor'],
   },
   {
     name: 'the speaker image is missing on a node',
@@ -113,12 +113,12 @@ const SCENARIOS: readonly Readonly<{ name: string; scenario: FailureScenario; ex
         }),
       ],
     },
-    expected: ['speakerMissing: node-3; BGPPeer tor; shop/c'],
+    expected: ['speakerMissing: Node node-3, BGPPeer tor, Service shop/c'],
   },
   {
     name: 'a node is powered off but still Ready in Kubernetes',
     scenario: { conditions: { speakerUnreachable: UNREACHABLE_MESSAGE } },
-    expected: ['speakerUnreachable: node-3; BGPPeer tor'],
+    expected: ['speakerUnreachable: Node node-3, BGPPeer tor'],
   },
   {
     name: "a Service uses a node's address",
@@ -129,12 +129,12 @@ const SCENARIOS: readonly Readonly<{ name: string; scenario: FailureScenario; ex
         buildService('i', { ip: '10.0.0.1' }),
       ],
     },
-    expected: ['poolOverlapsNode: ', 'addressUsedByInfrastructure: shop/i'],
+    expected: ['poolOverlapsNode: IPAddressPool nodes', 'addressUsedByInfrastructure: Service shop/i'],
   },
   {
     name: "an external host uses a Service's address",
     scenario: { conflicts: ['shop/web'] },
-    expected: ['addressConflict: shop/web'],
+    expected: ['addressConflict: Service shop/web'],
   },
   {
     name: 'a deleted Service had an address conflict',
@@ -144,7 +144,7 @@ const SCENARIOS: readonly Readonly<{ name: string; scenario: FailureScenario; ex
   {
     name: 'two Services request a pool that does not exist',
     scenario: { objects: ['d', 'e'].map((name) => buildService(name, requestPool('lam'))) },
-    expected: ['unknownPool: 2 Services: shop/d, shop/e'],
+    expected: ['unknownPool: 2 Services (shop/d, shop/e)'],
   },
   {
     name: 'a pool has no advertisement',
@@ -155,17 +155,17 @@ const SCENARIOS: readonly Readonly<{ name: string; scenario: FailureScenario; ex
         buildUnadvertisedService('g', '198.51.100.2'),
       ],
     },
-    expected: ['unadvertisedPool: 2 Services: shop/f, shop/g'],
+    expected: ['unadvertisedPool: IPAddressPool dark, 2 Services (shop/f, shop/g)'],
   },
   {
     name: 'a Service lists a pool address in externalIPs',
     scenario: { objects: [buildService('h', { ip: '192.0.2.5', spec: { externalIPs: ['192.0.2.20'] } })] },
-    expected: ['externalIPIgnored: shop/h'],
+    expected: ['externalIPIgnored: Service shop/h'],
   },
   {
     name: 'two speakers report the same problem',
     scenario: { conditions: { speakerIndirectOnly: 'node-1 and node-2 reach each other only through node-3' } },
-    expected: ['speakerIndirectOnly: node-1, node-2'],
+    expected: ['speakerIndirectOnly: 2 Nodes (node-1, node-2)'],
   },
   {
     name: 'kube-proxy runs in IPVS mode without strictARP',
@@ -281,14 +281,14 @@ async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promi
     [],
   )
   for (const { text } of printed)
-    assert.doesNotMatch(text, /: run\s+kubectl/, 'a suggested command must be on a separate line')
+    assert.doesNotMatch(text, /(?:: run\s+|Run: )kubectl/, 'a suggested command must be on a separate line')
   return status.findings
 }
 
 for (const { name, scenario, expected } of SCENARIOS) {
   test(`metallb status, doctor and explain report the same findings for one cluster state: ${name}`, async () => {
     assert.deepEqual(
-      (await assertCommandsAgree([scenario])).map((one) => `${one.code}: ${formatFindingSubject(one)}`),
+      (await assertCommandsAgree([scenario])).map((one) => `${one.code}: ${formatObjects(one.concerns ?? [])}`),
       expected,
     )
   })

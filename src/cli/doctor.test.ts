@@ -57,27 +57,27 @@ test('renderDoctorReport prints errors, warnings, unknown checks, notes and what
   assert.equal(
     renderDoctorReport(RESPONSE, PLAIN).text,
     `✗ Address allocation: 0 of 1 allocated
-    default/web
-      pool lan is full; add addresses (poolExhausted)
+    pool lan is full; add addresses (poolExhausted)
+      Affects: Service default/web
 
 ✗ Announcements: 0 of 1 announced
       see poolExhausted above
 
 ! Reverse-path filter: strict on 1 node
-    node-1
-      the reverse-path filter of eth1 is strict, and drops requests of clients
-      that are reached by eth0 (reversePathFilter)
-      run on the node:
+    the reverse-path filter of eth1 is strict, and drops requests of clients
+    that are reached by eth0 (reversePathFilter)
+      Affects: Node node-1
+      Run on the node:
         sysctl -w net.ipv4.conf.eth1.rp_filter=2
-      if this is intended, acknowledge the warning:
+      If this is intended, acknowledge the warning:
         kubectl annotate
 
 ? Webhooks, kube-proxy: unknown
       no answer
 
 Notes:
-  node-2
-      Note: it is drained (nodeDrained)
+  Note: it is drained (nodeDrained)
+      Affects: Node node-2
 
 Not checked:
   - UDP ports

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
+import { createFinding, type Finding } from '../diagnostics/finding.ts'
 import { quoteShellArgument } from '../diagnostics/suggested-object-edit.ts'
-import { renderTerminalFindings, wrapShellCommand } from './render-findings.ts'
+import { renderTerminalFindings, toTerminalFinding, wrapShellCommand } from './render-findings.ts'
 
 const RANGES = Array.from({ length: 9 }, (_, at) => `192.168.${at}.240-192.168.${at}.250`)
 const buildPatchCommand = (spec: object) =>
@@ -56,21 +57,25 @@ for (const { name, command, fitsWidth } of COMMANDS) {
   })
 }
 
-test('the CLI lists diagnostic findings without a headline before findings that have one', () => {
-  const items = [
-    { headline: 'shop/web', messages: ['nothing advertises its pool'] },
-    { headline: '', messages: ['BGPPeer tor hears no route'] },
-  ]
-  const lines = renderTerminalFindings(items, { width: 80, paint: (_, text) => text }).map((line) => line.trim())
-  assert.deepEqual(lines, ['BGPPeer tor hears no route', 'shop/web', 'nothing advertises its pool'])
+function renderFinding(finding: Finding): readonly string[] {
+  return renderTerminalFindings([toTerminalFinding(finding)], { width: 80, paint: (_, text) => text })
+}
+
+test('renderTerminalFindings prints what is wrong, what it affects and what to do on separate lines', () => {
+  const details = { concerns: ['Node n3', 'Service shop/web'], fix: 'kubectl describe node n3' } as const
+  assert.deepEqual(renderFinding(createFinding('nodeLost', 'Node n3 is lost. It may be off. Check it.', details)), [
+    '  Node n3 is lost. (nodeLost)',
+    '      Affects: Service shop/web',
+    '      It may be off.',
+    '      Check it.',
+    '      Run:',
+    '        kubectl describe node n3',
+  ])
 })
 
-test('the CLI lists an error before warnings, and separates its headline from warnings that have none', () => {
-  const items = [
-    { headline: '', messages: ['first warning'] },
-    { headline: '', messages: ['second warning'] },
-    { headline: 'shop/web', messages: ['error'], isError: true as const },
-  ]
-  const lines = renderTerminalFindings(items, { width: 80, paint: (_, text) => text }).map((line) => line.trim())
-  assert.deepEqual(lines, ['shop/web', 'error', 'other findings', 'first warning', 'second warning'])
+test('renderTerminalFindings uses a message that is not in sentence form as the headline', () => {
+  assert.deepEqual(renderFinding(createFinding('nodeLost', 'the node is lost; check it', { concerns: ['Node n3'] })), [
+    '  the node is lost; check it (nodeLost)',
+    '      Affects: Node n3',
+  ])
 })

@@ -5,22 +5,17 @@
  */
 
 import { describeCode } from '../diagnostics/catalogue.ts'
-import { type Finding, formatFindingMessage, formatFindingSubject, needsAttention } from '../diagnostics/finding.ts'
+import { type Finding, type FindingLayout, layOutFinding, needsAttention } from '../diagnostics/finding.ts'
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import { type TerminalLayout, wrapText } from './terminal.ts'
 
-/**
- * A problem as displayed in the terminal: a headline (may be empty), messages that describe it, and an optional labeled
- * command that fixes it.
- */
+/** A problem as displayed in the terminal: a headline, the lines below it, and a labeled command that fixes it. */
 export type TerminalFinding = Readonly<{
   headline: string
   messages: readonly string[]
   command?: readonly [label: string, command: string]
   /** The command that acknowledges a warning. */
   acknowledgeCommand?: string
-  /** Set for errors, which are printed before everything else. */
-  isError?: true
   /** Set for notes and acknowledged warnings, which need no attention. */
   isInformational?: true
 }>
@@ -32,18 +27,27 @@ export type TerminalFinding = Readonly<{
 const MAX_ITEMS = 8
 const INDENT_COLUMNS = 6
 
-/** Converts a diagnostic finding to the headline, message and suggested command shown in the terminal. */
+/** Converts a finding to the lines shown in the terminal: what is wrong, what it affects, and what to do. */
 export function toTerminalFinding(finding: Finding): TerminalFinding {
-  const { fix, acknowledgeCommand } = finding
-  const label = describeCode(finding.code).fixRunsOnNode ? 'run on the node:' : 'run:'
+  return describeFinding(finding, layOutFinding(finding))
+}
+
+/** Like `toTerminalFinding`, for a caller that adds to the finding's lines. */
+export function describeFinding(finding: Finding, { heading, affects, details }: FindingLayout): TerminalFinding {
+  const { code, fix, acknowledgeCommand } = finding
+  const label = describeCode(code).fixRunsOnNode ? 'Run on the node:' : 'Run:'
   return {
-    headline: formatFindingSubject(finding),
-    messages: [formatFindingMessage(finding)],
+    headline: `${formatHeadlinePrefix(finding)}${heading} (${code})`,
+    messages: affects === '' ? details : [`Affects: ${affects}`, ...details],
     ...(fix !== '' && { command: [label, fix] }),
     ...(acknowledgeCommand !== undefined && { acknowledgeCommand }),
-    ...(finding.severity === 'error' && { isError: true }),
     ...(!needsAttention(finding) && { isInformational: true }),
   }
+}
+
+function formatHeadlinePrefix({ severity, acknowledgedBy }: Finding): string {
+  if (severity === 'note') return 'Note: '
+  return acknowledgedBy === undefined ? '' : `Acknowledged on ${acknowledgedBy}: `
 }
 
 /**
@@ -59,32 +63,18 @@ export function renderTerminalFindings(
     ' '.repeat(INDENT_COLUMNS) + label,
     ...wrapShellCommand(command, { width, indent: INDENT_COLUMNS + 2 }),
   ]
-  const lines = orderForDisplay(items.slice(0, MAX_ITEMS)).flatMap(
-    ({ headline, messages, command, acknowledgeCommand, isInformational }) => [
-      ...(headline === '' ? [] : wrapText(sanitizeForTerminal(headline), { width, indent })).map((line) =>
+  const lines = items
+    .slice(0, MAX_ITEMS)
+    .flatMap(({ headline, messages, command, acknowledgeCommand, isInformational }) => [
+      ...wrapText(sanitizeForTerminal(headline), { width, indent }).map((line) =>
         isInformational ? line : paint('bad', line),
       ),
       ...messages.flatMap((message) => wrapText(sanitizeForTerminal(message), { width, indent: INDENT_COLUMNS })),
       ...(command ? renderCommand(...command) : []),
-      ...(acknowledgeCommand ? renderCommand('if this is intended, acknowledge the warning:', acknowledgeCommand) : []),
-    ],
-  )
+      ...(acknowledgeCommand ? renderCommand('If this is intended, acknowledge the warning:', acknowledgeCommand) : []),
+    ])
   const omitted = items.length - MAX_ITEMS
   return omitted > 0 ? [...lines, `${' '.repeat(indent)}and ${omitted} more; use -o json to list all`] : lines
-}
-
-/**
- * Puts errors first. An item without a headline would appear to belong to the preceding headline, so such items lead
- * the errors and the other items, and get a headline of their own where they follow one.
- */
-function orderForDisplay(items: readonly TerminalFinding[]): readonly TerminalFinding[] {
-  return items
-    .toSorted(
-      (a, b) => Number(!a.isError) - Number(!b.isError) || Number(a.headline !== '') - Number(b.headline !== ''),
-    )
-    .map((item, at, sorted) =>
-      item.headline === '' && sorted[at - 1]?.headline ? { ...item, headline: 'other findings' } : item,
-    )
 }
 
 /** Matches one POSIX shell word, including its quotes. */

@@ -46,8 +46,8 @@ const ENTRIES = {
   informerNotSynced: { severity: 'error' },
   noLeader: { severity: 'error' },
   certificateExpires: { severity: 'error' },
-  defaultPoolNotApplied: { severity: 'error', omitsObject: true },
-  defaultPoolRangeInUse: { severity: 'warning', omitsObject: true },
+  defaultPoolNotApplied: { severity: 'error' },
+  defaultPoolRangeInUse: { severity: 'warning' },
   crdOutdated: { severity: 'warning' },
   leftoverFinalizer: { severity: 'warning' },
   leftoverCondition: { severity: 'warning' },
@@ -80,7 +80,7 @@ const ENTRIES = {
   otherLoadBalancer: { mergeBy: 'cause' },
   unrestrictedAddress: { severity: 'warning' },
   aggregateCoversLocalService: { severity: 'warning' },
-  invalidReservation: { omitsObject: true },
+  invalidReservation: {},
   addressUsedByInfrastructure: {},
 
   // What only a speaker can detect on its node.
@@ -135,7 +135,7 @@ const ENTRIES = {
   selectsNoNode: {},
   ineffectiveExclusion: {},
   ineffectiveRestriction: {},
-  sharedIPNodeMismatch: { severity: 'warning', omitsObject: true },
+  sharedIPNodeMismatch: { severity: 'warning' },
   deprecatedAnnotation: {},
   unknownAnnotation: {},
   foreignAddressAnnotation: {},

@@ -25,8 +25,6 @@ export type CodeDescription<Code extends string = string> = Readonly<{
   maxMessages?: number
   /** The message continues with a diagnosis of the Service's own Pods, if those were read, and is then not merged. */
   hasPodDiagnosis?: true
-  /** Unlike that of a configuration problem, the message does not start with its object. Only for the group `configuration`. */
-  omitsObject?: true
   /** The text may come from the controller's published report, and can thus outlast its fix by minutes. */
   mayBeStale?: true
   /**

@@ -299,7 +299,7 @@ test('runDoctorChecks merges 2,000 Services with the same cause into one finding
       message,
       concerns?.length,
     ]),
-    [['n1 should answer for 2001:db8::0 of default/s0: it does not; similar for 1999 more', 2000]],
+    [['n1 should answer for 2001:db8::0 of default/s0: it does not. 1999 more reports are similar.', 2000]],
   )
 })
 

@@ -6,7 +6,9 @@
 
 import type { ObjectRef } from '../lib/config-problem.ts'
 import type { Diagnostic } from '../lib/diagnostic.ts'
-import { describeCode, type FindingCode, type FixedSeverityCode, getSeverity } from './catalogue.ts'
+import { formatPluralizedCount } from '../lib/plural.ts'
+import { endSentence, splitSentences } from '../lib/sentences.ts'
+import { type FindingCode, type FixedSeverityCode, getSeverity } from './catalogue.ts'
 import type { Severity } from './code-description.ts'
 
 /**
@@ -19,7 +21,10 @@ export function adoptFindingCode(code: string): FindingCode {
 }
 
 export type Remediation = Readonly<{
-  /** Human-readable description of the problem. If there is no fix command, it also explains what to do. */
+  /**
+   * A few short sentences. The first says what is wrong with which object, and is shown as a heading. If there is no fix
+   * command, the last says what to do.
+   */
   message: string
   /** Shell commands that fix the problem, or '' if there are none. */
   fix: string
@@ -130,13 +135,6 @@ function rankFinding(finding: Finding): number {
   return finding.severity === 'warning' ? 2 : 3
 }
 
-/** Formats a finding's message and code, and says so if it is a note or is acknowledged. */
-export function formatFindingMessage({ severity, acknowledgedBy, message, code }: Finding): string {
-  const label =
-    severity === 'note' ? 'Note: ' : acknowledgedBy === undefined ? '' : `Acknowledged on ${acknowledgedBy}: `
-  return `${label}${message} (${code})`
-}
-
 /** Returns the names of the objects of the given kind that a finding affects. */
 export function getAffectedObjectNames(
   { concerns = [] }: Pick<Finding, 'concerns'>,
@@ -145,35 +143,47 @@ export function getAffectedObjectNames(
   return concerns.flatMap((item) => (item.startsWith(`${kind} `) ? item.slice(kind.length + 1) : []))
 }
 
-/**
- * Formats the objects that a finding affects, such as `node-1; BGPPeer tor; 12 Services: a/b, a/c and 10 more`. The
- * result may be ''.
- */
-export function formatFindingSubject(finding: Finding): string {
-  const services = getAffectedObjectNames(finding, 'Service')
-  // The message of a configuration problem starts with its object, which is the first one.
-  const named = finding.group === 'configuration' && !describeCode(finding.code).omitsObject ? 1 : 0
-  const others = (finding.concerns ?? []).slice(named).filter((item) => !/^(?:Service|Node) /.test(item))
-  const count = services.length > 1 ? `${services.length} Services: ` : ''
-  const parts = [
-    formatNameList(getAffectedObjectNames(finding, 'Node')),
-    formatNameList(others),
-    count + formatNameList(services),
-  ]
-  return parts.filter((part) => part !== '').join('; ')
+/** The parts of a finding that the terminal and the UI show on separate lines. */
+export type FindingLayout = Readonly<{
+  /** What is wrong: the first sentence of the message. */
+  heading: string
+  /** The affected objects, or '' if the heading names them all. */
+  affects: string
+  /** The other sentences, which give the cause and say what to do. */
+  details: readonly string[]
+}>
+
+/** Breaks a finding into lines for display. A message that is not in sentence form becomes the heading as a whole. */
+export function layOutFinding({ message, concerns = [] }: Pick<Finding, 'message' | 'concerns'>): FindingLayout {
+  const [heading, ...details] = splitSentences(message)
+
+  // Sentences name nodes and Services without their kind. The names of other objects are often ordinary words.
+  const words = ` ${heading.replaceAll(/[,:;()]|\.$|'s\b/g, ' ')} `
+  const isNamed = (object: ObjectLabel) => words.includes(` ${object.replace(/^(?:Node|Service) /, '')} `)
+  const unnamed = [...groupByKind(concerns).values()].filter((objects) => !objects.every(isNamed))
+
+  return { heading, affects: formatObjects(unnamed.flat()), details }
 }
 
 const MAX_LISTED_NAMES = 6
 
-function formatNameList(names: readonly string[]): string {
-  const remaining = names.length - MAX_LISTED_NAMES
-  return names.slice(0, MAX_LISTED_NAMES).join(', ') + (remaining > 0 ? ` and ${remaining} more` : '')
+/** Formats objects by kind, such as `Node node-1, 2 BGPPeers (a, b)`. Long lists are shortened. */
+export function formatObjects(objects: readonly ObjectLabel[]): string {
+  const parts = Array.from(groupByKind(objects), ([kind, group]) => {
+    if (group.length === 1) return group[0]
+
+    const names = group.slice(0, MAX_LISTED_NAMES).map((object) => object.slice(kind.length + 1))
+    const omitted = group.length > names.length ? ` and ${group.length - names.length} more` : ''
+    return `${formatPluralizedCount(group.length, kind)} (${names.join(', ')}${omitted})`
+  })
+  return parts.join(', ')
 }
 
-/** Separates a message from its fix command. The command is appended so that Events, conditions and logs include it. */
-const COMMAND_SEPARATOR = ': run '
+function groupByKind(objects: readonly ObjectLabel[]): ReadonlyMap<string, readonly ObjectLabel[]> {
+  return Map.groupBy(objects, (object) => object.slice(0, object.indexOf(' ')))
+}
 
-/** Formats a remediation as a single message that ends with the fix command, if there is one. */
+/** Formats a remediation for an Event, a condition or a log line: the message, and then the fix command if there is one. */
 export function formatRemediation({ message, fix }: Remediation): string {
-  return fix === '' ? message : `${message}${COMMAND_SEPARATOR}${fix}`
+  return fix === '' ? message : `${endSentence(message)} Run: ${fix}`
 }

@@ -30,7 +30,7 @@ const CASES: readonly Readonly<{ name: string; findings: readonly Finding[]; exp
   {
     name: 'shows the most frequent message of one merge key',
     findings: ['x', 'y', 'y'].map((message, at) => build('a', `Node n${at}`, { message, mergeKey: '' })),
-    expected: ['warning a [Node n0,Node n1,Node n2] on n1 and n2, y; similar for 1 more'],
+    expected: ['warning a [Node n0,Node n1,Node n2] y. This applies to n1 and n2. 1 more report is similar.'],
   },
   {
     name: 'shows each reason why sessions are down',

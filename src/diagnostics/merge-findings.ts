@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Merges findings so that each cause is reported once. It compares typed fields, and never looks into a message. */
 
+import { formatPluralizedCount } from '../lib/plural.ts'
+import { endSentence } from '../lib/sentences.ts'
 import { formatList } from '../model/message-format.ts'
 import { describeCode } from './catalogue.ts'
 import {
@@ -91,12 +93,14 @@ function describeMembers(members: Group['members']): string {
   if (variants.length === 1) return message
   if (sharedMessage !== undefined) return sharedMessage
   const shown = variants.toSorted(([, a], [, b]) => b.length - a.length).slice(0, describeCode(code).maxMessages ?? 1)
-  const clauses = shown.map(([text, reporters]) => {
+  const texts = shown.map(([text, reporters]) => {
     const nodes = [...new Set(reporters.flatMap((finding) => getAffectedObjectNames(finding, 'Node')))]
-    return nodes.length === 0 ? text : `on ${formatList(nodes)}, ${text}`
+    return nodes.length === 0 ? endSentence(text) : `${endSentence(text)} This applies to ${formatList(nodes)}.`
   })
   const others = members.length - shown.flatMap(([, reporters]) => reporters).length
-  return [...clauses, ...(others > 0 ? [`similar for ${others} more`] : [])].join('; ')
+  const remainder =
+    others > 0 ? [`${formatPluralizedCount(others, 'more report is', 'more reports are')} similar.`] : []
+  return [...texts, ...remainder].join(' ')
 }
 
 /**

@@ -6,8 +6,9 @@ import { computeExitStatus } from '../../diagnostics/exit-status.ts'
 import {
   compareFindings,
   type Finding,
-  formatFindingSubject,
+  formatObjects,
   getAffectedObjectNames,
+  layOutFinding,
   namesUnresponsiveNode,
 } from '../../diagnostics/finding.ts'
 import { canNodeAnnounce, listBgpOnlyNodes, listNodeOptOutReasons } from '../../diagnostics/status-findings.ts'
@@ -27,7 +28,7 @@ import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { formatApproximateAge, formatTime } from '../../lib/time-format.ts'
 import type { CommandOutput } from '../exit-codes-and-output.ts'
-import { type TerminalFinding, toTerminalFinding } from '../render-findings.ts'
+import { describeFinding, type TerminalFinding } from '../render-findings.ts'
 import { renderSections, type StatusSection } from '../render-status-sections.ts'
 import { type TerminalLayout, wrapText } from '../terminal.ts'
 
@@ -100,19 +101,17 @@ function formatHeadline({ version, leader, at }: StatusResponse, width: number):
   return line.length <= width ? line : `${program}, ${time}\n${leaderText}`
 }
 
-/**
- * Converts a finding to a problem item. If it concerns a single Service, the headline also shows that Service's state
- * and its duration.
- */
+/** Converts a finding to a problem item. If it concerns a single Service, it also shows that Service's state. */
 function toItemWithState(finding: Finding, { services: rows, at }: StatusResponse): TerminalFinding {
   const [only] = finding.concerns?.length === 1 ? getAffectedObjectNames(finding, 'Service') : []
   const row = only === undefined ? undefined : rows.find(({ service }) => service === only)
-  return { ...toTerminalFinding(finding), ...(row && { headline: formatServiceState(row, at) }) }
+  return describeFinding(finding, { ...layOutFinding(finding), ...(row && { affects: formatServiceState(row, at) }) })
 }
 
+/** Formats a Service with its state, such as `Service shop/web (192.0.2.1, NotAnnounced for 5m)`. */
 function formatServiceState({ service, addresses, state, since }: ServiceStatusRow, at: string): string {
   const duration = since === null ? '' : ` for ${formatApproximateAge(since, Date.parse(at))}`
-  return `${[service, ...addresses, state].join(' ')}${duration}`
+  return `Service ${service} (${[...addresses, state].join(', ')}${duration})`
 }
 
 /** Names the pending and unannounced Services whose cause is printed in another section, and refers to that section. */
@@ -129,7 +128,7 @@ function listServiceCauseReferences({ services: rows, findings, at }: StatusResp
     const subject =
       affected.length === 1
         ? formatServiceState(first, at)
-        : formatFindingSubject({ ...finding, concerns: affected.map(({ service }) => `Service ${service}` as const) })
+        : formatObjects(affected.map(({ service }) => `Service ${service}` as const))
     return `${subject}: see ${code} under ${group.toUpperCase()}`
   })
   return [...new Set(lines)].slice(0, MAX_LISTED_ROWS)

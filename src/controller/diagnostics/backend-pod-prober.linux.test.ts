@@ -159,7 +159,7 @@ const CASES: Readonly<{ name: string; items: readonly object[]; port: object; ex
     name: 'Pod check reports a Pod that is pending on a cordoned node',
     items: [buildPendingPod('2 node(s) were unschedulable', { nodeSelector: { name: 'n2' } })],
     port: {},
-    expected: /^false its Pod p is Pending: n2 is cordoned: run kubectl uncordon n2$/,
+    expected: /^false its Pod p is Pending: n2 is cordoned\. Run: kubectl uncordon n2$/,
   },
   {
     name: "Pod check quotes the scheduler's message for an unschedulable Pod",

@@ -151,7 +151,7 @@ const CASES: readonly Case[] = [
     objects: [],
     expected: {
       reversePathFilter:
-        /filter of eth1 is strict.* reached by eth0: run sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/,
+        /filter of eth1 is strict.* reached by eth0\. Run: sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/,
     },
   },
   {
@@ -206,7 +206,7 @@ const CASES: readonly Case[] = [
     name: "mtuMismatch if the local MTU is larger than another node's",
     fields: { links: [makeLink('eth0', '192.168.1.11', 9000)] },
     objects: [],
-    expected: { mtuMismatch: /MTU of 9000, but it is 1500 on n2 .*: run ip link set dev eth0 mtu 1500$/ },
+    expected: { mtuMismatch: /MTU of 9000, but it is 1500 on n2 .* Run: ip link set dev eth0 mtu 1500$/ },
   },
   {
     name: "nothing if the local MTU is smaller than another node's",

@@ -114,7 +114,7 @@ test('ConfigurationStateReporter reports a problem found on the node as a condit
   const healthy = status('', START)
   const makeUnhealthyStatus = (message: string) => ({
     ...healthy,
-    conditions: [...healthy.conditions, { ...condition, message: `${message}: run ip link` }],
+    conditions: [...healthy.conditions, { ...condition, message: `${message}. Run: ip link` }],
     findings: [{ code: 'mtuMismatch', message, command: 'ip link' }],
   })
   assert.deepEqual(takeWrites(), [

@@ -9,6 +9,7 @@ import { formatTable } from '../../../cli/table.ts'
 import type { TerminalLayout } from '../../../cli/terminal.ts'
 import { computeExitStatus } from '../../../diagnostics/exit-status.ts'
 import type { Finding } from '../../../diagnostics/finding.ts'
+import { compareFindings } from '../../../diagnostics/finding.ts'
 import { mergeFindings } from '../../../diagnostics/merge-findings.ts'
 import type { ControlPlaneSummary } from '../../../diagnostics/status-response.ts'
 import { OperationalError } from '../../../lib/errors.ts'
@@ -91,7 +92,7 @@ function renderReport(report: Report, layout: TerminalLayout): string {
     [`VIP ${formatControlPlaneHeadline(report)}`],
     [nodes.trimEnd()],
     report.backends.length > 0 ? [backends.trimEnd()] : [],
-    renderTerminalFindings(report.findings.map(toTerminalFinding), layout, 0),
+    renderTerminalFindings(report.findings.toSorted(compareFindings).map(toTerminalFinding), layout, 0),
     report.unknown.map((reason) => `Unknown: ${reason}.`),
   ]
   return `${sections.flatMap((lines) => (lines.length > 0 ? lines.join('\n') : [])).join('\n\n')}\n`

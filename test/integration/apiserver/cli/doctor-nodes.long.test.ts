@@ -57,7 +57,7 @@ async function waitForNodeCondition(node: NodeName, code: string, isExpected: bo
 async function assertSuggestedFixesWork(node: NodeName, codes: readonly string[]): Promise<void> {
   for (const code of codes) {
     const message = await waitForNodeCondition(node, code, true)
-    runShellOnNode(node, message.slice(message.lastIndexOf(': run ') + 6))
+    runShellOnNode(node, message.slice(message.lastIndexOf(' Run: ') + 6))
   }
   for (const code of codes) await waitForNodeCondition(node, code, false)
 }

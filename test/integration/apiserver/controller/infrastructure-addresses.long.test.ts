@@ -158,7 +158,7 @@ test("a Service keeps an address that is the gateway's, and the command that sta
   await waitForOutput(buildCliCommand('status'), /addressUsedByInfrastructure/)
   const [row] = getNestedList(queryCli('status'), 'services')
   assert.deepEqual([getNestedString(row, 'state'), getNestedList(row, 'addresses')], ['AddressInUse', [GATEWAY]])
-  const [, command = ''] = getNestedString(row, 'message').split(': run ')
+  const [, command = ''] = getNestedString(row, 'message').split(' Run: ')
   const [copied = ''] = /^ +kubectl .* patch service (?:.*\\\n)*.*/m.exec(runShell(`${LAUNCHER} status`)) ?? []
   assert.ok(
     getNestedList(queryCli('doctor'), 'findings').some(

@@ -176,7 +176,7 @@ test('kubectl describe shows a command that fixes Pod Security forbidding the on
   const message = await waitForDescribedEvent(
     'service',
     'web',
-    /Pod Security forbids the speakers, .*: run kubectl [^(\n]*/,
+    /Pod Security forbids the speakers, .* Run: kubectl [^(\n]*/,
   )
   await runShell(message.slice(message.indexOf('run ') + 4))
   const { metadata } = await cluster.client.get(`/api/v1/namespaces/${NAMESPACE}`)
@@ -192,7 +192,7 @@ test('kubectl describe explains a missing advertisement, and creating one fixes 
 
 test('kubectl describe shows a command that fixes the exclusion of all nodes', async () => {
   await cluster.kubectl('label', 'node', NODE, `${EXCLUDED}=`)
-  const message = await waitForDescribedEvent('service', 'web', /node-1 carries the label .*: run kubectl [^(\n]*/)
+  const message = await waitForDescribedEvent('service', 'web', /node-1 carries the label .* Run: kubectl [^(\n]*/)
   await runShell(message.slice(message.indexOf('run ') + 4))
   await waitForAnnounced('web')
 })

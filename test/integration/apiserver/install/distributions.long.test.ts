@@ -114,7 +114,7 @@ test('when Pod Security forbids the speakers, the controller reports it in log, 
     reportsSpeakersForbidden,
     'the Service reports SpeakersForbidden',
   )
-  const [, command = ''] = /: run (kubectl label namespace .+)$/.exec(msg) ?? []
+  const [, command = ''] = / Run: (kubectl label namespace .+)$/.exec(msg) ?? []
   assert.equal(
     command,
     `kubectl label namespace metallb-system ${POD_SECURITY_LABEL}=privileged --overwrite && kubectl -n metallb-system rollout restart daemonset/speaker`,
