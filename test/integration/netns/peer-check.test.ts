@@ -45,6 +45,20 @@ async function waitForNewSession(fixture: FailoverFixture, action: () => Promise
   )
 }
 
+/**
+ * Waits for the end of duplicate address detection, which takes a random time. A node cannot answer NDP before that, so
+ * the quicker node would announce the IPv6 address for a moment.
+ */
+async function waitForLinkLocalAddress(fixture: FailoverFixture, node: string): Promise<void> {
+  const command = ['ip', '-6', 'address', 'show', 'dev', 'eth0', 'scope', 'link', '-tentative']
+
+  await pollUntil(
+    async () => (await fixture.host(node).run(command)).includes('fe80::') || undefined,
+    () => `${node} has no link-local address`,
+    TIMEOUT_MS,
+  )
+}
+
 async function startPair(
   { prefix, prefixBits, gateway }: (typeof FAMILIES)[number],
   flags: readonly string[] = [],
@@ -57,6 +71,7 @@ async function startPair(
   )
   for (const { name, address } of [...nodes, { name: 'visitor', address: gateway }])
     await fixture.host(name).run(['ip', 'address', 'replace', `${address}/${prefixBits}`, 'dev', 'eth0', 'nodad'])
+  for (const node of NODES) await waitForLinkLocalAddress(fixture, node)
   for (const { name, address } of nodes) {
     await fixture.host(name).run(['ip', 'route', 'add', 'default', 'via', gateway, 'dev', 'eth0'])
     await fixture.start(name, { address, flags: ['--log-level=debug', ...flags] })
