@@ -7,6 +7,7 @@ import {
   countOutcomes,
   MAX_OUTAGE_FAILED_PERCENT,
   OUTAGE_WINDOW_MS,
+  selectOpenAt,
 } from './connections.ts'
 
 /** What the client and the routers saw of one event. Times are relative to its start. */
@@ -126,12 +127,4 @@ function buildResetTimeFigures({ connections, outage }: BgpEventResult): Measure
     { ...common, name: 'local, median time to the reset', value: median(values), threshold: MAX_MEDIAN_RESET_MS },
     { ...common, name: 'local, longest time to the reset', value: Math.max(...values), threshold: MAX_RESET_MS },
   ]
-}
-
-/** Returns the connections that had been answered and were still open at any of these times. */
-function selectOpenAt(connections: readonly ConnectionRecord[], timesMs: readonly number[]): ConnectionRecord[] {
-  return connections.filter(
-    ({ openedMs, latencyMs, closedMs }) =>
-      latencyMs !== null && timesMs.some((atMs) => openedMs + latencyMs < atMs && atMs < closedMs),
-  )
 }

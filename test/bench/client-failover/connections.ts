@@ -52,6 +52,14 @@ export function countBroken(connections: readonly ConnectionRecord[], kind: 'res
   return connections.filter(({ broken }) => broken?.kind === kind).length
 }
 
+/** Returns the connections that had been answered and were still open at any of these times. */
+export function selectOpenAt(connections: readonly ConnectionRecord[], timesMs: readonly number[]): ConnectionRecord[] {
+  return connections.filter(
+    ({ openedMs, latencyMs, closedMs }) =>
+      latencyMs !== null && timesMs.some((atMs) => openedMs + latencyMs < atMs && atMs < closedMs),
+  )
+}
+
 /**
  * Formats CSV with a row for each variant, series and second. A new connection counts in the second in which it was
  * opened, and a reset in the second in which it arrived.
