@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
+# The cooldown gives others time to notice a compromised release. It does not delay security updates.
 version: 2
 updates:
   - package-ecosystem: github-actions
     directory: /
     schedule: {interval: weekly}
+    cooldown: {default-days: 7}
     groups:
       actions: {patterns: ["*"]}
 
   - package-ecosystem: npm
     directories: [/, /site]
     schedule: {interval: weekly}
+    cooldown: {default-days: 7}
     groups:
       # The images of both architectures must contain the same Node.
       node: {patterns: ["node-linux-*"]}
@@ -23,6 +26,7 @@ updates:
   - package-ecosystem: gomod
     directories: [/tools/third-party/actionlint, /tools/third-party/cosign, /tools/third-party/krew]
     schedule: {interval: monthly}
+    cooldown: {default-days: 7}
     # go.mod marks tools as indirect dependencies, which Dependabot would otherwise skip.
     allow:
       - {dependency-name: github.com/rhysd/actionlint, dependency-type: all}
