@@ -3,7 +3,7 @@
 import { sanitizeForTerminal } from '../lib/text-table.ts'
 import type { CommandIo } from './command-context.ts'
 import { formatStructuredOutput } from './structured-output.ts'
-import { wrapText } from './terminal.ts'
+import { type TerminalLayout, wrapText } from './terminal.ts'
 
 export type DiagnosticOptions = Readonly<{ output: string; verbose?: boolean }>
 
@@ -31,9 +31,13 @@ export async function printDiagnostics(
     for (const warning of warnings) io.warn(`Warning: ${warning}`)
     return io.write(structured)
   }
-  const { width, paint } = io.getLayout()
+  io.writeStyled(renderWarnings(warnings, io.getLayout()) + text)
+}
+
+/** Renders warnings as a paragraph that ends with a blank line. Returns '' if there are none. */
+export function renderWarnings(warnings: readonly string[], { width, paint }: TerminalLayout): string {
   const lines = warnings.flatMap((warning) =>
     wrapText(sanitizeForTerminal(`Warning: ${warning}`), { width, indent: 0 }),
   )
-  io.writeStyled(lines.length === 0 ? text : `${lines.map((line) => paint('bad', line)).join('\n')}\n\n${text}`)
+  return lines.length === 0 ? '' : `${lines.map((line) => paint('bad', line)).join('\n')}\n\n`
 }

@@ -78,7 +78,7 @@ function serveLiveApi({ cluster: { api } }: Context, respond: (path: string) => 
 }
 
 const NO_LEADER =
-  /^Warning: no controller is the leader in namespace metallb-system: Pod controller-1 is Running \(CrashLoopBackOff\)/i
+  /^(?:No controller is the leader[^.]*\. )?Warning: no controller is the leader in namespace metallb-system: Pod controller-1 is Running \(CrashLoopBackOff\)/i
 
 /** `expected` and `unexpected` apply to stderr followed by stdout, with all whitespace collapsed. */
 const CASES: readonly Readonly<{
@@ -93,7 +93,8 @@ const CASES: readonly Readonly<{
     name: 'summarizes a healthy cluster',
     command: 'status',
     status: 0,
-    expected: /^metallb-ts \S+, leader metallb-controller-0, .* 1 Announced .* 1 of 1 established .* 1 of 10 IPv4/,
+    expected:
+      /^No problems found; the only Service is announced\. metallb-ts \S+, leader metallb-controller-0, .* 1 Announced .* 1 of 1 established .* 1 of 10 IPv4/,
   },
   {
     name: 'says how old the published report is',
@@ -181,7 +182,7 @@ const CASES: readonly Readonly<{
       context.clock.stepWallClock(3_600_000)
     },
     status: 2,
-    expected: /^Warning: the controller's report is stale: it is 60 min old/,
+    expected: /^Some checks could not run; [^.]*\. Warning: the controller's report is stale: it is 60 min old/,
     unexpected: /webhookUnreachable/,
   })),
   {
@@ -242,7 +243,8 @@ const CASES: readonly Readonly<{
     command: 'status',
     arrange: (context) => publishReport(context, { version: '0.0.1' }),
     status: 0,
-    expected: /^Warning: version skew: this CLI is \S+, but the controller is 0\.0\.1.* metallb-ts 0\.0\.1,/,
+    expected:
+      /^No problems found; [^.]*\. Warning: version skew: this CLI is \S+, but the controller is 0\.0\.1.* metallb-ts 0\.0\.1,/,
   },
   {
     name: 'tells what it can without the Nodes',
@@ -311,7 +313,7 @@ const CASES: readonly Readonly<{
       context.cluster.setLeader()
     },
     status: 1,
-    expected: /^Warning: the controller reported on .* 4 min ago.*webhookUnreachable/,
+    expected: /^Found 1 error; [^.]*\. Warning: the controller reported on .* 4 min ago.*webhookUnreachable/,
   },
   {
     name: 'shows the reported Pods while the endpoints agree with them',

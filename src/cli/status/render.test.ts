@@ -73,7 +73,9 @@ const CASES: Readonly<{ name: string; changes: Partial<StatusResponse>; expected
   {
     name: 'renderClusterStatus prints one summary line per section for a healthy cluster',
     changes: {},
-    expected: `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
+    expected: `No problems found; the only Service is announced.
+
+metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
 SERVICES       1 Announced
 BGP SESSIONS   1 of 1 established
@@ -107,7 +109,9 @@ POOLS
         },
       ],
     },
-    expected: `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
+    expected: `Found 2 errors and 1 warning; 1 of 2 Services is announced.
+
+metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
 CLUSTER        1 warning
       a kind is left (obsoleteKind)
@@ -135,7 +139,9 @@ POOLS
         { service: 'default/x', address: '', traffic: '', message: '' },
       ],
     },
-    expected: `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
+    expected: `No problems found; the only Service is served by other clusters.
+
+metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
 SERVICES       1 Standby
 CLUSTERS       share 2 Services
@@ -150,7 +156,9 @@ POOLS
   {
     name: 'renderClusterStatus lists the checks that could not run',
     changes: { unchecked: ['the events of the cluster could not be read'], sessions: [] },
-    expected: `metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
+    expected: `Some checks could not run; the only Service is announced.
+
+metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
 SERVICES       1 Announced
 NODES          1 of 1 can announce
@@ -163,7 +171,9 @@ UNKNOWN
   {
     name: 'renderClusterStatus shows setup hints for an unconfigured cluster',
     changes: { leader: null, nodes: [], pools: [], services: [], sessions: null, conflicts: null },
-    expected: `metallb-ts 1.0.0, 2026-12-21 12:00:00 UTC
+    expected: `No problems found; there are no Services to announce.
+
+metallb-ts 1.0.0, 2026-12-21 12:00:00 UTC
 
 SERVICES       none that this load balancer handles
 NODES          0 of 0 can announce

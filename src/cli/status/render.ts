@@ -24,10 +24,12 @@ import {
   type ServiceStatusRow,
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
+import { formatVerdict } from '../../diagnostics/verdict.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { formatApproximateAge, formatTime } from '../../lib/time-format.ts'
 import type { CommandOutput } from '../exit-codes-and-output.ts'
+import { renderWarnings } from '../print-diagnostics.ts'
 import { describeFinding, type TerminalFinding } from '../render-findings.ts'
 import { renderSections, type StatusSection } from '../render-status-sections.ts'
 import { type TerminalLayout, wrapText } from '../terminal.ts'
@@ -41,12 +43,12 @@ type SectionSummary = Omit<StatusSection, 'items'>
 
 /**
  * Renders the output of `metallb status`, and returns it with the exit status. Control characters in text from the
- * cluster are escaped. `verbose` adds the limits of the checks.
+ * cluster are escaped. `verbose` adds the limits of the checks. `warnings` follow the verdict.
  */
 export function renderClusterStatus(
   response: StatusResponse,
   layout: TerminalLayout,
-  { verbose = false } = {},
+  { verbose = false, warnings = [] }: Readonly<{ verbose?: boolean; warnings?: readonly string[] }> = {},
 ): CommandOutput {
   const groups = Map.groupBy(response.findings.toSorted(compareFindings), ({ group = 'cluster' }) =>
     group.toUpperCase(),
@@ -82,7 +84,11 @@ export function renderClusterStatus(
       return { title, summary, items, rest: rest.flatMap(fitLine) }
     })
   const { text } = renderSections(formatHeadline(response, width), sections, layout)
-  return { text, status: computeExitStatus(response.findings, response.unchecked) }
+  const status = computeExitStatus(response.findings, response.unchecked)
+  const verdict = wrapText(sanitizeForTerminal(formatVerdict(response)), { width, indent: 0 })
+    .map((line) => layout.paint(status === 0 ? 'title' : 'bad', line))
+    .join('\n')
+  return { text: `${verdict}\n\n${renderWarnings(warnings, layout)}${text}`, status }
 }
 
 /** Counts findings by severity, such as `1 error, 2 notes`. */

@@ -157,7 +157,7 @@ test('kubectl metallb status shows the leader, pool usage and configuration erro
     buildMetallbObject('IPAddressPool', 'wrong', { addresses: ['192.168.1.240-192.168.1.241'] }),
   ])
   const { status, out } = await run(PLUGIN_PATH, 'status')
-  assert.match(out, /^metallb-ts \S+, leader \S+,\s/)
+  assert.match(out, /^metallb-ts \S+, leader \S+,\s/m)
   assert.match(out, /the last valid pools stay in use/)
   assert.match(out, /\n {2}first +\[#+\.+\] {2}3 of 11 IPv4 addresses in use\n/)
   assert.equal(status, 1)
@@ -231,7 +231,8 @@ test('without a controller, the commands say so first, show what the objects tel
   await controller?.stop()
   controller = undefined
   const status = await run(PLUGIN_PATH, 'status', ...VIEWER)
-  assert.match(status.out, /^Warning: no controller is the leader in namespace metallb-system/, status.err)
+  assert.match(status.out, /^No controller is the leader/, status.err)
+  assert.match(status.out, /^Warning: no controller is the leader in namespace metallb-system/m, status.err)
   assert.match(status.out, /the controller's report is stale.*\n {2}first +\[#/s)
   const table = await run(PLUGIN_PATH, 'get', 'svc', ...VIEWER)
   assert.match(table.err, /^Warning: no controller is the leader/)
