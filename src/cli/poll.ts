@@ -2,7 +2,13 @@
 /** Polls until a condition holds, for the commands that wait for the cluster. */
 import { type Clock, sleep } from '../lib/clock.ts'
 
-export type PollOptions = Readonly<{ clock: Clock; timeoutMs: number; intervalMs: number; signal?: AbortSignal }>
+export type PollOptions = Readonly<{
+  clock: Clock
+  timeoutMs: number
+  /** The pause between two checks, or a function that computes it from the duration of the last check. */
+  intervalMs: number | ((checkMs: number) => number)
+  signal?: AbortSignal
+}>
 export type PollResult<T> = Readonly<{ outcome: 'done'; value: T } | { outcome: 'timeout' | 'interrupted' }>
 
 /** Calls `check` at least once, and until it returns something other than undefined. Errors of `check` propagate. */
@@ -12,10 +18,13 @@ export async function pollUntil<T>(
 ): Promise<PollResult<T>> {
   const deadlineMs = clock.monotonicMs() + timeoutMs
   for (;;) {
+    const startMs = clock.monotonicMs()
     const value = await check()
     if (value !== undefined) return { outcome: 'done', value }
+
+    const pauseMs = typeof intervalMs === 'number' ? intervalMs : intervalMs(clock.monotonicMs() - startMs)
     const remainingMs = deadlineMs - clock.monotonicMs()
-    if (remainingMs > 0) await sleep(clock, Math.min(intervalMs, remainingMs), signal)
+    if (remainingMs > 0) await sleep(clock, Math.min(pauseMs, remainingMs), signal)
     if (signal?.aborted) return { outcome: 'interrupted' }
     if (remainingMs <= 0) return { outcome: 'timeout' }
   }

@@ -36,6 +36,7 @@ const CASES = [
   { name: 'no hidden command', line: 'vty', expected: ':4' },
   { name: 'subcommands', line: 'fleet st', expected: 'status :4' },
   { name: "a command's flags", line: 'simulate --th', expected: '--then :4' },
+  { name: 'the flags that make status repeat', line: 'status --wa', expected: '--watch --wait :4' },
   { name: 'global flags', line: 'status --as', expected: '--as --as-group :4' },
   { name: 'the choices of a flag', line: 'prefix-list -o ', expected: 'frr bird cisco :4' },
   { name: 'a value after an equals sign', line: 'drain --dry-run=s', expected: 'server :4' },

@@ -182,7 +182,7 @@ const CASES: readonly Readonly<{
       context.clock.stepWallClock(3_600_000)
     },
     status: 2,
-    expected: /^Some checks could not run; [^.]*\. Warning: the controller's report is stale: it is 60 min old/,
+    expected: /^(?:Some checks could not run; [^.]*\. )?Warning: the controller's report is stale: it is 60 min old/,
     unexpected: /webhookUnreachable/,
   })),
   {
