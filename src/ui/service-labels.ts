@@ -21,6 +21,11 @@ export const SERVICE_STATE_LABELS: Readonly<
   Announced: { label: 'announced', mark: '●', tone: 'fine' },
 }
 
+/** Returns the label, symbol and color tone of a Service's state. */
+export function getServiceStateLabel({ state }: ServiceStatusRow): (typeof SERVICE_STATE_LABELS)[ServiceState] {
+  return SERVICE_STATE_LABELS[state]
+}
+
 /** The titles of the codes whose own words would say too little. */
 const CODE_TITLES = new Map(
   Object.entries({
@@ -50,8 +55,8 @@ export function filterServices(services: readonly ServiceStatusRow[], search: st
   const terms = search.toLowerCase().split(/\s+/).filter(Boolean)
   if (terms.length === 0) return services
   return services.filter((row) => {
-    const { service, addresses, pool, code, state } = row
-    const labels = [code, formatCodeTitle(code ?? ''), SERVICE_STATE_LABELS[state].label]
+    const { service, addresses, pool, code } = row
+    const labels = [code, formatCodeTitle(code ?? ''), getServiceStateLabel(row).label]
     const text = [service, ...addresses, pool, ...labels, ...listServiceNodes(row)].join(' ').toLowerCase()
     return terms.every((term) => text.includes(term))
   })

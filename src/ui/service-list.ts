@@ -2,7 +2,7 @@
 import { isServiceUnhealthy, PROBE_RESULT_LABELS, type ServiceStatusRow } from '../diagnostics/status-response.ts'
 import { createElement, type DomChild } from './dom.ts'
 import { buildSelectionHref } from './selection.ts'
-import { formatCodeTitle, listServiceNodes, SERVICE_STATE_LABELS } from './service-labels.ts'
+import { formatCodeTitle, getServiceStateLabel, listServiceNodes, SERVICE_STATE_LABELS } from './service-labels.ts'
 
 /** More nodes are only counted. The topology shows them. */
 const MAX_NAMED_NODES = 3
@@ -20,7 +20,7 @@ function renderServiceLink(row: ServiceStatusRow): DomChild {
   const isUnverified = state === 'Announced' && check !== undefined && check !== 'ok'
   const { label, mark, tone } = isUnverified
     ? { ...SERVICE_STATE_LABELS.Assigned, label: PROBE_RESULT_LABELS[check] }
-    : SERVICE_STATE_LABELS[state]
+    : getServiceStateLabel(row)
   const slash = service.indexOf('/') + 1
   const nodes = balancingTargets ?? listServiceNodes(row)
   const nodeText = nodes.length > MAX_NAMED_NODES ? `${nodes.length} nodes` : nodes.join(', ')

@@ -20,6 +20,11 @@ for (const { name, status, advertisement = {}, expected } of [
     expected: /move 4\.7 s after it fails.*connection forwarding is off/,
   },
   {
+    name: 'says that a move can break connections, because not every data plane resets them',
+    status: { autoForwarding: { offReason: 'Calico runs in eBPF mode' } },
+    expected: /^(?!.*resets).*a move can break connections/,
+  },
+  {
     name: 'gives the reason why the speaker has left forwarding off',
     status: { autoForwarding: { offReason: 'kube-proxy uses IPVS' } },
     expected: /move 4\.7 s after it fails.*connection forwarding is off: kube-proxy uses IPVS/,
