@@ -73,8 +73,8 @@ export function buildFact(result: keyof typeof OK_BY_RESULT, text: string, subje
 }
 
 /** Builds a step about something that `explain` cannot see in any cluster. */
-export function buildLimitStep(text: string): ExplainStep {
-  return { title: 'Never checked', facts: [buildFact('note', text)], isLimit: true }
+export function buildLimitStep(...texts: readonly string[]): ExplainStep {
+  return { title: 'Never checked', facts: texts.map((text) => buildFact('note', text)), isLimit: true }
 }
 
 export const WITHOUT_ENDPOINTS_FACT = buildFact(

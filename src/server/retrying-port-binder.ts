@@ -88,7 +88,7 @@ export class RetryingPortBinder {
     }
     const { port, flag } = request
     const { name, effect, chartValue } = PORT_PURPOSES[flag]
-    const message = `port ${port}/TCP for ${name} is in use by another program, so ${effect}; choose a free port with --${flag}${this.#hasChartValues ? ` (Helm: ${chartValue})` : ''}`
+    const message = `Port ${port}/TCP for ${name} is in use by another program, so ${effect}. Choose a free port with --${flag}${this.#hasChartValues ? ` (Helm: ${chartValue})` : ''}.`
     this.#conflicts.set(request, message)
     this.#log.warn(message, { code: 'hostPortInUse' })
     const closing = new AbortController()

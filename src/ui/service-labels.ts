@@ -22,8 +22,12 @@ export const SERVICE_STATE_LABELS: Readonly<
 }
 
 /** Returns the label, symbol and color tone of a Service's state. */
-export function getServiceStateLabel({ state }: ServiceStatusRow): (typeof SERVICE_STATE_LABELS)[ServiceState] {
-  return SERVICE_STATE_LABELS[state]
+export function getServiceStateLabel({
+  state,
+  isPartlyReachable,
+}: ServiceStatusRow): (typeof SERVICE_STATE_LABELS)[ServiceState] {
+  const label = SERVICE_STATE_LABELS[state]
+  return isPartlyReachable ? { ...label, label: 'some probes fail' } : label
 }
 
 /** The titles of the codes whose own words would say too little. */

@@ -122,12 +122,7 @@ for (const [index, mode] of (['nftables', 'iptables'] as const).entries()) {
 
 test('status counts the forwarded connections, and explain describes the forwarding', async () => {
   await waitForPluginOutput(/^CONNECTIONS +preserved on 3 of 3 nodes, [1-9]\d* forwarded to another node$/m, 'status')
-  await waitForPluginOutput(
-    /preserved for TCP: a node forwards unknown connections to the former owners/,
-    'explain',
-    'service',
-    'default/lan-local',
-  )
+  await waitForPluginOutput(/TCP connections survive when the address moves/, 'explain', 'service', 'default/lan-local')
 })
 
 test('no connection breaks when an upgrade replaces all speakers', async (t) => {

@@ -178,10 +178,10 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
         await waitForSpeaker(admin, 'node-2')
       },
       diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /(?:with a different key;|with another key arrive:) restart the speakers that have the old key/,
+      expectedOutput: /with (?:a different|another) key\. (?:.* )?Restart the speakers that have the old key/,
       // The new speaker defers to the other speakers for ten seconds.
       verify: (admin) =>
-        admin.waitForOutput('kubectl metallb explain svc web', /answers, too: its speaker is in a separate memberlist/),
+        admin.waitForOutput('kubectl metallb explain svc web', /The speaker on \S+ is in a separate memberlist/),
       async fix(admin) {
         await admin.mustRun(
           `${KUBECTL_METALLB_SYSTEM} patch secret memberlist -p '{"data": {"secretkey": "${saved.key}"}}'`,
@@ -218,7 +218,7 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
         }
       },
       diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /node-1 and node-\d reach each other only through node-\d: open port 7946/,
+      expectedOutput: /node-1 and node-\d reach each other only through node-\d\..* Open port 7946/,
     },
   ],
   'a node failure': [
@@ -226,7 +226,7 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
       name: 'status reports the blocked port 7946 after the relaying node dies',
       inject: async (admin) => await admin.getNode((await pickEndpointsAndRelay(admin))[2] ?? '').powerOff(),
       diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /node-1 and node-\d reach each other only by BFD.*open port 7946/,
+      expectedOutput: /node-1 and node-\d reach each other only by BFD.*Open port 7946/,
       async verify(admin) {
         await admin.waitForOutput('kubectl metallb explain svc web', /announced by node-\d(?! and)/)
         assert.match(

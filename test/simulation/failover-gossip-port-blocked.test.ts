@@ -42,7 +42,7 @@ for (const seed of [1, 2]) {
     for (const end of ends) {
       assert.match(
         formatFindings(end),
-        /^speakerIndirectOnly: node0 and node1 reach each other only through node2: open port 7946/,
+        /^speakerIndirectOnly: The speakers on node0 and node1 reach each other only through node2\. Open port 7946/,
       )
     }
     assert.equal(formatFindings(cluster.getNode(2)), '')
@@ -52,7 +52,8 @@ for (const seed of [1, 2]) {
     for (const afterMs of [0, 60_000]) {
       await cluster.advance(afterMs)
       assert.deepEqual(cluster.findOwnershipViolations(), [])
-      for (const end of ends) assert.match(formatFindings(end), /^gossipPortBlocked: node0 and node1 .* open port 7946/)
+      for (const end of ends)
+        assert.match(formatFindings(end), /^gossipPortBlocked: The speakers on node0 and node1 .* Open port 7946/)
     }
     cluster.network.heal()
     assert.ok(await cluster.runUntil(() => ends.every((end) => formatFindings(end) === ''), 20_000))
@@ -63,7 +64,7 @@ for (const seed of [1, 2]) {
 test('among five nodes, a blocked gossip port is reported within two probe rounds and cleared when it opens', async () => {
   const { cluster, ends, reportedAfterMs } = await blockGossipPort(5)
   assert.ok(reportedAfterMs <= 12_000, `${reportedAfterMs} ms`)
-  assert.match(formatFindings(ends[0]), /only through node2, node3 and node4: open port 7946/)
+  assert.match(formatFindings(ends[0]), /only through node2, node3 and node4\. Open port 7946/)
   cluster.network.heal()
   assert.ok(await cluster.runUntil(() => cluster.nodes.every((node) => formatFindings(node) === ''), 20_000))
 })

@@ -198,7 +198,7 @@ test("the speaker's ARP/NDP probes report an address as unresponsive after four 
   assert.ok(await fixture.cluster.runUntil(() => fixture.reports.length > 0, 15_000))
   assert.match(
     fixture.eventLines.join('\n'),
-    /^addressUnresponsive 10.20.0.3: node. should answer, but node. gets no ARP\/NDP reply [^\n]+ promisc on"$/,
+    /^addressUnresponsive 10.20.0.3: Node node. should answer for the address, but node. gets no ARP\/NDP reply [^\n]+ promisc on"\.$/,
   )
   const times = fixture.probes.flatMap(({ ip, atMs }) => (ip === '10.20.0.3' ? atMs : []))
   assert.deepEqual(
@@ -229,7 +229,7 @@ test('ARP/NDP probes report an address conflict with an external host, even with
     const fixture = await ProbeFixture.start(settings)
     fixture.externalHosts.set(EXTERNAL_MAC, (ip) => ip === '10.20.0.3')
     await fixture.cluster.advance(15_000)
-    assert.match(fixture.eventLines.join('\n'), /^addressConflict 10.20.0.3: host 02:00:00:00:00:ff answers [^\n]+$/)
+    assert.match(fixture.eventLines.join('\n'), /^addressConflict 10.20.0.3: Host 02:00:00:00:00:ff answers [^\n]+$/)
     assert.ok(fixture.cluster.hasUniqueOwners())
   }
 })
@@ -247,7 +247,8 @@ test("ARP/NDP probes name both nodes and suggest strictARP when a second node's 
   fixture.externalHosts.set(fixture.cluster.getNode(2).links.list()[0]?.mac ?? '', (ip) => ip.startsWith('10.20.'))
   await fixture.cluster.advance(20_000)
   assert.ok(fixture.eventLines.length > 0)
-  for (const line of fixture.eventLines) assert.match(line, /node[01] answers, and node2 answers, too: .*strictARP/)
+  for (const line of fixture.eventLines)
+    assert.match(line, /Both node[01] and node2 answer for the address\. .*strictARP/)
 })
 
 test('ARP/NDP probes detect a split brain and report the other node and the cause, a blocked port or a key mismatch', async () => {
@@ -263,7 +264,10 @@ test('ARP/NDP probes detect a split brain and report the other node and the caus
     await fixture.cluster.advance(45_000)
     assert.deepEqual(fixture.progress, { failed: 16 })
     for (const line of fixture.eventLines)
-      assert.match(line, /^duplicateResponder .*node. answers, too: its speaker is in a separate memberlist/)
+      assert.match(
+        line,
+        /^duplicateResponder .*answer for the address\. The speaker on node. is in a separate memberlist/,
+      )
     for (const line of fixture.eventLines) assert.match(line, reason)
   }
 })
@@ -280,7 +284,7 @@ test('ARP/NDP probes verify the addresses of a legacy MetalLB speaker and report
   assert.deepEqual(fixture.progress, { ok: 11, failed: 1 })
   assert.match(
     fixture.eventLines.join('\n'),
-    /^addressUnresponsive \S+ node2 should answer, .* MetalLB's speaker runs there[^\n]+$/,
+    /^addressUnresponsive \S+ Node node2 should answer .* MetalLB's speaker runs on node2[^\n]+$/,
   )
 })
 
@@ -440,7 +444,7 @@ for (const { name, nodes, hasRouter } of [
     for (const line of fixture.eventLines)
       assert.match(
         line,
-        /^addressUnresponsive \S+ node1 should answer, .* other hosts there reply; .*switch port of node1/,
+        /^addressUnresponsive \S+ Node node1 should answer .* Other hosts there reply\. .*switch port of node1/,
       )
     fixture.cutOff.clear()
     assert.ok(await cluster.runUntil(() => fixture.progress['ok'] === 8, 40_000))

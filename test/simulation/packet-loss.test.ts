@@ -29,9 +29,9 @@ async function startCluster(nodes: number) {
 }
 
 for (const { nodes, expectedReporters, expected } of [
-  { nodes: 2, expectedReporters: ['node0', 'node1'], expected: /^the link of node0 or node1 loses/ },
-  { nodes: 3, expectedReporters: ['node1'], expected: /^the link of node1 loses/ },
-  { nodes: 8, expectedReporters: ['node1'], expected: /^the link of node1 loses/ },
+  { nodes: 2, expectedReporters: ['node0', 'node1'], expected: /^The link of node0 or node1 loses/ },
+  { nodes: 3, expectedReporters: ['node1'], expected: /^The link of node1 loses/ },
+  { nodes: 8, expectedReporters: ['node1'], expected: /^The link of node1 loses/ },
 ]) {
   test(`of ${nodes} speakers, only ${expectedReporters.join(' and ')} report a link that loses 25 %, until it is repaired`, async () => {
     const { cluster, current, reporters } = await startCluster(nodes)

@@ -88,7 +88,7 @@ test("the speaker keeps its BGP session, and warns of another process's connecti
   sim.listForeignConnections = () => [FOREIGN_CONNECTION]
   await sim.advance(12_000)
   assert.deepEqual([node.getPeerState(), node.countEstablished(), countWarnings(node)], ['Established', 1, 1])
-  assert.match(readMessage(node), /the router may drop one of the two sessions/)
+  assert.match(readMessage(node), /The router may drop one of the two sessions/)
 })
 
 test('the speaker connects if it cannot list connections, and logs once that the conflict check was skipped', async () => {
@@ -101,5 +101,8 @@ test('the speaker connects if it cannot list connections, and logs once that the
   await sim.advance(12_000)
   assert(node.isUp())
   assert.equal(node.listLogEvents().filter((event) => event === 'bgpSessionsNotChecked').length, 1)
-  assert.match(node.peering.stats.conflictCheckFailure?.() ?? '', /^cannot list, so the speaker connects without/)
+  assert.match(
+    node.peering.stats.conflictCheckFailure?.() ?? '',
+    /^The speaker connects without .* failed: cannot list\./,
+  )
 })

@@ -17,7 +17,7 @@ for (const { name, status, advertisement = {}, expected } of [
   {
     name: 'gives a failover time of 4.7 s if forwarding is not configured',
     status: {},
-    expected: /move 4\.7 s after it fails.*connection forwarding is off/,
+    expected: /move 4\.7 s after it fails.*Connection forwarding is off/,
   },
   {
     name: 'says that a move can break connections, because not every data plane resets them',
@@ -27,7 +27,7 @@ for (const { name, status, advertisement = {}, expected } of [
   {
     name: 'gives the reason why the speaker has left forwarding off',
     status: { autoForwarding: { offReason: 'kube-proxy uses IPVS' } },
-    expected: /move 4\.7 s after it fails.*connection forwarding is off: kube-proxy uses IPVS/,
+    expected: /move 4\.7 s after it fails.*Connection forwarding is off: kube-proxy uses IPVS/,
   },
   {
     name: 'gives no failover time while the speaker has not decided on forwarding',

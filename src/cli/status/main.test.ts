@@ -118,7 +118,7 @@ const CASES: readonly Readonly<{
     name: 'says why an address is not verified',
     command: 'explain svc web',
     status: 0,
-    expected: /not verified yet .*NOT CHECKED ARP\/NDP replies: no speaker has reported a probe/,
+    expected: /not verified yet .*NOT CHECKED ARP\/NDP replies: not probed yet/,
   },
   {
     name: 'says what it has verified',
@@ -422,7 +422,7 @@ const CASES: readonly Readonly<{
       serveLiveApi(context, (path) => (path.endsWith('who-has') ? probe : buildReport(context)))
     },
     status: 0,
-    expected: /02:00:00:00:00:07: answers, and is not a Node/,
+    expected: /02:00:00:00:00:07: answers, but is not a node of this cluster/,
   },
   {
     name: 'names the permission that the probe needs',

@@ -13,6 +13,8 @@ import {
 } from '../../diagnostics/finding.ts'
 import { canNodeAnnounce, listBgpOnlyNodes, listNodeOptOutReasons } from '../../diagnostics/status-findings.ts'
 import {
+  compareServiceRows,
+  describeServiceState,
   formatDataPathSummary,
   formatForwardingSummary,
   formatL2ProbeSummary,
@@ -20,7 +22,6 @@ import {
   formatServiceNotes,
   type PoolStatusRow,
   type PoolUtilization,
-  SERVICE_STATES,
   type ServiceStatusRow,
   type StatusResponse,
 } from '../../diagnostics/status-response.ts'
@@ -115,9 +116,10 @@ function toItemWithState(finding: Finding, { services: rows, at }: StatusRespons
 }
 
 /** Formats a Service with its state, such as `Service shop/web (192.0.2.1, NotAnnounced for 5m)`. */
-function formatServiceState({ service, addresses, state, since }: ServiceStatusRow, at: string): string {
+function formatServiceState(row: ServiceStatusRow, at: string): string {
+  const { service, addresses, since } = row
   const duration = since === null ? '' : ` for ${formatApproximateAge(since, Date.parse(at))}`
-  return `Service ${service} (${[...addresses, state].join(', ')}${duration})`
+  return `Service ${service} (${[...addresses, describeServiceState(row)].join(', ')}${duration})`
 }
 
 /** Names the pending and unannounced Services whose cause is printed in another section, and refers to that section. */
@@ -152,10 +154,8 @@ function summarizeConfiguration({ staleConfig, findings }: StatusResponse): Sect
 
 function summarizeServices(response: StatusResponse): SectionSummary {
   const { services: rows, unreadable } = response
-  const counts = SERVICE_STATES.flatMap((state) => {
-    const number = rows.filter((row) => row.state === state).length
-    return number === 0 ? [] : `${number} ${state}`
-  })
+  const byState = Map.groupBy(rows.toSorted(compareServiceRows), describeServiceState)
+  const counts = Array.from(byState, ([state, group]) => `${group.length} ${state}`)
   return {
     title: 'SERVICES',
     summary:

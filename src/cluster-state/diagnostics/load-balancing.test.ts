@@ -56,9 +56,13 @@ const CASES = [
   {
     name: 'both nodes balance',
     statuses: [own(64), own(192)],
-    expected: /^direct .*\nn1 1 ready Pod, 25%\nn2 3 ready Pods, 75%$/,
+    expected: /^balanced with direct .*\nn1 1 ready Pod, 25%\nn2 3 ready Pods, 75%$/,
   },
-  { name: 'a node is drained', statuses: [own(256), own(0)], expected: /100%\nn2 3 ready Pods, 0%; it is drained/ },
+  {
+    name: 'a node is drained',
+    statuses: [own(256), own(0)],
+    expected: /100%\nn2 3 ready Pods, 0% \(the node is drained/,
+  },
   {
     name: 'the nodes share no subnet',
     statuses: [ALONE, ALONE],
@@ -81,25 +85,25 @@ const CASES = [
   {
     name: 'rp_filter blocks IPv4',
     statuses: [report({ ipv4: 256, ipv6: 64 }), report({ ipv4: 0, ipv6: 192, obstacle: 'ReversePathFilter' })],
-    expected: /n2 3 ready Pods, 0% of IPv4, 75% of IPv6; .*rp_filter=2/,
+    expected: /n2 3 ready Pods, 0% of IPv4, 75% of IPv6\. .*rp_filter=2/,
     severity: 'warning',
   },
   {
     name: 'a node has IPVS',
     statuses: [ALONE, fail('forwardingDisabled', 'IPVS')],
-    expected: /n2 3 ready Pods; IPVS$/,
+    expected: /n2 3 ready Pods\. IPVS$/,
     severity: 'note',
   },
   {
     name: 'the mode auto declines on a node',
     statuses: [{ ...ALONE, autoForwarding: {} }, { autoForwarding: { offReason: 'IPVS' } }],
-    expected: /n2 3 ready Pods; connection forwarding is off: IPVS$/,
+    expected: /n2 3 ready Pods\. Connection forwarding is off: IPVS\.$/,
     severity: 'warning',
   },
   {
     name: 'a node has no agent',
     statuses: [ALONE, fail('nftablesAgentMissing', 'no agent')],
-    expected: /n2 3 ready Pods; no agent$/,
+    expected: /n2 3 ready Pods\. no agent$/,
     severity: 'note',
   },
 ]
@@ -123,7 +127,7 @@ for (const [balanced, other] of Object.entries({ ipv4: 'IPv6', ipv6: 'IPv4' })) 
     const { findings } = await buildStatusResponse(await buildSources(context, statuses))
     assert.match(
       findings.find(({ code }) => code === 'notBalanced')?.message ?? '',
-      RegExp(`^no load balancing of ${other}: `),
+      RegExp(`^The node does not balance the ${other} traffic `),
     )
   })
 }
@@ -172,16 +176,16 @@ for (const { name, buckets, outcome, expected } of PROBE_CASES) {
 
 const DECLINED = { autoForwarding: { offReason: 'IPVS' } }
 const AUTO_CASES = [
-  { name: 'declines on all nodes', statuses: [DECLINED, DECLINED], expected: /^on n1.*n2, .* is off: IPVS$/ },
+  { name: 'declines on all nodes', statuses: [DECLINED, DECLINED], expected: /^n1 and n2: .* is off: IPVS\.$/ },
   {
     name: 'declines on one node',
     statuses: [{ ...ALONE, autoForwarding: {} }, DECLINED],
-    expected: /;on n2, .* is off: IPVS/,
+    expected: /;n2: .* is off: IPVS/,
   },
   {
     name: 'has not reached one node',
     statuses: [{ ...ALONE, autoForwarding: {} }, {}],
-    expected: /not preserved if they reach n2/,
+    expected: /can break if they reach n2/,
   },
 ]
 for (const { name, statuses, expected } of AUTO_CASES) {
@@ -189,7 +193,7 @@ for (const { name, statuses, expected } of AUTO_CASES) {
     const sources = await buildSources(context, statuses, 'Cluster')
     const { steps } = await explain(sources, { kind: 'service', name: SERVICE, nowMs: NOW_MS })
     const facts = steps.find(({ title }) => title === 'Open connections')?.facts ?? []
-    assert.match(facts.map(({ text }) => text).join(';'), expected)
+    assert.match(facts.map(({ subject, text }) => `${subject}: ${text}`).join(';'), expected)
     const { findings } = await buildStatusResponse(sources)
     assert.deepEqual(
       findings.filter(({ code }) => /forwarding|Balanced|nftables/.test(code)),

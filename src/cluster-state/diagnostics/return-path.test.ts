@@ -57,13 +57,13 @@ const DOCTOR_CASES: readonly (Setup & Readonly<{ name: string; expected: string;
     name: 'no speaker has the return path on',
     statuses: [withNetwork('192.0.2.0/24'), OFF],
     expected: 'failed returnPathOff',
-    message: /pool dmz has no effect, .*; set the Helm value speaker\.returnPath=true$/,
+    message: /pool dmz has no effect, .*\. Set the Helm value speaker\.returnPath=true\.$/,
   },
   {
     name: 'one speaker has the return path off',
     statuses: [report('Reachable'), OFF],
     expected: 'failed returnPathOff',
-    message: /finish the rollout/,
+    message: /Finish the rollout/,
   },
   {
     name: 'only a speaker that does not announce the pool has the return path off',
@@ -75,7 +75,7 @@ const DOCTOR_CASES: readonly (Setup & Readonly<{ name: string; expected: string;
     name: 'all speakers report that the gateway is on no link',
     statuses: [{ ...report('NotOnLink'), ...withCondition('returnPathDisabled') }, report('NotOnLink')],
     expected: 'failed gatewayNotOnLink',
-    message: /^gateway 192\.0\.2\.1 of pool dmz is on no link of the nodes/,
+    message: /^Gateway 192\.0\.2\.1 of pool dmz is on no link of the nodes/,
   },
   {
     name: "the gateway is outside the pool's reported network",

@@ -8,6 +8,7 @@ import type { DefaultPoolWarning } from '../../diagnostics/catalogue.ts'
 import { type ApiResource, IP_ADDRESS_POOLS, L2_ADVERTISEMENTS } from '../../kube/api-resources.ts'
 import { formatProblem } from '../../lib/config-problem.ts'
 import type { KubeObject } from '../../lib/kube-object.ts'
+import { endSentence } from '../../lib/sentences.ts'
 import { asRecord } from '../../lib/unstructured.ts'
 import { isManagedByController, MANAGED_BY } from '../../model/config/managed-by.ts'
 import { formatList } from '../../model/message-format.ts'
@@ -48,7 +49,7 @@ export type DefaultPoolPlan = Readonly<{ write: DefaultPoolWrite | null; warning
 /** Returns the next write, if any. The pool comes first, so that a user's pool of the same name is never advertised. */
 export function planDefaultPool(input: DefaultPoolInput): DefaultPoolPlan {
   const invalid = input.addresses.map(parseAddressBlock).find((block) => 'code' in block)
-  if (invalid) return refuse(`${invalid.message}. Correct the value`)
+  if (invalid) return refuse(`${endSentence(invalid.message)} Correct the value`)
   const desired = parseValidBlocks(input.addresses)
   const pool = findDefaultObject(input.configuration, IP_ADDRESS_POOLS)
   if (pool && !isManagedByController(pool))
@@ -84,7 +85,11 @@ export function findDefaultObject(
 
 /** Builds the warning that the flag has no effect at present. */
 export function buildNotAppliedWarning(reason: string): KeyedWarning {
-  return { code: 'defaultPoolNotApplied', key: reason, message: `${SETTING} is not applied: ${reason}` }
+  return {
+    code: 'defaultPoolNotApplied',
+    key: reason,
+    message: `The setting ${SETTING} is not applied: ${endSentence(reason)}`,
+  }
 }
 
 function refuse(reason: string): DefaultPoolPlan {
@@ -155,7 +160,7 @@ function subtractBlocks(block: AddressBlock, others: readonly AddressBlock[]): r
 
 function describeKeptRange({ text, uses }: KeptRange): KeyedWarning {
   const users = formatList(uses.map(({ ip, user }) => `${user} (${formatIp(ip)})`))
-  const message = `${text} is no longer in ${SETTING}, but stays in pool default while it is in use by ${users}; it is removed as soon as it is free`
+  const message = `The range ${text} is no longer in ${SETTING}, but stays in pool default. It is still in use by ${users}. It is removed as soon as it is free.`
   return { code: 'defaultPoolRangeInUse', key: text, message }
 }
 

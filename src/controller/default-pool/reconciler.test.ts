@@ -120,7 +120,7 @@ const CASES: readonly Case[] = [
     objects: [buildManagedPool([RANGE]), buildService('192.0.2.15')],
     pool: [OTHER, RANGE],
     advertised: ['default'],
-    warning: /^defaultPoolRangeInUse: 192.0.2.10-192.0.2.20 is no longer .* Service shop\/web \(192.0.2.15\)/,
+    warning: /^defaultPoolRangeInUse: The range 192.0.2.10-192.0.2.20 is no longer .* Service shop\/web \(192.0.2.15\)/,
   },
   {
     name: 'shrinks a range only at the end that is free',
@@ -128,7 +128,7 @@ const CASES: readonly Case[] = [
     objects: [buildManagedPool([RANGE]), buildService('192.0.2.15')],
     pool: ['192.0.2.12-192.0.2.14', '192.0.2.15-192.0.2.20'],
     advertised: ['default'],
-    warning: /^defaultPoolRangeInUse: 192.0.2.15-192.0.2.20 /,
+    warning: /^defaultPoolRangeInUse: The range 192.0.2.15-192.0.2.20 /,
   },
   {
     name: 'widens a range that is in use without a warning',

@@ -13,7 +13,7 @@ import type { Log } from '../../lib/log.ts'
 const OBSOLETE_CRDS: readonly (readonly [name: string, message: string])[] = [
   [
     'addresspools.metallb.io',
-    'the AddressPool CRD is still installed, but AddressPools are not read: move the spec.addresses of each to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement; then',
+    'The AddressPool CRD is still installed, but AddressPools are not read. Move the spec.addresses of each to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement. Then delete the CRD.',
   ],
 ]
 
@@ -38,7 +38,7 @@ export async function findLegacyConfigMap(
   const configMap = await getObject(api, CONFIG_MAPS, { namespace, name: 'config' })
   if (!configMap?.data?.['config']) return []
   const message =
-    'the ConfigMap config is for MetalLB 0.12, and is not read: move its addresses to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement; then'
+    'The ConfigMap config is for MetalLB 0.12, and is not read. Move its addresses to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement. Then delete the ConfigMap.'
   return [{ message, fix: `kubectl -n ${namespace} delete configmap config` }]
 }
 

@@ -11,6 +11,7 @@ import type { ConfigStore } from '../../daemon/config-store.ts'
 import { formatStaleConfigCause } from '../../daemon/stale-config-messages.ts'
 import { appendRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { KubeApi } from '../../kube/api.ts'
+import { endSentence } from '../../lib/sentences.ts'
 import { assumeEndpointsOn } from '../../model/service/endpoint-slice.ts'
 import type { Service } from '../../model/service/service.ts'
 import {
@@ -117,6 +118,6 @@ export function attributeToConfigError(
   if (!found || (diagnosis?.reason !== 'noMatchingAdvertisement' && diagnosis?.reason !== 'noPeer')) return diagnosis
   const error = formatStaleConfigCause(found.part, problems)
   const part = found.part === 'bgp' ? 'BGP' : 'Layer 2'
-  const message = `${diagnosis.message}; also, an error blocks changes to the ${part} configuration: ${error}`
+  const message = `${endSentence(diagnosis.message)} An error also blocks changes to the ${part} configuration: ${error}`
   return { ...diagnosis, message }
 }

@@ -45,7 +45,7 @@ function checkControlPlane({ controlPlane, overview }: ClusterSnapshot<'Controll
 
 function diagnoseVip({ address, observations }: ControlPlaneReport): readonly Finding[] {
   if (observations.length > 0) return diagnoseControlPlane(address, observations)
-  const message = `no node has a control-plane speaker for the VIP ${address}; if it was removed on purpose, unset the Helm value controlPlane.address, and the address is released 10 minutes after its last Pod`
+  const message = `No node has a control-plane speaker for the VIP ${address}. If it was removed on purpose, unset the Helm value controlPlane.address. The address is then released 10 minutes after its last Pod.`
   return [buildControlPlaneFinding('controlPlaneStatusUnavailable', message)]
 }
 
@@ -61,7 +61,10 @@ export function findServicesClaimingVip(
     addresses
       .filter((address) => vips.has(address))
       .map((address) => ({
-        ...buildControlPlaneFinding('controlPlaneAddressClaimed', `${address} is the VIP of the API server; ${advice}`),
+        ...buildControlPlaneFinding(
+          'controlPlaneAddressClaimed',
+          `The Service uses ${address}, which is the VIP of the API server. ${advice}`,
+        ),
         concerns: [`Service ${key}` as const],
       }))
   return [
@@ -69,14 +72,14 @@ export function findServicesClaimingVip(
       warn(
         service,
         canonicalizeAddresses(service.externalIps),
-        'remove it from spec.externalIPs, because kube-proxy on worker nodes may send their API requests to this Service',
+        'On worker nodes, kube-proxy may send API requests to this Service. Remove the address from spec.externalIPs.',
       ),
     ),
     ...foreign.flatMap((service) =>
       warn(
         service,
         getStatusAddresses(service),
-        'another load balancer has assigned it to this Service, so choose another address there',
+        'Another load balancer has assigned it to this Service. Choose another address there.',
       ),
     ),
   ]

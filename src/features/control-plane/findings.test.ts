@@ -123,7 +123,7 @@ test('diagnoseControlPlane names the node and the interface that keep a migratio
   const standby = { phase: 'Standby', owner: null } as const
   const observations = [observe('cp-1', standby), observe('cp-2', { ...standby, interfaceWithVip: 'bond0' })]
   const [finding] = diagnoseControlPlane(VIP, observations)
-  assert.match(finding?.message ?? '', /; the VIP is on the interface bond0 of cp-2; .*ip address delete/)
+  assert.match(finding?.message ?? '', /The VIP is on the interface bond0 of cp-2\. .*ip address delete/)
 })
 
 const STATUS = buildControlPlaneStatus('cp-1')

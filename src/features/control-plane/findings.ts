@@ -53,13 +53,13 @@ function checkOwner(summary: ControlPlaneSummary, active: readonly ControlPlaneS
   const { address, owners, nodes } = summary
   const claimants = active.flatMap(({ node, owner }) => (owner === node ? node : []))
   if (claimants.length > 1) {
-    const message = `${claimants.length} nodes answer for the VIP ${address}; check that all nodes have the same key, and that the firewall allows their memberlist port (by default 7950, TCP and UDP)`
+    const message = `${claimants.length} nodes answer for the VIP ${address}. Check that all nodes have the same key. Check that the firewall allows their memberlist port (by default 7950, TCP and UDP).`
     return [buildControlPlaneFinding('controlPlaneSeveralOwners', message, claimants)]
   }
   // During a migration, keepalived or kube-vip still answers for the VIP.
   const mayHaveOwner = nodes.some(({ phase }) => phase === null || phase === 'Standby')
   if (owners.length > 0 || nodes.length === 0 || mayHaveOwner) return []
-  const message = `no control-plane speaker answers for the VIP ${address}, so clients cannot reach the API server through it; read the logs of the control-plane speakers`
+  const message = `No control-plane speaker answers for the VIP ${address}. Clients cannot reach the API server through it. Read the logs of the control-plane speakers.`
   return [buildControlPlaneFinding('controlPlaneNoOwner', message)]
 }
 
@@ -74,7 +74,7 @@ function listNodeProblems({ node, phase, problems }: ControlPlaneStatus): readon
         }
   })
   if (phase !== 'Blocked' || findings.some(({ code }) => code === 'controlPlaneBlocked')) return findings
-  const message = 'the control-plane speaker neither forwards nor announces the VIP; read its log for the cause'
+  const message = 'The control-plane speaker neither forwards nor announces the VIP. Read its log for the cause.'
   return [buildControlPlaneFinding('controlPlaneBlocked', message, [node]), ...findings]
 }
 
@@ -88,16 +88,16 @@ function checkAgreement(address: string, active: readonly ControlPlaneStatus[]):
   const ports = listDifferences(active, (status) => `--ports is ${status.ports.join(',')}`)
   const report = (clauses: readonly string[], advice: string) => {
     if (clauses.length === 0) return []
-    const message = `the nodes of the VIP ${address} disagree: ${joinClauses(clauses, '; ')}; ${advice}`
+    const message = `The nodes of the VIP ${address} disagree: ${joinClauses(clauses, ', and ')}. ${advice}`
     return [buildControlPlaneFinding('controlPlaneMembersDisagree', message, names)]
   }
   const membership = report(
     unseen.length > 0 ? unseen : owners,
-    'if this lasts, check the key and the firewall between the nodes',
+    'If this lasts, check the key and the firewall between the nodes.',
   )
   return [
     ...membership.map((finding): Finding => ({ ...finding, causedBy: [{ code: 'controlPlaneSeveralOwners' }] })),
-    ...report(ports, 'use the same manifest on all nodes'),
+    ...report(ports, 'Use the same manifest on all nodes.'),
   ]
 }
 
@@ -115,14 +115,14 @@ function checkStandby({ address, owners }: ControlPlaneSummary, statuses: readon
   const nodes = statuses.flatMap(({ node, phase }) => (phase === 'Standby' ? node : []))
   const message =
     owners.length > 0
-      ? `the control-plane speaker still waits for the VIP ${address}, although ${formatList(owners)} has taken it over; stop keepalived or kube-vip on this node, and compare its key with the owner's`
-      : `the control-plane speaker runs with --migrate and waits for another program to release the VIP ${address}; stop keepalived or kube-vip on each node to finish the migration`
+      ? `The control-plane speaker still waits for the VIP ${address}, although ${formatList(owners)} has taken it over. Stop keepalived or kube-vip on this node, and compare its key with the owner's.`
+      : `The control-plane speaker runs with --migrate and waits for another program to release the VIP ${address}. Stop keepalived or kube-vip on each node to finish the migration.`
   const places = statuses.flatMap(({ node, interfaceWithVip: name }) =>
     name ? `the interface ${name} of ${node}` : [],
   )
   const leftover =
     places.length > 0
-      ? `; the VIP is on ${formatList(places)}; if it stays there after the program has stopped, remove it with "ip address delete"`
+      ? ` The VIP is on ${formatList(places)}. If it stays there after the program has stopped, remove it with "ip address delete".`
       : ''
   return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneStandby', message + leftover, nodes)] : []
 }
@@ -135,9 +135,9 @@ function checkBackends({ address, backends, nodes }: ControlPlaneSummary): reado
     const isReady = known.some(({ state }) => isBackendReady(state))
     if (known.some(({ state }) => !isBackendReady(state))) {
       const advice = isReady
-        ? 'check the network and the firewall between these nodes'
-        : `${row.node === null ? 'this is normal until that node has joined the cluster; otherwise ' : ''}check kube-apiserver and etcd on that node, or remove it from --peers if it is gone`
-      const message = `API server ${formatBackendName(row)} behind the VIP ${address} is ${formatBackendStates(row)}; ${advice}`
+        ? 'Check the network and the firewall between these nodes.'
+        : `${row.node === null ? 'This is normal until that node has joined the cluster. ' : ''}Check kube-apiserver and etcd on that node, or remove it from --peers if it is gone.`
+      const message = `API server ${formatBackendName(row)} behind the VIP ${address} is ${formatBackendStates(row)}. ${advice}`
       const severity = isAnyUsable ? 'warning' : 'error'
       return {
         ...buildControlPlaneFinding('controlPlaneBackendUnhealthy', message, row.node ? [row.node] : []),
@@ -145,7 +145,7 @@ function checkBackends({ address, backends, nodes }: ControlPlaneSummary): reado
       }
     }
     if (!isReady || row.node !== null || !areAllActive) return []
-    const message = `${row.address} runs an API server but is no member of the VIP ${address}, so it cannot take the VIP over; put the manifest and the key on that node`
+    const message = `Host ${row.address} runs an API server, but is not a member of the VIP ${address}. It cannot take the VIP over. Put the manifest and the key on that node.`
     return buildControlPlaneFinding('controlPlaneMemberMissing', message)
   })
 }
@@ -154,7 +154,7 @@ function checkAssumedReadiness(address: string, statuses: readonly ControlPlaneS
   const nodes = statuses.flatMap(({ node, backends }) =>
     backends.some(({ state }) => state === 'AssumedReady') ? node : [],
   )
-  const message = `API servers behind the VIP ${address} reject the probes, so one that loses etcd keeps getting connections; with static Pods, allow anonymous requests for /readyz and /livez in an AuthenticationConfiguration; with the DaemonSet, check its ServiceAccount token and that the servers' certificates are valid for kubernetes.default.svc`
+  const message = `API servers behind the VIP ${address} reject the probes. A server that loses etcd therefore keeps getting connections. With static Pods, allow anonymous requests for /readyz and /livez in an AuthenticationConfiguration. With the DaemonSet, check its ServiceAccount token, and that the servers' certificates are valid for kubernetes.default.svc.`
   return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneReadinessAssumed', message, nodes)] : []
 }
 
@@ -163,8 +163,8 @@ function checkAvailability(address: string, observation: ControlPlaneObservation
   if ('status' in observation && observation.status.address === address) return []
   const reason =
     'error' in observation
-      ? `${observation.error}; check that it runs, and that the firewall allows this port`
-      : `it reports the VIP ${observation.status.address} instead of ${address}; use the same manifest on all nodes`
-  const message = `the state of the control-plane speaker${endpoint && ` at ${endpoint}`} is unknown: ${reason}`
+      ? `${observation.error}. Check that it runs, and that the firewall allows this port.`
+      : `it reports the VIP ${observation.status.address} instead of ${address}. Use the same manifest on all nodes.`
+  const message = `The state of the control-plane speaker${endpoint && ` at ${endpoint}`} is unknown: ${reason}`
   return [buildControlPlaneFinding('controlPlaneStatusUnavailable', message, node === null ? [] : [node])]
 }

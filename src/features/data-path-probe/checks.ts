@@ -10,12 +10,12 @@ import {
 import { listLiveSpeakerStates } from '../../diagnostics/checks/speaker-reports.ts'
 import type { Finding } from '../../diagnostics/finding.ts'
 import { hasOutdatedCrd } from '../../diagnostics/speaker-findings.ts'
-import { formatDataPathSummary } from '../../diagnostics/status-response.ts'
+import { type DataPathSummary, formatDataPathSummary } from '../../diagnostics/status-response.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
 import { formatList } from '../../model/message-format.ts'
 import { PROBE_LIMITS } from './messages.ts'
-import { explainPendingDataPaths } from './summary.ts'
+import { adviseOnPendingDataPaths } from './summary.ts'
 
 declare module '../../diagnostics/checks/check.ts' {
   interface FeatureSnapshot {
@@ -52,13 +52,8 @@ function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOu
   const { services, dataPath: counts } = overview
   const isAnnounced = services.some(({ state }) => state === 'Announced')
   const isIncomplete = counts ? counts.pending > 0 : isAnnounced
-  const names = unprobed?.length ? `: ${formatList(unprobed)}` : ''
-  const detail = unprobed ? names : ', which doctor --probe probes now'
-  const notChecked = [
-    ...skipped,
-    ...(isIncomplete ? [`the data paths that are not probed yet${detail}; ${explainPendingDataPaths(counts)}`] : []),
-  ]
-  const limits = counts?.ok ? [PROBE_LIMITS] : []
+  const notChecked = [...skipped, ...(isIncomplete ? [describeUnprobedPaths(counts, unprobed)] : [])]
+  const limits = counts?.ok ? PROBE_LIMITS : []
   const summary = counts ? formatDataPathSummary(counts) : 'no speaker has reported a probe yet'
   if (findings.length > 0) return { findings, summary, notChecked: [...notChecked, ...errors], limits }
   if (errors.length > 0) return { unknown: errors.join('; '), notChecked, limits }
@@ -68,5 +63,14 @@ function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOu
   if (!counts?.oldestProbeAt) return { notApplicable: summary, notChecked, limits }
   const age = formatApproximateAge(counts.oldestProbeAt, nowMs)
   const verified = `${formatPluralizedCount(counts.ok, 'data path')} connected`
-  return { findings, summary: `${summary}; the oldest result is ${age} old`, notChecked, limits, verified }
+  return { findings, summary: `${summary} (the oldest result is ${age} old)`, notChecked, limits, verified }
+}
+
+/** `names` is present if `doctor --probe` has just run, so that it is no use to suggest it. */
+function describeUnprobedPaths(counts: DataPathSummary | undefined, names: readonly string[] | undefined): string {
+  if (names?.length) return `the data path of ${formatList(names)}: not probed yet`
+
+  const paths = counts ? formatPluralizedCount(counts.pending, 'data path') : 'the data paths'
+  const advice = names ? '' : ` (${adviseOnPendingDataPaths(counts, 'doctor --probe')})`
+  return `${paths}: not probed yet${advice}`
 }

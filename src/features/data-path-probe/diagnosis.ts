@@ -11,8 +11,7 @@ import { formatList } from '../../model/message-format.ts'
 import {
   DATA_PATH_FAILURE_LABELS,
   DATA_PATH_OPT_OUT_HINT,
-  describeClosedPort,
-  describeDataPathFailure,
+  describeFailedPath,
   describeLikelyCauses,
   describeNodeCauses,
   ENDPOINTS_HINT,
@@ -22,6 +21,8 @@ import type { PolicyVerdict } from './policies.ts'
 import type { CurrentDataPathResults } from './results.ts'
 
 export type DataPathServiceFacts = Readonly<{
+  /** Whether any probe of the Service succeeds. */
+  hasSuccess(service: string): boolean
   /** Whether the check of the Service's Pods has found a closed targetPort that explains any failed probe. */
   hasClosedTargetPort(service: string): boolean
   /** Whether the controller has tried the Service's Pods, and none has accepted a connection. */
@@ -41,7 +42,7 @@ type Failure = ObservedDataPathResult & Readonly<{ outcome: DataPathFailure }>
 type Successes = Readonly<Record<'nodes' | 'ports' | 'paths', ReadonlySet<string>>>
 
 const BASE = { code: DATA_PATH_FAILED_CODE, severity: 'error', fix: '' } as const
-const FIREWALL_HINT = `; a firewall may block only the probes: ${DATA_PATH_OPT_OUT_HINT}`
+const FIREWALL_HINT = `A firewall may block only the probes. ${DATA_PATH_OPT_OUT_HINT}`
 
 /**
  * Returns one finding for each node that is the likely cause, and one for each other failing Service. A failure that a
@@ -101,7 +102,7 @@ function buildClosedPortFinding(result: ObservedDataPathResult, facts: DataPathS
   const { service, port } = result
   const named = facts.getPolicyVerdict(result)?.policy
   const filter = named ? `the NetworkPolicy ${named}` : (nameUnreadPolicy(result, facts) ?? 'a firewall')
-  const message = `${describeClosedPort(port)}; if clients need it, check that ${filter} does not reject it, and that the Pods listen on its targetPort`
+  const message = `Port ${port} of Service ${service} refuses connections. The Service has other ports, so this one may be unused. If clients need it, check that the Pods listen on its targetPort, and not only on 127.0.0.1. Also check that ${filter} does not reject it.`
   const code = 'targetPortClosed'
   const concerns = [`Service ${service}`] as const
   const causedBy = [{ code, objects: concerns }] as const
@@ -140,11 +141,11 @@ function buildNodeFinding(
   if (!first) return []
   const { node, outcome, from } = first
   const count = countServices(failures)
-  const scope = successes.nodes.has(node) ? `${count} Services do not connect` : 'no probed Service connects'
+  const scope = successes.nodes.has(node) ? `Probes of ${count} Services fail` : 'No probed Service connects'
   const symptom =
     count === 1
-      ? `${first.address}: ${describeDataPathFailure(first, outcome, from)}`
-      : `${scope} through ${node} (${DATA_PATH_FAILURE_LABELS[outcome]}, probed from ${from})`
+      ? `${describeServiceFailure(first.service, facts)} ${describeFailedPath(first, outcome, from)}`
+      : `${scope} through ${node} (${DATA_PATH_FAILURE_LABELS[outcome]}, probed from ${from}).`
   const concerns = [`Node ${node}` as const, ...new Set(failures.map(({ service }) => `Service ${service}` as const))]
   const unread = nameUnreadPolicy(first, facts)
   const suspectsSwitch = outcome === 'timeout' && failures.every(({ service }) => facts.isBalanced(service))
@@ -153,19 +154,20 @@ function buildNodeFinding(
     successes.nodes.has(node) &&
     !failures.some((failure) => successes.ports.has(getPortKey(failure)) || facts.hasSilentPods(failure.service))
   const describeCauses = (where: string) =>
-    (suspectsSwitch
-      ? `check first that the switch lets ${where} reply from a balanced address (IP source guard, port security); otherwise `
-      : '') +
-    describeLikelyCauses(outcome, where) +
-    describeAlternative(unread, choosePolicyHint(first, facts)) +
-    (mayBeFirewall ? FIREWALL_HINT : '')
+    joinSentences([
+      suspectsSwitch &&
+        `Check first that the switch lets ${where} reply from a balanced address (IP source guard, port security).`,
+      describeLikelyCauses(outcome, where),
+      describeAlternative(unread, choosePolicyHint(first, facts)),
+      mayBeFirewall && FIREWALL_HINT,
+    ])
   // Nodes that fail in the same way share a finding, because the cause is then likely to be the same.
-  const sharedMessage = `Services do not connect through these nodes (${DATA_PATH_FAILURE_LABELS[outcome]}); ${describeCauses('each')}`
+  const sharedMessage = `Probes fail through several nodes (${DATA_PATH_FAILURE_LABELS[outcome]}). ${describeCauses('each node')}`
   return [
     {
       ...BASE,
       severity: mayBeFirewall ? 'warning' : 'error',
-      message: `${symptom}; ${describeCauses(node)}`,
+      message: `${symptom} ${describeCauses(node)}`,
       sharedMessage,
       concerns,
     },
@@ -174,7 +176,7 @@ function buildNodeFinding(
 
 /** Covers a node whose failures did not fit into any speaker's list. */
 function buildUnlistedFinding(node: string): Finding {
-  const message = `Services do not connect through ${node}; ${describeNodeCauses(node)}`
+  const message = `Probes of Services fail through ${node}. ${describeNodeCauses(node)}`
   return { ...BASE, message, concerns: [`Node ${node}`] }
 }
 
@@ -188,7 +190,7 @@ function buildServiceFinding(
   if (!first) return []
   const { service, address, port, outcome, from } = first
   const nodes = [...new Set(failures.map(({ node }) => node))].toSorted()
-  const symptom = describeDataPathFailure({ port, node: formatList(nodes) }, outcome, from)
+  const symptom = describeFailedPath({ address, port, node: formatList(nodes) }, outcome, from)
   const verdict = facts.getPolicyVerdict(first)
   const isIsolated = outcome !== 'reset' && nodes.every((node) => successes.nodes.has(node))
   const causes =
@@ -200,9 +202,9 @@ function buildServiceFinding(
     {
       ...BASE,
       severity: mayBeFirewall || mayAdmitOnlyClients(first, facts) ? 'warning' : 'error',
-      message: `${address}: ${symptom}; ${causes}${mayBeFirewall ? FIREWALL_HINT : ''}`,
+      message: joinSentences([describeServiceFailure(service, facts), symptom, causes, mayBeFirewall && FIREWALL_HINT]),
       ...(failures.every((one) => one.outcome === 'intermittent') && {
-        sharedMessage: `some connections through ${formatList(nodes)} fail; ${causes}`,
+        sharedMessage: `Some probes fail through ${formatList(nodes)}. ${causes}`,
         // With the policy Cluster, the lossy link may also be that of a Pod's node, which can be any.
         causedBy: facts.keepsClientAddress(service)
           ? [from, ...nodes].map((node) => ({ code: 'packetLoss', objects: [`Node ${node}`] }))
@@ -212,6 +214,10 @@ function buildServiceFinding(
       ...(facts.hasClosedTargetPort(service) && { causedBy: [{ code: 'targetPortClosed', objects: concerns }] }),
     },
   ]
+}
+
+function describeServiceFailure(service: string, facts: DataPathServiceFacts): string {
+  return `${facts.hasSuccess(service) ? 'Some' : 'All'} probes of Service ${service} fail.`
 }
 
 /** Reports whether a filter can tell the probe from a client, and so may drop or reject it on purpose. */
@@ -234,24 +240,24 @@ function describeServiceCauses(
   const { outcome, node } = failure
   const others =
     outcome === 'reset' && successes.paths.has(getPathKey(failure))
-      ? 'it connects in the other IP family, so check that the Pods listen on both 0.0.0.0 and ::'
-      : describeLikelyCauses(outcome, nodes.length === 1 ? node : 'each')
+      ? 'It connects in the other IP family, so check that the Pods listen on both 0.0.0.0 and [::].'
+      : describeLikelyCauses(outcome, nodes.length === 1 ? node : 'each node')
   const policyHint = choosePolicyHint(failure, facts)
   const named = facts.getPolicyVerdict(failure)?.policy
   const unread = nameUnreadPolicy(failure, facts)
   const suspect = named ? `the NetworkPolicy ${named}` : isIsolated && unread
-  if (suspect) return `check first whether ${suspect} blocks the Pods (${policyHint}); otherwise ${others}`
-  const endpointsHint = isIsolated && outcome !== 'intermittent' ? `; ${ENDPOINTS_HINT}` : ''
-  return others + describeAlternative(unread, policyHint) + endpointsHint
+  if (suspect) return `Check first whether ${suspect} blocks the Pods. ${policyHint} ${others}`
+  const mayBeEndpoints = isIsolated && outcome !== 'intermittent'
+  return joinSentences([others, describeAlternative(unread, policyHint), mayBeEndpoints && ENDPOINTS_HINT])
 }
 
 /** Describes a NetworkPolicy that is known to block the probe. Returns null if there is none. */
 function describePolicyCause(verdict: PolicyVerdict | undefined, facts: DataPathServiceFacts): string | null {
   if (verdict?.type === 'outsideOnly')
-    return `the NetworkPolicy ${verdict.policy} admits only outside clients, but ${MASQUERADING_HINT}`
+    return `The NetworkPolicy ${verdict.policy} admits only outside clients. ${MASQUERADING_HINT}`
   if (verdict?.type !== 'noClients') return null
   const unless = facts.mayHavePluginPolicies ? ', unless a policy of the network plugin does' : ''
-  return `the NetworkPolicy ${verdict.policy} selects the Pods, and none admits outside clients to this port; add an ingress rule that admits them${unless}`
+  return `The NetworkPolicy ${verdict.policy} selects the Pods, and no NetworkPolicy admits outside clients to this port. Add an ingress rule that admits them${unless}.`
 }
 
 /** Names the kind of policy that has not been read and may explain a failure. Returns null if there is none. */
@@ -265,6 +271,10 @@ function choosePolicyHint({ service }: Failure, facts: DataPathServiceFacts): st
   return facts.keepsClientAddress(service) ? DATA_PATH_OPT_OUT_HINT : MASQUERADING_HINT
 }
 
+function joinSentences(sentences: readonly (string | false)[]): string {
+  return sentences.filter(Boolean).join(' ')
+}
+
 function describeAlternative(policy: string | null, hint: string): string {
-  return policy === null ? '' : `; ${policy} may also block the Pods: ${hint}`
+  return policy === null ? '' : `The Pods may also be blocked by ${policy}. ${hint}`
 }

@@ -14,27 +14,29 @@ export const DATA_PATH_FAILURE_LABELS: Readonly<Record<DataPathFailure, string>>
   timeout: 'timeout',
   reset: 'connection refused',
   unreachable: 'ICMP unreachable',
-  intermittent: 'some probes fail',
+  intermittent: 'intermittent',
 }
 
 const DATA_PATH_SKIP_LABELS: Readonly<Record<DataPathSkipReason, string>> = {
-  noTcpPort: 'only TCP is probed, not UDP or SCTP',
-  noPeerOnLink: 'no other node can probe the announcing node on a shared link',
+  noTcpPort: 'it has no TCP port',
+  noPeerOnLink: 'no other node shares a link with the announcing node',
   sourceRanges: 'loadBalancerSourceRanges exclude the probing node',
   noReadyEndpoints: 'there is no ready endpoint',
   turnedOff: 'probes are turned off',
-  noReplyWithEbpf: 'the probe got no reply, which proves nothing on an eBPF data plane; test it from a client',
+  noReplyWithEbpf: 'no reply, which is inconclusive with eBPF (test it from a client)',
 }
 
 /** Says why a result with a skip reason is not checked. */
 export function describeSkipReason(reason: DataPathSkipReason, networkPolicy?: string): string {
   if (networkPolicy === undefined) return DATA_PATH_SKIP_LABELS[reason]
-  return `the NetworkPolicy ${networkPolicy} admits outside clients but not the probing node; ${DATA_PATH_PROBE_ANNOTATION}=false on the Service stops the Events and the alert about its probes`
+  return `the NetworkPolicy ${networkPolicy} admits outside clients, but not the probes (${DATA_PATH_PROBE_ANNOTATION}=false silences them)`
 }
 
 /** What a successful probe does not prove. */
-export const PROBE_LIMITS =
-  'filters that treat outside clients differently, because the probes come from nodes; a fault of only some Pods may take minutes to show'
+export const PROBE_LIMITS = [
+  'filters that treat outside clients differently, because the probes come from nodes',
+  'a fault of only some Pods, which may take minutes to show',
+]
 
 /** Names the ports that are not probed although others of the Service are. Returns null if there are none. */
 export function describeUnprobedPorts(ports: readonly ServicePort[]): string | null {
@@ -43,23 +45,32 @@ export function describeUnprobedPorts(ports: readonly ServicePort[]): string | n
   return probed.size === 0 || others.length === 0 ? null : `port${others.length === 1 ? '' : 's'} ${formatList(others)}`
 }
 
-export const UNPROBED_PORTS_REASON = 'UDP and SCTP ports, and TCP ports after the first four, are not probed'
+export const UNPROBED_PORTS_REASON = 'only TCP is probed, on at most four ports'
 
 /** The way out if a firewall, or a policy of a `Local` Service, rejects the probes on purpose. */
-export const DATA_PATH_OPT_OUT_HINT = `if it admits only outside clients on purpose, annotate the Service with ${DATA_PATH_PROBE_ANNOTATION}=false`
+export const DATA_PATH_OPT_OUT_HINT = `If it admits only outside clients on purpose, annotate the Service with ${DATA_PATH_PROBE_ANNOTATION}=false.`
 
 /** The way out with `Cluster`. Admitting the nodes is none, because an overlay masquerades to the tunnel's address. */
 export const MASQUERADING_HINT =
-  "with externalTrafficPolicy Cluster, Pods on other nodes may see the address of a node or its tunnel instead of the client's; to admit clients by address, set externalTrafficPolicy: Local"
+  "With externalTrafficPolicy: Cluster, Pods may see the address of a node or its tunnel instead of the client's. To admit clients by address, set externalTrafficPolicy: Local."
 
-/** Describes a failure, such as `port 80 does not connect through node-3 (timeout, probed from node-1)`. */
+/** Describes a failure as a table cell, such as `probes of port 80 fail through node-3 (timeout, probed from node-1)`. */
 export function describeDataPathFailure(
   { port, node }: Pick<DataPathResult, 'port' | 'node'>,
   failure: DataPathFailure,
   from: string,
 ): string {
-  const verb = failure === 'intermittent' ? 'does not always connect' : 'does not connect'
-  return `port ${port} ${verb} through ${node} (${DATA_PATH_FAILURE_LABELS[failure]}, probed from ${from})`
+  const probes = failure === 'intermittent' ? 'some probes' : 'probes'
+  return `${probes} of port ${port} fail through ${node} (${DATA_PATH_FAILURE_LABELS[failure]}, probed from ${from})`
+}
+
+/** Describes a failure in a sentence that includes the address. */
+export function describeFailedPath(
+  result: Pick<DataPathResult, 'address' | 'port' | 'node'>,
+  failure: DataPathFailure,
+  from: string,
+): string {
+  return `At ${result.address}, ${describeDataPathFailure(result, failure, from)}.`
 }
 
 /** Describes the outcome `closed`. */
@@ -72,18 +83,22 @@ export function describeClosedPort(port: number): string {
  * not tell whether a cluster has kube-proxy: k3s, for example, embeds it without a Pod or a ConfigMap.
  */
 export function describeNodeCauses(node: string): string {
-  return `check that kube-proxy or its replacement runs on ${node} and has its rules, that the Pod network (the CNI plugin) works, that no host firewall there drops forwarded packets, and that IP forwarding is on`
+  return `${describeProxyCauses(node)} Check that no host firewall there drops forwarded packets, and that IP forwarding is on.`
+}
+
+function describeProxyCauses(node: string): string {
+  return `Check that kube-proxy or its replacement runs on ${node} and has its rules. Check that the Pod network (the CNI plugin) works.`
 }
 
 /** The cause to add if other Services connect through the same node. */
 export const ENDPOINTS_HINT =
-  'the last probes of other Services succeeded, so also check that the EndpointSlices have the right addresses and port names'
+  'Other Services passed their last probes, so also check that the EndpointSlices have the right addresses and port names.'
 
 /** Lists the likely causes of a failure other than policies. */
 export function describeLikelyCauses(failure: DataPathFailure, node: string): string {
   if (failure === 'intermittent')
-    return `check that the selector matches only Pods that listen on the targetPort, and that ${node} reaches the Pods of all nodes (the routes of the Pod network, the CNI plugin)`
+    return `Check that the selector matches only Pods that listen on the targetPort. Check that ${node} reaches the Pods of all nodes through the Pod network (the CNI plugin).`
   if (failure === 'reset')
-    return `check that the Pods listen on the targetPort, that kube-proxy or its replacement runs on ${node} and has its rules, that the Pod network (the CNI plugin) works, and that no firewall rejects the connection`
+    return `Check that the Pods listen on the targetPort, and not only on 127.0.0.1. ${describeProxyCauses(node)} Check that no firewall rejects the connection.`
   return describeNodeCauses(node)
 }

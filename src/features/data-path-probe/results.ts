@@ -109,6 +109,23 @@ export function findUnprobedPaths(
   return { unreported, names: [...names] }
 }
 
+/** Returns the Services of which at least one probe succeeds, on any address, port or node. */
+export function findServicesWithSuccess(
+  rows: readonly ServiceStatusRow[],
+  { listed, unlisted }: CurrentDataPathResults,
+): ReadonlySet<string> {
+  const passed = listed.filter(({ outcome }) => outcome === 'ok' || outcome === 'intermittent')
+
+  // A speaker lists only some of its successes. If it has nothing else to report about a node, every Service passes there.
+  const failingNodes = new Set(listed.flatMap(({ node, outcome }) => (isDataPathFailure(outcome) ? node : [])))
+  const passingNodes = new Set(
+    unlisted.flatMap(({ node, ok, failed, pending }) => (ok > 0 && failed + pending === 0 ? node : [])),
+  ).difference(failingNodes)
+  const counted = rows.filter((row) => listProbedNodes(row).some(({ node }) => passingNodes.has(node)))
+
+  return new Set([...passed, ...counted].map(({ service }) => service))
+}
+
 /** Returns the field of the counts to which an outcome contributes. */
 export function getCountField(outcome: Exclude<DataPathOutcome, 'closed'>): CountField {
   if (isDataPathFailure(outcome)) return 'failed'

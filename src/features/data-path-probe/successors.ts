@@ -12,7 +12,7 @@ import {
 import type { Finding } from '../../diagnostics/finding.ts'
 import type { ObservedDataPathResult } from '../../diagnostics/status-response.ts'
 import { formatList } from '../../model/message-format.ts'
-import { describeDataPathFailure, describeNodeCauses, describeSkipReason } from './messages.ts'
+import { describeFailedPath, describeNodeCauses, describeSkipReason } from './messages.ts'
 import { isDataPathSkipReason } from './report.ts'
 
 type Results = readonly ObservedDataPathResult[]
@@ -42,13 +42,12 @@ export function evaluateSuccessors(
   for (const result of results) {
     const { service, node, outcome } = result
     const path = `${service} through ${node}`
-    if (outcome === 'noPeerOnLink')
-      unchecked.push({ path, reason: 'the current node cannot probe that one on a shared link' })
+    if (outcome === 'noPeerOnLink') unchecked.push({ path, reason: 'the two nodes share no link' })
     else if (isDataPathSkipReason(outcome)) unchecked.push({ path, reason: describeSkipReason(outcome) })
     if (!isDataPathFailure(outcome)) continue
     if (throughOwners.find((one) => isThroughOwner(one, result))?.outcome === 'ok')
       failures.push({ ...result, outcome })
-    else unchecked.push({ path, reason: 'the probes fail, but are not known to succeed through the current node' })
+    else unchecked.push({ path, reason: 'the probes fail, and may also fail through the current node' })
   }
   const notChecked = Array.from(
     Map.groupBy(unchecked, ({ reason }) => reason),
@@ -69,10 +68,10 @@ export function diagnoseSuccessors(
   return [...Map.groupBy(failures, ({ node }) => node)].flatMap(([node, ofNode]) =>
     ofNode.slice(0, 1).map((first) => {
       const services = formatList([...new Set(ofNode.map(({ service }) => service))].toSorted())
-      const symptom = `${first.address} ${describeDataPathFailure(first, first.outcome, first.from)}`
+      const symptom = describeFailedPath(first, first.outcome, first.from)
       const policy = ofNode.map((failure) => findPolicy?.(failure)).find(Boolean)
-      const suspect = policy ? `check first whether the NetworkPolicy ${policy} blocks the Pods; otherwise ` : ''
-      const message = `${node} would take over ${services}, but ${symptom}, although it does through ${first.from}; ${suspect}${describeNodeCauses(node)}`
+      const suspect = policy ? `Check first whether the NetworkPolicy ${policy} blocks the Pods. ` : ''
+      const message = `Node ${node} would take over ${services}, but probes through it fail. ${symptom} They succeed through ${first.from}, which has the address now. ${suspect}${describeNodeCauses(node)}`
       return { code: DATA_PATH_FAILED_CODE, severity: 'warning', message, fix: '', concerns: [`Node ${node}`] }
     }),
   )

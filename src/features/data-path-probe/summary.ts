@@ -6,7 +6,6 @@ import { buildFact, buildLimitStep, type ExplainFact, type ExplainStep } from '.
 import {
   type ClusterOverview,
   type DataPathSummary,
-  NO_PROBE_REPORTED,
   type ObservedDataPathResult,
   type ServiceStatusRow,
 } from '../../diagnostics/status-response.ts'
@@ -17,6 +16,7 @@ import type { ServicePort } from '../../model/service/service-types.ts'
 import {
   describeClosedPort,
   describeDataPathFailure,
+  describeFailedPath,
   describeSkipReason,
   describeUnprobedPorts,
   PROBE_LIMITS,
@@ -30,11 +30,13 @@ const MAX_RESULTS_PER_SERVICE = 8
 
 /**
  * Adds each Service's results to its row. An announced Service with a failed probe becomes `Unreachable`, unless a
- * NetworkPolicy that admits outside clients explains the failure.
+ * NetworkPolicy that admits outside clients explains the failure. `withSuccess` has the Services of which some
+ * probes succeed.
  */
 export function mergeDataPathResults(
   rows: readonly ServiceStatusRow[],
   { listed }: CurrentDataPathResults,
+  withSuccess: ReadonlySet<string>,
 ): readonly ServiceStatusRow[] {
   const byService = Map.groupBy(listed, ({ service }) => service)
   return rows.map((row) => {
@@ -45,8 +47,12 @@ export function mergeDataPathResults(
     if (!dataPath) return row
     const first = dataPath.find(({ networkPolicy }) => networkPolicy === undefined)
     if (row.state !== 'Announced' || !first || !isDataPathFailure(first.outcome)) return { ...row, dataPath }
-    const message = `${first.address}: ${describeDataPathFailure(first, first.outcome, first.from)}`
-    return { ...row, dataPath, state: 'Unreachable', code: DATA_PATH_FAILED_CODE, message, since: null }
+
+    const path = describeFailedPath(first, first.outcome, first.from)
+    const failed = { ...row, dataPath, state: 'Unreachable', code: DATA_PATH_FAILED_CODE, since: null } as const
+    return withSuccess.has(row.service)
+      ? { ...failed, isPartlyReachable: true, message: `Only some probes fail. ${path}` }
+      : { ...failed, message: path }
   })
 }
 
@@ -70,11 +76,11 @@ export function summarizeDataPath({ listed, unlisted }: CurrentDataPathResults, 
   }
 }
 
-/** Says why data paths have not been probed yet. */
-export function explainPendingDataPaths(summary: DataPathSummary | undefined): string {
+/** Says how to get a result for data paths that have not been probed yet. `command` probes them at once. */
+export function adviseOnPendingDataPaths(summary: DataPathSummary | undefined, command: string): string {
   return summary?.hasBacklog
-    ? `a speaker with over ${MAX_TARGETS_PER_ROUND} ports to probe sends one probe every 2 s`
-    : NO_PROBE_REPORTED
+    ? `the speakers have a backlog, so wait or run ${command}`
+    : `wait a minute, or run ${command}`
 }
 
 /** Returns one line for each reason why Services are not probed. */
@@ -91,7 +97,7 @@ export function listSkippedDataPaths({ listed, unlisted }: CurrentDataPathResult
   return [
     ...lines,
     ...(more > 0
-      ? [`the data path of ${formatPluralizedCount(more, 'more address')}: the probes give no verdict`]
+      ? [`the data path of ${formatPluralizedCount(more, 'more address')}: the probes are skipped or inconclusive`]
       : []),
   ]
 }
@@ -103,27 +109,24 @@ export function explainDataPath(
   ports: readonly ServicePort[],
 ): readonly ExplainStep[] {
   if (dataPath.length === 0 && state !== 'Announced') return []
-  const facts = dataPath.map((result) => buildResultFact(result, Date.parse(at), summary))
+  const facts = dataPath.map((result) => buildResultFact(result, Date.parse(at)))
+  const command = `doctor --probe=${service}`
   const missing =
     summary?.pending === 0 && summary.failed === 0
-      ? `no speaker reports a failure, but none lists its result either; doctor --probe=${service} probes it now`
-      : `not checked: ${explainPendingDataPaths(summary)}; doctor --probe=${service} probes it now`
+      ? `no speaker reports a failure (for a fresh result, run ${command})`
+      : `not probed yet (${adviseOnPendingDataPaths(summary, command)})`
   const unprobed = describeUnprobedPorts(ports)
   const notes = [
     ...(facts.length === 0 ? [missing] : []),
-    ...(unprobed === null ? [] : [`not checked: ${unprobed}; ${UNPROBED_PORTS_REASON}`]),
+    ...(unprobed === null ? [] : [`not checked: ${unprobed} (${UNPROBED_PORTS_REASON})`]),
   ]
   return [
     { title: 'Data path', facts: [...facts, ...notes.map((text) => buildFact('note', text))] },
-    ...(facts.some(({ ok }) => ok) ? [buildLimitStep(PROBE_LIMITS)] : []),
+    ...(facts.some(({ ok }) => ok) ? [buildLimitStep(...PROBE_LIMITS)] : []),
   ]
 }
 
-function buildResultFact(
-  result: ObservedDataPathResult,
-  nowMs: number,
-  summary: DataPathSummary | undefined,
-): ExplainFact {
+function buildResultFact(result: ObservedDataPathResult, nowMs: number): ExplainFact {
   const { address: subject, port, node, outcome, from, probedAtMs } = result
   const origin = `${from} ${formatApproximateAge(probedAtMs, nowMs)} ago`
   if (isDataPathFailure(outcome))
@@ -134,8 +137,6 @@ function buildResultFact(
   if (outcome === 'closed')
     return { ...buildFact('note', describeClosedPort(port), subject), restates: 'targetPortClosed' }
   if (outcome === 'ok') return buildFact('ok', `port ${port} connects through ${node} (probed from ${origin})`, subject)
-  const reason = isDataPathSkipReason(outcome)
-    ? describeSkipReason(outcome, result.networkPolicy)
-    : explainPendingDataPaths(summary)
+  const reason = isDataPathSkipReason(outcome) ? describeSkipReason(outcome, result.networkPolicy) : 'not probed yet'
   return buildFact('note', `not checked through ${node}: ${reason}`, subject)
 }

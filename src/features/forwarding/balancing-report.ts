@@ -15,15 +15,17 @@ import { BUCKET_COUNT } from './buckets.ts'
 /** `maxItems` of `status.loadBalancing` in the CRD. */
 export const MAX_BALANCING_REPORTS = 512
 
-const FORWARDING_OFF = 'connection forwarding is off; set the Helm value speaker.connectionForwarding=true'
+const FORWARDING_OFF = 'Connection forwarding is off. Set the Helm value speaker.connectionForwarding=true.'
 
 export const OBSTACLE_MESSAGES: Readonly<Record<BalancingObstacle, string>> = {
-  NoMemberlist: 'failed nodes cannot be detected; set the Helm value speaker.memberlist.enabled=true',
-  NoInternalIP: 'the Node has no InternalIP in the IP family of the address; add one with --node-ip of the kubelet',
-  SeveralInterfaces: 'packets may arrive on several interfaces; advertise the address on only one',
-  NoAddress: 'the node has no address on the interface on which the packets arrive; add one',
-  ReversePathFilter: 'a strict reverse-path filter would drop the packets; set rp_filter=2 on their interface',
-  Quota: `a node balances at most ${MAX_BALANCED_ADDRESSES.perNode} addresses, and ${MAX_BALANCED_ADDRESSES.perNamespace} of one namespace; move Services to a pool without spec.loadBalancing`,
+  NoMemberlist:
+    'Without the memberlist, failed nodes cannot be detected. Set the Helm value speaker.memberlist.enabled=true.',
+  NoInternalIP: 'The Node has no InternalIP in the IP family of the address. Add one with --node-ip of the kubelet.',
+  SeveralInterfaces: 'Packets may arrive on several interfaces. Advertise the address on only one.',
+  NoAddress: 'The node has no address on the interface on which the packets arrive. Add one.',
+  ReversePathFilter:
+    'A strict reverse-path filter would drop the packets. Set rp_filter=2 on the interface on which they arrive.',
+  Quota: `A node balances at most ${MAX_BALANCED_ADDRESSES.perNode} addresses, and ${MAX_BALANCED_ADDRESSES.perNamespace} of one namespace. Move Services to a pool without spec.loadBalancing.`,
 }
 
 const Buckets = v.exactOptional(v.pipe(Count, v.maxValue(BUCKET_COUNT)))
@@ -49,11 +51,16 @@ export type BalancingReport = ReturnType<typeof parseBalancingReports>[number]
 /** Connection forwarding is not configured on a node, the mode `auto` has left it off, or it has failed. */
 export type NodeObstacle = Readonly<{ cause: 'notConfigured' | 'autoOff' | 'failed'; message: string }>
 
+/** Says that forwarding is off on a node. `reason` is a clause, or sentences that also say what to do. */
+export function describeForwardingOff(reason: string): string {
+  return reason.endsWith('.') ? `Connection forwarding is off. ${reason}` : `Connection forwarding is off: ${reason}.`
+}
+
 /** Returns why a node takes no part in any load balancing, or null if it reports no reason. */
 export function findNodeObstacle(state: ConfigurationState): NodeObstacle | null {
   if (state.status.forwardedConnections !== undefined) return null
   const auto = parseAutoReport(state)
-  if (auto?.offReason) return { cause: 'autoOff', message: `connection forwarding is off: ${auto.offReason}` }
+  if (auto?.offReason) return { cause: 'autoOff', message: describeForwardingOff(auto.offReason) }
   const finding = parseSpeakerFinding(state, 'forwardingDisabled') ?? parseSpeakerFinding(state, 'nftablesAgentMissing')
   if (finding) return { cause: 'failed', message: finding.message }
   return auto || hasOutdatedCrd(state) ? null : { cause: 'notConfigured', message: FORWARDING_OFF }

@@ -33,7 +33,10 @@ function checkConnectionForwarding(snapshot: ClusterSnapshot): CheckOutcome {
   const causedBy = (['containerFailing', 'speakerNotReady', 'speakerMissing'] as const).map((code) => ({ code }))
   const unconfigured = findSpeakersWithoutForwarding(snapshot.overview.connectionForwarding).map((finding) =>
     isRollingOut(snapshot)
-      ? buildTransitionNote('connection forwarding is not active yet while the speakers are replaced', finding.concerns)
+      ? buildTransitionNote(
+          'Connection forwarding is not active yet, because the speakers are being replaced.',
+          finding.concerns,
+        )
       : { ...finding, causedBy },
   )
   if (unconfigured.length === 0) return outcome
@@ -59,7 +62,7 @@ function checkBalancing(snapshot: ClusterSnapshot): CheckOutcome {
   const states = listLiveSpeakerStates(snapshot)
   if (states.length === 0) return reportNoSpeakerStates(snapshot)
   const balanced = rows.filter(({ balancingTargets }) => balancingTargets)
-  const hint = balanced.length < rows.length ? '; balancing needs a TCP port, and Pods on two nodes of one subnet' : ''
+  const hint = balanced.length < rows.length ? ' (balancing needs a TCP port, and Pods on two nodes of one subnet)' : ''
   return {
     findings: [...states.flatMap((state) => checkNode(state, snapshot) ?? []), ...checkServices(states, snapshot)],
     summary: `${balanced.length} of ${formatPluralizedCount(rows.length, 'Service')} balanced${hint}`,
@@ -70,7 +73,9 @@ function checkNode(state: ConfigurationState, snapshot: ClusterSnapshot): Findin
   const obstacle = findNodeObstacle(state)
   if (!obstacle) return null
   const { cause, message } = obstacle
-  const finding = createFinding('notBalanced', `no load balancing: ${message}`, { concerns: [`Node ${state.node}`] })
+  const finding = createFinding('notBalanced', `The node takes no part in load balancing. ${message}`, {
+    concerns: [`Node ${state.node}`],
+  })
   const hasUnconfiguredNodes = Boolean(snapshot.overview.connectionForwarding?.unconfiguredNodes.length)
   const isReportedElsewhere = cause === 'failed' || (cause === 'notConfigured' && hasUnconfiguredNodes)
   return isReportedElsewhere || isRollingOut(snapshot) ? { ...finding, severity: 'note' } : finding
@@ -80,9 +85,13 @@ function checkServices(states: readonly ConfigurationState[], { localServices }:
   return parseBalancingReports(states).flatMap(({ node, service, obstacle, ipv4, ipv6 }) => {
     if (!obstacle || !localServices?.has(service)) return []
     // If one IP family has buckets, the obstacle concerns the other.
-    const family = ipv4 || ipv6 ? ` of ${ipv4 ? 'IPv6' : 'IPv4'}` : ''
+    const family = ipv4 || ipv6 ? `${ipv4 ? 'IPv6' : 'IPv4'} ` : ''
     const concerns = [`Node ${node}`, `Service ${service}`] as const
-    return createFinding('notBalanced', `no load balancing${family}: ${OBSTACLE_MESSAGES[obstacle]}`, { concerns })
+    return createFinding(
+      'notBalanced',
+      `The node does not balance the ${family}traffic of Service ${service}. ${OBSTACLE_MESSAGES[obstacle]}`,
+      { concerns },
+    )
   })
 }
 

@@ -21,10 +21,10 @@ export const FORWARDING_DIAGNOSTICS: DiagnosticsFeature = {
   explainLayer2Node(state) {
     const obstacle = findNodeObstacle(state)
     if (!obstacle && state.status.forwardedConnections === undefined) return []
-    const delay = obstacle
-      ? `4.7 s after it fails, because a move resets connections; ${obstacle.message}`
-      : '0.5 s after it fails, because connection forwarding is on'
-    return [{ title: 'Layer 2 failover', facts: [buildFact('note', `by default, its addresses move ${delay}`)] }]
+    const lines = obstacle
+      ? ['by default, its addresses move 4.7 s after it fails, because a move can break connections', obstacle.message]
+      : ['by default, its addresses move 0.5 s after it fails, because connection forwarding is on']
+    return [{ title: 'Layer 2 failover', facts: lines.map((text) => buildFact('note', text)) }]
   },
   explainPath(explained) {
     const facts = explainBalancing(explained)

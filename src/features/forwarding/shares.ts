@@ -73,7 +73,7 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
   }))
   const summary =
     families.length > 0
-      ? "direct server return; shares of the new TCP connections that are balanced in each node's subnet, up to 10 s old"
+      ? "balanced with direct server return: each node's share of the new TCP connections in its subnet follows (up to 10 s old)"
       : 'not balanced, as far as the announcing nodes report'
   return [buildFact('note', summary), ...nodes.map((node) => explainNode(node, row, families))]
 }
@@ -94,14 +94,14 @@ function explainNode(balanced: BalancedNode, row: ServiceStatusRow, families: re
   })
   const text = [formatPluralizedCount(pods, 'ready Pod'), ...new Set(shares)].join(', ')
   const obstacle = describeObstacle(balanced)
-  if (obstacle) return buildFact('problem', `${text}; ${obstacle}`, node)
+  if (obstacle) return buildFact('problem', `${text}. ${obstacle}`, node)
   if (row.balancingTargets?.includes(node)) return buildFact('ok', text, node)
   if (!report || families.length === 0 || pods === 0) return buildFact('note', text, node)
-  return buildFact('note', `${text}; it is drained, may not announce the address, or its Pods are new`, node)
+  return buildFact('note', `${text} (the node is drained or may not announce the address, or its Pods are new)`, node)
 }
 
 function describeObstacle({ state, report }: BalancedNode): string | null {
-  if (!state) return 'no running speaker reports for it'
+  if (!state) return 'No running speaker reports for this node.'
   return findNodeObstacle(state)?.message ?? (report?.obstacle ? OBSTACLE_MESSAGES[report.obstacle] : null)
 }
 

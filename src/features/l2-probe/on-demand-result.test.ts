@@ -23,13 +23,13 @@ const CASES: Readonly<{
     name: 'flags a reply from a node that is not the owner',
     overrides: { nodes: ['c'] },
     users: WEB,
-    expected: 'false c answers, and is not the owner',
+    expected: 'false c answers, although another node announces the address',
   },
   {
     name: "flags an external host that replies for a Service's address",
     overrides: { externalHosts: [MAC] },
     users: WEB,
-    expected: `false ${MAC} answers, and is not a Node`,
+    expected: `false ${MAC} answers, but is not a node of this cluster`,
   },
   {
     name: 'does not flag an unknown host during a migration',
@@ -41,7 +41,7 @@ const CASES: Readonly<{
     name: 'lists an external host that replies for an unallocated address',
     overrides: { externalHosts: [MAC] },
     users: [],
-    expected: `null ${MAC} answers, and is not a Node`,
+    expected: `null ${MAC} answers, but is not a node of this cluster`,
   },
   { name: 'reports no responder for an unused address', overrides: {}, users: [], expected: 'null  no host answers' },
   {
@@ -69,7 +69,7 @@ const CASES: Readonly<{
     overrides: { externalHosts: [MAC] },
     users: [],
     vipOwners: ['a'],
-    expected: `false ${MAC} answers, and is not a Node`,
+    expected: `false ${MAC} answers, but is not a node of this cluster`,
   },
   {
     name: "reports that no speaker is in the address's subnet",

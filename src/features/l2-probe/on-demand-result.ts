@@ -67,12 +67,12 @@ export function explainOnDemandL2ProbeResult(
       if (owners.size === 0) return buildFact('note', 'answers', name)
       return owners.has(name)
         ? buildFact('ok', 'answers', name)
-        : buildFact('problem', 'answers, and is not the owner', name)
+        : buildFact('problem', 'answers, although another node announces the address', name)
     }),
     ...externalHosts.map((mac) =>
       result.isMigrating
         ? buildFact('note', "answers, and may be a Node with MetalLB's speaker", mac)
-        : buildFact(isUnused ? 'note' : 'problem', 'answers, and is not a Node', mac),
+        : buildFact(isUnused ? 'note' : 'problem', 'answers, but is not a node of this cluster', mac),
     ),
   ]
   const none = isOwner ? 'no other host answers' : 'no host answers'

@@ -3,7 +3,7 @@
 
 import { OTHER_LOAD_BALANCER_REASON } from '../../diagnostics/catalogue.ts'
 import type { RunningSpeakers } from '../../diagnostics/cluster-facts.ts'
-import { type L2ProbeSummary, NO_PROBE_REPORTED, type ServiceStatusRow } from '../../diagnostics/status-response.ts'
+import { type L2ProbeSummary, type ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import { type ConfigurationState } from '../../model/configuration-state.ts'
 import { type L2ProbeFailure, type L2ProbeReport, PROBE_FAILURE_CODES, parseL2ProbeReport } from './report.ts'
@@ -51,10 +51,10 @@ export function createProbeResultMerger(
   )
   const hasBacklog = reports.values().some(({ progress }) => progress.pending > 0)
   const explainPending = (owner: string) => {
-    if (hasBacklog) return 'the first probe is queued, and a cluster sends at most five a second'
+    if (hasBacklog) return 'not probed yet (the first probe is queued)'
     return speakers?.get(owner)?.isLegacy
-      ? "MetalLB's speaker announces it, and no metallb-ts speaker on that link has probed it"
-      : NO_PROBE_REPORTED
+      ? "announced by MetalLB's speaker, and not probed yet"
+      : "not probed yet (after two minutes, read the speakers' logs)"
   }
   const getProbeResult = ({
     addresses,

@@ -21,7 +21,7 @@ const CASES: readonly Readonly<{
   {
     name: 'names the chart value if no running speaker has it',
     statuses: [{}, {}, ON],
-    expected: /^no speaker .*speaker\.ping=true in the chart$/,
+    expected: /^no speaker .*speaker\.ping=true\)$/,
   },
   { name: 'says that ping is on', statuses: [ON, ON, {}], expected: /^on for 10\.0\.0\.1 from any client, [^\n]*$/ },
   {
@@ -46,7 +46,7 @@ const CASES: readonly Readonly<{
     name: 'mentions other Services on a shared address',
     statuses: [ON],
     service: { annotations: { 'metallb.io/allow-shared-ip': 'key' } },
-    expected: /other Services on a shared address/,
+    expected: /on a shared address, .* other Services/,
   },
   { name: 'names the nodes that may not answer', statuses: [FAILING, {}], expected: /no reply through n0(,| and) n1,/ },
 ]

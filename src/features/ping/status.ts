@@ -49,7 +49,7 @@ export function explainPing(
   if (findUnreadableReason(status, 'Node', 'ConfigurationState') !== undefined) return []
   const lines = status.ping
     ? describeEnabledPing(service, endpoints, status.ping)
-    : ['no speaker reports that it answers ping; test a port instead, or set speaker.ping=true in the chart']
+    : ['no speaker reports that it answers ping (test a port instead, or set the Helm value speaker.ping=true)']
   return [{ title: 'Ping', facts: lines.map((text) => buildFact('note', text)) }]
 }
 
@@ -71,7 +71,7 @@ function describeEnabledPing(
   return [
     ...(endpoints?.some(isReadyEndpoint) === false ? ['off, because the Service has no ready endpoint'] : addresses),
     ...(mayShareAddress(service)
-      ? ['the endpoints and source ranges of other Services on a shared address count too']
+      ? ['on a shared address, the endpoints and source ranges of the other Services count too']
       : []),
     ...(impairedNodes.length > 0
       ? [`may get no reply through ${formatList(impairedNodes)}, where ping is off or doctor reports a problem`]

@@ -106,11 +106,13 @@ function findSpeakersWithoutReturnPath(
   const concerns = [...new Set(affected.flatMap(({ nodes }) => nodes.Off))].map((node) => `Node ${node}` as const)
   const isEnabledElsewhere = snapshot.overview.gateways?.some(({ state }) => state !== 'Off')
   if (isEnabledElsewhere && snapshot.overview.nodes.some(({ maintenance }) => maintenance === 'restarting'))
-    return [buildTransitionNote('the gateways of pools are not used yet while the speakers are replaced', concerns)]
+    return [
+      buildTransitionNote('The gateways of pools are not used yet, because the speakers are being replaced.', concerns),
+    ]
   const remediation = isEnabledElsewhere
-    ? 'finish the rollout of the speakers with the Helm value speaker.returnPath=true'
-    : 'set the Helm value speaker.returnPath=true'
-  const message = `spec.gateways of pool ${formatList(pools)} has no effect, because the speaker runs without --return-path; ${remediation}`
+    ? 'Finish the rollout of the speakers with the Helm value speaker.returnPath=true.'
+    : 'Set the Helm value speaker.returnPath=true.'
+  const message = `The field spec.gateways of pool ${formatList(pools)} has no effect, because the speaker runs without --return-path. ${remediation}`
   return [createFinding('returnPathOff', message, { concerns, pools })]
 }
 
@@ -121,7 +123,7 @@ function checkOnLink(gateway: PoolGateway, snapshot: ClusterSnapshot): Finding |
   const isReported = nodes.NotOnLink.length > 0 && nodes.Off.length === 0
   const reason = isReported ? 'is on no link of the nodes that announce the pool' : compareNetworks(gateway, snapshot)
   if (reason === null) return null
-  const message = `gateway ${formatIp(ip)} of pool ${pool.name} ${reason}, so replies cannot be sent to it; correct spec.gateways, or name the gateway's interface in spec.interfaces of an L2Advertisement if the nodes have no address there`
+  const message = `Gateway ${formatIp(ip)} of pool ${pool.name} ${reason}. Replies cannot be sent to it. Correct spec.gateways. If the nodes have no address on the gateway's interface, name it in spec.interfaces of an L2Advertisement.`
   const concerns = [`IPAddressPool ${pool.name}`] as const
   return createFinding('gatewayNotOnLink', message, { concerns, pools: [pool.name] })
 }

@@ -82,9 +82,9 @@ export function describeBgpSessionConflict(
   { source, address, vrf }: SessionEndpoints,
   { isEstablished = false } = {},
 ): string {
-  const fact = `another process on this node has a BGP connection between ${source} and ${address}${vrf === null ? '' : ` in VRF ${vrf}`}`
+  const fact = `Another process on this node has a BGP connection between ${source} and ${address}${vrf === null ? '' : ` in VRF ${vrf}`}`
   const effect = isEstablished
-    ? 'the router may drop one of the two sessions'
-    : 'the speaker does not connect, because the router could drop that session and its routes'
-  return `${fact}, so ${effect}; set spec.sourceAddress of the BGPPeer to a second address of this node, or remove this peer from the other BGP daemon (often the network plugin)`
+    ? 'The router may drop one of the two sessions.'
+    : 'The speaker does not connect, because the router could drop that session and its routes.'
+  return `${fact}. ${effect} Set spec.sourceAddress of the BGPPeer to a second address of this node, or remove this peer from the other BGP daemon (often the network plugin).`
 }

@@ -200,7 +200,7 @@ export class OtherDaemonBgpSessionDetector {
       return connections
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
-      const failure = `${thrown.message}, so the speaker connects without checking for the BGP sessions of other daemons; load the kernel module tcp_diag, and allow the speaker to open netlink sockets`
+      const failure = `The speaker connects without checking for the BGP sessions of other daemons. The check failed: ${thrown.message}. Load the kernel module tcp_diag, and allow the speaker to open netlink sockets.`
       if (failure === this.#failure) return []
       log.warn(failure, { event: 'bgpSessionsNotChecked', code: 'bgpSessionsNotChecked' })
       this.#failure = failure

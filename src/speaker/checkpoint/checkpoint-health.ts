@@ -41,7 +41,7 @@ export class CheckpointHealth {
     const message =
       this.#error === null
         ? this.#omission
-        : `the speaker cannot write its checkpoint (${this.#error}), so after a restart it announces nothing until the API server answers; make its run directory writable, or free space there`
+        : `The speaker cannot write its checkpoint (${this.#error}). After a restart, it announces nothing until the API server answers. Make its run directory writable, or free space there.`
     if (message === null) return []
     return [createFinding('checkpointFailed', message)]
   }

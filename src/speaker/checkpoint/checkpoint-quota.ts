@@ -75,7 +75,7 @@ export class CheckpointQuota {
 export function describeNamespacesOverQuota(namespaces: ReadonlySet<string>): string {
   const [first] = namespaces
   const more = namespaces.size > 1 ? ` (and ${namespaces.size - 1} more)` : ''
-  return `the Services and EndpointSlices of namespace ${first}${more} exceed ${MAX_MIB_PER_NAMESPACE} MiB in the speaker's checkpoint, so after a restart it does not announce them until the API server answers; delete some of them, then restart the speaker`
+  return `The Services and EndpointSlices of namespace ${first}${more} exceed ${MAX_MIB_PER_NAMESPACE} MiB in the speaker's checkpoint. After a restart, the speaker does not announce them until the API server answers. Delete some of them, and then restart the speaker.`
 }
 
 function listPrefixes(namespace: string): readonly string[] {

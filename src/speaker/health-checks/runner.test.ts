@@ -69,7 +69,7 @@ function createFixture({ probesAnyPort = true } = {}) {
     recordEvent: ({ object, type, reason, uid, message }) => {
       assert.match(
         message,
-        /^port \d+ \(annotation healthCheckNodePort\) has answered 200 on no node, so it is ignored; /,
+        /^Port \d+ \(annotation healthCheckNodePort\) has answered 200 on no node, so it is ignored\. /,
       )
       seen.events.push(`${type} ${reason} ${object.kind} ${object.namespace}/${object.name} (${uid})`)
     },
@@ -272,7 +272,7 @@ test('HealthCheckRunner keeps reporting a health check that has never passed unt
   await clock.advance(TIME_TO_FAIL_MS)
   healthy.add('8080/')
   await clock.advance(TIME_TO_PASS_MS + INTERVAL_MS)
-  const [web, dns] = ['a/web', 'a/dns'].map((key) => `the health check of ${key} has passed on no node`)
+  const [web, dns] = ['a/web', 'a/dns'].map((key) => `The health check of ${key} has passed on no node`)
   assert.deepEqual(found, [web, '', dns, ''])
 })
 

@@ -253,8 +253,8 @@ export class HealthCheckRunner {
     else this.#ignored.delete(service)
     const services = this.#ignored.values().take(MAX_LISTED_SERVICES).toArray()
     const message =
-      `the health check of ${services.join(', ')} has passed on no node, so it ` +
-      'is ignored; make the port in the healthCheckNodePort annotation return HTTP 200, or remove the annotation'
+      `The health check of ${services.join(', ')} has passed on no node, so it ` +
+      'is ignored. Make the port in the healthCheckNodePort annotation return HTTP 200, or remove the annotation.'
     const concerns = services.map((key) => `Service ${key}` as const)
     const finding = createFinding('healthCheckNeverPassed', message, { concerns })
     this.#options.reportFindings?.(this.#ignored.size > 0 ? [finding] : [])
@@ -276,8 +276,8 @@ export class HealthCheckRunner {
     this.#warned.add(service)
     const [namespace = '', name = ''] = service.split('/')
     const message =
-      `port ${port} (annotation healthCheckNodePort) has answered 200 on no node, so it is ignored; ` +
-      `serve GET http://<node>:${port}${path}, or remove the annotation`
+      `Port ${port} (annotation healthCheckNodePort) has answered 200 on no node, so it is ignored. ` +
+      `Serve GET http://<node>:${port}${path}, or remove the annotation.`
     const fields = { type: 'Warning', reason: 'healthCheckNeverPassed', message } as const
     const uid = request.uid === '' ? {} : { uid: request.uid }
     this.#options.recordEvent({ object: { kind: 'Service', namespace, name }, ...fields, ...uid })

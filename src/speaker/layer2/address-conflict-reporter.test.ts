@@ -158,7 +158,10 @@ test('AddressConflictReporter only notes an unknown host during a migration, and
   )
   const [note] = conflicts.listNotes()
   assert.equal(note?.severity, 'note')
-  assert.match(note.message, /^02:00:00:00:00:ff answered for 192.0.2.1 on interface eth0; it may be a node/)
+  assert.match(
+    note.message,
+    /^An unidentified host \(02:00:00:00:00:ff\) answered for 192.0.2.1 on interface eth0\. It may be a node/,
+  )
   isMigrating = false
   injectConflict(7000)
   assert.deepEqual([events, conflicts.listNotes()], [[], []])

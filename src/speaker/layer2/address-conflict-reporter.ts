@@ -125,7 +125,7 @@ export class AddressConflictReporter implements AddressConflictStats {
     const { clock, log } = this.#options
     const atMs = clock.monotonicMs()
     if ((this.#note && atMs - this.#note.atMs < REPORT_INTERVAL_MS) || this.#isKnown(mac)) return
-    const message = `${mac} answered for ${ip} on interface ${link}; it may be a node of this cluster, because MetalLB's speakers publish no MAC addresses`
+    const message = `An unidentified host (${mac}) answered for ${ip} on interface ${link}. It may be a node of this cluster, because MetalLB's speakers publish no MAC addresses.`
     log.info(message, { event: 'unidentifiedResponder', ips: [ip], mac, interface: link })
     this.#note = { mac, message, atMs }
     this.#onNote?.()

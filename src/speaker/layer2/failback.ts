@@ -110,7 +110,7 @@ export class FailbackController {
   #buildFinding(): Finding {
     const { node, failback } = this.#options
     const until = failback === 'manual' ? 'until a manual failback' : `for ${Math.round(failback / 1000)} s`
-    const message = `node ${node} has rejoined and leaves its Layer 2 addresses on other nodes ${until} (--l2-failback)`
+    const message = `Node ${node} has rejoined, and leaves its Layer 2 addresses on other nodes ${until} (--l2-failback).`
     return createFinding('failbackPending', message, { fix: `kubectl metallb failback ${node}` })
   }
 }

@@ -84,14 +84,14 @@ const CASES: readonly Case[] = [
     fields: { links: [{ ...ETH0, carrier: false }, ETH1] },
     objects: [LAN, buildL2Advertisement('lan')],
     expected: {
-      noCarrier: /^there is no carrier on eth0, so clients of pool lan do not reach this node; check the cable/,
+      noCarrier: /^There is no carrier on eth0, so clients of pool lan do not reach this node\. Check the cable/,
     },
   },
   {
     name: 'noCarrier if the interface named by an L2Advertisement has no carrier',
     fields: { links: [ETH0, { ...ETH1, carrier: false }] },
     objects: [LAN, buildL2Advertisement('lan', { interfaces: ['eth1'] })],
-    expected: { noCarrier: /^there is no carrier on eth1,/ },
+    expected: { noCarrier: /^There is no carrier on eth1,/ },
   },
   {
     name: 'nothing if a link that no pool uses has no carrier',
@@ -101,9 +101,9 @@ const CASES: readonly Case[] = [
   },
   {
     name: 'hostPortInUse with both of two conflicting ports',
-    fields: { portConflicts: ['port 1', 'port 2'] },
+    fields: { portConflicts: ['Port 1.', 'Port 2.'] },
     objects: [],
-    expected: { hostPortInUse: /^port 1; port 2$/ },
+    expected: { hostPortInUse: /^Port 1\. Port 2\.$/ },
   },
   { name: 'nothing if the memberlist is disabled', fields: { memberlist: null }, objects: [], expected: {} },
   {
@@ -112,14 +112,14 @@ const CASES: readonly Case[] = [
     objects: [],
     expected: {
       speakerUnreachable:
-        /^no speaker answers on n2 and 192\.168\.1\.99; check .* Pod runs there, then open port 7946 \(TCP and UDP\)/,
+        /^No speaker answers on n2 and 192\.168\.1\.99\. Check .* Pod runs there\. If it does, open port 7946 \(TCP and UDP\)/,
     },
   },
   {
     name: 'a key mismatch for a missing speaker if undecryptable gossip arrives',
     fields: { memberlist: { ...withPeerSpeaker({}, ['192.168.1.12']).memberlist, hasKeyMismatch: true } },
     objects: [],
-    expected: { speakerUnreachable: /^no speaker answers on n2; .*another key arrive: restart the speakers/ },
+    expected: { speakerUnreachable: /^No speaker answers on n2\. .*another key\. Restart the speakers/ },
   },
   {
     name: 'nothing for a missing speaker whose Node has Ready=Unknown',
@@ -137,7 +137,7 @@ const CASES: readonly Case[] = [
     name: 'speakerBfdDown for a speaker whose BFD session is down',
     fields: withPeerSpeaker({ isBfdUp: false }),
     objects: [],
-    expected: { speakerBfdDown: /from n2, .*7947\/UDP/ },
+    expected: { speakerBfdDown: /from n2\. .*7947\/UDP/ },
   },
   {
     name: 'nothing for a speaker with which no BFD session is expected',
@@ -151,7 +151,7 @@ const CASES: readonly Case[] = [
     objects: [],
     expected: {
       reversePathFilter:
-        /filter of eth1 is strict.* reached by eth0\. Run: sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/,
+        /filter of eth1 is strict.* reaches through eth0\. Run: sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/,
     },
   },
   {
@@ -176,7 +176,7 @@ const CASES: readonly Case[] = [
     name: 'a pool outside the networks whose gateway is on no link',
     fields: { gateways: [{ address: GATEWAY.address, state: 'NotOnLink' }] },
     objects: [DMZ, buildL2Advertisement('all')],
-    expected: { poolOutsideNetworks: /^pool dmz / },
+    expected: { poolOutsideNetworks: /^Pool dmz / },
   },
   {
     name: 'nothing for a strict rp_filter on the only interface',
@@ -231,7 +231,7 @@ const CASES: readonly Case[] = [
       ]),
     },
     objects: [],
-    expected: { bgpSessionConflict: /^BGPPeer tor and spine: first$/ },
+    expected: { bgpSessionConflict: /conflicts with BGPPeer tor and spine\. first$/ },
   },
   {
     name: 'a failure to check for conflicting BGP sessions',
@@ -243,7 +243,9 @@ const CASES: readonly Case[] = [
     name: 'interfaceMissing if an L2Advertisement names an absent interface',
     fields: {},
     objects: [LAN, buildL2Advertisement('lan', { interfaces: ['eth9'] })],
-    expected: { interfaceMissing: /^L2Advertisement lan is only for interface eth9, .* it has eth0$/ },
+    expected: {
+      interfaceMissing: /^L2Advertisement lan is only for interface eth9, .* has eth0\. Correct spec\.interfaces/,
+    },
   },
   {
     name: 'the absent interfaces of two L2Advertisements in one finding',
@@ -265,7 +267,7 @@ const CASES: readonly Case[] = [
     objects: [LAN, buildL2Advertisement('lan', { interfaces: ['eth0'] })],
     expected: {
       interfaceMissing:
-        /^this node cannot answer ARP for L2Advertisement lan: eth0 is a port of br0; name br0 in spec\.interfaces instead$/,
+        /^This node cannot answer ARP for L2Advertisement lan\. .* eth0 is a port of br0; name br0 in spec\.interfaces instead\.$/,
     },
   },
   {
@@ -278,7 +280,7 @@ const CASES: readonly Case[] = [
     name: 'a Layer 2 pool outside all local networks',
     fields: {},
     objects: [LAN, FAR, buildL2Advertisement('all')],
-    expected: { poolOutsideNetworks: /^pool far is .* no network of this node contains it \(192\.168\.1\.0\/24\)/ },
+    expected: { poolOutsideNetworks: /^Pool far is .* no network of this node contains it \(192\.168\.1\.0\/24\)/ },
   },
   ...[
     { name: 'no address', addresses: [] },
@@ -293,7 +295,7 @@ const CASES: readonly Case[] = [
     name: 'a Layer 2 pool outside the network of its named interface',
     fields: { links: [ETH0, buildLink({ name: 'vlan20', addresses: [] })] },
     objects: [FAR, buildL2Advertisement('all', { interfaces: ['eth0'] })],
-    expected: { poolOutsideNetworks: /^pool far / },
+    expected: { poolOutsideNetworks: /^Pool far / },
   },
   {
     name: 'nothing for an off-link Layer 2 pool that only other nodes announce',
@@ -305,7 +307,9 @@ const CASES: readonly Case[] = [
     name: 'a BGP-only pool inside a local network',
     fields: {},
     objects: [LAN, FAR, buildBgpAdvertisement('all')],
-    expected: { poolInsideNetwork: /^pool lan is announced by BGP only and lies in 192\.168\.1\.0\/24,/ },
+    expected: {
+      poolInsideNetwork: /^Pool lan is announced by BGP only, but lies in the node's network 192\.168\.1\.0\/24\./,
+    },
   },
   {
     name: 'nothing for an on-link pool announced by both Layer 2 and BGP',

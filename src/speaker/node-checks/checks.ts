@@ -121,17 +121,17 @@ function checkSpeakersReachable({ memberlist, model }: NodeCheckInput): NodeChec
   if (missing.length > 0) {
     const nodeNames = missing.map((address) => findNode(address)?.name ?? address)
     const remediation = memberlist.hasKeyMismatch
-      ? 'gossip messages encrypted with another key arrive: restart the speakers that have the old key'
-      : `check that a speaker's Pod runs there, then open port ${memberlist.port} (TCP and UDP) between the nodes`
+      ? 'Gossip messages arrive that are encrypted with another key. Restart the speakers that have the old key.'
+      : `Check that a speaker's Pod runs there. If it does, open port ${memberlist.port} (TCP and UDP) between the nodes.`
     return {
-      message: `no speaker answers on ${formatList(nodeNames)}; ${remediation}`,
+      message: `No speaker answers on ${formatList(nodeNames)}. ${remediation}`,
       peerNodes: nodeNames,
       cause: memberlist.hasKeyMismatch ? 'KeyMismatch' : 'NoResponse',
     }
   }
   if (tcpOnly.length === 0) return null
   return {
-    message: `the speakers of ${formatList(tcpOnly)} answer by TCP only; open port ${memberlist.port}/UDP between the nodes`,
+    message: `The speakers of ${formatList(tcpOnly)} answer by TCP only. Open port ${memberlist.port}/UDP between the nodes.`,
     peerNodes: tcpOnly,
     cause: 'UDPBlocked',
   }
@@ -141,7 +141,7 @@ function checkLayer2Capability({ l2Disabled, model, node }: NodeCheckInput): Nod
   if (!l2Disabled || !model?.l2ByPool.values().some((ads) => ads.some(({ nodes }) => nodes.has(node)))) return null
   return {
     message:
-      'the speaker lacks the capability NET_RAW, so it cannot announce on Layer 2; add it to securityContext.capabilities.add of the speaker container',
+      'The speaker lacks the capability NET_RAW, so it cannot announce on Layer 2. Add it to securityContext.capabilities.add of the speaker container.',
   }
 }
 
@@ -149,7 +149,7 @@ function checkSpeakerBfd({ memberlist }: NodeCheckInput): NodeCheckFailure | nul
   const bfdDown = memberlist?.peerSpeakers.filter(({ isBfdUp }) => isBfdUp === false) ?? []
   if (!memberlist || bfdDown.length === 0) return null
   const names = formatList(bfdDown.map(({ name }) => name))
-  const message = `no BFD packets arrive from ${names}, so detecting their failure takes seconds longer; open port ${memberlist.bfdPort}/UDP between the nodes`
+  const message = `No BFD packets arrive from ${names}. A failure there takes seconds longer to detect. Open port ${memberlist.bfdPort}/UDP between the nodes.`
   return { message, peerNodes: bfdDown.map(({ name }) => name) }
 }
 
@@ -167,7 +167,7 @@ function checkReversePathFilter(input: NodeCheckInput): NodeCheckFailure | null 
     .filter((link) => strictLinks.has(link.name) && link.name !== defaultLink && !hasReturnPath(link, input))
     .map(({ name }) => name)
   if (ipv4Links.length < 2 || defaultLink === null || strict.length === 0) return null
-  const message = `the reverse-path filter of ${formatList(strict)} is strict, and drops requests of clients that are reached by ${defaultLink}`
+  const message = `The reverse-path filter of ${formatList(strict)} is strict. It drops the requests of clients that the node reaches through ${defaultLink}.`
   return {
     message,
     fix: `sysctl -w ${strict.map((name) => `net.ipv4.conf.${escapeSysctlName(name)}.rp_filter=2`).join(' ')}`,
@@ -202,7 +202,7 @@ function checkMtu({ links, memberlist }: NodeCheckInput): NodeCheckFailure | nul
   if (smaller.length === 0) return null
   const mtu = Math.min(...smaller.map((one) => one.mtu))
   const names = formatList(smaller.map(({ name }) => name))
-  const message = `${link.name} has an MTU of ${link.mtu}, but it is ${mtu} on ${names} in the same network`
+  const message = `Interface ${link.name} has an MTU of ${link.mtu}, but it is ${mtu} on ${names} in the same network. Larger packets may be dropped.`
   return { message, fix: `ip link set dev ${link.name} mtu ${mtu}` }
 }
 
@@ -218,7 +218,9 @@ function isOnLink(link: Link, address: string): boolean {
 function findBgpSessionConflict({ bgpConflicts }: NodeCheckInput): NodeCheckFailure | null {
   const [message] = bgpConflicts.values()
   const names = [...new Set(bgpConflicts.keys().map(getBgpPeerNameOfSession))]
-  return message === undefined ? null : { message: `BGPPeer ${formatList(names)}: ${message}` }
+  return message === undefined
+    ? null
+    : { message: `Another BGP daemon conflicts with BGPPeer ${formatList(names)}. ${message}` }
 }
 
 /**
@@ -242,11 +244,11 @@ function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeChec
   const protocols = formatList([...new Set(blocked.map(({ cause }) => cause.protocol.toUpperCase()))])
   const ads = formatList([...new Set(blocked.map(({ ad }) => ad))])
   const reasons = describeUnusableInterfaces(blocked.map(({ cause }) => cause))
-  return { message: `this node cannot answer ${protocols} for L2Advertisement ${ads}: ${reasons}` }
+  return { message: `This node cannot answer ${protocols} for L2Advertisement ${ads}. The reason is that ${reasons}.` }
 }
 
 function describePortConflicts({ portConflicts = [] }: NodeCheckInput): NodeCheckFailure | null {
-  return portConflicts.length === 0 ? null : { message: portConflicts.join('; ') }
+  return portConflicts.length === 0 ? null : { message: portConflicts.join(' ') }
 }
 
 function checkInterfacesExist({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
@@ -259,7 +261,7 @@ function checkInterfacesExist({ node, model, links }: NodeCheckInput): NodeCheck
   const available = links.filter(supportsArp).map(({ name }) => name)
   const names = unmatched.map(({ name }) => name)
   const interfaces = [...new Set(unmatched.flatMap((ad) => ad.interfaces))]
-  const message = `L2Advertisement ${formatList(names)} is only for interface ${formatList(interfaces)}, which this node lacks; it has ${formatList(available) || 'none'}`
+  const message = `L2Advertisement ${formatList(names)} is only for interface ${formatList(interfaces)}, which this node lacks. The node has ${formatList(available) || 'no usable interface'}. Correct spec.interfaces, or exclude the node with spec.nodeSelectors.`
   return { message }
 }
 
@@ -272,7 +274,7 @@ function checkCarrier(input: NodeCheckInput): NodeCheckFailure | null {
   if (disconnected.length === 0) return null
   const names = formatList([...new Set(disconnected.flatMap(({ localLinks }) => localLinks.map(({ name }) => name)))])
   const pools = formatPoolNames(disconnected.map(({ pool }) => pool))
-  const message = `there is no carrier on ${names}, so clients of pool ${pools} do not reach this node; check the cable, the port of the switch, and the members of a bond or bridge`
+  const message = `There is no carrier on ${names}, so clients of pool ${pools} do not reach this node. Check the cable, the port of the switch, and the members of a bond or bridge.`
   return { message }
 }
 
@@ -293,7 +295,7 @@ function checkL2PoolsOnLink({ node, model, links, gateways = [] }: NodeCheckInpu
   )
   if (networks.length === 0 || outside.length === 0) return null
   const available = formatList(networks.map(formatCidr))
-  const message = `pool ${formatPoolNames(outside)} is announced on Layer 2, and no network of this node contains it (${available}), so hosts send no ARP/NDP requests for its addresses; use addresses from that network, or announce the pool by BGP. If your router has a route for the pool on this link, which no node can see, nothing needs to change`
+  const message = `Pool ${formatPoolNames(outside)} is announced on Layer 2, but no network of this node contains it (${available}). Hosts send ARP/NDP requests only for addresses in their own network. If your router has a route for the pool on this link, nothing needs to change. Otherwise, use addresses from the node's network, or announce the pool by BGP.`
   return { message, pools: outside.map(({ name }) => name) }
 }
 
@@ -314,7 +316,7 @@ function checkBgpPoolsOffLink({ node, model, links }: NodeCheckInput): NodeCheck
   const inside = routed.filter((pool) => networks.some((network) => doesPoolOverlapNetwork(pool, network)))
   const network = networks.find((one) => inside.some((pool) => doesPoolOverlapNetwork(pool, one)))
   if (!network) return null
-  const message = `pool ${formatPoolNames(inside)} is announced by BGP only and lies in ${formatCidr(network)}, a network of this node, whose hosts send ARP requests for it and get no reply; use addresses outside it, or add an L2Advertisement`
+  const message = `Pool ${formatPoolNames(inside)} is announced by BGP only, but lies in the node's network ${formatCidr(network)}. Hosts in that network send ARP requests for its addresses and get no reply. Use addresses outside that network, or add an L2Advertisement.`
   return { message, pools: inside.map(({ name }) => name) }
 }
 

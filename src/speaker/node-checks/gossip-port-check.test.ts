@@ -11,7 +11,7 @@ const relayedMember = (name: string): MemberReachability => ({
 })
 const bfdOnlyMember = (name: string): MemberReachability => ({ name, state: 'suspect', reachableVia: { way: 'bfd' } })
 const PORT_BLOCKED =
-  'error gossipPortBlocked: n1 and n2 reach each other only by BFD, so a restart or a drain gives addresses two owners'
+  'error gossipPortBlocked: The speakers on n1 and n2 reach each other only by BFD. After a restart or a drain, two nodes can answer for one address'
 
 /** Test cases: name, the other members as n2 sees them, and the expected findings without the common remediation. */
 const CASES: readonly Readonly<{ name: string; others: readonly MemberReachability[]; expected: readonly string[] }>[] =
@@ -29,12 +29,12 @@ const CASES: readonly Readonly<{ name: string; others: readonly MemberReachabili
     {
       name: 'warns about a member that is reachable only through a relay',
       others: [relayedMember('n1'), directMember('n3')],
-      expected: ['warning speakerIndirectOnly: n1 and n2 reach each other only through n3'],
+      expected: ['warning speakerIndirectOnly: The speakers on n1 and n2 reach each other only through n3'],
     },
     {
       name: 'lists several blocked paths and relays in one warning',
       others: [relayedMember('n5'), relayedMember('n1'), directMember('n4'), directMember('n3')],
-      expected: ['warning speakerIndirectOnly: n2 reaches n1 and n5 only through n3 and n4'],
+      expected: ['warning speakerIndirectOnly: The speaker on n2 reaches n1 and n5 only through n3 and n4'],
     },
     {
       name: 'reports an error when the last relay dies',
@@ -58,7 +58,7 @@ for (const { name, others, expected } of CASES) {
     const found = checkGossipPort('n2', 7946, [directMember('n2'), ...others])
     assert.deepEqual(
       found.map(({ severity, code, message }) => `${severity} ${code}: ${message}`),
-      expected.map((start) => `${start}: open port 7946 (TCP and UDP) between these nodes`),
+      expected.map((start) => `${start}. Open port 7946 (TCP and UDP) between these nodes.`),
     )
   })
 }

@@ -32,13 +32,17 @@ export function checkGossipPort(
     if (names.length === 0) return []
     const who =
       names.length === 1
-        ? `${formatList([node, ...names].toSorted())} reach each other`
-        : `${truncateName(node)} reaches ${formatList(names)}`
-    const message = `${who} only ${how}: open port ${port} (TCP and UDP) between these nodes`
+        ? `The speakers on ${formatList([node, ...names].toSorted())} reach each other`
+        : `The speaker on ${truncateName(node)} reaches ${formatList(names)}`
+    const message = `${who} only ${how}. Open port ${port} (TCP and UDP) between these nodes.`
     return [createFinding(code, message)]
   }
   return [
-    ...buildFinding('gossipPortBlocked', blocked, 'by BFD, so a restart or a drain gives addresses two owners'),
+    ...buildFinding(
+      'gossipPortBlocked',
+      blocked,
+      'by BFD. After a restart or a drain, two nodes can answer for one address',
+    ),
     ...buildFinding('speakerIndirectOnly', relayed, `through ${formatList(relays)}`),
   ]
 }

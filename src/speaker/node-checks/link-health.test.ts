@@ -39,8 +39,8 @@ function startChecks(
 for (const { name, losses, expected } of [
   { name: 'no peer', losses: [], expected: /^$/ },
   { name: 'a few losses to the only peer', losses: [5], expected: /^$/ },
-  { name: 'losses to the only peer', losses: [6], expected: /^the link of n0 or z loses/ },
-  { name: 'losses to both peers', losses: [3, 9], expected: /^the link of z loses/ },
+  { name: 'losses to the only peer', losses: [6], expected: /^The link of n0 or z loses/ },
+  { name: 'losses to both peers', losses: [3, 9], expected: /^The link of z loses/ },
   { name: 'losses to one of two peers', losses: [15, 2], expected: /^$/ },
   { name: 'losses to three of five peers', losses: [6, 6, 6, 0, 0], expected: /^$/ },
   {

@@ -78,9 +78,9 @@ function checkPacketLoss(
   if (losses === 0 || losses < Math.min(perPeer * pings.size, SUFFICIENT_LOSSES)) return []
   const symptom =
     pings.size > 1
-      ? `the link of ${node} loses packets to and from the other nodes`
-      : `the link of ${[node, ...pings.keys()].toSorted().join(' or ')} loses packets between these nodes`
-  const message = `${symptom}, which slows clients down; check its cable, its switch port and the counters of "ip -s link"`
+      ? `The link of ${node} loses packets to and from the other nodes`
+      : `The link of ${[node, ...pings.keys()].toSorted().join(' or ')} loses packets between these nodes`
+  const message = `${symptom}. That slows clients down. Check its cable, its switch port and the counters of "ip -s link".`
   return [createFinding('packetLoss', message, { pools: getNames(pools) })]
 }
 
@@ -93,6 +93,6 @@ function describeGateways(
   const needed = dead.filter((one) => listPoolsOf(one).length > 0)
   if (needed.length === 0) return []
   const affected = [...new Set(needed.flatMap(listPoolsOf))]
-  const message = `the default gateway ${formatList(getNames(needed))} does not answer ARP/NDP, so replies by the default route do not reach their clients; correct that route, or repair the router`
+  const message = `The default gateway ${formatList(getNames(needed))} does not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct that route, or repair the router.`
   return [createFinding('defaultGatewayUnreachable', message, { pools: getNames(affected) })]
 }

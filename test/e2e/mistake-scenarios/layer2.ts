@@ -82,7 +82,9 @@ export const LAYER2_ROUND: ScenarioRound = {
       service: 'leftover',
       finding: { code: 'leftoverAddress', contains: [/default\/leftover"/, /node-1 has 192\.168\.1\.182 on eth0/] },
       printsFix: true,
-      commands: [expectExplain('address 192.168.1.182', /node-1 answers, too/)],
+      commands: [
+        expectExplain('address 192.168.1.182', /Both (?:\S+ and node-1|node-1 and \S+) answer for the address/),
+      ],
       repair: (admin) => admin.getNode('node-1').host.run(['ip', 'address', 'flush', 'to', '192.168.1.182']),
     },
     {

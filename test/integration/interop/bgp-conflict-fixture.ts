@@ -135,7 +135,7 @@ export async function assertSpeakerYields(fixture: BgpFixture, name: string, tes
   assert(isHeldDown(await fetchSpeakerPeer(name, 'tor')))
   const warnings = readPeerLogEntries(fixture, speaker, 'tor').filter(({ event }) => event === 'bgpSessionConflict')
   assert.equal(warnings.length, 1)
-  assert.match(warnings[0]?.msg ?? '', /another process on this node has a BGP connection .* spec\.sourceAddress/)
+  assert.match(warnings[0]?.msg ?? '', /Another process on this node has a BGP connection .* spec\.sourceAddress/)
 
   // MetalLB's FRR container ends like this during a migration.
   await daemon.stop('SIGKILL')

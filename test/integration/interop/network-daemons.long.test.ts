@@ -184,6 +184,6 @@ test('the speaker reports a Linux router with proxy ARP and its default delay as
     assert.deepEqual(await probeFrom(fixture, PROBER, [address]), [[fixture.getMac('visitor')]])
   assert.match(
     listProbeWarnings(fixture, NODE).join('\n'),
-    new RegExp(`^proxyArp host ${fixture.getMac('visitor')} [^\n]+$`),
+    new RegExp(`^proxyArp Host ${fixture.getMac('visitor')} [^\n]+$`),
   )
 })

@@ -62,7 +62,7 @@ const CASES: readonly Case[] = [
     objects: buildL2([IPV4, IPV6]),
     expected: `${NOTE} ["<IPv4-ROUTER>","<IPv6-ROUTER>"]`,
     message:
-      /^requests for pool dmz arrive on eth1, .* default route on eth0, .* speaker\.returnPath=true, .* replace <IPv4/,
+      /Requests for pool dmz arrive on eth1[.,] .* default route on eth0, .* speaker\.returnPath=true, .* replace <IPv4/,
   },
   { name: 'a pool with gateways', objects: buildL2([IPV4], { gateways: ['10.1.0.1'] }), expected: '' },
   {

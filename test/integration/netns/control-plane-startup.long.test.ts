@@ -175,7 +175,7 @@ suite('a starting control-plane speaker', { concurrency: 4 }, () => {
       node.startPod({ key: null, address: `${prefix}10` })
       assert.match(await node.waitForPhase('Blocked', 'keyUnusable'), /secretkey does not exist/)
       node.writeKey(KEY)
-      assert.match(await node.waitForPhase('Blocked', 'noLocalNetwork'), /on eth0.*set --address/)
+      assert.match(await node.waitForPhase('Blocked', 'noLocalNetwork'), /on eth0.*Set --address/)
       assert.doesNotMatch(await node.listTables(), /metallb/)
       await node.run(`ip address add ${subnet.formatAssignment(`${prefix}11`)}`)
       await subnet.waitForOwner([node])

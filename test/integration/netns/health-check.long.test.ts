@@ -81,7 +81,7 @@ suite("the effect of two Services' health checks on which node announces their a
     )
     const [warning, ...again] = fixture.findLogEvents(owner, NEVER_PASSED_EVENT)
     assert.deepEqual([warning?.['level'], warning?.['service'], again], ['warn', 'default/whoami', []])
-    assert.match(String(warning?.['msg']), /^port 8080 .* has answered 200 on no node/)
+    assert.match(String(warning?.['msg']), /^Port 8080 .* has answered 200 on no node/)
     await prober.stop()
   })
 

@@ -18,7 +18,7 @@ test("with different gossip keys, ARP/NDP probes attribute a conflict to the oth
   )
   for (const node of nodes) await fixture.speaker(node).waitForLog('"event":"duplicateResponder"', LOG_TIMEOUT_MS)
   assert.deepEqual(listProbeWarnings(fixture, 'node-1'), [
-    'duplicateResponder 198.18.0.1: node-1 answers, and node-2 answers, too: its speaker is in a separate memberlist with a different key; restart the speakers that have the old key',
+    'duplicateResponder 198.18.0.1: Both node-1 and node-2 answer for the address. The speaker on node-2 is in a separate memberlist with a different key. Restart the speakers that have the old key.',
   ])
 })
 
@@ -30,7 +30,10 @@ test('with the gossip port blocked between two speakers, the ARP/NDP probe repor
   for (const node of nodes) await fixture.host(node).run(['nft', '-f', '-'], firewall)
   await fixture
     .speaker('node-2')
-    .waitForLog('node-1 answers, too: its speaker is in a separate memberlist; open port 7946', LOG_TIMEOUT_MS)
+    .waitForLog(
+      'node-1 answer for the address. The speaker on node-1 is in a separate memberlist. Open port 7946',
+      LOG_TIMEOUT_MS,
+    )
 })
 
 test('ARP/NDP probes report a MetalLB speaker that disagrees on ownership, and only note an unknown host beside it', async () => {
@@ -52,11 +55,11 @@ test('ARP/NDP probes report a MetalLB speaker that disagrees on ownership, and o
   await addHostAddresses(fixture, 'visitor', [ipv6])
   await Promise.all(nodes.map((node) => fixture.start(node)))
   const proberNode = rankL2Candidates({ candidates: nodes, ads: [], ip: unresponsive })[0] ?? ''
-  await fixture.speaker(proberNode).waitForLog(`${unresponsive}: node-3 should answer`, LOG_TIMEOUT_MS)
+  await fixture.speaker(proberNode).waitForLog(`${unresponsive}: Node node-3 should answer`, LOG_TIMEOUT_MS)
   await fixture
     .speaker('node-2')
-    .waitForLog(`${duplicated}: node-1 answers, and node-3 answers, too: MetalLB's speaker`, LOG_TIMEOUT_MS)
-  await fixture.speaker('node-2').waitForLog(`${fixture.getMac('visitor')} answered for ${ipv6}`, LOG_TIMEOUT_MS)
+    .waitForLog(`${duplicated}: Both node-1 and node-3 answer for the address. MetalLB's speaker`, LOG_TIMEOUT_MS)
+  await fixture.speaker('node-2').waitForLog(`${fixture.getMac('visitor')}) answered for ${ipv6}`, LOG_TIMEOUT_MS)
   const others = nodes
     .flatMap((node) => listProbeWarnings(fixture, node))
     .filter((line) => line.includes(` ${agreed}:`) || line.includes(ipv6))
@@ -69,5 +72,5 @@ test('NDP probes report an IPv6 address conflict', async () => {
   await addHostAddresses(fixture, 'visitor', [ip])
   await fixture.startAll()
   const [, prober = ''] = rankL2Candidates({ candidates: nodes, ads: [], ip })
-  await fixture.speaker(prober).waitForLog(`${ip}: host ${fixture.getMac('visitor')} answers`, LOG_TIMEOUT_MS)
+  await fixture.speaker(prober).waitForLog(`${ip}: Host ${fixture.getMac('visitor')} answers`, LOG_TIMEOUT_MS)
 })

@@ -33,14 +33,14 @@ test('ARP/NDP probes distinguish a conflicting host, a switch filter, kube-proxy
     await fixture.speaker('node-2').waitForLog(`"event":"${event}"`, LOG_TIMEOUT_MS)
   assert.match(
     listProbeWarnings(fixture, 'node-1').join('\n'),
-    new RegExp(`^proxyArp host ${fixture.getMac('client')} [^\n]+$`),
+    new RegExp(`^proxyArp Host ${fixture.getMac('client')} [^\n]+$`),
   )
   assert.deepEqual(
-    listProbeWarnings(fixture, 'node-2').map((line) => line.split(';')[0]),
+    listProbeWarnings(fixture, 'node-2').map((line) => line.split(/\. (?:To end|Check|If) /)[0]),
     [
-      `addressConflict ${conflicting}: host ${fixture.getMac('visitor')} answers for the address on interface eth0 of node-2`,
-      `addressUnresponsive ${unresponsive}: node-1 should answer, but node-2 gets no ARP/NDP reply for the address on interface eth0, although node-1 itself is reachable there`,
-      `duplicateResponder ${bound}: node-1 answers, and node-2 answers, too: its kernel does`,
+      `addressConflict ${conflicting}: Host ${fixture.getMac('visitor')} answers for the address on interface eth0 of node-2`,
+      `addressUnresponsive ${unresponsive}: Node node-1 should answer for the address, but node-2 gets no ARP/NDP reply on interface eth0. Node node-1 itself is reachable there`,
+      `duplicateResponder ${bound}: Both node-1 and node-2 answer for the address. The kernel of node-2 sends the extra reply`,
     ],
   )
   const learnt = await fixture.host('visitor').run(['ip', '-4', 'neighbor'])

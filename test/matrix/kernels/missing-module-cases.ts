@@ -25,9 +25,9 @@ function hideModules(pattern: string): () => number {
 }
 
 const CASES = [
-  { module: 'nf_tables', pattern: 'nfnetlink-subsys-10', remediation: /load the kernel module nf_tables/ },
+  { module: 'nf_tables', pattern: 'nfnetlink-subsys-10', remediation: /Load the kernel module nf_tables/ },
   // The script `run` blocks dup, so the table has only its reject rules.
-  { module: 'nft_reject', pattern: 'nft-expr*reject', remediation: /load the kernel modules of nftables/ },
+  { module: 'nft_reject', pattern: 'nft-expr*reject', remediation: /Load the kernel modules of nftables/ },
 ]
 for (const { module, pattern, remediation } of CASES) {
   test(`without ${module}, the nftables agent backs off although its entries keep changing`, async (t) => {

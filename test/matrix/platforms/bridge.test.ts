@@ -179,7 +179,7 @@ test("doctor --probe reports at once that nobody answers if the owner's switch p
   assert.match(out, /addressUnresponsive|the first ARP\/NDP probes from node-2 failed/)
   assert.deepEqual(await checkClient(), [false, false])
   const { problems } = await waitForCodes('addressUnresponsive', ['doctor', '--probe'])
-  assert.match(problems[0]?.message ?? '', /node-1 should answer, .* other hosts there reply; .*switch port of node-1/)
+  assert.match(problems[0]?.message ?? '', /node-1 should answer .* Other hosts there reply\. .*switch port of node-1/)
   for (const { name } of SERVICES) await waitForCodes('addressUnresponsive', ['explain', 'service', name])
 })
 
@@ -217,7 +217,7 @@ test('doctor, status and explain report a link that loses 25 % of its packets, u
   await run(['nft', `table bridge cable { chain loss { type filter hook forward priority 0; ${rules} }; }`])
   for (const args of [['doctor'], ['status'], ['explain', 'service', IPV4.name]]) {
     const { problems } = await waitForCodes('packetLoss', args)
-    assert.match(problems[0]?.message ?? '', /^the link of node-1 or node-2 loses packets/)
+    assert.match(problems[0]?.message ?? '', /^The link of node-1 or node-2 loses packets/)
   }
   await run(['nft', 'delete table bridge cable'])
   await waitForCodes('', ['doctor'])
@@ -241,12 +241,12 @@ test("doctor --probe and drain name a successor that drops the pool's traffic, w
     problems.map(({ severity, concerns }) => [severity, concerns]),
     [['warning', ['Node node-2']]],
   )
-  assert.match(problems[0]?.message ?? '', /^node-2 would take over default\/web4.* default\/web6, but /)
+  assert.match(problems[0]?.message ?? '', /^Node node-2 would take over default\/web4.* default\/web6, but /)
   assert.doesNotMatch((await runCommand('status')).out, /"Unreachable"/)
 
   const refused = await runOnNode1('drain')
   assert.equal(refused.status, 1, refused.err)
-  assert.match(refused.err, /^error: node-2 would take over /m)
+  assert.match(refused.err, /^error: Node node-2 would take over /m)
   assert.deepEqual([await readDrainAnnotation(), await checkClient()], [undefined, [true, true]])
 
   const forced = await runOnNode1('drain', '--force')

@@ -73,7 +73,7 @@ for (const { action, symptom } of [
       'warning dataPathFailed Service default/office-cluster',
     ])
     for (const name of ['denied-cluster', 'denied-local', 'office-cluster'])
-      assert.match(doctor.text, new RegExp(`the NetworkPolicy ${name} `))
+      assert.match(doctor.text, new RegExp(`[Tt]he NetworkPolicy ${name} `))
     assert.doesNotMatch(doctor.text, /correct the targetPort|kube-proxy runs/)
     const { services: rows } = await fixture.readStatus()
     for (const service of SERVICES) {

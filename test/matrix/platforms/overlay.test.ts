@@ -164,7 +164,7 @@ for (const { admits, service } of CASES) {
   test(`the remedy of doctor lets every request through a NetworkPolicy that admits ${admits}`, async () => {
     assert.deepEqual(await listSources(service), ['10.244.1.1', 'blocked'])
     const advice = findAdvice(await fixture.waitForDoctor((one) => !!findAdvice(one, service)), service) ?? ''
-    assert.match(advice, new RegExp(`the NetworkPolicy ${service.name} `))
+    assert.match(advice, new RegExp(`[Tt]he NetworkPolicy ${service.name} `))
     assert.doesNotMatch(advice, /admit the nodes|data-path-probes=false/)
 
     const [, field = '', value] = /set (\w+): (\w+)/.exec(advice) ?? assert.fail(`no remedy in: ${advice}`)

@@ -95,7 +95,7 @@ export class Forwarder {
 
   get agentError(): string | null {
     if (this.#isAgentHung)
-      return 'the nftables agent (container "nftables-agent") has not answered for several seconds; restart that container'
+      return 'The nftables agent has not answered for several seconds. Restart the container "nftables-agent".'
     return 'reason' in this.#agent.state ? this.#agent.state.reason : null
   }
 

@@ -55,7 +55,7 @@ test('readGossipKey derives the same key in every release, so that nodes can be 
 })
 
 for (const { name, file, expected } of [
-  { name: 'a missing file', file: { create() {} }, expected: /secretkey does not exist; create it/ },
+  { name: 'a missing file', file: { create() {} }, expected: /secretkey does not exist\. Create it/ },
   { name: 'a directory', file: { create: (path: string) => mkdirSync(path) }, expected: /cannot be read \(EISDIR/ },
   { name: 'an empty file', file: { secret: '' }, expected: /has 0 bytes/ },
   { name: 'a short key', file: { secret: `${SECRET.slice(1)}\n` }, expected: /has 15 bytes, but needs at least 16/ },
@@ -81,7 +81,10 @@ for (const { mode, isExposed } of [
 test('recordJoined returns why it cannot write, and hasJoinedBefore then finds no record', async () => {
   const [directory, key] = [mkdtempSync(join(root, 'state-')), await readKey()]
   mkdirSync(join(directory, 'joined'))
-  assert.match((await recordJoined(directory, key)) ?? '', /^cannot write to .*EISDIR.*make the directory writable/)
+  assert.match(
+    (await recordJoined(directory, key)) ?? '',
+    /^This node cannot write to .*EISDIR.*Make the directory writable/,
+  )
   assert.equal(await hasJoinedBefore(directory, key), false)
 })
 

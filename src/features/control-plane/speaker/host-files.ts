@@ -21,8 +21,8 @@ const GROUP_AND_OTHERS_MODE = 0o077
 export async function readGossipKey(directory: string, vip: Ip): Promise<GossipKey> {
   const path = join(directory, SECRET_KEY_FILE)
   const fail = (reason: string) => {
-    const fix = 'create it on the first node with "metallb control-plane key", and copy that file to the others'
-    return new OperationalError({ code: 'keyUnusable' }, `the memberlist key ${path} ${reason}; ${fix}`)
+    const fix = 'Create it on the first node with "metallb control-plane key", and copy that file to the others.'
+    return new OperationalError({ code: 'keyUnusable' }, `The memberlist key ${path} ${reason}. ${fix}`)
   }
   const rethrow = (thrown: unknown) => Promise.reject(fail(`cannot be read (${getErrorMessage(thrown)})`))
   const content = await DISK_FILE_READER.read(path).catch(rethrow)
@@ -35,7 +35,7 @@ export async function readGossipKey(directory: string, vip: Ip): Promise<GossipK
     throw fail(`has ${secret.length} bytes, but needs at least ${MIN_CONTROL_PLANE_KEY_BYTES}`)
   const { mode, uid } = await stat(path).catch(rethrow)
   const isExposed = (mode & GROUP_AND_OTHERS_MODE) !== 0 || (uid !== 0 && uid !== process.geteuid?.())
-  const warning = `users other than root can access the memberlist key ${path}, and could take over the VIP with it; run "chown root ${path}; chmod 600 ${path}"`
+  const warning = `Users other than root can access the memberlist key ${path}, and could take over the VIP with it. Run "chown root ${path}; chmod 600 ${path}".`
   const bytes = createHmac('sha256', Buffer.from(secret, 'latin1'))
     .update(`control-plane ${formatIp(vip)}`)
     .digest()
@@ -70,6 +70,6 @@ export async function recordJoined(directory: string, key: GossipKey): Promise<s
     }
     return null
   } catch (thrown) {
-    return `cannot write to ${directory} (${getErrorMessage(thrown)}), so a host that answers for the VIP can keep this node from announcing it after a restart; make the directory writable`
+    return `This node cannot write to ${directory} (${getErrorMessage(thrown)}). After a restart, a host that answers for the VIP can keep it from announcing the VIP. Make the directory writable.`
   }
 }

@@ -58,7 +58,7 @@ for (const { name, vip = '10.0.0.10', peers = ['10.0.0.11', '10.0.0.12'], links,
   {
     name: 'does not blame --address for an interface that is down',
     links: [build('eth0', '10.0.0.12/24', { up: false, onLinkPrefixes: [] })],
-    expected: /the interface eth0 is in the network of the VIP 10.0.0.10, but is down or has no route/,
+    expected: /The interface eth0 is in the network of the VIP 10.0.0.10, but is down or has no route/,
   },
 ]) {
   test(`findLocalNetwork ${name}`, () => {

@@ -30,7 +30,7 @@ export function findLocalNetwork(
   const network = match && findLongestPrefix(vip, match.link)
   if (!match || !network) return { ok: false, message: describeMissingNetwork(vip, ethernet) }
   if (isReservedAddress(vip, network)) {
-    const message = `the VIP ${formatIp(vip)} is reserved in the network ${formatCidr(network)} of ${match.link.name}; set --address to a host address`
+    const message = `The VIP ${formatIp(vip)} is reserved in the network ${formatCidr(network)} of ${match.link.name}. Set --address to a host address.`
     return { ok: false, message }
   }
   const [besidePeer] = peers.flatMap((peer) => findOnLinkInterface(peer, ethernet)?.localIp ?? [])
@@ -93,12 +93,12 @@ function describeMissingNetwork(vip: Ip, links: readonly Link[]): string {
     (link) => link.addresses.length > 0 && listAttachedNetworks([link]).some((one) => isIpInCidrPrefix(one, vip)),
   )
   if (idle)
-    return `the interface ${idle.name} is in the network of the VIP ${formatIp(vip)}, but is down or has no route to it; check "ip link" and "ip route"`
+    return `The interface ${idle.name} is in the network of the VIP ${formatIp(vip)}, but is down or has no route to it. Check "ip link" and "ip route".`
   const networks = links.flatMap((link) =>
     listAttachedNetworks(link.addresses.length > 0 ? [link] : [])
       .filter(({ family }) => family === vip.family)
       .map((network) => `${formatCidr(network)} on ${link.name}`),
   )
   const known = networks.slice(0, MAX_LISTED_NETWORKS).join(', ') || 'none in this IP family'
-  return `the VIP ${formatIp(vip)} is in no Ethernet network of this node (its networks: ${known}); set --address to an unused address in a network that all control-plane nodes share`
+  return `The VIP ${formatIp(vip)} is in no Ethernet network of this node (its networks: ${known}). Set --address to an unused address in a network that all control-plane nodes share.`
 }

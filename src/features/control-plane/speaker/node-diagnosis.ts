@@ -46,7 +46,7 @@ export function diagnoseNode(seen: NodeObservations): Pick<ControlPlaneStatus, '
     addressInUse: usage?.state === 'used' && !seen.isMigrating ? describeHolder(seen, usage) : null,
     noLocalNetwork: seen.networkError ?? (seen.isProbeStalled ? describeStalledProbe(seen) : null),
     agentFailed: seen.agentError,
-    nameConflict: nameConflict && `this node ${nameConflict}; give each node its own name`,
+    nameConflict: nameConflict && `This node ${nameConflict}. Give each node its own name.`,
   })
   const others = toProblems({
     keyMismatch: isExcludedByKey ? null : keyMismatch,
@@ -54,7 +54,7 @@ export function diagnoseNode(seen: NodeObservations): Pick<ControlPlaneStatus, '
     portInUse:
       busyBfdPort === null
         ? null
-        : `port ${busyBfdPort}/UDP for BFD was in use by another program, so a failure of this node is detected seconds later; free it and restart this Pod, or choose another with --l2-bfd-port`,
+        : `Port ${busyBfdPort}/UDP for BFD was in use by another program. A failure of this node is detected seconds later. Free the port and restart this Pod, or choose another with --l2-bfd-port.`,
     keyExposed: seen.keyWarning,
     stateNotSaved: seen.stateError,
   })
@@ -73,32 +73,32 @@ function toProblems(messages: Partial<Record<ControlPlaneProblemCode, string | n
   })
 }
 
-const MIGRATE_HINT = 'to take it over from keepalived or kube-vip, add --migrate'
+const MIGRATE_HINT = 'To take it over from keepalived or kube-vip, add --migrate.'
 
 function describeHolder(
   { vip, holderPeer, memberlistPort }: NodeObservations,
   { holder, isLocal }: Extract<AddressUsage, { state: 'used' }>,
 ): string {
-  const until = 'this node leaves it alone until it has been unused for 60 s'
+  const until = 'This node leaves it alone until it has been unused for 60 s.'
   if (isLocal)
-    return `the VIP ${vip} is or was on the interface ${holder} of this node, so ${until}; remove it there, or, ${MIGRATE_HINT}`
+    return `The VIP ${vip} is or was on the interface ${holder} of this node. ${until} Remove it from the interface. ${MIGRATE_HINT}`
   if (holderPeer === null)
-    return `another host (MAC address ${holder}) answers for the VIP ${vip}, so ${until}; set --address to an unused address, or, ${MIGRATE_HINT}`
-  return `the node ${holderPeer} (MAC address ${holder}) answers for the VIP ${vip}, but is not in this node’s memberlist, so ${until}; check that both have the same key and that port ${memberlistPort}/TCP and UDP is open between them, or, ${MIGRATE_HINT}`
+    return `Another host (MAC address ${holder}) answers for the VIP ${vip}. ${until} Set --address to an unused address. ${MIGRATE_HINT}`
+  return `The node ${holderPeer} (MAC address ${holder}) answers for the VIP ${vip}, but is not in this node’s memberlist. ${until} Check that both have the same key, and that port ${memberlistPort}/TCP and UDP is open between them. ${MIGRATE_HINT}`
 }
 
 function describeLateConflict({ vip, interfaceWithVip, conflictingMac }: NodeObservations): string | null {
   if (interfaceWithVip !== null)
-    return `the VIP ${vip} is also on the interface ${interfaceWithVip} of this node; stop keepalived or kube-vip, and remove the address with "ip address delete"`
+    return `The VIP ${vip} is also on the interface ${interfaceWithVip} of this node. Stop keepalived or kube-vip, and remove the address with "ip address delete".`
   if (conflictingMac === null) return null
-  return `another host (MAC address ${conflictingMac}) also announces the VIP ${vip}, so clients may reach it instead; remove the address from that host`
+  return `Another host (MAC address ${conflictingMac}) also announces the VIP ${vip}, so clients may reach it instead. Remove the address from that host.`
 }
 
 function describeKeyMismatch({ peersWithOtherKey }: NodeObservations): string | null {
   if (peersWithOtherKey.length === 0) return null
-  return `gossip arrives that this node cannot decrypt, and it cannot join ${peersWithOtherKey.join(', ')}; give all control-plane nodes the same key file and --address, and restart the Pod on the node that you change`
+  return `This node cannot join ${peersWithOtherKey.join(', ')}, and receives gossip that it cannot decrypt. Give all control-plane nodes the same key file and --address. Then restart the Pod on each node that you have changed.`
 }
 
 function describeStalledProbe({ vip }: NodeObservations): string {
-  return `cannot check whether another host uses the VIP ${vip}; its interface needs a carrier and a permanent address`
+  return `This node cannot check whether another host uses the VIP ${vip}. Give its interface a carrier and a permanent address.`
 }

@@ -87,7 +87,10 @@ export async function acquireResources(
 ): Promise<AcquireResult> {
   const { flags, settings } = host
   if (host.l2Disabled)
-    return fail('layer2Disabled', 'cannot answer ARP or NDP for the VIP; give the container the capability NET_RAW')
+    return fail(
+      'layer2Disabled',
+      'This node cannot answer ARP or NDP for the VIP. Give the container the capability NET_RAW.',
+    )
   let key: GossipKey
   try {
     key = await readGossipKey(flags['key-dir'], settings.address)
@@ -105,7 +108,7 @@ export async function acquireResources(
     try {
       await proxy.listen(formatIp(local.localIp), port)
     } catch (thrown) {
-      return handleBindError(thrown, `port ${port}/TCP for the proxy (--proxy-port)`, proxies)
+      return handleBindError(thrown, `Port ${port}/TCP for the proxy (--proxy-port)`, proxies)
     }
   }
 
@@ -114,7 +117,7 @@ export async function acquireResources(
     const membership = await createMembership(host, { key, local, probeSources })
     return { ok: true, key, hasJoined, local, proxies, membership, probeSources }
   } catch (thrown) {
-    return handleBindError(thrown, `port ${flags['ml-bindport']} for the memberlist (--ml-bindport)`, proxies)
+    return handleBindError(thrown, `Port ${flags['ml-bindport']} for the memberlist (--ml-bindport)`, proxies)
   }
 }
 
@@ -124,8 +127,8 @@ function handleBindError(thrown: unknown, portDescription: string, proxies: read
   for (const proxy of proxies) proxy.close()
   if (thrown.kind.code !== 'addressInUse') return fail('noLocalNetwork', `${portDescription}: ${thrown.message}`)
   const fix =
-    'find it with "ss -tulpn" and stop it, or choose a free port on all nodes; a node can run only one control-plane speaker'
-  return fail('portInUse', `${portDescription} is in use by another program; ${fix}`)
+    'Find it with "ss -tulpn" and stop it, or choose a free port on all nodes. A node can run only one control-plane speaker.'
+  return fail('portInUse', `${portDescription} is in use by another program. ${fix}`)
 }
 
 function fail(code: ControlPlaneProblem['code'], message: string): AcquireResult {

@@ -34,7 +34,7 @@ test('probeDataPaths reports a failure that the speaker could not confirm in tim
     nodes: ['a'],
     request: () => Promise.resolve({ results: [{ ...target, outcome: 'pending' }] }),
   })
-  assert.match(errors.join(), /probes of shop\/web did not connect/)
+  assert.match(errors.join(), /probes of shop\/web failed/)
 })
 
 /** Runs `doctor --probe` for a Service that `a` owns. `owner` has the outcome through `a` for each request in turn, or `busy`. */
@@ -66,7 +66,7 @@ const SUCCESSOR_CASES = [
     name: 'fails, as do some Pods',
     successor: 'reset',
     owner: ['ok', 'intermittent'],
-    notChecked: /not known to succeed/,
+    notChecked: /may also fail through the current node/,
   },
   {
     name: 'is out of reach',
@@ -107,5 +107,5 @@ test('probeDataPaths keeps the fresh ARP/NDP results, and reports an unconfirmed
     request: (node) => Promise.resolve({ results: [], l2Probe: { status: { ok: 1 }, isUnconfirmed: node === 'b' } }),
   })
   assert.deepEqual(l2Statuses?.get('a'), { ok: 1 })
-  assert.deepEqual(errors, ['the first ARP/NDP probes from b failed; run it again to confirm that'])
+  assert.deepEqual(errors, ['the first ARP/NDP probes from b failed (run it again to confirm that)'])
 })

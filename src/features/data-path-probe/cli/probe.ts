@@ -63,7 +63,7 @@ export async function probeClusterDataPaths(
     successorFailures: successors.failures,
     errors: errors.length === 0 ? [] : [`--probe failed: ${joinClauses(errors, '; ')}`],
     notChecked: [
-      ...probes.leftOut.map((what) => `${what}, which exceed the limits of --probe; their last periodic results count`),
+      ...probes.leftOut.map((what) => `${what}: over the limit of --probe, so their last results are shown`),
       ...successors.notChecked,
     ],
   }
@@ -79,7 +79,7 @@ export async function checkDrain(cluster: Cluster, node: string): Promise<DrainC
   })
   return {
     problems: diagnoseSuccessors(failures).map(
-      ({ message }) => `${message}; a NetworkPolicy may also be the cause, which doctor --probe would name`,
+      ({ message }) => `${message} To see whether a NetworkPolicy is the cause, run doctor --probe.`,
     ),
     notChecked: [...errors.map((error) => `the nodes that would take over: ${error}`), ...notChecked],
   }
@@ -125,9 +125,7 @@ async function probeSuccessors(
     ...(series ? listObserved(series) : []),
     ...(known ?? []),
   ])
-  const leftOut = probes.leftOut.map(
-    (what) => `${what} through the nodes that would take over, which exceed the limits of a probe`,
-  )
+  const leftOut = probes.leftOut.map((what) => `${what} after a failover: too many to probe at once`)
   const passed = results.filter(({ outcome }) => outcome === 'ok').length
   return {
     failures,
@@ -156,7 +154,7 @@ export async function probeDataPaths({ nodes, request }: SpeakerProbeClient): Pr
         else errors.add(`the speaker on node ${node} sent an invalid response`)
         if (response?.l2Probe) l2Statuses.set(node, response.l2Probe.status)
         if (response?.l2Probe?.isUnconfirmed)
-          errors.add(`the first ARP/NDP probes from ${node} failed; run it again to confirm that`)
+          errors.add(`the first ARP/NDP probes from ${node} failed (run it again to confirm that)`)
         omitted += response?.omitted ?? 0
       } catch (error) {
         if (!(error instanceof OperationalError)) throw error
@@ -168,7 +166,7 @@ export async function probeDataPaths({ nodes, request }: SpeakerProbeClient): Pr
   const unconfirmed = [...results.values()].flat().filter(({ outcome }) => outcome === 'pending')
   const services = [...new Set(unconfirmed.map(({ service }) => service))].toSorted()
   if (services.length > 0)
-    errors.add(`the first probes of ${formatList(services)} did not connect; run it again to confirm that`)
+    errors.add(`the first probes of ${formatList(services)} failed (run it again to confirm that)`)
   const unasked = nodes.length - MAX_SPEAKERS
   const leftOut = [
     ...(omitted > 0 ? [formatPluralizedCount(omitted, 'more data path')] : []),

@@ -15,7 +15,12 @@ import { LoadBalancerStatusFields } from '../../../model/object-schemas.ts'
 import { type DataPathServiceFacts, diagnoseDataPath, reviseClosedPorts } from '../diagnosis.ts'
 import { describeUnprobedPorts, UNPROBED_PORTS_REASON } from '../messages.ts'
 import { MAX_DATA_PATH_REPORT_AGE_MS, parseDataPathReport } from '../report.ts'
-import { type CurrentDataPathResults, collectDataPathResults, findUnprobedPaths } from '../results.ts'
+import {
+  type CurrentDataPathResults,
+  collectDataPathResults,
+  findServicesWithSuccess,
+  findUnprobedPaths,
+} from '../results.ts'
 import { diagnoseSuccessors } from '../successors.ts'
 import { listSkippedDataPaths, mergeDataPathResults, summarizeDataPath } from '../summary.ts'
 import { evaluatePolicies, mayBeFiltered } from './network-policies.ts'
@@ -41,7 +46,9 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
     sources,
   )
   const hasFailure = listed.some(mayBeFiltered)
+  const withSuccess = findServicesWithSuccess(overview.services, { ...reported, listed })
   const facts: DataPathServiceFacts = {
+    hasSuccess: (service) => withSuccess.has(service),
     hasClosedTargetPort(service) {
       const pods = backends.get(service)
       return pods !== undefined && explainsFailedConnections(pods)
@@ -73,7 +80,7 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
     errors: [...listStalledProbes(results, sources), ...(onDemand?.errors ?? [])],
   }
   if (results.listed.length === 0 && results.unlisted.length === 0) return { ...snapshot, backends, dataPath }
-  const services = mergeDataPathResults(overview.services, results).toSorted(compareServiceRows)
+  const services = mergeDataPathResults(overview.services, results, withSuccess).toSorted(compareServiceRows)
   return {
     ...snapshot,
     backends,
@@ -101,7 +108,7 @@ function listStalledProbes(
   const isOld = (atMs: number) => nowMs - atMs > MAX_DATA_PATH_REPORT_AGE_MS
   const started = rollout?.pods.filter(({ component, changedMs }) => component === 'speaker' && !isOld(changedMs)) ?? []
   const stalled = staleNodes.filter((name) => !started.some(({ node }) => node === name))
-  const advice = `for ${MAX_DATA_PATH_REPORT_AGE_MS / 60_000} minutes; check the speakers' logs`
+  const advice = `for ${MAX_DATA_PATH_REPORT_AGE_MS / 60_000} minutes (read the speakers' logs)`
   if (stalled.length > 0) return [`no data path probe has been reported from ${formatList(stalled)} ${advice}`]
   const speakerStates = (states ?? []).filter((state) => state.node !== '')
   const isSettledWithoutReport = (state: ConfigurationState) => {

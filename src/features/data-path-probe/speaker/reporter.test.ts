@@ -48,7 +48,7 @@ test('DataPathReporter publishes a failure and its recovery within a second, eac
   )
   assert.equal(
     events[0]?.message,
-    '192.0.2.1: port 80 does not connect through node-3 (timeout, probed from node-1); an administrator can find the cause with kubectl metallb doctor',
+    'At 192.0.2.1, probes of port 80 fail through node-3 (timeout, probed from node-1). An administrator can find the cause with kubectl metallb doctor.',
   )
 })
 

@@ -9,7 +9,7 @@ import {
 } from '../../../diagnostics/data-path-result.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
 import type { EventWrite } from '../../../lib/kube-object.ts'
-import { describeDataPathFailure } from '../messages.ts'
+import { describeFailedPath } from '../messages.ts'
 import { type DataPathReport, getDataPathTargetKey } from '../report.ts'
 
 export type DataPathReporterOptions = Readonly<{
@@ -74,20 +74,20 @@ export class DataPathReporter {
 
   /** Emits the Event for a failed probe, unless there is a recent one. Does nothing for other results. */
   #emitFailure(result: DataPathResult): void {
-    const { service, address, outcome } = result
+    const { service, outcome } = result
     const key = getDataPathTargetKey(result)
     const nowMs = this.#options.clock.monotonicMs()
     const lastMs = this.#lastEventMs.get(key) ?? Number.NEGATIVE_INFINITY
     if (!isDataPathFailure(outcome) || nowMs - lastMs < DATA_PATH_EVENT_INTERVAL_MS) return
     this.#lastEventMs.set(key, nowMs)
     // An Event names no cause: a speaker reads no NetworkPolicies, and tenants must not learn about other Services.
-    const symptom = describeDataPathFailure(result, outcome, this.#options.node)
-    const message = `${address}: ${symptom}; an administrator can find the cause with kubectl metallb doctor`
+    const symptom = describeFailedPath(result, outcome, this.#options.node)
+    const message = `${symptom} An administrator can find the cause with kubectl metallb doctor.`
     this.#options.event({ ...this.#buildEventTarget(service), type: 'Warning', reason: 'dataPathFailed', message })
   }
 
   #emitRecovery({ service, address, port, node }: DataPathResult): void {
-    const message = `${address}: port ${port} connects through ${node} again (probed from ${this.#options.node})`
+    const message = `At ${address}, port ${port} connects through ${node} again (probed from ${this.#options.node}).`
     this.#options.event({ ...this.#buildEventTarget(service), type: 'Normal', reason: 'dataPathRecovered', message })
   }
 

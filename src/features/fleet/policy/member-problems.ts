@@ -101,7 +101,7 @@ export function checkLocalMember(
   const portProblem = findPortProblem(service, member)
   if (portProblem) return portProblem
   if (!service.address || !service.healthCheck || member.probeAt.length > 0) return null
-  const message = `the other clusters cannot probe Service ${name}: it has no node port for the health check, or no endpoint on a node with an address of its IP family; do not set allocateLoadBalancerNodePorts: false`
+  const message = `the other clusters cannot probe Service ${name}. It has no node port for the health check, or no endpoint on a node with an address of its IP family. Do not set allocateLoadBalancerNodePorts: false`
   return { code: 'noProbeTarget', message }
 }
 

@@ -134,15 +134,15 @@ export function explainTargetsBlockedByRpFilter(
 ): string {
   const cause =
     ingress.length === 1
-      ? `they arrive on ${formatList(ingress)}, where no address of those nodes is known`
-      : `they may arrive on any of ${formatList(ingress)}`
+      ? `They arrive on ${formatList(ingress)}, where no address of those nodes is known`
+      : `They may arrive on any of ${formatList(ingress)}`
   const alternative =
     ingress.length === 1
       ? 'give the nodes addresses in one network on that interface, with the memberlist enabled'
       : 'advertise the address on one interface only'
   return (
-    `connections to ${address} are not forwarded to ${formatList(nodes)}: ${cause}, and the strict reverse-path filter on the ` +
-    `interface of their InternalIP would drop them; set rp_filter=2 on that interface there, or ${alternative}`
+    `Connections to ${address} are not forwarded to ${formatList(nodes)}. ${cause}. Those nodes would drop them, because the ` +
+    `interface of their InternalIP has a strict reverse-path filter. Set rp_filter=2 on that interface there, or ${alternative}.`
   )
 }
 

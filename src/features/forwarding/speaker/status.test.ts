@@ -31,7 +31,7 @@ const CASES: readonly Readonly<{
     name: 'gives the reason why forwarding is disabled',
     before: {},
     after: { disabledReason: 'IPVS' },
-    expected: /^forwardingDisabled connection forwarding is disabled: IPVS$/,
+    expected: /^forwardingDisabled Connection forwarding is disabled: IPVS\./,
   },
   { name: 'ignores an agent restart', before: {}, after: { agentError: 'absent' }, expected: /^12 forwarded$/ },
   {
@@ -44,7 +44,7 @@ const CASES: readonly Readonly<{
     name: 'reports a firewall that drops forwarded packets',
     before: withBlocked(1),
     after: withBlocked(2),
-    expected: /^12 forwarded,forwardingDisabled .* `ct state untracked` in OUTPUT$/,
+    expected: /^12 forwarded,forwardingDisabled .* "ct state untracked" in OUTPUT\.$/,
   },
   {
     name: 'ignores a limitation seen in only one poll',
@@ -63,7 +63,7 @@ const CASES: readonly Readonly<{
     name: 'reports a reset risk seen in two polls',
     before: RISK,
     after: RISK,
-    expected: /,forwardingResetRisk a connection to shop\/web .* at most 8 nodes/,
+    expected: /,forwardingResetRisk A connection to shop\/web .* at most 8 nodes/,
   },
   {
     name: 'clears the firewall finding when packets are no longer dropped',

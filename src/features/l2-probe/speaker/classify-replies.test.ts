@@ -24,7 +24,7 @@ for (const { name, replies, expected } of [
   {
     name: 'kube-proxy has put on kube-ipvs0 of the probing owner',
     replies: { node: 'a', hasLocalKernelReply: true },
-    expected: /duplicateResponder.*c answers, too.*strictARP/,
+    expected: /duplicateResponder.*Both a and c answer.*strictARP/,
   },
   {
     name: 'only the probing owner has on kube-ipvs0',

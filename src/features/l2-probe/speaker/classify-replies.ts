@@ -49,8 +49,8 @@ export type L2ProbeOutcome = 'ok' | 'unverified' | 'pending' | 'skipped' | L2Pro
  * Remediation for an address conflict. It never suggests removing the address from the other host, where it may be the
  * API server's virtual IP.
  */
-const RENUMBER_HINT = 'take the address out of the pool, and give the Service another one'
-const KERNEL_REPLY_HINT = `set strictARP: true if kube-proxy runs in IPVS mode; otherwise the node uses the address itself, so ${RENUMBER_HINT}`
+const RENUMBER_HINT = 'take the address out of the pool, and give the Service another one.'
+const KERNEL_REPLY_HINT = `If kube-proxy runs in IPVS mode, set strictARP: true. If the node uses the address itself, ${RENUMBER_HINT}`
 
 /**
  * Classifies the replies to an ARP/NDP probe of an announced address as success, unverified or a specific failure.
@@ -66,28 +66,28 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
   const hasOwnerReplied = owner === node || nodes.includes(owner)
   if (other !== undefined) {
     const who = hasOwnerReplied
-      ? `${owner} answers, and ${other} answers, too`
-      : `${other} answers in place of ${owner}`
-    return { code: 'duplicateResponder', message: `${who}: ${explainDuplicateResponder(other, memberlist)}` }
+      ? `Both ${owner} and ${other} answer for the address.`
+      : `Node ${other} answers for the address in place of ${owner}.`
+    return { code: 'duplicateResponder', message: `${who} ${explainDuplicateResponder(other, memberlist)}` }
   }
   if (replies.hasLocalKernelReply && hasOwnerReplied && owner !== node) {
     return {
       code: 'duplicateResponder',
-      message: `${owner} answers, and ${node} answers, too: its kernel does; ${KERNEL_REPLY_HINT}`,
+      message: `Both ${owner} and ${node} answer for the address. The kernel of ${node} sends the extra reply. ${KERNEL_REPLY_HINT}`,
     }
   }
   if (externalHosts.length > 0) {
-    const where = `host ${externalHosts[0]} answers for the address on interface ${link} of ${node}`
+    const where = `Host ${externalHosts[0]} answers for the address on interface ${link} of ${node}.`
     return {
       code: 'addressConflict',
-      message: `${where}; ${RENUMBER_HINT}`,
+      message: `${where} To end the conflict, ${RENUMBER_HINT}`,
     }
   }
   if (others.length > 0) return 'pending'
   if (hasOwnerReplied) return owner === node ? 'unverified' : 'ok'
-  const evidence = replies.isOwnerSilent ? 'other hosts there reply' : `${owner} itself is reachable there`
-  const message = `${owner} should answer, but ${node} gets no ARP/NDP reply for the address on interface ${link}, although ${evidence}`
-  return { code: 'addressUnresponsive', message: `${message}; ${explainMissingReply(replies, memberlist)}` }
+  const evidence = replies.isOwnerSilent ? 'Other hosts there reply.' : `Node ${owner} itself is reachable there.`
+  const message = `Node ${owner} should answer for the address, but ${node} gets no ARP/NDP reply on interface ${link}. ${evidence}`
+  return { code: 'addressUnresponsive', message: `${message} ${explainMissingReply(replies, memberlist)}` }
 }
 
 function explainMissingReply(
@@ -95,26 +95,26 @@ function explainMissingReply(
   memberlist: ProberMemberlistView,
 ): string {
   if (memberlist.getSpeakerState(owner) === 'metallb')
-    return `MetalLB's speaker runs there, and may elect another node: read its log, or finish the switch to metallb-ts`
+    return `MetalLB's speaker runs on ${owner}, and may elect another node. Read its log, or finish the switch to metallb-ts.`
   if (interfaces !== 'all' && !interfaces.includes(link))
-    return `it answers only on ${formatList(interfaces)}, but ${node} has the network of the address on ${link}: correct spec.interfaces of the L2Advertisement`
+    return `It answers only on ${formatList(interfaces)}, but ${node} has the network of the address on ${link}. Correct spec.interfaces of the L2Advertisement.`
   if (isOwnerSilent)
-    return `check that the switch port of ${owner} carries this VLAN and is not isolated, and the uplink of any bridge in between`
-  return 'check for ARP inspection or port security on the switch, and for a firewall on that node; a Wi-Fi interface needs "ip link set INTERFACE promisc on"'
+    return `Check that the switch port of ${owner} carries this VLAN and is not isolated. Also check the uplink of any bridge in between.`
+  return 'Check for ARP inspection or port security on the switch, and for a firewall on that node. On a Wi-Fi interface, run "ip link set INTERFACE promisc on".'
 }
 
 function explainDuplicateResponder(other: string, memberlist: ProberMemberlistView): string {
   switch (memberlist.getSpeakerState(other)) {
     case 'unreachable':
-      return `its speaker is in a separate memberlist; open port ${memberlist.port} (TCP and UDP) between the nodes, and give all speakers the same key`
+      return `The speaker on ${other} is in a separate memberlist. Open port ${memberlist.port} (TCP and UDP) between the nodes, and give all speakers the same key.`
     case 'otherKey':
-      return 'its speaker is in a separate memberlist with a different key; restart the speakers that have the old key'
+      return `The speaker on ${other} is in a separate memberlist with a different key. Restart the speakers that have the old key.`
     case 'metallb':
-      return `MetalLB's speaker runs there, and elects by its own rule; finish the switch to metallb-ts, or ${KERNEL_REPLY_HINT}`
+      return `MetalLB's speaker runs on ${other}, and elects by its own rule. Finish the switch to metallb-ts. ${KERNEL_REPLY_HINT}`
     case 'native':
     case 'changing':
     case 'none':
-      return `probably its kernel does; ${KERNEL_REPLY_HINT}`
+      return `The kernel of ${other} probably sends the reply. ${KERNEL_REPLY_HINT}`
   }
 }
 
@@ -122,5 +122,5 @@ function explainDuplicateResponder(other: string, memberlist: ProberMemberlistVi
 export function formatProxyArpWarning(proxies: readonly ArpProxy[]): string {
   if (proxies.length === 0) return ''
   const who = formatList(proxies.map(({ mac, link }) => `${mac} on interface ${link}`))
-  return `host ${who} answers for many addresses, so its replies are ignored: it is a router with proxy ARP, or an attacker; clients that accept its replies may not reach the Services, so turn proxy ARP off for the pools`
+  return `Host ${who} answers for many addresses. It is a router with proxy ARP, or an attacker. The speakers ignore its replies, but clients that accept them may not reach the Services. Turn proxy ARP off for the pools.`
 }

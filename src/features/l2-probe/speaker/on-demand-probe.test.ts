@@ -27,7 +27,7 @@ test('probeAddressOnDemand lists its own node if the kernel replies for the addr
   const { facts } = explainOnDemandL2ProbeResult(result, [{ announcers: [{ node: 'node-3', protocol: 'layer2' }] }])
   assert.deepEqual(facts.slice(1), [
     { ok: true, subject: 'node-3', text: 'answers' },
-    { ok: false, subject: 'node-1', text: 'answers, and is not the owner' },
+    { ok: false, subject: 'node-1', text: 'answers, although another node announces the address' },
   ])
 })
 

@@ -74,9 +74,9 @@ const EVENT_REPEAT_INTERVAL_MS = 1_800_000
 /** Number of addresses that one on-demand request probes. */
 const MAX_ON_DEMAND_TARGETS = 4
 
-const DISABLED_MESSAGE = 'Layer 2 addresses are not checked: probes are turned off with --l2-probes=false'
+const DISABLED_MESSAGE = 'Layer 2 addresses are not checked, because probes are turned off with --l2-probes=false.'
 const NO_SOURCE_MESSAGE =
-  'some Layer 2 addresses are not checked: this node has no permanent address on their interface to send probes from; give the interface one if you want them checked'
+  'Some Layer 2 addresses are not checked. This node has no permanent address on their interface to send probes from. To have them checked, give the interface one.'
 
 const EVENTS = {
   duplicateResponder: { type: 'Warning', reason: 'duplicateResponder' },

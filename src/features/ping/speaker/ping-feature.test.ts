@@ -99,7 +99,7 @@ for (const { name, links, expected } of TARGET_CASES) {
     const { announce, listTargets, formatFindings } = createFixture(links)
     announce()
     assert.deepEqual(listTargets(), expected)
-    assert.match(formatFindings(), expected.length > 0 ? /^$/ : /^pingDisabled: this node answers no ping/)
+    assert.match(formatFindings(), expected.length > 0 ? /^$/ : /^pingDisabled: This node answers no ping/)
   })
 }
 
@@ -119,7 +119,7 @@ test('PingFeature reports a Service whose namespace has too many entries', () =>
   overQuota.add('tenant/web')
   assert.match(
     formatFindings(),
-    /^pingDisabled: tenant\/web answers no ping, because its namespace needs more than 60000/,
+    /^pingDisabled: Service tenant\/web answers no ping\. Its namespace needs more than 60000/,
   )
 })
 

@@ -125,20 +125,20 @@ export class PingFeature implements NftablesFeature {
     const { unsupportedDataPlane } = this.#state
     if (unsupportedDataPlane !== null)
       return [
-        `this node answers no ping for Service addresses, because ${unsupportedDataPlane}; set speaker.ping=false`,
+        `This node answers no ping for Service addresses, because ${unsupportedDataPlane}. Set the Helm value speaker.ping=false.`,
       ]
     const problems: string[] = []
     const [ip] = this.#withoutTarget.values()
     if (ip) {
       const family = IP_FAMILY_NAMES[ip.family]
       problems.push(
-        `this node answers no ping for ${family} addresses such as ${formatIp(ip)}, because it has no ${family} address of its own other than link-local and loopback ones; assign one to any interface`,
+        `This node answers no ping for ${family} addresses such as ${formatIp(ip)}. It has no ${family} address of its own, apart from link-local and loopback ones. Assign one to any interface.`,
       )
     }
     const [service] = this.#options.agent.listOverQuota('ping')
     if (service !== undefined)
       problems.push(
-        `${service} answers no ping, because its namespace needs more than ${MAX_ENTRIES_PER_NAMESPACE} entries for addresses and source ranges; use fewer loadBalancerSourceRanges there, and then change those of this Service`,
+        `Service ${service} answers no ping. Its namespace needs more than ${MAX_ENTRIES_PER_NAMESPACE} nftables entries for addresses and source ranges. Use fewer loadBalancerSourceRanges there, and then change those of this Service.`,
       )
     return problems
   }

@@ -169,9 +169,11 @@ export function describeAsymmetricPools(
   const placeholders = listOnce((path) => (path.ip ? [] : formatSuggestedGateway(path)))
   const isCertain = paths.some(({ affectsAllClients }) => affectsAllClients)
   const omitted = found.length - described.length
-  const causes = [...described.map(describeIngress), ...(omitted > 0 ? [`likewise for ${omitted} more`] : [])]
   const parts = [
-    `${causes.join('; ')}, but ${isCertain ? 'replies' : 'replies to clients for which the node has no other route'} leave by the default route on ${egress}, where a stateful firewall would drop them`,
+    `Replies ${isCertain ? '' : 'may '}leave this node on a different interface than their requests arrive on`,
+    ...described.map(describeIngress),
+    omitted > 0 ? `The same goes for ${omitted} more` : '',
+    `${isCertain ? 'Replies' : 'Replies to clients for which the node has no other route'} leave by the default route on ${egress}, where a stateful firewall would drop them`,
     paths.some(({ hasSourceRule }) => hasSourceRule)
       ? 'The ip rule for the source addresses does not help with kube-proxy, because replies are routed before they get the address of the Service'
       : '',
@@ -182,7 +184,7 @@ export function describeAsymmetricPools(
     const kept = Object.values(pool.gateways).map((ip) => ({ family: ip.family, ip }))
     return formatGatewayPatch(namespace, pool.name, [...kept, ...suggested])
   })
-  const message = parts.filter((part) => part !== '').join('. ')
+  const message = `${parts.filter((part) => part !== '').join('. ')}.`
   return { message, fix: patches.join(' && '), pools: found.map(({ pool }) => pool.name) }
 }
 
@@ -192,5 +194,5 @@ function describeIngress({ pool, paths }: AsymmetricPool): string {
     if (hasAddress(link, family)) return link.name
     return `${link.name}, which has no ${link.addresses.length === 0 ? '' : `${IP_FAMILY_NAMES[family]} `}address`
   })
-  return `requests for pool ${formatList([pool.name])} arrive on ${[...new Set(clauses)].join(' and on ')}`
+  return `Requests for pool ${formatList([pool.name])} arrive on ${[...new Set(clauses)].join(' and on ')}`
 }

@@ -310,7 +310,7 @@ test('ReturnPath reports the gateways beyond its limit', () => {
     gateways: { ipv4: mustParseIp(`192.0.2.${100 + at}`) },
   }))
   const { feature } = startNode(ADDRESSED, {}, { model: buildClusterState({ pools }).model })
-  assert.match(feature.listFindings()[0]?.message ?? '', /^gateway 192\.0\.2\.115 of pool p15 is not used/)
+  assert.match(feature.listFindings()[0]?.message ?? '', /^Gateway 192\.0\.2\.115 of pool p15 is not used/)
   assert.equal(feature.listGateways().at(-1)?.state, 'Unknown')
 })
 

@@ -134,10 +134,10 @@ export class ReturnPath implements NftablesFeature {
 
   #explainDisabled(): string | null {
     if (this.#unsupportedDataPlane !== null && this.#configured.size > 0)
-      return `spec.gateways has no effect, because ${this.#unsupportedDataPlane}; route the replies on the nodes instead`
+      return `The field spec.gateways has no effect, because ${this.#unsupportedDataPlane}. Route the replies on the nodes instead.`
     const [service] = this.#options.agent.listOverQuota('returnPath')
     if (service === undefined) return null
-    return `the replies of ${service} do not go to the gateway, because its namespace has too many addresses; delete Services there, and then change this one`
+    return `The replies of ${service} do not go to the gateway, because its namespace has too many addresses. Delete Services there, and then edit this one so that it is tried again.`
   }
 
   #findGateway(ip: Ip): Gateway | undefined {

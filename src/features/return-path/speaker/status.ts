@@ -39,7 +39,8 @@ export function buildGatewayStatus(gateway: GatewaySnapshot): GatewayStatus {
 export function listGatewayFindings(gateways: readonly GatewaySnapshot[]): readonly Finding[] {
   const all = gateways.flatMap((gateway) => findGatewayProblem(gateway) ?? [])
   return [...Map.groupBy(all, ({ code }) => code).values()].flatMap(([first, ...others]) => {
-    const more = others.length > 0 ? ` (and ${others.length} more; see status.returnPath)` : ''
+    const more =
+      others.length > 0 ? ` See status.returnPath of the node's ConfigurationState for ${others.length} more.` : ''
     return first ? { ...first, message: first.message + more } : []
   })
 }
@@ -47,27 +48,27 @@ export function listGatewayFindings(gateways: readonly GatewaySnapshot[]): reado
 /** Returns the most serious problem of a gateway, or null. */
 export function findGatewayProblem(gateway: GatewaySnapshot): Finding | null {
   const { address, pools, links, isOnLink, isAnnouncing, observation } = gateway
-  const subject = `gateway ${address} of pool ${formatList(pools)}`
+  const subject = `Gateway ${address} of pool ${formatList(pools)}`
   const protocol = getNeighborProtocol(address).toUpperCase()
   if (!observation) {
-    const message = `${subject} is not used, because at most ${MAX_GATEWAYS_PER_FAMILY} gateways of each IP family are supported; let pools share their gateways`
+    const message = `${subject} is not used, because at most ${MAX_GATEWAYS_PER_FAMILY} gateways of each IP family are supported. Let pools share their gateways.`
     return createFinding('returnPathDisabled', message)
   }
   if (links.length === 0) {
-    const message = `${subject} is in no network of this node, so replies follow the routing table; correct spec.gateways, or name the gateway's interface in spec.interfaces of the L2Advertisement`
+    const message = `${subject} is in no network of this node, so replies follow the routing table. Correct spec.gateways, or name the gateway's interface in spec.interfaces of the L2Advertisement.`
     return isAnnouncing ? createFinding('returnPathDisabled', message) : null
   }
   const { state, location, otherLinks } = observation
   if (state === 'silent') {
-    const message = `${subject} does not answer ${protocol} on ${location?.link ?? formatList(links)}, so replies follow the routing table and a stateful firewall may drop them; check the router, the VLAN and spec.gateways`
+    const message = `${subject} does not answer ${protocol} on ${location?.link ?? formatList(links)}. Replies follow the routing table, so a stateful firewall may drop them. Check the router, the VLAN and spec.gateways.`
     return createFinding('gatewayUnreachable', message)
   }
   if (state === 'skipped' && isOnLink) {
-    const message = `replies go to ${subject} although nothing checks that it answers ${protocol}, because --l2-probes is false or this node cannot send a probe on ${formatList(links)}`
+    const message = `${subject} gets the replies, but nothing checks that it answers ${protocol}. Either --l2-probes is false, or this node cannot send a probe on ${formatList(links)}.`
     return createFinding('gatewayNotChecked', message)
   }
   const others = otherLinks?.filter((name) => links.includes(name)) ?? []
   if (!location || others.length === 0) return null
-  const message = `${subject} answers ${protocol} on ${formatList([location.link, ...others])}, and only ${location.link} is used; name only the gateway's interface in spec.interfaces of the L2Advertisement`
+  const message = `${subject} answers ${protocol} on ${formatList([location.link, ...others])}, and only ${location.link} is used. Name only the gateway's interface in spec.interfaces of the L2Advertisement.`
   return createFinding('gatewayAmbiguous', message)
 }

@@ -126,11 +126,11 @@ function listTrafficKeys(service: SpeakerCachedService, model: ConfigModel): rea
 }
 
 function explainUnsupportedDataPlane(dataPlane: string): string {
-  return `traffic metrics are off, because ${dataPlane}; they need kube-proxy in nftables or iptables mode, so use the metrics of that data plane and set speaker.trafficMetrics=false`
+  return `Traffic metrics are off, because ${dataPlane}. They need kube-proxy in nftables or iptables mode. Use the metrics of your data plane, and set the Helm value speaker.trafficMetrics=false.`
 }
 
 function explainTooManyPorts(service: string): string {
-  return `the traffic metrics of ${service} cover only its first ${MAX_TRAFFIC_METRICS_PORTS} ports; move the others to Services that share its address`
+  return `The traffic metrics of ${service} cover only its first ${MAX_TRAFFIC_METRICS_PORTS} ports. Move the others to Services that share its address.`
 }
 
 function listIncompleteFindings(withTooManyPorts: ReadonlySet<string>, overQuota: ReadonlySet<string>): Finding[] {
@@ -140,10 +140,13 @@ function listIncompleteFindings(withTooManyPorts: ReadonlySet<string>, overQuota
   if (service === undefined) return []
   const message =
     uncounted.length > 0
-      ? `the traffic of ${service} is not counted, because its namespace has more than ${MAX_ENTRIES_PER_NAMESPACE} ports over all addresses; delete Services that have many ports, and then change the ports of this one`
+      ? `The traffic of ${service} is not counted. Its namespace has more than ${MAX_ENTRIES_PER_NAMESPACE} ports over all addresses. Delete Services that have many ports, and then change the ports of this one.`
       : explainTooManyPorts(service)
   const count = withTooManyPorts.union(new Set(uncounted)).size
   return [
-    createFinding('trafficMetricsIncomplete', count > 1 ? `${message} (${count} Services are affected)` : message),
+    createFinding(
+      'trafficMetricsIncomplete',
+      count > 1 ? `${message} In total, ${count} Services are affected.` : message,
+    ),
   ]
 }

@@ -180,7 +180,7 @@ async function testServiceRunbooks(t: TestContext): Promise<void> {
     await restartSpeakers({ sendsProbes: false, flags: ['--return-path'] })
     await assertRunbookFindsCause(
       'MetalLBGatewayUnreachable',
-      /gateway 10\.0\.0\.254 of pool dmz does not answer ARP on eth0.*\(gatewayUnreachable\)/,
+      /Gateway 10\.0\.0\.254 of pool dmz does not answer ARP on eth0.*\(gatewayUnreachable\)/,
     )
     await cluster.kubectl('-n', NAMESPACE, 'delete', 'l2advertisement/dmz', 'ipaddresspool/dmz')
   })
@@ -190,7 +190,7 @@ async function testServiceRunbooks(t: TestContext): Promise<void> {
     await restartSpeakers({ sendsProbes: true })
     await assertRunbookFindsCause(
       'MetalLBDataPathFailed',
-      /connects? through .* kube-proxy or its replacement runs on .*\(dataPathFailed\)/,
+      /\(dataPathFailed\).* kube-proxy or its replacement runs on /,
     )
     await restartSpeakers({ sendsProbes: false })
   })
@@ -222,14 +222,14 @@ async function testNetworkRunbooks(t: TestContext): Promise<void> {
     client.spawn(['arping', '-U', '-c', '10', '-I', 'eth0', '-S', CONFLICTING_ADDRESS, CONFLICTING_ADDRESS], 'pipe')
     await assertRunbookFindsCause(
       'MetalLBAddressConflict',
-      /default\/first 10\.0\.0\.100 Conflict .*host 02:00:\S+ .*on interface eth0 .* \(addressConflict\)/,
+      /default\/first 10\.0\.0\.100 Conflict .*Host 02:00:\S+ .*on interface eth0 .* \(addressConflict\)/,
     )
   })
 
   await t.test('the runbooks find a firewall that blocks the memberlist port, and then a dead node', async () => {
     await assertRunbookFindsCause(
       'MetalLBSpeakerNotInMemberlist',
-      /✗ Memberlist between speakers: [^✗!]* open port 7946/,
+      /✗ Memberlist between speakers: [^✗!]* Open port 7946/,
     )
     await fixture.speaker('node-2').kill()
     const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-2' } }

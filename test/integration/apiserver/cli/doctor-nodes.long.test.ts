@@ -90,7 +90,7 @@ after(async () => {
 test('the speaker reports a host port that is in use until the other process exits', async () => {
   assert.match(
     await waitForNodeCondition('node-2', 'hostPortInUse', true),
-    /^port 7472\/TCP for metrics .* prometheus\.metricsPort/,
+    /^Port 7472\/TCP for metrics .* prometheus\.metricsPort/,
   )
   exporter.kill()
   await waitForNodeCondition('node-2', 'hostPortInUse', false)
@@ -116,7 +116,7 @@ test("the speaker reports another process's connection to a BGP peer, but not it
   ])
   assert.match(
     await waitForNodeCondition('node-2', 'bgpSessionConflict', true),
-    /^BGPPeer core: another process .* spec\.sourceAddress/,
+    /^Another BGP daemon conflicts with BGPPeer core\. Another process .* spec\.sourceAddress/,
   )
   client.kill()
   // BGPPeer tor is still down, and the plugin still listens on port 179.
@@ -126,10 +126,10 @@ test("the speaker reports another process's connection to a BGP peer, but not it
 test('the speaker reports a missing interface and pools that are in the wrong network for their protocol', async () => {
   assert.match(
     await waitForNodeCondition('node-2', 'interfaceMissing', true),
-    /eth7, which this node lacks; it has eth0$/,
+    /eth7, which this node lacks\. The node has eth0\. /,
   )
-  assert.match(await waitForNodeCondition('node-2', 'poolOutsideNetworks', true), /^pool lan /)
-  assert.match(await waitForNodeCondition('node-2', 'poolInsideNetwork', true), /^pool routed /)
+  assert.match(await waitForNodeCondition('node-2', 'poolOutsideNetworks', true), /^Pool lan /)
+  assert.match(await waitForNodeCondition('node-2', 'poolInsideNetwork', true), /^Pool routed /)
   await applyManifests(fixture.server.client, [
     buildPool('lan', '192.168.1.230-192.168.1.239'),
     buildPool('routed', '203.0.113.0/28'),
@@ -141,11 +141,11 @@ test('the speaker reports a missing interface and pools that are in the wrong ne
 
 test('the speaker reports a blocked BFD mesh port, and then a blocked memberlist port', async () => {
   runShellOnNode('node-2', `nft '${BLOCK_GOSSIP_RULESET.replaceAll('7946', '7947')}'`)
-  assert.match(await waitForNodeCondition('node-2', 'speakerBfdDown', true), /from node-1, .* open port 7947\/UDP/)
+  assert.match(await waitForNodeCondition('node-2', 'speakerBfdDown', true), /from node-1\. .* Open port 7947\/UDP/)
   runShellOnNode('node-2', `nft '${BLOCK_GOSSIP_RULESET.replace('wall', 'second')}'`)
   assert.match(
     await waitForNodeCondition('node-1', 'speakerUnreachable', true),
-    /no speaker answers on node-2; .*, then open port 7946/,
+    /No speaker answers on node-2\. .*, open port 7946/,
   )
   runShellOnNode('node-2', 'nft flush ruleset')
   await waitForNodeCondition('node-1', 'speakerUnreachable', false)

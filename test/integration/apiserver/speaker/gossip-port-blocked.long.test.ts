@@ -119,17 +119,17 @@ async function waitForCliOutput(command: string, expected: RegExp): Promise<void
 }
 
 test('events, doctor and status name the nodes and the port when two speakers reach each other only through a third', async (context) => {
-  const message = 'node-1 and node-2 reach each other only through node-3: open port 7946'
+  const message = 'The speakers on node-1 and node-2 reach each other only through node-3'
   await fixture.host('node-1').run(['nft', '-f', '-'], BLOCK_GOSSIP_RULESET)
   const closedMs = monotonicMs()
-  await waitForNodeWarnings('SpeakerIndirectOnly', message)
+  await waitForNodeWarnings('SpeakerIndirectOnly', `${message}. Open port 7946`)
   context.diagnostic(`both events after ${Math.round(monotonicMs() - closedMs)} ms`)
-  await waitForCliOutput('doctor', new RegExp(`! Memberlist between speakers: .*${message}`))
-  await waitForCliOutput('status', new RegExp(`SPEAKERS .* node-1, node-2 ${message}`))
+  await waitForCliOutput('doctor', new RegExp(`! Memberlist between speakers: .*${message}.* Open port 7946`))
+  await waitForCliOutput('status', new RegExp(`SPEAKERS .* ${message}.* Open port 7946`))
 })
 
 test('when only BFD connects two speakers, the blocked gossip port is reported as an error and each address keeps one owner', async (context) => {
-  const message = 'node-1 and node-2 reach each other only by BFD'
+  const message = 'The speakers on node-1 and node-2 reach each other only by BFD'
   await fixture.speaker('node-3').kill()
   const diedMs = monotonicMs()
   await waitForNodeWarnings('GossipPortBlocked', message)
@@ -137,7 +137,7 @@ test('when only BFD connects two speakers, the blocked gossip port is reported a
   await waitForElectedOwners(BLOCKED_NODES)
   const fromMs = monotonicMs()
   await waitForCliOutput('doctor', new RegExp(`✗ Memberlist between speakers: .*${message}`))
-  await waitForCliOutput('status', new RegExp(`SPEAKERS .* node-1, node-2 ${message}`))
+  await waitForCliOutput('status', new RegExp(`SPEAKERS .* ${message}`))
   // A speaker logs this when its memberlist would have declared the other speaker dead.
   for (const node of BLOCKED_NODES) await fixture.speaker(node).waitForLog(({ event }) => event === 'gossipPortBlocked')
   await sleep(4000) // Wait longer than one BFD mesh response remains valid.

@@ -60,7 +60,7 @@ test("status, explain and doctor report an external host that responds for a Ser
     what: 'an AddressConflict event exists',
     deadlineMs: TIMEOUT_MS,
   })
-  const message = `${address}: host ${fixture.client.config.mac} answers for the address on interface eth0 of node-2`
+  const message = `${address}: Host ${fixture.client.config.mac} answers for the address on interface eth0 of node-2`
   assert.equal(
     await waitForCliOutput(new RegExp(`default/web ${address} Conflict ${message}.* LAYER 2 1 failed`), 'status'),
     1,
@@ -85,7 +85,7 @@ test("doctor only notes a claim from an unknown MAC address just after MetalLB's
   const frame = encodeArpFrame(buildGratuitousArp('request', Number(parseIp(address)?.bits), mac))
   const claims = setInterval(() => tap.send(frame), 300)
   try {
-    await waitForCliOutput(new RegExp(`${mac} answered for ${address} .*unidentifiedResponder`), 'doctor')
+    await waitForCliOutput(new RegExp(`${mac}\\) answered for ${address} .*unidentifiedResponder`), 'doctor')
     await waitForCliOutput(new RegExp(`^(?!.*${mac} on interface).*SERVICES 2 Announced`), 'status')
     const selector = encodeURIComponent('involvedObject.name=dmz,type=Warning')
     const events = await fixture.server.client.get(`/api/v1/namespaces/default/events?fieldSelector=${selector}`)
