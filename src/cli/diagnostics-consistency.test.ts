@@ -19,7 +19,7 @@ import {
 import { explain } from '../cluster-state/diagnostics/explain.ts'
 import { buildDoctorResponse, buildStatusResponse } from '../cluster-state/diagnostics/status-and-doctor-responses.ts'
 import { type ClusterFacts } from '../diagnostics/cluster-facts.ts'
-import { type Finding, formatObjects, needsAttention } from '../diagnostics/finding.ts'
+import { type Finding, formatObjects, layOutFinding, needsAttention } from '../diagnostics/finding.ts'
 import { type BgpSessionStatusRow, isServiceUnhealthy } from '../diagnostics/status-response.ts'
 import type { KubeObject } from '../lib/kube-object.ts'
 import { parseConfigurationState } from '../model/configuration-state.ts'
@@ -247,8 +247,12 @@ async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promi
   for (const { text, status: exit } of printed) {
     assert.equal(exit, status.findings.some(needsAttention) ? 1 : status.unchecked.length > 0 ? 2 : 0)
     const flatText = text.replaceAll(/\s+/g, ' ')
-    for (const { message, code } of status.findings)
-      assert.equal(flatText.split(`${message} (${code})`).length, 2, `expected "${message}" exactly once in\n${text}`)
+    for (const finding of status.findings) {
+      const { heading, details } = layOutFinding(finding)
+      const [, following = '', ...repeated] = flatText.split(`${heading} (${finding.code})`)
+      assert.ok(following !== '' && repeated.length === 0, `expected "${heading}" exactly once in\n${text}`)
+      assert.ok(following.includes(details.join(' ')), `expected all of "${finding.message}" in\n${text}`)
+    }
   }
   assert.doesNotMatch(doctor.checks.find(({ subject }) => subject === 'Announcements')?.summary ?? '', /^[1-9]/)
   for (const row of status.services.filter(isServiceUnhealthy)) {

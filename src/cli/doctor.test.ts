@@ -61,7 +61,7 @@ test('renderDoctorReport prints errors, warnings, unknown checks, notes and what
       Affects: Service default/web
 
 ✗ Announcements: 0 of 1 announced
-      see poolExhausted above
+      See poolExhausted above.
 
 ! Reverse-path filter: strict on 1 node
     the reverse-path filter of eth1 is strict, and drops requests of clients
@@ -72,8 +72,8 @@ test('renderDoctorReport prints errors, warnings, unknown checks, notes and what
       If this is intended, acknowledge the warning:
         kubectl annotate
 
-? Webhooks, kube-proxy: unknown
-      no answer
+? 2 checks could not run: no answer
+      Not run: Webhooks, kube-proxy
 
 Notes:
   Note: it is drained (nodeDrained)

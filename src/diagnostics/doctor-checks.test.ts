@@ -197,13 +197,13 @@ const CASES: readonly Case[] = [
     name: 'reports that the API server cannot call the webhooks',
     objects: HEALTHY,
     fields: { webhookError: { value: 'connection refused' } },
-    expected: [['webhookUnreachable', '', /\(connection refused\); let it reach port 9443 .* caBundle /]],
+    expected: [['webhookUnreachable', '', /"connection refused"\. Let the API server reach port 9443 .* caBundle /]],
   },
   {
     name: 'reports an admission policy that does not apply to the controller',
     objects: HEALTHY,
     fields: { isGuardEnforced: { value: false } },
-    expected: [['guardPolicyInactive', '', /stolen token/]],
+    expected: [['guardPolicyInactive', '', /token is stolen/]],
   },
   {
     name: 'reports an expiring self-managed webhook certificate',
@@ -215,7 +215,7 @@ const CASES: readonly Case[] = [
     name: 'reports an expiring externally managed webhook certificate',
     objects: HEALTHY,
     fields: { certificate: { endMs: NOW_MS + 5 * DAY_MS, secret: '' } },
-    expected: [['certificateExpires', '', /expires at 2026-01-06 .* renew the files in --cert-dir$/]],
+    expected: [['certificateExpires', '', /expires at 2026-01-06 .* Renew the files in --cert-dir\.$/]],
   },
   {
     name: 'reports a pool that contains Node addresses',
@@ -316,7 +316,7 @@ test('doctor marks its proxy ARP and probe reply checks as not checked while a s
   assert.deepEqual(findings, [])
   assert.deepEqual(
     [...new Set(checks.flatMap(({ notChecked }) => notChecked.filter((text) => text.includes('ARP'))))],
-    ['ARP/NDP replies and proxy ARP: 1 speaker sends no probes'],
+    ['ARP/NDP replies and proxy ARP are not fully checked: 1 speaker sends no probes.'],
   )
 })
 
@@ -329,7 +329,7 @@ test('doctor recommends a CRD update and marks the ARP/NDP probe check as unknow
     findings.map(({ code }) => code),
     ['crdOutdated'],
   )
-  assert.match(findings[0]?.message ?? '', /update the CRDs/)
+  assert.match(findings[0]?.message ?? '', /Update the CRDs/)
   assert.match(listUnknownReasons(checks).join(), /CRD is outdated/)
 })
 

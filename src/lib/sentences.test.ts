@@ -8,6 +8,7 @@ const CASES = [
   { name: 'breaks before a lower-case name', sentences: ['Nothing answers for 10.0.0.1.', 'node-1 is drained.'] },
   { name: 'breaks after a question', sentences: ['No pool is named lam.', 'Did you mean lan?', 'Correct it.'] },
   { name: 'keeps addresses and field paths whole', sentences: ['Add 10.0.0.0/24 to spec.addresses.'] },
+  { name: 'keeps a quotation in its sentence', sentences: ['It says "No. Never".', 'Ask again.'] },
   { name: 'keeps an abbreviation in its sentence', sentences: ['must be a CIDR, e.g. 10.0.0.0/24'] },
   { name: 'returns text without a full stop in one piece', sentences: ['no speaker runs; check its Pod'] },
   { name: 'returns empty text in one piece', sentences: [''] },

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Lays out messages that consist of sentences. Nothing but the layout may depend on where a sentence ends. */
 
-/** Matches the space after a full stop or a question mark. The next sentence may begin with a lower-case name. */
-const SENTENCE_BREAK = /(?<=[.?])(?<!\be\.g\.|\bi\.e\.) +(?=\S)/
+/**
+ * Matches text up to a full stop or question mark that is followed by a space, and is neither in quotes nor part of an
+ * abbreviation. The next sentence may begin with a lower-case name.
+ */
+const SENTENCE = /(?=\S)(?:"[^"]*"|.)+?(?:$|(?<=[.?])(?<!\be\.g\.|\bi\.e\.)(?= ))/gs
 
 /**
  * Breaks text into its sentences, so that each can be shown on its own line. Text that is not in sentence form, such as
  * a message from a daemon of another version, is returned in one piece.
  */
 export function splitSentences(text: string): readonly [first: string, ...others: string[]] {
-  const [first = '', ...others] = text.split(SENTENCE_BREAK)
+  const [first = '', ...others] = text.match(SENTENCE) ?? []
   return [first, ...others]
 }
 

@@ -13,7 +13,7 @@ export function describeChartVip(workloads: readonly Json<V1DaemonSet | V1Deploy
   const args = (daemonSet.spec?.template?.spec?.containers ?? []).flatMap((one) => one.args ?? [])
   const address = /--address=([\da-f.:]{2,45})/i.exec(args.join(' '))?.[1]
   return (
-    `the release provides the API server's virtual IP${address ? ` ${address}` : ''} (controlPlane.enabled), which ends with it. ` +
+    `the release provides the API server's virtual IP${address ? ` ${address}` : ''} (controlPlane.enabled), and removing the release removes that address. ` +
     'Before you remove it, point kubeconfigs and nodes that use this address to another one'
   )
 }

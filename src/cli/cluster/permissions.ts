@@ -48,7 +48,7 @@ export async function requireOperatorRole<T>(command: Promise<T>): Promise<T> {
     const permission = isForbidden(thrown) && thrown.request ? getRequiredPermission(thrown.request) : null
     if (!permission || !findGrantingRule(permission)) throw thrown
     const advice =
-      "this command needs the ClusterRole and the Role metallb-operator, the latter in the installation's namespace"
+      "this command needs the ClusterRole metallb-operator, and the Role of that name in the installation's namespace"
     throw new OperationalError(
       { code: 'missingPermission' },
       `forbidden: missing permission to ${formatPermission(permission)} (${advice})`,

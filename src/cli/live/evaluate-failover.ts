@@ -38,13 +38,17 @@ export function evaluateFailover({
     if (outcomes.some(({ node }) => node !== null))
       return {
         ok: false,
-        reason: 'no other node has reported the Service, so a client may have taken it over; use --client',
+        reason:
+          'no other node has reported the Service, so the probing node may have taken it over. Probe from another host with --client',
       }
   }
   const successors = new Set(handovers.flatMap((handover) => (handover.outcome === 'moved' ? handover.nodes : [])))
   const clients = outcomes.filter(({ node }) => node === null || !successors.has(node))
   if (clients.length === 0)
-    return { ok: false, reason: 'the Service moved to the only node that could be the client; use --client' }
+    return {
+      ok: false,
+      reason: 'the Service moved to the only node that could probe it. Probe from another host with --client',
+    }
   const measured = clients.filter((outcome) => 'result' in outcome)
   if (measured.length === 0) return { ok: false, reason: describeProbeErrors(clients) }
   const [worst] = measured
@@ -57,5 +61,5 @@ export function evaluateFailover({
 /** Lists why the clients could not measure anything. */
 export function describeProbeErrors(outcomes: readonly ProbeOutcome[]): string {
   const errors = outcomes.map((outcome) => ('error' in outcome ? outcome.error : 'the probe ended too early'))
-  return `no client could measure: ${[...new Set(errors)].join('; ')}`
+  return `no client could measure the failover: ${[...new Set(errors)].join('; ')}`
 }

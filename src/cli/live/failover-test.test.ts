@@ -37,12 +37,12 @@ const EVALUATION_CASES: Readonly<{ name: string; input: Partial<FailoverObservat
     {
       name: "is inconclusive if the only client's node took over",
       input: { outcomes: [buildOutcome('n2')] },
-      expected: /moved to the only node that could be the client; use --client/,
+      expected: /moved to the only node that could probe it.* --client/,
     },
     {
       name: 'is inconclusive if the client produced no result',
       input: { outcomes: [{ node: 'n3', error: 'no such program' }] },
-      expected: /no client could measure: no such program/,
+      expected: /no client could measure the failover: no such program/,
     },
     {
       name: 'is inconclusive if the probe may have started after the drain',
@@ -57,7 +57,7 @@ const EVALUATION_CASES: Readonly<{ name: string; input: Partial<FailoverObservat
     {
       name: "is inconclusive if the new owner is unknown and may be a client's node",
       input: { handovers: UNREPORTED },
-      expected: /a client may have taken it over/,
+      expected: /the probing node may have taken it over/,
     },
     {
       name: 'accepts an unknown new owner with an external client',

@@ -91,7 +91,7 @@ async function planTest(
     command === undefined ? await selectSpeakerClients(cluster, announcers) : [createCommandClient(command)]
   if (clients.length > 0) return { target, node, clients, signal }
   throw createInconclusiveError(
-    `every node with a speaker announces ${target.service}, so none can be the client; use --client`,
+    `every node with a speaker announces ${target.service}, so none can probe it. Probe from another host with --client`,
   )
 }
 

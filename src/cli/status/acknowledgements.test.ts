@@ -36,7 +36,8 @@ const CASES = [
     name: 'reports a misspelt code, and does not suggest acknowledging the misspelling',
     value: 'advertisesNoPol',
     status: 1,
-    expected: /did you mean advertisesNoPool\? \(unknownAcknowledgement\)(?! if this is intended)/,
+    expected:
+      /^(?!.*warnings=\S*unknownAcknowledgement)(?=.*\(unknownAcknowledgement\)).*did you mean advertisesNoPool\?/i,
   },
 ]
 for (const [command, run] of Object.entries({ status: runStatus, doctor: runDoctor })) {

@@ -59,7 +59,7 @@ test('status lists the uplink of a local peer as not checked, and nothing as unk
   const context = createDiagnosedCluster()
   putSession(context, LOCAL)
   const { notChecked = [], unchecked } = await readClusterStatus(context)
-  assert.match(notChecked.join('\n'), /the uplink of BGPPeer tor/)
+  assert.match(notChecked.join('\n'), /BGPPeer tor .* uplink/)
   assert.deepEqual(unchecked, [])
 })
 

@@ -58,7 +58,7 @@ export function describeUnreportedSpeakers(
   if (nodes.length === 0) return null
   const omitted = nodes.length - MAX_LISTED_NODES
   const list = `${nodes.toSorted().slice(0, MAX_LISTED_NODES).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`
-  return `a speaker runs on ${list} but has not written its ConfigurationState; see its log`
+  return `a speaker runs on ${list} but has not written its ConfigurationState. Read its log.`
 }
 
 function isRunning(pod: Json<V1Pod>): boolean {

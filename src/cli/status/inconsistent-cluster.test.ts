@@ -42,5 +42,5 @@ test('doctor tells a user who may not list BGPPeers that the copy in the report 
   context.cluster.api.fail({ resource: 'bgppeers' }, 'forbidden')
   context.cluster.stopLeader()
   await context.run(() => runDoctor(context, TABLE))
-  assert.match(context.stdout.replaceAll(/\s+/g, ' '), /list bgppeers[^?]*, and no controller publishes a current copy/)
+  assert.match(context.stdout.replaceAll(/\s+/g, ' '), /list bgppeers[^?]*, and no controller is the leader/)
 })

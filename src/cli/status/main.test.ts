@@ -100,7 +100,7 @@ const CASES: readonly Readonly<{
     name: 'says how old the published report is',
     command: 'doctor',
     status: 0,
-    expected: /Notes: .* 0 s ago .*No problems found\./,
+    expected: /Notes: .* 0 s ago\. .*No problems found\./,
   },
   {
     name: 'reports an outage, and how to undo it, after a change of the handled classes',
@@ -111,7 +111,7 @@ const CASES: readonly Readonly<{
     },
     status: 1,
     expected:
-      /SERVICES none that .* default\/old [^(]*undo the change of the Helm value loadBalancerClass \(--lb-class\), or add "none" to it \(otherClass\) (?!if this is intended)/,
+      /SERVICES none that (?=.*\(otherClass\) Affects: [^)]*default\/old)(?!.*If this is intended).*[uU]ndo the change of the Helm value loadBalancerClass \(--lb-class\), or add "none" to it/,
     unexpected: /announceClasses/,
   },
   {
@@ -157,7 +157,7 @@ const CASES: readonly Readonly<{
       publishReport(context, { backends: [{ service: 'default/web', specHash: hashBackendSpec(probed), backends }] })
     },
     status: 0,
-    expected: /PODS ✓ 1 of 1 is ready .*NOTE the controller reported on .* 0 s ago/,
+    expected: /PODS ✓ 1 of 1 is ready .*NOTE The controller last checked .* 0 s ago/,
   },
   { name: 'lists the sessions', command: 'peers', status: 0, expected: /node-1 tor 10\.0\.0\.254 Established/ },
   ...['status', 'doctor', 'explain svc web', 'peers'].map((command) => ({
@@ -172,7 +172,7 @@ const CASES: readonly Readonly<{
     command: 'doctor',
     arrange: (context) => context.cluster.setLeader({ pod: 'successor' }),
     status: 2,
-    expected: /\? [^?]*Webhooks[^?]*: unknown .* from a former leader/,
+    expected: /could not run: [^?]* from a former leader Not run: [^?]*Webhooks/,
   },
   ...['status', 'doctor', 'explain pool lan'].map((command) => ({
     name: 'shows the age of a stale report, and ignores its findings',
@@ -190,7 +190,7 @@ const CASES: readonly Readonly<{
     command: 'doctor',
     arrange: ({ cluster }) => cluster.api.delete(CONFIG_MAPS, REPORT),
     status: 2,
-    expected: /\? [^?]*Configuration[^?]*: unknown the controller has not published its report/,
+    expected: /could not run: the controller has not published its report [^?]*Not run: [^?]*Configuration/,
     unexpected: /unknownSecret/,
   },
   {
@@ -236,7 +236,7 @@ const CASES: readonly Readonly<{
       publishReport(context, { loadBalancerClasses: ['example.com/lb'] })
     },
     status: 1,
-    expected: /SERVICES 1 Pending shop\/cart/,
+    expected: /SERVICES 1 Pending .*Affects: Service shop\/cart \(Pending\)/,
   },
   {
     name: 'names version skew',
@@ -273,7 +273,7 @@ const CASES: readonly Readonly<{
     command: 'doctor',
     arrange: (context) => forbid(context, 'leases'),
     status: 2,
-    expected: /\? Leader election: unknown .*get leases/,
+    expected: /\? 1 check could not run: [^?]*get leases[^?]* Not run: Leader election/,
     unexpected: /noLeader/,
   },
   {
@@ -302,7 +302,7 @@ const CASES: readonly Readonly<{
     command: 'peers',
     arrange: (context) => forbid(context, 'leases'),
     status: 0,
-    expected: /^Warning: whether a controller is the leader is unknown: .*get leases/,
+    expected: /^Warning: cannot tell whether a controller is the leader: .*get leases/,
   },
   {
     name: 'says how old a finding from the published report is',
@@ -313,7 +313,7 @@ const CASES: readonly Readonly<{
       context.cluster.setLeader()
     },
     status: 1,
-    expected: /^Found 1 error; [^.]*\. Warning: the controller reported on .* 4 min ago.*webhookUnreachable/,
+    expected: /^Found 1 error; [^.]*\. Warning: The controller last checked .* 4 min ago.*webhookUnreachable/,
   },
   {
     name: 'shows the reported Pods while the endpoints agree with them',

@@ -83,7 +83,7 @@ const CASES: readonly Readonly<{ name: string; explain?: string[]; arrange(api: 
   {
     name: 'status names Pod Security if it rejects only one speaker',
     arrange: (api) => rejectSpeakerPod(api, 2),
-    expected: /node-2 Pod Security forbids new speaker Pods.*enforce=privileged/,
+    expected: /Pod Security forbids new speaker Pods.* Affects: Node node-2 .*enforce=privileged/,
   },
   {
     name: 'status ignores an old rejection if the DaemonSet has all its Pods',
@@ -93,7 +93,7 @@ const CASES: readonly Readonly<{ name: string; explain?: string[]; arrange(api: 
   {
     name: 'status does not count a speaker without CAP_NET_RAW as fully able to announce',
     arrange: disableLayer2,
-    expected: /NODES 0 of 1 can announce, 1 more only by BGP node-1 no CAP_NET_RAW/,
+    expected: /NODES 0 of 1 can announce, 1 more only by BGP no CAP_NET_RAW \(layer2Disabled\) Affects: Node node-1/,
   },
   {
     name: 'explain node says that a speaker without CAP_NET_RAW announces only by BGP',
@@ -104,7 +104,7 @@ const CASES: readonly Readonly<{ name: string; explain?: string[]; arrange(api: 
   {
     name: 'status suggests adding a neighbor if only some nodes have no session',
     arrange: (api) => addNodeWithoutSession(api, 'node-2'),
-    expected: /is down: closed; other nodes have a session.* as a neighbor/,
+    expected: /is down.* closed.* Other nodes have a session.* as a neighbor/,
   },
   {
     name: 'explain peer refers to the problems only for the nodes that they list',

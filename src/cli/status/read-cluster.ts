@@ -52,7 +52,10 @@ export type ReadOptions = Readonly<{
 export const NO_LEADER_FINDING: Finding = {
   code: 'noLeader',
   severity: 'error',
-  message: 'without a leading controller, new Services get no address and conditions are not updated',
+  message:
+    'No controller is the leader. ' +
+    'New Services get no address, and the status of existing ones is not updated. ' +
+    'Read the events and the logs of the controller Pods.',
   fix: '',
   concerns: [],
   group: 'cluster',
@@ -133,13 +136,13 @@ function listWarnings({ missingLeader, report }: ControllerState, failures: Read
   const { Lease: leaseProblem, ControllerReport: reportProblem, LastGoodConfig: lastGoodProblem } = failures.reasons
   return [
     missingLeader,
-    leaseProblem && `whether a controller is the leader is unknown: ${leaseProblem}`,
+    leaseProblem && `cannot tell whether a controller is the leader: ${leaseProblem}`,
     reportProblem &&
       (report
         ? reportProblem
-        : `${reportProblem}, so its --lb-class and --compatibility are unknown; Services that it has not written to are omitted`),
+        : `${reportProblem}. The controller's --lb-class and --compatibility are unknown, so only the Services that it has already handled are shown.`),
     report && describeVersionSkew(report.version),
-    lastGoodProblem && `the last valid configuration, which may be in use, is unknown: ${lastGoodProblem}`,
+    lastGoodProblem && `cannot read the last valid configuration, which may still be in use: ${lastGoodProblem}`,
   ].filter((warning) => typeof warning === 'string')
 }
 
@@ -191,5 +194,5 @@ function listUnknownCheck(subject: string, reason: string | undefined): readonly
 /** Says how old the results are that come from a published report. Returns null if none were used. */
 export function describeReportAge({ sources, controller: { publishedMs } }: ClusterReading): string | null {
   if (!publishedMs || sources.view.unreadable?.ControllerReport !== undefined) return null
-  return `the controller reported on webhooks, kube-proxy and Pods ${formatApproximateAge(publishedMs, sources.nowMs)} ago`
+  return `The controller last checked the webhooks, kube-proxy and the Services' Pods ${formatApproximateAge(publishedMs, sources.nowMs)} ago.`
 }

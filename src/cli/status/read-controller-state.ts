@@ -94,7 +94,7 @@ function checkReport(
 ): string | null {
   if (!report) return `the controller has not published its report (ConfigMap ${CONTROLLER_REPORT_CONFIG_MAP})`
   const stale = `the controller's report is stale: it is ${formatApproximateAge(publishedMs, nowMs)} old`
-  if (leader !== undefined && leader?.identity !== report.leader) return `${stale}, and from a former leader`
+  if (leader !== undefined && leader?.identity !== report.leader) return `${stale}, and comes from a former leader`
   return Math.abs(nowMs - publishedMs) > MAX_REPORT_AGE_MS ? stale : null
 }
 

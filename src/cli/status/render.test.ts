@@ -65,7 +65,7 @@ test('renderClusterStatus names an unannounced Service under SERVICES if its cau
   )
   assert.match(
     text,
-    /1 NotAnnounced\n {2}default\/web 192\.0\.2\.1 NotAnnounced: see unadvertisedPool under CONFIGURATION\n/,
+    /1 NotAnnounced\n {2}Service default\/web \(192\.0\.2\.1, NotAnnounced\): see unadvertisedPool under\s+CONFIGURATION\n/,
   )
 })
 
@@ -114,15 +114,15 @@ POOLS
 metallb-ts 1.0.0, leader controller-a, 2026-12-21 12:00:00 UTC
 
 CLUSTER        1 warning
-      a kind is left (obsoleteKind)
-      run:
+  a kind is left (obsoleteKind)
+      Run:
         kubectl delete crd x
 SERVICES       1 Pending, 1 Announced
-  default/db Pending for 60 min
-      no available IPs (poolExhausted)
+  no available IPs (poolExhausted)
+      Affects: Service default/db (Pending for 60 min)
 BGP SESSIONS   0 of 1 established
-  node-1; BGPPeer tor; 2 Services: a/b, a/c
-      it is down (noSession)
+  it is down (noSession)
+      Affects: Node node-1, BGPPeer tor, 2 Services (a/b, a/c)
 CONFIGURATION  not applied because of errors
   the last valid pools stay in use
 NODES          1 of 1 can announce
@@ -192,7 +192,7 @@ test('renderClusterStatus escapes terminal control characters in object names', 
     { ...HEALTHY_STATUS, services: [row], findings: [buildServiceFinding(row)] },
     plain,
   )
-  assert.match(text, /a\/\uFFFD\[2Jb Pending/)
+  assert.match(text, /a\/\uFFFD\[2Jb \(Pending/)
 })
 
 test('renderClusterStatus omits the total for an IPv6 pool that is too large to count', () => {

@@ -210,7 +210,8 @@ function summarizeNodes({ nodes: rows, findings, configured, unreadable }: Statu
     )
     return reasons.length > 0 ? `${row.name} ${reasons.join(', ')}` : []
   })
-  const ability = unreadable?.Pod === undefined ? 'can announce' : 'are eligible; whether their speakers run is unknown'
+  const ability =
+    unreadable?.Pod === undefined ? 'can announce' : 'can announce if their speakers run, which is unknown'
   const able = new Set(rows.filter(canNodeAnnounce).map(({ name }) => name))
   const bgpOnly = able.intersection(listBgpOnlyNodes(findings)).size
   const suffix = bgpOnly === 0 ? '' : `, ${bgpOnly} more only by BGP`

@@ -165,7 +165,10 @@ for (const { name, arrange, codes = [], state = 'Announced' } of OUTAGES) {
     assert.doesNotMatch(JSON.stringify(services[0]?.announcers), /node-3/)
 
     for (const [command, expected] of [
-      [() => runStatus(context, TABLE), /UTC NODES (1 of 2|2 of 3) can announce node-3/],
+      [
+        () => runStatus(context, TABLE),
+        /UTC NODES (1 of 2|2 of 3) can announce (?=[^(]*\(speakerUnreachable\))([^(]*node-3|[^(]*\(\w+\) Affects: Node node-3)/,
+      ],
       [() => runDoctor(context, TABLE), /^[^✗]*✗ Nodes: (1 of 2|2 of 3) ready/],
       [() => runGet(context, ['nodes'], TABLE), /LAYER2 BGP node-3 Unresponsive/],
       [() => runExplain(context, ['node', 'node-3'], TABLE), /it does not answer the other speakers/],

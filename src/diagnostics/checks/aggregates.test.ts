@@ -46,6 +46,10 @@ for (const { name, ads, prefix = '198.51.100.', nodes = ['n1'], isFound } of CAS
       findings.map(({ concerns }) => concerns),
       isFound ? [['BGPAdvertisement ad-0', 'Service shop/local']] : [],
     )
-    if (isFound) assert.match(findings[0]?.message ?? '', /^n2 announces \S+\/(24|64) .* host routes/)
+    if (isFound)
+      assert.match(
+        findings[0]?.message ?? '',
+        /^The aggregate route \S+\/(24|64) .* no endpoint on n2\. Remove the aggregation length/,
+      )
   })
 }

@@ -37,7 +37,7 @@ function checkAggregates({ overview, lintContext, localServices, mayBgpBeSampled
   if (!localServices?.size) return { notApplicable: 'no Service has externalTrafficPolicy Local' }
   if (mayBgpBeSampled) {
     const reason = 'in a cluster of this size, not every node reports its routes'
-    return { notApplicable: reason, notChecked: [`whether aggregate routes cover Local Services: ${reason}`] }
+    return { notApplicable: reason, notChecked: ['Aggregate routes are not checked in a cluster of this size.'] }
   }
   // A speaker that has just started has reported only some of its routes.
   const settling = new Set(overview.nodes.flatMap(({ name, maintenance }) => (maintenance ? name : [])))
@@ -69,7 +69,10 @@ export function findAggregatedLocalServices(
     const affected = group.map(({ routed }) => routed).filter((one) => one.isLocal && listOthers(one).length > 0)
     if (affected.length === 0) return []
     const nodes = [...new Set(affected.flatMap(listOthers))].toSorted()
-    const message = `${formatList(nodes)} ${nodes.length === 1 ? 'announces' : 'announce'} ${prefix} without an endpoint of every Service in it that has externalTrafficPolicy Local, so some connections are dropped; advertise host routes (remove the aggregation length from BGPAdvertisement ${ad.name}), or use the policy Cluster`
+    const message =
+      `The aggregate route ${prefix} sends traffic to nodes that drop it. ` +
+      `It covers a Service that has externalTrafficPolicy Local and no endpoint on ${formatList(nodes)}. ` +
+      `Remove the aggregation length from BGPAdvertisement ${ad.name}, or use externalTrafficPolicy Cluster.`
     return createFinding('aggregateCoversLocalService', message, {
       concerns: [`BGPAdvertisement ${ad.name}`, ...affected.map(({ service }) => `Service ${service}` as const)],
     })

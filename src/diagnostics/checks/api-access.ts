@@ -29,16 +29,16 @@ const DAEMON_REPORTS: readonly DiagnosticInput[] = [
 
 export const API_ACCESS_CHECKS: readonly DoctorCheck[] = [
   createAccessCheck('CRDs', ['crdMissing', 'configurationDeleted'], {
-    passed: 'none found missing',
-    failed: 'missing, or restored without their objects',
+    passed: 'none is reported missing',
+    failed: 'some are missing, or were restored without their objects',
   }),
   createAccessCheck('RBAC permissions', ['permissionMissing', 'serviceAccountMissing'], {
     passed: 'no daemon reports a missing one',
-    failed: 'incomplete',
+    failed: 'some are missing',
   }),
   createAccessCheck('Informers', ['informerNotSynced'], {
     passed: 'no daemon reports a failing one',
-    failed: 'not in sync',
+    failed: 'some are not in sync with the API server',
   }),
 ]
 

@@ -2,6 +2,7 @@
 /** Checks the BGP sessions and their BFD sessions. */
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
+import { endSentence } from '../../lib/sentences.ts'
 import { formatList } from '../../model/message-format.ts'
 import { BFD_DOWN_GRACE_MS, describeBfdDown } from '../bfd-down.ts'
 import { ROUTER_POLICY_LIMIT } from '../explain-response.ts'
@@ -18,7 +19,7 @@ import {
 } from './check.ts'
 import { areAllSpeakersRestarting, listLiveSpeakerStates, reportNoSpeakerStates } from './speaker-reports.ts'
 
-const NEIGHBOR_HINT = "other nodes have a session, so check that the router has this node's address as a neighbor"
+const NEIGHBOR_HINT = "Other nodes have a session, so check that the router has this node's address as a neighbor."
 
 export const BGP_CHECKS: readonly DoctorCheck[] = [
   { group: 'bgp sessions', subject: 'BGP sessions', inputs: ['BGPPeer', 'Node'], run: checkSessions },
@@ -41,7 +42,7 @@ function checkSessions(snapshot: ClusterSnapshot): CheckOutcome {
   const established = sessions.filter(({ state }) => state === 'Established')
   const workingPeers = new Set(established.map(({ peer }) => peer))
   const localPeers = [...new Set(established.flatMap(({ peer, isLocal }) => (isLocal ? peer : [])))]
-  const uplink = `the uplink of BGPPeer ${formatList(localPeers)}, a daemon on the node: ask it whether the routers have the routes`
+  const uplink = `BGPPeer ${formatList(localPeers)} is a daemon on the node. Its uplink to the routers is not checked.`
   return {
     findings: sessions.flatMap((row) => checkSession(row, nodesByName.get(row.node), workingPeers) ?? []),
     summary: `${established.length} of ${sessions.length} established`,
@@ -62,9 +63,9 @@ function checkSession(
   const concerns = [`Node ${row.node}`, `BGPPeer ${row.peer}`] as const
   if (listNodeOptOutReasons(node).length > 0) return null
   if (node.maintenance === undefined && row.state === 'Active' && !row.isLocal && workingPeers.has(row.peer))
-    return { ...finding, message: `${finding.message}; ${NEIGHBOR_HINT}` }
+    return { ...finding, message: `${endSentence(finding.message)} ${NEIGHBOR_HINT}` }
   if (node.maintenance === undefined || workingPeers.size === 0) return finding
-  return buildTransitionNote('the BGP session is not established yet after a restart or a drain', concerns)
+  return buildTransitionNote('A BGP session is not established yet after a restart or a drain.', concerns)
 }
 
 function checkBfdSessions({ overview: { sessions, nodes }, nowMs }: ClusterSnapshot): CheckOutcome {
@@ -75,7 +76,7 @@ function checkBfdSessions({ overview: { sessions, nodes }, nowMs }: ClusterSnaps
   const findings = down.map(({ node, peer, router, bfdDownSince = '' }): Finding => {
     const concerns = [`Node ${node}`, `BGPPeer ${peer}`] as const
     return settling.has(node) || nowMs - Date.parse(bfdDownSince) < BFD_DOWN_GRACE_MS
-      ? buildTransitionNote('the BFD session is not up yet', concerns)
+      ? buildTransitionNote('A BFD session is not up yet.', concerns)
       : createFinding('bfdDown', describeBfdDown(router), { concerns })
   })
   return { findings, summary: `${withBfd.length - down.length} of ${withBfd.length} up` }

@@ -74,7 +74,7 @@ export type CheckOutcome = (
   | Readonly<{ unknown: string }>
 ) &
   Readonly<{
-    /** What was not verified in this cluster, with the reason. It is listed but does not affect the exit status. */
+    /** What was not verified in this cluster, in one short sentence each. It does not affect the exit status. */
     notChecked?: readonly string[]
     /** What the check cannot see in any cluster. It is listed only with `-v`. */
     limits?: readonly string[]

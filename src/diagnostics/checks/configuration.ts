@@ -5,6 +5,7 @@ import * as v from 'valibot'
 
 import { sanitizeStatusMessage } from '../../lib/group-names-by-value.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
+import { endSentence } from '../../lib/sentences.ts'
 import { type ConfigurationState, getCondition } from '../../model/configuration-state.ts'
 import { RawText } from '../../model/schema.ts'
 import { ACCESS_PROBLEM_CODES } from '../catalogue.ts'
@@ -74,10 +75,14 @@ function findRejection(state: ConfigurationState, nowMs: number): Finding | null
   const concerns = [`Node ${state.node}`] as const
   const sinceMs = Date.parse(getCondition(state, 'configReconcilerValid').lastTransitionTime)
   const summary = sanitizeStatusMessage(v.parse(RawText, state.status.errorSummary))
-  const message = `the speaker cannot use its configuration: ${summary}`
+  const describe = (speakers: string) =>
+    `${speakers} cannot use the configuration. ${endSentence(`The error is: ${summary}`)}`
+  const message = describe(`The speaker on ${state.node}`)
+  const sharedMessage = describe('Several speakers')
+
   // A speaker may see a new object before the Secret that it needs.
-  if (isWithinRolloutGrace(sinceMs, nowMs)) return buildTransitionNote(message, concerns)
-  return createFinding('speakerConfigInvalid', message, { concerns })
+  if (isWithinRolloutGrace(sinceMs, nowMs)) return { ...buildTransitionNote(message, concerns), sharedMessage }
+  return createFinding('speakerConfigInvalid', message, { concerns, sharedMessage })
 }
 
 function checkAdvertisements({ lintContext }: ClusterSnapshot): CheckOutcome {
@@ -107,8 +112,11 @@ function summarizeObjects(findings: readonly Finding[]): CheckOutcome {
 function checkReservations({ overview: { reservations = [] } }: ClusterSnapshot): CheckOutcome {
   if (reservations.length === 0) return { notApplicable: 'none exists' }
   const findings = reservations.flatMap(({ name, error }) => {
+    const describe = (subject: string) => `${subject} cannot be used. ${endSentence(`The reason is: ${error}`)}`
+    const message = describe(`AddressReservation ${name}`)
+    const sharedMessage = describe('Several AddressReservations')
     const base = { code: 'invalidReservation', severity: 'error', concerns: [`AddressReservation ${name}`] } as const
-    return error === '' ? [] : { ...base, message: error, fix: '' }
+    return error === '' ? [] : { ...base, message, sharedMessage, fix: '' }
   })
   return { findings, summary: `${reservations.length - findings.length} of ${reservations.length} usable` }
 }

@@ -74,13 +74,16 @@ function checkWebhooks(snapshot: ClusterSnapshot<'ControllerReport'>): CheckOutc
   const reason = webhookError.value
   if (reason === null)
     return certificate ? { findings: [], summary: 'no failed call from the API server' } : NO_WEBHOOKS
+
+  const error = `The error was ${JSON.stringify(reason)}.`
   if (isControllerInTransition(snapshot, nowMs) || isControllerInTransition(snapshot, webhookCalledAtMs)) {
-    const note = buildTransitionNote(`a call of the webhooks failed while a controller starts or stops (${reason})`)
-    return { findings: [note], summary: 'a call failed while a controller starts or stops' }
+    const note = buildTransitionNote(`A webhook call failed while a controller was starting or stopping. ${error}`)
+    return { findings: [note], summary: 'a call failed while a controller was starting or stopping' }
   }
   const message =
-    `the API server cannot call the webhooks, so it cannot validate the configuration (${reason}); let it reach port 9443 ` +
-    'of the controllers, and check that the caBundle of the ValidatingWebhookConfiguration matches their certificate'
+    `The API server cannot call the webhooks that validate the configuration. ${error} ` +
+    'Let the API server reach port 9443 of the controllers. ' +
+    'Check that the caBundle of the ValidatingWebhookConfiguration matches their certificate.'
   return {
     findings: [createFinding('webhookUnreachable', message)],
     summary: 'unreachable from the API server',
@@ -92,7 +95,10 @@ function checkGuardPolicy({ isGuardEnforced = { value: null } }: ClusterSnapshot
   const isEnforced = isGuardEnforced.value
   if (isEnforced === null) return { notApplicable: 'Kubernetes before 1.30 has no admission policies' }
   const message =
-    "the API server accepted a dry run that the guard policy should deny, so only RBAC limits a stolen token of the controller; install the ValidatingAdmissionPolicy, its binding and the controller's ClusterRole again"
+    'The ValidatingAdmissionPolicy that restricts the controller is not in effect. ' +
+    'The API server accepted a dry run that the policy should deny. ' +
+    "If the controller's token is stolen, only RBAC limits what it can change. " +
+    "Install the policy, its binding and the controller's ClusterRole again."
   return summarizeFindings(isEnforced ? [] : [createFinding('guardPolicyInactive', message)], {
     passed: 'applies to the controller',
     failed: 'does not apply to the controller',
@@ -105,8 +111,10 @@ function checkCertificate({ certificate, namespace, nowMs }: ClusterSnapshot<'Co
   const expiry = `${endMs < nowMs ? 'expired' : 'expires'} at ${formatTime(endMs)}`
   if (endMs - nowMs > CERT_EXPIRY_THRESHOLD_MS) return { findings: [], summary: expiry }
   const hint =
-    secret === '' ? 'renew the files in --cert-dir' : 'delete its Secret, and the controller makes a new certificate'
-  const message = `the webhook certificate ${expiry} and was not renewed; ${hint}`
+    secret === ''
+      ? 'Renew the files in --cert-dir.'
+      : 'Delete its Secret, and the controller creates a new certificate.'
+  const message = `The webhook certificate ${expiry}, and has not been renewed. ${hint}`
   const fix = secret === '' ? '' : `kubectl -n ${namespace} delete secret ${secret}`
   return { findings: [createFinding('certificateExpires', message, { fix })], summary: 'not renewed' }
 }
@@ -116,6 +124,9 @@ function checkCrdVersion(snapshot: ClusterSnapshot): CheckOutcome {
   if (states.length === 0) return reportNoSpeakerStates(snapshot)
   if (!states.some(hasOutdatedCrd)) return { findings: [], summary: 'no speaker reports missing status fields' }
   const message =
-    'the ConfigurationState CRD lacks status fields, so probe results, reasons for unannounced Services and drain results are missing, and the other CRDs may drop newer fields such as spec.gateways; update the CRDs, then restart the speakers'
+    'The ConfigurationState CRD is older than the speakers. ' +
+    'They cannot report probe results, drain results, or why a Service is not announced. ' +
+    'If the other CRDs are as old, they drop newer fields such as spec.gateways. ' +
+    'Update the CRDs, then restart the speakers.'
   return { findings: [createFinding('crdOutdated', message)], summary: 'outdated' }
 }

@@ -40,7 +40,10 @@ export function findLeftovers(snapshot: ClusterSnapshot): readonly Finding[] {
 function findFinalizers(services: readonly KubeObject[]): readonly Finding[] {
   return [...new Set(services.flatMap(({ metadata }) => metadata.finalizers ?? []))].map((finalizer) => {
     const affected = services.filter(({ metadata }) => metadata.finalizers?.includes(finalizer))
-    const message = `the finalizer ${finalizer} of another load balancer ${affected.some(isDeleting) ? 'is blocking a deletion' : 'will block the deletion of the Service'}; turn that load balancer off, and then remove the finalizer`
+    const effect = affected.some(isDeleting) ? 'is blocking a deletion' : 'will block the deletion of the Service'
+    const message =
+      `Another load balancer has left its finalizer ${finalizer}. The finalizer ${effect}. ` +
+      'Turn that load balancer off, and then remove the finalizer.'
     // Unlike a JSON patch or a new list, this directive keeps the other finalizers even if they change meanwhile.
     const fix = buildPatchFix(affected, [], { metadata: { '$deleteFromPrimitiveList/finalizers': [finalizer] } })
     return createFinding('leftoverFinalizer', message, fix)
@@ -52,7 +55,10 @@ function findCiliumConditions(services: readonly KubeObject[]): readonly Finding
   return CILIUM_CONDITIONS.flatMap((type): readonly Finding[] => {
     const affected = services.filter((service) => 'type' in findCondition(service, type))
     if (affected.length === 0) return []
-    const message = `Cilium has written the condition ${type}. If its LB IPAM still runs, it removes the address when its pool changes; set enableLBIPAM=false in the Helm values of Cilium, restart its operator, and then remove the condition`
+    const message =
+      `Cilium has left its condition ${type}. ` +
+      "If Cilium's LB IPAM still runs, it removes the Service's address when its own pool changes. " +
+      'Set enableLBIPAM=false in the Helm values of Cilium, restart its operator, and then remove the condition.'
     const patch = { status: { conditions: [{ type, $patch: 'delete' }] } }
     const fix = buildPatchFix(affected, ['--subresource=status'], patch)
     return [createFinding('leftoverCondition', message, fix)]
@@ -103,7 +109,11 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
     const found = parseInterfaceAddresses(state.status).filter(({ address }) => isServiceAddress(address))
     if (found.length === 0 || !nodes.has(node)) return []
     const places = formatList(found.map((one) => `${one.address} on ${one.interface}`))
-    const message = `${node} has ${places}, as kube-vip leaves it, and so answers for the Service whichever node announces it. Turn off the program that added the address. If it is the node's own address or the VIP of the API server, give the Service another; otherwise remove it on ${node}`
+    const message =
+      `${node} has a Service's address on its own interface: ${places}. ` +
+      'It therefore answers for the Service even while another node announces it. ' +
+      "If this is the node's own address or the VIP of the API server, give the Service another address. " +
+      `Otherwise, turn off the program that added it, such as kube-vip, and remove the address on ${node}.`
     // `ip address del` would need the prefix length, which speakers do not report.
     const commands = found.map((one) => `ip address flush dev ${quoteShellArgument(one.interface)} to ${one.address}`)
     const services = new Set(found.flatMap(({ address }) => usesByAddress.get(address) ?? []).map((use) => use.service))

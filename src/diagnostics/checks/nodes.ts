@@ -46,7 +46,7 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
   }),
   createSpeakerCheck({
     group: 'nodes',
-    subject: 'Carrier and capability for Layer 2',
+    subject: 'Link state and CAP_NET_RAW for Layer 2',
     codes: ['noCarrier', 'layer2Disabled'],
     explainUnused: explainLayer2Unused,
   }),
@@ -107,7 +107,10 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
 function findDuplicateAddresses(nodes: readonly NodeStatusRow[]): readonly Finding[] {
   return [...Map.groupBy(nodes, ({ addresses }) => addresses[0])].flatMap(([address, group]) => {
     if (!address || group.length === 1) return []
-    const message = `these Nodes have the same InternalIP ${address}, so their speakers cannot find each other, and all answer for the same Services; start each kubelet with --node-ip set to an address of its own`
+    const message =
+      `${group.length} Nodes have the same InternalIP ${address}. ` +
+      'Their speakers cannot find each other, so all of them answer for the same Services. ' +
+      'Start each kubelet with --node-ip set to an address of its own.'
     return createFinding('duplicateNodeAddress', message, {
       concerns: group.map(({ name }) => `Node ${name}` as const),
     })
@@ -128,7 +131,7 @@ function findForgottenDrains({ states, lintContext, nowMs }: ClusterSnapshot): R
     const isOverdue = nowMs - Date.parse(readUncordonTime(state) ?? '') >= UNDRAIN_GRACE_MS
     if (!node || node.drain === null || node.cordoned || !isOverdue) continue
     const { name, drain } = node
-    const message = `${name} was uncordoned but is still drained (${drain}), so it announces only what no other node can`
+    const message = `${name} was uncordoned but is still drained (${drain}). It announces only the addresses that no other node can announce.`
     const fix = `kubectl metallb undrain ${name}`
     findings.set(name, createFinding('undrainForgotten', message, { fix, concerns: [`Node ${name}`] }))
   }

@@ -2,6 +2,7 @@
 /** Checks that all containers of the speakers and controllers run, and that their Pods become ready. */
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
+import { endSentence } from '../../lib/sentences.ts'
 import { DAEMON_TITLES } from '../access-problems.ts'
 import { ACCESS_PROBLEM_CODES } from '../catalogue.ts'
 import { createFinding, type Finding } from '../finding.ts'
@@ -67,8 +68,11 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
         createFinding('containerFailing', describeContainerFailure(failure), { concerns }),
       )
     if ((isReady && !isTerminating) || isPodInTransition(pod, nowMs) || excused.has(node)) return []
-    const message = `the speaker Pod ${isTerminating ? 'does not finish terminating' : 'is not ready'}, which stops a rolling update; read its events and its log`
-    return [createFinding('speakerNotReady', message, { concerns })]
+
+    const state = isTerminating ? 'stuck terminating' : 'not ready'
+    const message = `The speaker Pod on ${node} is ${state}. This blocks a rolling update. Read its events and its log.`
+    const sharedMessage = `Several speaker Pods are ${state}. This blocks a rolling update. Read their events and their logs.`
+    return [createFinding('speakerNotReady', message, { concerns, sharedMessage })]
   })
   return { findings, summary: `${pods.filter(({ isReady }) => isReady).length} of ${pods.length} ready` }
 }
@@ -103,7 +107,7 @@ function checkControllerPod(
   const concerns = [`Pod ${name}`] as const
   if (failures.length > 0)
     return failures.map((failure) => createFinding('containerFailing', describeContainerFailure(failure), { concerns }))
-  if (isPodInTransition(pod, nowMs)) return [buildTransitionNote(`a ${title} is starting`, concerns)]
+  if (isPodInTransition(pod, nowMs)) return [buildTransitionNote(`A ${title} is starting.`, concerns)]
   // With a required anti-affinity, the replacement of an evicted Pod has to wait for the drained node.
   const awaited = overview.nodes.find(
     (row) =>
@@ -111,13 +115,13 @@ function checkControllerPod(
       (row.name === node || (schedulingError !== '' && lintContext.draft.model.nodes.get(row.name)?.cordoned)),
   )
   if (awaited && isAnyReady)
-    return [buildTransitionNote(`a ${title} waits for the maintenance of ${awaited.name} to end`, concerns)]
+    return [buildTransitionNote(`A ${title} is waiting for the maintenance of ${awaited.name} to end.`, concerns)]
   const cause =
     schedulingError === ''
-      ? 'read the events and the log of the Pod that is not'
-      : `the scheduler says ${JSON.stringify(schedulingError)}`
+      ? 'Read the events and the log of each affected Pod.'
+      : `The scheduler finds no node, and says ${JSON.stringify(schedulingError)}.`
   const causedBy = [...ACCESS_CAUSES, { code: 'nodeLost', objects: [`Node ${node}`] } as const]
-  return [createFinding('controllerNotReady', `${count}; ${cause}`, { concerns, causedBy })]
+  return [createFinding('controllerNotReady', `${count}. ${cause}`, { concerns, causedBy })]
 }
 
 function describeMissingPods(
@@ -126,9 +130,10 @@ function describeMissingPods(
   nowMs: number,
 ): Finding {
   if (creationError === '' && isWithinRolloutGrace(changedMs, nowMs))
-    return buildTransitionNote(`a ${title} Pod is being created`)
-  const cause = creationError === '' ? 'read the events of the Deployment' : creationError
-  return createFinding('controllerNotReady', `${count}, and Kubernetes creates no more Pods: ${cause}`, {
+    return buildTransitionNote(`A ${title} Pod is being created.`)
+  const cause =
+    creationError === '' ? 'Read the events of the Deployment.' : endSentence(`The error is: ${creationError}`)
+  return createFinding('controllerNotReady', `${count}. Kubernetes does not create the missing Pods. ${cause}`, {
     concerns: [],
   })
 }

@@ -2,6 +2,7 @@
 /** Checks that Services have their addresses, are announced, and are the only users of those addresses. */
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
+import { endSentence } from '../../lib/sentences.ts'
 import { formatList } from '../../model/message-format.ts'
 import { findClosedTargetPorts } from '../backend-checks.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
@@ -58,7 +59,7 @@ export const SERVICE_CHECKS: readonly DoctorCheck[] = [
   },
   {
     group: 'services',
-    subject: 'Unallocated use of pool addresses',
+    subject: 'Pool addresses used without allocation',
     inputs: ['AddressReservation'],
     run: ({ addressConflicts }) => summarizeServices(addressConflicts.filter(({ code }) => code !== 'otherClass')),
   },
@@ -111,7 +112,7 @@ function checkAllocation(snapshot: ClusterSnapshot): CheckOutcome {
   return {
     findings: waiting.map((row) =>
       isNew(row)
-        ? buildTransitionNote('the Service is new and has no address yet', [`Service ${row.service}`])
+        ? buildTransitionNote('A new Service has no address yet.', [`Service ${row.service}`])
         : buildServiceFinding(row),
     ),
     summary: `${satisfied} of ${formatPluralizedCount(services.length, 'Service')} allocated as requested`,
@@ -132,11 +133,13 @@ function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
       return {
         unknown:
           findUnreadableReason(snapshot.overview, 'ServiceL2Status', 'ServiceBGPStatus') ??
-          'the announcing nodes are not known here',
+          'the announcing nodes could not be read',
       }
     // The status objects are missing for a moment in each failover. If that lasts, a speaker reports the reason.
     const hasSpeakers = listLiveSpeakerStates(snapshot).length > 0 || areAllSpeakersRestarting(snapshot)
-    return hasSpeakers ? { notApplicable: reason, notChecked: [`Announcements: ${reason}`] } : { unknown: reason }
+    return hasSpeakers
+      ? { notApplicable: reason, notChecked: ['No speaker has reported an announcement yet.'] }
+      : { unknown: reason }
   }
   const suffix = unconfirmed === 0 ? '' : `, ${unconfirmed} not confirmed yet`
   const idle = rows.filter(({ state }) => state === 'ScaledToZero')
@@ -147,7 +150,7 @@ function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
 
 function addExternalPools(outcome: CheckOutcome, { overview: { services } }: ClusterSnapshot): CheckOutcome {
   const pools = new Set(services.flatMap(({ state, pool }) => (state === 'AdvertisedExternally' ? (pool ?? []) : [])))
-  const line = `whether another program advertises pool ${formatList([...pools])}`
+  const line = `Pool ${formatList([...pools])} is left to another program. Check that it advertises the addresses.`
   return pools.size === 0 ? outcome : { ...outcome, notChecked: [...(outcome.notChecked ?? []), line] }
 }
 
@@ -156,14 +159,19 @@ function findUnconfirmed({ overview: { services, nodes }, unconfirmedServices }:
   // Each new speaker Pod writes its status objects again, and MetalLB's speakers may write none until they are replaced.
   if (nodes.some(({ maintenance }) => maintenance === 'restarting')) return []
   const overdue = new Set(unconfirmedServices)
-  const message =
-    'no speaker has reported an announcement or a reason against it; check in the logs of the speakers that each reaches the API server'
+  const describe = (subject: string) =>
+    `No speaker has reported whether it announces ${subject}. Check in the speakers' logs that each can reach the API server.`
   return services
     .filter(
       ({ service, state, announcers }) =>
         (state === 'Assigned' || state === 'ScaledToZero') && announcers?.length === 0 && overdue.has(service),
     )
-    .map(({ service }) => createFinding('announcementUnconfirmed', message, { concerns: [`Service ${service}`] }))
+    .map(({ service }) =>
+      createFinding('announcementUnconfirmed', describe(`Service ${service}`), {
+        concerns: [`Service ${service}`],
+        sharedMessage: describe('these Services'),
+      }),
+    )
 }
 
 function checkTargetPorts({ backends }: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
@@ -174,8 +182,8 @@ function checkTargetPorts({ backends }: ClusterSnapshot<'ControllerReport'>): Ch
   // A NetworkPolicy may drop or reject the controller's probe, so the other results prove nothing.
   const open = probes.filter(({ result }) => result === 'open').length
   if (open > 0) return { findings, summary: `${open} of ${probes.length} probed accept connections` }
-  const reason = 'no Pod accepted a connection from the controller, whose connections may be filtered'
-  return { notApplicable: reason, notChecked: [`Target ports: ${reason}`] }
+  const reason = 'no Pod accepted a test connection from the controller, which a NetworkPolicy may block'
+  return { notApplicable: reason, notChecked: ['Target ports are not verified, as no Pod accepted a test connection.'] }
 }
 
 function checkProbeReplies(snapshot: ClusterSnapshot): CheckOutcome {
@@ -188,7 +196,12 @@ function checkProbeReplies(snapshot: ClusterSnapshot): CheckOutcome {
   if (!l2Probe) return { notApplicable: 'no address is announced on Layer 2', notChecked }
   const summary = formatL2ProbeSummary(l2Probe)
   for (const [reason, rows] of Map.groupBy(snapshot.overview.services, ({ l2ProbeReason }) => l2ProbeReason))
-    if (reason) notChecked.push(`the ARP/NDP replies for ${formatList(rows.map(({ service }) => service))}: ${reason}`)
+    if (reason)
+      notChecked.push(
+        endSentence(
+          `ARP/NDP replies for ${formatList(rows.map(({ service }) => service))} are not verified: ${reason}`,
+        ),
+      )
   return l2Probe.ok === 0
     ? { notApplicable: 'no other node has reported a reply', notChecked }
     : { findings, summary, notChecked, verified: `ARP/NDP replies for ${formatPluralizedCount(l2Probe.ok, 'address')}` }

@@ -55,7 +55,10 @@ export function reportNoSpeakerStates(snapshot: ClusterSnapshot): CheckOutcome {
   if (l2.length + bgp.length === 0) return { notApplicable: 'no advertisement is in use' }
   if (!areAllSpeakersRestarting(snapshot)) return { unknown: 'no running speaker has reported its state' }
   const reason = 'all speakers have just been replaced, and none has reported its state yet'
-  return { notApplicable: reason, notChecked: [`The nodes: ${reason}`] }
+  return {
+    notApplicable: reason,
+    notChecked: ['The speakers have just restarted, and have not checked their nodes yet.'],
+  }
 }
 
 /**
@@ -74,7 +77,7 @@ export function listSkippedProbes(snapshot: ClusterSnapshot): readonly string[] 
     isConditionTrue(state, `${CONDITION_TYPE_PREFIX}${L2_PROBES_SKIPPED_CODE}`),
   )
   const speakers = formatPluralizedCount(length, 'speaker sends', 'speakers send')
-  return length === 0 ? [] : [`ARP/NDP replies and proxy ARP: ${speakers} no probes`]
+  return length === 0 ? [] : [`ARP/NDP replies and proxy ARP are not fully checked: ${speakers} no probes.`]
 }
 
 type NodeClasses = Readonly<Record<'dead' | 'unresponsive' | 'restarting' | 'drained', ReadonlySet<string>>>

@@ -155,13 +155,13 @@ async function testServiceRunbooks(t: TestContext): Promise<void> {
       const third = { placeholders: { 'NAMESPACE/SERVICE': 'default/third' } }
       await assertRunbookFindsCause(
         'MetalLBAllocationFailure',
-        /default\/third Pending .* pool small is full,.* SUGGESTED FIX kubectl /,
+        /Service default\/third \(Pending .*ool small is full.* SUGGESTED FIX kubectl /,
         third,
       )
       const unannounced = { placeholders: { 'NAMESPACE/SERVICE': 'default/dark' } }
       await assertRunbookFindsCause(
         'MetalLBServiceNotAnnounced',
-        /1 NotAnnounced, .* default\/dark \S+ NotAnnounced .*: see unadvertisedPool .* service default\/dark: .* add an L2Advertisement .* SUGGESTED FIX kubectl /,
+        /1 NotAnnounced, .* default\/dark \(\S+ NotAnnounced .*: see unadvertisedPool .* service default\/dark: .* add an L2Advertisement .* SUGGESTED FIX kubectl /,
         unannounced,
       )
     },
@@ -202,7 +202,7 @@ async function testNetworkRunbooks(t: TestContext): Promise<void> {
     async () => {
       await assertRunbookFindsCause(
         'MetalLBBGPSessionDown',
-        /node-1, node-2; BGPPeer tor-1 .* 10\.0\.0\.1 .* connection refused/,
+        /^(?=.*2 Nodes \(node-1, node-2\)).*BGP SESSIONS (?=.*BGPPeer tor-1).* 10\.0\.0\.1 .*connection refused/,
       )
       await assertRunbookFindsCause('MetalLBBFDSessionDown', /node-1 10\.0\.0\.2 Established down/)
       await waitForBgpSessions(fixture, { 'router-2': NODES })
@@ -222,7 +222,7 @@ async function testNetworkRunbooks(t: TestContext): Promise<void> {
     client.spawn(['arping', '-U', '-c', '10', '-I', 'eth0', '-S', CONFLICTING_ADDRESS, CONFLICTING_ADDRESS], 'pipe')
     await assertRunbookFindsCause(
       'MetalLBAddressConflict',
-      /default\/first 10\.0\.0\.100 Conflict .*Host 02:00:\S+ .*on interface eth0 .* \(addressConflict\)/,
+      /^(?=.*\(addressConflict\) Affects: Service default\/first \(10\.0\.0\.100, Conflict).*Host 02:00:\S+ .*on interface eth0 /,
     )
   })
 
@@ -234,7 +234,7 @@ async function testNetworkRunbooks(t: TestContext): Promise<void> {
     await fixture.speaker('node-2').kill()
     const node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'node-2' } }
     await cluster.client.patchStatus(node, { conditions: [{ type: 'Ready', status: 'Unknown' }] })
-    await assertRunbookFindsCause('MetalLBSpeakerDown', /node-2; [^(]* the node does not report to Kubernetes/, {
+    await assertRunbookFindsCause('MetalLBSpeakerDown', /Kubernetes has lost contact with node-2\./, {
       placeholders: { POD: 'speaker-node-2' },
     })
   })
@@ -246,7 +246,7 @@ async function testControllerRunbooks(t: TestContext): Promise<void> {
     async () => {
       await assertRunbookFindsCause(
         'MetalLBCertificateExpiring',
-        /the webhook certificate expires at .* renew the files in --cert-dir/,
+        /The webhook certificate expires at .* Renew the files in --cert-dir/,
       )
       await applyManifests(cluster.client, [
         buildMetallbObject('BGPAdvertisement', 'tagged', { communities: ['nowhere'] }),

@@ -297,7 +297,7 @@ test('doctor detects an externally managed webhook certificate that expires soon
   await writeCertificate(5)
   await pod.stop()
   await startController(['--disable-cert-rotation', '--cert-dir', directory])
-  assert.match(getNestedString((await waitForFindings('certificateExpires', true))[0], 'message'), /renew the files in/)
+  assert.match(getNestedString((await waitForFindings('certificateExpires', true))[0], 'message'), /Renew the files in/)
   await writeCertificate(90)
   await waitForFindings('certificateExpires', false)
   await pod.stop()

@@ -108,7 +108,8 @@ test('a Service keeps the address of a VIP whose Pod is not ready, and status re
   await cli.server.client.create(pod)
   await waitForReport('the report has the Pod', (vip) => getNestedList(vip, 'observations').length > 0)
   const output = await run('status')
-  assert.match(output, /default\/early 192\.0\.2\.1 AddressInUse.* is the VIP of the API server/)
+  assert.match(output, /Service default\/early \(192\.0\.2\.1, AddressInUse/)
+  assert.match(output, /is the VIP of the API server/)
   assert.match(output, /192\.0\.2\.1 has no known owner.*controlPlaneStatusUnavailable/)
 })
 
