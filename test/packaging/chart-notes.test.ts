@@ -50,6 +50,26 @@ test("the chart's NOTES warn if loadBalancerClass omits the Services without a c
   assert.deepEqual(warns, [false, true, false])
 })
 
+for (const { values, isNamed } of [
+  { values: 'image.tag=v1', isNamed: true },
+  { values: 'speaker.image.repository=a.example/metallb-ts/speaker', isNamed: true },
+  { values: 'controller.image.repository=a.example/metallb-ts/controller', isNamed: true },
+  { values: 'image.registry=localhost/', isNamed: true },
+  { values: 'image.registry=a.example', isNamed: false },
+  { values: 'image.registry=localhost:5000', isNamed: false },
+  {
+    values: 'speaker.image.repository=a.example/metallb-ts/s,controller.image.repository=a.example/metallb-ts/c',
+    isNamed: false,
+  },
+]) {
+  test(`the chart's NOTES ${isNamed ? 'name' : 'are silent about'} image.registry with ${values}`, () => {
+    const output = runHelm(['install', 'metallb', CHART_DIRECTORY, '--dry-run=client', '--set', values])
+    const [manifest = '', notes = ''] = output.split(/^NOTES:$/m)
+    assert.equal(/image: "?localhost\//.test(manifest), isNamed)
+    assert.equal(notes.includes('image.registry'), isNamed)
+  })
+}
+
 for (const { values, isPlain } of [
   { values: 'prometheus.metricsPort=7472', isPlain: true },
   { values: 'prometheus.metricsPort=9120', isPlain: false },

@@ -316,3 +316,64 @@ for (const { name, objects, expected, caution, findings = [] } of CASES) {
     if (caution !== undefined) assert.deepEqual(fix?.message.split('\n').slice(0, -1), caution.split('\n'))
   })
 }
+
+type DnsOptions = Readonly<{ namespace?: string; key?: string; spec?: object }>
+
+/** Builds the Service dns-tcp or dns-udp, which requests 192.0.2.5. */
+function buildDnsService(protocol: 'TCP' | 'UDP', { namespace = 'shop', key, spec }: DnsOptions = {}): KubeObject {
+  const name = `dns-${protocol.toLowerCase()}`
+  const annotations = { 'metallb.io/loadBalancerIPs': '192.0.2.5', ...(key && { 'metallb.io/allow-shared-ip': key }) }
+  const sections = { spec: { type: 'LoadBalancer', ports: [{ port: 53, protocol }], ...spec } }
+  const object = buildCoreObject('Service', name, sections, { namespace, annotations })
+  return { ...object, metadata: { ...object.metadata, uid: `uid-of-${name}` } }
+}
+
+const selectLocalPods = (app: string) => ({ spec: { externalTrafficPolicy: 'Local', selector: { app } } })
+const share = (name: string, key: string) =>
+  `kubectl annotate -n shop service ${name} --overwrite metallb.io/allow-shared-ip=${key}`
+const SHARE_BOTH = [share('dns-tcp', 'uid-of-dns-udp'), share('dns-udp', 'uid-of-dns-udp')]
+const DROP_REQUEST = ['kubectl annotate -n shop service dns-udp --overwrite metallb.io/loadBalancerIPs-']
+
+/** dns-tcp has the address, and dns-udp waits for it. */
+const SHARING_CASES: readonly Readonly<{ name: string; tcp?: DnsOptions; udp?: DnsOptions; expected: string[] }>[] = [
+  { name: 'neither has a key', expected: SHARE_BOTH },
+  { name: 'only the holder has a key', tcp: { key: 'dns' }, expected: [share('dns-udp', 'dns')] },
+  { name: 'only the waiting Service has a key', udp: { key: 'dns' }, expected: [share('dns-tcp', 'dns')] },
+  {
+    name: 'both select the same local Pods',
+    tcp: selectLocalPods('a'),
+    udp: selectLocalPods('a'),
+    expected: SHARE_BOTH,
+  },
+  {
+    name: 'they select different local Pods',
+    tcp: selectLocalPods('a'),
+    udp: selectLocalPods('b'),
+    expected: DROP_REQUEST,
+  },
+  { name: 'their traffic policies differ', tcp: selectLocalPods('a'), expected: DROP_REQUEST },
+  { name: 'they have the same port', udp: { spec: { ports: [{ port: 53 }] } }, expected: DROP_REQUEST },
+  { name: 'the holder is in another namespace', tcp: { namespace: 'bank' }, expected: DROP_REQUEST },
+  {
+    name: 'the holder is in another namespace, and the waiting Service has a key',
+    tcp: { namespace: 'bank' },
+    udp: { key: 'dns' },
+    expected: DROP_REQUEST,
+  },
+]
+for (const { name, tcp, udp, expected } of SHARING_CASES) {
+  test(`findFix ${expected === DROP_REQUEST ? 'does not let' : 'lets'} two Services share an address if ${name}`, async () => {
+    const services = [buildDnsService('TCP', tcp), buildDnsService('UDP', udp)]
+    const controller = await startController([LAN, buildL2Advertisement('all'), HERE, ...services])
+    const { view } = controller
+    const endpoints = [{ nodeName: 'node-1', canServe: true, addresses: 1 }]
+    const dryRun = new ServiceDryRunner({ view, key: 'shop/dns-udp', endpoints, speakers: null })
+
+    const found = await findFix(view, 'shop/dns-udp', dryRun)
+    const unedited = await dryRun.evaluate([])
+    await controller.stop()
+
+    assert.equal(found && formatFix(found, []).fix, expected.join('\n'))
+    assert.equal(unedited?.error?.code, 'addressInUse')
+  })
+}

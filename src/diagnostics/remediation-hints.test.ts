@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { describeContainerFailure } from './rollout.ts'
+import { checkNodeStatus } from './status-findings.ts'
+import type { NodeStatusRow } from './status-response.ts'
+
+const NODE: NodeStatusRow = {
+  name: 'node-1',
+  ready: true,
+  speaker: false,
+  excluded: false,
+  networkUnavailable: false,
+  leaving: null,
+  drained: null,
+  announces: null,
+}
+
+/** Returns the messages about the container itself, and about the node whose speaker it is. */
+function describeFailure(image: string, reason: string): readonly string[] {
+  const failure = { container: 'speaker', image, reason }
+  const nodeFinding = checkNodeStatus({ ...NODE, pod: reason, failedContainers: [failure] })
+  return [describeContainerFailure(failure), nodeFinding?.message ?? '']
+}
+
+for (const reason of ['ErrImagePull', 'ImagePullBackOff', 'ErrImageNeverPull']) {
+  test(`the advice for ${reason} from localhost says how to set the registry, with and without Helm`, () => {
+    for (const message of describeFailure('localhost/metallb-ts/speaker:v1', reason)) {
+      assert.match(message, /image\.registry/)
+      assert.match(message, /kustomization/)
+    }
+  })
+}
+
+for (const image of ['registry.example.org/metallb-ts/speaker:v1', 'localhost:5000/metallb-ts/speaker:v1']) {
+  test(`the advice for a failed pull of ${image} does not ask for a registry`, () => {
+    for (const message of describeFailure(image, 'ErrImagePull')) {
+      assert.match(message, /imagePullSecrets/)
+      assert.doesNotMatch(message, /image\.registry/)
+    }
+  })
+}
+
+test('the advice for a crashing image from localhost does not ask for a registry', () => {
+  for (const message of describeFailure('localhost/metallb-ts/speaker:v1', 'CrashLoopBackOff')) {
+    assert.doesNotMatch(message, /registry/)
+  }
+})
