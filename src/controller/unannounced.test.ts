@@ -194,7 +194,7 @@ test("Controller copies a speaker's reason for not announcing to the Service, an
   )
   await until(
     () =>
-      getAnnouncedCondition(api)?.message.startsWith('no peer for default/web at 192.0.2.0; add a BGPPeer') === true,
+      getAnnouncedCondition(api)?.message.startsWith('no peer for default/web at 192.0.2.0. Add a BGPPeer') === true,
   )
   assert.equal(getAnnouncedCondition(api)?.reason, 'noPeer')
   await controller.stop()

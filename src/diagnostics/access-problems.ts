@@ -6,6 +6,7 @@
 
 import * as v from 'valibot'
 import { type AnyObject, readServerTimeMs } from '../lib/kube-json.ts'
+import { endSentence } from '../lib/sentences.ts'
 import { tryParseJson } from '../lib/unstructured.ts'
 import type { StatusField } from '../model/configuration-state.ts'
 import { boundedList, boundedText, type EntriesOf, Flag, orElse, parseWithFallbacks, RawText } from '../model/schema.ts'
@@ -51,6 +52,7 @@ const MAX_LISTED_SUBJECTS = 12
 /** The CRDs whose objects users write. A daemon does not start without them. */
 const CONFIG_CRD_PATTERN = /^(?:ipaddresspools|(?:l2|bgp)advertisements|bgppeers|bfdprofiles|communities)\./
 const REINSTALL = 'repeat your "helm upgrade" or "kubectl apply"'
+const KEEP_PODS = 'Do not restart any Pod, because only the running Pods still have the last configuration.'
 
 const Text = boundedText(MAX_ACCESS_TEXT_LENGTH)
 
@@ -128,23 +130,23 @@ function describeProblems(code: AccessProblemCode, entries: readonly Entry[]): s
   const subjects = [...new Set(entries.map(({ subject }) => subject))].toSorted()
   const omitted = subjects.length - MAX_LISTED_SUBJECTS
   const list = `${subjects.slice(0, MAX_LISTED_SUBJECTS).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`
-  const daemon = `the ${DAEMON_TITLES[entries[0]?.component ?? 'controller']}`
+  const daemon = DAEMON_TITLES[entries[0]?.component ?? 'controller']
   const waiting = describeWaiting(entries)
   switch (code) {
     case 'crdMissing': {
-      const missing = subjects.length === 1 ? `the CRD ${list} is missing` : `the CRDs ${list} are missing`
+      const missing = subjects.length === 1 ? `The CRD ${list} is missing.` : `The CRDs ${list} are missing.`
       return subjects.some((name) => CONFIG_CRD_PATTERN.test(name))
-        ? `${missing}${waiting}. Restart nothing, because only running daemons keep the last configuration. To restore the CRDs, ${REINSTALL}, then apply all your configuration objects with one command`
-        : `${missing}${waiting}. Restart nothing. To restore the CRDs, ${REINSTALL}`
+        ? `${missing}${waiting} ${KEEP_PODS} To restore the CRDs, ${REINSTALL}. Then apply all your configuration objects with one command.`
+        : `${missing}${waiting} Do not restart any Pod. To restore the CRDs, ${REINSTALL}.`
     }
     case 'configurationDeleted':
-      return `objects of kind ${list} were deleted together with their CRD or namespace. Restart nothing, because only running daemons still have them. Apply all your configuration objects again with one command`
+      return `The objects of kind ${list} were deleted together with their CRD or namespace. ${KEEP_PODS} Apply all your configuration objects again with one command.`
     case 'permissionMissing':
-      return `${daemon} lacks the RBAC permission to ${list}${waiting}. Restart nothing. To restore the roles and their bindings, ${REINSTALL}; with rbac.create=false, add the permission to your own roles`
+      return `The ${daemon} lacks the RBAC permission to ${list}.${waiting} Do not restart any Pod. To restore the roles and their bindings, ${REINSTALL}. If you have set rbac.create=false, add the permission to your own roles instead.`
     case 'serviceAccountMissing':
-      return `the ServiceAccount ${list} of ${daemon} is missing, so the API server rejects its token. To restore it, ${REINSTALL}, and only then restart the Pods`
+      return `The ServiceAccount ${list} of the ${daemon} is missing, so the API server rejects its token. To restore it, ${REINSTALL}. Restart the Pods only after that.`
     case 'informerNotSynced':
-      return `${daemon} cannot list or watch ${list} (${entries[0]?.detail ?? 'no reason given'}), so it misses changes${waiting}. Restart nothing: it retries, and continues when the API server serves the resource`
+      return `The ${daemon} cannot list or watch ${list}, so it misses changes. The error is: ${endSentence(entries[0]?.detail ?? 'unknown')}${waiting} The ${daemon} keeps trying, so do not restart it. Check why the API server does not serve the resource.`
   }
 }
 
@@ -152,5 +154,5 @@ function describeWaiting(entries: readonly Entry[]): string {
   const blocked = new Set(entries.flatMap(({ blocksStartup, component }) => (blocksStartup ? component : [])))
   if (blocked.size === 0) return ''
   const daemons = [...blocked].toSorted().map((component) => `a ${DAEMON_TITLES[component]}`)
-  return `; ${daemons.join(' and ')} ${blocked.size === 1 ? 'waits' : 'wait'} for this to finish starting`
+  return ` Until this is fixed, ${daemons.join(' and ')} cannot finish starting.`
 }

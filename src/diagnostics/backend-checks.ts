@@ -3,6 +3,7 @@
 
 import type { V1Pod } from '@kubernetes/client-node'
 import { findPodCondition, isPodReady, type Json } from '../lib/kube-json.ts'
+import { endSentence } from '../lib/sentences.ts'
 import { getTenantOfKey } from '../lib/tenant-fair-share.ts'
 import type { Labels } from '../model/label-selector.ts'
 import { formatList, quoteUserString, truncateName } from '../model/message-format.ts'
@@ -66,6 +67,9 @@ export type ServiceBackends = Readonly<{
 const MAX_PORTS = 16
 const MAX_NODE_SELECTOR_LABELS = 8
 const MAX_REASON_LENGTH = 200
+
+/** Ends the advice for a port that refuses connections. A correct targetPort is refused too if it is bound to loopback. */
+const LOOPBACK_HINT = 'If the application listens only on 127.0.0.1, make it listen on all addresses.'
 
 /** Extracts the fields that the checks of a Service's backends need from a Pod. */
 export function parsePodSummary(pod: Json<V1Pod>): PodSummary {
@@ -137,14 +141,14 @@ export function diagnoseUnreadyPods(
   if (!pod) {
     const labels = formatList(Object.entries(selector).map(([key, value]) => `${key}=${value}`))
     return {
-      message: `no Pod in namespace ${namespace} has the labels ${labels}: start one, or correct the Service's namespace or spec.selector`,
+      message: `No Pod in namespace ${namespace} has the labels ${labels}. Start one, or correct the Service's namespace or spec.selector.`,
       fix: '',
     }
   }
-  const name = `its Pod ${truncateName(pod.name)}`
+  const name = `Its Pod ${truncateName(pod.name)}`
   if (pod.schedulingError === '') {
-    const state = pod.waitingReason === '' ? 'not ready: check its readiness probe;' : `in ${pod.waitingReason}:`
-    return { message: `${name} is ${state} kubectl describe pod says why`, fix: '' }
+    const state = pod.waitingReason === '' ? 'not ready. Check its readiness probe' : `in ${pod.waitingReason}`
+    return { message: `${name} is ${state}. Use "kubectl describe pod" to see the cause.`, fix: '' }
   }
   const requiredLabels = Object.entries(pod.nodeSelector)
   const cordoned = [...nodes].flatMap(({ name: node, cordoned: isCordoned, labels }) => {
@@ -152,11 +156,11 @@ export function diagnoseUnreadyPods(
   })
   // Only the scheduler's message says which of its filters has rejected the nodes.
   if (cordoned.length === 0 || !pod.schedulingError.includes('unschedulable')) {
-    return { message: `${name} is Pending, and the scheduler says ${JSON.stringify(pod.schedulingError)}`, fix: '' }
+    return { message: `${name} is Pending. The scheduler says ${JSON.stringify(pod.schedulingError)}.`, fix: '' }
   }
   const verb = cordoned.length === 1 ? 'is' : 'are'
   return {
-    message: `${name} is Pending: ${formatList(cordoned)} ${verb} cordoned`,
+    message: `${name} is Pending, because ${formatList(cordoned)} ${verb} cordoned.`,
     fix: `kubectl uncordon ${cordoned[0]}`,
   }
 }
@@ -174,7 +178,7 @@ export function addPodDiagnosis(
       ? diagnoseUnreadyPods(backends, nodes, getTenantOfKey(row.service))
       : null
   if (!diagnosis || diagnosis.message === '') return row
-  const remediation = { ...diagnosis, message: `${row.cause ?? row.message}; ${diagnosis.message}` }
+  const remediation = { ...diagnosis, message: `${endSentence(row.cause ?? row.message)} ${diagnosis.message}` }
   return { ...row, message: formatRemediation(remediation), ...(remediation.fix !== '' && { remediation }) }
 }
 
@@ -182,21 +186,24 @@ function buildPortFact({ target, result, openPort, refusingPod }: TargetPortProb
   if (refusingPod !== undefined)
     return buildFact(
       'problem',
-      `the ready Pod ${truncateName(refusingPod)} refuses connections on port ${target}, which other Pods accept: check that spec.selector should match it, and give it a readiness probe`,
+      `Pod ${truncateName(refusingPod)} is ready, but refuses connections on port ${target}. The Service's other Pods accept them. If this Pod does not belong to the Service, narrow spec.selector. Otherwise, give it a readiness probe. ${LOOPBACK_HINT}`,
     )
   if (result === 'open') return buildFact('ok', `a Pod answers on port ${target}`)
   if (result === 'timeout')
-    return buildFact('note', `port ${target} is not checked: the controller cannot connect to the Pods`)
+    return buildFact('note', `port ${target} is not checked, because the controller cannot connect to the Pods`)
   if (result === 'undeclared')
     return buildFact(
       'problem',
-      `no Pod has a port with the name ${quoteUserString(String(target))}: correct the targetPort`,
+      `No Pod has a port named ${quoteUserString(String(target))}. Correct the Service's targetPort.`,
     )
   if (openPort !== undefined)
-    return buildFact('problem', `no Pod answers on port ${target}, but on port ${openPort}: correct the targetPort`)
+    return buildFact(
+      'problem',
+      `No Pod answers on port ${target}, but one answers on port ${openPort}. Check the Service's targetPort. ${LOOPBACK_HINT}`,
+    )
   return buildFact(
     'note',
-    `no Pod answers on port ${target}: correct the targetPort, unless the controller's connections are filtered`,
+    `No Pod answers the controller on port ${target}. A firewall or a NetworkPolicy may reject only the controller. If clients are refused too, check the Service's targetPort. ${LOOPBACK_HINT}`,
   )
 }
 
@@ -226,11 +233,11 @@ function assessTargetPorts(backends: ServiceBackends): readonly (ExplainFact & {
     const fact = buildPortFact(port)
     if (!isIdlePort(port, backends))
       return fact.ok === false ? ({ ...fact, severity: port.result === 'open' ? 'warning' : 'error' } as const) : fact
-    const text = `no Pod answers on port ${formatTarget(port.target)}, one of the Service's ports; if clients need it, check that the Pods listen on that targetPort`
+    const text = `No Pod answers on port ${formatTarget(port.target)}, which is one of several ports of the Service. If clients need this port, check its targetPort.${port.result === 'refused' ? ` ${LOOPBACK_HINT}` : ''}`
     return { ...buildFact('note', text), severity: 'warning' } as const
   })
   const udp = (backends.udpPorts ?? []).flatMap(({ target, isUndeclared }) => {
-    const text = `no Pod declares port ${formatTarget(target)}/UDP: set the targetPort to one that the Pods declare`
+    const text = `No Pod declares port ${formatTarget(target)}/UDP. Set the Service's targetPort to a port that the Pods declare.`
     return isUndeclared ? ({ ...buildFact('problem', text), severity: 'warning' } as const) : []
   })
   return [...tcp, ...udp]

@@ -6,5 +6,5 @@ export const BFD_DOWN_GRACE_MS = 10_000
 
 /** Returns the message for the session with `router`, with the consequence and what to do. */
 export function describeBfdDown(router: string): string {
-  return `BGP with ${router} is established but BFD is down, so a failure is detected only after the BGP hold time; enable BFD for the nodes on the router and allow UDP port 3784 (4784 for multihop), or remove spec.bfdProfile`
+  return `BFD with ${router} is down, although the BGP session is established. A failure is therefore detected only after the BGP hold time. Enable BFD for the nodes on the router, and allow UDP port 3784 (4784 for multihop). If you do not want BFD, remove spec.bfdProfile from the BGPPeer.`
 }

@@ -4,14 +4,14 @@ import { test } from 'node:test'
 import { describeCompetingLoadBalancer, findStatusFieldManager } from './competing-load-balancers.ts'
 
 const CASES = [
-  { manager: 'k3s-cloud-controller-manager', hasClass: false, hint: /--disable=servicelb$/, fix: /restart k3s$/ },
-  { manager: 'rke2', hasClass: false, hint: /--enable-servicelb$/, fix: /^$/ },
+  { manager: 'k3s-cloud-controller-manager', hasClass: false, hint: /--disable=servicelb\.$/, fix: /restart k3s$/ },
+  { manager: 'rke2', hasClass: false, hint: /--enable-servicelb\.$/, fix: /^$/ },
   { manager: 'cilium-operator-lb-ipam', hasClass: false, hint: /defaultLBServiceIPAM=none/, fix: /-ipam":"none"/ },
   { manager: 'cilium-operator-lb-ipam', hasClass: true, hint: /enableLBIPAM=false/, fix: /"enable-lb-ipam":"false"/ },
   { manager: 'kube-vip', hasClass: true, hint: /svc_enable=false/, fix: /svc_enable=false$/ },
   { manager: 'kube-vip-cloud-provider', hasClass: false, hint: /cloud provider keeps/, fix: /--replicas=0$/ },
-  { manager: 'purelb', hasClass: false, hint: /^purelb keeps .*loadBalancerClass$/, fix: /^$/ },
-  { manager: '', hasClass: false, hint: /^another controller keeps/, fix: /^$/ },
+  { manager: 'purelb', hasClass: false, hint: /^purelb keeps .*loadBalancerClass of its own\.$/, fix: /^$/ },
+  { manager: '', hasClass: false, hint: /^Another controller keeps/, fix: /^$/ },
 ] as const
 for (const { manager, hasClass, hint, fix } of CASES)
   test(`describeCompetingLoadBalancer says how to turn off '${manager}' for a Service ${hasClass ? 'with' : 'without'} a class`, () => {

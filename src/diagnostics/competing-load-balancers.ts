@@ -28,41 +28,41 @@ const KNOWN_LOAD_BALANCERS: readonly KnownLoadBalancer[] = [
   {
     manager: /^k3s/,
     name: 'ServiceLB',
-    hint: 'start the servers of k3s with --disable=servicelb',
+    hint: 'Start the k3s servers with --disable=servicelb.',
     fix: `sudo mkdir -p ${K3S_CONFIG_DIRECTORY} && echo 'disable+: [servicelb]' | sudo tee ${K3S_CONFIG_DIRECTORY}/servicelb.yaml && sudo systemctl restart k3s`,
   },
-  { manager: /^rke2/, name: 'ServiceLB', hint: 'start the servers of RKE2 without --enable-servicelb', fix: '' },
+  { manager: /^rke2/, name: 'ServiceLB', hint: 'Start the RKE2 servers without --enable-servicelb.', fix: '' },
   {
     manager: /^cilium/,
     hasClass: false,
     name: 'Cilium',
-    hint: 'set defaultLBServiceIPAM=none in the Helm values of Cilium, and restart its operator',
+    hint: "Set defaultLBServiceIPAM=none in Cilium's Helm values, and restart its operator.",
     fix: buildCiliumCommand('default-lb-service-ipam', 'none'),
   },
   // defaultLBServiceIPAM has no effect on Services of Cilium's own classes.
   {
     manager: /^cilium/,
     name: 'Cilium',
-    hint: 'set enableLBIPAM=false in the Helm values of Cilium, and restart its operator',
+    hint: "Set enableLBIPAM=false in Cilium's Helm values, and restart its operator.",
     fix: buildCiliumCommand('enable-lb-ipam', 'false'),
   },
   {
     manager: /^kube-vip-cloud/,
     name: "kube-vip's cloud provider",
-    hint: 'stop its Deployment',
+    hint: "Stop the cloud provider's Deployment.",
     fix: 'kubectl -n kube-system scale deployment kube-vip-cloud-provider --replicas=0',
   },
   {
     manager: /^kube-vip/,
     name: 'kube-vip',
-    hint: 'set svc_enable=false in its DaemonSet or static Pods',
+    hint: "Set svc_enable=false in kube-vip's DaemonSet or static Pods.",
     fix: 'kubectl -n kube-system set env daemonset kube-vip-ds svc_enable=false',
   },
 ]
-const DEFAULT_HINT = 'disable its load balancer for Services, or give it a separate loadBalancerClass'
+const DEFAULT_HINT = 'Turn off the other load balancer, or give it a loadBalancerClass of its own.'
 
 function buildRemediation({ name, hint, fix }: Pick<KnownLoadBalancer, 'name' | 'hint' | 'fix'>): Remediation {
-  const message = `${name} keeps changing the address of this Service, which is left to it and tried again every 5 minutes; ${hint}`
+  const message = `${name} keeps changing the address of the Service. The metallb controller leaves the Service alone, and tries again every 5 minutes. ${hint}`
   return { message, fix }
 }
 
@@ -72,7 +72,7 @@ function buildRemediation({ name, hint, fix }: Pick<KnownLoadBalancer, 'name' | 
  */
 export function describeCompetingLoadBalancer(manager: string, hasClass: boolean): Remediation {
   const known = KNOWN_LOAD_BALANCERS.find((one) => one.manager.test(manager) && (one.hasClass ?? hasClass) === hasClass)
-  return buildRemediation(known ?? { name: manager || 'another controller', hint: DEFAULT_HINT, fix: '' })
+  return buildRemediation(known ?? { name: manager || 'Another controller', hint: DEFAULT_HINT, fix: '' })
 }
 
 /** The controller's field manager name, which the API server derives from the User-Agent. */

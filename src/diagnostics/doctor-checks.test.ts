@@ -175,7 +175,7 @@ const CASES: readonly Case[] = [
     name: 'reports kube-proxy in IPVS mode with strictARP unset',
     objects: HEALTHY,
     fields: { kubeProxy: { value: 'mode: ipvs\n' } },
-    expected: [['strictArpOff', '', /set ipvs\.strictARP to true/]],
+    expected: [['strictArpOff', '', /Set ipvs\.strictARP to true/]],
   },
   {
     name: 'ignores strictARP if kube-proxy is in nftables mode',

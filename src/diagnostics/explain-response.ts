@@ -79,7 +79,7 @@ export function buildLimitStep(...texts: readonly string[]): ExplainStep {
 
 export const WITHOUT_ENDPOINTS_FACT = buildFact(
   'note',
-  'it asks to be announced even without a ready endpoint; kube-proxy then rejects its connections',
+  'the Service asks to be announced even without a ready endpoint (kube-proxy then rejects connections)',
 )
 
 /** Merges identical facts about several nodes into one fact that lists the nodes. */

@@ -35,8 +35,11 @@ import { getRestrictions, listAdvertisementTemplates } from './fix-policy.ts'
 import type { ObjectEdit } from './suggested-object-edit.ts'
 import { buildTypoPatch } from './typo-corrections.ts'
 
-/** An object edit that may fix a Service. `caution` is a message about what the user must check before applying it. */
-export type FixCandidate = ObjectEdit & Readonly<{ caution?: string }>
+/**
+ * An object edit that may fix a Service. `caution` is a message about what the user must check before applying it.
+ * `prerequisites` are the edits of other objects without which it does not help.
+ */
+export type FixCandidate = ObjectEdit & Readonly<{ caution?: string; prerequisites?: readonly ObjectEdit[] }>
 
 export type FixCandidateInput = Readonly<{
   service: Service
@@ -49,6 +52,8 @@ export type FixCandidateInput = Readonly<{
   objects: readonly KubeObject[]
   namespace: string
   endpoints: readonly Endpoint[]
+  /** Returns the stored object of another Service, given as `namespace/name`. */
+  getServiceObject: (key: string) => KubeObject | undefined
 }>
 
 /**
@@ -60,6 +65,7 @@ const POOL_EXTENSION_SIZE = 8
 export const MAX_MISSPELLED_ANNOTATIONS = 3
 const MAX_NODE_CANDIDATES = 3
 const MAX_TEMPLATES = 3
+const MAX_ANNOTATED_HOLDERS = 3
 const MAX_TYPO_CANDIDATES = 10
 /** A pool is extended only inside these private, shared and documentation networks. Other addresses have an owner. */
 const UNOWNED_NETWORKS = [
@@ -96,7 +102,8 @@ function generateConfigTypoFixes({ objects, namespace }: FixCandidateInput): Ite
     .take(MAX_TYPO_CANDIDATES)
 }
 
-function* generateServiceFixes({ object, service, model, table }: FixCandidateInput): Generator<FixCandidate> {
+function* generateServiceFixes(input: FixCandidateInput): Generator<FixCandidate> {
+  const { object, service, model, table } = input
   const patchService = (patch: UnstructuredObject, caution = ''): FixCandidate => ({ object, patch, caution })
   const annotate = (annotations: Annotations, caution = '') => patchService({ metadata: { annotations } }, caution)
   yield* generateAnnotationTypoFixes({ object, service })
@@ -110,14 +117,16 @@ function* generateServiceFixes({ object, service, model, table }: FixCandidateIn
   const shared = findSharingKey(service, table)
   if (shared !== '')
     yield annotate({ [`${ANNOTATION_PREFIX}allow-shared-ip`]: shared }, 'Both Services then share one address.')
-  const dropsRequest = 'The Service then no longer gets what it has requested: check who can reach the new address.'
+  else yield* generateSharingFixes(input)
+  const dropsRequest =
+    'This gives up the address or the pool that the Service requests. Check who can reach the new address.'
   if (foreignAnnotation) yield annotate({ [foreignAnnotation]: null }, dropsRequest)
   if (service.loadBalancerIp !== '') yield patchService({ spec: { loadBalancerIP: null } }, dropsRequest)
   for (const name of ['loadBalancerIPs', 'address-pool'] as const) {
     if (hasAnnotation(service, name)) yield annotate(buildAnnotationRemoval(service, name), dropsRequest)
   }
   for (const { name, autoAssign } of model.pools) {
-    const caution = autoAssign ? '' : `Pool ${name} has autoAssign off: it may be meant for others.`
+    const caution = autoAssign ? '' : `Pool ${name} has autoAssign: false, so it may be meant for other Services.`
     if (name !== requestedPool) yield annotate({ [`${ANNOTATION_PREFIX}address-pool`]: name }, caution)
   }
   if (hasAnnotation(service, 'allow-shared-ip')) yield annotate(buildAnnotationRemoval(service, 'allow-shared-ip'))
@@ -164,6 +173,29 @@ function findSharingKey(service: Service, table: AllocationTable): string {
   return isKnown ? conflict.existing.sharingKey : ''
 }
 
+/**
+ * Yields the annotations that let the Service share its requested address with the Services that hold it and have no
+ * sharing key. Only holders in its own namespace are edited, because no tenant can agree to share for another.
+ */
+function* generateSharingFixes(input: FixCandidateInput): Generator<FixCandidate> {
+  const { object, service, table, getServiceObject } = input
+  const { requested, sharing } = parseAllocationRequest(service, table)
+  const ips = requested.ok ? requested.ips : []
+  const holders = [...new Set(ips.flatMap((ip) => [...table.listHolders(formatIp(ip))]))]
+  if (holders.length === 0 || holders.length > MAX_ANNOTATED_HOLDERS) return
+  if (!holders.every((holder) => isInSameNamespace(service.key, holder))) return
+
+  // A key works across namespaces, so a new one must be hard to guess. Only manifests lack a UID.
+  const key = sharing.sharingKey || (object.metadata.uid ?? object.metadata.name)
+  const patch = { metadata: { annotations: { [`${ANNOTATION_PREFIX}allow-shared-ip`]: key } } }
+  const edits = holders.flatMap((holder) => getServiceObject(holder) ?? []).map((holder) => ({ object: holder, patch }))
+  if (sharing.sharingKey === '') edits.push({ object, patch })
+
+  const last = edits.pop()
+  const caution = `The Service then shares the address with ${formatList(holders)}. Anyone who knows the sharing key can use the other ports of the address, also from another namespace.`
+  if (last) yield { ...last, caution, prerequisites: edits }
+}
+
 /** Yields the removal of the exclude label, first for the nodes that run a Pod of the Service. */
 function* generateNodeFixes({ objects, model, endpoints }: FixCandidateInput): Generator<FixCandidate> {
   const serving = new Set(endpoints.flatMap(({ nodeName, canServe }) => (canServe ? nodeName : [])))
@@ -191,7 +223,7 @@ function* generateAdvertisementFixes(input: FixCandidateInput): Generator<FixCan
     const { kind, metadata } = template
     const restrictions = getRestrictions(template)
     const fields = formatList(Object.keys(restrictions))
-    const caution = fields === '' ? '' : `It has the same ${fields} as ${kind} ${metadata.name}.`
+    const caution = fields === '' ? '' : `The new ${kind} copies its ${fields} from ${kind} ${metadata.name}.`
     yield { object: buildAdvertisement(currentPool.name, { kind, restrictions }, input), isNew: true, caution }
   }
 }
@@ -219,7 +251,7 @@ function buildObject(
 function* generatePoolFixes({ service, objects, model, namespace, table }: FixCandidateInput): Generator<FixCandidate> {
   if (model.pools.length === 0) {
     const spec = { addresses: [EXAMPLE_RANGE] }
-    const caution = `Instead of ${EXAMPLE_RANGE}, write free addresses of your own network.`
+    const caution = `Replace ${EXAMPLE_RANGE} with free addresses of your own network.`
     yield { object: buildObject('IPAddressPool', 'first', { namespace, spec }), isNew: true, caution }
   }
   const { pool: requestedPool } = parseAllocationRequest(service)
@@ -228,7 +260,7 @@ function* generatePoolFixes({ service, objects, model, namespace, table }: FixCa
     if (!object || isManagedByController(object)) continue
     const range = findRangeAfterPool(pool, table)
     if (range === null) continue
-    const caution = `${range} may belong to other hosts or to DHCP: check first that it is yours and free.`
+    const caution = `Check first that no host or DHCP server uses ${range}.`
     yield {
       object,
       patch: { spec: { addresses: [...v.parse(PoolSpecFields, object['spec']).addresses, range] } },

@@ -104,7 +104,10 @@ export function listPoolCautions(after: ServiceState, findings: readonly Finding
   const codes = findings.filter(concernsPool).map(({ code }) => code)
   return [...new Set(codes)]
     .filter((code) => code !== 'unadvertisedPool' || !isAdvertised)
-    .map((code) => `Pool ${pool} has the finding ${code}: check it first with "explain pool ${pool}".`)
+    .map(
+      (code) =>
+        `Pool ${pool} has a problem of its own (${code}). Check it first with "kubectl metallb explain pool ${pool}".`,
+    )
 }
 
 function findAssignedPool({ service, model }: ServiceState): string | undefined {

@@ -22,7 +22,7 @@ const FIX_COMMAND = [
 /** Bounds what the controller's report quotes of the configuration. */
 const MAX_VALUE_CHARS = 20
 const STRICT_ARP_MESSAGE =
-  'kube-proxy is in IPVS mode without strictARP, so every node answers ARP requests for the address of every Service'
+  'kube-proxy is in IPVS mode without strictARP. Every node therefore answers ARP requests for the address of every Service.'
 
 /**
  * Checks a KubeProxyConfiguration (YAML, or '' if there is none). Returns a suggested fix if kube-proxy uses IPVS
@@ -31,7 +31,7 @@ const STRICT_ARP_MESSAGE =
 export function checkStrictArp(text: string): Remediation | null {
   if (readYamlScalar('mode', text) !== 'ipvs' || readYamlScalar('strictARP', text) === 'true') return null
   if (text.includes('strictARP: false')) return { message: STRICT_ARP_MESSAGE, fix: FIX_COMMAND }
-  const message = `${STRICT_ARP_MESSAGE}; set ipvs.strictARP to true in ConfigMap kube-proxy of kube-system, and restart kube-proxy`
+  const message = `${STRICT_ARP_MESSAGE} Set ipvs.strictARP to true in the ConfigMap kube-system/kube-proxy, and restart kube-proxy.`
   return { message, fix: '' }
 }
 

@@ -8,6 +8,7 @@ import type { NodeStatusRow } from './status-response.ts'
 
 const NODE: NodeStatusRow = {
   name: 'node-1',
+  addresses: [],
   ready: true,
   speaker: false,
   excluded: false,

@@ -15,7 +15,7 @@ export function describeSourceRestrictions(service: Service): readonly string[] 
     const ranges = family && findSourceRestriction(service, family)
     if (!family || !ranges?.length) return []
     const scope = service.ingress.length > 1 ? `over ${IP_FAMILY_NAMES[family]}, ` : ''
-    return `${scope}only clients from ${formatList(ranges.map(formatCidr))} get in: others need an entry in loadBalancerSourceRanges`
+    return `${scope}only clients from ${formatList(ranges.map(formatCidr))} can connect, because of spec.loadBalancerSourceRanges`
   })
 }
 
@@ -25,7 +25,7 @@ export function findUnrestrictedAddresses(service: Service): readonly Finding[] 
   return service.ingress.flatMap(({ ip }) => {
     const family = parseIp(ip)?.family
     if (!family || findSourceRestriction(service, family)) return []
-    const message = `${ip} is open to all clients, because loadBalancerSourceRanges has no range of its IP family; add one, or a /0 if that is intended`
+    const message = `The address ${ip} is open to all clients. The Service's spec.loadBalancerSourceRanges has no ${IP_FAMILY_NAMES[family]} range. Add one, or add ${family === 'ipv4' ? '0.0.0.0/0' : '::/0'} if all clients should be able to connect.`
     return createFinding('unrestrictedAddress', message, { concerns: [`Service ${service.key}`] })
   })
 }

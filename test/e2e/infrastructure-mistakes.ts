@@ -102,7 +102,7 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
         )
       },
       diagnoseCommand: 'kubectl describe service first',
-      expectedOutput: /AddressConflict .*02:00:00:00:01:00.*take the address out of the pool/,
+      expectedOutput: /AddressConflict .*02:00:00:00:01:00.*Remove the address from the pool/,
       expectedFinding: /02:00:00:00:01:00/,
       service: 'first',
       async verify(admin) {
@@ -156,7 +156,7 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
         await restartSpeaker(admin, 'node-3')
       },
       diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /(ImagePullBackOff|ErrImagePull).*load the image/,
+      expectedOutput: /(ImagePullBackOff|ErrImagePull).*image\.registry, or load the image/,
       async fix(admin) {
         await admin.getNode('node-3').loadImage('build/image/speaker.tar')
         await restartSpeaker(admin, 'node-3')

@@ -44,7 +44,7 @@ const NOT_ANNOUNCED_CONDITION = {
   status: 'False',
   reason: 'nodeLabeledExcludeBalancers',
   message:
-    'no node may announce shop/intranet: worker-1 carries the label node.kubernetes.io/exclude-from-external-load-balancers; remove it where traffic should come in: run kubectl label node worker-1 node.kubernetes.io/exclude-from-external-load-balancers-',
+    'no node may announce shop/intranet: worker-1 carries the label node.kubernetes.io/exclude-from-external-load-balancers. Remove the label from the nodes that should receive traffic. Run: kubectl label node worker-1 node.kubernetes.io/exclude-from-external-load-balancers-',
   lastTransitionTime: '2027-03-01T08:58:00Z',
 }
 const NOT_ANNOUNCED = {

@@ -85,7 +85,7 @@ for (const { label, expected } of [
   test(`doctor and peers show the router ${label} of a BGPSessionState as ${expected}`, async () => {
     const session = { peer: label, bfdStatus: 'down' }
     const doctor = await runWithSession(session, (context) => runDoctor(context, TABLE))
-    assert.ok(doctor.text.includes(`BGP with ${expected} is established`), doctor.text)
+    assert.ok(doctor.text.includes(`BFD with ${expected} is down`), doctor.text)
     const peers = await runWithSession(session, (context) => runPeers(context, [], TABLE))
     assert.ok(peers.text.includes(` tor ${expected} Established`), peers.text)
   })

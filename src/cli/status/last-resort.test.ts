@@ -27,18 +27,20 @@ const CASES: readonly Readonly<{
   {
     name: 'status notes a joining node instead of warning that it has no speaker',
     node: buildNodeObject('node-5', {}, NOT_READY),
-    expected: /NODES 1 of 2 can announce .*is not ready yet, so it ranks last \(nodeNotReady\)/,
+    expected:
+      /NODES 1 of 2 can announce .*does not report node-5 as ready yet\. \(nodeNotReady\) .*only if no other node can/,
   },
   {
     name: 'status names the label of a control-plane node, which needs no speaker',
     node: buildNodeObject('node-5', LABELLED),
-    expected: /^(?!.*speakerMissing).*node-5 is a control-plane node with the exclude label, so it ranks last/,
+    expected:
+      /^(?!.*speakerMissing).*node-5 is a control-plane node with the exclude label, so it announces only if no other node can/,
   },
   {
     name: 'status follows --ignore-exclude-lb=false of the speakers',
     node: buildNodeObject('node-5', LABELLED),
     speaker: { args: ['--ignore-exclude-lb=false'] },
-    expected: /node-5 is excluded by its label/,
+    expected: /node-5 has the label exclude-from-external-load-balancers/,
   },
   {
     name: 'explain says that a node is not ready, for both protocols',

@@ -295,7 +295,7 @@ const CASES: readonly Readonly<{
     command,
     arrange: ({ cluster }: Context) => cluster.api.fail({ resource: 'bgppeers' }, 'notFound'),
     status: 1,
-    expected: /the CRD bgppeers\.metallb\.io is missing/,
+    expected: /The CRD bgppeers\.metallb\.io is missing/,
   })),
   {
     name: 'says that the leader is unknown if the Lease is forbidden',
@@ -514,5 +514,5 @@ test("status warns about an undeclared UDP targetPort from the controller's repo
   const backends = { selector: {}, pods: [], isComplete: false, ports: [], udpPorts }
   publishReport(context, { backends: [{ service: 'default/web', specHash: hashBackendSpec(probed), backends }] })
   assert.equal(await runCommand(context, 'status'), 1)
-  assert.match(context.stdout, /no Pod declares port 53\/UDP.*acknowledged-warnings=targetPortClosed/s)
+  assert.match(context.stdout, /No Pod declares port 53\/UDP.*acknowledged-warnings=targetPortClosed/s)
 })

@@ -56,12 +56,13 @@ const CASES: readonly Readonly<{ name: string; explain?: string[]; arrange(api: 
       const taints = ['node.kubernetes.io/unschedulable', 'dedicated'].map((key) => ({ key, effect: 'NoSchedule' }))
       api.put(NODES, { ...buildNodeObject('node-2'), spec: { taints } })
     },
-    expected: /no speaker runs.* add \{key: dedicated, operator: Exists\} to the Helm value speaker.tolerations/,
+    expected:
+      /no speaker Pod on node-2.* add \{key: dedicated, operator: Exists\} to the Helm value speaker.tolerations/,
   },
   {
     name: 'status does not mention tolerations for a node without a taint',
     arrange: (api) => api.put(NODES, buildNodeObject('node-2')),
-    expected: /^(?!.*tolera).*check the nodeSelector.*speakerMissing/,
+    expected: /^(?!.*tolera).*speakerMissing.*Check the nodeSelector/,
   },
   {
     name: 'explain service advises a toleration, and does not give up client addresses, if its Pod is on a tainted node',

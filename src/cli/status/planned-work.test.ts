@@ -240,13 +240,14 @@ const CASES: readonly Readonly<{
     name: 'a new speaker whose sidecar has no image',
     arrange: (fixture) => fixture.putPod('speaker-2', { age: 2, sidecar: waitFor('ImagePullBackOff') }),
     expected: ['warning containerFailing'],
-    message: /^container nftables-agent is in ImagePullBackOff: load the image example\.com\/nftables-agent:2 /,
+    message:
+      /^The container nftables-agent is in ImagePullBackOff\. Its image is example\.com\/nftables-agent:2\. Check /,
   },
   {
     name: 'a new speaker in a crash loop',
     arrange: (fixture) => fixture.putPod('speaker-2', { age: 2, main: waitFor('CrashLoopBackOff') }),
     expected: ['error speakerMissing'],
-    message: /CrashLoopBackOff.*container speaker, image example\.com\/speaker:2/,
+    message: /CrashLoopBackOff.*container speaker has the image example\.com\/speaker:2/,
   },
   {
     name: 'a controller that is being replaced while a webhook call fails',
@@ -276,7 +277,7 @@ const CASES: readonly Readonly<{
     name: 'a controller without its image',
     arrange: (fixture) => fixture.putPod('controller-2', { age: 2, main: waitFor('ErrImagePull') }),
     expected: ['warning containerFailing'],
-    message: /^container controller is in ErrImagePull/,
+    message: /^The container controller is in ErrImagePull/,
   },
   {
     name: 'a controller that is not ready',
@@ -326,7 +327,7 @@ const CASES: readonly Readonly<{
       fixture.reportUnreachable()
     },
     expected: ['note nodeDrained'],
-    message: /^node-2 is drained and down$/,
+    message: /^node-2 is drained and down\.$/,
   },
   {
     name: 'a drained node that is lost together with its controller',

@@ -94,7 +94,7 @@ const SUMMARY_CASES: Readonly<{ kind: string; name: string; isFound: boolean; su
     kind: 'node',
     name: 'node-2',
     isFound: true,
-    summary: /^nothing new is announced from it: it is excluded by its label/,
+    summary: /^nothing new is announced from it: it has the label exclude-from-external-load-balancers/,
   },
 ]
 for (const { kind, name, isFound, summary } of SUMMARY_CASES) {

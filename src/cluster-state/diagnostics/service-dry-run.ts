@@ -91,8 +91,17 @@ export class ServiceDryRunner {
     const model = applyConfigEdits(view.configuration, changed)
     if (!service || !model) return null
     const table = await this.buildAllocationTable(model)
+
+    // The table is cached, so the edits of other Services are undone afterwards.
+    const others = [...changed.values()]
+      .filter(({ kind }) => kind === 'Service')
+      .flatMap(({ metadata }) => view.services.get(`${metadata.namespace}/${metadata.name}`) ?? [])
+      .filter((other) => other.service.key !== key)
+    for (const other of others) recordAllocation(table, applyServiceEdits(other, changed) ?? other.service)
     const { allocation, error } = convergeService(table, service)
     table.release(key)
+    for (const other of others) recordAllocation(table, other.service)
+
     // An address move removes the allocation of another Service, so restore it.
     const moved = view.services.get(getDisplacedService(parseAllocationRequest(service, table)))
     if (moved) recordAllocation(table, moved.service)

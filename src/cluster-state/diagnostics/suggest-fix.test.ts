@@ -223,7 +223,7 @@ metadata: {name: lan, namespace: metallb-system}
 spec: {"ipAddressPools":["lan"],"interfaces":["eth1"]}
 END`,
     ],
-    caution: 'It has the same interfaces as L2Advertisement a.',
+    caution: 'The new L2Advertisement copies its interfaces from L2Advertisement a.',
   },
   {
     name: 'the only node with a Pod has the exclude label with the value false',
@@ -281,7 +281,7 @@ END`,
     findings: [{ code: 'poolOutsideNetworks', severity: 'warning', message: '', fix: '', pools: ['lan'] }],
     expected: ['kubectl annotate -n shop service web --overwrite metallb.io/address-pool=lan'],
     caution:
-      'Pool lan has autoAssign off: it may be meant for others.\nPool lan has the finding poolOutsideNetworks: check it first with "explain pool lan".',
+      'Pool lan has autoAssign: false, so it may be meant for other Services.\nPool lan has a problem of its own (poolOutsideNetworks). Check it first with "kubectl metallb explain pool lan".',
   },
   {
     name: 'the sharing key contains a line that looks like a command',
@@ -373,7 +373,7 @@ for (const { name, tcp, udp, expected } of SHARING_CASES) {
     const unedited = await dryRun.evaluate([])
     await controller.stop()
 
-    assert.equal(found && formatFix(found, []).fix, expected.join('\n'))
+    assert.equal(found && formatFix(found, [])?.fix, expected.join('\n'))
     assert.equal(unedited?.error?.code, 'addressInUse')
   })
 }

@@ -55,9 +55,9 @@ export async function findFix(
   }
   const chosen: FixCandidate[] = []
   while (rankResult(current) < RANK.healthy && chosen.length < MAX_CHANGES) {
-    const found = await findBestNextFix({ configuration, entry, current, chosen, dryRun })
+    const found = await findBestNextFix({ configuration, services, entry, current, chosen, dryRun })
     if (!found) break
-    chosen.push(found.proposal)
+    chosen.push(...listEdits(found.proposal))
     current = found.outcome
   }
   return chosen.length === 0 ? null : { edits: chosen, outcome: current }
@@ -91,6 +91,7 @@ function keepsAddresses({ service }: DryRunResult, after: DryRunResult): boolean
 
 type SearchState = Readonly<{
   configuration: ClusterView['configuration']
+  services: ClusterView['services']
   entry: CachedService
   current: DryRunResult
   chosen: readonly FixCandidate[]
@@ -102,6 +103,7 @@ type SearchState = Readonly<{
  */
 async function findBestNextFix({
   configuration,
+  services,
   entry,
   current,
   chosen,
@@ -112,15 +114,28 @@ async function findBestNextFix({
   const object = changed.get(getObjectKey(entry.object)) ?? entry.object
   let partialFix: EvaluatedFix | null = null
   const context = { objects, namespace: configuration.namespace }
-  const candidates = generateFixCandidates({ ...current, ...context, object, endpoints: dryRun.endpoints })
-  for (const proposal of candidates.filter((edit) => isPermitted(edit, context))) {
-    const outcome = await dryRun.evaluate([...chosen, proposal])
+  const candidates = generateFixCandidates({
+    ...current,
+    ...context,
+    object,
+    endpoints: dryRun.endpoints,
+    getServiceObject: (key) => services.get(key)?.object,
+  })
+  for (const proposal of candidates) {
+    const edits = listEdits(proposal)
+    if (!edits.every((edit) => isPermitted(edit, context))) continue
+
+    const outcome = await dryRun.evaluate([...chosen, ...edits])
     if (!outcome || rankResult(outcome) <= rankResult(current)) continue
     if (!keepsAddresses(current, outcome) || !staysInRequestedPool(current, outcome)) continue
     if (rankResult(outcome) === RANK.healthy) return { proposal, outcome }
     partialFix ??= { proposal, outcome }
   }
   return partialFix
+}
+
+function listEdits(proposal: FixCandidate): readonly FixCandidate[] {
+  return [...(proposal.prerequisites ?? []), proposal]
 }
 
 function isPermitted(edit: FixCandidate, context: FixPolicyContext): boolean {

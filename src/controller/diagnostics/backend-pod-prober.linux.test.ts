@@ -57,7 +57,7 @@ const CASES: Readonly<{ name: string; items: readonly object[]; port: object; ex
     name: 'Pod check names the one of five ready Pods that does not listen',
     items: [...Array.from({ length: 4 }, () => buildReadyPod()), buildWorkerPod('2020-01-01T00:00:00Z')],
     port: { targetPort: OPEN },
-    expected: /false the ready Pod worker refuses connections on port \d+.*spec\.selector/,
+    expected: /false Pod worker is ready, but refuses connections on port \d+.*spec\.selector/,
   },
   {
     name: 'Pod check gives a Pod that has just become ready time to listen',
@@ -75,7 +75,7 @@ const CASES: Readonly<{ name: string; items: readonly object[]; port: object; ex
     name: 'Pod check points to the readiness probe of a Pod that is not ready',
     items: [buildPod({})],
     port: {},
-    expected: /p is not ready: check its readiness probe/,
+    expected: /p is not ready\. Check its readiness probe/,
   },
   {
     name: 'Pod check resolves a named target port',
@@ -87,19 +87,19 @@ const CASES: Readonly<{ name: string; items: readonly object[]; port: object; ex
     name: 'Pod check reports a target port name that no Pod declares',
     items: [buildReadyPod(HTTP)],
     port: { targetPort: 'web' },
-    expected: /false no Pod has a port with the name "web"/,
+    expected: /false No Pod has a port named "web"/,
   },
   {
     name: 'Pod check reports that the Pods listen on a different port than the target port',
     items: [buildReadyPod(HTTP)],
     port: { targetPort: 1 },
-    expected: /false no Pod answers on port 1, but on port \d+/,
+    expected: /false No Pod answers on port 1, but one answers on port \d+/,
   },
   {
     name: 'Pod check reports that the Pods listen on the Service port instead of the target port',
     items: [buildReadyPod()],
     port: { port: OPEN, targetPort: 1 },
-    expected: /false .* but on port \d+/,
+    expected: /false .* but one answers on port \d+/,
   },
   {
     name: 'Pod check does not probe UDP ports',
@@ -111,13 +111,13 @@ const CASES: Readonly<{ name: string; items: readonly object[]; port: object; ex
     name: 'Pod check reports a UDP target port if the Pods declare only another one',
     items: [buildReadyPod(buildUdpPort(8080))],
     port: { protocol: 'UDP', port: 53 },
-    expected: /false no Pod declares port 53\/UDP/,
+    expected: /false No Pod declares port 53\/UDP/,
   },
   {
     name: 'Pod check reports a UDP target port name that no Pod declares',
     items: [buildReadyPod()],
     port: { protocol: 'UDP', targetPort: 'dns' },
-    expected: /false no Pod declares port "dns"\/UDP/,
+    expected: /false No Pod declares port "dns"\/UDP/,
   },
   ...[
     { name: 'a declared UDP port', items: [buildReadyPod(buildUdpPort(8080), buildUdpPort(53))] },
@@ -147,7 +147,7 @@ const CASES: Readonly<{ name: string; items: readonly object[]; port: object; ex
     name: 'Pod check reports that no Pod matches the selector',
     items: [],
     port: {},
-    expected: /^false no Pod in namespace shop has the labels app=web/,
+    expected: /^false No Pod in namespace shop has the labels app=web/,
   },
   {
     name: 'Pod check reports an image pull error',
@@ -159,13 +159,13 @@ const CASES: Readonly<{ name: string; items: readonly object[]; port: object; ex
     name: 'Pod check reports a Pod that is pending on a cordoned node',
     items: [buildPendingPod('2 node(s) were unschedulable', { nodeSelector: { name: 'n2' } })],
     port: {},
-    expected: /^false its Pod p is Pending: n2 is cordoned\. Run: kubectl uncordon n2$/,
+    expected: /^false Its Pod p is Pending, because n2 is cordoned\. Run: kubectl uncordon n2$/,
   },
   {
     name: "Pod check quotes the scheduler's message for an unschedulable Pod",
     items: [buildPendingPod('2 Insufficient cpu')],
     port: {},
-    expected: /the scheduler says "2 Insufficient cpu"$/,
+    expected: /The scheduler says "2 Insufficient cpu"\.$/,
   },
 ]
 for (const { name, items, port, expected } of CASES) {

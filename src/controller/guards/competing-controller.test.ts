@@ -29,10 +29,11 @@ function createFixture(findWriter: () => Promise<string> = async () => 'k3s') {
   return { clock, guard, happened, countLookups: () => lookups }
 }
 
-const MESSAGE = 'keeps changing the address of this Service, which is left to it and tried again every 5 minutes'
+const MESSAGE =
+  'keeps changing the address of the Service. The metallb controller leaves the Service alone, and tries again every 5 minutes.'
 const YIELDED = [
   'event otherLoadBalancer u',
-  `${KEY} False otherLoadBalancer: ServiceLB ${MESSAGE}; start the servers of k3s with --disable=servicelb`,
+  `${KEY} False otherLoadBalancer: ServiceLB ${MESSAGE} Start the k3s servers with --disable=servicelb.`,
 ]
 
 /** In the steps of a case, `c` is an overwrite by another writer and a number is a pause in seconds. */
@@ -87,5 +88,5 @@ test('CompetingControllerGuard looks up the competing controller once for 1,000 
   for (let index = 0; index < 3000; index++) guard.onOverwritten(`default/${index % 1000}`, SERVICE)
   await clock.advance(2000)
   assert.deepEqual([lookups(), happened.length], [1, 2000])
-  assert.match(happened[1] ?? '', /: another controller keeps changing/)
+  assert.match(happened[1] ?? '', /: Another controller keeps changing/)
 })

@@ -49,7 +49,7 @@ const CASES: Readonly<{ name: string; fixture: Fixture; expected: RegExp; reques
   {
     name: 'reports a missing advertisement',
     fixture: { sketch: { nodes }, reported: 'noPeer' },
-    expected: /^noMatchingAdvertisement .*; create an L2Adv/,
+    expected: /^noMatchingAdvertisement .*\. Create an L2Adv/,
     requests: 0,
   },
   {
@@ -61,7 +61,7 @@ const CASES: Readonly<{ name: string; fixture: Fixture; expected: RegExp; reques
   {
     name: 'reports noSession when all BGP sessions are down',
     fixture: { sketch: BGP, down: BOTH },
-    expected: /^noSession .* a and b have no session .*; check the BGPPeer/,
+    expected: /^noSession .* a and b have no session .*\. Check that the BGPPeer/,
     requests: 0,
   },
   {

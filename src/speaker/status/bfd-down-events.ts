@@ -43,7 +43,7 @@ export class BfdDownEventRecorder {
       ...(uid !== undefined && { uid }),
       type: 'Warning',
       reason: 'BFDSessionDown',
-      message: `node "${node}": ${describeBfdDown(`peer "${name}"`)}`,
+      message: describeBfdDown(`peer "${name}" on node "${node}"`),
     })
   }
 }

@@ -167,15 +167,17 @@ const SERVICE_SCENARIOS: readonly MistakeScenario[] = [
     inject: (admin) => admin.apply(buildService('selector', {}, { selector: { app: 'ngnix' } })),
     finding: {
       code: 'noEndpoints',
-      contains: [/default\/selector"/, /no Pod in namespace default has the labels app=ngnix/],
+      contains: [/default\/selector"/, /No Pod in namespace default has the labels app=ngnix/],
     },
     commands: [expectWarningEvent('selector', /spec\.selector/)],
   },
   {
     name: 'status reports a named targetPort that no container declares',
     inject: (admin) => admin.apply(buildService('port-name', {}, { ports: [{ port: 80, targetPort: 'http' }] })),
-    finding: { code: 'targetPortClosed', contains: [/default\/port-name"/, /no Pod has a port with the name/] },
-    commands: [expectExplain('service port-name', /no Pod has a port with the name "http": correct the targetPort/)],
+    finding: { code: 'targetPortClosed', contains: [/default\/port-name"/, /No Pod has a port named/] },
+    commands: [
+      expectExplain('service port-name', /No Pod has a port named "http"\..*Correct the Service's targetPort/),
+    ],
   },
   {
     name: 'status reports a loadBalancerClass that no load balancer handles',

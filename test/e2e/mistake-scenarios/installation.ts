@@ -31,7 +31,7 @@ export const MISSING_IMAGE_ROUND: ScenarioRound = {
         const [, node] = INCOMPLETE_POD.exec(await admin.mustRun(LIST_SPEAKERS)) ?? []
         assert.ok(node, 'no speaker Pod has two containers')
         const contains = [/container sidecar/, new RegExp(node)]
-        const lacks = /no speaker runs|has no live speaker/
+        const lacks = /no speaker runs|has no live speaker/i
         for (const line of [STATUS_COMMAND, `kubectl metallb explain node ${node}`])
           await waitForCommand(admin, { line, status: 1, contains, lacks }, 0)
         await waitForCommand(
@@ -110,7 +110,7 @@ export const MISSING_CRD_ROUND: ScenarioRound = {
     {
       name: 'status reports a deleted CRD before and after all Pods are restarted',
       inject: (admin) => admin.mustRun('kubectl delete crd ipaddresspools.metallb.io'),
-      finding: { code: 'crdMissing', contains: [/ipaddresspools/, /Restart nothing/] },
+      finding: { code: 'crdMissing', contains: [/ipaddresspools/, /Do not restart any Pod/] },
       commands: [
         { line: `${KUBECTL_METALLB_SYSTEM} get configurationstate controller -o yaml`, contains: [/ipaddresspools/] },
       ],

@@ -74,7 +74,7 @@ for (const { action, symptom } of [
     ])
     for (const name of ['denied-cluster', 'denied-local', 'office-cluster'])
       assert.match(doctor.text, new RegExp(`[Tt]he NetworkPolicy ${name} `))
-    assert.doesNotMatch(doctor.text, /correct the targetPort|kube-proxy runs/)
+    assert.doesNotMatch(doctor.text, /[Cc]heck the Service's targetPort|kube-proxy runs/)
     const { services: rows } = await fixture.readStatus()
     for (const service of SERVICES) {
       const isDenied = service.name.startsWith('denied')
@@ -120,7 +120,7 @@ for (const action of ['reject', 'drop'] as const) {
     )
     for (const service of SERVICES) await fixture.assertClient(service, 'succeeds')
     assert.deepEqual(listProblems(healthy), [])
-    assert.doesNotMatch(healthy.text, /correct the targetPort/)
+    assert.doesNotMatch(healthy.text, /[Cc]heck the Service's targetPort/)
     assert.equal(healthy.exitStatus, 0, healthy.text)
 
     await setForwardingBroken(true)

@@ -276,7 +276,7 @@ test('doctor detects another load balancer that writes the same Services', async
     }
   })()
   const [found] = await waitForFindings('otherLoadBalancer', true)
-  assert.match(getNestedString(found, 'message'), /start the servers of k3s with --disable=servicelb$/)
+  assert.match(getNestedString(found, 'message'), /Start the k3s servers with --disable=servicelb\.$/)
   stopCompetitor.abort()
   await competitor
   await pod.stop()

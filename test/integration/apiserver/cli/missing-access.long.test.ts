@@ -54,7 +54,7 @@ function buildCrdRemoval(crd: Manifest): Removal {
       ({ verb, resource, group }) => verb === 'watch' && `${resource}.${group}` === name,
     ),
   )
-  const describe = () => `the CRD ${name} is missing`
+  const describe = () => `The CRD ${name} is missing`
   return { name: `the CRD ${name}`, originals: [crd, ...CONFIGURATION], daemons: watchers, describe }
 }
 
@@ -103,7 +103,7 @@ function buildPermissionRemovals(role: Manifest): readonly Removal[] {
     if (!lost) return []
     // The name of the workload depends on the Helm release, so the daemons do not print it.
     const permission = formatRequiredPermission(lost.group === 'apps' ? { ...lost, name: '' } : lost)
-    const describe = (daemon: Daemon) => `the ${DAEMON_TITLES[daemon]} lacks the RBAC permission to ${permission}`
+    const describe = (daemon: Daemon) => `The ${DAEMON_TITLES[daemon]} lacks the RBAC permission to ${permission}`
     const name = `${permission} from the ${role.kind} ${role.metadata.name}`
     return { name, originals: [role] as const, replacement, daemons, describe }
   })
@@ -114,7 +114,7 @@ function buildBindingRemoval(binding: Manifest): Removal {
     name: `the ${binding.kind} ${binding.metadata.name}`,
     originals: [binding],
     daemons: DAEMONS.filter((daemon) => listLost(daemon, binding).length > 0),
-    describe: (daemon) => `the ${DAEMON_TITLES[daemon]} lacks the RBAC permission to`,
+    describe: (daemon) => `The ${DAEMON_TITLES[daemon]} lacks the RBAC permission to`,
   }
 }
 

@@ -114,7 +114,7 @@ test('the UI groups Services with the same cause into one finding, and shows the
   const page = await openPage(uiUrl)
   const objects = /Service default\/late\s*Service default\/later\s*Service default\/latest/
   await page.locator('.problem', { hasText: objects }).waitFor()
-  await page.locator('.problem', { hasText: 'ImagePullBackOff: load the image on worker-4' }).waitFor()
+  await page.locator('.problem', { hasText: /No speaker runs on worker-4.*ImagePullBackOff/s }).waitFor()
   const mainText = await page.locator('main').innerText()
   assert.equal(mainText.split('pool edge is full').length, 2)
   await page.screenshot({ path: join(SCREENSHOT_DIRECTORY, 'findings.png') })
@@ -298,11 +298,11 @@ async function measureRenderSeconds(path: string): Promise<number> {
 // This test comes late because the session is only a note while the speaker Pods of the fixture are new.
 test('the UI shows why a BGP session is down once its speaker has had time to open it', async () => {
   const page = await openPage(uiUrl)
-  const finding = page.locator('.problem', { hasText: 'the session with router is down' })
+  const finding = page.locator('.problem', { hasText: 'The BGP session with router is down' })
   await finding.waitFor({ timeout: 2 * ROLLOUT_GRACE_MS })
   assert.match(
     await finding.innerText(),
-    /No BGP session\s+Node worker-2\s+BGPPeer tor-b\s.*the session with router is down: .*a firewall, or another password/s,
+    /No BGP session\s+Node worker-2\s+BGPPeer tor-b\s.*The BGP session with router is down: .*a firewall, or another password/s,
   )
   await page.close()
 })

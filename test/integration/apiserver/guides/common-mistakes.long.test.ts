@@ -185,7 +185,7 @@ test('kubectl describe shows a command that fixes Pod Security forbidding the on
 })
 
 test('kubectl describe explains a missing advertisement, and creating one fixes it', async () => {
-  await waitForDescribedEvent('service', 'web', /no L2Advertisement .* its pool tiny .*; create an L2Advertisement/)
+  await waitForDescribedEvent('service', 'web', /no L2Advertisement .* its pool tiny .*\. Create an L2Advertisement/)
   await applyOrFail(buildMetallbObject('L2Advertisement', 'tiny', { ipAddressPools: ['tiny'] }))
   await waitForAnnounced('web')
 })
@@ -203,8 +203,16 @@ test('kubectl describe explains a Service without endpoints and an interface tha
     buildMetallbObject('L2Advertisement', 'vip', { ipAddressPools: ['vip'] }),
   )
   await applyOrFail(buildEndpointSlice('shop', [NODE]))
-  await waitForDescribedEvent('service', 'db', /has no endpoint that can serve.*; check whether its Pods are ready/)
-  await waitForDescribedEvent('service', 'shop', /has interface eth9, .* node-1 has .*eth0.*; correct spec\.interfaces/)
+  await waitForDescribedEvent(
+    'service',
+    'db',
+    /has no endpoint that can serve.*\. Check that the Service's Pods are ready/,
+  )
+  await waitForDescribedEvent(
+    'service',
+    'shop',
+    /has interface eth9, .* node-1 has .*eth0.*\. Correct spec\.interfaces/,
+  )
   await applyOrFail(buildL2Advertisement(['eth0']), buildEndpointSlice('db', [NODE]))
   await Promise.all(['db', 'shop'].map(waitForAnnounced))
 })

@@ -139,11 +139,12 @@ for (const { limit, values = 'rbac.create=true', requests } of [
 const INSTALLED = /^metallb \S+ is installed in the namespace metallb-system\.\s+About your values:\s+.*plain HTTP.*$/
 
 test('the Helm notes suggest a pool only if none exists, and warn when metrics switch to HTTPS', () => {
-  const plain = ['--set', 'prometheus.metricsPort=7472']
+  const plain = ['--set', 'prometheus.metricsPort=7472,image.registry=registry.example.org']
   assert.match(runHelmForNotes('install', 'metallb', CHART_DIRECTORY, ...plain), /kind: IPAddressPool/)
   const output = runHelmForNotes('upgrade', 'metallb', CHART_DIRECTORY, '--dry-run=server', '--reset-values')
   assert.match(output, /upgrade with --set prometheus\.metricsPort=7472/)
   assert.doesNotMatch(output, /IPAddressPool/)
+  assert.match(output, /image\.registry=.*\s+.*\s+helm get values metallb -n metallb-system --revision \d+$/m)
   const metadata = { name: 'lan', namespace: 'metallb-system' }
   apply([{ apiVersion: 'metallb.io/v1beta1', kind: 'IPAddressPool', metadata, spec: { addresses: ['192.0.2.0/24'] } }])
   assert.match(runHelmForNotes('install', 'metallb', CHART_DIRECTORY, '--dry-run=server', ...plain), INSTALLED)

@@ -114,7 +114,10 @@ test('a Service reports within 15 s that no node has the advertised interface, d
       'web reports announceFailed',
     )
     assert.ok(performance.now() - sinceMs < 15_000)
-    assert.match(JSON.stringify(web?.['status']), /has interface enp0s3, .*; node-\d has eth0; correct spec.interfaces/)
+    assert.match(
+      JSON.stringify(web?.['status']),
+      /has interface enp0s3, .*; node-\d has eth0\. Correct spec.interfaces/,
+    )
   } finally {
     clearInterval(churn)
   }
