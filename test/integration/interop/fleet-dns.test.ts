@@ -254,7 +254,7 @@ test("the fleet controller's DNS publisher reports a long PowerDNS outage and re
   const message = await waitForProblem(publisher, 'dnsUnreachable')
   assert.match(
     message,
-    /^cannot update the records of lb\.example\.com: Pod server-0 \(127\.0\.0\.10\): PowerDNS is not responding: /,
+    /^The fleet controller cannot update the records of lb\.example\.com: Pod server-0 \(127\.0\.0\.10\): PowerDNS is not responding: /,
   )
   await fixture.startServer({ isEmpty: true })
   await waitForRecords(fixture.serverAddress, 'A', `${NAME}. 10 IN A 192.0.2.110`)

@@ -94,12 +94,12 @@ export function explainClusterNotAlive(
     return isDenied
       ? {
           code: 'credentialsRefused',
-          message: `cluster ${cluster} rejected the credentials: ${reason}; renew them with "kubectl metallb fleet join"`,
+          message: `Cluster ${cluster} rejected the credentials: ${reason}. Renew them with "kubectl metallb fleet join".`,
         }
-      : { code: 'clusterUnreachable', message: `cluster ${cluster} cannot be reached: ${reason}` }
+      : { code: 'clusterUnreachable', message: `Cluster ${cluster} cannot be reached: ${reason}` }
   }
   const isMissing = renewTime === ''
   if (!hasResponded || (!isMissing && nowMs - (renewedMs ?? sinceMs) < CLUSTER_LIVENESS_TIMEOUT_MS)) return null
   const lease = isMissing ? 'there is no Lease metallb-fleet' : 'its Lease metallb-fleet is not being renewed'
-  return { code: 'clusterUnreachable', message: `the fleet controller of cluster ${cluster} is not running: ${lease}` }
+  return { code: 'clusterUnreachable', message: `The fleet controller of cluster ${cluster} is not running: ${lease}.` }
 }

@@ -38,13 +38,13 @@ const ANNOTATIONS: readonly Readonly<{
     name: 'reports an annotation that duplicates a hostname',
     prefix: NEW,
     annotations: { [`${NEW}hostname`]: 'www.example.com, Shop.example.com.' },
-    expected: /^annotation external-dns\.k/,
+    expected: /^Annotation external-dns\.k/,
   },
   {
     name: 'reports a duplicate hostname under the legacy prefix if ExternalDNS reads that prefix',
     prefix: OLD,
     annotations: { [`${OLD}hostname`]: 'shop.example.com' },
-    expected: /^annotation external-dns\.a/,
+    expected: /^Annotation external-dns\.a/,
   },
   {
     name: 'accepts a duplicate hostname in an annotation that ExternalDNS ignores',

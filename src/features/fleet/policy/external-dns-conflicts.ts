@@ -52,13 +52,13 @@ export function checkHostnameAnnotations(
   const activeKey = `${prefix}hostname`
   const duplicate = readHostnames(activeKey).find((hostname) => hostnames.includes(hostname))
   if (duplicate !== undefined) {
-    const message = `annotation ${activeKey} of Service ${namespace}/${name} also lists the hostname ${duplicate}, so ExternalDNS in each cluster publishes different addresses for it; remove the annotation`
+    const message = `Annotation ${activeKey} of Service ${namespace}/${name} also lists the hostname ${duplicate}, so ExternalDNS in each cluster publishes different addresses for it. Remove the annotation.`
     return { code: 'duplicateDnsRecord', message }
   }
   for (const key of ANNOTATION_PREFIXES.map((each) => `${each}hostname`)) {
     const ignored = key === activeKey ? undefined : readHostnames(key).find((hostname) => !hostnames.includes(hostname))
     if (ignored === undefined) continue
-    const message = `ExternalDNS reads the annotation ${activeKey} and ignores ${key} of Service ${namespace}/${name}, so the hostname ${ignored} is not published; add it to spec.hostnames, and remove the annotation`
+    const message = `ExternalDNS reads the annotation ${activeKey} and ignores ${key} of Service ${namespace}/${name}, so the hostname ${ignored} is not published. Add it to spec.hostnames, and remove the annotation.`
     return { code: 'hostnameIgnored', message }
   }
   return null
@@ -86,7 +86,7 @@ export function checkDnsEndpointConflict(
   const foreign = duplicate === undefined ? undefined : foreignEndpoints.get(duplicate)
   if (!foreign) return null
   const other = describeObjectForTenant(key, 'DNSEndpoint', `${foreign.namespace}/${foreign.name}`)
-  const message = `${other} has the same hostname ${duplicate}, which may therefore resolve to the addresses of both; remove the hostname from one of them`
+  const message = `${other} has the same hostname ${duplicate}, which may therefore resolve to the addresses of both. Remove the hostname from one of them.`
   return { code: 'duplicateDnsRecord', message }
 }
 

@@ -81,7 +81,7 @@ test('every problem that assignHostnames reports for a GlobalService hostname in
   const { problems } = assignHostnames(claims, DNS_CONFIG)
   assert.equal(
     problems.get('d/new')?.message,
-    'GlobalService d/old is older and has shop.lb.example.com; remove the name from one of the two',
+    'GlobalService d/old is older and has shop.lb.example.com. Remove the name from one of the two.',
   )
   assert.equal(
     problems.get('d/out')?.message,
@@ -96,6 +96,6 @@ test('a hostname conflict message does not reveal the name of a GlobalService in
   ])
   assert.equal(
     assignHostnames(claims, DNS_CONFIG).problems.get('d/new')?.message,
-    'a GlobalService of another namespace is older and has shop.lb.example.com; remove the name from one of the two',
+    'a GlobalService of another namespace is older and has shop.lb.example.com. Remove the name from one of the two.',
   )
 })

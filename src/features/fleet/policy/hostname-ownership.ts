@@ -65,14 +65,14 @@ export function checkHostnameConflict(
 ): GlobalServiceProblem | null {
   const code = 'hostnameConflict'
   if (servers.has(hostname)) {
-    return { code, message: `${hostname} is the name of a DNS server; choose another one in spec.hostnames` }
+    return { code, message: `${hostname} is the name of a DNS server. Choose another one in spec.hostnames.` }
   }
   if (owner === undefined) return null
-  const message = `${describeObjectForTenant(key, 'GlobalService', owner)} is older and has ${hostname}; remove the name from one of the two`
+  const message = `${describeObjectForTenant(key, 'GlobalService', owner)} is older and has ${hostname}. Remove the name from one of the two.`
   return { code, message }
 }
 
 function buildNoZoneProblem(hostname: string, zones: readonly string[]): GlobalServiceProblem {
-  const message = `${hostname} is not in any zone that the fleet DNS servers serve (${zones.join(', ')}); choose a hostname in one of them, or add its zone to the chart value fleet.dns.zones`
+  const message = `${hostname} is not in any zone that the fleet DNS servers serve (${zones.join(', ')}). Choose a hostname in one of them, or add its zone to the chart value fleet.dns.zones.`
   return { code: 'hostnameInNoZone', message }
 }

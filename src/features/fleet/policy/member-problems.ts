@@ -87,7 +87,7 @@ export function checkLocalMember(
 ): MemberProblem | null {
   const name = `${service.namespace}/${service.name}`
   if (!member) {
-    const message = `this cluster has no Service ${name}; create it, or leave the cluster out of spec.clusters`
+    const message = `This cluster has no Service ${name}. Create it, or leave the cluster out of spec.clusters.`
     return { code: 'memberMissing', message }
   }
   if (!hasRequiredAddress(member, service)) return buildAddressProblem(service, member)
@@ -95,13 +95,13 @@ export function checkLocalMember(
   if (member.notAnnouncedReason !== null) {
     return {
       code: 'memberNotAnnounced',
-      message: `no node of this cluster announces ${name}: ${member.notAnnouncedReason}`,
+      message: `No node of this cluster announces ${name}: ${member.notAnnouncedReason}`,
     }
   }
   const portProblem = findPortProblem(service, member)
   if (portProblem) return portProblem
   if (!service.address || !service.healthCheck || member.probeAt.length > 0) return null
-  const message = `the other clusters cannot probe Service ${name}. It has no node port for the health check, or no endpoint on a node with an address of its IP family. Do not set allocateLoadBalancerNodePorts: false`
+  const message = `The other clusters cannot probe Service ${name}. It has no node port for the health check, or no endpoint on a node with an address of its IP family. Do not set allocateLoadBalancerNodePorts: false.`
   return { code: 'noProbeTarget', message }
 }
 
@@ -116,7 +116,7 @@ function findPortProblem(
   const port = healthCheck?.probe.port ?? null
   if (port === null || ports.includes(port)) return null
   const field = `spec.healthCheck.${healthCheck?.probe.type === 'tcp' ? 'tcp' : 'http'}.port`
-  const message = `${field} is ${port}, but Service ${namespace}/${name} in this cluster has no such port, so it is not probed; name one of its ports (${formatList(ports.map(String))}), not a targetPort or nodePort`
+  const message = `${field} is ${port}, but Service ${namespace}/${name} in this cluster has no such port, so it is not probed. Name one of its ports (${formatList(ports.map(String))}), not a targetPort or nodePort.`
   return { code: 'noProbeTarget', message }
 }
 
@@ -134,7 +134,7 @@ export function checkDuplicateMemberAddress(
   for (const [cluster, ips] of addresses) {
     const ip = cluster === self ? undefined : ips.map(formatIp).find((text) => localIps.has(text))
     if (ip === undefined) continue
-    const message = `cluster ${cluster} has the same address ${ip}; set spec.address if the clusters share it, or give this Service a different address with the annotation metallb.io/address-pool`
+    const message = `Cluster ${cluster} has the same address ${ip}. Set spec.address if the clusters share it, or give this Service a different address with the annotation metallb.io/address-pool.`
     return { code: 'duplicateMemberAddress', message }
   }
   return null
@@ -147,9 +147,9 @@ function buildAddressProblem(
   const requested = address ? `the address ${formatIp(address)}` : 'an address'
   const prefix = `Service ${namespace}/${name} does not have ${requested}`
   if (type !== 'LoadBalancer') {
-    return { code: 'memberWithoutAddress', message: `${prefix}: its type is ${type}; make it a LoadBalancer` }
+    return { code: 'memberWithoutAddress', message: `${prefix}: its type is ${type}. Make it a LoadBalancer.` }
   }
-  if (!allocationError) return { code: 'memberWithoutAddress', message: `${prefix} yet` }
+  if (!allocationError) return { code: 'memberWithoutAddress', message: `${prefix} yet.` }
   const code = allocationError.code === 'addressInNoPool' ? 'addressInNoPool' : 'memberWithoutAddress'
   return { code, message: `${prefix}: ${allocationError.message}` }
 }
@@ -164,21 +164,21 @@ export function checkRemoteMember(
 ): MemberProblem | null {
   if (accessProblem) return accessProblem
   if (differences === null) {
-    return { code: 'notApplied', message: `cluster ${cluster} does not have this GlobalService; apply it there, too` }
+    return { code: 'notApplied', message: `Cluster ${cluster} does not have this GlobalService. Apply it there, too.` }
   }
   // A persistent but less severe problem must not hide `specMismatch`.
   const isReportedWorse =
     reportedProblem &&
     (differences.length === 0 || compareBySeverity(reportedProblem, { code: 'specMismatch', message: '' }) < 0)
-  if (isReportedWorse) return { ...reportedProblem, message: `cluster ${cluster} reports: ${reportedProblem.message}` }
+  if (isReportedWorse) return { ...reportedProblem, message: `Cluster ${cluster} reports: ${reportedProblem.message}` }
   if (differences.length > 0) {
-    const message = `cluster ${cluster} has a different ${formatList(differences)} in this GlobalService; apply the same spec to all clusters`
+    const message = `Cluster ${cluster} has a different ${formatList(differences)} in this GlobalService. Apply the same spec to all clusters.`
     return { code: 'specMismatch', message }
   }
   if (Math.abs(clockSkewMs) <= MAX_CLOCK_SKEW_MS) return null
   // The skew is rounded to minutes, because each change of the message causes a write that all clusters read.
   const minutes = Math.round(Math.abs(clockSkewMs) / MAX_CLOCK_SKEW_MS)
-  const message = `the clock of cluster ${cluster} is ${minutes} min ${clockSkewMs > 0 ? 'ahead of' : 'behind'} the local clock; synchronize both with NTP`
+  const message = `The clock of cluster ${cluster} is ${minutes} min ${clockSkewMs > 0 ? 'ahead of' : 'behind'} the local clock. Synchronize both with NTP.`
   return { code: 'clockSkew', message }
 }
 

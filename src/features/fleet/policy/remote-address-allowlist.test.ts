@@ -151,7 +151,7 @@ test("the fleet's address allowlist permits an address in a local pool if the cl
   assert.deepEqual([addresses, probeAddresses], ['192.0.2.7', ''])
   assert.match(
     violation?.message ?? '',
-    /^cluster b reports 192\.0\.2\.8, .* add it to the chart value fleet\.clusterNetworks\.b/,
+    /^Cluster b reports 192\.0\.2\.8, .* add it to the chart value fleet\.clusterNetworks\.b/,
   )
 })
 

@@ -93,7 +93,7 @@ function buildViolation(
   { findProtectedNetworks }: RemoteAddressAllowlist,
 ): MemberProblem {
   const place = findProtectedNetworks(ip)[0]?.description ?? `outside the networks of ${chartValue}`
-  const message = `cluster ${cluster} reports ${formatIp(ip)}, which is ${place}, so no traffic is sent there; if the address is correct, add it to the chart value ${chartValue}`
+  const message = `Cluster ${cluster} reports ${formatIp(ip)}, which is ${place}, so no traffic is sent there. If the address is correct, add it to the chart value ${chartValue}.`
   return { code: 'addressNotAllowed', message }
 }
 

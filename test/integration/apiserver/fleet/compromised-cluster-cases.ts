@@ -126,7 +126,7 @@ export function testCompromisedCluster(victim: () => VictimCluster): void {
       assert.deepEqual(getNestedField(problem, 'addresses'), [])
       assert.match(
         String(getNestedField(problem, 'message')),
-        /^cluster evil reports 127\.0\.0\.9, which is a loopback address/,
+        /^Cluster evil reports 127\.0\.0\.9, which is a loopback address/,
       )
     } finally {
       await client.delete(buildGlobalService({}))
@@ -151,7 +151,7 @@ export function testCompromisedCluster(victim: () => VictimCluster): void {
       await client.create(object)
       await waitForBalancerResponse('a 200')
       const isAddressRejected = (one: Manifest | undefined) =>
-        JSON.stringify(one).includes(`cluster evil reports ${KUBERNETES_SERVICE_IP}, which is`)
+        JSON.stringify(one).includes(`Cluster evil reports ${KUBERNETES_SERVICE_IP}, which is`)
       await waitForObject(client, { path: GLOBAL, name: 'web' }, isAddressRejected, 'the address is rejected')
       await waitForBalancerResponse('a 200')
     } finally {

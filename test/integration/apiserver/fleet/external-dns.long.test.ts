@@ -257,7 +257,7 @@ test('the GlobalService status reports duplicate and ignored hostname annotation
   await annotate({ 'external-dns.kubernetes.io/hostname': NAME })
   assert.match(
     await waitForReadyReason(first, 'DuplicateDnsRecord'),
-    /^annotation .+ of Service default\/shop also lists the hostname/,
+    /^Annotation .+ of Service default\/shop also lists the hostname/,
   )
   await annotate({
     'external-dns.kubernetes.io/hostname': null,

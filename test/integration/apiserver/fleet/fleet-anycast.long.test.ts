@@ -164,7 +164,7 @@ test('a GlobalService keeps its anycast address reachable through faults in thre
         await waitForMemberHealth([c, a], ({ code, message }) => {
           return (
             code === 'clockSkew' &&
-            message === 'the clock of cluster a is 60 min ahead of the local clock; synchronize both with NTP'
+            message === 'The clock of cluster a is 60 min ahead of the local clock. Synchronize both with NTP.'
           )
         })
       })

@@ -247,7 +247,7 @@ test("each fleet controller reports the fleet's state and publishes its cluster'
 
 test("the order of spec.clusters determines the clusters' route preferences, and clusters with different specs report the mismatch", async () => {
   await getCluster('a').server.client.apply(buildFailoverService('b', 'a'))
-  assert.match(await waitForReadyReason('a', 'SpecMismatch'), /^cluster b has a different spec\.clusters in /)
+  assert.match(await waitForReadyReason('a', 'SpecMismatch'), /^Cluster b has a different spec\.clusters in /)
   const { spec, ...object } = buildFailoverService('b', 'a')
   // This is the default value.
   await getCluster('b').server.client.apply({ ...object, spec: { ...Object(spec), ttl: '10s' } })
@@ -297,7 +297,7 @@ test('a cluster with an unavailable API server is reported, and its status is tr
   const [one, { program }] = [getCluster('a'), getCluster('b')]
   const { server } = one
   await Promise.all([server.kill(), one.program.kill()])
-  assert.match(await waitForReadyReason('b', 'ClusterUnreachable'), /^cluster a cannot be reached: /)
+  assert.match(await waitForReadyReason('b', 'ClusterUnreachable'), /^Cluster a cannot be reached: /)
   await waitForStatusMessage('b', 'b serves; a cannot be reached and may still announce')
   const seen = program.lines.length
   await server.start()
@@ -435,7 +435,7 @@ test('the fleet controller reports an unusable kubeconfig until it is replaced, 
   const { server, program } = getCluster('b')
   const good = buildClusterSecret(getCluster('a'))
   await server.client.apply(buildClusterSecret(getCluster('a'), 'expired-token'))
-  assert.match(await waitForReadyReason('b', 'CredentialsRefused'), /^cluster a rejected the credentials: .*fleet join/)
+  assert.match(await waitForReadyReason('b', 'CredentialsRefused'), /^Cluster a rejected the credentials: .*fleet join/)
   await server.client.apply({ ...good, stringData: { kubeconfig: '{"token": "half-a-token' } })
   assert.match(await waitForReadyReason('b', 'BadKubeconfig'), /^Secret cluster-a: invalid kubeconfig/)
   await server.client.apply(good)

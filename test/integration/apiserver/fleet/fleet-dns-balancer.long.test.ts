@@ -300,7 +300,7 @@ const mentionsHaproxy = (one: Manifest | undefined) =>
 test('GlobalServices report an undelegated zone and unreachable HAProxy and PowerDNS Pods', async () => {
   balancer.signal('SIGKILL')
   const message = await waitForReadyReason('shop', 'ZoneNotDelegated')
-  assert.match(message, /^clients cannot resolve lb\.example\.com: .* needs: lb\.example\.com\. 3600 IN NS /)
+  assert.match(message, /^Clients cannot resolve lb\.example\.com: .* needs: lb\.example\.com\. 3600 IN NS /)
   await waitForObject(
     server.client,
     { path: GLOBAL, name: 'web' },
@@ -308,5 +308,5 @@ test('GlobalServices report an undelegated zone and unreachable HAProxy and Powe
     'web reports the unreachable HAProxy',
   )
   nameServers[1]?.signal('SIGKILL')
-  assert.match(await waitForReadyReason('shop', 'DnsUnreachable'), /^cannot update the records of lb\.example\.com: /)
+  assert.match(await waitForReadyReason('shop', 'DnsUnreachable'), /^The fleet controller cannot update the records of lb\.example\.com: /)
 })

@@ -78,7 +78,7 @@ export class HaproxyPublisher implements TrafficTargetPublisher {
 
   #getSyncProblem(): GlobalServiceProblem | null {
     const { persistentFailure } = this.#syncers
-    const message = `cannot update HAProxy, which keeps its previous backends: ${persistentFailure}`
+    const message = `The fleet controller cannot update HAProxy, which keeps its previous backends: ${persistentFailure}`
     return persistentFailure === '' ? null : { code: 'balancerUnreachable', message }
   }
 

@@ -100,11 +100,11 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
     )
     for (const zone of zones) {
       const reason = this.#syncers.persistentFailure
-      if (reason !== '') return { code: 'dnsUnreachable', message: `cannot update the records of ${zone}: ${reason}` }
+      if (reason !== '') return { code: 'dnsUnreachable', message: `The fleet controller cannot update the records of ${zone}: ${reason}` }
     }
     for (const zone of zones) {
       const reason = this.#delegations.getProblem(zone)
-      if (reason !== '') return { code: 'zoneNotDelegated', message: `clients cannot resolve ${zone}: ${reason}` }
+      if (reason !== '') return { code: 'zoneNotDelegated', message: `Clients cannot resolve ${zone}: ${reason}` }
     }
     return null
   }

@@ -103,6 +103,6 @@ export function listRemoteGlobalServiceCopies(
 
 function checkClusterName(name: string, found: string): MemberProblem | null {
   if (found === name) return null
-  const message = `the kubeconfig of cluster ${name} points to a cluster that identifies itself as ${found}; correct the Secret, or --cluster in that cluster`
+  const message = `The kubeconfig of cluster ${name} points to a cluster that identifies itself as ${found}. Correct the Secret, or --cluster in that cluster.`
   return { code: 'badKubeconfig', message }
 }

@@ -90,7 +90,7 @@ export class RemoteClusterManager {
   getProblem(name: string): MemberProblem | null {
     const connection = this.#connections.get(name)
     if (connection) return connection.secretProblem ?? connection.next?.problem ?? connection.current?.problem ?? null
-    const message = `there is no Secret with the label ${KUBECONFIG_SECRET_CLUSTER_LABEL}: ${name} and a kubeconfig; create it`
+    const message = `There is no Secret with the label ${KUBECONFIG_SECRET_CLUSTER_LABEL}: ${name} and a kubeconfig. Create it.`
     return { code: 'clusterUnreachable', message }
   }
 

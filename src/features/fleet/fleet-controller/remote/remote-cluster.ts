@@ -187,9 +187,9 @@ export class RemoteCluster {
     return isDenied
       ? {
           code: 'credentialsRefused',
-          message: `cluster ${name} denied access to its ${objects}: ${reason}; restore its RBAC objects from the chart or the manifests`,
+          message: `Cluster ${name} denied access to its ${objects}: ${reason}. Restore its RBAC objects from the chart or the manifests.`,
         }
-      : { code: 'clusterUnreachable', message: `the ${objects} of cluster ${name} cannot be read: ${reason}` }
+      : { code: 'clusterUnreachable', message: `The ${objects} of cluster ${name} cannot be read: ${reason}` }
   }
 
   /** Whether the cluster's API server responds. */
