@@ -10,6 +10,10 @@ const CASES = [
   { name: 'keeps addresses and field paths whole', sentences: ['Add 10.0.0.0/24 to spec.addresses.'] },
   { name: 'keeps a quotation in its sentence', sentences: ['It says "No. Never".', 'Ask again.'] },
   { name: 'keeps an abbreviation in its sentence', sentences: ['must be a CIDR, e.g. 10.0.0.0/24'] },
+  {
+    name: 'keeps a DNS record whole',
+    sentences: ['The parent zone needs: lb.example.com. 3600 IN NS ns1.example.com.'],
+  },
   { name: 'returns text without a full stop in one piece', sentences: ['no speaker runs; check its Pod'] },
   { name: 'returns empty text in one piece', sentences: [''] },
 ]

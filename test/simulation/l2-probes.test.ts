@@ -259,7 +259,7 @@ test('ARP/NDP probes detect a split brain and report the other node and the caus
   port.cluster.isolate(port.cluster.getNode(0))
   for (const { fixture, reason } of [
     { fixture: keyMismatch, reason: /with a different key/ },
-    { fixture: port, reason: /open port 7946/ },
+    { fixture: port, reason: /Open port 7946/ },
   ] as const) {
     await fixture.cluster.advance(45_000)
     assert.deepEqual(fixture.progress, { failed: 16 })

@@ -36,7 +36,7 @@ test('the speaker is not ready while an old FRR holds the BGP session, and conne
   await sim.advance(5000)
   assert.deepEqual([node.getPeerState(), node.sockets.dials.length, countWarnings(node)], ['bgpSessionConflict', 0, 1])
   assert.match(node.peering.notReadyReason ?? '', /waits for the first session with tor/)
-  assert.match(readMessage(node), /between 10\.0\.0\.11 and 10\.0\.0\.1, .* spec\.sourceAddress/)
+  assert.match(readMessage(node), /between 10\.0\.0\.11 and 10\.0\.0\.1\. .* spec\.sourceAddress/)
   sim.listForeignConnections = () => []
   await sim.waitUntil(() => node.isUp(), 1000, 'the session is up')
   assert.deepEqual([node.peering.notReadyReason, readMessage(node)], [null, ''])

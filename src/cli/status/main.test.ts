@@ -118,7 +118,7 @@ const CASES: readonly Readonly<{
     name: 'says why an address is not verified',
     command: 'explain svc web',
     status: 0,
-    expected: /not verified yet .*NOT CHECKED ARP\/NDP replies: not probed yet/,
+    expected: /not verified yet .*NOT CHECKED ARP\/NDP replies: no probe has run yet/,
   },
   {
     name: 'says what it has verified',

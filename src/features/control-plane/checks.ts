@@ -36,7 +36,7 @@ function checkControlPlane({ controlPlane, overview }: ClusterSnapshot<'Controll
   const visible = reports.filter(({ arePodsHidden }) => !arePodsHidden)
   const findings = [...(isCurrent ? visible.flatMap(diagnoseVip) : []), ...serviceFindings]
   const notChecked = reports.flatMap(({ address, arePodsHidden }) =>
-    arePodsHidden ? `the static Pods of the VIP ${address}: rbac.listPods is false` : [],
+    arePodsHidden ? `The static Pods of the VIP ${address} are not checked, because rbac.listPods is false.` : [],
   )
   if (visible.length === 0 && findings.length === 0) return { notApplicable: 'its Pods are not watched', notChecked }
   const clauses = (overview.controlPlane ?? []).map(formatControlPlaneHeadline)

@@ -68,9 +68,10 @@ function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOu
 
 /** `names` is present if `doctor --probe` has just run, so that it is no use to suggest it. */
 function describeUnprobedPaths(counts: DataPathSummary | undefined, names: readonly string[] | undefined): string {
-  if (names?.length) return `the data path of ${formatList(names)}: not probed yet`
+  if (names?.length) return `The data path of ${formatList(names)} is not probed yet.`
 
-  const paths = counts ? formatPluralizedCount(counts.pending, 'data path') : 'the data paths'
-  const advice = names ? '' : ` (${adviseOnPendingDataPaths(counts, 'doctor --probe')})`
-  return `${paths}: not probed yet${advice}`
+  const fact = counts
+    ? `${formatPluralizedCount(counts.pending, 'data path is', 'data paths are')} not probed yet.`
+    : 'No data path is probed yet.'
+  return names ? fact : `${fact} ${adviseOnPendingDataPaths(counts, 'doctor --probe')}`
 }

@@ -45,7 +45,7 @@ export function describeUnprobedPorts(ports: readonly ServicePort[]): string | n
   return probed.size === 0 || others.length === 0 ? null : `port${others.length === 1 ? '' : 's'} ${formatList(others)}`
 }
 
-export const UNPROBED_PORTS_REASON = 'only TCP is probed, on at most four ports'
+export const UNPROBED_PORTS_REASON = 'probes cover only the first four TCP ports, and no UDP'
 
 /** The way out if a firewall, or a policy of a `Local` Service, rejects the probes on purpose. */
 export const DATA_PATH_OPT_OUT_HINT = `If it admits only outside clients on purpose, annotate the Service with ${DATA_PATH_PROBE_ANNOTATION}=false.`

@@ -52,7 +52,7 @@ export function evaluateSuccessors(
   const notChecked = Array.from(
     Map.groupBy(unchecked, ({ reason }) => reason),
     ([reason, all]) =>
-      `the data path of ${formatList([...new Set(all.map(({ path }) => path))])} after a failover: ${reason}`,
+      `There is no probe result for ${formatList([...new Set(all.map(({ path }) => path))])} after a failover: ${reason}.`,
   )
   return { failures, notChecked }
 }

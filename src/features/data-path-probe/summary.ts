@@ -79,8 +79,8 @@ export function summarizeDataPath({ listed, unlisted }: CurrentDataPathResults, 
 /** Says how to get a result for data paths that have not been probed yet. `command` probes them at once. */
 export function adviseOnPendingDataPaths(summary: DataPathSummary | undefined, command: string): string {
   return summary?.hasBacklog
-    ? `the speakers have a backlog, so wait or run ${command}`
-    : `wait a minute, or run ${command}`
+    ? `The speakers have a backlog, so wait or run ${command}.`
+    : `Wait a minute, or run ${command}.`
 }
 
 /** Returns one line for each reason why Services are not probed. */
@@ -90,15 +90,13 @@ export function listSkippedDataPaths({ listed, unlisted }: CurrentDataPathResult
     const byText = Map.groupBy(byOutcome.get(reason) ?? [], (one) => describeSkipReason(reason, one.networkPolicy))
     return Array.from(byText, ([text, results]) => {
       const services = [...new Set(results.map(({ service }) => service))].toSorted()
-      return `the data path of ${formatList(services)}: ${text}`
+      return `There is no probe result for ${formatList(services)}: ${text}.`
     })
   })
   const more = unlisted.reduce((sum, { skipped }) => sum + skipped, 0)
   return [
     ...lines,
-    ...(more > 0
-      ? [`the data path of ${formatPluralizedCount(more, 'more address')}: the probes are skipped or inconclusive`]
-      : []),
+    ...(more > 0 ? [`There is no probe result for ${formatPluralizedCount(more, 'more address')}.`] : []),
   ]
 }
 
@@ -114,7 +112,7 @@ export function explainDataPath(
   const missing =
     summary?.pending === 0 && summary.failed === 0
       ? `no speaker reports a failure (for a fresh result, run ${command})`
-      : `not probed yet (${adviseOnPendingDataPaths(summary, command)})`
+      : `Not probed yet. ${adviseOnPendingDataPaths(summary, command)}`
   const unprobed = describeUnprobedPorts(ports)
   const notes = [
     ...(facts.length === 0 ? [missing] : []),

@@ -74,8 +74,8 @@ test('merged ARP/NDP probe results mark an address as verified only if the node 
 for (const { name, ip = '::5', pending = 0, isLegacy = false, expected } of [
   { name: 'only its owner can probe it', ip: '::3', expected: /no other speaker can probe/ },
   { name: 'thousands of probes are queued', pending: 3000, expected: /the first probe is queued/ },
-  { name: "only MetalLB's speaker is on its link", isLegacy: true, expected: /announced by MetalLB's speaker/ },
-  { name: 'its prober is silent', expected: /not probed yet.*logs/ },
+  { name: "only MetalLB's speaker is on its link", isLegacy: true, expected: /MetalLB's speaker announces it/ },
+  { name: 'its prober is silent', expected: /no probe has run yet.*logs/ },
 ]) {
   test(`createProbeResultMerger says why an address is not verified if ${name}`, () => {
     const reports = new Map(

@@ -51,10 +51,10 @@ export function createProbeResultMerger(
   )
   const hasBacklog = reports.values().some(({ progress }) => progress.pending > 0)
   const explainPending = (owner: string) => {
-    if (hasBacklog) return 'not probed yet (the first probe is queued)'
+    if (hasBacklog) return 'the first probe is queued'
     return speakers?.get(owner)?.isLegacy
-      ? "announced by MetalLB's speaker, and not probed yet"
-      : "not probed yet (after two minutes, read the speakers' logs)"
+      ? "MetalLB's speaker announces it, and no probe has run yet"
+      : "no probe has run yet (after two minutes, read the speakers' logs)"
   }
   const getProbeResult = ({
     addresses,

@@ -25,19 +25,22 @@ const CASES = [
   { name: 'accepts a few lost requests', verdict: HEALTHY, failures: buildFailures(9, 125_000), expected: [] },
   {
     name: 'accepts an outage of a Service that is not checked',
-    verdict: { ...HEALTHY, notChecked: ['the data path of default/web: no probe is sent'] },
+    verdict: { ...HEALTHY, notChecked: ['There is no probe result for default/web: no probe is sent'] },
     failures: OUTAGE,
     expected: [],
   },
   {
     name: 'rejects a silent outage while another Service is not checked',
-    verdict: { ...HEALTHY, notChecked: ['the data path of default/web-2: no probe is sent'] },
+    verdict: { ...HEALTHY, notChecked: ['There is no probe result for default/web-2: no probe is sent'] },
     failures: OUTAGE,
     expected: MISSED,
   },
   {
     name: 'rejects a silent outage while only the successor is not checked',
-    verdict: { ...HEALTHY, notChecked: ['the data path of default/web through b after a failover: no link'] },
+    verdict: {
+      ...HEALTHY,
+      notChecked: ['There is no probe result for default/web through b after a failover: no link'],
+    },
     failures: OUTAGE,
     expected: MISSED,
   },

@@ -50,7 +50,7 @@ export function findDisagreements(verdict: DoctorVerdict, client: ClientRecord):
 
 /** Reports whether a line names the current path of a Service, and not only its other ports or its successor. */
 export function isListedAsNotChecked(service: string, lines: readonly string[]): boolean {
-  return lines.some((line) => !/^some ports| after a failover:/.test(line) && line.split(/[\s,:;]+/).includes(service))
+  return lines.some((line) => !/^Some ports| after a failover:/.test(line) && line.split(/[\s,:;]+/).includes(service))
 }
 
 /** Returns the names of the Services of which an address fails at the end of the span. */

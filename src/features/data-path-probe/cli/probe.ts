@@ -63,7 +63,7 @@ export async function probeClusterDataPaths(
     successorFailures: successors.failures,
     errors: errors.length === 0 ? [] : [`--probe failed: ${joinClauses(errors, '; ')}`],
     notChecked: [
-      ...probes.leftOut.map((what) => `${what}: over the limit of --probe, so their last results are shown`),
+      ...probes.leftOut.map((what) => `The limit of --probe left out ${what}, so their last results are shown.`),
       ...successors.notChecked,
     ],
   }
@@ -125,7 +125,9 @@ async function probeSuccessors(
     ...(series ? listObserved(series) : []),
     ...(known ?? []),
   ])
-  const leftOut = probes.leftOut.map((what) => `${what} after a failover: too many to probe at once`)
+  const leftOut = probes.leftOut.map(
+    (what) => `The limit of a probe left out ${what} through the nodes that would take over.`,
+  )
   const passed = results.filter(({ outcome }) => outcome === 'ok').length
   return {
     failures,

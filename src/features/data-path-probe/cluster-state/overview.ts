@@ -66,7 +66,9 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
   )
   const notChecked = [
     ...listSkippedDataPaths(results),
-    ...(partlyProbed.length > 0 ? [`some ports of ${formatList(partlyProbed)}: ${UNPROBED_PORTS_REASON}`] : []),
+    ...(partlyProbed.length > 0
+      ? [`Some ports of ${formatList(partlyProbed)} are not probed: ${UNPROBED_PORTS_REASON}.`]
+      : []),
     ...(onDemand?.notChecked ?? []),
   ]
   const successorFailures = (onDemand?.successorFailures ?? []).filter(

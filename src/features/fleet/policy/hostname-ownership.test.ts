@@ -85,7 +85,7 @@ test('every problem that assignHostnames reports for a GlobalService hostname in
   )
   assert.equal(
     problems.get('d/out')?.message,
-    'shop.example.org is not in any zone that the fleet DNS servers serve (lb.example.com, eu.lb.example.com); choose a hostname in one of them, or add its zone to the chart value fleet.dns.zones',
+    'shop.example.org is not in any zone that the fleet DNS servers serve (lb.example.com, eu.lb.example.com). Choose a hostname in one of them, or add its zone to the chart value fleet.dns.zones.',
   )
 })
 

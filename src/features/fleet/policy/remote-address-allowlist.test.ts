@@ -84,7 +84,7 @@ for (const { address, description } of REJECTED) {
     assert.deepEqual(others, { addresses: '', probeAddresses: '' })
     assert.ok(
       violation?.message.includes(
-        `, which is ${description}, so no traffic is sent there; if the address is correct, add it to `,
+        `, which is ${description}, so no traffic is sent there. If the address is correct, add it to `,
       ),
     )
     const wide = filterAddresses(address, buildAllowlist('0.0.0.0/0 ::/0', '0.0.0.0/0 ::/0'))

@@ -308,5 +308,8 @@ test('GlobalServices report an undelegated zone and unreachable HAProxy and Powe
     'web reports the unreachable HAProxy',
   )
   nameServers[1]?.signal('SIGKILL')
-  assert.match(await waitForReadyReason('shop', 'DnsUnreachable'), /^The fleet controller cannot update the records of lb\.example\.com: /)
+  assert.match(
+    await waitForReadyReason('shop', 'DnsUnreachable'),
+    /^The fleet controller cannot update the records of lb\.example\.com: /,
+  )
 })

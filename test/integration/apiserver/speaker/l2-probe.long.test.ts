@@ -62,7 +62,10 @@ test("status, explain and doctor report an external host that responds for a Ser
   })
   const message = `${address}: Host ${fixture.client.config.mac} answers for the address on interface eth0 of node-2`
   assert.equal(
-    await waitForCliOutput(new RegExp(`default/web ${address} Conflict ${message}.* LAYER 2 1 failed`), 'status'),
+    await waitForCliOutput(
+      new RegExp(`${message}.* Service default/web \\(${address}, Conflict.* LAYER 2 1 failed`),
+      'status',
+    ),
     1,
   )
   assert.equal(await waitForCliOutput(new RegExp(message), 'explain', 'service', 'default/web'), 1)

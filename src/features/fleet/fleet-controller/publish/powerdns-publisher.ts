@@ -100,7 +100,11 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
     )
     for (const zone of zones) {
       const reason = this.#syncers.persistentFailure
-      if (reason !== '') return { code: 'dnsUnreachable', message: `The fleet controller cannot update the records of ${zone}: ${reason}` }
+      if (reason !== '')
+        return {
+          code: 'dnsUnreachable',
+          message: `The fleet controller cannot update the records of ${zone}: ${reason}`,
+        }
     }
     for (const zone of zones) {
       const reason = this.#delegations.getProblem(zone)

@@ -80,7 +80,7 @@ const CASES: readonly (readonly [string, string, Handler, string, RegExp])[] = [
     'ipaddresspools',
     createErrorHandler(403),
     'credentialsRefused',
-    /denied access to its .+: no \(status 403\); restore its RBAC/,
+    /denied access to its .+: no \(status 403\)\. Restore its RBAC/,
   ],
   [
     'listing pools fails with status 500',
