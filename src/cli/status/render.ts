@@ -74,7 +74,6 @@ export function renderClusterStatus(
     return known.some((part) => part.title === title) ? [] : { title, summary: countFindings(groupFindings) }
   })
   const { width } = layout
-  const fitLine = (line: string) => (line.length + 2 <= width ? line : wrapText(line, { width: width - 2, indent: 0 }))
   // A node that drops traffic also makes other checks fail, so its finding comes first.
   const firstTitle = response.findings.some(namesUnresponsiveNode) ? 'NODES' : 'DATA PATH'
   const isFirst = ({ title }: SectionSummary) => Number(title === firstTitle && groups.has(title))
@@ -82,7 +81,7 @@ export function renderClusterStatus(
     .toSorted((a, b) => isFirst(b) - isFirst(a))
     .map(({ title, summary, rest = [] }) => {
       const items = (groups.get(title) ?? []).map((finding) => toItemWithState(finding, response))
-      return { title, summary, items, rest: rest.flatMap(fitLine) }
+      return { title, summary, items, rest: rest.flatMap((line) => fitLine(line, width)) }
     })
   const { text } = renderSections(formatHeadline(response, width), sections, layout)
   const status = computeExitStatus(response.findings, response.unchecked)
@@ -90,6 +89,12 @@ export function renderClusterStatus(
     .map((line) => layout.paint(status === 0 ? 'title' : 'bad', line))
     .join('\n')
   return { text: `${verdict}\n\n${renderWarnings(warnings, layout)}${text}`, status }
+}
+
+/** Wraps a line of a section with a hanging indent, so that its continuation is not taken for another entry. */
+function fitLine(line: string, width: number): readonly string[] {
+  if (line.length + 2 <= width) return [line]
+  return wrapText(line, { width: width - 2, indent: 2 }).map((part, at) => (at === 0 ? part.trimStart() : part))
 }
 
 /** Counts findings by severity, such as `1 error, 2 notes`. */
