@@ -198,7 +198,7 @@ test('doctor detects that the API server cannot reach the webhooks', async () =>
   runAsAdmin("nft 'table ip wall { chain out { type filter hook output priority 0; tcp dport 9443 drop; }; }'")
   assert.match(
     getNestedString((await waitForFindings('webhookUnreachable', true))[0], 'message'),
-    /let it reach port 9443/,
+    /Let the API server reach port 9443/,
   )
   runAsAdmin('nft delete table ip wall')
   await waitForFindings('webhookUnreachable', false)
