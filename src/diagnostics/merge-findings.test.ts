@@ -35,7 +35,7 @@ const CASES: readonly Readonly<{ name: string; findings: readonly Finding[]; exp
   {
     name: 'shows each reason why sessions are down',
     findings: ['x', 'y'].map((message, at) => build('noSession', `Node n${at}`, { message, mergeKey: '' })),
-    expected: ['warning noSession [Node n0,Node n1] on n0, x; on n1, y'],
+    expected: ['warning noSession [Node n0,Node n1] x. This applies to n0. y. This applies to n1.'],
   },
   {
     name: 'lists a symptom under its cause, which takes its severity',

@@ -174,7 +174,7 @@ for (const { name, arrange, codes = [], state = 'Announced' } of OUTAGES) {
       [() => runExplain(context, ['node', 'node-3'], TABLE), /it does not answer the other speakers/],
       [
         () => runExplain(context, ['service', 'default/web'], TABLE),
-        state === 'Announced' ? /announced by node-1/ : /check its power/,
+        state === 'Announced' ? /announced by node-1/ : /Check the node's power/,
       ],
     ] as const) {
       const text = await fixture.print(command)

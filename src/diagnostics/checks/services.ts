@@ -159,19 +159,21 @@ function findUnconfirmed({ overview: { services, nodes }, unconfirmedServices }:
   // Each new speaker Pod writes its status objects again, and MetalLB's speakers may write none until they are replaced.
   if (nodes.some(({ maintenance }) => maintenance === 'restarting')) return []
   const overdue = new Set(unconfirmedServices)
-  const describe = (subject: string) =>
-    `No speaker has reported whether it announces ${subject}. Check in the speakers' logs that each can reach the API server.`
   return services
     .filter(
       ({ service, state, announcers }) =>
         (state === 'Assigned' || state === 'ScaledToZero') && announcers?.length === 0 && overdue.has(service),
     )
     .map(({ service }) =>
-      createFinding('announcementUnconfirmed', describe(`Service ${service}`), {
+      createFinding('announcementUnconfirmed', describeUnconfirmed(`Service ${service}`), {
         concerns: [`Service ${service}`],
-        sharedMessage: describe('these Services'),
+        sharedMessage: describeUnconfirmed('these Services'),
       }),
     )
+}
+
+function describeUnconfirmed(subject: string): string {
+  return `No speaker has reported whether it announces ${subject}. Check in the speakers' logs that each can reach the API server.`
 }
 
 function checkTargetPorts({ backends }: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
