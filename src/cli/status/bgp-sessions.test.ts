@@ -51,7 +51,7 @@ for (const { name, command } of [
     const { exitStatus, text } = await runWithSession({}, command)
     assert.equal(exitStatus, 0, text)
     assert.match(text, /not checked.* import policy/i)
-    assert.doesNotMatch((await runWithSession({ bgpStatus: 'Active' }, command)).text, /whether the router accepts/)
+    assert.doesNotMatch((await runWithSession({ bgpStatus: 'Active' }, command)).text, /Whether the router accepts/)
   })
 }
 

@@ -58,7 +58,7 @@ function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
     ),
   )
   if (used.length > 0) return { unknown: `no speaker reports that gateway ${formatAddresses(used)} answers` }
-  const notChecked = [`gateway ${formatAddresses(unconfirmed)}: no announced Service uses it`]
+  const notChecked = [`Gateway ${formatAddresses(unconfirmed)} is not checked, because no announced Service uses it.`]
   return unconfirmed.length === gateways.length
     ? { notApplicable: 'no announced Service uses a gateway', notChecked }
     : { findings, summary, notChecked }
