@@ -22,7 +22,7 @@ test('parseNodeAssignedEvent returns the last and the first move of a repeated E
   const firstTimestamp = '2027-03-01T08:30:00Z'
   const [last, first] = [AT, firstTimestamp].map((at) => ({ ...MOVE, at }))
   assert.deepEqual(parse('node-1', { count: 2, firstTimestamp }), [last, first])
-  assert.deepEqual(parse('node-1', { count: 5, firstTimestamp }), [{ ...last, untimedCount: 3 }, first])
+  assert.deepEqual(parse('node-1', { count: 5, firstTimestamp }), [last, first])
 })
 
 test('parseNodeAssignedEvent ignores an invalid node name, and the message', () => {

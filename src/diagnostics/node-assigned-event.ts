@@ -31,6 +31,6 @@ export function parseNodeAssignedEvent(event: Json<CoreV1Event>): readonly Annou
   if (!annotations || !lastTimestamp) return []
   const service = `${involvedObject?.namespace ?? ''}/${involvedObject?.name ?? ''}`
   const move = { service, node: annotations[NODE_ANNOTATION], protocol: annotations[PROTOCOL_ANNOTATION] }
-  const last = { ...move, at: lastTimestamp, ...(count > 2 && { untimedCount: count - 2 }) }
+  const last = { ...move, at: lastTimestamp }
   return count > 1 && firstTimestamp ? [last, { ...move, at: firstTimestamp }] : [last]
 }

@@ -38,7 +38,7 @@ const UNCONFIRMED = 'waiting for a speaker'
 const INTENDED_STATES = new Map<ServiceState, string>([
   ['ScaledToZero', 'scaled to zero'],
   ['Standby', 'served by other clusters'],
-  ['AdvertisedExternally', 'left to another program'],
+  ['AdvertisedExternally', 'advertised by another program'],
 ])
 
 const PHRASE_ORDER = [ANNOUNCED, NOT_ANNOUNCED, PARTLY_ANNOUNCED, UNCONFIRMED, ...INTENDED_STATES.values()]

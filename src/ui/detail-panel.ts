@@ -4,14 +4,16 @@
  */
 
 import { buildFact, type ExplainResponse, type ExplainStep } from '../diagnostics/explain-response.ts'
-import { needsAttention } from '../diagnostics/finding.ts'
 import {
+  type CodeDocs,
   formatDataPathSummary,
   formatForwardingSummary,
   formatL2ProbeSummary,
   formatServiceNotes,
   type StatusResponse,
+  type UiStatusResponse,
 } from '../diagnostics/status-response.ts'
+import { endSentence } from '../lib/sentences.ts'
 import { formatTime } from '../lib/time-format.ts'
 import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
 import { renderProblemList } from './problem-list.ts'
@@ -23,14 +25,14 @@ const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
  * Renders an `explain` response in the detail panel: the result, related findings, suggested fix, reasoning and
  * history.
  */
-export function renderExplanationPanel(response: ExplainResponse): readonly DomChild[] {
+export function renderExplanationPanel(response: ExplainResponse, codeDocs: CodeDocs): readonly DomChild[] {
   const { summary, headline = summary, isUnhealthy, code, since, steps, findings, remediation, history } = response
   const historyFacts = history.map(({ at, message }) => buildFact('note', message, formatTime(at)))
   return [
-    createElement('p', { class: 'verdict' }, capitalize(headline), '.'),
+    createElement('p', { class: 'verdict' }, endSentence(capitalize(headline))),
     // For a healthy Service, `since` is the age of its address, and not that of the announcement in the headline.
     since !== null && isUnhealthy && code !== null ? createMutedParagraph(`Since ${formatTime(since)}`) : '',
-    ...renderProblemList(findings, remediation),
+    ...renderProblemList(findings, codeDocs, remediation),
     ...steps.filter(({ isLimit }) => !isLimit).flatMap(renderStep),
     ...renderLimits(steps.flatMap((step) => (step.isLimit ? step.facts.map(({ text }) => text) : []))),
     ...(historyFacts.length > 0 ? renderStep({ title: 'History', facts: historyFacts }) : []),
@@ -38,10 +40,10 @@ export function renderExplanationPanel(response: ExplainResponse): readonly DomC
 }
 
 function renderLimits(limits: readonly string[]): readonly DomChild[] {
-  const items = limits.map((text) => createMutedParagraph(`${capitalize(text)}.`))
+  const items = limits.map((text) => createMutedParagraph(endSentence(capitalize(text))))
   return items.length === 0
     ? []
-    : [createElement('details', {}, createElement('summary', {}, 'Never checked'), ...items)]
+    : [createElement('details', {}, createElement('summary', {}, 'What these checks cannot see'), ...items)]
 }
 
 function renderStep({ title, facts }: ExplainStep): readonly DomChild[] {
@@ -62,10 +64,24 @@ function renderStep({ title, facts }: ExplainStep): readonly DomChild[] {
  * Selects what the cluster overview shows. The overview is rendered from this alone and redrawn when it changes, so it
  * cannot show a field that is not compared.
  */
-export function pickClusterPanelData(status: StatusResponse) {
-  const { findings, unchecked, notChecked = [], limits = [], staleConfig, configured, leader, version } = status
+export function pickClusterPanelData(status: UiStatusResponse) {
+  const {
+    findings,
+    unchecked,
+    notChecked = [],
+    limits = [],
+    staleConfig,
+    configured,
+    leader,
+    version,
+    codeDocs,
+  } = status
   const [notes, steps] = [formatServiceNotes(status.services), listSummarySteps(status)]
-  return { findings, unchecked, notChecked, limits, staleConfig, configured, leader, version, notes, steps }
+  return { findings, unchecked, notChecked, limits, staleConfig, configured, leader, version, codeDocs, notes, steps }
+}
+
+function renderNotes(title: string, notes: readonly string[]): readonly DomChild[] {
+  return notes.length === 0 ? [] : renderStep({ title, facts: notes.map((note) => buildFact('note', note)) })
 }
 
 function buildStep(title: string, summary: string): ExplainStep {
@@ -84,10 +100,10 @@ function listSummarySteps({
     return buildFact('note', [servedBy, message].filter(Boolean).join(': '), service)
   })
   return [
-    ...(l2Probe ? [buildStep('Layer 2', formatL2ProbeSummary(l2Probe))] : []),
-    ...(dataPath ? [buildStep('Data path', formatDataPathSummary(dataPath))] : []),
+    ...(l2Probe ? [buildStep('Layer 2 addresses', formatL2ProbeSummary(l2Probe))] : []),
+    ...(dataPath ? [buildStep('TCP probes of the Services', formatDataPathSummary(dataPath))] : []),
     ...(connectionForwarding ? [buildStep('Open connections', formatForwardingSummary(connectionForwarding))] : []),
-    ...(shared.length > 0 ? [{ title: 'Shared by clusters', facts: shared }] : []),
+    ...(shared.length > 0 ? [{ title: 'Services shared with other clusters', facts: shared }] : []),
   ]
 }
 
@@ -101,23 +117,16 @@ export function renderClusterPanel(data: ReturnType<typeof pickClusterPanelData>
     ...(configured
       ? []
       : [createElement('p', { class: 'verdict bad' }, 'There are no valid pools, so no Service gets an address.')]),
-    ...staleConfig.map(({ message }) => createElement('p', { class: 'verdict bad' }, capitalize(message), '.')),
-    ...(findings.some(needsAttention)
-      ? []
-      : [
-          createElement(
-            'p',
-            { class: 'verdict' },
-            unchecked.length > 0 ? 'Some checks could not run.' : 'No problems found.',
-          ),
-        ]),
-    ...renderProblemList(findings),
-    ...data.notes.map((remark) => createMutedParagraph(`${remark}.`)),
-    ...unchecked.map((reason) => createMutedParagraph(`Unknown: ${reason}.`)),
-    ...data.notChecked.map((text) => createMutedParagraph(`Not checked: ${text}.`)),
+    ...staleConfig.map(({ message }) => createElement('p', { class: 'verdict bad' }, endSentence(capitalize(message)))),
+    ...renderProblemList(findings, data.codeDocs),
+    ...renderNotes('Why some checks could not run', unchecked),
     ...data.steps.flatMap(renderStep),
+    ...renderNotes('Notes', data.notes),
+    ...renderNotes('Not checked', data.notChecked),
     ...renderLimits(data.limits),
     createMutedParagraph('Select a Service, address, pool, router or node to see its details.'),
-    createMutedParagraph(`${leader === null ? 'No leader elected' : `Leader: ${leader}`}; version ${version}.`),
+    createMutedParagraph(
+      `Version ${version}. ${leader === null ? 'No leading controller is known' : `The leading controller is ${leader}`}.`,
+    ),
   ]
 }

@@ -4,13 +4,13 @@
  */
 import { computeExitStatus } from '../diagnostics/exit-status.ts'
 import type { ExplainResponse } from '../diagnostics/explain-response.ts'
-import { needsAttention } from '../diagnostics/finding.ts'
 import {
   type AnnouncerChangeRow,
   type AnnouncerChangesResponse,
-  isServiceUnhealthy,
   type StatusResponse,
+  type UiStatusResponse,
 } from '../diagnostics/status-response.ts'
+import { formatVerdict } from '../diagnostics/verdict.ts'
 import { formatTime } from '../lib/time-format.ts'
 import { pickClusterPanelData, renderClusterPanel, renderExplanationPanel } from './detail-panel.ts'
 import {
@@ -22,11 +22,11 @@ import {
   redrawIfChanged,
   requireElementById,
 } from './dom.ts'
-import { renderMoveList } from './move-list.ts'
+import { listRecentMoves, renderMoveList, renderRecentMoves } from './move-list.ts'
 import { listPoolAddresses } from './pool-addresses.ts'
 import { renderPoolList } from './pool-list.ts'
 import { parseSelection, type UiSelection } from './selection.ts'
-import { filterServices, formatCount } from './service-labels.ts'
+import { capitalize, filterServices, formatCount } from './service-labels.ts'
 import { renderServiceList } from './service-list.ts'
 import { buildTopology, type Topology, type TopologyEdge, type TopologyVertex } from './topology.ts'
 
@@ -37,12 +37,12 @@ const STATUS_POLL_INTERVAL_MS = 2000
  */
 const DETAILS_POLL_INTERVAL_MS = 10_000
 const REQUEST_TIMEOUT_MS = 10_000
-const NOT_IN_SNAPSHOT =
-  'This snapshot includes explanations only for unhealthy Services. Use the live UI for other objects.'
+const NOT_IN_SNAPSHOT = 'This snapshot has no details about this object. Run kubectl metallb ui to see them.'
+const OUTDATED_VERDICT = 'The current state is unknown; this page shows the last one that it has received.'
 
 /** The data that `metallb ui -o FILE` embeds in an HTML snapshot. */
 type SnapshotData = Readonly<{
-  status: StatusResponse
+  status: UiStatusResponse
   moves: AnnouncerChangesResponse
   /** Explanations of unhealthy Services, by `namespace/name`. */
   explanations: Readonly<Record<string, ExplainResponse>>
@@ -51,7 +51,9 @@ type SnapshotData = Readonly<{
 /** The embedded snapshot, or null if the UI is served live. */
 const snapshot: SnapshotData | null = JSON.parse(requireElementById('data').textContent || 'null')
 const search = requireElementById('search')
-let status: StatusResponse | null = null
+let status: UiStatusResponse | null = null
+/** Whether the latest request for the status has failed. */
+let isOutdated = false
 /** Undefined until the first response. */
 let moves: readonly AnnouncerChangeRow[] | null | undefined
 let currentExplanation: ExplainResponse | null = null
@@ -67,7 +69,9 @@ function draw(): void {
   const selection = getCurrentSelection()
   const query = search instanceof HTMLInputElement ? search.value : ''
   const rows = filterServices(currentStatus.services, query)
-  redrawIfChanged(requireElementById('summary'), formatSummary(currentStatus), () => [formatSummary(currentStatus)])
+  drawVerdict(currentStatus)
+  const recentMoves = listRecentMoves(moves ?? [], currentStatus.at)
+  redrawIfChanged(requireElementById('recent-moves'), recentMoves, () => renderRecentMoves(recentMoves))
   redrawIfChanged(requireElementById('found'), [query, rows.length], () => [
     query === '' ? '' : `${formatCount(rows.length, 'Service')} found`,
   ])
@@ -85,9 +89,9 @@ function draw(): void {
     for (const link of findAnchorsByHref(location.hash)) link.setAttribute('aria-current', 'true')
 }
 
-function drawDetailPanel(currentStatus: StatusResponse, { kind, name }: UiSelection): void {
+function drawDetailPanel(currentStatus: UiStatusResponse, { kind, name }: UiSelection): void {
   requireElementById('answer-title').textContent =
-    kind === '' ? 'Cluster' : `${kind === 'service' ? 'Service' : kind} ${name}`
+    kind === '' ? 'Cluster' : `${kind === 'peer' ? 'BGPPeer' : capitalize(kind)} ${name}`
   const redraw = (data: unknown, render: () => readonly DomChild[]) =>
     redrawIfChanged(requireElementById('answer-text'), [kind, name, data], render)
   if (kind === '') {
@@ -99,29 +103,23 @@ function drawDetailPanel(currentStatus: StatusResponse, { kind, name }: UiSelect
   }
 }
 
-function renderObjectPanel({ services }: StatusResponse, { kind, name }: UiSelection): readonly DomChild[] {
+function renderObjectPanel({ services, codeDocs }: UiStatusResponse, { kind, name }: UiSelection): readonly DomChild[] {
   if (currentExplanation?.kind === kind && currentExplanation.name === name)
-    return renderExplanationPanel(currentExplanation)
+    return renderExplanationPanel(currentExplanation, codeDocs)
   const row = services.find(({ service }) => kind === 'service' && service === name)
   return [createMutedParagraph(snapshot ? row?.message || NOT_IN_SNAPSHOT : 'Loading…')]
 }
 
-function formatSummary(response: StatusResponse): string {
-  const { services, nodes, sessions, conflicts, staleConfig, findings, unchecked } = response
-  const problems = findings.filter(needsAttention).length
-  const unhealthy = services.filter(isServiceUnhealthy).length
-  const down = sessions?.filter(({ state }) => state !== 'Established').length ?? 0
-  return [
-    formatCount(services.length, 'Service'),
-    ...(unhealthy > 0 ? [`${unhealthy.toLocaleString('en')} unhealthy`] : []),
-    ...(unhealthy === 0 && computeExitStatus(findings, unchecked) === 0 ? ['all healthy'] : []),
-    formatCount(nodes.length, 'node'),
-    ...(down > 0 ? [`${formatCount(down, 'BGP session')} down`] : []),
-    ...(conflicts && conflicts.length > 0 ? [formatCount(conflicts.length, 'conflict')] : []),
-    ...(staleConfig.length > 0 ? ['configuration not applied'] : []),
-    ...(problems > 0 ? [formatCount(problems, 'problem')] : []),
-    ...(unchecked.length > 0 ? ['some checks could not run'] : []),
-  ].join(' · ')
+function drawVerdict(currentStatus: StatusResponse): void {
+  const { findings, unchecked } = currentStatus
+  const verdict = isOutdated ? OUTDATED_VERDICT : formatVerdict(currentStatus)
+  const summary = requireElementById('summary')
+
+  const hasError = findings.some(({ severity }) => severity === 'error')
+  const isHealthy = computeExitStatus(findings, unchecked) === 0
+  summary.classList.toggle('bad', hasError || isOutdated)
+  summary.classList.toggle('warn', !isHealthy)
+  redrawIfChanged(summary, verdict, () => [verdict])
 }
 
 /** Fetches an endpoint from the CLI that serves the page. Returns null if the request fails or times out. */
@@ -143,12 +141,14 @@ async function fetchExplanation({ kind, name }: UiSelection): Promise<ExplainRes
 }
 
 async function refreshStatus(): Promise<void> {
-  const latest = await (snapshot?.status ?? fetchApi<StatusResponse>('status'))
+  const latest = await (snapshot?.status ?? fetchApi<UiStatusResponse>('status'))
   const freshness = requireElementById('freshness')
-  freshness.classList.toggle('bad', !latest)
+  isOutdated = !latest
+  freshness.classList.toggle('bad', isOutdated)
   if (!latest) {
     const since = status ? ` since ${formatTime(status.at)}` : ''
-    freshness.textContent = `✕ No response${since}. If this persists, run kubectl metallb ui again.`
+    freshness.textContent = `✕ No update${since}. Look for an error in your terminal, or run kubectl metallb ui again.`
+    draw()
     return
   }
   status = latest
@@ -158,7 +158,7 @@ async function refreshStatus(): Promise<void> {
 }
 
 function formatFreshness({ at }: StatusResponse): string {
-  return snapshot ? `Snapshot taken ${formatTime(at)}` : `live, ${formatTime(at)}`
+  return snapshot ? `Snapshot taken ${formatTime(at)}` : `Updated ${formatTime(at)}`
 }
 
 /** Refreshes the moves and the explanation. The previous data is kept if a request fails. */
@@ -196,7 +196,7 @@ function onSelectionChange(): void {
  * information to screen readers.
  */
 function renderTopology({ routers, nodes, addresses, links }: Topology): readonly DomChild[] {
-  if (nodes.length === 0) return [createMutedParagraph('No Nodes are known here.')]
+  if (nodes.length === 0) return [createMutedParagraph('No nodes are known.')]
   const left = renderColumn('Routers', routers)
   const middle = renderColumn('Nodes', nodes)
   const right = renderColumn('Addresses', addresses)

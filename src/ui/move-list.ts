@@ -3,9 +3,10 @@ import type { AnnouncerChangeRow, ServiceStatusRow } from '../diagnostics/status
 import { formatTime } from '../lib/time-format.ts'
 import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
 import { buildSelectionHref, type UiSelection } from './selection.ts'
-import { formatCount } from './service-labels.ts'
 
 const MAX_LISTED_MOVES = 60
+const MAX_RECENT_MOVES = 3
+const RECENT_MOVE_AGE_MS = 600_000
 
 /**
  * Renders which node began to announce which Service, newest first, and only for the selected Service, address or node.
@@ -16,22 +17,38 @@ export function renderMoveList(
   { kind, name }: UiSelection,
   services: readonly ServiceStatusRow[],
 ): readonly DomChild[] {
-  if (!moves) return [createMutedParagraph('Events are not available from the API server.')]
+  if (!moves) return [createMutedParagraph('The moves are unknown, because Events could not be read.')]
   const isFiltered = ['service', 'address', 'node'].includes(kind)
   const names = new Set([name, ...services.flatMap((row) => (row.addresses.includes(name) ? row.service : []))])
   const matching = moves.filter(({ service, node }) => !isFiltered || names.has(service) || node === name)
   const scope = isFiltered ? ` for ${name}` : ''
-  if (matching.length === 0) return [createMutedParagraph(`The latest Events report no move${scope}.`)]
+  if (matching.length === 0) return [createMutedParagraph(`No recent Event reports a move${scope}.`)]
   return [
-    createMutedParagraph(`The latest Events${scope} in which a node began to announce. Some may be missing.`),
+    createMutedParagraph(
+      `Each line shows when a node began to announce a Service. The list${scope} is read from Events, so it may be incomplete.`,
+    ),
     createElement('ol', { class: 'moves' }, ...matching.slice(0, MAX_LISTED_MOVES).map(renderMove)),
   ]
 }
 
-function renderMove({ at, service, node, protocol, untimedCount }: AnnouncerChangeRow): DomChild {
+/** Returns the moves of the ten minutes before the time `at`, in their original order. */
+export function listRecentMoves(moves: readonly AnnouncerChangeRow[], at: string): readonly AnnouncerChangeRow[] {
+  // The clock of a node may be ahead.
+  return moves.filter((move) => Math.abs(Date.parse(at) - Date.parse(move.at)) < RECENT_MOVE_AGE_MS)
+}
+
+/** Renders the first few moves for the page's header, where a failover is visible without scrolling. */
+export function renderRecentMoves(moves: readonly AnnouncerChangeRow[]): readonly DomChild[] {
+  if (moves.length === 0) return []
+
+  const shown = moves.slice(0, MAX_RECENT_MOVES)
+  const title = shown.length < moves.length ? `Latest ${shown.length} of ${moves.length} recent moves` : 'Recent moves'
+  return [createElement('h2', {}, title), createElement('ol', {}, ...shown.map(renderMove))]
+}
+
+function renderMove({ at, service, node, protocol }: AnnouncerChangeRow): DomChild {
   // With BGP, one node writes the Event on behalf of all that announce the Service.
-  const how = protocol === 'bgp' ? 'BGP, possibly also other nodes' : 'Layer 2'
-  const repeats = untimedCount ? `; no time is recorded for ${formatCount(untimedCount, 'earlier one')}` : ''
+  const how = protocol === 'bgp' ? 'BGP, possibly with other nodes' : 'Layer 2'
   return createElement(
     'li',
     {},
@@ -42,7 +59,7 @@ function renderMove({ at, service, node, protocol, untimedCount }: AnnouncerChan
       createElement('a', { href: buildSelectionHref('service', service) }, service),
       ' → ',
       createElement('a', { href: buildSelectionHref('node', node) }, node),
-      createElement('span', { class: 'faint' }, ` (${how}${repeats})`),
+      createElement('span', { class: 'faint' }, ` (${how})`),
     ),
   )
 }

@@ -10,12 +10,12 @@ const MAX_VISIBLE_ADDRESSES = 24
 
 /** Renders every IPAddressPool with a usage bar for each IP family, and with its used addresses. */
 export function renderPoolList(pools: ReturnType<typeof listPoolAddresses>): readonly DomChild[] {
-  if (pools.length === 0) return [createMutedParagraph('There is no IPAddressPool in use.')]
+  if (pools.length === 0) return [createMutedParagraph('No IPAddressPool is in use.')]
   return pools.map(({ pool, used }) => {
     const notes = [
       formatNextFreeAddresses(pool),
-      pool.autoAssign ? '' : 'only for Services that request it',
-      pool.gateways ? `gateways for replies: ${pool.gateways.join(', ')}` : '',
+      pool.autoAssign ? '' : 'a Service gets an address from this pool only if it requests one',
+      pool.gateways ? `replies to clients are sent through ${pool.gateways.join(', ')}` : '',
     ]
     const folded = used.slice(MAX_VISIBLE_ADDRESSES)
     const summary = createElement('summary', {}, `${folded.length} more`)

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Renders each finding in the web UI as a headline, the affected objects, the cause and a command to copy. */
+/** Renders each finding in the web UI as a heading, the affected objects, its advice and a command to copy. */
 
 import { describeCode, type FindingCode } from '../diagnostics/catalogue.ts'
 import {
   compareFindings,
   type Finding,
   getAffectedObjectNames,
+  layOutFinding,
   needsAttention,
   type Remediation,
 } from '../diagnostics/finding.ts'
+import type { CodeDocs } from '../diagnostics/status-response.ts'
+import { splitSentences } from '../lib/sentences.ts'
 import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
 import { buildSelectionHref } from './selection.ts'
-import { capitalize, formatCodeTitle } from './service-labels.ts'
 
 const MAX_FINDINGS = 50
 const MAX_OBJECTS = 6
@@ -21,34 +23,72 @@ const SELECTION_KINDS = new Map(
 )
 
 /** Renders findings, errors first. A `remediation` from a dry run replaces the commands of the errors, as in `explain`. */
-export function renderProblemList(findings: readonly Finding[], remediation?: Remediation | null): readonly DomChild[] {
+export function renderProblemList(
+  findings: readonly Finding[],
+  codeDocs: CodeDocs,
+  remediation?: Remediation | null,
+): readonly DomChild[] {
   const shown = findings.toSorted(compareFindings).slice(0, MAX_FINDINGS)
   const lastError = shown.findLast(({ severity }) => severity === 'error')
   const fix = remediation ? renderFix(remediation) : []
+  // A code may come from a condition that anyone wrote, and so may be `constructor`.
+  const docsByCode = new Map(Object.entries(codeDocs))
   const items = shown.map((finding) => {
-    if (remediation && finding.severity === 'error') return renderProblem(finding, finding === lastError ? fix : [])
-    return renderProblem(finding, renderCommands(finding))
+    const docs = docsByCode.get(finding.code) ?? []
+    if (remediation && finding.severity === 'error') {
+      return renderProblem({ ...finding, fix: remediation.fix }, finding === lastError ? fix : [], docs)
+    }
+    return renderProblem(finding, renderCommands(finding), docs)
   })
   const omitted = findings.length - shown.length
-  return [...(lastError ? [] : fix), ...items, omitted > 0 ? createMutedParagraph(`And ${omitted} more.`) : '']
+  return [
+    ...(lastError ? [] : fix),
+    ...items,
+    omitted > 0
+      ? createMutedParagraph(`${omitted} more are not shown. Run kubectl metallb status -o json to list all.`)
+      : '',
+  ]
 }
 
-function renderProblem(finding: Finding, commands: readonly DomChild[]): DomChild {
-  const { code, severity, message, acknowledgedBy, concerns = [] } = finding
+/** Renders a finding with one sentence per line. `docs` are the paragraphs of errors.md about its code. */
+function renderProblem(finding: Finding, commands: readonly DomChild[], docs: readonly string[]): DomChild {
+  const { code, severity, acknowledgedBy, concerns = [] } = finding
+  const { heading, details } = layOutFinding(finding)
   const [tone, mark] =
     severity === 'error' ? ['bad', '✕'] : needsAttention(finding) ? ['warn', '!'] : ['quiet', 'Note:']
+
   const omitted = concerns.length - MAX_OBJECTS
   const objects = [...concerns.slice(0, MAX_OBJECTS).map(renderObject), omitted > 0 ? `and ${omitted} more` : '']
+  // A message of one sentence says only what is wrong, so the documentation must supply the fix.
+  const lacksAdvice = needsAttention(finding) && details.length === 0 && finding.fix === ''
+
   return createElement(
     'article',
     { class: `problem ${tone}` },
-    createElement('h3', {}, `${mark} ${formatCodeTitle(code)}`),
-    createElement('p', { class: 'objects' }, ...objects),
-    createElement('h4', {}, 'Cause ', createElement('span', { class: 'number' }, code)),
-    createElement('p', { class: 'cause' }, message),
-    acknowledgedBy === undefined ? '' : createMutedParagraph(`Acknowledged on ${acknowledgedBy}.`),
+    createElement('h3', {}, `${mark} ${heading}`),
+    concerns.length > 0 ? createElement('p', { class: 'objects' }, 'Affects: ', ...objects) : '',
+    ...details.map((sentence) => createElement('p', { class: 'sentence' }, sentence)),
+    acknowledgedBy === undefined ? '' : createMutedParagraph(`This warning is acknowledged on ${acknowledgedBy}.`),
+    ...(lacksAdvice ? docs.map(renderMarkdownParagraph) : []),
     ...commands,
+    renderCodeDocs(code, lacksAdvice ? [] : docs),
   )
+}
+
+function renderCodeDocs(code: FindingCode, paragraphs: readonly string[]): DomChild {
+  const name = createElement('span', { class: 'number' }, code)
+  if (paragraphs.length === 0) return createElement('p', { class: 'faint' }, name)
+
+  const summary = createElement('summary', {}, 'More about ', name)
+  return createElement('details', {}, summary, ...paragraphs.map(renderMarkdownParagraph))
+}
+
+/** Renders inline code as such. Code blocks, tables and lists keep their lines. */
+function renderMarkdownParagraph(text: string): DomChild {
+  if (/^(?:```|\||- |\d\. )/.test(text)) return createElement('pre', {}, text.replaceAll(/^```.*\n?/gm, ''))
+
+  const parts = text.split('`').map((part, index) => (index % 2 === 0 ? part : createElement('code', {}, part)))
+  return createElement('p', { class: 'sentence' }, ...parts)
 }
 
 function renderObject(label: string): DomChild {
@@ -63,23 +103,19 @@ function renderCommands(finding: Finding): readonly DomChild[] {
   const fixTitle = describeCode(code).fixRunsOnNode ? 'Suggested fix, to run on the node' : 'Suggested fix'
   return [
     ...(fix === '' ? [] : renderCommand(fixTitle, fix)),
-    ...(fix === '' && needsAttention(finding) ? renderAdvice(code, service) : []),
+    ...(fix === '' && needsAttention(finding) && service ? [renderServiceLink(service)] : []),
     ...(acknowledgeCommand ? renderCommand('If this is intended, acknowledge it', acknowledgeCommand) : []),
   ]
 }
 
-/** Renders the ways to a fix for a finding without a command. Selecting a Service starts a dry run that may find one. */
-function renderAdvice(code: FindingCode, service?: string): readonly DomChild[] {
-  // A code may come from a condition that anyone wrote, so it must not carry shell syntax.
-  const command = `kubectl metallb explain code ${code.replaceAll(/\W/g, '')}`
-  const link = service
-    ? createElement('a', { href: buildSelectionHref('service', service) }, 'Explain the Service →')
-    : ''
-  return [...renderCommand('To read how to fix it', command), link]
+/** Selecting a Service starts a dry run, which may find a command that fixes it. */
+function renderServiceLink(service: string): DomChild {
+  return createElement('a', { href: buildSelectionHref('service', service) }, 'Explain the Service →')
 }
 
 function renderFix({ message, fix }: Remediation): readonly DomChild[] {
-  return [...renderCommand('Suggested fix', fix), createElement('p', { class: 'caution' }, capitalize(message))]
+  const sentences = splitSentences(message).map((sentence) => createElement('p', { class: 'caution' }, sentence))
+  return [...renderCommand('Suggested fix', fix), ...sentences]
 }
 
 function renderCommand(title: string, command: string): readonly DomChild[] {

@@ -15,9 +15,9 @@ export const SERVICE_STATE_LABELS: Readonly<
   Unreachable: { label: 'does not connect', mark: '✕', tone: 'bad' },
   Standby: { label: 'served by other clusters', mark: '○', tone: 'quiet' },
   ScaledToZero: { label: 'scaled to 0', mark: '○', tone: 'quiet' },
-  AdvertisedExternally: { label: 'left to another program', mark: '○', tone: 'quiet' },
-  RequestRejected: { label: 'change rejected', mark: '!', tone: 'warn' },
-  Assigned: { label: 'has an address', mark: '○', tone: 'quiet' },
+  AdvertisedExternally: { label: 'advertised by another program', mark: '○', tone: 'quiet' },
+  RequestRejected: { label: 'requested change rejected', mark: '!', tone: 'warn' },
+  Assigned: { label: 'waiting for a speaker', mark: '○', tone: 'quiet' },
   Announced: { label: 'announced', mark: '●', tone: 'fine' },
 }
 

@@ -82,8 +82,8 @@ test("the UI's topology map keeps the node order when a node is lost and labels 
   assert.deepEqual(
     nodes.map(({ title, subtitle, tone }) => [title, subtitle, tone]),
     [
-      ['n1', 'announces 2', 'fine'],
-      ['n2', 'lost', 'bad'],
+      ['n1', 'announces 2 Services', 'fine'],
+      ['n2', 'not reporting', 'bad'],
     ],
   )
 })
@@ -119,5 +119,5 @@ test("the UI's topology map labels the vertex that stands for the omitted addres
 test("the UI's topology map labels a node that does not answer the other speakers", () => {
   const status = { ...STATUS, nodes: [buildNodeRow('n1', { unresponsive: true })] }
   const { nodes } = buildTopology(status, { kind: '', name: '' })
-  assert.partialDeepStrictEqual(nodes, [{ title: 'n1', subtitle: 'no answer', tone: 'bad' }])
+  assert.partialDeepStrictEqual(nodes, [{ title: 'n1', subtitle: 'does not answer', tone: 'bad' }])
 })

@@ -66,7 +66,7 @@ function buildExtraService(index: number): ExampleService {
 }
 
 /**
- * Returns a cluster with `serviceCount` Services, at least five. With up to seven, its only problem is a full pool. With
+ * Returns a cluster with `serviceCount` Services, at least four. With up to seven, its only problem is a full pool. With
  * more, a BGP session is down, an advertisement is invalid, and Services lack endpoints and an advertisement.
  */
 export function createExampleCluster(serviceCount = SERVICES.length): FakeCommandContext {
@@ -92,10 +92,28 @@ export function createExampleCluster(serviceCount = SERVICES.length): FakeComman
   api.put(resources.BGP_ADVERTISEMENTS, buildBgpAdvertisement('public', { ipAddressPools: ['public'], communities }))
   for (const node of NODES) putNode(context, node, { services, hasSessionDown: isLarge && node === 'node-2' })
   for (const service of services) putService(context, service)
-  putMove(context, { key: 'dns/pihole', node: 'node-1', agesS: [1900, 312] })
-  putMove(context, { key: 'dns/pihole', node: 'node-3', agesS: [754] })
+  putMove(context, { key: 'dns/pihole', node: 'node-1', agesS: [1900, 712] })
+  putMove(context, { key: 'dns/pihole', node: 'node-3', agesS: [1154] })
   for (const [index, { key, node }] of extra.entries())
     if (node) putMove(context, { key, node, agesS: [3000, 2000, 1000, 400 + index] })
+  return context
+}
+
+/** Returns the small cluster 20 s after node-3 has lost power. node-1 has taken over its Layer 2 address. */
+export function createPowerCutCluster(): FakeCommandContext {
+  const context = createExampleCluster(4)
+  const { api } = context.cluster
+  const key = 'monitoring/grafana'
+  putService(context, { key, pool: 'lan', ips: ['10.0.0.128'], node: 'node-1' })
+  putMove(context, { key, node: 'node-1', agesS: [19] })
+
+  const [code, message] = ['speakerUnreachable', 'The speaker on node-3 does not answer.']
+  const status = {
+    conditions: [{ type: `metallb.io/${code}`, status: 'True', message }],
+    findings: [{ code, message, cause: 'NoResponse', peerNodes: ['node-3'] }],
+  }
+  for (const node of ['node-1', 'node-2'])
+    api.patch(resources.CONFIGURATION_STATES, { namespace: NAMESPACE, name: `speaker-${node}` }, { status })
   return context
 }
 

@@ -12,13 +12,14 @@ import { pathToFileURL } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { runUiExport } from '../../../../src/cli/export-ui-snapshot.ts'
 import { buildWebUi } from '../../../../tools/build/build-ui.ts'
-import { createExampleCluster, LONG_NAME } from './ui-example-cluster.ts'
+import { createExampleCluster, createPowerCutCluster, LONG_NAME } from './ui-example-cluster.ts'
 
 const DIRECTORY = join(import.meta.dirname, '../../../../build/test/page')
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 const HEIGHT_BY_WIDTH = new Map([
   [390, 844],
   [1280, 900],
+  [1440, 900],
   [1920, 1080],
 ])
 /** Lists the elements whose text does not fit, whether it is cut off or sticks out. */
@@ -27,13 +28,16 @@ const FIND_CLIPPED = `[...document.querySelectorAll('main *:not(svg, path)')]
   .map((element) => element.textContent)`
 let browser: Browser
 
-const getExportPath = (services: number) => join(DIRECTORY, `${services}-services.html`)
+/** The example cluster with this number of Services, or the one with a dead node. */
+type Example = number | 'power-cut'
+
+const getExportPath = (services: Example) => join(DIRECTORY, `${services}-services.html`)
 
 before(async () => {
   await buildWebUi()
   mkdirSync(DIRECTORY, { recursive: true })
-  for (const services of [5, 7, 500]) {
-    const context = createExampleCluster(services)
+  for (const services of [5, 7, 500, 'power-cut'] as const) {
+    const context = services === 'power-cut' ? createPowerCutCluster() : createExampleCluster(services)
     assert.equal(await context.run(() => runUiExport(context, { output: getExportPath(services) })), 0, context.stderr)
   }
   // CI runs as root, where Chromium has no sandbox.
@@ -41,7 +45,7 @@ before(async () => {
 })
 after(() => browser?.close())
 
-type View = Readonly<{ services: number; hash?: string; width?: number; colorScheme?: 'light' | 'dark' }>
+type View = Readonly<{ services: Example; hash?: string; width?: number; colorScheme?: 'light' | 'dark' }>
 
 /** Opens an exported file, and fails the test on a script error or a Content Security Policy violation. */
 async function openPage(t: TestContext, view: View): Promise<Page> {
@@ -61,11 +65,26 @@ async function openPage(t: TestContext, view: View): Promise<Page> {
 test("the UI shows exactly one problem in the cluster of the README's screenshot", async (t) => {
   const page = await openPage(t, { services: 7, hash: '#service/vpn/wireguard' })
   await page.screenshot({ path: join(DIRECTORY, 'readme.png'), clip: { x: 0, y: 0, width: 1280, height: 790 } })
-  assert.equal(await page.locator('#summary').innerText(), '7 Services · 1 unhealthy · 3 nodes · 1 problem')
+  assert.equal(await page.locator('#summary').innerText(), 'Found 1 error; 6 of 7 Services are announced.')
+  assert.equal(await page.locator('#recent-moves').isVisible(), false)
 })
 
+for (const width of [390, 1440])
+  test(`the UI shows a dead node and the moves from it without scrolling at ${width} pixels`, async (t) => {
+    const page = await openPage(t, { services: 'power-cut', width })
+    await page.screenshot({ path: join(DIRECTORY, `power-cut-${width}.png`) })
+    assert.equal(await page.locator('#summary').innerText(), 'node-3 does not answer; all 5 Services are announced.')
+    assert.match(await page.locator('.problem h3').first().innerText(), /node-3/)
+    assert.deepEqual(await page.locator('#map .bad .title').allInnerTexts(), ['node-3'])
+
+    const move = page.locator('#recent-moves li')
+    assert.match(await move.innerText(), /monitoring\/grafana → node-1/)
+    const box = await move.boundingBox()
+    assert.ok(box && box.y + box.height < (HEIGHT_BY_WIDTH.get(width) ?? 0))
+  })
+
 for (const services of [5, 500])
-  for (const width of HEIGHT_BY_WIDTH.keys())
+  for (const width of [390, 1280, 1920])
     for (const colorScheme of ['light', 'dark'] as const)
       test(`the UI fits ${services} Services into ${width} pixels without clipped text or axe violations (${colorScheme})`, async (t) => {
         // The two schemes share their layout, so one shows the overview and the other a Service.
@@ -100,9 +119,7 @@ test('the UI shows a balanced Service on all its nodes', async (t) => {
   assert.equal(await page.locator('#map svg').last().locator('path.on').count(), 3)
 })
 
-test('the UI lists the first and the last move of a repeated Event, and counts those without a time', async (t) => {
-  const large = await openPage(t, { services: 500, hash: `#service/${LONG_NAME}` })
-  await large.getByText('(Layer 2; no time is recorded for 2 earlier ones)').waitFor()
+test('the UI lists the first and the last move of a repeated Event', async (t) => {
   const page = await openPage(t, { services: 7, hash: '#service/dns/pihole' })
   assert.deepEqual(
     await page.locator('.moves li > span').allInnerTexts(),
@@ -122,27 +139,33 @@ test('the UI draws a large pool as one bar for each family, and folds most of it
   assert.equal(await pool.locator('.addresses a:visible').count(), 984)
 })
 
-test('the UI gives each kind of problem a headline, a cause and a command', async (t) => {
+test('the UI shows the advice for each kind of problem, and no command that only prints it', async (t) => {
   const page = await openPage(t, { services: 500 })
   const problems = page.locator('.problem.bad')
-  assert.deepEqual((await problems.locator('h3').allInnerTexts()).toSorted(), [
-    '✕ No BGP session',
-    '✕ No matching advertisement',
-    '✕ No ready endpoints',
-    '✕ Pool exhausted',
-    '✕ Unknown community',
+  assert.deepEqual((await problems.locator('.number').allInnerTexts()).toSorted(), [
+    'noEndpoints',
+    'noMatchingAdvertisement',
+    'noSession',
+    'poolExhausted',
+    'unknownCommunity',
   ])
+
   for (const problem of await problems.all()) {
-    assert.notEqual(await problem.locator('.cause').innerText(), '')
-    assert.match(await problem.locator('code').innerText(), /^kubectl /)
+    assert.doesNotMatch(await problem.innerText(), /explain code/)
+    assert.ok((await problem.locator('.sentence:visible, pre:visible').count()) > 0, await problem.innerText())
   }
+  await page.screenshot({ path: join(DIRECTORY, 'advice.png') })
+
+  for (const summary of await problems.locator('summary').all()) await summary.click()
+  assert.match(await page.locator('#answer').innerText(), /The Service has no ready or serving endpoint/)
+  assert.deepEqual(await page.evaluate(FIND_CLIPPED), [])
 })
 
 test('the UI copies a suggested fix from an exported file, and selects it if there is no clipboard', async (t) => {
   const page = await openPage(t, { services: 5 })
   await page.getByRole('link', { name: 'Explain the Service' }).click()
   await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
-  const command = await page.locator('.problem code').innerText()
+  const command = await page.locator('.problem pre code').innerText()
   assert.match(command, /^kubectl patch /)
   await page.getByRole('button', { name: 'Copy' }).click()
   await page.getByRole('button', { name: 'Copied' }).waitFor()

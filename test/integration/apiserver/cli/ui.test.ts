@@ -88,13 +88,13 @@ test('the UI lists unhealthy Services first, and a click shows the cause and a s
     .first()
     .click()
   await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
-  assert.match(await page.locator('#answer').innerText(), /has no address\..*Pool exhausted.*edge.*kubectl patch/s)
+  assert.match(await page.locator('#answer').innerText(), /has no address\..*edge.*kubectl patch.*poolExhausted/s)
   await page.close()
 })
 
 test("the UI's map shows the path of the selected Service and the BGP session that is down", async () => {
   const page = await openPage(`${uiUrl}#service/default/api`)
-  await page.locator('#map', { hasText: /tor-b\s*✕ 2 of 3 up/ }).waitFor()
+  await page.locator('#map', { hasText: /tor-b\s*✕ 2 of 3 sessions up/ }).waitFor()
   await page.locator('#moves', { hasText: /default\/api\s*→ worker-2/ }).waitFor()
   await page.locator('path.on').nth(1).waitFor({ state: 'attached' })
   assert.equal(await page.locator('path.on').count(), 2)
@@ -129,7 +129,7 @@ test('the UI shows ARP/NDP probe results, indirectly reachable speakers and the 
     fields: { l2Probe: { ok: 1, results }, forwardedConnections: 12 },
   })
   const page = await openPage(uiUrl)
-  await page.locator('.problem', { hasText: `speakerIndirectOnly${relayed}` }).waitFor()
+  await page.locator('.problem', { hasText: relayed }).getByText('speakerIndirectOnly', { exact: true }).waitFor()
   await page.locator('#answer li', { hasText: '1 verified by ARP/NDP, 3 not verified yet' }).waitFor()
   await page.locator('#answer li', { hasText: 'preserved on 1 of 3 nodes, 12 forwarded to another node' }).waitFor()
   await page.locator('#service-list a.fine', { hasText: 'default/web' }).waitFor()
@@ -174,7 +174,7 @@ test("the UI redraws the cluster overview when its content changes, but not for 
 
 test('the UI never renders text from the cluster as HTML', async () => {
   const page = await openPage(`${uiUrl}#service/default/hostile`)
-  await page.locator('#answer .cause', { hasText: '<img' }).waitFor()
+  await page.locator('#answer .problem', { hasText: '<img' }).waitFor()
   assert.ok((await page.locator('#answer').innerText()).includes(XSS_PAYLOAD.slice(0, 10)))
   assert.equal(await page.locator('img').count(), 0)
   assert.equal(await page.title(), 'metallb-ts')
@@ -300,9 +300,10 @@ test('the UI shows why a BGP session is down once its speaker has had time to op
   const page = await openPage(uiUrl)
   const finding = page.locator('.problem', { hasText: 'The BGP session with router is down' })
   await finding.waitFor({ timeout: 2 * ROLLOUT_GRACE_MS })
+  assert.deepEqual(await finding.locator('.objects a').allInnerTexts(), ['Node worker-2', 'BGPPeer tor-b'])
   assert.match(
     await finding.innerText(),
-    /No BGP session\s+Node worker-2\s+BGPPeer tor-b\s.*The BGP session with router is down: .*a firewall, or another password/s,
+    /^✕ The BGP session with router is down.*a firewall, or another password.*noSession/s,
   )
   await page.close()
 })
@@ -313,6 +314,7 @@ test('the UI reports that its command has ended, and how to reconnect', async ()
   await page.locator('#service-list a').first().waitFor()
   ui?.kill('SIGINT')
   await page.locator('#freshness', { hasText: 'run kubectl metallb ui again' }).waitFor()
+  assert.match(await page.locator('#summary').innerText(), /^The current state is unknown/)
   assert.ok((await page.locator('#service-list a').count()) > 0)
   await page.close()
 })
