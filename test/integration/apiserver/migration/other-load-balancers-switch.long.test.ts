@@ -188,7 +188,7 @@ for (const { name, annotation } of [
     // Cilium's leftover condition still sets the exit status.
     const explanation = await runAsAdmin(`kubectl metallb explain service default/${name} || true`)
     assert.match(explanation, /announced\sby\snode-.*even without a ready endpoint/s)
-    assert.doesNotMatch(explanation, /no Pod has/)
+    assert.doesNotMatch(explanation, /No\sPod\sin\snamespace/)
   })
 
 test("doctor's command removes Cilium's condition, and keeps ours", async () => {
