@@ -16,4 +16,5 @@ speaker:
   resources: {requests: {cpu: 20m}}
   secretName: memberlist
   # MetalLB's manifests have no NET_ADMIN, and users' patches of resources name only the container speaker.
+  # with-agent/ is rendered from the same values, but with the chart's default for this one.
   connectionForwarding: false

@@ -87,10 +87,16 @@ test('the images, images.txt and the manifests use the same image names with the
       ARCHITECTURES,
     )
   }
-  const manifests = read('install.yaml')
-  for (const name of IMAGES.slice(0, 2)) assert.ok(manifests.includes(`image: ${name}\n`), name)
-  const committed = readFileSync(join(ROOT, 'deploy/manifests/metallb-native.yaml'), 'utf8')
-  assert.equal(manifests.replaceAll(`${REGISTRY}/`, 'localhost/'), committed)
+  for (const [asset, source] of [
+    ['install.yaml', 'metallb-native.yaml'],
+    ['install-with-agent.yaml', 'with-agent/metallb-with-agent.yaml'],
+  ] as const) {
+    const manifests = read(asset)
+    for (const name of IMAGES.slice(0, 2)) assert.ok(manifests.includes(`image: ${name}\n`), `${asset}: ${name}`)
+    assert.doesNotMatch(manifests, /image: localhost\//)
+    const committed = readFileSync(join(ROOT, 'deploy/manifests', source), 'utf8')
+    assert.equal(manifests.replaceAll(`${REGISTRY}/`, 'localhost/'), committed)
+  }
 })
 
 /** Unpacks an image and returns its root directory. */

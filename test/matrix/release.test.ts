@@ -130,6 +130,7 @@ test('cosign verifies SHA256SUMS, which covers the downloads, and rejects a modi
     'SHA256SUMS',
     'SHA256SUMS.sigstore.json',
     'install.yaml',
+    'install-with-agent.yaml',
     'krew.yaml',
     NPM_TARBALL,
     formatArchiveName(getHostPlatform()),
@@ -137,7 +138,7 @@ test('cosign verifies SHA256SUMS, which covers the downloads, and rejects a modi
   const command = findDocumentedCommand('dev/release.md', /^cosign verify-blob --key/)
   await runInShell(command)
   const checked = await runInShell(findDocumentedCommand('dev/release.md', /^sha256sum /))
-  assert.equal(checked.match(/: OK$/gm)?.length, 4)
+  assert.equal(checked.match(/: OK$/gm)?.length, 5)
   appendFileSync(join(home, 'SHA256SUMS'), '\n')
   await assert.rejects(runInShell(command), /signature/)
 })

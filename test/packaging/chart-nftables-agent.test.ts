@@ -9,7 +9,10 @@ import { parseAllDocuments } from 'yaml'
 import { renderChart } from '../../tools/generate/render-chart.ts'
 
 function renderContainers(values: object, ...flags: readonly string[]): V1Container[] {
-  const text = renderChart(JSON.stringify(values), '--show-only=templates/speaker.yaml', ...flags)
+  return parseContainers(renderChart(JSON.stringify(values), '--show-only=templates/speaker.yaml', ...flags))
+}
+
+function parseContainers(text: string): V1Container[] {
   const daemonSet = parseAllDocuments(text).find((document) => document.get('kind') === 'DaemonSet')
   return daemonSet?.toJS().spec.template.spec.containers
 }
@@ -40,9 +43,31 @@ test('the chart rejects an unknown value of speaker.connectionForwarding', () =>
   assert.throws(() => renderChart('speaker: {connectionForwarding: always}'), /connectionForwarding.*auto/)
 })
 
-test('the plain manifests have neither the agent nor its flags', () => {
-  const text = readFileSync(join(import.meta.dirname, '../../deploy/manifests/metallb-native.yaml'), 'utf8')
-  assert.doesNotMatch(text, /NET_ADMIN|- --connection-/)
+const readManifest = (file: string) => readFileSync(join(import.meta.dirname, '../../deploy/manifests', file), 'utf8')
+
+test('metallb-native.yaml has neither the agent nor its flags', () => {
+  assert.doesNotMatch(readManifest('metallb-native.yaml'), /NET_ADMIN|- --connection-/)
+})
+
+test("metallb-with-agent.yaml has the agent and the features of the chart's defaults", () => {
+  const [speaker, agent] = parseContainers(readManifest('with-agent/metallb-with-agent.yaml'))
+  const [defaultSpeaker, defaultAgent] = renderContainers({})
+  const listFeatureFlags = (container?: V1Container) => container?.args?.filter((flag) => !/port=/.test(flag))
+
+  assert.equal(agent?.name, 'nftables-agent')
+  assert.deepEqual(agent, defaultAgent)
+  assert.deepEqual(listFeatureFlags(speaker), listFeatureFlags(defaultSpeaker))
+})
+
+// kubectl apply deletes no object, so one that only one of the files has would stay behind after a switch.
+test('metallb-with-agent.yaml differs from metallb-native.yaml only in the Pod template of the speakers', () => {
+  const [native, withAgent] = ['metallb-native.yaml', 'with-agent/metallb-with-agent.yaml'].map((file) => {
+    const documents = parseAllDocuments(readManifest(file))
+    documents.find((document) => document.get('kind') === 'DaemonSet')?.deleteIn(['spec', 'template', 'spec'])
+    return documents.map((document) => document.toJS())
+  })
+
+  assert.deepEqual(withAgent, native)
 })
 
 test("the agent has the speaker's image and pull policy, its own command, and no probes", () => {

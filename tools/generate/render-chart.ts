@@ -23,6 +23,9 @@ const BANNER = `# SPDX-License-Identifier: Apache-2.0
 # Generated from deploy/helm/metallb and values.yaml: do not edit. Change those and run \`make generate\`.
 `
 
+/** Restores the chart's default, which deploy/manifests/values.yaml overrides. */
+const WITH_AGENT = ['--set', 'speaker.connectionForwarding=auto']
+
 /** Additional values for deploy/manifests/monitoring, using the names of kube-prometheus. */
 const MONITORING = `
 serviceMonitor.enabled=true prometheusRule.enabled=true serviceAccount=prometheus-k8s namespace=monitoring`
@@ -74,6 +77,7 @@ export function generateChartOutputs(): ReadonlyMap<string, string> {
   return new Map([
     ...generateTemplateInputs(),
     ['deploy/manifests/metallb-native.yaml', BANNER + renderChart(manifestValues)],
+    ['deploy/manifests/with-agent/metallb-with-agent.yaml', BANNER + renderChart(manifestValues, ...WITH_AGENT)],
     ['deploy/manifests/monitoring/monitoring.yaml', BANNER + renderMonitoring(manifestValues)],
     ['deploy/manifests/monitoring/dashboards.yaml', BANNER + renderDashboards(manifestValues)],
     ['deploy/manifests/fleet/fleet.yaml', BANNER + renderFleet(manifestValues)],
