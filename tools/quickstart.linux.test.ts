@@ -50,7 +50,7 @@ type Result = Readonly<{ status: number | null; output: string; calls: string }>
 
 /** Runs a copy of the script. The branches in `overrides` take precedence, and `missing` is not installed. */
 function runQuickstart(args: readonly string[], overrides: StandIns = {}, missing = ''): Result {
-  const state = mkdtempSync(join(scratch, 'run-'))
+  const state = mkdtempSync(join(scratch, "user's clone "))
   const tools = join(state, 'tools')
   mkdirSync(tools)
   symlinkSync('.', join(tools, 'build')) // One directory serves as tools/, tools/build/ and PATH.
@@ -245,6 +245,15 @@ test('tools/quickstart builds for all architectures of the nodes, and names the 
   )
   assert.doesNotMatch(calls, /^(?:kubectl (?!--context other )|helm (?!--kube-context other ))/m)
 })
+
+for (const [mode, args] of Object.entries({ 'a registry': REGISTRY_ARGS, kind: [] })) {
+  test(`tools/quickstart with ${mode} ends with the quoted, absolute path of tools/install-plugin`, () => {
+    const lastLine = runQuickstart(args).output.trimEnd().split('\n').at(-1)
+
+    const { stdout } = spawnSync('sh', ['-c', `printf '%s\\n' ${lastLine}`], { encoding: 'utf8' })
+    assert.match(stdout, /^\/.*\/user's clone \w+\/tools\/install-plugin\n$/)
+  })
+}
 
 test('tools/quickstart keeps the values that were added to its release, and sets a new tag', () => {
   const values = OWN_VALUES.replace('"image":{', '"controller":{"replicas":1},"image":{"pullPolicy":"Always",')

@@ -13,12 +13,14 @@ import { ensureHelmBinary } from '../../tools/generate/render-chart.ts'
 import { buildE2eCluster, type E2eCluster } from '../framework/cluster/e2e-cluster.ts'
 import { runKubectl } from '../framework/cluster/e2e-fixture.ts'
 import { type Registry, startClusterRegistry } from '../framework/cluster/registry.ts'
+import { run } from '../framework/netns/run-command.ts'
 import { getSandboxDirectory } from '../framework/netns/sandbox.ts'
 
 const CLONE = process.env['QUICKSTART_CLONE'] ?? assert.fail('prepare-quickstart.ts has not run')
 const RANGE = '192.168.1.240-192.168.1.250'
 const NAMESPACE = 'metallb-system'
 const POD_SECURITY = 'pod-security.kubernetes.io/enforce'
+const SYSTEM_PATH = ['/usr/local/bin', '/usr/bin', '/usr/sbin']
 
 let cluster: E2eCluster
 let registry: Registry
@@ -32,7 +34,9 @@ before(async () => {
   mkdirSync(blocked)
   for (const name of ['node', 'npm', 'jq', 'make'])
     writeFileSync(join(blocked, name), `#!/bin/sh\necho "a user may not have ${name}" >&2; exit 127\n`, { mode: 0o755 })
-  path = [blocked, dirname(cluster.server.kubectl), dirname(ensureHelmBinary()), '/usr/bin', '/usr/sbin'].join(':')
+  path = [blocked, dirname(cluster.server.kubectl), dirname(ensureHelmBinary()), ...SYSTEM_PATH].join(':')
+  // The plugin is installed into these directories. The mounts exist only in the sandbox.
+  for (const target of ['/usr/local/bin', '/usr/local/lib']) await run(['mount', '-t', 'tmpfs', 'lab', target])
 })
 
 test('tools/quickstart leaves an existing MetalLB alone', async () => {
@@ -56,6 +60,7 @@ test('tools/quickstart does not lower a Pod Security level that somebody has set
   await runKubectl(cluster, 'delete', 'namespace', NAMESPACE)
 })
 
+let pluginCommand = ''
 test('tools/quickstart builds, pushes and installs, and its Service answers a client outside the cluster', async () => {
   const { status, output } = await runQuickstart(RANGE)
   assert.equal(status, 0)
@@ -66,6 +71,15 @@ test('tools/quickstart builds, pushes and installs, and its Service answers a cl
   const requests = readFileSync(registry.server.logFile, 'utf8')
   for (const { host } of cluster.nodes)
     assert.match(requests, new RegExp(`^${host.config.address} .*"GET /v2/metallb-ts/speaker/blobs/`, 'm'))
+  pluginCommand = output.trimEnd().split('\n').at(-1) ?? ''
+})
+
+test('the last line of tools/quickstart puts the kubectl plugin on the PATH, from any directory', async () => {
+  assert.notEqual((await runOnClient('kubectl metallb version --client')).status, 0)
+
+  assert.equal((await runOnClient(`unset CONTAINER_ENGINE BASE_IMAGE; cd / && ${pluginCommand}`)).status, 0)
+
+  assert.match((await runOnClient('cd / && kubectl metallb status')).output, /192\.168\.1\.240/)
 })
 
 test('tools/quickstart leaves its own release alone if the addresses differ', async () => {
@@ -95,7 +109,6 @@ test('a second run rolls out a changed image, and says so if only a Pod can reac
 
 test('the commands that tools/quickstart prints remove everything that it has created', async () => {
   assert.equal(cleanup.length, 3)
-  path = `${join(import.meta.dirname, '../../bin')}:${path}` // The last command needs the kubectl plugin.
   for (const command of cleanup)
     assert.equal((await runOnClient(command.replace('metallb uninstall', '$& --yes'))).status, 0)
   assert.doesNotMatch(

@@ -14,7 +14,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'metallb-container-build-'))
 after(() => rmSync(scratch, { recursive: true }))
 
 const USAGE_CASES: Readonly<{ name: string; args: readonly string[]; message: string }>[] = [
-  { name: 'no output', args: [], message: 'expected --archive, --load, --push or --oci-layout' },
+  { name: 'no output', args: [], message: 'expected --archive, --load, --push, --oci-layout or --plugin' },
   { name: 'two outputs', args: ['--load', '--push', 'r'], message: '--load and --push exclude each other' },
   { name: 'an option without its value', args: ['--push', '--debug'], message: '--push needs a value' },
   {
