@@ -6,11 +6,13 @@
 import '../framework/netns/enter-sandbox.ts'
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { before, type TestContext, test } from 'node:test'
+import { parseAllDocuments } from 'yaml'
 import { LAUNCHER } from '../framework/apiserver/metallb-process.ts'
-import { installMetallb, METALLB_NAMESPACE_ARGS, runKubectl } from '../framework/cluster/e2e-fixture.ts'
+import { applyYaml, installMetallb, METALLB_NAMESPACE_ARGS, runKubectl } from '../framework/cluster/e2e-fixture.ts'
 import { waitUntil } from '../framework/netns/poll.ts'
 import { run } from '../framework/netns/run-command.ts'
 import { type ConnectionForwardingFixture, createConnectionForwardingFixture } from './connections-fixture.ts'
@@ -132,12 +134,33 @@ test('applying metallb-with-agent.yaml adds the agent again', async (t) => {
   await waitForForwarding()
 })
 
+// metallb-native.yaml stands in for MetalLB's manifests. Its speakers do not log BGP sessions as MetalLB's do, so the
+// command could not verify any.
+test("revert-to-metallb replaces the speakers that have the agent, which removes the agent's rules", async () => {
+  await runKubectl(fixture, ...METALLB_NAMESPACE_ARGS, 'delete', 'bgpadvertisements,bgppeers', '--all')
+  const documents = parseAllDocuments(readFileSync(join(NATIVE, 'metallb-native.yaml'), 'utf8'))
+  const daemonSet = documents.find((document) => document.get('kind') === 'DaemonSet')
+  daemonSet?.setIn(['spec', 'updateStrategy'], { type: 'OnDelete' })
+  await applyYaml(fixture, String(daemonSet))
+
+  const output = await runPlugin('revert-to-metallb', '--metallb-version=0.15.3', '--yes')
+
+  assert.match(output, /is finished/)
+  await waitForRemovedRules()
+})
+
 test("deleting the manifests removes the agent's rules, and uninstall removes the rest", async () => {
+  await runKubectl(fixture, 'apply', '-k', WITH_AGENT)
+  await waitForSpeakers()
+  await waitForForwarding()
   await assert.rejects(runPlugin('uninstall', '--yes'), /still installed/)
 
-  await runKubectl(fixture, 'delete', '-k', WITH_AGENT, '--ignore-not-found', '--timeout=300s')
+  // These are the steps of docs/guides/uninstall.md. While it deletes CRDs, the API server can be too slow to tell a
+  // stopping speaker that it is the last one.
+  await runKubectl(fixture, ...METALLB_NAMESPACE_ARGS, 'delete', 'daemonset', 'speaker', '--cascade=foreground')
   await waitForRemovedRules()
 
+  await runKubectl(fixture, 'delete', '-k', NATIVE, '--ignore-not-found', '--timeout=300s')
   await runPlugin('uninstall', '--yes')
   assert.deepEqual(await readFields('{..status.loadBalancer.ingress}', 'services', '--all-namespaces'), [])
 })

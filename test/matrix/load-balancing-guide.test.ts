@@ -44,7 +44,6 @@ async function waitForOutput(command: string, pattern: RegExp): Promise<void> {
 }
 
 test('load-balancing.md turns load balancing on with the defaults of the chart, and explain shows the shares', async () => {
-  guide.take('Without a Helm release') // This cluster has one.
   await guide.runUntil('If connection forwarding is off')
   await shell.runOrFail(REQUESTS)
 })
