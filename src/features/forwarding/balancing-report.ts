@@ -15,7 +15,8 @@ import { BUCKET_COUNT } from './buckets.ts'
 /** `maxItems` of `status.loadBalancing` in the CRD. */
 export const MAX_BALANCING_REPORTS = 512
 
-const FORWARDING_OFF = 'Connection forwarding is off. Set the Helm value speaker.connectionForwarding=true.'
+const FORWARDING_OFF =
+  'Connection forwarding is off. Set the Helm value speaker.connectionForwarding=true, or without Helm apply the manifests with the nftables agent.'
 
 export const OBSTACLE_MESSAGES: Readonly<Record<BalancingObstacle, string>> = {
   NoMemberlist:
