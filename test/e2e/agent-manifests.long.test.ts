@@ -49,11 +49,14 @@ async function readFields(template: string, ...query: readonly string[]): Promis
 
 const listPods = (component: string) => readFields('{.items[*].metadata.uid}', 'pods', '-l', `component=${component}`)
 
+async function isForwardingEverywhere(): Promise<boolean> {
+  const counts = await readFields('{..status.forwardedConnections}', 'configurationstates')
+  return counts.length === fixture.nodes.length
+}
+
 /** Waits until every node forwards connections, which `auto` turns on some time after the rollout. */
 async function waitForForwarding(): Promise<void> {
-  const isOnEverywhere = async () =>
-    (await readFields('{..status.forwardedConnections}', 'configurationstates')).length === fixture.nodes.length
-  await waitUntil(isOnEverywhere, 'all speakers forward connections', POLL_TIMING)
+  await waitUntil(isForwardingEverywhere, 'all speakers forward connections', POLL_TIMING)
 
   for (const { host } of fixture.nodes) assert.match(await host.run(['nft', 'list', 'tables']), /metallb/)
 }

@@ -43,6 +43,7 @@ test('the chart rejects an unknown value of speaker.connectionForwarding', () =>
   assert.throws(() => renderChart('speaker: {connectionForwarding: always}'), /connectionForwarding.*auto/)
 })
 
+const listFeatureFlags = (container?: V1Container) => container?.args?.filter((flag) => !/port=/.test(flag))
 const readManifest = (file: string) => readFileSync(join(import.meta.dirname, '../../deploy/manifests', file), 'utf8')
 
 test('metallb-native.yaml has neither the agent nor its flags', () => {
@@ -52,7 +53,6 @@ test('metallb-native.yaml has neither the agent nor its flags', () => {
 test("metallb-with-agent.yaml has the agent and the features of the chart's defaults", () => {
   const [speaker, agent] = parseContainers(readManifest('with-agent/metallb-with-agent.yaml'))
   const [defaultSpeaker, defaultAgent] = renderContainers({})
-  const listFeatureFlags = (container?: V1Container) => container?.args?.filter((flag) => !/port=/.test(flag))
 
   assert.equal(agent?.name, 'nftables-agent')
   assert.deepEqual(agent, defaultAgent)
