@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tests the commands while the speakers use a last valid BGPPeer that cannot be rebuilt without its password. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { buildPeerObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
+import { runCommandLine } from '../../../test/framework/fake/cli-command-line.ts'
+import type { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
+import { createDiagnosedCluster, publishReport } from '../../../test/framework/fake/diagnosed-cluster.ts'
+import { BGP_PEERS, BGP_SESSION_STATES, SERVICE_BGP_STATUSES } from '../../kube/api-resources.ts'
+
+function createContext(): FakeCommandContext {
+  const context = createDiagnosedCluster()
+  const peer = buildPeerObject('tor', { peerAddress: '10.0.0.254', passwordSecret: { name: 'renamed' } })
+  context.cluster.api.put(BGP_PEERS, peer)
+  publishReport(context, { redactedObjects: [peer] })
+
+  const labels = {
+    'metallb.io/service-namespace': 'default',
+    'metallb.io/service-name': 'web',
+    'metallb.io/node': 'node-1',
+  }
+  context.cluster.api.put(SERVICE_BGP_STATUSES, {
+    metadata: { namespace: NAMESPACE, name: 'bgp-web', labels },
+    status: { node: 'node-1', peers: ['tor'] },
+  })
+  return context
+}
+
+async function print(line: string, context = createContext()): Promise<string> {
+  await runCommandLine(context, line.split(' '))
+  return `${context.stdout}${context.stderr}`.replaceAll(/\s+/g, ' ')
+}
+
+test('explain peer shows the sessions that stay up while the password Secret is missing', async () => {
+  const text = await print('explain peer tor')
+  assert.match(text, /^peer tor: its current spec is not applied because it has a problem, but 1 of 1 reported sessions/)
+  assert.match(text, /SESSIONS ✓ node-1: Established/)
+  assert.doesNotMatch(text, /not in use/)
+})
+
+test('explain peer claims no sessions if no speaker reports one', async () => {
+  const context = createContext()
+  context.cluster.api.delete(BGP_SESSION_STATES, { namespace: NAMESPACE, name: 'node-1-tor' })
+  const text = await print('explain peer tor', context)
+  assert.match(text, /^peer tor: its current spec is not applied because it has a problem PROBLEMS/)
+})
+
+test('explain service believes a speaker that still announces by BGP while the password Secret is missing', async () => {
+  assert.match(await print('explain service web'), /BGP ✓ node-1: announces the address with its last valid BGP config/)
+})
+
+test('get peer does not say that a BGPPeer with a missing password Secret is not found', async () => {
+  assert.match(await print('get peer tor'), /exists, but its current spec is not applied.* explain peer tor/)
+})
