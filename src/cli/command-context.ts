@@ -46,4 +46,6 @@ export type CommandContext = Readonly<{
    * for example `kubectl metallb undrain node-1 --context prod`.
    */
   formatCommand(...args: readonly string[]): string
+  /** The command's own flags as the user typed them, so that a suggested rerun keeps `--dry-run`, for example. */
+  flags?: readonly string[]
 }>

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `logs`, which merges what all Pods of the installation logged about one Service or address. */
+
 import type { V1Pod } from '@kubernetes/client-node'
 import { type KubeApi, KubeError } from '../kube/api.ts'
 import { PODS } from '../kube/api-resources.ts'
@@ -12,6 +13,7 @@ import { formatIp, parseIp } from '../net/ip.ts'
 import type { CommandContext } from './command-context.ts'
 import { createUsageError, EXIT_CODE } from './exit-codes-and-output.ts'
 import { joinKindAndName, parseNamespacedName, SERVICE_KIND_NAMES } from './object-arguments.ts'
+import { suggestServiceNamespaces } from './other-namespaces.ts'
 
 /** `since` is in milliseconds. A negative `tail` selects all lines. */
 export type LogsOptions = Readonly<{ since?: number; tail?: number; previous?: boolean }>
@@ -57,7 +59,9 @@ export async function runLogs(context: CommandContext, args: readonly string[], 
   for (const { time, text } of entries) io.print(`${time} ${text}`)
   if (entries.length > 0) return EXIT_CODE.ok
   const containers = formatPluralizedCount(logs.length, 'container')
-  io.warn(`No log lines about ${subject} found in ${containers} in namespace ${namespace}.`)
+  const buildArgs = (service: string) => ['logs', service]
+  const hint = parseIp(subject) ? '' : await suggestServiceNamespaces(context, cluster, { key: subject, buildArgs })
+  io.warn(`No log lines about ${subject} found in ${containers} in namespace ${namespace}${hint || '.'}`)
   return logs.length === containerCount && containerCount > 0 ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Tests what `explain service` says about a node that has lost power. */
+
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { buildNodeObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
@@ -10,7 +11,8 @@ import {
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { hashBackendSpec } from '../../cluster-state/controller-report.ts'
 import { parsePodSummary } from '../../diagnostics/backend-checks.ts'
-import { CONFIGURATION_STATES, ENDPOINT_SLICES, NODES, PODS } from '../../kube/api-resources.ts'
+import { CONFIGURATION_STATES, ENDPOINT_SLICES, NODES, PODS, SERVICES } from '../../kube/api-resources.ts'
+import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { runExplain } from './main.ts'
 
 /** node-1 announces default/web. In the election, node-5 comes before it, and node-2 after it. */
@@ -55,7 +57,8 @@ async function explainDuringOutage({ node: dead, reporters, args = [], isNotRead
   const pods = NODE_NAMES.map(() => ({ ...parsePodSummary({}), isReady: true }))
   const { spec } = buildLoadBalancer('default/web', '')
   const metadata = { namespace: 'default', name: 'web', labels: {}, annotations: {} }
-  const specHash = hashBackendSpec({ apiVersion: 'v1', kind: 'Service', metadata, spec })
+  const service = new ObjectTrimmer(SERVICES).trim({ apiVersion: 'v1', kind: 'Service', metadata, spec })
+  const specHash = hashBackendSpec(service ?? assert.fail('the Service is invalid'))
   const backends = { selector: spec.selector, pods, isComplete: true, ports: [] }
   publishReport(context, { backends: [{ service: 'default/web', specHash, backends }] })
 

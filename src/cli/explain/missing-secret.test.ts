@@ -33,7 +33,10 @@ async function print(line: string, context = createContext()): Promise<string> {
 
 test('explain peer shows the sessions that stay up while the password Secret is missing', async () => {
   const text = await print('explain peer tor')
-  assert.match(text, /^peer tor: its current spec is not applied because it has a problem, but 1 of 1 reported sessions/)
+  assert.match(
+    text,
+    /^peer tor: its current spec is not applied because it has a problem, but 1 of 1 reported sessions/,
+  )
   assert.match(text, /SESSIONS ✓ node-1: Established/)
   assert.doesNotMatch(text, /not in use/)
 })

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `get`, which lists Services, pools, nodes or BGP peers as a plain table. */
+
 import { buildServiceRow } from '../../cluster-state/diagnostics/service-status-rows.ts'
 import { type DiagnosticInput, findUnreadableReason, type ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { parseServiceStatus } from '../../ipam/service-status.ts'
@@ -16,6 +17,7 @@ import type { CommandContext } from '../command-context.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { parseKindAndName } from '../explain/parse-target.ts'
 import { parseNamespacedName } from '../object-arguments.ts'
+import { suggestInstallationNamespaces, suggestServiceNamespaces } from '../other-namespaces.ts'
 import { buildClusterStatus, type ClusterReading, readCluster } from '../status/read-cluster.ts'
 import { formatStructuredOutput } from '../structured-output.ts'
 import {
@@ -36,7 +38,8 @@ type Kind = (typeof KINDS)[number]
 type Query = Readonly<{ kind: Kind; namespace: string; name: string }>
 /** The selected rows, with the name of each, and a function that renders them. */
 type Listing = Readonly<{ items: readonly unknown[]; names: readonly string[]; render(options: TableOptions): string }>
-type Result = Readonly<{ listing: Listing; warnings: readonly string[]; status: number }>
+/** `isUnapplied` matters only without a row: the named pool or peer exists, but an error keeps it out of the configuration. */
+type Result = Readonly<{ listing: Listing; warnings: readonly string[]; status: number; isUnapplied?: boolean }>
 
 /** The resource names that `-o name` prints, as kubectl does. */
 const RESOURCE_NAMES = {
@@ -45,6 +48,7 @@ const RESOURCE_NAMES = {
   node: 'node',
   peer: 'bgppeer.metallb.io',
 }
+const CONFIG_KINDS: Partial<Record<Kind, string>> = { pool: 'IPAddressPool', peer: 'BGPPeer' }
 /** What a viewer lists for each kind. A viewer gets the BGPPeers themselves from the controller's report. */
 const PRIMARY_RESOURCES = { pool: IP_ADDRESS_POOLS, node: NODES, peer: BGP_SESSION_STATES }
 /** The inputs without which there are no rows, and those without which some cells are unknown or less precise. */
@@ -62,12 +66,15 @@ export async function runGet(context: CommandContext, args: readonly string[], o
   const target = parseKindAndName(args, KINDS)
   const cluster = await context.connect()
   const query = resolveQuery(target, allNamespaces ? '' : cluster.objectNamespace)
-  const { listing, warnings, status } = await readListing(cluster, clock, query)
+  const { listing, warnings, status, isUnapplied } = await readListing(cluster, clock, query)
   for (const warning of warnings) io.warn(`Warning: ${warning}`)
   const scope = query.kind === 'service' && query.namespace !== '' ? ` in namespace ${query.namespace}` : ''
   const noun = query.kind === 'service' ? 'LoadBalancer Service' : query.kind
   if (query.name !== '' && listing.items.length === 0) {
-    io.warn(`error: ${noun} ${quoteUserString(query.name)} not found${scope}`)
+    const problem = isUnapplied
+      ? `exists, but its current spec is not applied. To see why, run: ${context.formatCommand('explain', query.kind, query.name)}`
+      : `not found${scope}${await suggestOtherNamespaces(context, cluster, query)}`
+    io.warn(`error: ${noun} ${quoteUserString(query.name)} ${problem}`)
     return EXIT_CODE.problemsFound
   }
   const structured = await formatStructuredOutput(query.name ? listing.items[0] : { items: listing.items }, output)
@@ -80,6 +87,15 @@ export async function runGet(context: CommandContext, args: readonly string[], o
     io.write(options.headers === false ? table.slice(table.indexOf('\n') + 1) : table)
   }
   return status
+}
+
+async function suggestOtherNamespaces(context: CommandContext, cluster: Cluster, query: Query): Promise<string> {
+  const { kind, namespace, name } = query
+  if (kind === 'node') return ''
+  if (kind !== 'service') return await suggestInstallationNamespaces(context, cluster, { verb: 'get', kind, name })
+
+  const buildArgs = (service: string) => ['get', 'service', service]
+  return await suggestServiceNamespaces(context, cluster, { key: `${namespace}/${name}`, buildArgs })
 }
 
 /** Resolves the Service that the arguments name. `namespace` is '' for all namespaces. Throws a usage error. */
@@ -112,6 +128,9 @@ async function readListing(cluster: Cluster, clock: Clock, query: Query): Promis
   const unreadable = cells.flatMap((input) => view.unreadable?.[input] ?? [])
   return {
     listing: await buildListing(reading, query),
+    isUnapplied: view.configuration.objects.some(
+      ({ kind, metadata }) => kind === CONFIG_KINDS[query.kind] && metadata.name === query.name,
+    ),
     warnings: [...new Set([...reading.warnings, ...unreadable])],
     status: reading.controller.missingLeader === null ? EXIT_CODE.ok : EXIT_CODE.problemsFound,
   }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `failover-test`, which drains the node that announces a Service while a client measures the outage. */
+
 import { formatTcpProbeResult } from '../../diagnostics/tcp-probe-result.ts'
 import { hasKubeErrorCode } from '../../kube/api.ts'
 import { SERVICES } from '../../kube/api-resources.ts'
@@ -23,6 +24,7 @@ import { formatHandover } from '../drain/handover.ts'
 import { listAnnouncements, requireNode } from '../drain/speaker-state.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { joinKindAndName, parseNamespacedName, parseNodeName, SERVICE_KIND_NAMES } from '../object-arguments.ts'
+import { suggestServiceNamespaces } from '../other-namespaces.ts'
 import { pollUntil } from '../poll.ts'
 import {
   describeProbeErrors,
@@ -81,7 +83,7 @@ async function planTest(
   cluster: Cluster,
   { args, command }: Readonly<{ args: readonly string[]; command: string | undefined }>,
 ): Promise<TestPlan> {
-  const target = await readProbeTarget(cluster, args)
+  const target = await readProbeTarget(context, cluster, args)
   const signal = context.trapInterrupts({ ignoreRepeats: true })
   const announcers = await waitForStableAnnouncers(context, cluster, { service: target.service, signal })
   if (announcers[0] === undefined) throw createInconclusiveError(`no node announces Service ${target.service}`)
@@ -106,14 +108,22 @@ async function requireUndrained({ formatCommand }: CommandContext, cluster: Clus
   throw createInconclusiveError(`node ${node} is already drained; undrain it first: ${formatCommand('undrain', node)}`)
 }
 
-async function readProbeTarget(cluster: Cluster, args: readonly string[]): Promise<ProbeTarget> {
+async function readProbeTarget(
+  context: CommandContext,
+  cluster: Cluster,
+  args: readonly string[],
+): Promise<ProbeTarget> {
   const [argument, ...others] = joinKindAndName(args, SERVICE_KIND_NAMES)
   if (argument === undefined || others.length > 0)
     throw createUsageError('expected exactly one Service, as NAME, svc/NAME or NAMESPACE/NAME')
   const name = parseNamespacedName(argument, cluster.objectNamespace)
   const service = `${name.namespace}/${name.name}`
   const object = await getObject(cluster.api, SERVICES, name)
-  if (object === null) throw createUsageError(`Service ${service} does not exist`)
+  if (object === null) {
+    const buildArgs = (other: string) => ['failover-test', other]
+    const hint = await suggestServiceNamespaces(context, cluster, { key: service, buildArgs })
+    throw createUsageError(`Service ${service} does not exist${hint}`)
+  }
   // The address becomes an argument of the command of --client, which may pass it to a remote shell.
   const ip = (object.status?.loadBalancer?.ingress ?? [])
     .map((ingress) => parseIp(ingress.ip ?? ''))

@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `move`. One write to an AddressReservation requests the move, and the leading controller carries it out. */
+
 import { randomUUID } from 'node:crypto'
 import { stringify } from 'yaml'
 import { hasKubeErrorCode } from '../../kube/api.ts'
 import { OperationalError } from '../../lib/errors.ts'
+import { formatServiceArgument } from '../../model/message-format.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { requireLeader } from '../cluster/installation.ts'
 import type { CommandContext } from '../command-context.ts'
 import type { DryRunMode } from '../commands/define-command.ts'
 import { createUsageError, EXIT_CODE } from '../exit-codes-and-output.ts'
 import { parseNamespacedName } from '../object-arguments.ts'
+import { suggestServiceNamespaces } from '../other-namespaces.ts'
 import { pollUntil } from '../poll.ts'
 import { cancelMove, formatMoveCommand, reportTooLate, runCancel } from './cancel-move.ts'
 import { checkTarget } from './check-target.ts'
@@ -62,10 +65,12 @@ export async function runMove(
 async function submitMove(run: MoveRun): Promise<number | Readonly<{ request: MoveRequest; signal: AbortSignal }>> {
   const { context, cluster, client, options, moveId } = run
   const state = await client.readState()
-  if (state.target === null)
-    throw new OperationalError({ code: 'unknownService' }, `Service ${state.to} does not exist`)
+  if (state.target === null) {
+    const hint = await suggestOtherNamespaces(run, state, state.to)
+    throw new OperationalError({ code: 'unknownService' }, `Service ${state.to} does not exist${hint}`)
+  }
   const plan = planMove(state)
-  if (plan.type !== 'write') return reportNothingToWrite(run, plan, state)
+  if (plan.type !== 'write') return await reportNothingToWrite(run, plan, state)
   const { request, stage } = plan
   // Once the source may have lost the address, refusing would only prolong the outage.
   if (stage !== 'started' && !(await approveTarget(run, state, request))) {
@@ -86,15 +91,27 @@ async function submitMove(run: MoveRun): Promise<number | Readonly<{ request: Mo
   return { request, signal }
 }
 
-function reportNothingToWrite(
-  { context, options }: MoveRun,
+/** Suggests the move with the missing Service `key` in another namespace. Whoever forgot -n forgot it for both Services. */
+async function suggestOtherNamespaces({ context, cluster }: MoveRun, state: MoveState, key: string): Promise<string> {
+  const buildArgs = (_service: string, namespace: string) => {
+    const relocate = (service: string, object: unknown) =>
+      formatServiceArgument(object === null ? service.replace(/^[^/]+/, namespace) : service)
+    return ['move', relocate(state.from, state.source), relocate(state.to, state.target)]
+  }
+  return await suggestServiceNamespaces(context, cluster, { key, buildArgs })
+}
+
+async function reportNothingToWrite(
+  run: MoveRun,
   plan: Exclude<MovePlan, { type: 'write' }>,
   state: MoveState,
-): number {
+): Promise<number> {
+  const { context, options } = run
   const { from, to, source, target } = state
   if (plan.type === 'noAddress') {
     const problem = source === null ? 'does not exist, and no address is' : 'has no address, and none is'
-    throw new OperationalError({ code: 'noAddress' }, `Service ${from} ${problem} retained or reserved for it`)
+    const hint = source === null ? await suggestOtherNamespaces(run, state, from) : ''
+    throw new OperationalError({ code: 'noAddress' }, `Service ${from} ${problem} retained or reserved for it${hint}`)
   }
   const { name, addresses, takeFrom, service } = plan.reservation
   if (plan.type === 'completed') {

@@ -53,7 +53,7 @@ async function probeCluster(successor: string, owner: string[], services = ['sho
     },
   })
   const announcers = new Map([['shop/web', [{ node: 'a', protocol: 'layer2' } as const]]])
-  return await probeClusterDataPaths(cluster, { services: new Map(), listAnnouncers: () => announcers }, true)
+  return await probeClusterDataPaths(cluster, { listAnnouncers: () => announcers }, true)
 }
 
 const SUCCESSOR_CASES = [

@@ -2,7 +2,6 @@
 /** Has the speakers probe the data path of Services now, for `doctor --probe` and before a drain. */
 
 import type { Cluster } from '../../../cli/cluster/cluster.ts'
-import { createUsageError } from '../../../cli/exit-codes-and-output.ts'
 import type { DrainCheckResult } from '../../../cli/feature.ts'
 import { listSpeakerNodes, requestSpeaker } from '../../../cli/live/client.ts'
 import { parseNamespacedName } from '../../../cli/object-arguments.ts'
@@ -35,18 +34,15 @@ const MAX_LISTED_PATHS = 3
 
 /**
  * Probes the Service that `argument` names, or with `true` those that most need it, through the announcing nodes and then
- * through the Layer 2 successors. Throws a usage error for an unknown Service, and a KubeError if the speakers cannot
- * be listed.
+ * through the Layer 2 successors. Throws a KubeError if the speakers cannot be listed.
  */
 export async function probeClusterDataPaths(
   cluster: Cluster,
-  view: Pick<ClusterView, 'listAnnouncers'> & Readonly<{ services: Pick<ClusterView['services'], 'get'> }>,
+  view: Pick<ClusterView, 'listAnnouncers'>,
   argument: string | true,
 ): Promise<Readonly<{ onDemandProbes: OnDemandDataPathProbes; remark: string | null }>> {
   const name = argument === true ? null : parseNamespacedName(argument, cluster.objectNamespace)
   const service = name ? `${name.namespace}/${name.name}` : ''
-  if (name && !view.services.get(service))
-    throw createUsageError(`--probe: there is no LoadBalancer Service ${service}`)
   const announcers = [...(view.listAnnouncers() ?? [])].flatMap(([key, all]) => (name && key !== service ? [] : all))
   const probes = await probeAnnouncers(cluster, service, name ? announcers[0]?.node : '')
   const results = listObserved(probes)

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds the nodes that may be down, so that `explain service` gives no other reason for what they fail to do. */
+
+import { buildFact, type ExplainFact } from '../../diagnostics/explain-response.ts'
+import { parseSpeakerFinding } from '../../diagnostics/speaker-findings.ts'
+import { hasRunningSpeaker } from '../../diagnostics/status-findings.ts'
+import type { ExplainContext } from './explain-types.ts'
+
+/** `observation` follows the node's name. `isConfirmed` is false if it may be the fault of the one speaker that reports it. */
+export type SilentNode = Readonly<{ node: string; observation: string; isConfirmed: boolean }>
+
+/** Returns, by name, the nodes that Kubernetes or other speakers do not hear from, unless they are down for maintenance. */
+export function findSilentNodes({ status, cluster }: ExplainContext): ReadonlyMap<string, SilentNode> {
+  const liveNodes = new Set(status.nodes.filter(hasRunningSpeaker).map(({ name }) => name))
+  const liveStates = (cluster.states ?? []).filter(({ node }) => liveNodes.has(node))
+  const silentNodes = new Map<string, SilentNode>()
+
+  for (const { name: node, ready, unresponsive, maintenance } of status.nodes) {
+    if (unresponsive) {
+      const reports = liveStates.filter((state) =>
+        parseSpeakerFinding(state, 'speakerUnreachable')?.peerNodes?.includes(node),
+      )
+      const isConfirmed = reports.length !== 1 || liveNodes.size === 1
+      const observation = isConfirmed
+        ? 'does not answer the other speakers'
+        : `does not answer the speaker on ${reports[0]?.node} (no other speaker reports that)`
+      silentNodes.set(node, { node, observation, isConfirmed })
+    } else if (!ready && maintenance !== 'down') {
+      silentNodes.set(node, { node, observation: 'does not report to Kubernetes', isConfirmed: true })
+    }
+  }
+  return silentNodes
+}
+
+/** Builds the fact about a silent node. `consequence` completes the phrase "so …", and is claimed only if confirmed. */
+export function buildSilentNodeFact({ node, observation, isConfirmed }: SilentNode, consequence = ''): ExplainFact {
+  if (!isConfirmed) return buildFact('note', observation, node)
+  return buildFact('problem', consequence === '' ? observation : `${observation}, so ${consequence}`, node)
+}
