@@ -42,7 +42,7 @@ for (const text of ['web', 'svc/web', 'svc web', 'default/web', '2001:DB8:0::1']
 test('logs passes --since and --tail to the API server, and exits with 1 if no line matches', async () => {
   const context = createContext()
   assert.equal(await run(context, ['web'], { since: 90_000, tail: 0 }), 1)
-  assert.deepEqual(context.cluster.api.requests.at(-1)?.query, {
+  assert.deepEqual(context.cluster.api.requests.findLast(({ path }) => path.endsWith('/log'))?.query, {
     container: 'speaker',
     sinceSeconds: '90',
     tailLines: '0',

@@ -59,8 +59,9 @@ export async function runLogs(context: CommandContext, args: readonly string[], 
   for (const { time, text } of entries) io.print(`${time} ${text}`)
   if (entries.length > 0) return EXIT_CODE.ok
   const containers = formatPluralizedCount(logs.length, 'container')
-  const buildArgs = (service: string) => ['logs', service]
-  const hint = parseIp(subject) ? '' : await suggestServiceNamespaces(context, cluster, { key: subject, buildArgs })
+  const hint = parseIp(subject)
+    ? ''
+    : await suggestServiceNamespaces(context, cluster, { key: subject, buildArgs: (service) => ['logs', service] })
   io.warn(`No log lines about ${subject} found in ${containers} in namespace ${namespace}${hint || '.'}`)
   return logs.length === containerCount && containerCount > 0 ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
 }

@@ -36,10 +36,10 @@ export async function suggestServiceNamespaces(
     formatCommand(...missing.buildArgs(formatServiceArgument(`${namespace}/${name}`), namespace), ...flags)
 
   const services = await catchApiError(listObjects(api, SERVICES, { fieldSelector: `metadata.name=${name}` }))
-  if (isForbidden(services)) {
+  if (services === 'forbidden') {
     return `. You may not list the Services of all namespaces. If it is in another one, run: ${formatRerun('NAMESPACE')}`
   }
-  if (services instanceof OperationalError) return ''
+  if (services === 'failed') return ''
 
   const loadBalancers = services.filter(({ spec }) => spec?.type === 'LoadBalancer')
   const candidates = loadBalancers.length === 0 && missing.acceptsAnyType ? services : loadBalancers
@@ -62,7 +62,7 @@ export async function suggestInstallationNamespaces(
 ): Promise<string> {
   const filter = { fieldSelector: `metadata.name=${name}` }
   const objects = await catchApiError(listObjects<AnyObject>(cluster.api, INSTALLATION_RESOURCES[kind], filter))
-  if (objects instanceof OperationalError) return ''
+  if (objects === 'forbidden' || objects === 'failed') return ''
 
   const ownNamespace = await cluster.findMetallbNamespace()
   const namespaces = objects.map(({ metadata }) => metadata?.namespace ?? '').toSorted()
@@ -78,11 +78,11 @@ export async function suggestInstallationNamespaces(
 }
 
 /** The search is only a courtesy, so its failure must not replace the error that it completes. */
-async function catchApiError<T>(request: Promise<T>): Promise<T | OperationalError> {
+async function catchApiError<T>(request: Promise<T>): Promise<T | 'forbidden' | 'failed'> {
   try {
     return await request
   } catch (error) {
-    if (error instanceof OperationalError) return error
+    if (error instanceof OperationalError) return isForbidden(error) ? 'forbidden' : 'failed'
     throw error
   }
 }

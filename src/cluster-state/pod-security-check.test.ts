@@ -21,7 +21,7 @@ const CASES: readonly Readonly<{ name: string; events: readonly unknown[]; messa
     name: 'suggests the namespace label for a Pod Security violation, and a restart that ends the backoff',
     events: [buildEvent('speaker', SECURITY)],
     message:
-      /run kubectl label namespace here pod-security\.kubernetes\.io\/enforce=privileged --overwrite && kubectl -n here rollout restart daemonset\/speaker$/,
+      /Run: kubectl label namespace here pod-security\.kubernetes\.io\/enforce=privileged --overwrite && kubectl -n here rollout restart daemonset\/speaker$/,
   },
   {
     name: 'recognizes the DaemonSet name of the Helm chart',

@@ -119,13 +119,13 @@ export function findSpeakerCreationFailure(
   const isPodSecurity = eventMessage.includes('PodSecurity')
   const effect = hasSpeakers ? 'some nodes have none' : 'no address is announced'
   const remediation = {
-    message: `Pod Security forbids ${hasSpeakers ? 'new speaker Pods' : 'the speakers'}, so ${effect}`,
+    message: `Pod Security forbids ${hasSpeakers ? 'new speaker Pods' : 'the speakers'}, so ${effect}.`,
     // Without a change of the DaemonSet, Kubernetes retries only after a backoff of up to 15 minutes.
     fix: `kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=privileged --overwrite && kubectl -n ${namespace} rollout restart daemonset/${quoteShellArgument(daemonSet)}`,
   }
   const message = isPodSecurity
     ? formatRemediation(remediation)
-    : `no speaker Pod can be created, so ${effect}: ${eventMessage}`
+    : `No speaker Pod can be created, so ${effect}. Kubernetes says: ${eventMessage}`
   return {
     reason: 'speakersForbidden',
     message,

@@ -73,7 +73,7 @@ test('admin endpoint "state" returns the pools, Service allocations and failures
       ips: [],
       pool: null,
       reason: 'poolExhausted',
-      message: 'no available IPs: pool a is full, with 1 of 1 in use',
+      message: 'There are no available IPs. Pool a is full, with 1 of 1 in use. Add addresses to a pool.',
     },
   ])
   const { version, ...rest } = state

@@ -257,7 +257,7 @@ test('Controller keeps allocating from the last valid configuration while the cu
   assert.deepEqual(getIps('later'), ['192.0.2.11'])
   assert.match(
     getAssignedCondition(api, 'asks')?.message ?? '',
-    /^the latest spec of pool "b" is not applied, .*: IPAddressPool b spec/,
+    /^The latest spec of pool "b" is not applied, .*: IPAddressPool b spec/,
   )
   const state = api.statusWrites.findLast(({ object }) => object.kind === 'ConfigurationState')
   assert.equal(state?.status['result'], 'Invalid')

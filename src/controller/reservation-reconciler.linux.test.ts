@@ -167,7 +167,7 @@ test("ReservationReconciler records in a reservation's status which Service uses
   await run(api.createClient(), () => api.delete('IPAddressPool', namespace, 'p'))
   const events = api.eventWrites.filter(({ reason }) => reason === 'reservationRejected').map(({ message }) => message)
   // The Event is repeated if a pass runs between the status write and its watch event.
-  assert.deepEqual([...new Set(events)], ['there is no pool "p"; create the pool, or change spec.pool'])
+  assert.deepEqual([...new Set(events)], ['There is no pool "p". Create the pool, or change spec.pool.'])
 })
 
 test('ReservationReconciler persists retention records and reserved addresses across restarts in a manifest directory', async () => {
@@ -230,7 +230,7 @@ const ADMISSION_CASES: readonly Readonly<{ object: KubeObject; expected: RegExp 
   { object: reservation('a', { pool: 'q' }), expected: /^AddressReservation.*there is no pool "q"/ },
   {
     object: reservation('a', { addresses: ['203.0.113.1'] }),
-    expected: /^AddressReservation.*no pool can assign 203.0.113.1/,
+    expected: /^AddressReservation.*No pool can assign 203.0.113.1/,
   },
   {
     object: reservation('a', { addresses: ['192.0.2.9'] }),

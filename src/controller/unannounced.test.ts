@@ -32,7 +32,7 @@ const web: KubeObject = {
   spec: { type: 'LoadBalancer', ports: [{ port: 80 }] },
 }
 const NO_SESSIONS = { all: [], hasOnlyInactiveStatuses: false }
-const REASON = { reason: 'noEndpoints', message: 'default/web has no endpoint that can serve, on any node' } as const
+const REASON = { reason: 'noEndpoints', message: 'default/web has no ready endpoint.' } as const
 
 /** Starts a leading controller. No speaker announces anything until `announce` is called. */
 async function startLeader(

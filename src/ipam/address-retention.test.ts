@@ -85,7 +85,7 @@ test('the error for requesting a retained address names the command for the admi
   assert.deepEqual(cluster.results.get('bank/web')?.error, {
     code: 'addressRetained',
     message:
-      '192.0.2.1 is retained for a Service of another namespace until 1970-01-01 01:00:00 UTC; an administrator can move it, and can find its owner with: kubectl metallb explain service bank/web',
+      '192.0.2.1 is retained for a Service of another namespace until 1970-01-01 01:00:00 UTC. An administrator can move it, and can find its owner with: kubectl metallb explain service bank/web',
   })
   cluster.advance(HOUR_MS - 1)
   assert.equal(getAddresses(cluster, 'bank/web'), undefined)
@@ -177,7 +177,7 @@ test('the allocator warns and does not restore a retained address that is in the
   assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.2')
   assert.match(
     listEventMessages(cluster, 'retainedAddressLost').join(),
-    /^192.0.2.1 was retained for this Service, but cannot be reused: .* another controller wrote/,
+    /^192.0.2.1 was retained for this Service, but cannot be reused: .* got it from another controller/,
   )
 })
 

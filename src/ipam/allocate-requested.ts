@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
+import { endSentence } from '../lib/sentences.ts'
 import { describeServiceForTenant } from '../model/service/tenant-redaction.ts'
 import { formatIp, type Ip } from '../net/ip.ts'
 import {
@@ -106,7 +107,7 @@ export function checkAddressConflicts(
   if (reservation?.service !== '' || isSharing(candidate.sharing) || conflict.type === 'port')
     return createAllocateFailure(createSharingConflictError(service.key, candidate.sharing, conflict), [candidate.pool])
   const [user = ''] = conflict.users
-  const message = `${describeServiceForTenant(service.key, user)} has ${formatIp(conflict.ip)} of AddressReservation ${reservation.name}; ${formatMoveCommandHint(user, service)}`
+  const message = `${formatIp(conflict.ip)} of AddressReservation ${reservation.name} is in use by ${describeServiceForTenant(service.key, user)}. ${formatMoveCommandHint(user, service)}`
   return createAllocateFailure({ code: 'addressInUse', message }, [candidate.pool])
 }
 
@@ -123,7 +124,7 @@ export function allocateRequested(
   if (found.ok || !request.foreignAnnotation) return found
   const text = wrapMessage(
     found.error,
-    (message) => `${message} (the request is in annotation ${request.foreignAnnotation})`,
+    (message) => `${endSentence(message)} The request is in annotation ${request.foreignAnnotation}.`,
   )
   return { ...found, error: { ...found.error, ...text } }
 }

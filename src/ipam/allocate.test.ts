@@ -503,7 +503,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('a', '192.0.2.0/31')], others: [buildService('x'), buildService('y')] },
     fields: {},
     code: 'poolExhausted',
-    message: 'no available IPs: pool a is full, with 2 of 2 in use',
+    message: 'There are no available IPs. Pool a is full, with 2 of 2 in use. Add addresses to a pool.',
     waitsFor: ['a'],
   },
   {
@@ -511,7 +511,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('a', '192.0.2.0/32'), ipv4Pool], others: [buildService('x')] },
     fields: requestPool('a'),
     code: 'poolExhausted',
-    message: 'no available IPs in pool "a": pool a is full, with 1 of 1 in use',
+    message: 'There are no available IPs in pool "a". Pool a is full, with 1 of 1 in use. Add addresses to the pool.',
     waitsFor: ['a'],
   },
   {
@@ -522,7 +522,8 @@ const FAILURE_CASES: Readonly<{
     },
     fields: {},
     code: 'poolExhausted',
-    message: 'no available IPs: pool a is full, with 1 of 1 in use; pool b is full, with 1 of 1 in use',
+    message:
+      'There are no available IPs. Pool a is full, with 1 of 1 in use. Pool b is full, with 1 of 1 in use. Add addresses to a pool.',
     waitsFor: ['a', 'b'],
   },
   {
@@ -534,7 +535,7 @@ const FAILURE_CASES: Readonly<{
     fields: {},
     code: 'poolExhausted',
     message:
-      'no available IPs: pool p1 is full, with 1 of 1 in use; pool p2 is full, with 1 of 1 in use; pool p3 is full, with 1 of 1 in use; 2 more',
+      'There are no available IPs. Pool p1 is full, with 1 of 1 in use. Pool p2 is full, with 1 of 1 in use. Pool p3 is full, with 1 of 1 in use. This list omits 2 more. Add addresses to a pool.',
     waitsFor: ['p1', 'p2', 'p3', 'p4', 'p5'],
   },
   {
@@ -542,7 +543,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('a', '192.0.2.0/32 2001:db8::/64')], others: [buildService('x')] },
     fields: REQUIRE_DUAL_STACK,
     code: 'poolExhausted',
-    message: 'no available IPs: pool a is full in IPv4, with 1 of 1 in use',
+    message: 'There are no available IPs. Pool a is full in IPv4, with 1 of 1 in use. Add addresses to a pool.',
     waitsFor: ['a'],
   },
   {
@@ -550,7 +551,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('a', '192.0.2.0/32'), ipv6Pool], others: [buildService('x')] },
     fields: {},
     code: 'poolExhausted',
-    message: 'no available IPs: pool a is full, with 1 of 1 in use',
+    message: 'There are no available IPs. Pool a is full, with 1 of 1 in use. Add addresses to a pool.',
     waitsFor: ['a'],
   },
   {
@@ -561,7 +562,8 @@ const FAILURE_CASES: Readonly<{
     },
     fields: PREFER_DUAL_STACK,
     code: 'poolExhausted',
-    message: 'no available IPs: pool a is full, with 1 of 1 in use; pool six is full, with 2 of 2 in use',
+    message:
+      'There are no available IPs. Pool a is full, with 1 of 1 in use. Pool six is full, with 2 of 2 in use. Add addresses to a pool.',
     waitsFor: ['a', 'six'],
   },
   {
@@ -569,7 +571,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool] },
     fields: IPV6_ONLY,
     code: 'poolLacksFamily',
-    message: 'no available IPs: pool four does not have IPv6 addresses to assign',
+    message: 'There are no available IPs: pool four does not have IPv6 addresses to assign.',
     waitsFor: [],
   },
   {
@@ -577,7 +579,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool, ipv6Pool] },
     fields: { ...IPV6_ONLY, ...requestPool('four') },
     code: 'poolLacksFamily',
-    message: 'no available IPs: pool four does not have IPv6 addresses to assign',
+    message: 'There are no available IPs: pool four does not have IPv6 addresses to assign.',
     waitsFor: [],
   },
   {
@@ -585,7 +587,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool, ipv6Pool] },
     fields: REQUIRE_DUAL_STACK,
     code: 'poolLacksFamily',
-    message: 'no available IPs: none of the pools four and six has both IPv4 and IPv6 addresses to assign',
+    message: 'There are no available IPs: none of the pools four and six has both IPv4 and IPv6 addresses to assign.',
     waitsFor: [],
   },
   {
@@ -593,7 +595,8 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [dualStackPool] },
     fields: { ...PREFER_DUAL_STACK, ipFamilyPolicy: 'SingleStack' },
     code: 'familyMismatch',
-    message: 'ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families: make it PreferDualStack',
+    message:
+      'The ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families. Set it to PreferDualStack.',
     waitsFor: [],
   },
   {
@@ -601,7 +604,8 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('a', '192.0.2.0/24', manualAssign), buildPool('b', '192.0.3.0/24', manualAssign)] },
     fields: {},
     code: 'autoAssignOff',
-    message: 'no available IPs: pools a and b have autoAssign off: name the pool in annotation metallb.io/address-pool',
+    message:
+      'There are no available IPs: pools a and b have autoAssign off. Name the pool in the annotation metallb.io/address-pool.',
     waitsFor: [],
   },
   {
@@ -615,7 +619,7 @@ const FAILURE_CASES: Readonly<{
     fields: {},
     code: 'noAvailablePool',
     message:
-      'no available IPs: no pool selects this Service: pool a is restricted to namespaces other than default; pool b does not select this Service: its serviceSelectors require other labels',
+      'There are no available IPs: no pool selects this Service. Pool a is restricted to namespaces other than default. Pool b does not select this Service: its serviceSelectors require other labels. Add a pool for it, or change the serviceAllocation of one.',
     waitsFor: [],
   },
   {
@@ -623,7 +627,8 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('a', '192.0.2.0/24', withServiceAllocation({}))] },
     fields: {},
     code: 'noAvailablePool',
-    message: 'no available IPs: no pool selects this Service: pool a has a serviceAllocation that selects nothing',
+    message:
+      'There are no available IPs: no pool selects this Service. Pool a has a serviceAllocation that selects nothing. Add a pool for it, or change the serviceAllocation of one.',
     waitsFor: [],
   },
   {
@@ -631,7 +636,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('b', '192.0.2.0/24'), buildPool('a', '192.0.3.0/24')] },
     fields: requestPool('x'),
     code: 'unknownPool',
-    message: 'unknown pool "x"; available pools: a and b',
+    message: 'The Service requests the unknown pool "x". Available pools: a and b.',
     waitsFor: [],
   },
   {
@@ -639,7 +644,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool] },
     fields: requestPool('x'),
     code: 'unknownPool',
-    message: 'unknown pool "x"; available pools: four',
+    message: 'The Service requests the unknown pool "x". Available pools: four.',
     waitsFor: [],
   },
   {
@@ -647,7 +652,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x'] }))] },
     fields: requestPool('b'),
     code: 'poolNotForService',
-    message: 'pool b is restricted to namespaces other than default',
+    message: 'Pool b is restricted to namespaces other than default.',
     waitsFor: [],
   },
   {
@@ -655,7 +660,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('b', '192.0.2.0/24', withServiceAllocation({ namespaces: ['x', 'y'] }))] },
     fields: requestIps('192.0.2.9'),
     code: 'poolNotForService',
-    message: '192.0.2.9 belongs to pool b, which is restricted to namespaces other than default',
+    message: '192.0.2.9 belongs to pool b, which is restricted to namespaces other than default.',
     waitsFor: [],
   },
   {
@@ -674,7 +679,7 @@ const FAILURE_CASES: Readonly<{
     },
     fields: withMetallbAnnotations({ 'address-pool': 'p', loadBalancerIPs: '192.0.2.5' }),
     code: 'poolNotForService',
-    message: '192.0.2.5 belongs to pool p, which does not select this Service: it requires label team=billing',
+    message: '192.0.2.5 belongs to pool p, which does not select this Service: it requires label team=billing.',
     waitsFor: [],
   },
   {
@@ -705,7 +710,7 @@ const FAILURE_CASES: Readonly<{
     },
     fields: requestPool('p'),
     code: 'poolNotForService',
-    message: 'pool p does not select this Service: its serviceSelectors require other labels',
+    message: 'Pool p does not select this Service: its serviceSelectors require other labels.',
     waitsFor: [],
   },
   {
@@ -713,7 +718,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool] },
     fields: requestIps('192.0.2.9'),
     code: 'addressInNoPool',
-    message: 'cannot assign ["192.0.2.9"]: no pool contains 192.0.2.9; request an address from a pool',
+    message: 'Cannot assign ["192.0.2.9"]: no pool contains 192.0.2.9. Request an address from a pool.',
     waitsFor: [],
   },
   {
@@ -722,7 +727,7 @@ const FAILURE_CASES: Readonly<{
     fields: { ...PREFER_DUAL_STACK, ...requestIps('192.0.2.1', '2001:db8:9::1') },
     code: 'addressInNoPool',
     message:
-      'cannot assign ["192.0.2.1" "2001:db8:9::1"]: no pool contains 2001:db8:9::1; request an address from a pool',
+      'Cannot assign ["192.0.2.1" "2001:db8:9::1"]: no pool contains 2001:db8:9::1. Request an address from a pool.',
     waitsFor: [],
   },
   {
@@ -731,7 +736,7 @@ const FAILURE_CASES: Readonly<{
     fields: { ...PREFER_DUAL_STACK, ...requestIps('198.51.100.1', '2001:db8:6::1') },
     code: 'addressesInTwoPools',
     message:
-      'cannot assign ["198.51.100.1" "2001:db8:6::1"]: 198.51.100.1 belongs to pool four, 2001:db8:6::1 belongs to pool six, and all addresses of a Service come from one pool',
+      'Cannot assign ["198.51.100.1" "2001:db8:6::1"]: 198.51.100.1 belongs to pool four, but 2001:db8:6::1 belongs to pool six. Request all addresses of a Service from one pool.',
     waitsFor: [],
   },
   {
@@ -739,7 +744,8 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('a', '192.0.2.0/24', { avoidBuggyIps: true })] },
     fields: requestIps('192.0.2.0'),
     code: 'addressAvoided',
-    message: 'cannot assign ["192.0.2.0"]: pool a has avoidBuggyIPs set, so it assigns no .0 or .255 addresses',
+    message:
+      'Cannot assign ["192.0.2.0"]: pool a has avoidBuggyIPs set, so it assigns no .0 or .255 addresses. Request another address.',
     waitsFor: [],
   },
   {
@@ -747,7 +753,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [dualStackPool] },
     fields: requestIps('2001:db8::1'),
     code: 'familyMismatch',
-    message: 'the IP families of ["2001:db8::1"] differ from those of the Service: request one IPv4 address',
+    message: 'The IP families of ["2001:db8::1"] differ from those of the Service. Request one IPv4 address.',
     waitsFor: [],
   },
   {
@@ -755,7 +761,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [dualStackPool] },
     fields: { ...PREFER_DUAL_STACK, ...requestIps('192.0.2.1') },
     code: 'familyMismatch',
-    message: 'the IP families of ["192.0.2.1"] differ from those of the Service: request an IPv4 and an IPv6 address',
+    message: 'The IP families of ["192.0.2.1"] differ from those of the Service. Request an IPv4 and an IPv6 address.',
     waitsFor: [],
   },
   {
@@ -764,7 +770,7 @@ const FAILURE_CASES: Readonly<{
     fields: { ...IPV6_ONLY, ...requestIps('192.0.2.1', '2001:db8::1') },
     code: 'familyMismatch',
     message:
-      'the IP families of ["192.0.2.1" "2001:db8::1"] differ from those of the Service: request one IPv6 address',
+      'The IP families of ["192.0.2.1" "2001:db8::1"] differ from those of the Service. Request one IPv6 address.',
     waitsFor: [],
   },
   {
@@ -773,7 +779,7 @@ const FAILURE_CASES: Readonly<{
     fields: withMetallbAnnotations({ loadBalancerIPs: '192.0.2.1', 'address-pool': 'four' }),
     code: 'poolMismatch',
     message:
-      'cannot assign ["192.0.2.1"] from pool "four": pool both contains it; request either the address or the pool',
+      'The Service requests pool "four", but also ["192.0.2.1"] from pool both. Request either the address or the pool.',
     waitsFor: [],
   },
   {
@@ -781,7 +787,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool] },
     fields: { headless: true },
     code: 'unknownFamily',
-    message: 'the Service has no IP family that an address could match: it is headless (clusterIP None)',
+    message: 'The IP family of the Service is unknown, because it is headless (clusterIP None).',
     waitsFor: [],
   },
   {
@@ -789,8 +795,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool] },
     fields: { clusterFamilies: ['ipv4', 'ipv4'] },
     code: 'unknownFamily',
-    message:
-      'the Service has no IP family that an address could match: it has neither one cluster IP nor one of each family',
+    message: 'The IP family of the Service is unknown, because it has neither one cluster IP nor one of each family.',
     waitsFor: [],
   },
   {
@@ -798,7 +803,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool] },
     fields: requestIps('x'),
     code: 'invalidRequest',
-    message: '"x" in annotation loadBalancerIPs is not an IP address',
+    message: '"x" in annotation loadBalancerIPs is not an IP address.',
     waitsFor: [],
   },
   // Sharing
@@ -807,7 +812,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool], others: [buildService('a')] },
     fields: requestIps('198.51.100.0'),
     code: 'addressInUse',
-    message: `198.51.100.0 belongs to default/a: release it there, request another address, or share it by setting the same annotation metallb.io/allow-shared-ip`,
+    message: `198.51.100.0 belongs to default/a. To share it, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
     waitsFor: ['four'],
   },
   {
@@ -815,7 +820,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
     fields: requestIps('198.51.100.0'),
     code: 'addressInUse',
-    message: `198.51.100.0 belongs to default/a: release it there, request another address, or share it by setting the same annotation metallb.io/allow-shared-ip`,
+    message: `198.51.100.0 belongs to default/a. To share it, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
     waitsFor: ['four'],
   },
   {
@@ -829,8 +834,8 @@ const FAILURE_CASES: Readonly<{
     },
     fields: withMetallbAnnotations({ loadBalancerIPs: '198.51.100.0', 'allow-shared-ip': 'm' }),
     code: 'sharingKeyMismatch',
-    message: `default/web cannot share an address with default/a, default/b: 198.51.100.0 is shared under the key "k", not "m"; make the keys equal`,
-    redactedMessage: `default/web cannot share an address with default/a, default/b: 198.51.100.0 is shared under the key <redacted>, not <redacted>; make the keys equal`,
+    message: `default/web cannot share an address with default/a, default/b. 198.51.100.0 is shared under the key "k", not "m". Make the keys equal in the annotation metallb.io/allow-shared-ip.`,
+    redactedMessage: `default/web cannot share an address with default/a, default/b. 198.51.100.0 is shared under the key <redacted>, not <redacted>. Make the keys equal in the annotation metallb.io/allow-shared-ip.`,
     waitsFor: ['four'],
   },
   {
@@ -843,7 +848,7 @@ const FAILURE_CASES: Readonly<{
       podSelector: { app: 'x' },
     },
     code: 'trafficPolicyMismatch',
-    message: `default/web cannot share an address with default/a: sharers of 198.51.100.0 must all have externalTrafficPolicy Cluster, or all Local with one selector, or all the annotation metallb.io/allow-different-backends: "true"`,
+    message: `default/web cannot share an address with default/a. The Services that share 198.51.100.0 must all have externalTrafficPolicy Cluster, or all Local with one selector, or all the annotation metallb.io/allow-different-backends: "true".`,
     waitsFor: ['four'],
   },
   {
@@ -855,7 +860,7 @@ const FAILURE_CASES: Readonly<{
     },
     code: 'portInUse',
     message:
-      'port TCP/80 is already in use on "198.51.100.0" by default/a: change the port, or request another address',
+      'Port TCP/80 is already in use on "198.51.100.0" by default/a. Change the port, or request another address.',
     waitsFor: ['four'],
   },
 ]

@@ -6,7 +6,8 @@
  */
 
 import type { Diagnostic } from '../lib/diagnostic.ts'
-import { formatDidYouMeanHint, formatList, joinClauses, quoteUserString } from '../model/message-format.ts'
+import { capitalize, endSentence } from '../lib/sentences.ts'
+import { formatDidYouMeanHint, formatList, quoteUserString } from '../model/message-format.ts'
 import { CILIUM_CROSS_NAMESPACE_ANNOTATIONS } from '../model/service/compatibility.ts'
 import {
   describeServiceForTenant,
@@ -86,6 +87,7 @@ export const CROSS_NAMESPACE_RULE = `Cilium's sharing key applies across namespa
  * contain anything.
  */
 const MAX_QUOTED_ADDRESSES = 4
+const MAX_DESCRIBED_POOLS = 3
 
 /** Formats addresses, or the invalid strings found instead, as in MetalLB's events: `["192.0.2.1" "2001:db8::1"]`. */
 export function formatIpList(ips: readonly (string | Ip)[]): string {
@@ -102,7 +104,7 @@ export function formatIpList(ips: readonly (string | Ip)[]): string {
 export function createNotConfiguredError(blockingError: string): AllocationError {
   return {
     code: 'notConfigured',
-    message: `no configuration is in use, because the current one has errors: ${blockingError}`,
+    message: `No configuration is in use, because the current one has errors. The first is: ${blockingError}`,
   }
 }
 
@@ -110,36 +112,36 @@ export function createNotConfiguredError(blockingError: string): AllocationError
 export function createControlPlaneAddressError(vip: ExcludedAddress): AllocationError {
   return {
     code: 'controlPlaneAddress',
-    message: `${describeExcludedAddress(vip)}, which no Service can have; use another address`,
+    message: `${describeExcludedAddress(vip)}, which no Service can have. Use another address.`,
   }
 }
 
 /** Returns the error for a cluster without any IPAddressPool. */
 export function createNoPoolsError(): AllocationError {
-  return { code: 'noPools', message: 'no IPAddressPool is configured: create one' }
+  return { code: 'noPools', message: 'No IPAddressPool is configured. Create one.' }
 }
 
 /** Returns the error for a Service that has no cluster IP yet. */
 export function createNoClusterIpsError(): AllocationError {
-  return { code: 'noClusterIPs', message: 'the Service has no cluster IP yet, so its IP families are unknown' }
+  return { code: 'noClusterIPs', message: 'The Service has no cluster IP yet, so its IP families are unknown.' }
 }
 
 /** Returns the error for a RequireDualStack Service that has only `count` cluster IPs. */
 export function createNotEnoughClusterIpsError(count: number): AllocationError {
-  const message = `ipFamilyPolicy RequireDualStack needs a cluster IP of each family, and the Service has ${count}`
+  const message = `The ipFamilyPolicy RequireDualStack needs a cluster IP of each family, but the Service has ${count}.`
   return { code: 'notEnoughClusterIPs', message }
 }
 
 /** Returns the error for a Service that is headless, or has neither one cluster IP nor one of each IP family. */
 export function createUnknownFamilyError(headless: boolean): AllocationError {
   const reason = headless ? 'it is headless (clusterIP None)' : 'it has neither one cluster IP nor one of each family'
-  return { code: 'unknownFamily', message: `the Service has no IP family that an address could match: ${reason}` }
+  return { code: 'unknownFamily', message: `The IP family of the Service is unknown, because ${reason}.` }
 }
 
 /** Returns the error for a SingleStack Service that has cluster IPs of both families. */
 export function createSingleStackMismatchError(): AllocationError {
   const message =
-    'ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families: make it PreferDualStack'
+    'The ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families. Set it to PreferDualStack.'
   return { code: 'familyMismatch', message }
 }
 
@@ -148,16 +150,14 @@ export function createSingleStackMismatchError(): AllocationError {
  */
 export function createFamilyMismatchError(ips: readonly Ip[], familySet: FamilySet): AllocationError {
   const needs = familySet === 'dual' ? 'an IPv4 and an IPv6 address' : `one ${IP_FAMILY_NAMES[familySet]} address`
-  const message = `the IP families of ${formatIpList(ips)} differ from those of the Service: request ${needs}`
+  const message = `The IP families of ${formatIpList(ips)} differ from those of the Service. Request ${needs}.`
   return { code: 'familyMismatch', message }
 }
 
 /** Returns the error for a requested pool that is not among the existing `pools`. */
 export function createUnknownPoolError(name: string, pools: readonly string[]): AllocationError {
-  return {
-    code: 'unknownPool',
-    message: `unknown pool ${quoteUserString(name)}; ${formatDidYouMeanHint(name, pools, 'pools')}`,
-  }
+  const hint = endSentence(capitalize(formatDidYouMeanHint(name, pools, 'pools')))
+  return { code: 'unknownPool', message: `The Service requests the unknown pool ${quoteUserString(name)}. ${hint}` }
 }
 
 /**
@@ -165,7 +165,7 @@ export function createUnknownPoolError(name: string, pools: readonly string[]): 
  * all pool changes.
  */
 export function createPoolConfigStaleError(name: string, error: string): AllocationError {
-  const message = `the latest spec of pool ${quoteUserString(name)} is not applied, because an error blocks all pool changes: ${error}`
+  const message = `The latest spec of pool ${quoteUserString(name)} is not applied, because an error blocks all pool changes. The error is: ${error}`
   return { code: 'poolConfigStale', message }
 }
 
@@ -174,7 +174,7 @@ export function createPoolMismatchError(
   ips: readonly Ip[],
   { actualPool, requestedPool }: { actualPool: string; requestedPool: string },
 ): AllocationError {
-  const message = `cannot assign ${formatIpList(ips)} from pool ${quoteUserString(requestedPool)}: pool ${actualPool} contains it; request either the address or the pool`
+  const message = `The Service requests pool ${quoteUserString(requestedPool)}, but also ${formatIpList(ips)} from pool ${actualPool}. Request either the address or the pool.`
   return { code: 'poolMismatch', message }
 }
 
@@ -183,15 +183,15 @@ export function createPoolMismatchError(
  * as returned by `checkServiceAllocation`.
  */
 export function createPoolExcludesServiceError(pool: string, reason: string, ips: readonly Ip[] = []): AllocationError {
-  const whose = ips.length > 0 ? `${ips.map(formatIp).join(' and ')} belongs to pool ${pool}, which` : `pool ${pool}`
-  return { code: 'poolNotForService', message: `${whose} ${reason}` }
+  const whose = ips.length > 0 ? `${ips.map(formatIp).join(' and ')} belongs to pool ${pool}, which` : `Pool ${pool}`
+  return { code: 'poolNotForService', message: `${whose} ${reason}.` }
 }
 
 /** Returns the error for a Service whose eligible pools do not contain an IP family that it needs. */
 export function createPoolLacksFamilyError(pools: readonly string[], familySet: FamilySet): AllocationError {
   const what = familySet === 'dual' ? 'both IPv4 and IPv6' : IP_FAMILY_NAMES[familySet]
   const which = pools.length === 1 ? `pool ${pools[0]} does not have` : `none of the pools ${formatList(pools)} has`
-  return { code: 'poolLacksFamily', message: `no available IPs: ${which} ${what} addresses to assign` }
+  return { code: 'poolLacksFamily', message: `There are no available IPs: ${which} ${what} addresses to assign.` }
 }
 
 /** Usage of one IP family of a pool, for error messages. `isOnlyFamily` is true if the pool has no other family. */
@@ -213,12 +213,20 @@ export type PoolFamilyUsage = Readonly<{
 export function createPoolExhaustedError(requestedPool: string, usages: readonly PoolFamilyUsage[]): AllocationError {
   const full = usages.map(({ pool, family, isOnlyFamily, assigned, capacity, withheld, firstWithheld }) => {
     const others = firstWithheld
-      ? `, and ${withheld} excluded${firstWithheld.kind === 'controlPlane' ? '' : ', which are assigned only on request'} (${describeExcludedAddress(firstWithheld)})`
+      ? ` and ${withheld} ${firstWithheld.kind === 'controlPlane' ? 'excluded' : 'assigned only on request'} (${describeExcludedAddress(firstWithheld)})`
       : ''
-    return `pool ${pool} is full${isOnlyFamily ? '' : ` in ${IP_FAMILY_NAMES[family]}`}, with ${assigned} of ${capacity} in use${others}`
+    return `Pool ${pool} is full${isOnlyFamily ? '' : ` in ${IP_FAMILY_NAMES[family]}`}, with ${assigned} of ${capacity} in use${others}`
   })
   const where = requestedPool === '' ? '' : ` in pool "${requestedPool}"`
-  return { code: 'poolExhausted', message: `no available IPs${where}: ${joinClauses(full, '; ')}` }
+  const message = `There are no available IPs${where}. ${joinPoolSentences(full)}Add addresses to ${requestedPool === '' ? 'a' : 'the'} pool.`
+  return { code: 'poolExhausted', message }
+}
+
+/** Ends each of the first few descriptions of pools with a full stop and a space, and counts the others. */
+function joinPoolSentences(descriptions: readonly string[]): string {
+  const shown = descriptions.slice(0, MAX_DESCRIBED_POOLS)
+  const omitted = descriptions.length - shown.length
+  return [...shown, ...(omitted > 0 ? [`This list omits ${omitted} more`] : [])].map((text) => `${text}. `).join('')
 }
 
 /**
@@ -228,7 +236,7 @@ export function createPoolExhaustedError(requestedPool: string, usages: readonly
 export function createNoAvailablePoolError(reasons: readonly string[]): AllocationError {
   return {
     code: 'noAvailablePool',
-    message: `no available IPs: no pool selects this Service: ${joinClauses(reasons, '; ')}`,
+    message: `There are no available IPs: no pool selects this Service. ${joinPoolSentences(reasons)}Add a pool for it, or change the serviceAllocation of one.`,
   }
 }
 
@@ -237,26 +245,26 @@ export function createAutoAssignOffError(pools: readonly string[]): AllocationEr
   const off = pools.length === 1 ? `pool ${pools[0]} has` : `pools ${formatList(pools)} have`
   return {
     code: 'autoAssignOff',
-    message: `no available IPs: ${off} autoAssign off: name the pool in ${POOL_ANNOTATION}`,
+    message: `There are no available IPs: ${off} autoAssign off. Name the pool in the ${POOL_ANNOTATION}.`,
   }
 }
 
 /** Returns the error for requested addresses of which `outsidePools` are not in any pool. */
 export function createAddressInNoPoolError(ips: readonly Ip[], outsidePools: readonly Ip[]): AllocationError {
-  const message = `cannot assign ${formatIpList(ips)}: no pool contains ${outsidePools.map(formatIp).join(' or ')}; request an address from a pool`
+  const message = `Cannot assign ${formatIpList(ips)}: no pool contains ${outsidePools.map(formatIp).join(' or ')}. Request an address from a pool.`
   return { code: 'addressInNoPool', message }
 }
 
 /** Returns the error for addresses that are in different pools. `pools` names the pool of each address. */
 export function createAddressesInTwoPoolsError(ips: readonly Ip[], pools: readonly string[]): AllocationError {
-  const where = ips.map((ip, i) => `${formatIp(ip)} belongs to pool ${pools[i]}`).join(', ')
-  const message = `cannot assign ${formatIpList(ips)}: ${where}, and all addresses of a Service come from one pool`
+  const where = ips.map((ip, i) => `${formatIp(ip)} belongs to pool ${pools[i]}`).join(', but ')
+  const message = `Cannot assign ${formatIpList(ips)}: ${where}. Request all addresses of a Service from one pool.`
   return { code: 'addressesInTwoPools', message }
 }
 
 /** Returns the error for an address that the pool's avoidBuggyIPs excludes. */
 export function createBuggyIpError(ip: Ip, pool: string): AllocationError {
-  const message = `cannot assign ${formatIpList([ip])}: pool ${pool} has avoidBuggyIPs set, so it assigns no .0 or .255 addresses`
+  const message = `Cannot assign ${formatIpList([ip])}: pool ${pool} has avoidBuggyIPs set, so it assigns no .0 or .255 addresses. Request another address.`
   return { code: 'addressAvoided', message }
 }
 
@@ -265,7 +273,7 @@ export function createBuggyIpError(ip: Ip, pool: string): AllocationError {
  * `user`.
  */
 export function createAddressOfOtherControllerError(service: string, address: string, user: string): AllocationError {
-  const message = `${address} belongs to ${describeServiceForTenant(service, user)}: another controller wrote it into its status; request another address`
+  const message = `${address} belongs to ${describeServiceForTenant(service, user)}, which got it from another controller. Request another address.`
   return { code: 'addressInUse', message }
 }
 
@@ -280,33 +288,33 @@ export function createSharingConflictError(
 ): AllocationError {
   const address = formatIp(ip)
   if (conflict.type === 'port') {
-    const message = `port ${conflict.port} is already in use on "${address}" by ${describeServiceForTenant(service, conflict.user)}: change the port, or request another address`
+    const message = `Port ${conflict.port} is already in use on "${address}" by ${describeServiceForTenant(service, conflict.user)}. Change the port, or request another address.`
     return { code: 'portInUse', message }
   }
   const { existing } = conflict
   const users = describeServicesForTenant(service, conflict.users)
   const mismatch = findSharingMismatch(sharing, existing)
   if (mismatch === 'noKey') {
-    const remediation = `release it there, request another address, or share it by setting the same ${SHARING_ANNOTATION}${formatImplicitSharingHint(sharing, existing)}`
-    return { code: 'addressInUse', message: `${address} belongs to ${users.join(', ')}: ${remediation}` }
+    const remediation = `To share it, set the ${SHARING_ANNOTATION} to the same value on each Service${formatImplicitSharingHint(sharing, existing)}. Otherwise, request another address.`
+    return { code: 'addressInUse', message: `${address} belongs to ${users.join(', ')}. ${remediation}` }
   }
   const found = `${service} cannot share an address with ${users.join(', ')}`
   if (mismatch === 'namespace') {
-    const message = `${address} belongs to ${users.join(', ')}: request another address; ${CROSS_NAMESPACE_RULE}`
+    const message = `${address} belongs to ${users.join(', ')}. ${CROSS_NAMESPACE_RULE}. Set that annotation, or request another address.`
     return { code: 'addressInUse', message }
   }
   if (mismatch === 'key') {
     const describe = (quote: (key: string) => string) =>
       conflict.users.some((user) => isInSameNamespace(service, user))
-        ? `${found}: ${address} is shared under the key ${quote(existing.sharingKey)}, not ${quote(sharing.sharingKey)}; make the keys equal`
-        : `${found}: ${address} is not shared under the key ${quote(sharing.sharingKey)}; request another address, or agree on a key with its users`
+        ? `${found}. ${address} is shared under the key ${quote(existing.sharingKey)}, not ${quote(sharing.sharingKey)}. Make the keys equal in the ${SHARING_ANNOTATION}.`
+        : `${found}. ${address} is not shared under the key ${quote(sharing.sharingKey)}. Request another address, or agree on a key with its users.`
     return {
       code: 'sharingKeyMismatch',
       message: describe(quoteUserString),
       redactedMessage: describe(() => '<redacted>'),
     }
   }
-  const message = `${found}: sharers of ${address} ${BACKENDS_RULE}`
+  const message = `${found}. The Services that share ${address} ${BACKENDS_RULE}.`
   return { code: 'trafficPolicyMismatch', message }
 }
 

@@ -61,7 +61,7 @@ const ADDRESS_CASES: Readonly<{
   {
     name: 'the annotation and spec.loadBalancerIP conflict',
     fields: { ...withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9' }), loadBalancerIp: '192.0.2.9' },
-    expected: ['conflictingRequest', /remove one/],
+    expected: ['conflictingRequest', /Remove one/],
   },
   { name: 'the address of a GlobalService', fields: withFleetAddress('203.0.113.10'), expected: ['203.0.113.10'] },
   {
@@ -74,7 +74,7 @@ const ADDRESS_CASES: Readonly<{
     fields: withFleetAddress('203.0.113.10', { 'metallb.io/loadBalancerIPs': '192.0.2.9' }),
     expected: [
       'conflictingRequest',
-      /GlobalService default\/web requests 203.0.113.10, but the Service itself requests 192.0.2.9: /,
+      /GlobalService default\/web requests 203.0.113.10, but the Service itself requests 192.0.2.9\. /,
     ],
   },
   {
@@ -115,7 +115,7 @@ const ADDRESS_CASES: Readonly<{
   {
     name: 'three addresses are invalid',
     fields: withMetallbAnnotations({ loadBalancerIPs: '192.0.2.9,::1,::2' }),
-    expected: ['invalidRequest', /has 3 addresses/],
+    expected: ['invalidRequest', /There are 3 addresses/],
   },
   {
     name: 'two addresses of the same family are invalid',

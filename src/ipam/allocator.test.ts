@@ -83,7 +83,7 @@ test("Allocator updates a Service's error when the pool that it requests is dele
   const formatLastEvents = () => [...(entries.get(requester.key)?.lastEvents ?? [])].join()
   allocator.configure({ pools, pendingPools: [buildPool('b', '192.0.3.0/30')] }, 'IPAddressPool b spec: x')
   reconcile()
-  assert.match(formatLastEvents(), /the latest spec of pool "b" is not applied, .*: IPAddressPool b spec: x$/)
+  assert.match(formatLastEvents(), /The latest spec of pool "b" is not applied, .*: IPAddressPool b spec: x$/)
   allocator.configure({ pools, pendingPools: [] }, '')
   reconcile()
   assert.match(formatLastEvents(), /unknown pool "b"/)

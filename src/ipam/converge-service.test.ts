@@ -497,7 +497,11 @@ const MESSAGES: Readonly<{
     name: 'an allocation failure',
     fields: withMetallbAnnotations({ 'address-pool': 'x' }),
     events: [
-      ['Warning', 'AllocationFailed', 'Failed to allocate IP for default/web: unknown pool "x"; available pools: both'],
+      [
+        'Warning',
+        'AllocationFailed',
+        'Failed to allocate IP for default/web: The Service requests the unknown pool "x". Available pools: both.',
+      ],
     ],
   },
   {
@@ -507,7 +511,7 @@ const MESSAGES: Readonly<{
       [
         'Normal',
         'ClearAssignment',
-        'default/web cannot keep its address: cannot assign ["203.0.113.1"]: no pool contains 203.0.113.1; request an address from a pool',
+        'default/web cannot keep its address: Cannot assign ["203.0.113.1"]: no pool contains 203.0.113.1. Request an address from a pool.',
       ],
       ['Normal', 'IPAllocated', 'Assigned IP ["192.0.2.1"]'],
     ],
@@ -519,7 +523,7 @@ const MESSAGES: Readonly<{
       [
         'Warning',
         'LoadBalancerFailed',
-        'the address request is ignored: "x" in annotation loadBalancerIPs is not an IP address',
+        'The address request is ignored. "x" in annotation loadBalancerIPs is not an IP address.',
       ],
     ],
   },
@@ -530,7 +534,7 @@ const MESSAGES: Readonly<{
       [
         'Warning',
         'AllocationFailed',
-        'Failed to allocate IP for default/web: "x" in annotation loadBalancerIPs is not an IP address',
+        'Failed to allocate IP for default/web: "x" in annotation loadBalancerIPs is not an IP address.',
       ],
     ],
   },
@@ -542,7 +546,7 @@ const MESSAGES: Readonly<{
       [
         'Warning',
         'noclusterIPsIPFamily',
-        'the Service has no IP family that an address could match: it is headless (clusterIP None)',
+        'The IP family of the Service is unknown, because it is headless (clusterIP None).',
       ],
     ],
   },
@@ -553,7 +557,7 @@ const MESSAGES: Readonly<{
       [
         'Warning',
         'not enough clusterips',
-        'ipFamilyPolicy RequireDualStack needs a cluster IP of each family, and the Service has 1',
+        'The ipFamilyPolicy RequireDualStack needs a cluster IP of each family, but the Service has 1.',
       ],
     ],
   },

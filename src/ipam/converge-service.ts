@@ -216,13 +216,13 @@ function buildExcludedAddressWarnings(
   const excluded = ips.flatMap((ip) => table.getExcluded(ip) ?? []).filter(isRelevant)
   if (excluded.length === 0) return []
   const cause = excluded.every(({ isDedicated }) => isDedicated)
-    ? 'it is assigned because its pool has only such addresses; if that is intended, request it with metallb.io/loadBalancerIPs'
-    : 'no other address was free, so add addresses to the pool'
-  const remediation = isAutomatic ? cause : 'request another address'
+    ? 'It is assigned because its pool has only such addresses. If that is intended, request it with metallb.io/loadBalancerIPs.'
+    : 'No other address was free. Add addresses to the pool.'
+  const remediation = isAutomatic ? cause : 'Request another address.'
   return [
     createWarningEvent(
       'addressUsedByInfrastructure',
-      `${joinClauses(excluded.map(describeExcludedAddress), '; ')}; ${remediation}`,
+      `${joinClauses(excluded.map(describeExcludedAddress), ', and ')}. ${remediation}`,
     ),
   ]
 }

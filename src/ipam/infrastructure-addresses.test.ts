@@ -70,7 +70,7 @@ const CASES: readonly Readonly<{
       '192.0.2.5',
       '192.0.2.6',
       '192.0.2.4 with a warning',
-      'no available IPs: pool a is full, with 3 of 8 in use, and 5 excluded, which are assigned only on request (192.0.2.0 is the first address of the network 192.0.2.0/29)',
+      'There are no available IPs. Pool a is full, with 3 of 8 in use and 5 assigned only on request (192.0.2.0 is the first address of the network 192.0.2.0/29). Add addresses to a pool.',
     ],
   },
   {
@@ -121,7 +121,7 @@ test('Allocator withholds an excluded address after its Service is deleted, unti
   )
   reconcile()
   allocator.onServiceDeleted('default/old')
-  assert.match(reconcile().join(), /0 of 1 in use, and 1 excluded/)
+  assert.match(reconcile().join(), /0 of 1 in use and 1 assigned only on request/)
   assert.equal(allocator.table.getCounters()[0]?.availableIPv4, 0n)
   allocator.setExcludedAddresses(new Map())
   assert.deepEqual(reconcile(), ['192.0.2.1'])
@@ -182,7 +182,7 @@ for (const { name, nodes, advertisement = {}, request, isReported = false, isWar
 const VIP = '192.0.2.1'
 const REQUESTS_VIP = withMetallbAnnotations({ loadBalancerIPs: VIP })
 const SHARES = withMetallbAnnotations({ 'allow-shared-ip': 'key' })
-const VIP_ERROR = `${VIP} is the VIP of the API server, which no Service can have; use another address`
+const VIP_ERROR = `${VIP} is the VIP of the API server, which no Service can have. Use another address.`
 const VIP_CASES = [
   { name: 'skips the VIP', services: buildServices(1), expected: ['192.0.2.2'] },
   { name: 'denies the VIP to an annotation', services: [buildService('s', REQUESTS_VIP)], expected: [VIP_ERROR] },

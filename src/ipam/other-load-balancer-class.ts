@@ -36,9 +36,9 @@ export function checkOtherClassService(
 ): OtherClassServiceProblem | null {
   const listed = selectOtherClassAddressesToAnnounce(service, poolIndex, () => false)?.ingress ?? []
   const name = service.loadBalancerClass ?? NO_LB_CLASS
-  const notHandled = `this load balancer does not handle Services with ${describeLoadBalancerClass(service)}`
+  const notHandled = `This load balancer does not handle Services with ${describeLoadBalancerClass(service)}`
   const mode = findModeOfClass(name)
-  const hint = mode ? `${formatCompatibilityHint(mode)} if this load balancer replaces ${mode}, or else ` : ''
+  const hint = mode ? ` If this load balancer replaces ${mode}, ${formatCompatibilityHint(mode)} instead.` : ''
   for (const { ip: address } of service.ingress) {
     const ip = parseIp(address)
     const pool = ip && poolIndex.find(ip)
@@ -48,13 +48,13 @@ export function checkOtherClassService(
       getAnnotation(service, ALLOCATED_FROM_POOL_ANNOTATION_NAME) === pool.name &&
       !pool.announceClasses.includes(name)
     ) {
-      const message = `the address was allocated here, but ${notHandled} any more, so no speaker announces it; ${hint}undo the change of the Helm value loadBalancerClass (--lb-class), or add ${quoteUserString(name)} to it`
+      const message = `${notHandled} any more. The address was allocated here, but no speaker announces it now. Undo the change of the Helm value loadBalancerClass (--lb-class), or add ${quoteUserString(name)} to it.${hint}`
       return { annotation: null, message, wasAllocatedHere: true }
     }
     const unannounced = `no speaker announces ${address} of pool ${pool.name}`
     const message = pool.announceClasses.includes(name)
-      ? `the addresses of a Service must be in one pool, so ${unannounced}; put both networks into one pool`
-      : `${notHandled}, so ${unannounced}; ${hint}add ${quoteUserString(name)} to spec.announceClasses of the pool`
+      ? `The addresses of a Service must be in one pool, so ${unannounced}. Put both networks into one pool.`
+      : `${notHandled}, so ${unannounced}. Add ${quoteUserString(name)} to spec.announceClasses of the pool.${hint}`
     return { annotation: null, message }
   }
   const annotation = Object.keys(service.annotations).find(
@@ -65,13 +65,13 @@ export function checkOtherClassService(
   if (mode && annotation === undefined && service.ingress.length === 0)
     return {
       annotation: null,
-      message: `${notHandled}, so it gets no address here; ${formatCompatibilityHint(mode)} if this load balancer replaces ${mode}`,
+      message: `${notHandled}, so it gets no address here. If this load balancer replaces ${mode}, ${formatCompatibilityHint(mode)}.`,
     }
   if (annotation === undefined) return null
-  const remediation = `${hint}add ${quoteUserString(name)} to --lb-class, or to spec.announceClasses of the pool if another controller writes the address`
+  const remediation = `Add ${quoteUserString(name)} to --lb-class, or to spec.announceClasses of the pool if another controller writes the address.${hint}`
   return {
     annotation,
-    message: `${notHandled}, so annotation ${quoteUserString(annotation)} has no effect; ${remediation}`,
+    message: `${notHandled}, so annotation ${quoteUserString(annotation)} has no effect. ${remediation}`,
   }
 }
 
@@ -91,9 +91,9 @@ export function isLoadBalancerClassLikelyWrong(
 export function explainOtherClassServicePending(service: Service): string {
   const remediation =
     service.loadBalancerClass === null
-      ? 'create it again with a class of --lb-class'
+      ? 'create it again with one of the classes in --lb-class'
       : 'create it again without spec.loadBalancerClass or with a handled class, or add its class to --lb-class'
-  return `this load balancer does not handle Services with ${describeLoadBalancerClass(service)}, and no other controller has assigned it an address; to get one here, ${remediation}`
+  return `This load balancer does not handle Services with ${describeLoadBalancerClass(service)}. No other controller has assigned this Service an address. To get one here, ${remediation}.`
 }
 
 /**

@@ -21,7 +21,7 @@ export function checkOversizedService(service: Service): AllocationError | null 
   if (field === undefined) return null
   const annotation = findCiliumSharing(service)?.key ?? 'allow-shared-ip'
   const alternative = field.startsWith('spec.') ? `, or remove the annotation ${annotation}` : ''
-  const message = `${describeExceededFieldLimit(field)}, so the Service gets no new address; make that field smaller${alternative}`
+  const message = `The Service gets no new address, because ${describeExceededFieldLimit(field)}. Make that field smaller${alternative}.`
   return { code: 'objectTooLarge', message }
 }
 
@@ -31,6 +31,6 @@ export function checkOversizedService(service: Service): AllocationError | null 
  */
 export function checkNamespaceLabelsSize(pools: readonly Pool[], { namespace }: Service): AllocationError | null {
   if (!pools.some(({ allocation }) => allocation?.unknownNamespaces?.has(namespace))) return null
-  const message = `in Namespace ${namespace}, ${describeExceededFieldLimit('metadata.labels')}, so it is unknown which pools select it; remove labels from the Namespace`
+  const message = `In Namespace ${namespace}, ${describeExceededFieldLimit('metadata.labels')}, so it is unknown which pools select it. Remove labels from the Namespace.`
   return { code: 'objectTooLarge', message }
 }

@@ -78,7 +78,7 @@ export function buildRetainedAddressLostEvents(
   const lost = listPreviousIps(table, request).find((ip) => !ips.map(formatIp).includes(formatIp(ip)))
   if (!lost) return []
   const found = validatePreviousAddress(table, request, lost)
-  const error = found.ok ? { message: 'its pool has no address of the other family' } : found.error
+  const error = found.ok ? { message: 'Its pool has no address of the other family.' } : found.error
   const describe = (cause: string) => `${formatIp(lost)} was retained for this Service, but cannot be reused: ${cause}`
   return [createErrorEvent('retainedAddressLost', error, describe)]
 }
@@ -100,7 +100,7 @@ function validatePreviousAddress(table: AllocationTable, request: AllocationRequ
   // Unless the address is retained for the Service, the Service has no more right to it than any other.
   const reserved = isRetained ? undefined : table.reservations.getAddressState(formatIp(ip))
   if (reserved && sharing.key === '')
-    return createAllocateFailure({ code: 'addressRetained', message: `${formatIp(ip)} is ${reserved.description}` })
+    return createAllocateFailure({ code: 'addressRetained', message: `${formatIp(ip)} is ${reserved.description}.` })
   const pool = table.findPool(ip)
   const isOffered = request.pool !== '' || (pool && listAutoAssignPoolGroups([pool], service).flat().length > 0)
   if (!isRetained && !isOffered) return createAllocateFailure(createAutoAssignOffError(pool ? [pool.name] : []))

@@ -114,7 +114,7 @@ export function applyReservation(table: AllocationTable, request: AllocationRequ
   const reservation = findReservation(table, service)
   if (!reservation) {
     if (name === '') return request
-    const message = `there is no AddressReservation ${quoteUserString(name)}; correct the annotation ${RESERVATION_ANNOTATION}, or ask an administrator to create it`
+    const message = `There is no AddressReservation ${quoteUserString(name)}. Correct the annotation ${RESERVATION_ANNOTATION}, or ask an administrator to create it.`
     return { ...request, requested: createRequestError('unknownReservation', message) }
   }
   const requested = getReservedIps(table, request, reservation)
@@ -139,7 +139,7 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
   if (accessError !== null) return createRequestError('addressReserved', `AddressReservation ${name} ${accessError}`)
   const error = checkReservationUsable(table, reservation, service.key)
   if (error !== null)
-    return createRequestError('invalidReservation', `AddressReservation ${name} cannot be used: ${error}`)
+    return createRequestError('invalidReservation', `AddressReservation ${name} cannot be used. ${error}`)
   if (!explicit.ok) return explicit
   const families = familySet === null ? [] : listFamilies(familySet)
   const ips = parseReservationIps(reservation).filter(({ family }) => families.includes(family))
@@ -151,19 +151,19 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
     const family = IP_FAMILY_NAMES[unusableIp.family]
     return createRequestError(
       'familyMismatch',
-      `${formatIp(unusableIp)} of AddressReservation ${name} is ${family}; add ${family} to spec.ipFamilies of the Service`,
+      `${formatIp(unusableIp)} of AddressReservation ${name} is ${family}. Add ${family} to spec.ipFamilies of the Service.`,
     )
   }
   if (ips.length < families.length && service.ipFamilyPolicy !== 'PreferDualStack')
     return createRequestError(
       'familyMismatch',
-      `AddressReservation ${name} has only ${addresses.join()}; make the ipFamilyPolicy PreferDualStack`,
+      `AddressReservation ${name} has only ${addresses.join()}. Set the ipFamilyPolicy to PreferDualStack.`,
     )
   const other = explicit.ips.map(formatIp).find((address) => !addresses.includes(address))
   if (other === undefined) return { ok: true, ips }
   return createRequestError(
     'conflictingRequest',
-    `the Service requests ${other}, but AddressReservation ${name} has ${addresses.join(' and ')}; remove ${request.foreignAnnotation ? `the annotation ${request.foreignAnnotation}` : 'that request'}`,
+    `The Service requests ${other}, but AddressReservation ${name} has ${addresses.join(' and ')}. Remove ${request.foreignAnnotation ? `the annotation ${request.foreignAnnotation}` : 'that request'}.`,
   )
 }
 
@@ -184,7 +184,7 @@ export function checkReservationUsable(
   const { pool, addresses } = reservation
   return (
     validateReservation(table, reservation, reader) ??
-    (addresses.length > 0 ? null : `pool ${pool} has no free address; add addresses to the pool`)
+    (addresses.length > 0 ? null : `Pool ${pool} has no free address. Add addresses to the pool.`)
   )
 }
 
@@ -195,9 +195,9 @@ export function checkReservationUsable(
 export function validateReservation(table: AllocationTable, reservation: Reservation, reader?: string): string | null {
   const { name, error, pool, addresses, service } = reservation
   if (error)
-    return reader ? `${error.field} is invalid; see the status of the reservation` : `${error.field}: ${error.message}`
+    return reader ? `${error.field} is invalid. See the status of the reservation.` : `${error.field}: ${error.message}`
   if (pool !== '' && !table.pool(pool))
-    return `there is no pool ${quoteUserString(pool)}; create the pool, or change spec.pool`
+    return `There is no pool ${quoteUserString(pool)}. Create the pool, or change spec.pool.`
   const excluded = addresses.flatMap((address) => parseIp(address) ?? []).map((ip) => table.getExcluded(ip))
   const vip = excluded.find((item) => item?.kind === 'controlPlane')
   if (vip) return createControlPlaneAddressError(vip).message
@@ -207,14 +207,14 @@ export function validateReservation(table: AllocationTable, reservation: Reserva
     const subject =
       reader && addressOrService === service ? describeServiceForTenant(reader, service) : addressOrService
     const other = reader ? describeReservationForTenant(reader, first) : `AddressReservation ${first.name}`
-    return `${subject} is in ${other}, too; delete one of the two`
+    return `This reservation and ${other} both name ${subject}. Delete one of the two.`
   }
   for (const ip of parseReservationIps(reservation)) {
     const found = table.findPool(ip)
     if (!found || (found.avoidBuggyIps && isBuggyIp(ip)))
-      return `no pool can assign ${formatIp(ip)}; add the address to a pool, or change spec.addresses`
+      return `No pool can assign ${formatIp(ip)}. Add the address to a pool, or change spec.addresses.`
     if (pool !== '' && !table.poolNameMatches(pool, found.name))
-      return `${formatIp(ip)} belongs to pool ${found.name}; change spec.pool`
+      return `${formatIp(ip)} belongs to pool ${found.name}. Change spec.pool.`
   }
   return null
 }
@@ -231,7 +231,7 @@ export function checkReservationAccess(
   const { service: owner, takeFrom, namespaces } = reservation
   if (service.key === owner) return null
   if (!namespaces.includes(service.namespace))
-    return `is not for namespace ${service.namespace}; an administrator can add the namespace to its spec.namespaces`
+    return `is not for namespace ${service.namespace}. An administrator can add the namespace to its spec.namespaces.`
   const isSharer = isSharing(sharing) && service.key !== takeFrom && isReservationBoundToOwner(table, reservation)
   return owner === '' || isSharer ? null : describeOwner(owner, service)
 }
@@ -256,7 +256,7 @@ function checkSharedOwner(
 }
 
 function describeOwner(owner: string, service: Service): string {
-  return `belongs to ${describeServiceForTenant(service.key, owner)}; ${formatMoveCommandHint(owner, service)}`
+  return `belongs to ${describeServiceForTenant(service.key, owner)}. ${formatMoveCommandHint(owner, service)}`
 }
 
 /** Returns whether the Service in the reservation's spec.service is allocated any of the reserved addresses. */
@@ -270,8 +270,8 @@ export function isReservationBoundToOwner(table: AllocationTable, { service, add
  */
 export function formatMoveCommandHint(from: string, { key }: Pick<Service, 'key'>): string {
   return isInSameNamespace(key, from)
-    ? `an administrator can move it with: kubectl metallb move ${formatServiceArgument(from)} ${formatServiceArgument(key)}`
-    : `an administrator can move it, and can find its owner with: kubectl metallb explain service ${key}`
+    ? `An administrator can move it with: kubectl metallb move ${formatServiceArgument(from)} ${formatServiceArgument(key)}`
+    : `An administrator can move it, and can find its owner with: kubectl metallb explain service ${key}`
 }
 
 /**
@@ -356,7 +356,7 @@ function checkRetained(
     return !canOverride && !canShareWithRetainedService(item, sharing)
   })
   if (!record) return null
-  const message = `${address} is retained for ${describeServiceForTenant(service.key, record.service)} until ${formatRetentionExpiry(record)}; ${formatMoveCommandHint(record.service, service)}`
+  const message = `${address} is retained for ${describeServiceForTenant(service.key, record.service)} until ${formatRetentionExpiry(record)}. ${formatMoveCommandHint(record.service, service)}`
   return { code: 'addressRetained', message }
 }
 

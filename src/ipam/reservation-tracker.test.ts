@@ -77,19 +77,19 @@ const BINDING_CASES: readonly Readonly<{
     name: 'a RequireDualStack Service is denied a single reserved address',
     reservation: door(),
     binder: buildService('shop/web', { ...bindReservation(), ...REQUIRE_DUAL_STACK }),
-    expected: /has only 192.0.2.1; make/,
+    expected: /has only 192.0.2.1\. Set the ipFamilyPolicy/,
   },
   {
     name: 'binding an unknown name fails',
     reservation: door(),
     binder: buildService('shop/web', bindReservation('dor')),
-    expected: /^there is no AddressReservation "dor"; correct/,
+    expected: /^There is no AddressReservation "dor"\. Correct/,
   },
   {
     name: 'binding from another namespace fails',
     reservation: door(),
     binder: buildService('bank/web', bindReservation()),
-    expected: /^AddressReservation door is not for namespace bank; an administrator can add/,
+    expected: /^AddressReservation door is not for namespace bank\. An administrator can add/,
   },
   {
     name: 'requesting its address from another namespace fails',
@@ -101,19 +101,19 @@ const BINDING_CASES: readonly Readonly<{
     name: 'binding fails when spec.pool does not exist',
     reservation: door({ pool: 'gone' }),
     binder: buildService('shop/web', bindReservation()),
-    expected: /there is no pool "gone"; create the pool, or change spec.pool$/,
+    expected: /There is no pool "gone". Create the pool, or change spec.pool.$/,
   },
   {
     name: 'binding fails when its address is in no pool',
     reservation: door({ addresses: ['203.0.113.1'] }),
     binder: buildService('shop/web', bindReservation()),
-    expected: /no pool can assign 203.0.113.1; add the address/,
+    expected: /No pool can assign 203.0.113.1\. Add the address/,
   },
   {
     name: 'binding fails when its address is outside spec.pool',
     reservation: door({ pool: 'q' }),
     binder: buildService('shop/web', bindReservation()),
-    expected: /belongs to pool p; change spec.pool$/,
+    expected: /belongs to pool p. Change spec.pool.$/,
   },
   {
     name: 'binding fails when spec.service names another Service',
@@ -141,7 +141,7 @@ test('a second Service that binds an AddressReservation keeps its old address un
   assert.equal(getAddresses(cluster, 'shop/b'), '192.0.2.5')
   assert.equal(
     cluster.results.get('shop/b')?.error?.message,
-    'shop/a has 192.0.2.1 of AddressReservation door; an administrator can move it with: kubectl metallb move shop/a shop/b',
+    '192.0.2.1 of AddressReservation door is in use by shop/a. An administrator can move it with: kubectl metallb move shop/a shop/b',
   )
   cluster.delete('shop/a')
   assert.deepEqual(cluster.getReservationStatus('door'), {
@@ -171,7 +171,7 @@ test('AddressReservation: the older of two reservations of one address takes eff
   cluster.reserve(door({ name: 'copy', createdMs: 1 }))
   assert.match(
     cluster.getReservationStatus('copy')?.message ?? '',
-    /^192.0.2.1 is in AddressReservation door, too; delete one/,
+    /^This reservation and AddressReservation door both name 192.0.2.1\. Delete one/,
   )
   cluster.reserve('door')
   assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.1')
@@ -214,7 +214,7 @@ const MOVE_CASES: readonly Readonly<{ name: string; services: readonly Service[]
   {
     name: 'a port is in use',
     services: [sharing, sibling, buildTarget(withSharing('k', 'UDP/53'))],
-    error: /retained for shop\/udp\): port UDP\/53 is already in use .*: change the port/,
+    error: /retained for shop\/udp\): Port UDP\/53 is already in use .*\. Change the port/,
   },
   {
     name: 'the sharing keys differ',
@@ -229,12 +229,12 @@ const MOVE_CASES: readonly Readonly<{ name: string; services: readonly Service[]
   {
     name: 'the IP families differ',
     services: [buildSource(), buildTarget({ ...IPV6_ONLY, ...withIngressIps('2001:db8::5') })],
-    error: /add IPv4 to spec.ipFamilies/,
+    error: /Add IPv4 to spec.ipFamilies/,
   },
   {
     name: 'the target requests another address',
     services: [buildSource(), buildTarget(withMetallbAnnotations({ loadBalancerIPs: '192.0.2.5' }))],
-    error: /requests 192.0.2.5, .* remove that request/,
+    error: /requests 192.0.2.5, .* Remove that request/,
   },
   {
     name: 'the target Service does not exist',

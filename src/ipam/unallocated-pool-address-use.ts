@@ -94,7 +94,7 @@ export class AddressConflictChecker {
     if (!pool) return null
     const ip = parseIp(address)
     if (ip && this.#table.getExcluded(ip)?.kind === 'controlPlane')
-      return `${address} in spec.externalIPs is the VIP of the API server, which no Service can have; remove it`
+      return `${address} in spec.externalIPs is the VIP of the API server, which no Service can have. Remove it.`
     const found = `${address} in spec.externalIPs belongs to pool ${pool.name}, and is neither allocated to nor announced for this Service`
     const remediations = [
       ...(service.type === 'LoadBalancer' ? [] : ['give the Service the type LoadBalancer']),
@@ -106,7 +106,7 @@ export class AddressConflictChecker {
         : ['remove its request for another address']),
       ...(pool.allowExternalIps ? [] : [formatAllowExternalIpsHint(pool)]),
     ]
-    return remediations.length === 0 ? null : `${found}; to permit it, ${remediations.join(', and ')}`
+    return remediations.length === 0 ? null : `${found}. To permit it, ${remediations.join(', and ')}.`
   }
 
   #checkDuplicateAddress(address: string, { service: { key }, isForeign }: ServiceUnderConflictCheck): string | null {
@@ -116,7 +116,7 @@ export class AddressConflictChecker {
     if (other === undefined || !pool) return null
     const [where, hint] =
       holder === undefined ? ['spec.externalIPs', formatOptionalAllowHint(pool)] : ['its status', '']
-    return `${this.#describe(key, other)} has ${address} in ${where}, too, and may get traffic of this Service; give one of the two another address${hint}`
+    return `Traffic of this Service may go elsewhere, because ${this.#describe(key, other)} has ${address} in ${where}, too. Give one of the two another address.${hint}`
   }
 
   #findPool(address: string): Pool | undefined {
@@ -132,7 +132,7 @@ export class AddressConflictChecker {
 export function explainIgnoredStatusAddress(table: AllocationTable, service: Service): string | null {
   const address = getStatusAddresses(service).find((item) => isStatusAddressIgnored(table, service.key, item))
   if (address === undefined) return null
-  return `${address} in the status is reserved or retained for another Service, so speakers do not announce it for this one; choose another address`
+  return `${address} in the status is reserved or retained for another Service, so speakers do not announce it for this one. Choose another address.`
 }
 
 function listUnassignedExternalIps(service: Service): readonly string[] {
@@ -146,5 +146,5 @@ function formatAllowExternalIpsHint({ name }: Pool): string {
 }
 
 function formatOptionalAllowHint(pool: Pool): string {
-  return pool.allowExternalIps ? '' : `. To permit such requests, ${formatAllowExternalIpsHint(pool)}`
+  return pool.allowExternalIps ? '' : ` To permit such requests, ${formatAllowExternalIpsHint(pool)}.`
 }

@@ -82,7 +82,7 @@ export function validateExistingAddresses(
     : createAllocateFailure(requested.error)
   if (failure) {
     const { error, waitsFor } = failure
-    const message = `the address request is ignored: ${error.message}` // Rule 10.
+    const message = `The address request is ignored. ${error.message}` // Rule 10.
     const text = error.code === 'objectTooLarge' ? error.message : message
     const event = kept
       ? createWarningEvent('LoadBalancerFailed', text)
@@ -137,7 +137,7 @@ function checkOutdated(
   const reserved = reservation.addresses.join()
   return createAllocateFailure({
     code: 'invalidReservation',
-    message: `AddressReservation ${reservation.name} is out of date: the Service had ${reserved}, and another controller has since assigned it ${held.join()}; to go back, request ${reserved} with the annotation metallb.io/loadBalancerIPs, or else stop using the reservation`,
+    message: `AddressReservation ${reservation.name} is out of date. The Service had ${reserved}, and another controller has since assigned it ${held.join()}. To go back, request ${reserved} with the annotation metallb.io/loadBalancerIPs. Otherwise, stop using the reservation.`,
   })
 }
 

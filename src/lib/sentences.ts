@@ -20,3 +20,8 @@ export function splitSentences(text: string): readonly [first: string, ...others
 export function endSentence(text: string): string {
   return /[.?]$/.test(text) ? text : `${text}.`
 }
+
+/** Turns a phrase into the beginning of a sentence. The phrase must not begin with a name. */
+export function capitalize(phrase: string): string {
+  return phrase.charAt(0).toUpperCase() + phrase.slice(1)
+}

@@ -43,8 +43,8 @@ function isShared({ annotations }: SpeakerCachedService, { ips }: Pick<AssignedA
 export function buildServedByOtherClusterResult(service: SpeakerCachedService): SkippedPlan {
   const { namespace, name } = service
   const message =
-    `this cluster has withdrawn ${formatService(service)}, because other clusters serve it; ` +
-    `kubectl -n ${namespace} get globalservice ${name} says why`
+    `This cluster has withdrawn ${formatService(service)}, because other clusters serve it. ` +
+    `To see why, run: kubectl -n ${namespace} get globalservice ${name}`
   return buildSkippedPlan('clusterWithdrawn', message)
 }
 
@@ -57,6 +57,6 @@ export function checkL2AllowedByFleet(
   assigned: Pick<AssignedAddresses, 'ips' | 'ip'>,
 ): SkippedPlan | null {
   if (!isShared(service, assigned)) return null
-  const message = `several clusters share the address ${formatFirstAddress({ service, ip: assigned.ip })} of ${formatService(service)}, so it is announced by BGP only`
+  const message = `Several clusters share the address ${formatFirstAddress({ service, ip: assigned.ip })} of ${formatService(service)}, so it is announced by BGP only.`
   return buildSkippedPlan('sharedByClusters', message)
 }

@@ -62,7 +62,7 @@ const CASES: readonly Case[] = [
     unusable: BRIDGE_PORT,
     on: NODES,
     owner: null,
-    message: /on node-b, eth0 is a port of br0/,
+    message: /On node-b, eth0 is a port of br0/,
   },
   { name: 'node-b has no IPv6 and the Service is IPv4', unusable: NO_IPV6, owner: 'node-b' },
   { name: 'no node has IPv6 and the Service is IPv6', unusable: NO_IPV6, on: NODES, ips: ['2001:db8::1'], owner: null },

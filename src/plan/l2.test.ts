@@ -112,24 +112,24 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     reason: 'ipNotAllowed',
     message: /192/,
   },
-  { name: 'without endpoints', testCase: { endpoints: [] }, reason: 'notOwner', message: /no endpoint that can serve/ },
+  { name: 'without endpoints', testCase: { endpoints: [] }, reason: 'notOwner', message: /no ready endpoint/ },
   {
     name: 'whose endpoints cannot serve',
     testCase: { endpoints: [cannotServe] },
     reason: 'notOwner',
-    message: /no endpoint that can serve/,
+    message: /no ready endpoint/,
   },
   {
     name: 'for missing endpoints before advertisements are checked',
     testCase: { endpoints: [], spec: { l2: [] } },
     reason: 'notOwner',
-    message: /no endpoint/,
+    message: /no ready endpoint/,
   },
   {
     name: 'whose pool has no L2Advertisement',
     testCase: { spec: { l2: [] } },
     reason: 'noMatchingAdvertisement',
-    message: /no L2Advertisement selects pool a/,
+    message: /No L2Advertisement selects pool a/,
   },
   {
     name: 'that no advertisement selects',
@@ -141,7 +141,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'if no advertisement selects the local node',
     testCase: { spec: { l2: [buildL2Advertisement(['node-a'])] } },
     reason: 'noMatchingAdvertisement',
-    message: /^node node-b does not match the nodeSelectors/,
+    message: /^Node node-b does not match the nodeSelectors/,
   },
   {
     name: 'if only an advertisement for other Services selects the local node',
@@ -159,7 +159,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'with announceFailed on the would-be owner if no node has the interface',
     testCase: { spec: { l2: [onEth1] }, fields: withoutEth1 },
     reason: 'announceFailed',
-    message: /^no node that could answer for 10\.0\.0\.1 has interface eth1.*, which L2Advertisement \S+ requires$/,
+    message: /^No node that could announce 10\.0\.0\.1 has interface eth1.*, which L2Advertisement \S+ requires\.$/,
   },
   {
     name: 'with notOwner on the other nodes if no node has the interface',
@@ -169,7 +169,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
       fields: withoutEth1,
     },
     reason: 'notOwner',
-    message: /^no node can answer for 10\.0\.0\.1: node-a has none of the interfaces/,
+    message: /^No node can announce 10\.0\.0\.1: node-a has none of the interfaces/,
   },
   {
     name: 'if the local interface has no carrier',
@@ -181,7 +181,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'with announceFailed on the would-be owner if no node has carrier',
     testCase: { spec: { l2: [onEth1] }, fields: withoutCarrier(...NODES) },
     reason: 'announceFailed',
-    message: /^no node that could answer for 10\.0\.0\.1 has a carrier on interface eth1/,
+    message: /^No node that could announce 10\.0\.0\.1 has a carrier on interface eth1/,
   },
   {
     name: 'if the local node is in another subnet',
@@ -199,13 +199,13 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'if the local speaker is not in the memberlist',
     testCase: { fields: { speakers: new Set(['node-a']) } },
     reason: 'notOwner',
-    message: /node-a answers.*node-b has no live/,
+    message: /node-a answers.*node-b has no running speaker/,
   },
   {
     name: 'if no speaker is alive',
     testCase: { fields: { speakers: new Set() } },
     reason: 'notOwner',
-    message: /no node can answer.*node-a has no live speaker/,
+    message: /No node can announce.*node-a has no running speaker/,
   },
   {
     name: 'on a drained node',
@@ -224,13 +224,13 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     testCase: { service: buildService(local), spec: { l2: [buildL2Advertisement(['node-b'])] } },
     reason: 'notOwner',
     message:
-      /node-b has no ready endpoint.*; its Pods run on node-c, which no L2Advertisement selects for it: move them, or extend the nodeSelectors of L2Advertisement \S+$/,
+      /node-b has no ready endpoint.*\. Its Pods run on node-c, which no L2Advertisement selects for it\. Move them, or extend the nodeSelectors of L2Advertisement \S+$/,
   },
   {
     name: 'with policy Local whose endpoint has no node',
     testCase: { service: buildService(local), endpoints: [buildReadyEndpoint(null)] },
     reason: 'notOwner',
-    message: /no node can answer/,
+    message: /No node can announce/,
   },
 ]
 for (const { name, testCase, reason, message } of SKIP_CASES) {
@@ -559,5 +559,8 @@ test('planL2 truncates the list of ineligible nodes in its message', () => {
   }
   const result = planCase({ ...testCase, node: 'n1' })
   assert.equal(result.announce, false)
-  assert.match(result.message, /n0 has no live speaker, n1 has no live speaker, n2 has no live speaker and 6 more$/)
+  assert.match(
+    result.message,
+    /n0 has no running speaker, n1 has no running speaker, n2 has no running speaker and 6 more\.$/,
+  )
 })

@@ -45,21 +45,21 @@ const REASON_CASES: Readonly<{
     spec: {},
     fields: { ingress: [{ ip: '192.0.2.1' }] },
     endpoints: ON_A,
-    expected: /^ipNotAllowed: no single IPAddressPool/,
+    expected: /^ipNotAllowed: No single IPAddressPool/,
   },
   {
     name: 'reports a pool without an advertisement',
     spec: { nodes: NODES },
     fields: {},
     endpoints: ON_A,
-    expected: /^noMatchingAdvertisement: no L2Advertisement or BGPAdvertisement/,
+    expected: /^noMatchingAdvertisement: No L2Advertisement or BGPAdvertisement/,
   },
   {
     name: 'reports a cluster without Nodes',
     spec: { l2: [buildL2Advertisement(NAMES)] },
     fields: {},
     endpoints: ON_A,
-    expected: /^noMatchingAdvertisement: there are no Nodes/,
+    expected: /^noMatchingAdvertisement: There are no Nodes/,
   },
   {
     name: 'reports that the only advertisement selects other Services',
@@ -73,21 +73,21 @@ const REASON_CASES: Readonly<{
     spec: { nodes: [buildNode('a', { excluded: true }), buildNode('b')], l2: [buildL2Advertisement(NAMES)] },
     fields: { externalTrafficPolicy: 'Local' },
     endpoints: ON_A,
-    expected: /^nodeLabeledExcludeBalancers: no node with a ready endpoint may announce .*: a carries the label/,
+    expected: /^nodeLabeledExcludeBalancers: No node with a ready endpoint may announce .*: a carries the label/,
   },
   {
     name: 'reports a Layer 2 Service without endpoints',
     spec: { nodes: NODES, l2: [buildL2Advertisement(NAMES)] },
     fields: {},
     endpoints: [],
-    expected: /^noEndpoints: .* no endpoint that can serve/,
+    expected: /^noEndpoints: .* no ready endpoint/,
   },
   {
     name: 'reports that all Layer 2 nodes have the exclude label',
     spec: { nodes: [buildNode('a', { excluded: true })], l2: [buildL2Advertisement(['a'])] },
     fields: {},
     endpoints: ON_A,
-    expected: /^nodeLabeledExcludeBalancers: no node may announce default\/web: a carries the label/,
+    expected: /^nodeLabeledExcludeBalancers: No node may announce default\/web: a carries the label/,
   },
   {
     name: 'returns null if a node announces on Layer 2',
@@ -173,35 +173,35 @@ const REPORT_CASES: Readonly<{
     spec: { nodes: NODES, l2: [buildL2Advertisement(['b'])] },
     stateFields: ONLY_A,
     fields: {},
-    expected: /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
+    expected: /^noSpeakerOnEligibleNodes: No speaker runs on b,/,
   },
   {
     name: 'reports a missing speaker on the only BGP node',
     spec: { ...BGP, bgp: [buildBgpAdvertisement(['b'])] },
     stateFields: ONLY_A,
     fields: {},
-    expected: /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
+    expected: /^noSpeakerOnEligibleNodes: No speaker runs on b,/,
   },
   {
     name: 'reports that no node has the advertised interface',
     spec: ETH9,
     stateFields: { ...WITH_MEMBERLIST, interfaces: new Map([['a', new Set()]]) },
     fields: {},
-    expected: /^announceFailed: .* eth9.*; a has eth0$/,
+    expected: /^announceFailed: .* eth9.*\. The interfaces of a are: eth0\.$/,
   },
   {
     name: 'reports a missing interface without a memberlist',
     spec: ETH9,
     stateFields: {},
     fields: {},
-    expected: /^announceFailed: .* eth9.*; a has eth0$/,
+    expected: /^announceFailed: .* eth9.*\. The interfaces of a are: eth0\.$/,
   },
   {
     name: 'reports an unreachable owner without a memberlist',
     spec: { nodes: [buildNode('a'), buildNode('b', { isUnreachable: true })], l2: [buildL2Advertisement(['b'])] },
     stateFields: {},
     fields: {},
-    expected: /^noSpeakerOnEligibleNodes: no speaker runs on b,/,
+    expected: /^noSpeakerOnEligibleNodes: No speaker runs on b,/,
   },
 ]
 for (const { name, spec, stateFields, fields, expected } of REPORT_CASES) {
@@ -281,8 +281,8 @@ test('checkSessionsEstablished names each BGPPeer with its cause and nodes if al
   ]
   const found = checkSessionsEstablished(buildService(), ON_A, { ...spec, sessionsDown })
   const message =
-    'default/web is advertised to no router: a and b have no session with BGPPeer tor: refused; ' +
-    'b has no session with BGPPeer spine'
+    'default/web is not advertised to any router. a and b have no session with BGPPeer tor: refused; ' +
+    'b has no session with BGPPeer spine.'
   assert.deepEqual(found, { reason: 'noSession', message })
   const others = sessionsDown.filter(({ peer: name }) => name !== 'spine')
   assert.equal(checkSessionsEstablished(buildService(), ON_A, { ...spec, sessionsDown: others }), null)

@@ -2,6 +2,7 @@
 /** Determines why no node announces a Service that has an address, as a single reason for the whole Service. */
 
 import { hash } from 'node:crypto'
+import { endSentence } from '../lib/sentences.ts'
 import type { BgpAdvertisement, L2Advertisement } from '../model/advertisement/advertisement.ts'
 import type { ConfigModel } from '../model/config/config-model.ts'
 import { formatList, joinClauses } from '../model/message-format.ts'
@@ -81,7 +82,7 @@ export function checkServiceHasAdvertisement(
 /** Returns a status if a pool is left to another program, such as Calico, and null otherwise. */
 export function checkAdvertisedExternally(pool: Pool, model: ConfigModel): NotAnnouncedStatus | null {
   if (!pool.allowsNoAdvertisement || listPoolAdvertisements(pool.name, model).length > 0) return null
-  return { reason: 'advertisedExternally', message: `another program is expected to advertise pool ${pool.name}` }
+  return { reason: 'advertisedExternally', message: `Another program is expected to advertise pool ${pool.name}.` }
 }
 
 /**
@@ -163,7 +164,10 @@ export function getNotAnnouncedReport(
   const status = checkAnyNodeAnnounces(service, endpoints, known)
   if (!status) return null
   if (status.reason === 'announceFailed')
-    return { ...status, message: `${status.message}; ${node} has ${formatList(arpInterfaces) || 'none'}` }
+    return {
+      ...status,
+      message: `${status.message} The interfaces of ${node} are: ${formatList(arpInterfaces) || 'none'}.`,
+    }
   const all = { ...clusterState, speakers: new Set(clusterState.model.nodes.keys()) }
   if (all.speakers.size === known.speakers.size) return status
   const wouldBeOwner = planL2ForAllNodes(service, endpoints, all).announcer?.node
@@ -269,8 +273,8 @@ function checkAllNodesExcluded(
   const nodes = [...new Set(selected.flatMap((group) => [...group]))].toSorted()
   if (nodes.length === 0) return null
   const carry = nodes.length === 1 ? 'carries' : 'carry'
-  const which = isLocal ? 'no node with a ready endpoint' : 'no node'
-  const message = `${which} may announce ${formatService(service)}: ${formatList(nodes)} ${carry} the label ${EXCLUDE_FROM_LB_LABEL}`
+  const which = isLocal ? 'No node with a ready endpoint' : 'No node'
+  const message = `${which} may announce ${formatService(service)}: ${formatList(nodes)} ${carry} the label ${EXCLUDE_FROM_LB_LABEL}.`
   return { reason: 'nodeLabeledExcludeBalancers', message, nodes }
 }
 
@@ -286,7 +290,10 @@ export function buildNoSessionStatus(
     const names = group.map(({ node }) => node).toSorted()
     return `${formatList(names)} ${names.length === 1 ? 'has' : 'have'} no session with ${session}`
   })
-  return { reason: 'noSession', message: `${key} is advertised to no router: ${joinClauses(clauses, '; ')}` }
+  return {
+    reason: 'noSession',
+    message: `${key} is not advertised to any router. ${endSentence(joinClauses(clauses, '; '))}`,
+  }
 }
 
 /** Returns the first skipped plan whose reason is more specific than that no advertisement selects the node. */
@@ -302,8 +309,8 @@ function toNotAnnouncedStatus({ reason, message }: SkippedPlan): NotAnnouncedSta
 function buildUnadvertisedPlan(service: SpeakerCachedService, pool: string, nodes: readonly string[]): SkippedPlan {
   const message =
     nodes.length === 0
-      ? `there are no Nodes that could announce ${formatService(service)}`
-      : `no L2Advertisement or BGPAdvertisement selects ${formatService(service)}, its pool ${pool} and at least one Node`
+      ? `There are no Nodes that could announce ${formatService(service)}.`
+      : `No L2Advertisement or BGPAdvertisement applies to ${formatService(service)}. One must select its pool ${pool}, the Service and at least one Node.`
   return { announce: false, reason: 'noMatchingAdvertisement', message }
 }
 
@@ -313,7 +320,7 @@ export function buildNoSpeakerStatus(
   nodes: readonly string[],
 ): NotAnnouncedStatus {
   const message =
-    `no speaker runs on ${formatList(nodes.toSorted())}, where ${formatService(service)} should be announced; ` +
-    'check the nodeSelector and the tolerations of the DaemonSet, and its Pods'
+    `No speaker runs on ${formatList(nodes.toSorted())}, where ${formatService(service)} should be announced. ` +
+    "Check the nodeSelector, the tolerations and the Pods of the speakers' DaemonSet."
   return { reason: 'noSpeakerOnEligibleNodes', message, nodes: nodes.toSorted() }
 }

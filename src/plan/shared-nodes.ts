@@ -71,12 +71,12 @@ export class SharedNodeSelector {
 function buildLeftOutPlan(service: SpeakerCachedService, nodes: ReadonlySet<string>): SkippedPlan {
   return buildSkippedPlan(
     'sharedIPOnOtherNodes',
-    `${formatService(service)} cannot be served on ${formatList([...nodes].toSorted())}, to which other Services restrict ` +
-      'the address that it shares; use Pod affinity to run its Pods beside theirs',
+    `${formatService(service)} cannot be served on ${formatList([...nodes].toSorted())}. The other Services that share its address ` +
+      'allow no other node. Use Pod affinity to run its Pods beside theirs.',
   )
 }
 
 /** Describes the restriction on a group of sharers, for `explain` and `simulate`. */
 export function describeSharers(sharers: readonly ServiceWithEndpoints[]): string {
-  return `shared by ${formatList(sharers.map(({ service }) => service.key))}, which restrict its nodes in this order`
+  return `shared by ${formatList(sharers.map(({ service }) => service.key))} (oldest first), so the same nodes must announce them all`
 }

@@ -115,7 +115,8 @@ function createClusterWithCanaries(): FakeCommandContext {
     )
   }
   const involvedObject = { kind: 'Service', namespace: 'default', name: 'web' }
-  const message = '192.0.2.10 is shared under the key "CANARY-deleted", not "web"; make the keys equal'
+  const message =
+    '192.0.2.10 is shared under the key "CANARY-deleted", not "web". Make the keys equal in the annotation metallb.io/allow-shared-ip.'
   api.put(
     EVENTS,
     {

@@ -59,7 +59,7 @@ async function explainDuringOutage({ node: dead, reporters, args = [], isNotRead
   const metadata = { namespace: 'default', name: 'web', labels: {}, annotations: {} }
   const service = new ObjectTrimmer(SERVICES).trim({ apiVersion: 'v1', kind: 'Service', metadata, spec })
   const specHash = hashBackendSpec(service ?? assert.fail('the Service is invalid'))
-  const backends = { selector: spec.selector, pods, isComplete: true, ports: [] }
+  const backends = { selector: { app: 'web' }, pods, isComplete: true, ports: [] }
   publishReport(context, { backends: [{ service: 'default/web', specHash, backends }] })
 
   const status = await context.run(() => runExplain(context, ['service', 'default/web'], { output: 'table' }))

@@ -44,13 +44,13 @@ const NOT_ANNOUNCED_CONDITION = {
   status: 'False',
   reason: 'nodeLabeledExcludeBalancers',
   message:
-    'no node may announce shop/intranet: worker-1 carries the label node.kubernetes.io/exclude-from-external-load-balancers. Remove the label from the nodes that should receive traffic. Run: kubectl label node worker-1 node.kubernetes.io/exclude-from-external-load-balancers-',
+    'No node may announce shop/intranet: worker-1 carries the label node.kubernetes.io/exclude-from-external-load-balancers. Remove the label from the nodes that should receive traffic. Run: kubectl label node worker-1 node.kubernetes.io/exclude-from-external-load-balancers-',
   lastTransitionTime: '2027-03-01T08:58:00Z',
 }
 const NOT_ANNOUNCED = {
   reason: NOT_ANNOUNCED_CONDITION.reason,
   message:
-    'no node may announce <service>: worker-1 carries the label node.kubernetes.io/exclude-from-external-load-balancers',
+    'No node may announce <service>: worker-1 carries the label node.kubernetes.io/exclude-from-external-load-balancers.',
   node: 'worker-1',
   services: ['shop/intranet'],
 }

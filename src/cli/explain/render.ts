@@ -6,6 +6,7 @@
 
 import type { ExplainFact, ExplainResponse, ExplainStep } from '../../diagnostics/explain-response.ts'
 import { compareFindings, type Remediation } from '../../diagnostics/finding.ts'
+import { endSentence, splitSentences } from '../../lib/sentences.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { formatApproximateAge, formatTime } from '../../lib/time-format.ts'
 import { renderTerminalFindings, toTerminalFinding, wrapShellCommand } from '../render-findings.ts'
@@ -25,13 +26,16 @@ export function renderExplanation(
   // For a healthy Service, `since` is the age of its address, which would read as the duration of the last clause.
   const duration =
     since === null || (code === null && !isUnhealthy) ? '' : ` (for ${formatApproximateAge(since, Date.parse(at))})`
-  const headline = `${kind} ${name}: ${sanitizeForTerminal(response.headline ?? summary)}${duration}`
+  const [state, ...details] = splitSentences(sanitizeForTerminal(response.headline ?? summary))
+  const headlines = [`${kind} ${name}: ${state.replace(/\.$/, '')}${duration}`, ...details.map(endSentence)]
   // The suggested fix replaces the commands of the errors, and the general advice for the code.
   const findings = response.findings.map((one) => (remediation && one.severity === 'error' ? { ...one, fix: '' } : one))
   const title = paint('title', isUnhealthy ? 'PROBLEMS' : 'NOTES')
   const findingLines = renderTerminalFindings(findings.toSorted(compareFindings).map(toTerminalFinding), layout)
   const parts = [
-    wrapText(headline, { width, indent: 0 }).map((line) => paint(isUnhealthy ? 'bad' : 'good', line)),
+    headlines
+      .flatMap((headline) => wrapText(headline, { width, indent: 0 }))
+      .map((line) => paint(isUnhealthy ? 'bad' : 'good', line)),
     ...(findings.length === 0 ? [] : [[title, ...findingLines]]),
     ...(remediation ? [renderRemediation(remediation, layout)] : []),
     ...condenseSteps(response).map((step) => renderStep(step, layout)),

@@ -28,13 +28,13 @@ const CASES = [
   {
     name: 'a failed allocation',
     status: { conditions: [{ ...ASSIGNED, status: 'False', reason: 'PoolExhausted', message: 'pool lan is full' }] },
-    summary: 'it has no address: pool lan is full',
+    summary: 'it has no address. pool lan is full',
     code: 'poolExhausted',
   },
   {
     name: 'a Service that no controller has seen',
     status: {},
-    summary: 'it has no address, and no reason is reported; ask an administrator whether a controller is running',
+    summary: 'it has no address, and no reason is reported. Ask an administrator whether a controller is running.',
   },
   {
     name: 'a Service that is not announced',
@@ -44,7 +44,7 @@ const CASES = [
         { ...ASSIGNED, type: 'metallb.io/Announced', status: 'False', reason: 'noEndpoints', message: 'no endpoints' },
       ],
     },
-    summary: 'it has 192.0.2.1, but is not announced: no endpoints',
+    summary: 'it has 192.0.2.1, but is not announced. no endpoints',
     code: 'noEndpoints',
   },
   {
@@ -61,7 +61,7 @@ const CASES = [
   {
     name: 'a Service that keeps its address despite an invalid request',
     status: { loadBalancer: LOAD_BALANCER, conditions: [{ ...ASSIGNED, reason: 'UnknownPool', message: 'no pool x' }] },
-    summary: 'it keeps 192.0.2.1, but no pool x',
+    summary: 'it keeps 192.0.2.1, but has a problem. no pool x',
     code: 'unknownPool',
   },
   {

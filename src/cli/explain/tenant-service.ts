@@ -49,7 +49,7 @@ const MAX_TEXT_CHARS = 1000
 const MAX_EVENTS = 10
 const MAX_ADDRESSES = 4
 const LIMITED_VIEW =
-  'whether a controller is running, which nodes announce the address, and the state of the pools: these need the role metallb-viewer'
+  'the controller, the announcing nodes and the pools (to see them, you need the role metallb-viewer)'
 
 /** Reads and explains a Service with the permissions of the `view` role in its namespace. Throws KubeError. */
 export async function explainServiceAsTenant(
@@ -112,7 +112,7 @@ function findDataPathFailure({ service, events }: TenantView, nowMs: number): Ve
     .toSorted((a, b) => getTimeMs(a) - getTimeMs(b))
     .at(-1)
   if (last?.reason !== 'DataPathFailed') return null
-  const summary = `a probe failed, and no recovery is reported: ${truncate(last.message)}`
+  const summary = `a test connection failed, and no recovery is reported. ${truncate(last.message)}`
   return { ...createProblem(summary), code: DATA_PATH_FAILED_CODE }
 }
 
@@ -128,17 +128,17 @@ function evaluateService(service: Json<V1Service>, endpoints: EndpointCount | nu
   if (type !== 'LoadBalancer')
     return createProblem(`it has type ${type}, but only a LoadBalancer Service gets an address`)
   if (addresses === '') {
-    if (assigned?.isTrue === false) return createProblem(`it has no address: ${assigned.message}`, assigned)
+    if (assigned?.isTrue === false) return createProblem(`it has no address. ${assigned.message}`, assigned)
     const className = truncate(service.spec?.loadBalancerClass)
     const cause = className === '' ? 'is running' : `handles its loadBalancerClass ${className}`
     return createProblem(
-      `it has no address, and no reason is reported; ask an administrator whether a controller ${cause}`,
+      `it has no address, and no reason is reported. Ask an administrator whether a controller ${cause}.`,
     )
   }
   if (announced && isAnnouncementFailing(announced))
-    return createProblem(`it has ${addresses}, but is not announced: ${announced.message}`, announced)
+    return createProblem(`it has ${addresses}, but is not announced. ${announced.message}`, announced)
   if (assigned && assigned.code !== 'Assigned')
-    return createProblem(`it keeps ${addresses}, but ${assigned.message}`, assigned)
+    return createProblem(`it keeps ${addresses}, but has a problem. ${assigned.message}`, assigned)
   if (endpoints?.ready === 0 && announced?.code !== 'scaledToZero')
     return createProblem(`it has ${addresses}, but no ready endpoint`)
   return { summary: `it has ${addresses}, and no problem is reported`, isUnhealthy: false, code: null, since: null }
@@ -172,7 +172,8 @@ function isAnnouncementFailing({ isTrue, code }: Condition): boolean {
 }
 
 function describeEndpoints({ ready, total }: EndpointCount): ExplainFact {
-  if (total === 0) return buildFact('problem', "there are none; check that the Service's selector matches running Pods")
+  if (total === 0)
+    return buildFact('problem', "there are none. Check that the Service's selector matches running Pods.")
   return buildFact(ready > 0 ? 'ok' : 'problem', `${ready} of ${total} ready`)
 }
 

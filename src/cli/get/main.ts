@@ -94,8 +94,10 @@ async function suggestOtherNamespaces(context: CommandContext, cluster: Cluster,
   if (kind === 'node') return ''
   if (kind !== 'service') return await suggestInstallationNamespaces(context, cluster, { verb: 'get', kind, name })
 
-  const buildArgs = (service: string) => ['get', 'service', service]
-  return await suggestServiceNamespaces(context, cluster, { key: `${namespace}/${name}`, buildArgs })
+  return await suggestServiceNamespaces(context, cluster, {
+    key: `${namespace}/${name}`,
+    buildArgs: (service) => ['get', 'service', service],
+  })
 }
 
 /** Resolves the Service that the arguments name. `namespace` is '' for all namespaces. Throws a usage error. */

@@ -120,8 +120,10 @@ async function readProbeTarget(
   const service = `${name.namespace}/${name.name}`
   const object = await getObject(cluster.api, SERVICES, name)
   if (object === null) {
-    const buildArgs = (other: string) => ['failover-test', other]
-    const hint = await suggestServiceNamespaces(context, cluster, { key: service, buildArgs })
+    const hint = await suggestServiceNamespaces(context, cluster, {
+      key: service,
+      buildArgs: (other) => ['failover-test', other],
+    })
     throw createUsageError(`Service ${service} does not exist${hint}`)
   }
   // The address becomes an argument of the command of --client, which may pass it to a remote shell.

@@ -89,7 +89,7 @@ test('metallb simulate shows that a Local Service restricts the nodes of a Clust
     ['-', '-o', 'table'],
     objects.map((object) => JSON.stringify(object)).join('\n---\n'),
   )
-  const rows = /layer 2: n2\s+bgp: \S+ to all from n2\s+shared by default\/mqtt and default\/traefik, which restrict/g
+  const rows = /layer 2: n2\s+bgp: \S+ to all from n2\s+shared by default\/mqtt and default\/traefik \(oldest first\)/g
   assert.equal(stdout.match(rows)?.length, 2, stdout)
 })
 

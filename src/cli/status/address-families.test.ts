@@ -60,13 +60,13 @@ const RANGE_CASES = [
     name: 'only IPv4 ranges',
     ranges: ['10.0.0.0/8'],
     open: IPV6,
-    text: /; over IPv4, only clients from 10.0.0.0\/8 can connect/,
+    text: /Over IPv4, only clients from 10.0.0.0\/8 can connect/,
   },
   {
     name: 'only IPv6 ranges',
     ranges: [' fd00::/8'],
     open: IPV4,
-    text: /; over IPv6, only clients from fd00::\/8 can connect/,
+    text: /Over IPv6, only clients from fd00::\/8 can connect/,
   },
   { name: 'IPv4 ranges and no IPv4 address', ips: [IPV6], ranges: ['10.0.0.0/8'], open: IPV6, text: /^(?!.*only cl)/ },
   {
@@ -77,14 +77,14 @@ const RANGE_CASES = [
   {
     name: 'IPv6 open on purpose',
     ranges: ['10.0.0.0/8', '::/0'],
-    text: /over IPv4, only clients from 10.0.0.0\/8 can connect/,
+    text: /Over IPv4, only clients from 10.0.0.0\/8 can connect/,
   },
   { name: 'a range that admits everyone', ranges: ['0.0.0.0/0'], text: /^(?!.*only clients)/ },
   {
     name: 'one family',
     ips: [IPV4],
     ranges: ['10.0.0.0/8', 'fd00::/8'],
-    text: /; only clients from 10.0.0.0\/8 can connect/,
+    text: /Only clients from 10.0.0.0\/8 can connect/,
   },
 ]
 for (const { name, ips = [IPV4, IPV6], ranges, open, text } of RANGE_CASES) {
@@ -114,21 +114,21 @@ const BGP_CASES: readonly Readonly<{
     name: 'the only BGPPeer has IPv4',
     peers: [{}],
     code: 'noPeer',
-    text: /no node announces 2001:db8::10 .*no BGP session carries 2001:db8::10; set dualStackAddressFamily/,
+    text: /no node announces 2001:db8::10 .*No BGP session carries 2001:db8::10\..* Set dualStackAddressFamily/,
   },
   { name: 'the only BGPPeer has IPv6', peers: [IPV6_PEER], code: 'noPeer', text: /no node announces 192.0.2.10 / },
   {
     name: 'the router has not negotiated IPv6',
     peers: [{ spec: DUAL_STACK }],
     code: 'noPeer',
-    text: /no node announces 2001:db8::10 .*BGPPeer tor has not negotiated.*128 to tor \(not negotiated/,
+    text: /no node announces 2001:db8::10 .*BGPPeer tor has not negotiated.*128 to tor \(the session has not negotiated/,
   },
   {
     name: 'the router has not negotiated the only family of the Service',
     ips: [IPV6],
     peers: [{ spec: DUAL_STACK }],
     code: 'noPeer',
-    text: /no node announces it .*enable it on the router/,
+    text: /no node announces it .*Enable it on the router/,
   },
   {
     name: 'the advertisement omits the IPv6 peer',

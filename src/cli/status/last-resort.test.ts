@@ -47,21 +47,22 @@ const CASES: readonly Readonly<{
     node: buildNodeObject('node-5', {}, NOT_READY),
     speaker: {},
     explain: EXPLAIN,
-    expected: /node-5 is not ready yet, so it ranks last.* node-5 is not ready yet, and others announce/,
+    expected:
+      /node-5: not chosen: the node is not ready yet, so it ranks last.* node-5 is not ready yet, and others announce/,
   },
   {
     name: 'explain does not blame readiness if the speaker has seen its node ready',
     node: buildNodeObject('node-5', {}, NOT_READY),
     speaker: { reports: 'notReadyIgnored' },
     explain: EXPLAIN,
-    expected: /^(?!.*not ready yet).*comes first in the election/,
+    expected: /^(?!.*not ready yet).*would normally announce the address/,
   },
   {
     name: 'explain quotes the speaker of a node that has lost its gateway',
     node: buildNodeObject('node-5'),
     speaker: { reports: 'lastResort' },
     explain: EXPLAIN,
-    expected: /comes first in the election, but node-1 answers; its speaker reports: the reason/,
+    expected: /would normally announce the address, but node-1 does. Its speaker reports: the reason/,
   },
 ]
 for (const { name, node, speaker, explain, expected } of CASES) {

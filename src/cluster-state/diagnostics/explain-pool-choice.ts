@@ -45,7 +45,7 @@ export function listPoolSteps(
 function explainMismatch(pool: Pool, service: Service, table: AllocationTable): string | null {
   const requestedPool = getAnnotation(service, 'address-pool') ?? ''
   if (requestedPool !== '' && !table.poolNameMatches(requestedPool, pool.name))
-    return `the Service requests pool ${requestedPool}`
+    return `not used, because the Service requests pool ${requestedPool}`
   const { requested } = parseAllocationRequest(service, table)
   if (!requested.ok) return 'is not considered, because the request is invalid'
   if (requested.ips.length > 0 && !requested.ips.some((ip) => table.findPool(ip)?.name === pool.name))
@@ -53,7 +53,7 @@ function explainMismatch(pool: Pool, service: Service, table: AllocationTable): 
   if (requestedPool === '' && !pool.autoAssign && requested.ips.length === 0)
     return 'has autoAssign off, and the Service does not name it'
   const mismatch = checkServiceAllocation(pool, service)
-  return mismatch && `${mismatch}; it is for ${describeServiceAllocation(pool)}`
+  return mismatch && `${mismatch} (it is for ${describeServiceAllocation(pool)})`
 }
 
 function tryPool({ name }: Pool, service: Service, table: AllocationTable) {

@@ -85,7 +85,7 @@ export function buildRequestStep(service: Service, view: ClusterView): ExplainSt
         mode && hasUnknownRequest
           ? buildFact(
               'note',
-              `annotation ${key} needs --compatibility ${mode}; whether the controller has it is unknown`,
+              `annotation ${key} needs --compatibility ${mode}, and it is unknown whether the controller has that flag`,
             )
           : { ...buildFact('problem', message), restates: code },
     ),
@@ -110,13 +110,13 @@ export function buildClustersStep(
   return {
     title: 'Clusters',
     facts: [
-      buildFact('note', `several clusters share it by the GlobalService ${service.key}`),
+      buildFact('note', `several clusters share the address through the GlobalService ${service.key}`),
       shared
         ? buildFact(
             traffic === '' ? 'problem' : 'ok',
             `clients reach ${receivers}${message === '' ? '' : `: ${message}`}`,
           )
-        : buildFact('note', 'the clusters that receive the traffic are not known here'),
+        : buildFact('note', 'the clusters that receive the traffic are unknown'),
       buildFact('note', `this cluster ${describeFleetRoute(route)}`),
     ],
   }
@@ -125,7 +125,7 @@ export function buildClustersStep(
 function describeFleetRoute(route: ReturnType<typeof parseFleetRouteRankAnnotation>): string {
   if (!route.announces) return 'has withdrawn its routes'
   if (route.rank === null) return 'announces according to its BGPAdvertisements'
-  return `announces with rank ${route.rank}; routers prefer the lowest`
+  return `announces with rank ${route.rank} (routers prefer the lowest rank)`
 }
 
 /**
@@ -172,8 +172,8 @@ export function buildClusterNetworkSteps(
     const ip = parseIp(address)
     const network = ip && networks.find(({ range }) => doRangesOverlap(range, convertIpToRange(ip)))
     if (!network) return []
-    const hint = 'do not announce it, but give the pool addresses that nothing in the cluster uses'
-    const text = `${address} is in the ${network.use} network ${network.text}; ${hint}`
+    const hint = 'Give the pool addresses that nothing in the cluster uses.'
+    const text = `${address} is in the ${network.use} network ${network.text}. ${hint}`
     return { ...buildFact('problem', text), restates: 'poolOverlapsNetwork' }
   })
   return facts.length === 0 ? [] : [{ title: 'Networks', facts }]

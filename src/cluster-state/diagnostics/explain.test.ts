@@ -62,9 +62,9 @@ const SUMMARY_CASES: Readonly<{ kind: string; name: string; isFound: boolean; su
     kind: 'service',
     name: 'shop/a',
     isFound: true,
-    summary: /^it has 192\.0\.2\.1 from pool lan; the announcing node is not known here$/,
+    summary: /^it has 192\.0\.2\.1 from pool lan, but the announcing node is unknown$/,
   },
-  { kind: 'service', name: 'b', isFound: true, summary: /^it has no address: no available IPs/ },
+  { kind: 'service', name: 'b', isFound: true, summary: /^it has no address\. There are no available IPs/ },
   {
     kind: 'service',
     name: 'shop/bb',
@@ -80,21 +80,21 @@ const SUMMARY_CASES: Readonly<{ kind: string; name: string; isFound: boolean; su
     name: 'vip',
     isFound: true,
     summary:
-      /^0 of 1 IPv4 addresses in use; only Services that name the pool get its addresses; the next free address is \S+$/,
+      /^0 of 1 IPv4 addresses in use. Only Services that name the pool get its addresses. The next free address is \S+$/,
   },
   { kind: 'pool', name: 'vpi', isFound: false, summary: /did you mean vip\?$/ },
   {
     kind: 'peer',
     name: 'tor',
     isFound: false,
-    summary: /^there is no BGPPeer in use with the name "tor"$/,
+    summary: /^there is no BGPPeer with the name "tor"$/,
   },
-  { kind: 'node', name: 'node-1', isFound: true, summary: /^it can announce$/ },
+  { kind: 'node', name: 'node-1', isFound: true, summary: /^it can announce addresses$/ },
   {
     kind: 'node',
     name: 'node-2',
     isFound: true,
-    summary: /^nothing new is announced from it: it has the label exclude-from-external-load-balancers/,
+    summary: /^it takes no new addresses, because it has the label exclude-from-external-load-balancers/,
   },
 ]
 for (const { kind, name, isFound, summary } of SUMMARY_CASES) {
@@ -122,7 +122,7 @@ test('explain lists whether each node announces a Service with an address', asyn
       'Layer 2',
       [
         'null node-1: should answer ARP and NDP requests',
-        'null node-2: node node-1 answers for 192.0.2.1; node-2 carries the label node.kubernetes.io/exclude-from-external-load-balancers',
+        'null node-2: not chosen: the node carries the label node.kubernetes.io/exclude-from-external-load-balancers',
       ],
     ],
   ])
@@ -178,13 +178,13 @@ test('explain shows which clusters receive the traffic of a multi-cluster Servic
   assert.deepEqual(clusters, [
     'Clusters',
     [
-      'null : several clusters share it by the GlobalService shop/a',
+      'null : several clusters share the address through the GlobalService shop/a',
       'true : clients reach clusters b and c: a is drained',
       'null : this cluster has withdrawn its routes',
     ],
   ])
-  assert.match(String(layer2), /^Layer 2,null node-1 and node-2: several clusters share the address 192\.0\.2\.1/)
-  assert.match(String(routes), /^BGP,null node-1 and node-2: this cluster has withdrawn shop\/a/)
+  assert.match(String(layer2), /^Layer 2,null node-1 and node-2: Several clusters share the address 192\.0\.2\.1/)
+  assert.match(String(routes), /^BGP,null node-1 and node-2: This cluster has withdrawn shop\/a/)
 })
 
 test('explain does not expect a cordoned node to announce if its speaker runs with --drain-on-cordon', async () => {
@@ -193,14 +193,11 @@ test('explain does not expect a cordoned node to announce if its speaker runs wi
   for (const { drainsOnCordon, facts } of [
     {
       drainsOnCordon: true,
-      facts: [
-        'null node-1: node node-2 answers for 192.0.2.1; node-1 is drained',
-        'null node-2: should answer ARP and NDP requests',
-      ],
+      facts: ['null node-1: not chosen: the node is drained', 'null node-2: should answer ARP and NDP requests'],
     },
     {
       drainsOnCordon: false,
-      facts: ['null node-1: should answer ARP and NDP requests', 'null node-2: node node-1 answers for 192.0.2.1'],
+      facts: ['null node-1: should answer ARP and NDP requests', 'null node-2: standby'],
     },
   ] as const) {
     const speakers = new Map(['node-1', 'node-2'].map((name) => [name, { drainsOnCordon }]))
@@ -229,7 +226,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: {},
     answering: 'node-2',
     facts: [
-      'null node-1: comes first by the hash, but node-2 answers, as --l2-failback allows',
+      'null node-1: standby; it would normally announce the address, but --l2-failback lets node-2 keep it',
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
     flags: { failbackFlag: '--l2-failback' },
@@ -240,7 +237,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: { noCarrier: NO_CARRIER },
     answering: 'node-2',
     facts: [
-      `null node-1: comes first in the election, but node-2 answers; its speaker reports: ${NO_CARRIER}`,
+      `null node-1: would normally announce the address, but node-2 does. Its speaker reports: ${NO_CARRIER}.`,
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
   },
@@ -250,7 +247,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: {},
     answering: 'node-2',
     facts: [
-      'null node-1: comes first in the election, but node-2 answers; its speaker may be down, or lack a carrier, a network or a health check',
+      "null node-1: would normally announce the address, but node-2 does. Check its speaker, its link to the address's network, and the Service's health check.",
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
   },
@@ -260,8 +257,8 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: { noCarrier: NO_CARRIER },
     answering: null,
     facts: [
-      `null node-1: should answer ARP and NDP requests, but its speaker does not confirm it; its speaker reports: ${NO_CARRIER}`,
-      'null node-2: node node-1 answers for 192.0.2.1',
+      `null node-1: should answer ARP and NDP requests, but its speaker does not confirm it. Its speaker reports: ${NO_CARRIER}.`,
+      'null node-2: standby',
     ],
   },
   {
@@ -270,7 +267,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: {},
     answering: 'node-2',
     facts: [
-      'null node-1: node node-2 answers for 192.0.2.1; node-1 is not ready and has the taint node.kubernetes.io/out-of-service',
+      'null node-1: not chosen: the node is not ready and has the taint node.kubernetes.io/out-of-service',
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
   },
@@ -334,7 +331,7 @@ const UNHANDLED_CASES: Readonly<{
     name: 'a Service of another class that has no address',
     spec: CLASS('example.org/lb'),
     annotations: {},
-    summary: /no other controller has assigned it an/,
+    summary: /No other controller has assigned this Service an/,
     codes: [],
   },
 ]

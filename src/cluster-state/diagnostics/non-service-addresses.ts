@@ -52,13 +52,13 @@ export function checkNonServiceAddressConflict(
   const isAutomatic = isAutomaticRequest(requested)
   // Without its address, the Service would get the same one again.
   if (!isAutomatic || conflict.isDedicated) {
-    const change = isAutomatic ? 'give the pool other addresses' : 'change the Service to request another address'
+    const change = isAutomatic ? 'Give the pool other addresses' : 'Change the Service to request another address'
     const alternative = conflict.kind === 'node' ? ", or let the pool's advertisements select only that node" : ''
-    return { message: `${describeExcludedAddress(conflict)}; ${change}${alternative}`, fix: '' }
+    return { message: `${describeExcludedAddress(conflict)}. ${change}${alternative}.`, fix: '' }
   }
   const patchArgs = `-n ${quoteShellArgument(service.namespace)} patch service ${quoteShellArgument(service.name)}`
   return {
-    message: `${describeExcludedAddress(conflict)}; give the Service another address`,
+    message: `${describeExcludedAddress(conflict)}. Give the Service another address.`,
     fix: `kubectl ${patchArgs} --subresource status --type merge -p ${CLEAR_INGRESS_PATCH}`,
   }
 }

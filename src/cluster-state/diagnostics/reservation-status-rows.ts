@@ -28,7 +28,7 @@ export function buildReservationRows({
     const { addresses, service, namespaces } = reservation
     const owner = service || (namespaces.length === 0 ? 'no Service' : `namespace ${formatList(namespaces)}`)
     const { service: holder, since, message } = v.parse(StatusFields, status)
-    const use = holder === '' ? '' : `; ${holder} has had it since ${formatTime(since)}`
+    const use = holder === '' ? '' : ` (in use by ${holder} since ${formatTime(since)})`
     const description = `reserved for ${owner} by AddressReservation ${name}${use}`
     return { name, addresses, description, error: message }
   })

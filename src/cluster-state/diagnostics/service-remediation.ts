@@ -19,6 +19,7 @@ import {
 import { buildNotAnnouncedRemediation } from '../../diagnostics/remediation-hints.ts'
 import type { ServiceStatusRow } from '../../diagnostics/status-response.ts'
 import { describeSelectors } from '../../ipam/pool-selection.ts'
+import { endSentence } from '../../lib/sentences.ts'
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import { checkServiceHasAdvertisement, listPoolAdvertisements } from '../../plan/not-announced-reason.ts'
 import { type ClusterView, findLostNodes } from '../cluster-view.ts'
@@ -89,7 +90,7 @@ export function addRemediation(
   const ads = model && reason.reason === 'noMatchingAdvertisement' ? listPoolAdvertisements(row.pool ?? '', model) : []
   const labels = describeSelectors(ads.flatMap(({ serviceSelectors }) => serviceSelectors))
   const message = labels
-    ? `${reason.message}; the selectors require ${labels} on the Service itself: label it, or correct them`
+    ? `${endSentence(reason.message)} The serviceSelectors require ${labels} on the Service itself. Label the Service, or correct the selectors.`
     : row.message
   return { ...row, message, cause: reason.message, ...(remediation.fix !== '' && { remediation }) }
 }

@@ -59,7 +59,12 @@ const CASES: Readonly<{
     objects: [LAN, buildService('a'), buildService('b')],
     select: ({ services }) => services.map(({ service: name, state, code, message }) => [name, state, code, message]),
     expected: [
-      ['default/b', 'Pending', 'poolExhausted', 'no available IPs: pool lan is full, with 1 of 1 in use'],
+      [
+        'default/b',
+        'Pending',
+        'poolExhausted',
+        'There are no available IPs. Pool lan is full, with 1 of 1 in use. Add addresses to a pool.',
+      ],
       ['default/a', 'Assigned', null, ''],
     ],
   },

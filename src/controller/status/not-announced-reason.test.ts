@@ -55,7 +55,7 @@ const CASES: Readonly<{ name: string; fixture: Fixture; expected: RegExp; reques
   {
     name: 'reports that no speaker is running',
     fixture: { sketch: L2, running: [] },
-    expected: /^noSpeakerOnEligibleNodes no speaker runs on a and b, where default\/web/,
+    expected: /^noSpeakerOnEligibleNodes No speaker runs on a and b, where default\/web/,
     requests: 0,
   },
   {

@@ -40,5 +40,5 @@ test('ServiceEventLogger keeps sharing keys out of the log', () => {
   const error = createSharingConflictError('a/b', buildSharing('second'), conflict)
   assert.match(error.message, /"first", not "second"/)
   log.logEvent(createAllocationFailedEvent('a/b', error), 'a/b')
-  assert.match(lines.join(), /shared under the key <redacted>, not <redacted>; make the keys equal/)
+  assert.match(lines.join(), /shared under the key <redacted>, not <redacted>\. Make the keys equal/)
 })

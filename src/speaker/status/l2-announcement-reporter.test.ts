@@ -114,7 +114,7 @@ test('L2AnnouncementReporter emits no Event for a deleted Service', () => {
 
 test('L2AnnouncementReporter emits announceFailed once, with the local interfaces, if no node has the named interface', () => {
   const { reporter, takeCalls, messages, setInterfaces } = createFixture('eth1', 'eth0')
-  const message = 'no node that could answer for 192.0.2.1 has interface eth9'
+  const message = 'No node that could announce 192.0.2.1 has interface eth9'
   const failing: PlannedService = { ...makeL2Plan(), l2: { announce: false, reason: 'announceFailed', message } }
   reporter.onServicePlanned(failing)
   reporter.onServicePlanned(failing)

@@ -31,7 +31,7 @@ export const MISSING_IMAGE_ROUND: ScenarioRound = {
         const [, node] = INCOMPLETE_POD.exec(await admin.mustRun(LIST_SPEAKERS)) ?? []
         assert.ok(node, 'no speaker Pod has two containers')
         const contains = [/container sidecar/, new RegExp(node)]
-        const lacks = /no speaker runs|has no live speaker/i
+        const lacks = /no speaker runs|has no running speaker/i
         for (const line of [STATUS_COMMAND, `kubectl metallb explain node ${node}`])
           await waitForCommand(admin, { line, status: 1, contains, lacks }, 0)
         await waitForCommand(
@@ -83,7 +83,7 @@ async function setLoadBalancerClass(admin: AdminShellFixture, name: string): Pro
     await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} rollout status ${workload}`)
 }
 
-const UNDO_CLASS = /undo the change of the Helm value loadBalancerClass/
+const UNDO_CLASS = /Undo the change of the Helm value loadBalancerClass/
 
 export const CLASS_ROUND: ScenarioRound = {
   name: 'a loadBalancerClass that is set later',

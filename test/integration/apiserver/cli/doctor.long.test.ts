@@ -245,13 +245,13 @@ test('doctor detects a Service with externalTrafficPolicy Local and no local end
     buildService('web', { externalTrafficPolicy: 'Local' }),
     buildEndpointSlice('web', ['n9']),
   ])
-  const message = 'no node can answer for <address>: n2 has no ready endpoint'
+  const message = 'No node can announce <address>: n2 has no ready endpoint'
   const notAnnounced = [{ reason: 'notOwner', message, services: ['default/web'] }]
   // Write the status that the speaker would write.
   await client.patchStatus(buildMetallbObject('ConfigurationState', 'speaker-n1', {}), { notAnnounced })
   const [found] = await waitForFindings('notOwner', true)
   assert.deepEqual(getNestedList(found, 'concerns'), ['Service default/web'])
-  assert.match(getNestedString(found, 'message'), /no node can answer .*: n2 has no ready endpoint/)
+  assert.match(getNestedString(found, 'message'), /No node can announce .*: n2 has no ready endpoint/)
   await client.apply(buildEndpointSlice('web', ['n1', 'n2']))
   const labels = {
     'metallb.io/node': 'n2',

@@ -81,11 +81,11 @@ const buildAnnotatedService = (name: string, annotations: Record<string, string>
  * output.
  */
 const PENDING_SERVICE_CASES: Readonly<{ name: string; pending: Manifest; expectedReason: RegExp }>[] = [
-  { name: 'there is no pool', pending: buildService('first'), expectedReason: /no IPAddressPool is configured/ },
+  { name: 'there is no pool', pending: buildService('first'), expectedReason: /No IPAddressPool is configured/ },
   {
     name: 'the requested pool does not exist',
     pending: buildAnnotatedService('second', { 'metallb.io/address-pool': 'frist' }),
-    expectedReason: /unknown pool "frist"; did you mean first\?/,
+    expectedReason: /unknown pool "frist"\..*Did you mean first\?/,
   },
   {
     name: 'the requested address is in no pool',

@@ -31,7 +31,7 @@ function buildSharingService(name: string, key: string) {
 
 let fixture: CliFixture
 const isConflictRecorded = async () =>
-  (await writeBundle('admin')).get('objects/events.json')?.includes('make the keys equal') ? true : undefined
+  (await writeBundle('admin')).get('objects/events.json')?.includes('Make the keys equal') ? true : undefined
 
 before(async () => {
   fixture = await CliFixture.start()
@@ -76,7 +76,7 @@ async function writeBundle(user: User): Promise<ReadonlyMap<string, string>> {
 
 test('the controller logs the conflict of two sharing keys, but no secret', () => {
   const log = JSON.stringify(fixture.controller?.lines)
-  assert.match(log, /make the keys equal/)
+  assert.match(log, /Make the keys equal/)
   assert.doesNotMatch(log, SECRET_PATTERN)
 })
 

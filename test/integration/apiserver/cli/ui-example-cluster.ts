@@ -55,12 +55,12 @@ export const LONG_NAME = 'observability-production/kube-prometheus-stack-alertma
 function buildExtraService(index: number): ExampleService {
   const key = index === 2 ? LONG_NAME : `team-${index % 40}/app-${index}`
   const ips = [`10.64.${1 + (index >> 7)}.${1 + (index & 127)}`, `2001:db8:1234:5678::${(index + 1).toString(16)}`]
-  const message = `${key} has no endpoint that can serve, on any node. Check that the Service's Pods are ready, and that its spec.selector matches them.`
+  const message = `${key} has no ready endpoint. Check that the Service's Pods are ready, and that its spec.selector matches them.`
   if (index === 0) return { key, pool: 'tenants', ips, failure: { reason: 'NoEndpoints', message } }
   if (index > 1) return { key, pool: 'tenants', ips, node: `node-${1 + (index % NODES.length)}` }
   const failure = {
     reason: 'NoMatchingAdvertisement',
-    message: `no L2Advertisement or BGPAdvertisement selects ${key}, its pool lab and at least one Node`,
+    message: `No L2Advertisement or BGPAdvertisement applies to ${key}. One must select its pool lab, the Service and at least one Node.`,
   }
   return { key, pool: 'lab', ips: ['10.65.0.1'], failure }
 }

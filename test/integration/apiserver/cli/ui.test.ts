@@ -116,7 +116,7 @@ test('the UI groups Services with the same cause into one finding, and shows the
   await page.locator('.problem', { hasText: objects }).waitFor()
   await page.locator('.problem', { hasText: /No speaker runs on worker-4.*ImagePullBackOff/s }).waitFor()
   const mainText = await page.locator('main').innerText()
-  assert.equal(mainText.split('pool edge is full').length, 2)
+  assert.equal(mainText.split('Pool edge is full').length, 2)
   await page.screenshot({ path: join(SCREENSHOT_DIRECTORY, 'findings.png') })
   await page.close()
 })

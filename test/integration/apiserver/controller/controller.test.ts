@@ -225,6 +225,6 @@ test('the controller records an event and logs a warning for a Service when no p
     holds: (events) => [...events.values()].some(isNoPoolsEvent),
     what: 'the Service has an event',
   })
-  const line = controller?.lines.find(({ msg }) => msg.includes('no IPAddressPool is configured'))
+  const line = controller?.lines.find(({ msg }) => msg.includes('No IPAddressPool is configured'))
   assert.deepEqual([line?.['level'], line?.['service']], ['warn', 'default/web'])
 })

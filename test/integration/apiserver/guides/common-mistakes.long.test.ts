@@ -134,14 +134,14 @@ async function startSpeaker(): Promise<void> {
 
 test('kubectl describe explains that no pool exists, and creating one fixes it', async () => {
   await applyOrFail(buildService('web'), buildEndpointSlice('web', [NODE]))
-  await waitForDescribedEvent('service', 'web', /no IPAddressPool is configured: create one/)
+  await waitForDescribedEvent('service', 'web', /No IPAddressPool is configured. Create one/)
   await applyOrFail(buildPool('tiny', '192.0.2.1/32'))
   assert.equal(await cluster.waitForAddress('web'), '192.0.2.1')
 })
 
 test('kubectl explains an exhausted pool and a pool in the wrong namespace', async () => {
   await applyOrFail(buildService('shop'))
-  await waitForDescribedEvent('service', 'shop', /pool tiny is full, with 1 of 1 in use/)
+  await waitForDescribedEvent('service', 'shop', /Pool tiny is full, with 1 of 1 in use/)
   const more = buildPool('more', '192.0.2.16/28')
   const misplaced = await kubectlApply({ ...more, metadata: { ...more.metadata, namespace: 'default' } })
   assert.match(
@@ -178,14 +178,14 @@ test('kubectl describe shows a command that fixes Pod Security forbidding the on
     'web',
     /Pod Security forbids the speakers, .* Run: kubectl [^(\n]*/,
   )
-  await runShell(message.slice(message.indexOf('run ') + 4))
+  await runShell(message.slice(message.indexOf('Run: ') + 'Run: '.length))
   const { metadata } = await cluster.client.get(`/api/v1/namespaces/${NAMESPACE}`)
   assert.equal(metadata.labels?.['pod-security.kubernetes.io/enforce'], 'privileged')
   await startSpeaker()
 })
 
 test('kubectl describe explains a missing advertisement, and creating one fixes it', async () => {
-  await waitForDescribedEvent('service', 'web', /no L2Advertisement .* its pool tiny .*\. Create an L2Advertisement/)
+  await waitForDescribedEvent('service', 'web', /No L2Advertisement .* its pool tiny, .*\. Create an L2Advertisement/)
   await applyOrFail(buildMetallbObject('L2Advertisement', 'tiny', { ipAddressPools: ['tiny'] }))
   await waitForAnnounced('web')
 })
@@ -193,7 +193,7 @@ test('kubectl describe explains a missing advertisement, and creating one fixes 
 test('kubectl describe shows a command that fixes the exclusion of all nodes', async () => {
   await cluster.kubectl('label', 'node', NODE, `${EXCLUDED}=`)
   const message = await waitForDescribedEvent('service', 'web', /node-1 carries the label .* Run: kubectl [^(\n]*/)
-  await runShell(message.slice(message.indexOf('run ') + 4))
+  await runShell(message.slice(message.indexOf('Run: ') + 'Run: '.length))
   await waitForAnnounced('web')
 })
 
@@ -203,15 +203,11 @@ test('kubectl describe explains a Service without endpoints and an interface tha
     buildMetallbObject('L2Advertisement', 'vip', { ipAddressPools: ['vip'] }),
   )
   await applyOrFail(buildEndpointSlice('shop', [NODE]))
-  await waitForDescribedEvent(
-    'service',
-    'db',
-    /has no endpoint that can serve.*\. Check that the Service's Pods are ready/,
-  )
+  await waitForDescribedEvent('service', 'db', /has no ready endpoint\. Check that the Service's Pods are ready/)
   await waitForDescribedEvent(
     'service',
     'shop',
-    /has interface eth9, .* node-1 has .*eth0.*\. Correct spec\.interfaces/,
+    /has interface eth9, .* interfaces of node-1 are: .*eth0.*\. Correct spec\.interfaces/,
   )
   await applyOrFail(buildL2Advertisement(['eth0']), buildEndpointSlice('db', [NODE]))
   await Promise.all(['db', 'shop'].map(waitForAnnounced))

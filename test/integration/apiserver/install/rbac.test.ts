@@ -210,7 +210,7 @@ async function createServiceWithoutEndpoints(): Promise<void> {
     isUnannounced,
     'quiet is reported as not announced',
   )
-  assert.match(String(getAnnouncedCondition(quiet)?.['message']), /^default\/quiet has no endpoint that can serve/)
+  assert.match(String(getAnnouncedCondition(quiet)?.['message']), /^default\/quiet has no ready endpoint/)
   await client.create(buildEndpointSlice('quiet', [NODE_NAME]))
   await waitForObject(client, { path: SERVICES, name: 'quiet' }, isAnnounced, 'quiet is reported as announced')
 }

@@ -145,7 +145,7 @@ test('a wrong BGP password is reported in a BGPPeer event, the BGPSessionState a
     /^node "node-1" has no BGP session with peer "password": .*the cause may be a firewall, or another password; open the port, and compare the passwords$/,
   )
   await waitForAnnouncedCondition(
-    /^False NoSession default\/web is advertised to no router: node-1 has no session with BGPPeer /,
+    /^False NoSession default\/web is not advertised to any router. node-1 has no session with BGPPeer /,
   )
   const shown = await kubectl('-n', 'metallb-system', 'describe', 'bgppeer', 'password')
   assert.match(shown, /Warning +BGPSessionDown .* the cause may be a firewall, or another password/)
@@ -204,7 +204,7 @@ test('kubectl get shows the state of BGPPeers, pools, Service statuses and sessi
 test('a Service reports noSession when its router stops, and deleting the BGPPeer deletes its BGPSessionState', async () => {
   router.stop()
   await waitForSessionState('asn', /"Active"/)
-  await waitForAnnouncedCondition(/^False NoSession .*: node-1 has no session with BGPPeer asn: /)
+  await waitForAnnouncedCondition(/^False NoSession .*\. node-1 has no session with BGPPeer asn: /)
   await client.delete(buildPeer('asn', {}))
   await waitForSessionCount(0)
 })
