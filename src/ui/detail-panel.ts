@@ -13,11 +13,10 @@ import {
   type StatusResponse,
   type UiStatusResponse,
 } from '../diagnostics/status-response.ts'
-import { endSentence } from '../lib/sentences.ts'
+import { capitalize, endSentence } from '../lib/sentences.ts'
 import { formatTime } from '../lib/time-format.ts'
 import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
 import { renderProblemList } from './problem-list.ts'
-import { capitalize } from './service-labels.ts'
 
 const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
 

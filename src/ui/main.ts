@@ -2,6 +2,7 @@
 /**
  * Entry point of the web UI. Polls the CLI that serves it while the browser tab is visible and redraws what has changed.
  */
+
 import { computeExitStatus } from '../diagnostics/exit-status.ts'
 import type { ExplainResponse } from '../diagnostics/explain-response.ts'
 import {
@@ -11,6 +12,7 @@ import {
   type UiStatusResponse,
 } from '../diagnostics/status-response.ts'
 import { formatVerdict } from '../diagnostics/verdict.ts'
+import { capitalize } from '../lib/sentences.ts'
 import { formatTime } from '../lib/time-format.ts'
 import { pickClusterPanelData, renderClusterPanel, renderExplanationPanel } from './detail-panel.ts'
 import {
@@ -26,7 +28,7 @@ import { listRecentMoves, renderMoveList, renderRecentMoves } from './move-list.
 import { listPoolAddresses } from './pool-addresses.ts'
 import { renderPoolList } from './pool-list.ts'
 import { parseSelection, type UiSelection } from './selection.ts'
-import { capitalize, filterServices, formatCount } from './service-labels.ts'
+import { filterServices, formatCount } from './service-labels.ts'
 import { renderServiceList } from './service-list.ts'
 import { buildTopology, type Topology, type TopologyEdge, type TopologyVertex } from './topology.ts'
 

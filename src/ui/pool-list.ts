@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import { formatNextFreeAddresses, formatPoolUtilization, type PoolUtilization } from '../diagnostics/status-response.ts'
+import { capitalize } from '../lib/sentences.ts'
 import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
 import type { listPoolAddresses, UsedAddress } from './pool-addresses.ts'
 import { buildSelectionHref } from './selection.ts'
-import { capitalize } from './service-labels.ts'
 
 /** Further addresses of a pool are folded. */
 const MAX_VISIBLE_ADDRESSES = 24

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Defines the labels of Service states and error codes in the web UI, and the Service search filter. */
+
 import type { ServiceState, ServiceStatusRow } from '../diagnostics/status-response.ts'
+import { capitalize } from '../lib/sentences.ts'
 
 export type StatusColorTone = 'bad' | 'warn' | 'quiet' | 'fine'
 
@@ -69,9 +71,4 @@ export function filterServices(services: readonly ServiceStatusRow[], search: st
 /** Formats a number with a singular or plural noun, such as `1 Service` or `2,000 Services`. */
 export function formatCount(number: number, noun: string): string {
   return `${number.toLocaleString('en')} ${noun}${number === 1 ? '' : 's'}`
-}
-
-/** Turns the first letter into upper case, for a message that starts a sentence. */
-export function capitalize(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1)
 }
