@@ -18,7 +18,7 @@ test('parseNodeAssignedEvent reads the annotations that a speaker writes', () =>
   assert.deepEqual(parse('node-1', { count: 1, firstTimestamp: AT }), [{ ...MOVE, at: AT }])
 })
 
-test('parseNodeAssignedEvent returns the last and the first move of a repeated Event, and counts those in between', () => {
+test('parseNodeAssignedEvent returns the last and the first move of a repeated Event', () => {
   const firstTimestamp = '2027-03-01T08:30:00Z'
   const [last, first] = [AT, firstTimestamp].map((at) => ({ ...MOVE, at }))
   assert.deepEqual(parse('node-1', { count: 2, firstTimestamp }), [last, first])
