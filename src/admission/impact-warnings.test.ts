@@ -40,14 +40,14 @@ const CASES: Readonly<{
     old: LAN,
     updated: null,
     warning:
-      /^2 Services lose their addresses .*; announcements end in 10 s, but EXTERNAL-IP stays until a pool exists$/,
+      /^2 Services lose their addresses .*\. The announcements end in 10 s, but kubectl keeps showing the EXTERNAL-IP until a pool exists again\.$/,
   },
   {
     name: 'a pool is deleted',
     others: [buildPoolObject('b', ['198.51.100.0/28'])],
     old: LAN,
     updated: null,
-    warning: /^2 Services lose their addresses with IPAddressPool lan: shop.db and shop.web$/,
+    warning: /^2 Services lose their addresses with the deletion of IPAddressPool lan: shop.db and shop.web\.$/,
   },
   {
     name: 'a pool is renamed and the advertisement lists only the old name',
@@ -58,7 +58,7 @@ const CASES: Readonly<{
     old: LAN,
     updated: null,
     warning:
-      /^2 Services lose their last advertisement with IPAddressPool lan: shop.db and shop.web; name pool office in an/,
+      /^2 Services lose their last advertisement with the deletion of IPAddressPool lan: shop.db and shop.web\. Add pool office to an/,
   },
   {
     name: 'a pool is renamed and stays advertised',
@@ -79,7 +79,7 @@ const CASES: Readonly<{
     others: [],
     old: LAN,
     updated: SMALL,
-    warning: /^1 Service loses its address with this change of IPAddressPool lan: shop.web; keep/,
+    warning: /^1 Service loses its address with this change of IPAddressPool lan: shop.web\. Keep/,
   },
   {
     name: 'a pool shrinks by free addresses',
@@ -100,14 +100,14 @@ const CASES: Readonly<{
     others: [LAN],
     old: ALL,
     updated: null,
-    warning: /^2 Services lose their last advertisement with L2Advertisement all: /,
+    warning: /^2 Services lose their last advertisement with the deletion of L2Advertisement all: /,
   },
   {
     name: 'the last BGPAdvertisement is deleted',
     others: [LAN],
     old: buildBgpAdvertisement('all'),
     updated: null,
-    warning: /^2 Services .* with BGPAdvertisement all: /,
+    warning: /^2 Services .* with the deletion of BGPAdvertisement all: /,
   },
   {
     name: 'an L2Advertisement is deleted and a BGPAdvertisement remains',
@@ -121,7 +121,7 @@ const CASES: Readonly<{
     others: [LAN, buildL2Advertisement('b', ONLY_DB)],
     old: ALL,
     updated: null,
-    warning: /^1 Service .*: shop.web; create/,
+    warning: /^1 Service .*: shop.web\. Create/,
   },
   {
     name: 'an advertisement is changed to another pool',
@@ -167,6 +167,6 @@ test('the admission webhook warns that a dual-stack Service loses only one addre
   assert.ok(old && updated && services[0])
   const dual = { ...services[0], key: 'shop/web', ingress: [{ ip: '192.0.2.1' }, { ip: '2001:db8:1::1' }] }
   assert.deepEqual(buildImpactWarnings({ old, updated }, { objects: [old], namespace: NAMESPACE, services: [dual] }), [
-    '1 Service loses its address of one IP family with this change of IPAddressPool lan: shop/web; keep the addresses in use in a pool',
+    '1 Service loses its address of one IP family with this change of IPAddressPool lan: shop/web. Keep the addresses that are in use in a pool.',
   ])
 })

@@ -17,10 +17,10 @@ const ALL = buildL2Advertisement('all')
 const FAR = buildPoolObject('far', ['198.51.100.0/28'])
 const buildRestricted = (host: string) =>
   buildL2Advertisement('edge', { nodeSelectors: [{ matchLabels: { 'kubernetes.io/hostname': host } }] })
-const INEFFECTIVE = /edge.* restricts nothing for pool lan, because L2Advertisement all selects all nodes/
+const INEFFECTIVE = /edge.* has no effect on pool lan, because L2Advertisement all selects all nodes/
 
 const CASES = [
-  { name: 'a misspelled node name', existing: [], object: buildRestricted('node1'), expected: /did you mean node-1\?/ },
+  { name: 'a misspelled node name', existing: [], object: buildRestricted('node1'), expected: /Did you mean node-1\?/ },
   {
     name: 'a restriction beside a wider advertisement',
     existing: [ALL],
@@ -44,7 +44,7 @@ const CASES = [
     name: 'an object that is unrelated to an existing mistake',
     existing: [buildRestricted('node1')],
     object: FAR,
-    expected: /^(?!.*did you mean)/,
+    expected: /^(?!.*Did you mean)/,
   },
   {
     name: 'a pool that acknowledges being in another network',

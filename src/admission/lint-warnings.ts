@@ -53,7 +53,7 @@ function lint({ objects, namespace, nodeNetworks }: AdmissionLintInput): readonl
     // A named interface may have no address, which only its speaker knows.
     if (l2ByPool.get(pool.name)?.some(({ interfaces }) => interfaces.length > 0)) return []
     if (networks.some((network) => doesPoolOverlapNetwork(pool, network))) return []
-    const message = `this Layer 2 pool is in no known network of the nodes (${formatList(networks.map(formatCidr))}); use addresses from there, unless your router has a route to the pool`
+    const message = `This Layer 2 pool is outside the known networks of the nodes (${formatList(networks.map(formatCidr))}). Use addresses from those networks, or give your router a route to the pool.`
     return buildLintWarning(object, { field: 'spec.addresses', code: 'poolOutsideNetworks', message })
   })
   return [...lintNodeSelectors(context), ...lintIneffectiveRestrictions(context), ...outside]

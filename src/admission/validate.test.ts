@@ -615,7 +615,7 @@ const MESSAGE_CASES: readonly Readonly<{
     operation: 'CREATE',
     object: buildPoolObject('b', [A]),
     expectedMessage:
-      'IPAddressPool b spec.addresses[0]: "192.0.2.0/28" of pool b overlaps "192.0.2.0/28" of pool a; every address may be in one pool only once; if b replaces a, give b the annotation metallb.io/replaces: a (poolOverlap)',
+      'IPAddressPool b spec.addresses[0]: "192.0.2.0/28" of pool b overlaps "192.0.2.0/28" of pool a. Change the ranges so that each address is listed only once. If b replaces a, give b the annotation "metallb.io/replaces: a". (poolOverlap)',
   },
   {
     name: 'the fix for the new object, whichever name sorts later',
@@ -623,14 +623,14 @@ const MESSAGE_CASES: readonly Readonly<{
     operation: 'CREATE',
     object: buildPeerObject('a'),
     expectedMessage:
-      'BGPPeer z spec.peerAddress: BGPPeer z connects to 192.0.2.254 port 179 from the same nodes, and so does BGPPeer a; keep one of them, or give them nodeSelectors that share no node; if a replaces z, give a the annotation metallb.io/replaces: z (peersShareAddress)',
+      'BGPPeer z spec.peerAddress: BGPPeer z connects to 192.0.2.254 port 179 from the same nodes, and so does BGPPeer a. Keep only one of them, or give them nodeSelectors that share no node. If a replaces z, give a the annotation "metallb.io/replaces: z". (peersShareAddress)',
   },
   {
     name: "the nodes on which MetalLB's speakers still run",
     objects: [buildPoolObject('a', [A]), buildSpeakerPod({ component: 'speaker' })],
     operation: 'CREATE',
     object: NEW_POOL,
-    expectedMessage: `IPAddressPool b spec.addresses[0]: "192.0.2.0/28" of pool b overlaps "192.0.2.0/28" of pool a; every address may be in one pool only once; the annotation metallb.io/replaces does not help while MetalLB's speakers run (on n1) (poolOverlap)`,
+    expectedMessage: `IPAddressPool b spec.addresses[0]: "192.0.2.0/28" of pool b overlaps "192.0.2.0/28" of pool a. Change the ranges so that each address is listed only once. The annotation metallb.io/replaces cannot allow this while the original MetalLB's speakers run on n1. (poolOverlap)`,
   },
   {
     name: 'both pools that replace each other',
@@ -638,7 +638,7 @@ const MESSAGE_CASES: readonly Readonly<{
     operation: 'UPDATE',
     object: withReplacesAnnotation(buildPoolObject('a', [B]), 'b'),
     expectedMessage:
-      'IPAddressPool a metadata.annotations["metallb.io/replaces"]: IPAddressPools a and b replace each other; remove the annotation from the one that will be deleted (invalidReplaces); 1 more of the kind invalidReplaces',
+      'IPAddressPool a metadata.annotations["metallb.io/replaces"]: IPAddressPools a and b replace each other. Remove the annotation from the one that will be deleted. (invalidReplaces) The change causes 1 more error (invalidReplaces).',
   },
   {
     name: 'the BFD profile and the peer that uses it',
@@ -646,7 +646,7 @@ const MESSAGE_CASES: readonly Readonly<{
     operation: 'DELETE',
     object: buildBfdProfile('fast'),
     expectedMessage:
-      'BFDProfile fast metadata.name: it cannot be deleted while BGPPeer p uses it (spec.bfdProfile); change that first (bfdProfileInUse)',
+      'BFDProfile fast metadata.name: This BFDProfile cannot be deleted while BGPPeer p uses it. Change spec.bfdProfile there first. (bfdProfileInUse)',
   },
   {
     name: 'the first of several problems and counts the rest',
@@ -654,7 +654,7 @@ const MESSAGE_CASES: readonly Readonly<{
     operation: 'CREATE',
     object: buildPoolObject('a', ['x', 'y', '192.0.2.9-192.0.2.1']),
     expectedMessage:
-      'IPAddressPool a spec.addresses[0]: "x" is neither a prefix nor a range; write 192.0.2.0/24 or 192.0.2.10-192.0.2.20 (invalidAddress); 2 more of the kind invalidAddress, reversedRange',
+      'IPAddressPool a spec.addresses[0]: "x" is neither a CIDR nor a range. Write a CIDR such as 192.0.2.0/24, or a range such as 192.0.2.10-192.0.2.20. (invalidAddress) The change causes 2 more errors (invalidAddress, reversedRange).',
   },
 ]
 for (const { name, objects, operation, object, expectedMessage } of MESSAGE_CASES) {
@@ -676,7 +676,7 @@ test('webhook returns warnings to the client that wrote the object', async () =>
     object: buildPeerObject('p', { disableMP: true }),
   })
   assert.deepEqual(disabled.warnings, [
-    'BGPPeer spec.disableMP: this deprecated field is ignored; remove it, and set dualStackAddressFamily if one session should carry both IP families',
+    'BGPPeer spec.disableMP: This deprecated field is ignored. Remove it, and set dualStackAddressFamily if one session should carry both IP families.',
   ])
 })
 

@@ -13,6 +13,7 @@ import { formatProblem } from '../lib/config-problem.ts'
 import type { ScheduleTaskFn } from '../lib/fair-scheduler.ts'
 import type { Json } from '../lib/kube-json.ts'
 import { getObjectKey, getObjectRefKey, type KubeObject, REPLACED_OBJECTS_ANNOTATION } from '../lib/kube-object.ts'
+import { formatPluralizedCount } from '../lib/plural.ts'
 import { validateAgainstCrdSchema } from '../manifests/validate-against-crd.ts'
 import { type LoadConfigOptions, loadConfig } from '../model/config/load-config.ts'
 import { parseReplacedNames } from '../model/config/replaces-annotation.ts'
@@ -40,7 +41,7 @@ export const BFD_PROFILE_IN_USE_CODE = 'bfdProfileInUse'
 
 const VALID: ObjectValidation = { errors: [], warnings: [], missing: [] }
 const DISABLE_MP_WARNING =
-  'BGPPeer spec.disableMP: this deprecated field is ignored; remove it, and set dualStackAddressFamily if one session should carry both IP families'
+  'BGPPeer spec.disableMP: This deprecated field is ignored. Remove it, and set dualStackAddressFamily if one session should carry both IP families.'
 
 /**
  * Validates an admission request according to the rule for its kind. Throws KubeError if the related objects cannot be
@@ -171,7 +172,7 @@ async function validateDeletion(
   const users = peers.filter(({ spec }) => ((spec ?? {}) as Partial<BGPPeerSpec>).bfdProfile === metadata.name)
   if (users.length === 0) return VALID
   const names = formatList(users.map((peer) => peer.metadata.name).toSorted())
-  const message = `it cannot be deleted while BGPPeer ${names} uses it (spec.bfdProfile); change that first`
+  const message = `This BFDProfile cannot be deleted while BGPPeer ${names} uses it. Change spec.bfdProfile there first.`
   const ref = { kind, namespace: metadata.namespace, name: metadata.name }
   const common = { severity: 'error', object: ref, transient: false } as const
   return { ...VALID, errors: [{ ...common, field: 'metadata.name', code: BFD_PROFILE_IN_USE_CODE, message }] }
@@ -186,7 +187,7 @@ function toAdmissionDecision(
   extraWarnings: readonly string[],
 ): AdmissionDecision {
   const referenceWarnings = missing.map(
-    (problem) => `${formatAdmissionProblem(problem)}; until then BGP stays as it was on the nodes it is for`,
+    (problem) => `${formatAdmissionProblem(problem)} Until then, the affected nodes keep their BGP configuration.`,
   )
   return {
     denial: buildDenial(errors),
@@ -205,7 +206,8 @@ export function buildDenial(problems: readonly Problem[]): AdmissionDenial | nul
   const [first, ...others] = problems
   if (!first) return null
   const codes = [...new Set(others.map(({ code }) => code))].join(', ')
-  const rest = others.length === 0 ? '' : `; ${others.length} more of the kind ${codes}`
+  const rest =
+    others.length === 0 ? '' : ` The change causes ${formatPluralizedCount(others.length, 'more error')} (${codes}).`
   const causes = problems
     .slice(0, MAX_LISTED_PROBLEMS)
     .map(({ code, field, message }) => ({ reason: code, field, message }))

@@ -204,7 +204,7 @@ test('loadManifests throws for an unreadable argument but only warns about an un
     assert.deepEqual(getKeys(read), ['Service/default/a'])
     const found = read.problems.map(({ severity, code, message }) => `${severity} ${code}: ${message}`)
     assert.deepEqual(found.toSorted(), [
-      `warning unreadable: ${big} has 34603008 bytes, which exceeds the limit of 33554432; split it into several files`,
+      `warning unreadable: ${big} has 34603008 bytes, which exceeds the limit of 33554432. Split it into several files.`,
       `warning unreadable: cannot read ${join(dir, 'dangling.yaml')}: it does not exist`,
       `warning unreadable: cannot read ${join(dir, 'loop')}: too many levels of symbolic links`,
     ])

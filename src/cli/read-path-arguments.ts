@@ -75,7 +75,7 @@ async function readStream(path: string, stream: AsyncIterable<unknown>): Promise
   if (length > MAX_MANIFEST_BYTES)
     throw createUnreadablePathError(
       path,
-      `input exceeds the limit of ${MAX_MANIFEST_BYTES} bytes; split it into smaller files`,
+      `input exceeds the limit of ${MAX_MANIFEST_BYTES} bytes. Split it into smaller files.`,
     )
   return Buffer.concat(chunks)
 }

@@ -312,26 +312,26 @@ const STALE_PART_CASES: Readonly<{
   {
     name: 'pool',
     invalid: buildPoolObject('b', []),
-    staleMessage: 'the last valid pools stay in use',
-    unavailableMessage: 'no pools are in use',
+    staleMessage: 'The last valid pools stay in use',
+    unavailableMessage: 'No pools are in use',
   },
   {
     name: 'L2Advertisement',
     invalid: buildL2Advertisement('z', invalidSelector),
-    staleMessage: 'the last valid Layer 2 configuration stays in use',
-    unavailableMessage: 'nothing is announced on Layer 2',
+    staleMessage: 'The last valid Layer 2 configuration stays in use',
+    unavailableMessage: 'Nothing is announced on Layer 2',
   },
   {
     name: 'BGPAdvertisement',
     invalid: buildBgpAdvertisement('z', invalidSelector),
-    staleMessage: 'the last valid BGP configuration stays in use',
-    unavailableMessage: 'nothing is announced by BGP',
+    staleMessage: 'The last valid BGP configuration stays in use',
+    unavailableMessage: 'Nothing is announced by BGP',
   },
   {
     name: 'BGPPeer for one node',
     invalid: buildPeerObject('tor', { nodeSelectors: [buildHostnameSelector('n1')], bfdProfile: 'none' }),
-    staleMessage: 'the last valid BGP configuration on n1 stays in use',
-    unavailableMessage: 'nothing is announced by BGP on n1',
+    staleMessage: 'The last valid BGP configuration on n1 stays in use',
+    unavailableMessage: 'Nothing is announced by BGP on n1',
   },
 ]
 for (const { name, invalid, staleMessage, unavailableMessage } of STALE_PART_CASES) {
@@ -344,12 +344,12 @@ for (const { name, invalid, staleMessage, unavailableMessage } of STALE_PART_CAS
     applyAndReload(configuration, invalid)
     assert.deepEqual(
       [first(), configuration.getBlockingError({ node: 'n1', parts: [part] })],
-      [`${staleMessage}, because of an error`, null],
+      [`${staleMessage}, because of an error.`, null],
     )
 
     configuration = new ConfigStore(NAMESPACE)
     applyAndReload(configuration, ...VALID_OBJECTS, ...NODES, invalid)
-    assert.equal(first(), `${unavailableMessage}, because of an error`)
+    assert.equal(first(), `${unavailableMessage}, because of an error.`)
     assert.match(
       configuration.getBlockingError({ node: 'n1', parts: [part] }) ?? '',
       new RegExp(`^${invalid.kind} ${invalid.metadata.name} `),

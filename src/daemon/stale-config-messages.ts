@@ -7,15 +7,15 @@ import { formatFirstConfigError, STALE_CONFIG_CODE } from './config-problem-logg
 
 /** Messages for a part whose last valid version stays in use. `nodeSuffix` is ` on node-1`, or '' for all nodes. */
 const LAST_GOOD_MESSAGES: Readonly<Record<ConfigPart, (nodeSuffix: string) => string>> = {
-  pools: () => 'the last valid pools stay in use',
-  layer2: () => 'the last valid Layer 2 configuration stays in use',
-  bgp: (nodeSuffix) => `the last valid BGP configuration${nodeSuffix} stays in use`,
+  pools: () => 'The last valid pools stay in use',
+  layer2: () => 'The last valid Layer 2 configuration stays in use',
+  bgp: (nodeSuffix) => `The last valid BGP configuration${nodeSuffix} stays in use`,
 }
 /** Messages for a part that has never had a valid version. */
 const UNAVAILABLE_MESSAGES: Readonly<Record<ConfigPart, (nodeSuffix: string) => string>> = {
-  pools: () => 'no pools are in use',
-  layer2: () => 'nothing is announced on Layer 2',
-  bgp: (nodeSuffix) => `nothing is announced by BGP${nodeSuffix}`,
+  pools: () => 'No pools are in use',
+  layer2: () => 'Nothing is announced on Layer 2',
+  bgp: (nodeSuffix) => `Nothing is announced by BGP${nodeSuffix}`,
 }
 
 /**
@@ -26,7 +26,7 @@ export function buildStaleConfigWarnings(staleParts: readonly StaleConfigPart[])
     const effect = (hasFallback ? LAST_GOOD_MESSAGES : UNAVAILABLE_MESSAGES)[part](
       nodes === null ? '' : ` on ${formatList(nodes)}`,
     )
-    return createProblemWithoutObject('warning', STALE_CONFIG_CODE, `${effect}, because of an error`)
+    return createProblemWithoutObject('warning', STALE_CONFIG_CODE, `${effect}, because of an error.`)
   })
 }
 
@@ -53,6 +53,6 @@ function redactLabels(problem: Problem): Problem {
   return {
     ...problem,
     field,
-    message: 'this selector is invalid; an administrator can see the details with: kubectl metallb status',
+    message: 'This selector is invalid. An administrator can see the details with: kubectl metallb status',
   }
 }

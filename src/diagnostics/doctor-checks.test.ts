@@ -256,13 +256,13 @@ const CASES: readonly Case[] = [
     name: 'reports a BGPPeer without a BGPAdvertisement',
     objects: [...HEALTHY, buildPeerObject('tor')],
     fields: {},
-    expected: [['unusedPeer', 'BGPPeer tor', /name it in spec\.peers/]],
+    expected: [['unusedPeer', 'BGPPeer tor', /Add it to spec\.peers/]],
   },
   {
     name: 'reports a BGPAdvertisement without a BGPPeer',
     objects: [...HEALTHY, buildBgpAdvertisement('all')],
     fields: {},
-    expected: [['reachesNoPeer', 'BGPAdvertisement all', /create one/]],
+    expected: [['reachesNoPeer', 'BGPAdvertisement all', /Create a BGPPeer/]],
   },
 ]
 for (const { name, objects, fields, expected } of CASES) {

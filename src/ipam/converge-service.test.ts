@@ -613,8 +613,8 @@ test('convergeService emits one warning for all unknown annotations when it chan
       type: 'Warning',
       reason: 'unknownAnnotation',
       message:
-        'there is no annotation "metallb.io/adress-pool"; did you mean metallb.io/address-pool? ' +
-        'there is no annotation "metallb.universe.tf/allow-shared"; did you mean metallb.io/allow-shared-ip?',
+        'The annotation "metallb.io/adress-pool" is unknown and has no effect. Did you mean metallb.io/address-pool? ' +
+        'The annotation "metallb.universe.tf/allow-shared" is unknown and has no effect. Did you mean metallb.io/allow-shared-ip?',
     },
   ])
 })

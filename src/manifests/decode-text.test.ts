@@ -18,8 +18,8 @@ const VALID_CASES: readonly Readonly<{ name: string; input: Uint8Array; text: st
 for (const { name, input, text } of VALID_CASES) test(name, () => assert.deepEqual(decodeManifestText(input), { text }))
 
 const INVALID_CASES: readonly Readonly<{ name: string; input: Uint8Array; offset: number; message: RegExp }>[] = [
-  { name: 'little-endian UTF-16', input: toBytes(0xff, 0xfe, 'a', 0), offset: 0, message: /UTF-16; save it as UTF-8/ },
-  { name: 'big-endian UTF-16', input: toBytes(0xfe, 0xff, 0, 'a'), offset: 0, message: /UTF-16; save it as UTF-8/ },
+  { name: 'little-endian UTF-16', input: toBytes(0xff, 0xfe, 'a', 0), offset: 0, message: /UTF-16\. Save it as UTF-8/ },
+  { name: 'big-endian UTF-16', input: toBytes(0xfe, 0xff, 0, 'a'), offset: 0, message: /UTF-16\. Save it as UTF-8/ },
   { name: 'Latin-1', input: toBytes('a: caf', 0xe9, '\n'), offset: 6, message: /not UTF-8/ },
   { name: 'a truncated UTF-8 sequence', input: toBytes('a: ', 0xe2, 0x82), offset: 3, message: /not UTF-8/ },
   { name: 'an encoded surrogate', input: toBytes('a: ', 0xed, 0xa0, 0x80), offset: 3, message: /not UTF-8/ },

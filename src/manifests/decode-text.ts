@@ -15,20 +15,23 @@ export function decodeManifestText(bytes: Uint8Array): Readonly<{ text: string; 
   if (utf16 !== null) {
     return {
       text: new TextDecoder(utf16).decode(bytes),
-      diagnostic: createNotTextError('the file is UTF-16; save it as UTF-8', 0),
+      diagnostic: createNotTextError('The file is encoded as UTF-16. Save it as UTF-8.', 0),
     }
   }
   const text = new TextDecoder('utf-8').decode(bytes)
   // Valid UTF-8 may also contain U+FFFD, so the bytes are checked as well.
   const replaced = text.indexOf('\ufffd')
   if (replaced >= 0 && !isUtf8(bytes))
-    return { text, diagnostic: createNotTextError('these bytes are not UTF-8; save the file as UTF-8', replaced) }
+    return { text, diagnostic: createNotTextError('These bytes are not UTF-8. Save the file as UTF-8.', replaced) }
   const control = CONTROL_CHARACTER_PATTERN.exec(text)
   if (!control) return { text }
   const code = control[0].charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')
   return {
     text,
-    diagnostic: createNotTextError(`the control character U+${code} is not allowed in a manifest`, control.index),
+    diagnostic: createNotTextError(
+      `The control character U+${code} is not allowed in a manifest. Remove it.`,
+      control.index,
+    ),
   }
 }
 

@@ -144,7 +144,7 @@ function* flattenList(value: unknown): Generator<{ item: unknown; path: FieldPat
 }
 
 const NESTED_LIST_MESSAGE =
-  'nested Lists are not supported, because kubectl flattens only the outer one; move the items to the outer List'
+  'This List is nested in another List, which kubectl does not support. Move its items to the outer List.'
 const NESTED_LIST_RESULT: ExtractionResult = {
   broken: true,
   problems: [{ ...createProblemWithoutObject('error', 'notAnObject', NESTED_LIST_MESSAGE), field: 'kind' }],
@@ -181,7 +181,7 @@ function checkNamespace(object: KubeObject, namespace: string): Problem | undefi
     object: toObjectRef(object),
     field: 'metadata.namespace',
     code: 'wrongNamespace',
-    message: `${object.kind} ${object.metadata.name} is in namespace ${object.metadata.namespace} but only takes effect in ${namespace}; move it there, or set --namespace if MetalLB runs elsewhere`,
+    message: `${object.kind} ${object.metadata.name} is in namespace ${object.metadata.namespace} but only takes effect in ${namespace}. Move it there, or set --namespace if MetalLB runs in another namespace.`,
     transient: false,
   }
 }

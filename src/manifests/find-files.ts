@@ -36,7 +36,7 @@ export function readFileIfChanged(path: string, knownId?: string): FileReadResul
     // Reading a pipe that has no writer would block.
     if (!stat.isFile()) return { type: 'refused', id, code: 'unreadable', message: `${path} is not a regular file` }
     if (stat.size > MAX_MANIFEST_BYTES) {
-      const message = `${path} has ${stat.size} bytes, which exceeds the limit of ${MAX_MANIFEST_BYTES}; split it into several files`
+      const message = `${path} has ${stat.size} bytes, which exceeds the limit of ${MAX_MANIFEST_BYTES}. Split it into several files.`
       return { type: 'refused', id, code: 'tooLarge', message }
     }
     return { type: 'read', id, bytes: readFileSync(path) }

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { ObjectRef, Problem } from '../lib/config-problem.ts'
 import { buildObjectKey, type KubeObject } from '../lib/kube-object.ts'
+import { formatPluralizedCount } from '../lib/plural.ts'
 import type { EmbeddedAnnotations } from './embedded-annotations.ts'
 import type { ExtractedObject } from './extract-objects.ts'
 import type { ManifestEntry, ManifestFile } from './parse-manifest.ts'
@@ -119,7 +120,7 @@ function createDuplicateProblem(
 ): Problem {
   const locations = positions.map(({ file, line }) => (line === undefined ? file : `${file}:${line}`))
   const name = [object.kind, object.namespace, object.name].filter((part) => part !== '').join('/')
-  const message = `${name} is defined at ${locations.join(' and ')}; the last definition wins, so remove the others`
+  const message = `${name} is defined at ${locations.join(' and ')}. Only the last definition takes effect. Remove the others.`
   return {
     severity: 'error',
     object,
@@ -144,7 +145,10 @@ function collapseUnrendered(problems: readonly Problem[]): readonly Problem[] {
   groups.delete('')
   const collapsed = [...groups.values()].flatMap(([first, ...more]) => {
     if (!first || more.length === 0) return first ?? []
-    return { ...first, message: `${first.message} (and ${more.length} more like it)` }
+    return {
+      ...first,
+      message: `${first.message} The same applies to ${formatPluralizedCount(more.length, 'other document')}.`,
+    }
   })
   return [...others, ...collapsed]
 }

@@ -12,18 +12,18 @@ const INT64: StructuralSchema = { type: 'integer', format: 'int64' }
  */
 export const OBJECT_META_SCHEMA: StructuralSchema = {
   type: 'object',
-  description: 'a map with a name, and where needed labels and annotations',
+  description: 'a map with a name, and optionally labels and annotations',
   required: ['name'],
   properties: {
     name: {
       type: 'string',
-      description: 'a name of lower-case letters, digits, "-" and ".", at most 253 long',
+      description: 'a name of at most 253 lower-case letters, digits, hyphens and dots',
       maxLength: 253,
       pattern: '^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$',
     },
     namespace: {
       type: 'string',
-      description: 'a name of lower-case letters, digits and "-", at most 63 long',
+      description: 'a name of at most 63 lower-case letters, digits and hyphens',
       maxLength: 63,
       pattern: '^([a-z0-9]([-a-z0-9]*[a-z0-9])?)?$',
     },

@@ -99,14 +99,14 @@ const ERROR_CASES: readonly Readonly<{ name: string; text: string; code: string;
       text: 'a:\n\tb: 1',
       code: 'notYaml',
       offset: 3,
-      message: /^not valid YAML: tabs are not allowed as indentation$/,
+      message: /^This is not valid YAML: tabs are not allowed as indentation\.$/,
     },
     {
       name: 'an unclosed bracket',
       text: 'a: [1, 2',
       code: 'notYaml',
       offset: 8,
-      message: /^not valid YAML: flow sequence .* end with a \]/,
+      message: /^This is not valid YAML: flow sequence .* end with a \]/,
     },
     { name: 'an unclosed quote', text: 'a: "x', code: 'notYaml', offset: 5, message: /closing "quote/ },
     {
@@ -114,14 +114,14 @@ const ERROR_CASES: readonly Readonly<{ name: string; text: string; code: string;
       text: 'a: b: c',
       code: 'notYaml',
       offset: 3,
-      message: /^not valid YAML: nested mappings/,
+      message: /^This is not valid YAML: nested mappings/,
     },
     {
       name: 'an alias without an anchor',
       text: 'a: *x',
       code: 'notYaml',
       offset: 3,
-      message: /this alias has no anchor/,
+      message: /the alias has no anchor/,
     },
     { name: 'a recursive alias', text: 'a: &x [*x]', code: 'tooDeep', offset: 7, message: /more than 100 levels/ },
     {
@@ -129,7 +129,7 @@ const ERROR_CASES: readonly Readonly<{ name: string; text: string; code: string;
       text: '? [a]\n: b',
       code: 'notYaml',
       offset: 2,
-      message: /this key is not a string/,
+      message: /This key is not a string/,
     },
     {
       name: 'a billion laughs attack',
@@ -178,14 +178,14 @@ const ERROR_CASES: readonly Readonly<{ name: string; text: string; code: string;
       text: '#..\n'.repeat(1_000_001),
       code: 'tooLarge',
       offset: 3_999_992,
-      message: /the YAML exceeds the size limit/,
+      message: /The YAML exceeds the size limit/,
     },
     {
       name: "more tokens than the budget for the text's length",
       text: `[${'a,'.repeat(100_000)}`,
       code: 'tooLarge',
       offset: 153_330,
-      message: /the YAML exceeds the size limit/,
+      message: /The YAML exceeds the size limit/,
     },
   ]
 for (const { name, text, code, offset, message } of ERROR_CASES) {
@@ -215,13 +215,13 @@ test('parseYamlDocument keeps the last duplicate key and suggests a missing --- 
         'warning',
         'duplicateKey',
         duplicateKeysYaml.lastIndexOf('z'),
-        'the key z appears more than once, and the last value wins; remove the others',
+        'The key z appears more than once. Only the last value takes effect. Remove the others.',
       ],
       [
         'warning',
         'duplicateKey',
         duplicateKeysYaml.lastIndexOf('kind'),
-        'the keys kind, spec appear more than once, and the last value wins; is `---` missing?',
+        'The keys kind, spec appear more than once. Only the last value takes effect. If a new object begins here, put `---` before it.',
       ],
     ],
   )

@@ -28,7 +28,7 @@ const MAX_TOKENS = 2_000_000
 const TOKENS_PER_DOCUMENT = 5
 
 const TOO_LARGE_MESSAGE =
-  'the YAML exceeds the size limit at this point; split it into several files, or write it as valid JSON'
+  'The YAML exceeds the size limit at this point. Split it into several files, or write it as valid JSON.'
 
 /**
  * Returns the maximum number of YAML tokens allowed for a text of `chars` characters. Real manifests have at most 0.58
@@ -111,15 +111,15 @@ function compose(text: string, tokenBudget: number): Composed {
  */
 function checkForDirective(text: string): TextDiagnostic | undefined {
   const offset = text.search(/^%/m)
-  const message = 'kubectl does not support YAML directives (lines that start with %); remove this line'
+  const message = 'kubectl does not support YAML directives (lines that start with %). Remove this line.'
   return offset < 0 ? undefined : createError('notYaml', message, offset)
 }
 
 function findSyntaxError([first, second]: readonly Document.Parsed[]): TextDiagnostic | undefined {
   const [syntaxError] = first?.errors ?? []
   if (syntaxError)
-    return createError('notYaml', `not valid YAML: ${describeSyntaxError(syntaxError)}`, syntaxError.pos[0])
-  const message = 'another document begins here; write its `---` on a line of its own'
+    return createError('notYaml', `This is not valid YAML: ${describeSyntaxError(syntaxError)}.`, syntaxError.pos[0])
+  const message = 'Another document begins here. Write its `---` on a line of its own.'
   return second && createError('notYaml', message, second.range[0])
 }
 
@@ -128,8 +128,9 @@ function findSyntaxError([first, second]: readonly Document.Parsed[]): TextDiagn
  * puts that text after a colon, except in the errors that get their own message here.
  */
 function describeSyntaxError({ code, message }: YAMLError): string {
-  if (code === 'TAG_RESOLVE_FAILED') return 'this tag is malformed; put a value that starts with ! in quotes'
-  if (code === 'BAD_DQ_ESCAPE') return 'invalid escape sequence; put a value with backslashes in single quotes'
+  if (code === 'TAG_RESOLVE_FAILED') return 'the tag is malformed. If a value starts with !, put it in quotes'
+  if (code === 'BAD_DQ_ESCAPE')
+    return 'invalid escape sequence. If a value contains backslashes, put it in single quotes'
   const [summary = ''] = message.split(/(?<=\w): /, 1)
   return `${summary.charAt(0).toLowerCase()}${summary.slice(1)}`
 }

@@ -149,7 +149,7 @@ test('the manifest schema validator lists the first 100 problems and reports onl
   assert.equal(problems.length, 101)
   assert.equal(
     problems.at(-1)?.message,
-    'IPAddressPool subject has 99900 more problems of this type; fix the listed ones first',
+    'IPAddressPool subject has 99900 more problems of this type. Fix the listed ones first.',
   )
 })
 

@@ -109,7 +109,7 @@ function assertProblemAt(object: unknown, path: FieldPath): void {
   assert.deepEqual(fields, [{ severity: 'error', code: 'schema', field: formatFieldPath(path) }])
   assert.equal(checked.ok, false)
   const message = checked.problems[0]?.message ?? ''
-  assert.match(message, /^this is .+, expected .+; .+/)
+  assert.match(message, /^The value is .+, but must be .+\. .+/)
 }
 
 function isKubeObject(value: unknown): value is KubeObject {

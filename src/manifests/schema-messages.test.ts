@@ -4,8 +4,8 @@ import { test } from 'node:test'
 import { suggestValueFix } from './schema-messages.ts'
 
 const LIST_CASES = [
-  { name: 'too few', value: [], expected: 'add an entry' },
-  { name: 'too many', value: ['a', 'b', 'c'], expected: 'remove the extra entries' },
+  { name: 'too few', value: [], expected: 'Add an entry.' },
+  { name: 'too many', value: ['a', 'b', 'c'], expected: 'Remove the extra entries.' },
 ]
 for (const { name, value, expected } of LIST_CASES) {
   test(`suggestValueFix says "${expected}" for a list with ${name} entries`, () => {

@@ -33,7 +33,7 @@ export function describeExpectedValue(schema: StructuralSchema): string {
     case 'string':
       return describeExpectedString(schema)
     case 'array':
-      return `a list of ${schema.items?.type === 'string' ? 'strings' : 'maps'}${schema.minItems ? ', not empty' : ''}${schema.maxItems ? `, at most ${schema.maxItems}` : ''}`
+      return `a ${schema.minItems ? 'non-empty ' : ''}list of ${schema.maxItems ? `at most ${schema.maxItems} ` : ''}${schema.items?.type === 'string' ? 'strings' : 'maps'}`
     case 'object':
       if (schema.properties) return `a map with the fields ${Object.keys(schema.properties).join(', ')}`
       return schema.additionalProperties ? 'a map of strings' : 'an empty map'
@@ -59,10 +59,10 @@ function describeExpectedString({
   return maxLength === undefined ? 'a string' : `a string of at most ${maxLength} characters`
 }
 
-/** Returns a hint that describes the smallest change that makes a value satisfy its schema. */
+/** Returns a sentence that describes the smallest change that makes a value satisfy its schema. */
 export function suggestValueFix(value: unknown, schema: StructuralSchema): string {
-  if (value === undefined) return 'add it'
-  if (value === null) return 'fill it in or remove it'
+  if (value === undefined) return 'Add it.'
+  if (value === null) return 'Fill it in or remove it.'
   switch (schema.type) {
     case 'boolean':
       return suggestBooleanFix(value)
@@ -72,30 +72,30 @@ export function suggestValueFix(value: unknown, schema: StructuralSchema): strin
       return suggestStringFix(value, schema)
     case 'array':
       if (Array.isArray(value))
-        return value.length < (schema.minItems ?? 0) ? 'add an entry' : 'remove the extra entries'
-      return 'put each entry on a line of its own that starts with "- "'
+        return value.length < (schema.minItems ?? 0) ? 'Add an entry.' : 'Remove the extra entries.'
+      return 'Put each entry on a line of its own that starts with "- ".'
     case 'object':
-      if (Array.isArray(value)) return 'remove the "- " in front of its fields'
-      return 'write its fields below it, each on an indented line of its own'
+      if (Array.isArray(value)) return 'Remove the "- " in front of its fields.'
+      return 'Write its fields below it, each on an indented line of its own.'
   }
 }
 
 function suggestIntegerFix(value: unknown): string {
   if (typeof value === 'number')
-    return Number.isInteger(value) ? 'choose a number in this range' : 'leave the fraction out'
-  return typeof value === 'string' && /^\d{1,20}$/.test(value) ? 'remove the quotes' : 'write a number in digits'
+    return Number.isInteger(value) ? 'Choose a number in this range.' : 'Leave the fraction out.'
+  return typeof value === 'string' && /^\d{1,20}$/.test(value) ? 'Remove the quotes.' : 'Write a number in digits.'
 }
 
 function suggestBooleanFix(value: unknown): string {
   const word = typeof value === 'string' ? value.toLowerCase() : ''
-  if (['true', 'yes', 'on'].includes(word)) return 'write true, without quotes'
-  if (['false', 'no', 'off'].includes(word)) return 'write false, without quotes'
-  return 'write true or false, without quotes'
+  if (['true', 'yes', 'on'].includes(word)) return 'Write true, without quotes.'
+  if (['false', 'no', 'off'].includes(word)) return 'Write false, without quotes.'
+  return 'Write true or false, without quotes.'
 }
 
 function suggestStringFix(value: unknown, { enum: allowedValues }: StructuralSchema): string {
-  if (typeof value === 'number' || typeof value === 'boolean') return 'put it in quotes'
-  if (typeof value !== 'string') return 'write a single value'
+  if (typeof value === 'number' || typeof value === 'boolean') return 'Put it in quotes.'
+  if (typeof value !== 'string') return 'Write a single value.'
   const suggestion = allowedValues && findClosestMatch(value, allowedValues)
-  return suggestion ? `did you mean "${suggestion}"?` : 'choose such a value'
+  return suggestion ? `Did you mean "${suggestion}"?` : 'Correct the value.'
 }

@@ -30,14 +30,14 @@ function toLimitedProblems<T extends Readonly<{ path: FieldPath }>>(
     .slice(0, MAX_LISTED_PROBLEMS)
     .map((one) => createProblem(formatFieldPath(one.path), formatMessage(one)))
   const { kind, name } = base.object
-  const more = `${kind} ${name} has ${all.length - MAX_LISTED_PROBLEMS} more problems of this type; fix the listed ones first`
+  const more = `${kind} ${name} has ${all.length - MAX_LISTED_PROBLEMS} more problems of this type. Fix the listed ones first.`
   return all.length <= MAX_LISTED_PROBLEMS ? problems : [...problems, createProblem('', more)]
 }
 
 function formatViolation({ path, value, schema }: SchemaViolation): string {
   // The value is redacted, because some users put the password itself into passwordSecret or its name.
   const secret = path.some((part) => part === 'password' || part === 'passwordSecret')
-  return `this is ${describeActualValue(value, secret)}, expected ${describeExpectedValue(schema)}; ${suggestValueFix(value, schema)}`
+  return `The value is ${describeActualValue(value, secret)}, but must be ${describeExpectedValue(schema)}. ${suggestValueFix(value, schema)}`
 }
 
 /**
@@ -51,7 +51,7 @@ export function toUnknownFieldProblems(
 ): Problem[] {
   return toLimitedProblems(fields, { severity: 'warning', code: 'unknownField', object }, ({ path, known }) => {
     const name = String(path.at(-1)).slice(0, MAX_FIELD_NAME_CHARS)
-    return `unknown field ${name}, which kubectl rejects; ${suggestUnknownFieldFix(path, known, findOtherVersion(path))}`
+    return `The field ${name} is unknown, so kubectl rejects the object. ${suggestUnknownFieldFix(path, known, findOtherVersion(path))}`
   })
 }
 
@@ -59,10 +59,10 @@ export function toUnknownFieldProblems(
 const METADATA_FIELDS: ReadonlySet<string | number> = new Set(['annotations', 'labels', 'name', 'namespace'])
 
 function suggestUnknownFieldFix(path: FieldPath, known: readonly string[], version: string | undefined): string {
-  if (version !== undefined) return `it belongs to ${version}, change apiVersion or remove it`
+  if (version !== undefined) return `The field belongs to ${version}. Change apiVersion, or remove the field.`
   const [first = '', ...deeper] = path
-  if (deeper.length === 0 && METADATA_FIELDS.has(first)) return 'move it into metadata'
+  if (deeper.length === 0 && METADATA_FIELDS.has(first)) return 'Move the field into metadata.'
   const suggestion = findClosestMatch(String(path.at(-1)), known)
-  if (suggestion !== undefined) return `did you mean ${suggestion}?`
-  return known.length === 0 ? 'remove it' : `remove it, or use one of ${known.join(', ')}`
+  if (suggestion !== undefined) return `Did you mean ${suggestion}?`
+  return known.length === 0 ? 'Remove the field.' : `Remove the field, or use one of ${known.join(', ')}.`
 }

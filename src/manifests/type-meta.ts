@@ -21,16 +21,19 @@ export type ParseObjectResult =
  */
 export function parseKubeObject(value: unknown, namespace: string): ParseObjectResult {
   if (!isRecord(value))
-    return createNotAnObjectError('', `this document is ${describeType(value)}; expected a Kubernetes object`)
+    return createNotAnObjectError('', `This document is ${describeType(value)}, but must be a Kubernetes object.`)
   const { apiVersion, kind, metadata } = value
   if (!isNonEmptyString(apiVersion))
-    return createNotAnObjectError('apiVersion', `${describeMissingField('apiVersion', value)} for example \`v1\``)
+    return createNotAnObjectError(
+      'apiVersion',
+      `${describeMissingField('apiVersion', value)} Set it to an API version such as v1.`,
+    )
   if (!isNonEmptyString(kind))
-    return createNotAnObjectError('kind', `${describeMissingField('kind', value)} for example \`Service\``)
+    return createNotAnObjectError('kind', `${describeMissingField('kind', value)} Set it to a kind such as Service.`)
   if (!isRecord(metadata))
     return createNotAnObjectError(
       'metadata',
-      `${describeMissingField('metadata', value)} the name of this ${kind} in it`,
+      `${describeMissingField('metadata', value)} Write a map that contains the name of this ${kind}.`,
     )
   const identity = parseObjectRef({ apiVersion, kind, metadata }, namespace)
   if (!identity.ok) return identity
@@ -53,8 +56,8 @@ function createNotAnObjectError(field: string, message: string): ParseObjectResu
 
 function describeMissingField(field: string, value: UnstructuredObject): string {
   const found = value[field]
-  if (found === undefined || found === null || found === '') return `${field} is missing; expected`
-  return `${field} is ${JSON.stringify(found).slice(0, MAX_QUOTED_CHARS)}; expected`
+  if (found === undefined || found === null || found === '') return `The field ${field} is missing.`
+  return `The field ${field} has the invalid value ${JSON.stringify(found).slice(0, MAX_QUOTED_CHARS)}.`
 }
 
 function describeType(value: unknown): string {
@@ -85,9 +88,9 @@ function parseObjectRef(
     return fail(
       'generateName',
       'noName',
-      `generateName would create a new ${kind} each time the file is read; set metadata.name instead`,
+      `generateName would create a new ${kind} each time the file is read. Set metadata.name instead.`,
     )
-  if (name === '') return fail('name', 'noName', `this ${kind} has no metadata.name`)
+  if (name === '') return fail('name', 'noName', `This ${kind} has no name. Set metadata.name.`)
   if (!isNonEmptyString(name) || !isValidName(name, kind))
     return fail('name', 'invalidName', describeInvalidName(name, kind))
   if (!clusterScoped && (!isNonEmptyString(namespace) || !DNS_LABEL.test(namespace)))
@@ -105,12 +108,13 @@ function isValidName(name: string, kind: string): boolean {
 }
 
 function describeInvalidName(name: unknown, kind: string): string {
-  const quote = typeof name === 'number' || typeof name === 'boolean' ? '; put it in quotes to make it text' : ''
+  const quote =
+    typeof name === 'number' || typeof name === 'boolean' ? ' Put the name in quotes to make it a string.' : ''
   const found = JSON.stringify(typeof name === 'string' ? name.slice(0, MAX_QUOTED_CHARS) : name).slice(
     0,
     MAX_QUOTED_CHARS + '""'.length,
   )
-  return `${found} is not a valid ${kind} name: expected lower case letters, digits and hyphens${quote}`
+  return `${found} is not a valid ${kind} name. Use lower-case letters, digits and hyphens.${quote}`
 }
 
 type OptionalMetadata = Omit<ObjectMeta, 'name' | 'namespace'>
@@ -122,11 +126,15 @@ function parseOptionalMetadata(
   for (const field of ['labels', 'annotations']) {
     const map = metadata[field] ?? {}
     if (!isRecord(map))
-      return createMetadataError(object, field, `metadata.${field} is ${describeType(map)}; expected a map of strings`)
+      return createMetadataError(
+        object,
+        field,
+        `metadata.${field} is ${describeType(map)}, but must be a map of strings.`,
+      )
     const invalidEntry = Object.entries(map).find(([, value]) => typeof value !== 'string')
     if (!invalidEntry) continue
     const [key, value] = invalidEntry
-    const message = `metadata.${field} ${quoteForMessage(key)} is ${JSON.stringify(value)?.slice(0, MAX_QUOTED_CHARS)}; expected text, so put it in quotes`
+    const message = `The value of ${quoteForMessage(key)} is ${JSON.stringify(value)?.slice(0, MAX_QUOTED_CHARS)}, but must be a string. Put it in quotes.`
     return createMetadataError(object, `${field}[${JSON.stringify(key)}]`, message)
   }
   return {

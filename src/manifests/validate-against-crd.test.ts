@@ -78,7 +78,7 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'spec.myASN',
-        'this is the string "64500", expected a whole number from 0 to 4294967295; remove the quotes',
+        'The value is the string "64500", but must be a whole number from 0 to 4294967295. Remove the quotes.',
       ],
     ],
   },
@@ -89,7 +89,7 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'spec.peerPort',
-        'this is the number 20000, expected a whole number from 1 to 16384; choose a number in this range',
+        'The value is the number 20000, but must be a whole number from 1 to 16384. Choose a number in this range.',
       ],
     ],
   },
@@ -100,7 +100,7 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'spec.myASN',
-        'this is the number 1.5, expected a whole number from 0 to 4294967295; leave the fraction out',
+        'The value is the number 1.5, but must be a whole number from 0 to 4294967295. Leave the fraction out.',
       ],
     ],
   },
@@ -108,7 +108,11 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
     name: '"yes" instead of a boolean',
     run: () => validatePool({ addresses: [], autoAssign: 'yes' }),
     expected: [
-      ['error', 'spec.autoAssign', 'this is the string "yes", expected true or false; write true, without quotes'],
+      [
+        'error',
+        'spec.autoAssign',
+        'The value is the string "yes", but must be true or false. Write true, without quotes.',
+      ],
     ],
   },
   {
@@ -118,7 +122,7 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'spec.addresses',
-        'this is the string "192.0.2.0/24", expected a list of strings; put each entry on a line of its own that starts with "- "',
+        'The value is the string "192.0.2.0/24", but must be a list of strings. Put each entry on a line of its own that starts with "- ".',
       ],
     ],
   },
@@ -126,7 +130,11 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
     name: 'a number instead of a string',
     run: () => validate('Community', { spec: { communities: [{ name: 'a', value: 64512.1 }] } }),
     expected: [
-      ['error', 'spec.communities[0].value', 'this is the number 64512.1, expected a string; put it in quotes'],
+      [
+        'error',
+        'spec.communities[0].value',
+        'The value is the number 64512.1, but must be a string. Put it in quotes.',
+      ],
     ],
   },
   {
@@ -136,14 +144,16 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'spec.dynamicASN',
-        'this is the string "Externl", expected one of "internal", "external"; did you mean "external"?',
+        'The value is the string "Externl", but must be one of "internal", "external". Did you mean "external"?',
       ],
     ],
   },
   {
     name: 'a null list entry',
     run: () => validatePool({ addresses: ['192.0.2.0/24', null] }),
-    expected: [['error', 'spec.addresses[1]', 'this is empty (null), expected a string; fill it in or remove it']],
+    expected: [
+      ['error', 'spec.addresses[1]', 'The value is empty (null), but must be a string. Fill it in or remove it.'],
+    ],
   },
   {
     name: 'a missing spec',
@@ -152,7 +162,7 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'spec',
-        'this is missing, expected a map with the fields addresses, allowExternalIPs, announceClasses, autoAssign, avoidBuggyIPs, gateways, loadBalancing, retainFor, serviceAllocation; add it',
+        'The value is missing, but must be a map with the fields addresses, allowExternalIPs, announceClasses, autoAssign, avoidBuggyIPs, gateways, loadBalancing, retainFor, serviceAllocation. Add it.',
       ],
     ],
   },
@@ -160,8 +170,12 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
     name: 'a misspelled required field',
     run: () => validatePool({ adresses: [] }),
     expected: [
-      ['error', 'spec.addresses', 'this is missing, expected a list of strings; add it'],
-      ['warning', 'spec.adresses', 'unknown field adresses, which kubectl rejects; did you mean addresses?'],
+      ['error', 'spec.addresses', 'The value is missing, but must be a list of strings. Add it.'],
+      [
+        'warning',
+        'spec.adresses',
+        'The field adresses is unknown, so kubectl rejects the object. Did you mean addresses?',
+      ],
     ],
   },
   {
@@ -171,7 +185,7 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'warning',
         'spec.vrf',
-        'unknown field vrf, which kubectl rejects; it belongs to metallb.io/v1beta2, change apiVersion or remove it',
+        'The field vrf is unknown, so kubectl rejects the object. The field belongs to metallb.io/v1beta2. Change apiVersion, or remove the field.',
       ],
     ],
   },
@@ -179,24 +193,38 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
     name: 'a field of another kind',
     run: () => validate('Community', { spec: { weight: 1 } }),
     expected: [
-      ['warning', 'spec.weight', 'unknown field weight, which kubectl rejects; remove it, or use one of communities'],
+      [
+        'warning',
+        'spec.weight',
+        'The field weight is unknown, so kubectl rejects the object. Remove the field, or use one of communities.',
+      ],
     ],
   },
   {
     name: 'an unknown top-level field',
     run: () => validate('L2Advertisement', { Spec: {} }),
-    expected: [['warning', 'Spec', 'unknown field Spec, which kubectl rejects; did you mean spec?']],
+    expected: [['warning', 'Spec', 'The field Spec is unknown, so kubectl rejects the object. Did you mean spec?']],
   },
   {
     name: 'a metadata field at the top level',
     run: () => validate('L2Advertisement', { labels: {} }),
-    expected: [['warning', 'labels', 'unknown field labels, which kubectl rejects; move it into metadata']],
+    expected: [
+      [
+        'warning',
+        'labels',
+        'The field labels is unknown, so kubectl rejects the object. Move the field into metadata.',
+      ],
+    ],
   },
   {
     name: 'a label value that is not a string',
     run: () => validate('L2Advertisement', { metadata: { name: 'a', labels: { 'example.com/zone': true } } }),
     expected: [
-      ['error', 'metadata.labels["example.com/zone"]', 'this is the boolean true, expected a string; put it in quotes'],
+      [
+        'error',
+        'metadata.labels["example.com/zone"]',
+        'The value is the boolean true, but must be a string. Put it in quotes.',
+      ],
     ],
   },
   {
@@ -206,7 +234,7 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'metadata.name',
-        'this is the string "../../etc/passwd", expected a name of lower-case letters, digits, "-" and ".", at most 253 long; choose such a value',
+        'The value is the string "../../etc/passwd", but must be a name of at most 253 lower-case letters, digits, hyphens and dots. Correct the value.',
       ],
     ],
   },
@@ -217,7 +245,7 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'metadata.name',
-        'this is missing, expected a name of lower-case letters, digits, "-" and ".", at most 253 long; add it',
+        'The value is missing, but must be a name of at most 253 lower-case letters, digits, hyphens and dots. Add it.',
       ],
     ],
   },
@@ -228,14 +256,14 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'metadata',
-        'this is missing, expected a map with a name, and where needed labels and annotations; add it',
+        'The value is missing, but must be a map with a name, and optionally labels and annotations. Add it.',
       ],
     ],
   },
   {
     name: 'a numeric password, without echoing it',
     run: () => validatePeer({ myASN: 1, password: 12345 }),
-    expected: [['error', 'spec.password', 'this is a number, expected a string; put it in quotes']],
+    expected: [['error', 'spec.password', 'The value is a number, but must be a string. Put it in quotes.']],
   },
   {
     name: 'a password in passwordSecret, without echoing it',
@@ -244,7 +272,7 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'spec.passwordSecret',
-        'this is a string, expected a map with the fields key, name, namespace; write its fields below it, each on an indented line of its own',
+        'The value is a string, but must be a map with the fields key, name, namespace. Write its fields below it, each on an indented line of its own.',
       ],
     ],
   },
@@ -255,7 +283,7 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'spec.nodeSelectors',
-        `this is the string "${'x'.repeat(60)}…", expected a list of maps; put each entry on a line of its own that starts with "- "`,
+        `The value is the string "${'x'.repeat(60)}…", but must be a list of maps. Put each entry on a line of its own that starts with "- ".`,
       ],
     ],
   },
@@ -266,14 +294,14 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'kind',
-        'AddressPool was replaced by IPAddressPool; move its spec.addresses to an IPAddressPool, and announce that with an L2Advertisement (protocol layer2) or a BGPAdvertisement (protocol bgp)',
+        'AddressPool was replaced by IPAddressPool. Move its spec.addresses to an IPAddressPool. Then add an L2Advertisement if the protocol was layer2, or a BGPAdvertisement if it was bgp.',
       ],
     ],
   },
   {
     name: 'a misspelled kind',
     run: () => validate('IPAdressPool', {}),
-    expected: [['error', 'kind', 'metallb.io has no kind IPAdressPool; did you mean IPAddressPool?']],
+    expected: [['error', 'kind', 'metallb.io has no kind IPAdressPool. Did you mean IPAddressPool?']],
   },
   {
     name: 'an unknown kind',
@@ -282,7 +310,7 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
       [
         'error',
         'kind',
-        'metallb.io has no kind __proto__; use one of BFDProfile, BGPAdvertisement, BGPPeer, BGPSessionState, Community, ConfigurationState, IPAddressPool, L2Advertisement, ServiceBGPStatus, ServiceL2Status',
+        'metallb.io has no kind __proto__. Use one of BFDProfile, BGPAdvertisement, BGPPeer, BGPSessionState, Community, ConfigurationState, IPAddressPool, L2Advertisement, ServiceBGPStatus, ServiceL2Status.',
       ],
     ],
   },
@@ -290,26 +318,26 @@ const MESSAGE_CASES: Readonly<{ name: string; run: () => SchemaValidationResult;
     name: 'a metallb.io kind in the fleet API group',
     run: () => validate('IPAddressPool', {}, 'fleet.metallb.io/v1alpha1'),
     expected: [
-      ['error', 'apiVersion', 'IPAddressPool has no version fleet.metallb.io/v1alpha1; use metallb.io/v1beta1'],
+      ['error', 'apiVersion', 'IPAddressPool has no version fleet.metallb.io/v1alpha1. Use metallb.io/v1beta1.'],
     ],
   },
   {
     name: 'a GlobalService in the metallb.io group',
     run: () => validate('GlobalService', {}),
     expected: [
-      ['error', 'apiVersion', 'GlobalService has no version metallb.io/v1beta1; use fleet.metallb.io/v1alpha1'],
+      ['error', 'apiVersion', 'GlobalService has no version metallb.io/v1beta1. Use fleet.metallb.io/v1alpha1.'],
     ],
   },
   {
     name: 'an unknown kind in the fleet API group',
     run: () => validate('Cluster', {}, 'fleet.metallb.io/v1alpha1'),
-    expected: [['error', 'kind', 'fleet.metallb.io has no kind Cluster; use one of GlobalService']],
+    expected: [['error', 'kind', 'fleet.metallb.io has no kind Cluster. Use one of GlobalService.']],
   },
   {
     name: 'an unknown API version',
     run: () => validate('BGPPeer', {}, 'metallb.io/v1'),
     expected: [
-      ['error', 'apiVersion', 'BGPPeer has no version metallb.io/v1; use metallb.io/v1beta1 or metallb.io/v1beta2'],
+      ['error', 'apiVersion', 'BGPPeer has no version metallb.io/v1. Use metallb.io/v1beta1 or metallb.io/v1beta2.'],
     ],
   },
 ]

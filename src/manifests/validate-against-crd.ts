@@ -114,18 +114,18 @@ function checkKindAndVersion(kind: string, { group, version }: GroupVersion, obj
   if (versions.includes(`${group}/${version}`)) return undefined
   if (versions.length > 0) {
     const supported = versions.join(' or ')
-    return createProblem('apiVersion', `${kind} has no version ${group}/${version}; use ${supported}`)
+    return createProblem('apiVersion', `${kind} has no version ${group}/${version}. Use ${supported}.`)
   }
   if (kind === 'AddressPool') return createProblem('kind', ADDRESS_POOL_MESSAGE)
   const kinds = Object.keys(CRD_SCHEMAS[group] ?? {})
   const suggestion = findClosestMatch(kind, kinds)
-  const hint = suggestion ? `did you mean ${suggestion}?` : `use one of ${kinds.join(', ')}`
-  return createProblem('kind', `${group} has no kind ${kind.slice(0, 64)}; ${hint}`)
+  const hint = suggestion ? `Did you mean ${suggestion}?` : `Use one of ${kinds.join(', ')}.`
+  return createProblem('kind', `${group} has no kind ${kind.slice(0, 64)}. ${hint}`)
 }
 
 const ADDRESS_POOL_MESSAGE =
-  'AddressPool was replaced by IPAddressPool; move its spec.addresses to an IPAddressPool, ' +
-  'and announce that with an L2Advertisement (protocol layer2) or a BGPAdvertisement (protocol bgp)'
+  'AddressPool was replaced by IPAddressPool. Move its spec.addresses to an IPAddressPool. ' +
+  'Then add an L2Advertisement if the protocol was layer2, or a BGPAdvertisement if it was bgp.'
 
 function findVersionWithField(
   versions: Readonly<Record<string, StructuralSchema>>,

@@ -27,13 +27,13 @@ for (const { clauses, separator, expected } of CLAUSES) {
 }
 
 const ALTERNATIVES: readonly Readonly<{ name: string; knownNames: readonly string[]; expected: string }>[] = [
-  { name: 'rotuer-1', knownNames: ['router-1', 'router-2'], expected: 'did you mean router-1?' },
-  { name: 'router1', knownNames: ['router-1'], expected: 'did you mean router-1?' },
-  { name: 'node-1.example.com', knownNames: ['a', 'b'], expected: 'available peers: a and b' },
-  { name: 'rotuer-1', knownNames: ['router-0-x', 'router-1'], expected: 'did you mean router-1?' },
-  { name: 'staging-pool', knownNames: ['testing-pool'], expected: 'available peers: testing-pool' },
-  { name: 'x', knownNames: ['y'], expected: 'available peers: y' },
-  { name: 'x', knownNames: [], expected: 'there are no peers, create one' },
+  { name: 'rotuer-1', knownNames: ['router-1', 'router-2'], expected: 'Did you mean router-1?' },
+  { name: 'router1', knownNames: ['router-1'], expected: 'Did you mean router-1?' },
+  { name: 'node-1.example.com', knownNames: ['a', 'b'], expected: 'Use one of the available peers: a and b.' },
+  { name: 'rotuer-1', knownNames: ['router-0-x', 'router-1'], expected: 'Did you mean router-1?' },
+  { name: 'staging-pool', knownNames: ['testing-pool'], expected: 'Use one of the available peers: testing-pool.' },
+  { name: 'x', knownNames: ['y'], expected: 'Use one of the available peers: y.' },
+  { name: 'x', knownNames: [], expected: 'No peers exist yet. Create one.' },
 ]
 for (const { name, knownNames, expected } of ALTERNATIVES) {
   test(`formatDidYouMeanHint returns a hint for ${name} given ${knownNames.join(', ') || 'nothing'}`, () => {

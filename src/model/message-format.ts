@@ -55,11 +55,13 @@ export function joinClauses(clauses: readonly string[], separator: string): stri
 }
 
 /**
- * Returns a hint for an unknown `name`: the closest existing name, or else a list of the existing names. `names` must
- * be sorted.
+ * Returns the closing sentences of a message about an unknown `name`: the closest existing name, or else a list of the
+ * existing names. `names` must be sorted, and `what` is their kind in the plural.
  */
 export function formatDidYouMeanHint(name: string, names: readonly string[], what: string): string {
   const closest = findClosestMatch(name, names.slice(0, MAX_SUGGESTION_CANDIDATES))
-  if (closest !== undefined) return `did you mean ${closest}?`
-  return names.length === 0 ? `there are no ${what}, create one` : `available ${what}: ${formatList(names)}`
+  if (closest !== undefined) return `Did you mean ${closest}?`
+  return names.length === 0
+    ? `No ${what} exist yet. Create one.`
+    : `Use one of the available ${what}: ${formatList(names)}.`
 }

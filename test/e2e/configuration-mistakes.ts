@@ -33,8 +33,8 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
         return await admin.apply(buildPool('lan', '192.168.1.0/24', true))
       },
       expectedOutput:
-        /Warning: .*192\.168\.1\.10 is a gateway .* write 192\.168\.1\.1-192\.168\.1\.9, 192\.168\.1\.14-192\.168\.1\.254 instead/,
-      expectedFinding: /write 192\.168\.1\.1-192\.168\.1\.9/,
+        /Warning: .*192\.168\.1\.10 is a gateway .* Write 192\.168\.1\.1-192\.168\.1\.9, 192\.168\.1\.14-192\.168\.1\.254 instead/,
+      expectedFinding: /Write 192\.168\.1\.1-192\.168\.1\.9/,
       printsFix: true,
       async verify(admin) {
         assert.deepEqual(await admin.waitForAddresses('web'), ['192.168.1.1'])
@@ -76,7 +76,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
     {
       name: 'the webhook denies a range that ends with a bare number',
       inject: (admin) => admin.apply(buildPool('short', '192.168.1.20-29')),
-      expectedOutput: /denied .*"29" .* is not an IP address; write a range as/,
+      expectedOutput: /denied .*"29" .* is not an IP address\. Write both ends in full/,
     },
     {
       name: 'the webhook denies a pool in the wrong namespace',
@@ -101,8 +101,8 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
     {
       name: 'kubectl apply warns about a misspelled annotation prefix',
       inject: (admin) => admin.apply(buildService('prefix', { 'metalb.io/address-pool': 'lan' })),
-      expectedOutput: /Warning: .*did you mean metallb\.io\/address-pool\?/,
-      expectedFinding: /no annotation "metalb\.io\/address-pool"; did you mean/,
+      expectedOutput: /Warning: .*Did you mean metallb\.io\/address-pool\?/,
+      expectedFinding: /annotation "metalb\.io\/address-pool" is unknown.*Did you mean/s,
       service: 'prefix',
       printsFix: true,
       fix: createCleanup('prefix'),
@@ -110,8 +110,8 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
     {
       name: 'kubectl apply warns about a label used instead of an annotation',
       inject: (admin) => admin.apply(buildService('label', {}, {}, { labels: { [POOL_ANNOTATION]: 'lan' } })),
-      expectedOutput: /Warning: .*did you mean the annotation metallb\.io\/address-pool\?/,
-      expectedFinding: /the label "metallb\.io\/address-pool" has no effect/,
+      expectedOutput: /Warning: .*Did you mean the annotation metallb\.io\/address-pool\?/,
+      expectedFinding: /The label "metallb\.io\/address-pool" has no effect/,
       service: 'label',
       printsFix: true,
       fix: createCleanup('label'),
@@ -123,7 +123,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
           admin.apply(buildPool('small', formatLanRange(30, 30))),
         ),
       expectedOutput:
-        /Warning: 1 Service loses its address with this change of IPAddressPool small: default\/small-\d; keep/,
+        /Warning: 1 Service loses its address with this change of IPAddressPool small: default\/small-\d\. Keep/,
       expectedFinding: /Pool small is full/,
       fix: createCleanup('small-1 small-2', 'l2advertisement/small ipaddresspool/small'),
     },
@@ -138,7 +138,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
         saved.addresses = await admin.waitForAddresses(...RENAMED)
         return await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} delete ipaddresspool named`)
       },
-      expectedOutput: /Warning: 5 Services lose their addresses with IPAddressPool named/,
+      expectedOutput: /Warning: 5 Services lose their addresses with the deletion of IPAddressPool named/,
       async verify(admin) {
         await admin.waitForOutput(`kubectl get service ${RENAMED.join(' ')}`, /(<pending>.*){5}/)
         await admin.mustRun(`kubectl annotate --overwrite service ${RENAMED.join(' ')} ${POOL_ANNOTATION}=renamed`)
@@ -271,8 +271,8 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
           admin.mustRun(`${KUBECTL_METALLB_SYSTEM} delete l2advertisement unadvertised`),
         ),
       expectedOutput:
-        /Warning: 1 Service loses its last advertisement with L2Advertisement unadvertised: default\/unadvertised-1; create/,
-      expectedFinding: /nothing advertises pool unadvertised.*add an L2Advertisement/,
+        /Warning: 1 Service loses its last advertisement with the deletion of L2Advertisement unadvertised: default\/unadvertised-1\. Create/,
+      expectedFinding: /Nothing advertises pool unadvertised.*Add an L2Advertisement/s,
       service: 'unadvertised-1',
       printsFix: true,
       fix: createCleanup('unadvertised-1', 'l2advertisement/unadvertised ipaddresspool/unadvertised'),

@@ -62,7 +62,7 @@ function assertValidOutput(output: Output, { text, status }: { text: string; sta
     'the output must not contain terminal control characters',
   )
   if (output === 'github') assert.match(text, /^(?:::(?:error|warning) [^\n]*::[^\n]*\n)*$/)
-  else assert.match(text, /(?:problems|errors?|warnings?) in \d+ objects?(?:; skipped .*)?\n$/)
+  else assert.match(text, /(?:problems|errors?|warnings?) in \d+ objects?(?: \(skipped .*\))?\n$/)
 }
 
 test(`metallb check exits with 0 or 1 and prints well-formed output for mutated files (seed ${SEED}, ${SECONDS} s)`, async (context) => {

@@ -28,7 +28,7 @@ export function checkAgainstCluster(
   const certain = off.filter((problem) => keysWithModes.has(getProblemKey(problem)))
   if (certain.length < Math.max(off.length, on.length)) {
     options.onMissingFact?.(
-      "the annotations and classes of Cilium and kube-vip, because the controller's setting is unknown; pass --compatibility",
+      "the annotations and classes of Cilium and kube-vip, because the controller's setting is unknown. Pass --compatibility.",
     )
   }
   return certain

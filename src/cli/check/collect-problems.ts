@@ -179,7 +179,7 @@ function truncateSimilar(problems: readonly Problem[]): Problem[] {
   return [...groups.values()].flatMap((similar) => {
     const [first, ...others] = similar
     if (!first || similar.length <= MAX_PROBLEMS_PER_CODE) return similar
-    const message = `${first.message} (and ${similar.length - MAX_PROBLEMS_PER_CODE} more similar problems in this ${first.object.kind === '' ? 'file' : 'object'})`
+    const message = `${first.message} This ${first.object.kind === '' ? 'file' : 'object'} has ${similar.length - MAX_PROBLEMS_PER_CODE} more similar problems that are not listed.`
     return [{ ...first, message }, ...others.slice(0, MAX_PROBLEMS_PER_CODE - 1)]
   })
 }

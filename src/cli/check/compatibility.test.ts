@@ -58,7 +58,7 @@ const CHECK_CASES: readonly Readonly<{ name: string; text: string; off: RegExp; 
     name: 'two addresses of one family',
     text: formatService('lbipam.cilium.io/ips: "192.0.2.15,192.0.2.16"'),
     off: /--compatibility cilium/,
-    on: /192\.0\.2\.16 is not assigned/,
+    on: /does not get 192\.0\.2\.16/,
   },
 ]
 

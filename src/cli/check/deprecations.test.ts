@@ -114,15 +114,15 @@ const getFirstMessage = (annotations: Record<string, string>) =>
 
 /** Test cases: annotation key and the expected hint, which is empty if the key is valid. */
 const KEYS: readonly Readonly<{ key: string; hint: string }>[] = [
-  { key: 'metallb.io/adress-pool', hint: 'did you mean metallb.io/address-pool?' },
-  { key: 'metallb.io/addressPool', hint: 'did you mean metallb.io/address-pool?' },
-  { key: 'metallb.io/loadBalancerIP', hint: 'did you mean metallb.io/loadBalancerIPs?' },
-  { key: 'metallb.universe.tf/loadBalancerISP', hint: 'did you mean metallb.io/loadBalancerIPs?' },
-  { key: 'metallb.universe.tf/allow-shared', hint: 'did you mean metallb.io/allow-shared-ip?' },
-  { key: 'metallb.io/helthCheckNodePort', hint: 'did you mean metallb.io/healthCheckNodePort?' },
+  { key: 'metallb.io/adress-pool', hint: 'Did you mean metallb.io/address-pool?' },
+  { key: 'metallb.io/addressPool', hint: 'Did you mean metallb.io/address-pool?' },
+  { key: 'metallb.io/loadBalancerIP', hint: 'Did you mean metallb.io/loadBalancerIPs?' },
+  { key: 'metallb.universe.tf/loadBalancerISP', hint: 'Did you mean metallb.io/loadBalancerIPs?' },
+  { key: 'metallb.universe.tf/allow-shared', hint: 'Did you mean metallb.io/allow-shared-ip?' },
+  { key: 'metallb.io/helthCheckNodePort', hint: 'Did you mean metallb.io/healthCheckNodePort?' },
   {
     key: 'metallb.io/team',
-    hint: 'available annotations: metallb.io/address-pool, metallb.io/allow-shared-ip, metallb.io/loadBalancerIPs and 4 more',
+    hint: 'Use one of the available annotations: metallb.io/address-pool, metallb.io/allow-shared-ip, metallb.io/loadBalancerIPs and 4 more.',
   },
   { key: 'metallb.io/ip-allocated-from-pool', hint: '' },
   { key: 'metallb.io/allow-shared-ip', hint: '' },
@@ -130,16 +130,19 @@ const KEYS: readonly Readonly<{ key: string; hint: string }>[] = [
 ]
 for (const { key, hint } of KEYS) {
   test(`check validates the annotation key ${key} and suggests a correction if it is unknown`, () => {
-    assert.equal(getFirstMessage({ [key]: 'a' }), hint === '' ? '' : `there is no annotation "${key}"; ${hint}`)
+    assert.equal(
+      getFirstMessage({ [key]: 'a' }),
+      hint === '' ? '' : `The annotation "${key}" is unknown and has no effect. ${hint}`,
+    )
   })
 }
 
 test('the deprecated annotation warning names the replacement annotation', () => {
   const legacy = { 'metallb.universe.tf/loadBalancerIPs': '192.0.2.1' }
-  assert.match(getFirstMessage(legacy), /use metallb\.io\/loadBalancerIPs instead$/)
+  assert.match(getFirstMessage(legacy), /Use metallb\.io\/loadBalancerIPs instead\.$/)
   assert.match(
     getFirstMessage({ ...legacy, 'metallb.io/loadBalancerIPs': '192.0.2.1' }),
-    /remove it, because \S+ is also set and takes precedence$/,
+    /Remove it, because \S+ is also set and takes precedence\.$/,
   )
 })
 

@@ -18,7 +18,7 @@ import {
 
 const LEGACY_CONFIG_PATTERN = /^(?:address-pools|peers):/m
 const LEGACY_CONFIG_MESSAGE =
-  'MetalLB 0.13 and later do not read this ConfigMap; replace it with an IPAddressPool, and an L2Advertisement or BGPAdvertisement'
+  'MetalLB 0.13 and later do not read this ConfigMap, so it has no effect. Replace it with an IPAddressPool, and an L2Advertisement or BGPAdvertisement.'
 
 /**
  * Yields warnings for deprecated BGPPeer API versions, followed by warnings for legacy ConfigMaps and for deprecated or
@@ -27,7 +27,7 @@ const LEGACY_CONFIG_MESSAGE =
 export function* checkDeprecations(subject: LintContext): Generator<Problem> {
   for (const object of listMetallbObjects(subject, 'BGPPeer')) {
     if (object.apiVersion !== BGP_PEER_API_V1BETA1) continue
-    const message = `BGPPeer ${BGP_PEER_API_V1BETA1} is deprecated; use ${BGP_PEER_API_V1BETA2}, which has the same field names`
+    const message = `BGPPeer ${BGP_PEER_API_V1BETA1} is deprecated. Use ${BGP_PEER_API_V1BETA2}, which has the same field names.`
     yield buildLintWarning(object, { field: 'apiVersion', code: 'deprecatedVersion', message })
   }
   for (const object of subject.objects) {
@@ -67,9 +67,9 @@ export function* checkServiceAnnotations(object: KubeObject): Generator<Problem>
   for (const key of Object.keys(annotations).filter(isDeprecatedAnnotation)) {
     const current = ANNOTATION_PREFIX + key.slice(LEGACY_ANNOTATION_PREFIX.length)
     const hint = Object.hasOwn(annotations, current)
-      ? `remove it, because ${current} is also set and takes precedence`
-      : `use ${current} instead`
-    const message = `annotation ${quoteUserString(key)} is deprecated; ${hint}`
+      ? `Remove it, because ${current} is also set and takes precedence.`
+      : `It still works. Use ${current} instead.`
+    const message = `The annotation ${quoteUserString(key)} is deprecated. ${hint}`
     const field = formatFieldPath(['metadata', 'annotations', key])
     yield buildLintWarning(object, { field, code: 'deprecatedAnnotation', message })
   }

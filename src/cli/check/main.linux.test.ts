@@ -153,7 +153,7 @@ test('check lists at most 100 similar problems and counts the rest', () =>
   withTempFile(buildManifest('IPAddressPool', 'lan', `{addresses: [${'x,'.repeat(150)}]}`), async (file) => {
     const { text } = await runCheck([file], OPTIONS)
     assert.equal(text.match(/\[invalidAddress\]/g)?.length, 100)
-    assert.match(text, /\(and 50 more similar problems in this object\)/)
+    assert.match(text, /This object has 50 more similar problems/)
   }))
 
 function runCheckCommand(
@@ -200,7 +200,7 @@ spec:
 `,
     status: 1,
     expectedOutput:
-      /^-:8:7: error: .*spec\.gateways\[1\]: gateway 192\.0\.2\.1 is an address of pool dmz.*\[gatewayInPool\]/m,
+      /^-:8:7: error: .*spec\.gateways\[1\]: The gateway 192\.0\.2\.1 is an address of pool dmz.*\[gatewayInPool\]/m,
   },
   {
     name: 'lists the values of spec.loadBalancing',
@@ -253,7 +253,8 @@ spec: {addresses: [192.0.2.0/24], loadBalancing: DSR}
     args: [],
     input: '',
     status: 2,
-    expectedOutput: /^error: specify at least one file or directory, or - for stdin\n/,
+    expectedOutput:
+      /^error: specify at least one file or directory, or - for stdin\. .* running cluster, run: kubectl metallb doctor\n/,
   },
   {
     name: 'exits with 2 for a path that does not exist',

@@ -74,7 +74,7 @@ const CHECK_CASES: readonly CheckCase[] = [
     name: 'accepts two requested families with PreferDualStack',
     text: DUAL + request('192.0.2.105,2001:db8::105', PREFER),
     expected: [],
-    notChecked: /IP families that default\/web needs/,
+    notChecked: /IP families needed by default\/web/,
   },
   {
     name: 'accepts a second family after the one in ipFamilies',
@@ -119,7 +119,7 @@ const CHECK_CASES: readonly CheckCase[] = [
     name: 'asks for the Nodes if peers may share one',
     text: twoPeers(select('rack: a'), select('zone: b')),
     expected: ['warning peersShareAddress'],
-    message: /only if a Node matches.*add the Nodes/,
+    message: /only if a Node matches.*Add the Nodes/,
   },
   {
     name: 'rejects peers with equal selectors',
@@ -241,7 +241,7 @@ test("explain names the annotation to write instead of another load balancer's",
   const metadata = { annotations: { 'lbipam.cilium.io/ips': '192.0.2.15' } }
   context.cluster.api.patch(SERVICES, { namespace: 'default', name: 'web' }, { metadata })
   await runCommandLine(context, ['explain', 'svc/web', '-o', 'json'])
-  assert.match(context.stdout, /write metallb\.io\/loadBalancerIPs: 192\.0\.2\.15/)
+  assert.match(context.stdout, /set the annotation \\"metallb\.io\/loadBalancerIPs: 192\.0\.2\.15/)
 })
 
 type SimulateCase = Readonly<{
@@ -273,13 +273,13 @@ const SIMULATE_CASES: readonly SimulateCase[] = [
   {
     name: 'gives the reason of the Service, not of each node',
     text: LAN + NODE + WEB + formatEndpointSliceYaml('web'),
-    row: /not announced: noEndpoints: \w/,
+    row: /not announced \(noEndpoints\)\n +\w/,
     assumptions: [],
   },
   {
     name: 'gives the reason for a pool without an advertisement',
     text: ROUTED + NODE + WEB,
-    row: /not announced: noMatchingAdvertisement: no L2Advertisement/,
+    row: /not announced \(noMatchingAdvertisement\)\n +[Nn]o L2Advertisement/,
     assumptions: [],
   },
   {
@@ -322,7 +322,7 @@ const SIMULATE_CASES: readonly SimulateCase[] = [
   {
     name: 'says that an allocation error depends on an absent Namespace',
     text: poolForNamespaces('team: a') + NODE + SERVED,
-    row: /<pending> .*unless Namespace default, which is not in these files, has labels/,
+    row: /<pending> .*Namespace default is not in these files\.\n +If it has labels/s,
     assumptions: ['namespaces'],
   },
   {
@@ -350,7 +350,7 @@ for (const { name, text, args = [], row, assumptions } of SIMULATE_CASES) {
     const print = async (format: string) =>
       [...(await runSimulate(parseSimulateArgs([file, ...args, '-o', format]))).chunks].join('')
     const table = await print('table')
-    assert.match(/^ {2}default\/web .*/m.exec(table)?.[0] ?? '', row)
+    assert.match(/^ {2}default\/web .*(?:\n {3}.*)*/m.exec(table)?.[0] ?? '', row)
     assert.equal(table.includes('ASSUMPTIONS'), assumptions.length > 0)
     const json: { assumptions: { code: string }[] } = JSON.parse(await print('json'))
     assert.deepEqual(

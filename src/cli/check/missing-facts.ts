@@ -50,9 +50,10 @@ export function listMissingFacts({ objects, services }: LintContext, guessedFami
     : services.filter(({ annotations }) => Object.hasOwn(annotations, RESERVATION_ANNOTATION)).map(({ key }) => key)
   return [
     guessedFamilies.length > 0 &&
-      `whether the cluster assigns the IP families that ${formatList(guessedFamilies)} needs; use --service-network`,
+      `whether the cluster has the IP families needed by ${formatList(guessedFamilies)}. Pass --service-network.`,
     namespaces.length > 0 &&
-      `which pools select Namespace ${formatList(namespaces)}, whose labels are unknown; add the Namespaces`,
-    bound.length > 0 && `whether the AddressReservation of ${formatList(bound)} exists; add the AddressReservations`,
+      `which pools select Namespace ${formatList(namespaces)}, whose labels are unknown. Add the Namespaces to these files.`,
+    bound.length > 0 &&
+      `whether the AddressReservation of ${formatList(bound)} exists. Add the AddressReservations to these files.`,
   ].filter((fact) => fact !== false)
 }

@@ -44,6 +44,7 @@ test('formatText prints compiler-style diagnostics with source excerpts and a su
   const expected = `a b/pools,1.yaml:7:5: error: IPAddressPool lan spec.addresses[0]: 100% of it, twice [poolOverlap]
   7 |   - 192.0.2.0/24
     |     ^
+  Affects: the pool configuration, which cannot be applied with this error
 
 -:12:1: warning: the key a stands here again [duplicateKey]
   12 | a: 1
@@ -260,7 +261,7 @@ for (const { name, line, column, expected } of EXCERPT_CASES) {
       skippedDocuments: 0,
       getSourceLine: () => line,
     })
-    assert.equal(text.slice(text.indexOf('\n') + 1, text.indexOf('\n\n') + 1), expected)
+    assert.equal(text.slice(text.indexOf('\n') + 1, text.indexOf('  Affects:')), expected)
   })
 }
 

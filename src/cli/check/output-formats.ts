@@ -13,6 +13,7 @@ import {
   type CheckReport,
   countBySeverity,
   formatProblemLine,
+  layOutProblem,
   type OutputFormat,
   type ReportFormatter,
 } from './report.ts'
@@ -28,18 +29,16 @@ export const REPORT_FORMATTERS: Readonly<Record<OutputFormat, ReportFormatter>> 
 const MAX_EXCERPT_COLUMNS = 100
 const EXCERPT_LEADING_COLUMNS = 40
 
-/**
- * Formats problems as human-readable compiler-style diagnostics (`file:line:column`), so that editors can jump to them.
- */
+/** Formats problems for a person: each with its headline, source line and details, and then a summary. */
 function formatText({ problems, objects, skippedDocuments, getSourceLine }: CheckReport): string {
-  const blocks = problems.map((problem) => `${formatHeadline(problem)}\n${formatExcerpt(problem, getSourceLine)}`)
+  const blocks = problems.map((problem) => formatProblemBlock(problem, getSourceLine))
   return `${blocks.join('\n')}${blocks.length > 0 ? '\n' : ''}${formatSummary(problems, objects)}${formatSkippedCount(skippedDocuments)}\n`
 }
 
-function formatHeadline(problem: Problem): string {
-  const { file, line, column, severity, code } = problem
-  const position = [file ?? '', line, column].filter((part) => part !== undefined && part !== '').join(':')
-  return `${position === '' ? '' : `${sanitizeForTerminal(position)}: `}${severity}: ${formatProblemLine(problem)} [${code}]`
+function formatProblemBlock(problem: Problem, getSourceLine: CheckReport['getSourceLine']): string {
+  const { headline, details } = layOutProblem(problem)
+  const detailLines = details.map((detail) => `  ${detail}\n`)
+  return `${headline}\n${formatExcerpt(problem, getSourceLine)}${detailLines.join('')}`
 }
 
 function formatExcerpt({ object, file, line, column = 1 }: Problem, lineOf: CheckReport['getSourceLine']): string {
@@ -72,7 +71,7 @@ function formatSummary(problems: readonly Problem[], objects: number): string {
 
 function formatSkippedCount(others: number): string {
   if (others === 0) return ''
-  return `; skipped ${others === 1 ? '1 document that is not a Kubernetes object' : `${others} documents that are not Kubernetes objects`}`
+  return ` (skipped ${others === 1 ? '1 document that is not a Kubernetes object' : `${others} documents that are not Kubernetes objects`})`
 }
 
 /**

@@ -2,7 +2,9 @@
 /** Defines the report that `check` produces and the names of its output formats. */
 import { needsAttention } from '../../diagnostics/finding.ts'
 import type { Problem } from '../../lib/config-problem.ts'
+import { splitSentences } from '../../lib/sentences.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
+import { type ConfigPart, getConfigPart } from '../../model/config/config-error-scope.ts'
 
 /** Output formats that `check -o` accepts. */
 export const OUTPUT_FORMATS = ['text', 'json', 'sarif', 'github'] as const
@@ -28,6 +30,29 @@ export function formatProblemLine({ object: { kind, name }, field, message, ackn
   const subject = [kind, name, field].filter((word) => word !== '').join(' ')
   const text = acknowledgedBy === undefined ? message : `${message} (acknowledged on ${acknowledgedBy})`
   return sanitizeForTerminal(subject === '' ? text : `${subject}: ${text}`)
+}
+
+const CONFIG_PART_NAMES: Readonly<Record<ConfigPart, string>> = { pools: 'pool', layer2: 'Layer 2', bgp: 'BGP' }
+
+/**
+ * Breaks a problem into lines for the terminal. The headline has the style of a compiler (`file:line:column`), so that
+ * editors can jump to it. The details say what the problem affects and what to do, one sentence per line.
+ */
+export function layOutProblem(problem: Problem): Readonly<{ headline: string; details: readonly string[] }> {
+  const { file, line, column, severity, code, object } = problem
+  const [heading, ...sentences] = splitSentences(problem.message)
+
+  const position = [file ?? '', line, column].filter((part) => part !== undefined && part !== '').join(':')
+  const prefix = position === '' ? '' : `${sanitizeForTerminal(position)}: `
+  const headline = `${prefix}${severity}: ${formatProblemLine({ ...problem, message: heading })} [${code}]`
+
+  // A warning blocks nothing, and its message describes its effect.
+  const part = severity === 'error' ? getConfigPart(object) : null
+  const affects = part
+    ? [`Affects: the ${CONFIG_PART_NAMES[part]} configuration, which cannot be applied with this error`]
+    : []
+
+  return { headline, details: [...affects, ...sentences.map(sanitizeForTerminal)] }
 }
 
 /** Counts the errors and the unacknowledged warnings in a list of problems. */

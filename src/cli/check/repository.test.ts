@@ -289,7 +289,7 @@ for (const { name, documents, expected } of VERDICT_CASES) {
 
 test('check suggests rendering one overlay when two define the same object', async () => {
   const { text } = await checkRepository({ 'staging/p.yaml': LAN, 'production/p.yaml': LAN.replace('/28', '/27') })
-  assert.match(text, /kubectl kustomize DIR \| metallb check -" \[duplicateObject\]/)
+  assert.match(text, /\[duplicateObject\]\n.*kubectl kustomize DIR \| metallb check -"/s)
 })
 
 type ReportedProblem = Readonly<{ file: string; line: number; severity: string; code: string }>

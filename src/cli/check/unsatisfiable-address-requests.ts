@@ -207,18 +207,20 @@ function* checkDuplicateRequests(
 }
 
 function describeSharingConflict(conflict: SharingConflict, sharing: SharingParams): string {
+  const effect = 'One of the Services will not get it.'
   if (conflict.type === 'port') {
-    return `is also requested by ${conflict.user} with the same port ${conflict.port}; change the port or the address`
+    return `is also requested by ${conflict.user} with the same port ${conflict.port}. ${effect} Change the port or the address.`
   }
   const { users, existing } = conflict
   const prefixText = `is also requested by ${formatList(users)}`
   const mismatch = findSharingMismatch(sharing, existing)
-  if (mismatch === 'namespace') return `${prefixText}; ${CROSS_NAMESPACE_RULE}`
+  if (mismatch === 'namespace')
+    return `${prefixText}. ${effect} ${CROSS_NAMESPACE_RULE}. Set that annotation, or request another address.`
   if (mismatch === 'noKey') {
-    return `${prefixText}; request a different address, or set the same ${ANNOTATION_PREFIX}allow-shared-ip value on all of these Services${formatImplicitSharingHint(sharing, existing)}`
+    return `${prefixText}. ${effect} To share it, set the annotation ${ANNOTATION_PREFIX}allow-shared-ip to the same value on each Service${formatImplicitSharingHint(sharing, existing)}. Otherwise, request another address.`
   }
   if (mismatch === 'key') {
-    return `${prefixText} with sharing key ${quoteUserString(existing.sharingKey)} instead of ${quoteUserString(sharing.sharingKey)}; use the same sharing key`
+    return `${prefixText} with sharing key ${quoteUserString(existing.sharingKey)} instead of ${quoteUserString(sharing.sharingKey)}. ${effect} Use the same sharing key.`
   }
-  return `${prefixText}; to share it, these Services ${BACKENDS_RULE}`
+  return `${prefixText}. ${effect} To share it, these Services ${BACKENDS_RULE}.`
 }

@@ -38,30 +38,33 @@ const RULES: readonly AssumptionRule[] = [
   {
     code: 'nodes',
     findSubjects: (input) => (hasNodes(input.cluster) ? [] : listKeys(listAdvertised(input))),
-    describe: () => 'there are no Nodes in these files, so one node without labels, node-1, stands in; add the Nodes',
+    describe: () =>
+      'These files contain no Nodes, so one node without labels, node-1, is assumed. Add the Nodes to simulate your cluster.',
   },
   {
     code: 'namespaces',
     findSubjects: ({ cluster }) => [...listNamespacesWithUnknownLabels(listGivenObjects(cluster))],
     describe: (names) =>
-      `pools select namespaces by label, and ${names} is taken to have only its name label; add the Namespaces`,
+      `The labels of Namespace ${names} are unknown, so only the name label is assumed. Pools select namespaces by label, so add the Namespaces to these files.`,
   },
   {
     code: 'endpoints',
     findSubjects: (input) =>
       listKeys(listAdvertised(input).filter((one) => !input.announcements.hasEndpointFacts(one))),
     describe: (keys) =>
-      `the endpoints of ${keys} are unknown, and nothing is announced without any; add the EndpointSlices`,
+      `The endpoints of ${keys} are unknown. A Service without endpoints is not announced. Add the EndpointSlices to these files.`,
   },
   {
     code: 'ipFamilies',
     findSubjects: findServicesWithOpenFamilies,
-    describe: (keys) => `the cluster decides the IP families of ${keys}, and may choose others; set spec.ipFamilies`,
+    describe: (keys) =>
+      `The IP families of ${keys} are a guess, and your cluster may choose others. Set spec.ipFamilies.`,
   },
   {
     code: 'references',
     findSubjects: findDanglingReferences,
-    describe: (names) => `what ${names} needs is not in these files, and is taken not to exist; add it if it does`,
+    describe: (names) =>
+      `An object needed by ${names} is not in these files, and is assumed not to exist. If it exists in your cluster, add it to these files.`,
   },
   {
     code: 'networks',
@@ -70,7 +73,7 @@ const RULES: readonly AssumptionRule[] = [
       return contested.flatMap(({ nodes }) => nodes.filter((node) => !input.settings.networks.has(node)))
     },
     describe: (nodes) =>
-      `on Layer 2, nodes in the network of an address come first, and the networks of ${nodes} are unknown; use --networks`,
+      `The networks of ${nodes} are unknown. Layer 2 mode prefers nodes in the network of the address, so your cluster may choose another node. Pass --networks.`,
   },
   {
     code: 'interfaces',
@@ -78,19 +81,21 @@ const RULES: readonly AssumptionRule[] = [
       const restricted = listLayer2Candidates(input).filter(({ namesInterfaces }) => namesInterfaces)
       return restricted.flatMap(({ nodes }) => nodes.filter((node) => !input.settings.interfaces.has(node)))
     },
-    describe: (nodes) => `the interfaces that L2Advertisements name are taken to exist on ${nodes}; use --interfaces`,
+    describe: (nodes) =>
+      `The interfaces named in L2Advertisements are assumed to exist on ${nodes}. Pass --interfaces to list the actual ones.`,
   },
   {
     code: 'healthChecks',
     findSubjects: (input) =>
       listKeys(listAdvertised(input).filter(({ service }) => hasAnnotation(service, 'healthCheckNodePort'))),
-    describe: (keys) => `the health checks of ${keys} are taken to pass on every node`,
+    describe: (keys) => `The health checks of ${keys} are assumed to pass on every node.`,
   },
   {
     code: 'readiness',
     findSubjects: ({ model }) =>
       [...(model?.nodes.values() ?? [])].flatMap((node) => (node.isNotReady ? node.name : [])),
-    describe: (nodes) => `${nodes} is not ready, and ranks last unless its running speaker has seen it ready`,
+    describe: (nodes) =>
+      `Nodes that are not ready (${nodes}) are assumed to be the last choice for an address. In a cluster, a node keeps its rank if it was ready earlier while its speaker was running.`,
   },
   {
     code: 'generatedServices',
@@ -99,7 +104,8 @@ const RULES: readonly AssumptionRule[] = [
         .flatMap(({ embeddedAnnotations }) => embeddedAnnotations)
         .filter(({ annotations }) => Object.keys(annotations).some(suggestAnnotation))
         .map(({ ref }) => `${ref.kind} ${ref.name}`),
-    describe: (names) => `a Service that a controller creates for ${names} counts only if it is in these files`,
+    describe: (names) =>
+      `A controller may create a Service for ${names}. That Service is simulated only if it is in these files.`,
   },
 ]
 

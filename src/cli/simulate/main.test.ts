@@ -104,7 +104,7 @@ const USAGE_ERRORS: readonly Readonly<{ name: string; args: readonly string[]; e
   {
     name: '--delete of an unknown object',
     args: ['steps.yaml', '--then', '--delete', 'Service/default/fist'],
-    expected: /did you mean Service\/default\/first\?/,
+    expected: /Did you mean Service\/default\/first\?/,
   },
   {
     name: 'an unknown node in --speakers',

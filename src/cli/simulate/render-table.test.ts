@@ -31,10 +31,10 @@ test('simulate -o table starts with the changes made by a --then step', async ()
   const [changes, services, pools] = text.split('\n\n')
   assert.deepEqual(changes?.split('\n'), [
     'CHANGES',
-    '  SERVICE        CHANGE   BEFORE     AFTER',
-    '  default/first  address  192.0.2.1  (no Service)',
-    '  default/waits  address  none       192.0.2.1',
-    '  default/waits  l2Node   none       192.0.2.1 on node-1',
+    '  SERVICE        CHANGE        BEFORE     AFTER',
+    '  default/first  address       192.0.2.1  (no Service)',
+    '  default/waits  address       none       192.0.2.1',
+    '  default/waits  layer 2 node  none       192.0.2.1 on node-1',
   ])
   assert.match(services ?? '', /^SERVICES\n.*\n {2}default\/waits {2}192\.0\.2\.1 {2}a {5}layer 2: node-1$/)
   assert.match(pools ?? '', /^POOLS\n.*\n {2}a {5}1 of 1/)
@@ -42,8 +42,11 @@ test('simulate -o table starts with the changes made by a --then step', async ()
 
 test('simulate -o table shows problems, allocation errors, BGP routes and Layer 2 nodes', async () => {
   const invalid = await simulateAsTable(join(CONTRACT_DIR, 'invalid.yaml'))
-  assert.match(invalid, /error .*invalid\.yaml:13 BGPPeer tor spec\.bfdProfile: .* \(unknownBfdProfile\)/)
-  assert.match(invalid, /NOT APPLIED\n {2}nothing is announced by BGP, because of an error\n/)
+  assert.match(
+    invalid,
+    /invalid\.yaml:13:\d+: error: BGPPeer tor spec\.bfdProfile: .* \[unknownBfdProfile\]\n {4}Affects: the BGP configuration.*\n {4}No BFDProfiles/,
+  )
+  assert.match(invalid, /NOT APPLIED\n {2}Nothing is announced by BGP, because of an error\.\n/)
   const full = await simulateAsTable(join(CONTRACT_DIR, 'allocation.yaml'))
   assert.match(full, /<pending> +poolExhausted: no available IPs/)
   assert.match(full, /1 of 2\^63 or more/)
@@ -86,7 +89,7 @@ test('simulate -o table names the address of a dual-stack Service that no BGP se
   }
   assert.match(
     await simulateWith(''),
-    /192.0.2.1\/32 to web.*\n +not announced: noPeer: no BGP session carries 2001:db8::1;/,
+    /192.0.2.1\/32 to web.*\n +not announced \(noPeer\)\n +no BGP session carries 2001:db8::1;/,
   )
   assert.doesNotMatch(await simulateWith('dualStackAddressFamily: true'), /not announced/)
 })
@@ -109,7 +112,7 @@ test('simulate -o table shows the announcing node as unknown without EndpointSli
   const unknown = 'unknown (no EndpointSlices in these files)'
   assert.deepEqual(await announced(formatL2AdYaml()), unknown)
   assert.deepEqual(await announced(formatBgpAdYaml(), formatPeerYaml()), unknown)
-  assert.match((await announced()) ?? '', /^not announced: noMatchingAdvertisement: /)
+  assert.match((await announced()) ?? '', /^not announced \(noMatchingAdvertisement\)$/)
   assert.deepEqual(await announced(formatL2AdYaml(), formatEndpointSliceYaml('other', 'node-1')), unknown)
 })
 
@@ -130,7 +133,7 @@ test('simulate -o table shows the address that a GlobalService assigns, and Laye
   assert.match(later, /default\/web +192\.0\.2\.9 +a +layer 2: node-1/)
   writeFileSync(file, objects + formatGlobalServiceYaml('web', 'address: web'))
   const invalid = await simulateAsTable(file)
-  assert.match(invalid, /error .*GlobalService web spec\.address: .* \(schema\)/)
+  assert.match(invalid, /error: GlobalService web spec\.address: .* \[schema\]/)
   assert.match(invalid, /default\/web {2}192\.0\.2\.0 /)
   assert.doesNotMatch(invalid, /NOT APPLIED/)
 })
@@ -146,9 +149,9 @@ test('simulate -o table reports a pool with template placeholders as skipped rat
       requestingService,
   )
   const text = await simulateAsTable(file)
-  assert.doesNotMatch(text, /there is no IPAddressPool|create one/)
-  const message = 'IPAddressPool a was skipped because it contains template placeholders; render the template first'
-  assert.match(text, new RegExp(`default/web .* noPools: ${message}\n`))
+  assert.doesNotMatch(text, /there is no IPAddressPool|create one/i)
+  const message = 'IPAddressPool a was skipped because it contains template placeholders.\n +Render the template first.'
+  assert.match(text, new RegExp(`default/web .* error \\(noPools\\)\n +${message}\n`))
 })
 
 const SHARE_CASES = [

@@ -5,10 +5,12 @@ import { buildStaleConfigWarnings } from '../../daemon/stale-config-messages.ts'
 import { ADDRESS_CONFLICT_CODES } from '../../ipam/unallocated-pool-address-use.ts'
 import type { Problem } from '../../lib/config-problem.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
+import { splitSentences } from '../../lib/sentences.ts'
 import { sanitizeForTerminal, type TableRow } from '../../lib/text-table.ts'
 import { FLEET_ADDRESS_ANNOTATION } from '../../model/fleet/fleet-annotations.ts'
 import { describeUncarriedAddress } from '../../plan/bgp.ts'
 import { describeSharers } from '../../plan/shared-nodes.ts'
+import { layOutProblem } from '../check/report.ts'
 import { formatTableSection } from '../table.ts'
 import type { SimulatedService } from './allocation.ts'
 import type { AnnouncementSimulator, BgpRouteRow } from './announcements.ts'
@@ -43,7 +45,18 @@ export function* renderSimulationTable(result: SimulationResult): Generator<stri
 }
 
 function formatMessageSection(title: string, items: readonly Readonly<{ message: string }>[]): string {
-  return `${title}\n${items.map(({ message }) => `  ${sanitizeForTerminal(message)}\n`).join('')}\n`
+  const entries = items.map(({ message }) => formatEntry(splitSentences(sanitizeForTerminal(message))))
+  return `${title}\n${entries.join('')}\n`
+}
+
+/** Formats the lines of one entry of a section. The lines after the first are indented further. */
+function formatEntry(lines: readonly string[]): string {
+  return `  ${lines.join('\n    ')}\n`
+}
+
+/** Returns the lines of a table cell that explain an outcome: its label and code, and then one sentence per line. */
+function formatCause(label: string, code: string, message: string): string[] {
+  return [`${label} (${code})`, ...splitSentences(message).map((sentence) => `  ${sentence}`)]
 }
 
 /**
@@ -55,11 +68,13 @@ function formatPoolUsage(assigned: bigint, available: bigint): string {
   return `${assigned} of ${capacity === 2n ** 63n - 1n ? '2^63 or more' : capacity}`
 }
 
+const CHANGE_LABELS = { address: 'address', l2Node: 'layer 2 node', routes: 'routes' } as const
+
 function buildChangeRows(changes: readonly ServiceChange[]): TableRow[] {
   return changes.map((change) => {
     const formatSide = (at: 'before' | 'after'): string =>
       change[at] === null ? '(no Service)' : formatChangeCell(change, at)
-    return [`${change.namespace}/${change.name}`, change.what, formatSide('before'), formatSide('after')]
+    return [`${change.namespace}/${change.name}`, CHANGE_LABELS[change.what], formatSide('before'), formatSide('after')]
   })
 }
 
@@ -88,8 +103,8 @@ function buildServiceRows(assigned: SimulatedService, announcements: Announcemen
   ]
   const conflicts = events.filter(({ reason }) => ADDRESS_CONFLICT_CODES.some((code) => code === reason))
   const reasons = [
-    ...(error ? [`${error.code}: ${error.message}`] : []),
-    ...conflicts.map(({ reason, message }) => `${reason}: ${message}`),
+    ...(error ? formatCause('error', error.code, error.message) : []),
+    ...conflicts.flatMap(({ reason, message }) => formatCause('warning', reason, message)),
   ]
   const [first = '', ...rest] = ips.length > 0 || !handled ? [...announcementLines, ...reasons] : reasons
   return [[service.key, address, pool ?? '', first], ...rest.map((text) => ['', '', '', text])]
@@ -116,15 +131,15 @@ function describeAnnouncements(assigned: SimulatedService, announcements: Announ
     .listShares(assigned)
     .map(({ node, readyPods, percent }) => `${node}: ${formatPluralizedCount(readyPods, 'ready Pod')}, ${percent}%`)
   const heading =
-    shares.length === 0 ? [] : ['balanced within each subnet of --networks, if all nodes forward connections:']
+    shares.length === 0 ? [] : ['share of connections within each subnet, if all nodes have connection forwarding:']
   const announcementLines = [...l2Lines, ...routes, ...heading, ...shares]
   const uncarried = assigned.ips
     .filter((ip) => l2.length === 0 && !bgp.some(({ prefix }) => prefix.includes(':') === ip.includes(':')))
-    .map((ip) => `not announced: noPeer: ${describeUncarriedAddress(ip)}`)
+    .flatMap((ip) => formatCause('not announced', 'noPeer', describeUncarriedAddress(ip)))
   if (announcementLines.length > 0) return [...announcementLines, ...uncarried]
   const cause = announcements.explainNotAnnounced(assigned)
   if (typeof cause === 'string') return [`unknown (no ${cause} in these files)`]
-  return [cause ? `not announced: ${cause.reason}: ${cause.message}` : 'not announced']
+  return cause ? formatCause('not announced', cause.reason, cause.message) : ['not announced']
 }
 
 function formatRoutes(rows: readonly BgpRouteRow[]): string {
@@ -148,8 +163,7 @@ function formatNodeList(names: readonly string[]): string {
   return `${names.slice(0, MAX_NODES_PER_CELL).join(', ')} and ${names.length - MAX_NODES_PER_CELL} more`
 }
 
-function formatProblem({ severity, object, field, code, message, file = '', line }: Problem): string {
-  const where = line === undefined ? file : `${file}:${line}`
-  const what = [object.kind, object.name, field].filter((word) => word !== '').join(' ')
-  return `  ${severity} ${sanitizeForTerminal([where, what].filter((word) => word !== '').join(' '))}: ${sanitizeForTerminal(message)} (${code})\n`
+function formatProblem(problem: Problem): string {
+  const { headline, details } = layOutProblem(problem)
+  return formatEntry([headline, ...details])
 }

@@ -147,7 +147,7 @@ function applyDeletions(cluster: SimulatedCluster, deletions: readonly ObjectDel
   for (const { key, text } of deletions) {
     if (cluster.objects.has(key) || cluster.unreadable.has(key) || cluster.documentProblems.has(key)) continue
     throw createUsageError(
-      `--delete ${text}: object not found; ${formatDidYouMeanHint(key, [...cluster.objects.keys()].toSorted(), 'objects')}`,
+      `--delete ${text}: object not found. ${formatDidYouMeanHint(key, [...cluster.objects.keys()].toSorted(), 'objects')}`,
     )
   }
   return removeObjects(
@@ -201,14 +201,14 @@ function describeSkippedPool({ documentProblems }: SimulatedCluster): string | n
   const problems = [...documentProblems.values()].flat()
   const found = problems.find(({ code, object }) => code === 'unrendered' && object.kind === 'IPAddressPool')
   if (!found) return null
-  const poolName = found.object.name === '' ? 'an IPAddressPool' : `IPAddressPool ${found.object.name}`
-  return `${poolName} was skipped because it contains template placeholders; render the template first`
+  const poolName = found.object.name === '' ? 'An IPAddressPool' : `IPAddressPool ${found.object.name}`
+  return `${poolName} was skipped because it contains template placeholders. Render the template first.`
 }
 
 function addSkippedPoolHint(assigned: SimulatedService, skippedPoolMessage: string | null): SimulatedService {
   const { error } = assigned
   if (!error || skippedPoolMessage === null || !MISSING_POOL_CODES.has(error.code)) return assigned
-  const message = error.code === 'noPools' ? skippedPoolMessage : `${error.message}; ${skippedPoolMessage}`
+  const message = error.code === 'noPools' ? skippedPoolMessage : `${error.message} ${skippedPoolMessage}`
   return { ...assigned, error: { ...error, message } }
 }
 
@@ -216,8 +216,8 @@ function addNamespaceHint(assigned: SimulatedService, unknownNamespaces: Readonl
   const { error, service } = assigned
   if (!error || !unknownNamespaces.has(service.namespace) || !NAMESPACE_DEPENDENT_ERROR_CODES.has(error.code))
     return assigned
-  const condition = `unless Namespace ${service.namespace}, which is not in these files, has labels that a pool selects`
-  return { ...assigned, error: { ...error, message: `${condition}: ${error.message}` } }
+  const caveat = `Namespace ${service.namespace} is not in these files. If it has labels that a pool selects, this error may not occur.`
+  return { ...assigned, error: { ...error, message: `${error.message} ${caveat}` } }
 }
 
 type Named = Readonly<{ namespace: string; name: string }>
@@ -257,7 +257,7 @@ function validateNodeNames({ speakers, interfaces, networks }: SimulationSetting
     for (const name of names) {
       if (!nodes.has(name))
         throw createUsageError(
-          `${flag} ${name}: Node not found; ${formatDidYouMeanHint(name, [...nodes].toSorted(), 'Nodes')}`,
+          `${flag} ${name}: Node not found. ${formatDidYouMeanHint(name, [...nodes].toSorted(), 'Nodes')}`,
         )
     }
   }

@@ -116,6 +116,6 @@ for (const { name, state, severity } of [
       found.map((finding) => [finding.severity, finding.code, finding.concerns?.toSorted()]),
       [[severity, 'sharedIPNodeMismatch', ['Service default/mail', 'Service default/web']]],
     )
-    assert.match(found[0]?.message ?? '', /L2Advertisements lan and wide .* 192\.0\.2\.10/)
+    assert.match(found[0]?.message ?? '', /192\.0\.2\.10 .* L2Advertisements lan and wide /)
   })
 }

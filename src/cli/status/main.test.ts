@@ -208,7 +208,7 @@ const CASES: readonly Readonly<{
       publishReport(context, { redactedObjects: [PEER_WITH_SECRET] })
     },
     status: 1,
-    expected: /there is no Secret tor .*\(unknownSecret\)/,
+    expected: /There is no Secret tor .*\(unknownSecret\)/,
   },
   {
     name: 'takes the BGPPeers from the report if the user may not list them',
@@ -362,7 +362,7 @@ const CASES: readonly Readonly<{
       api.put(IP_ADDRESS_POOLS, buildPoolObject('lan', ['nonsense']))
     },
     status: 1,
-    expected: /the last valid pools stay in use.* 1 of 10 IPv4/,
+    expected: /The last valid pools stay in use.* 1 of 10 IPv4/,
   },
   {
     name: 'shows a closed port from the report, and names the program in its hint',

@@ -84,7 +84,7 @@ const CASES: Readonly<{
       staleConfig.map(({ part, message, errors }) => [part, message, errors[0]?.code]),
       warnings,
     ],
-    expected: [[['pools', 'no pools are in use, because of an error', 'invalidAddress']], []],
+    expected: [[['pools', 'No pools are in use, because of an error.', 'invalidAddress']], []],
   },
   {
     name: 'status lists nodes that cannot announce first',

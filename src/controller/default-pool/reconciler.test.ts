@@ -226,7 +226,7 @@ const CASES: readonly Case[] = [
     objects: [buildManagedPool([RANGE])],
     pool: [RANGE],
     advertised: undefined,
-    warning: /^defaultPoolNotApplied: .*"192.0.2.300\/32" is neither a prefix nor a range/,
+    warning: /^defaultPoolNotApplied: .*"192.0.2.300\/32" is neither a CIDR nor a range/,
   },
   {
     name: 'creates no pool while a Service depends on the lost pools being restored',

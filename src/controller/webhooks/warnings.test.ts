@@ -101,7 +101,7 @@ for (const { name, objects, object, code, lastRequest } of REFERENCE_CASES) {
     const request = { uid: 'u', operation: 'CREATE', object, oldObject: null } as const
     const { denial, warnings } = await route.decide(request, async (work) => work())
     assert.equal(denial, null)
-    const codes = warnings.map((warning) => /\((\w+)\); until then BGP stays as it was/.exec(warning)?.[1])
+    const codes = warnings.map((warning) => /\((\w+)\) Until then, .* keep their BGP configuration/.exec(warning)?.[1])
     assert.deepEqual(codes, code === null ? [] : [code])
     assert.ok(warnings.every(({ length }) => length <= 256))
     assert.equal(requests.at(-1), lastRequest)

@@ -35,8 +35,8 @@ export function* lintAcknowledgedCodes({ objects }: LintContext): Iterable<Probl
     for (const code of unknown.slice(0, MAX_WARNINGS_PER_OBJECT)) {
       const suggestion = findClosestMatch(code, FINDING_CODES)
       const hint =
-        suggestion === undefined ? 'list the codes of warnings, separated by commas' : `did you mean ${suggestion}?`
-      const message = `there is no warning with the code ${quoteUserString(code)}; ${hint}`
+        suggestion === undefined ? 'List the codes of warnings, separated by commas.' : `Did you mean ${suggestion}?`
+      const message = `There is no warning with the code ${quoteUserString(code)}, so this entry acknowledges nothing. ${hint}`
       yield buildLintWarning(object, { field: FIELD, code: 'unknownAcknowledgement', message })
     }
   }

@@ -38,11 +38,14 @@ function* warnNoPool(object: KubeObject, { draft, invalidKinds }: LintContext): 
   const code = 'advertisesNoPool'
   if (ipAddressPoolSelectors.length > 0) {
     const pools = draft.model.pools.map(({ name }) => name)
-    const existing = pools.length === 0 ? 'there is none' : `available IPAddressPools: ${formatList(pools)}`
-    const message = `no IPAddressPool has these labels, so nothing is advertised; ${existing}`
+    const hint =
+      pools.length === 0
+        ? 'Create a pool with these labels.'
+        : `Correct the selectors, or add the labels to one of the existing pools: ${formatList(pools)}.`
+    const message = `No IPAddressPool has these labels, so nothing is advertised. ${hint}`
     yield buildLintWarning(object, { field: 'spec.ipAddressPoolSelectors', code, message })
   } else if (ipAddressPools.length === 0) {
-    const message = 'this selects all pools, but there is no IPAddressPool; create one'
+    const message = 'There is no IPAddressPool, so this advertisement announces nothing. Create a pool.'
     yield buildLintWarning(object, { field: 'metadata.name', code, message })
   }
 }
@@ -65,7 +68,7 @@ function* lintPeers(context: LintContext): Generator<Problem> {
   for (const object of listMetallbObjects(context, 'BGPPeer')) {
     const { name } = object.metadata
     if (!unused.has(name)) continue
-    const message = `no BGPAdvertisement selects BGPPeer ${name}, so it receives no routes; name it in spec.peers of one`
+    const message = `No BGPAdvertisement selects BGPPeer ${name}, so it receives no routes. Add it to spec.peers of a BGPAdvertisement.`
     yield buildLintWarning(object, { field: 'metadata.name', code: 'unusedPeer', message })
   }
 }
@@ -94,11 +97,11 @@ function* warnNoPeer(object: KubeObject, context: LintContext): Generator<Proble
   )
   const code = 'reachesNoPeer'
   if (peers.length === 0 && existing.length === 0) {
-    const message = 'this selects all peers, but there is no BGPPeer; create one'
+    const message = 'There is no BGPPeer, so no router receives these routes. Create a BGPPeer.'
     yield buildLintWarning(object, { field: 'metadata.name', code, message })
   } else if (targeted.length > 0 && readable.length === targeted.length) {
     const field = peers.length === 0 ? 'metadata.name' : 'spec.peers'
-    const message = `no node that this selects has a session with BGPPeer ${formatList(targeted)}; make their nodeSelectors select a common node`
+    const message = `None of the nodes that this advertisement selects has a session with BGPPeer ${formatList(targeted)}. No router receives its routes. Change the nodeSelectors so that the advertisement and a peer share a node.`
     yield buildLintWarning(object, { field, code, message })
   }
 }

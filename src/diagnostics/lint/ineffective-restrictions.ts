@@ -96,7 +96,7 @@ function* warnIfCovered(narrow: Advertisement, wide: Advertisement): Generator<P
   if (!first || results.some(({ result }) => result === 'different')) return
   const other = `${object.kind} ${wide.object.metadata.name}`
   const amount = wide.spec[first.field].length === 0 ? 'all' : 'these and more'
-  const message = `this restricts nothing for pool ${formatList([...pools])}, because ${other} selects ${amount} ${first.noun}, and advertisements add up; restrict ${isManagedByController(wide.object) ? '' : 'or delete '}${other}`
+  const message = `This restriction has no effect on pool ${formatList([...pools])}, because ${other} selects ${amount} ${first.noun}. An address is announced wherever any advertisement allows it. Restrict ${isManagedByController(wide.object) ? '' : 'or delete '}${other}.`
   yield buildLintWarning(object, { field: `spec.${first.field}`, code: 'ineffectiveRestriction', message })
 }
 

@@ -165,9 +165,12 @@ const getUnknownLabelMessage = (spec: object) =>
 test('the unknownLabel warning suggests a similar label key or lists the existing values', () => {
   assert.match(
     getUnknownLabelMessage({ nodeSelectors: [{ matchLabels: { raack: 'r1' } }] }) ?? '',
-    /no Node has a label raack; did you mean rack\?$/,
+    /No Node has the label raack, .*\. Did you mean rack\?$/,
   )
-  assert.match(getUnknownLabelMessage(selectRack('west')) ?? '', /no Node has label rack=west; available values: r1$/)
+  assert.match(
+    getUnknownLabelMessage(selectRack('west')) ?? '',
+    /No Node has the label rack=west, .* available values: r1\.$/,
+  )
 })
 
 test('the ineffectiveExclusion warning explains why the Nodes are still selected', () => {
@@ -175,7 +178,7 @@ test('the ineffectiveExclusion warning explains why the Nodes are still selected
   const found = collectProblems(toLoadedManifests([n1, n2, buildL2Advertisement('l', spec)]), DEFAULT_CHECK_OPTIONS)
   assert.equal(
     found.find(({ code }) => code === 'ineffectiveExclusion')?.message,
-    'this excludes n1, but a node needs to match only one selector, so n1 is still selected; ' +
-      'write all conditions into one selector',
+    'This selector fails to exclude n1. A node is selected if it matches any one selector in the list. ' +
+      'Write all conditions into one selector.',
   )
 })

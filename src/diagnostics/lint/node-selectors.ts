@@ -89,17 +89,18 @@ function* findUnknownLabelsInSelector(
 /** Returns a message if no Node has the label with one of the wanted values, and null otherwise. */
 function checkLabelExists(key: string, wanted: readonly string[] | 'any', labels: LabelValues): string | null {
   const existing = labels.get(key)
-  if (!existing) return `no Node has a label ${key}; ${formatDidYouMeanHint(key, [...labels.keys()], 'labels')}`
+  if (!existing)
+    return `No Node has the label ${key}, so this selector matches nothing. ${formatDidYouMeanHint(key, [...labels.keys()], 'labels')}`
   if (wanted === 'any' || wanted.some((value) => existing.has(value))) return null
   const [only = ''] = wanted
   if (wanted.length === 1)
-    return `no Node has label ${key}=${only}; ${formatDidYouMeanHint(only, [...existing], 'values')}`
-  return `no Node has label ${key} in (${formatList(wanted)}); available values: ${formatList([...existing])}`
+    return `No Node has the label ${key}=${only}, so this selector matches nothing. ${formatDidYouMeanHint(only, [...existing], 'values')}`
+  return `No Node has the label ${key} with any of the values ${formatList(wanted)}, so this selector matches nothing. Use one of the available values: ${formatList([...existing])}.`
 }
 
 function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
   if (!getSpec(object).nodeSelectors?.length || selectNodes(parseNodeSelectors(object), nodes).size > 0) return
-  const message = `no Node matches any of these selectors, so this ${object.kind} has no effect; available Nodes: ${formatList([...nodes.keys()])}`
+  const message = `No Node matches any of these selectors, so this ${object.kind} has no effect. Change them to match one of the available Nodes: ${formatList([...nodes.keys()])}.`
   yield buildLintWarning(object, { field: 'spec.nodeSelectors', code: 'selectsNoNode', message })
 }
 
@@ -116,8 +117,7 @@ function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<strin
       excluded.filter(({ labels }) => selectors.some((other) => matchesSelector(other, labels))),
     )
     if (reselected.length === 0) continue
-    const still = `${formatList(reselected)} ${reselected.length === 1 ? 'is' : 'are'} still selected`
-    const message = `this excludes ${formatList(reselected)}, but a node needs to match only one selector, so ${still}; write all conditions into one selector`
+    const message = `This selector fails to exclude ${formatList(reselected)}. A node is selected if it matches any one selector in the list. Write all conditions into one selector.`
     const field = `spec.nodeSelectors[${index}]`
     yield buildLintWarning(object, { field, code: 'ineffectiveExclusion', message })
   }

@@ -7,7 +7,7 @@ import { describeExcludedAddress, type ExcludedAddress } from '../../ipam/infras
 import type { Problem } from '../../lib/config-problem.ts'
 import { type KubeObject, toObjectRef } from '../../lib/kube-object.ts'
 import { ProblemCollector } from '../../model/config/problem-collector.ts'
-import { formatList, joinClauses, quoteUserString } from '../../model/message-format.ts'
+import { formatList, quoteUserString } from '../../model/message-format.ts'
 import { NodeSpecFields, PoolSpecFields, ServiceCidrSpecFields } from '../../model/object-schemas.ts'
 import { parsePool } from '../../model/pool/parse-pool.ts'
 import type { AddressBlock, Pool } from '../../model/pool/pool.ts'
@@ -56,7 +56,7 @@ export function* lintPoolOverlaps(
     const overlapping = networks.filter(({ range }) => doRangesOverlap(block.range, range))
     for (const [use, group] of Map.groupBy(overlapping, (network) => network.use)) {
       const texts = formatList([...new Set(group.map(({ text }) => text))])
-      const message = `${quoteUserString(block.text)} overlaps the ${use} network ${texts}; choose addresses that nothing in the cluster uses`
+      const message = `${quoteUserString(block.text)} overlaps the ${use} network ${texts}. A Service could get an address that the cluster also uses internally. Choose addresses outside that network.`
       yield buildLintWarning(object, { field, code: 'poolOverlapsNetwork', message })
     }
   }
@@ -123,10 +123,12 @@ function formatOverlapMessage(
   const machinesFirst = inside.toSorted((a, b) => Number(a.kind === 'network') - Number(b.kind === 'network'))
   const ranges = splitRangeAround(range, omitted)
   const more = ranges.length > MAX_SUGGESTED_RANGES ? ` and ${ranges.length - MAX_SUGGESTED_RANGES} more ranges` : ''
-  const hint =
-    ranges.length === 0 ? 'choose other addresses' : `write ${ranges.slice(0, MAX_SUGGESTED_RANGES).join(', ')}${more}`
-  const details = joinClauses(machinesFirst.map(describeExcludedAddress), '; ')
+  const details = formatList(machinesFirst.map(describeExcludedAddress))
+  const problem = `${quoteUserString(text)} contains addresses that are already in use: ${details}.`
+
   // A pool without other addresses may assign these (ipam/infrastructure-addresses.ts).
-  const rule = ranges.length === 0 ? '' : ', which a Service only gets if it requests them'
-  return `${quoteUserString(text)} contains addresses in use${rule} (${details}); ${hint} instead${ranges.length === 0 ? '' : ', without what DHCP or other hosts use'}`
+  if (ranges.length === 0) return `${problem} Choose other addresses.`
+
+  const replacement = ranges.slice(0, MAX_SUGGESTED_RANGES).join(', ') + more
+  return `${problem} A Service gets one of them only if it requests it. Write ${replacement} instead, and also leave out the addresses of DHCP and other hosts.`
 }

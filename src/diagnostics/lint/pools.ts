@@ -2,6 +2,7 @@
 /** Lint rules for pools that overlap addresses in use, are too large, or are not advertised. */
 
 import type { Problem } from '../../lib/config-problem.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../../lib/kube-object.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { Pool } from '../../model/pool/pool.ts'
 import { adoptFindingCode } from '../finding.ts'
@@ -22,14 +23,14 @@ export function* lintPools(context: LintContext): Generator<Problem> {
     for (const block of context.draft.model.l2ByPool.has(pool.name) ? pool.blocks : []) {
       const size = block.range.last - block.range.first + 1n
       if (block.range.family !== 'ipv4' || size <= MAX_L2_POOL_SIZE) continue
-      const message = `${quoteUserString(block.text)} has ${size} addresses, more than any layer 2 network (a /16 has 65536); is the prefix length right?`
+      const message = `${quoteUserString(block.text)} has ${size} addresses, which is too many for a Layer 2 network. Clients cannot reach the addresses outside their network with ARP. Check the prefix length, which is usually 16 or more.`
       yield buildLintWarning(object, { field: getAddressFieldPath(block, object), code: 'largeL2Pool', message })
     }
     if (overlaps.some(({ code }) => adoptFindingCode(code) === 'poolOverlapsNetwork')) continue // Such a pool should not be advertised.
     if (isUnadvertised(pool, context) && !(pool.overlapsWith && pool.blocks.length === 0)) {
       const message = pool.allowsNoAdvertisement
-        ? `no advertisement selects pool ${pool.name}, so it is left to another program`
-        : `nothing advertises pool ${pool.name}, so its addresses are unreachable; add an L2Advertisement or a BGPAdvertisement for it, or acknowledge this code on the pool if another program advertises it`
+        ? `No advertisement selects pool ${pool.name}, so another program must announce its addresses.`
+        : `Nothing advertises pool ${pool.name}, so its addresses are unreachable. Add an L2Advertisement or a BGPAdvertisement for it. If another program advertises it, give the pool the annotation "${ACKNOWLEDGED_WARNINGS_ANNOTATION}: unadvertisedPool".`
       yield buildLintWarning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
     }
   }

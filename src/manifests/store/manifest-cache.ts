@@ -109,7 +109,7 @@ export class ManifestCache {
     // A shell redirection such as `generate > file` leaves the file empty until the first output, which must not delete
     // all of its objects.
     if (result.bytes.length === 0) {
-      const message = `${path} is empty; its previous objects stay in use until the file has content again or is deleted`
+      const message = `${path} is empty. Its previous objects stay in use until the file has content again or is deleted.`
       return createUnreadableManifest(path, { severity: 'warning', code: 'emptyFile', message })
     }
     return yield* parseManifestFile(

@@ -181,7 +181,7 @@ export class StatusOverlay {
       return { id, written: isDeepStrictEqual(written, before) ? before : written, ...retentionRecord }
     }
     const file = join(this.#files.root, path)
-    const message = `${file} is not a valid status file; delete it and the controller will recreate it`
+    const message = `${file} is not a valid status file. Delete it, and the controller will recreate it.`
     const object = { kind: 'Service', namespace: '', name: '' }
     return {
       id,

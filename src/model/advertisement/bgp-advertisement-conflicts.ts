@@ -51,8 +51,8 @@ function checkPrepend(
   if (!asn || loopingPeers.length === 0) return
   const names = formatList(loopingPeers.map(({ name }) => name))
   const message =
-    `asPrepend.asn ${asn} is the AS at the other end (BGPPeer ${names}), where the routes would be dropped as loops; ` +
-    'prepend the local AS or leave that peer out'
+    `asPrepend.asn ${asn} is the AS number of BGPPeer ${names}. A router drops routes that contain its own AS number as loops. ` +
+    'Prepend the local AS number, or leave that peer out of spec.peers.'
   selectConflictReporter(reporter, { object, others: loopingPeers, nodes })(
     'prependsPeerAsn',
     'spec.asPrepend.asn',
@@ -68,8 +68,8 @@ function checkLocalPref({ localPref }: BgpAdvertisement, peers: readonly Peer[],
   if (localPref === null || peers.length === 0 || peers.some(isIbgpPeer)) return
   const names = formatList(peers.map(({ name }) => name))
   const message =
-    `localPref ${localPref} has no effect: it is sent only to iBGP peers, and all selected peers are external (BGPPeer ${names}); ` +
-    'use med, asPrepend or a community'
+    `localPref ${localPref} has no effect. It is sent only to iBGP peers, and all selected peers use eBGP (BGPPeer ${names}). ` +
+    'Use med, asPrepend or a community instead.'
   reporter.warning('localPrefOnEbgp', 'spec.localPref', message)
 }
 
@@ -78,8 +78,8 @@ function checkEcho(pools: readonly Pool[], peers: readonly Peer[], reporter: Pro
   if (!pool || peers.length === 0) return
   const names = formatList(peers.map(({ name, bfdProfile }) => `${name} (BFDProfile ${bfdProfile})`))
   const message =
-    `pool ${pool.name} has IPv6 addresses, but BFD echo mode is for IPv4 only and is on for BGPPeer ${names}; ` +
-    'turn echoMode off or leave that peer out'
+    `Pool ${pool.name} has IPv6 addresses, but BFD echo mode works only with IPv4. Echo mode is on for BGPPeer ${names}. ` +
+    'Turn echoMode off, or leave that peer out of spec.peers.'
   reporter.error('echoWithIpv6', 'spec.peers', message)
 }
 
@@ -140,7 +140,7 @@ function checkAggregationLength(length: number, family: IpFamily, pool: Pool): s
   if (!narrowest || length >= narrowest.bits) return null
   const { text, bits } = narrowest
   return (
-    `${AGGREGATION_FIELDS[family]} ${length} announces more than pool ${pool.name} has: ${quoteUserString(text)} has nothing wider than /${bits}; ` +
-    `use ${bits} or more, or put the whole /${length} into the pool`
+    `${AGGREGATION_FIELDS[family]} ${length} would announce addresses outside pool ${pool.name}. The largest prefix in its entry ${quoteUserString(text)} is a /${bits}. ` +
+    `Use a length of ${bits} or more, or put the whole /${length} into the pool.`
   )
 }

@@ -394,22 +394,22 @@ const MESSAGES: readonly Readonly<{ name: string; objects: readonly KubeObject[]
   {
     name: 'the closest peer for a misspelled one',
     objects: [buildBgpAdvertisement('a', { ...wide, peers: ['tar'] })],
-    fragments: ['did you mean tor?'],
+    fragments: ['Did you mean tor?'],
   },
   {
     name: 'the closest pool for a misspelled one',
     objects: [buildL2Advertisement('a', { ipAddressPools: ['narow'] })],
-    fragments: ['did you mean narrow?'],
+    fragments: ['Did you mean narrow?'],
   },
   {
     name: 'the closest community alias for a misspelled one',
     objects: [buildBgpAdvertisement('a', { ...wide, communities: ['gald'] })],
-    fragments: ['did you mean gold?'],
+    fragments: ['Did you mean gold?'],
   },
   {
     name: 'the closest BFDProfile for a misspelled one',
     objects: [buildPeerObject('x', { peerAddress: '192.0.2.9', bfdProfile: 'plaine' })],
-    fragments: ['did you mean plain?'],
+    fragments: ['Did you mean plain?'],
   },
 ]
 for (const { name, objects, fragments } of MESSAGES) {

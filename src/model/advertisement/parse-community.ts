@@ -24,12 +24,12 @@ export function parseCommunityAliases(objects: readonly KubeObject[], report: Pr
         reporter.error(
           'invalidCommunity',
           `${field}.value`,
-          `community ${quoteUserString(name)} is ${quoteUserString(value)}: ${BGP_COMMUNITY_ERROR_HINTS[community]}`,
+          `The community ${quoteUserString(name)} has the invalid value ${quoteUserString(value)}. ${BGP_COMMUNITY_ERROR_HINTS[community]}`,
         )
       }
       const first = definedAt.get(name)
       if (first !== undefined) {
-        const message = `community ${quoteUserString(name)} is defined here and by ${first}; keep one of the two`
+        const message = `The community ${quoteUserString(name)} is defined here and by ${first}. Remove one of the two.`
         reporter.error('duplicateCommunity', `${field}.name`, message)
         continue
       }
@@ -54,13 +54,14 @@ export function lookUpCommunity(text: string, aliases: CommunityAliases): BgpCom
  * Returns the error message for an unknown community alias, with a suggestion. `names` are all defined aliases, sorted.
  */
 export function describeUnknownCommunity(text: string, names: readonly string[]): string {
-  const remediation = formatDidYouMeanHint(text, names, 'names in Community objects')
-  return `${quoteUserString(text)} is neither the name of a community nor a community such as 64512:100; ${remediation}`
+  const remediation = formatDidYouMeanHint(text, names, 'named communities')
+  return `${quoteUserString(text)} is neither a name from a Community object nor a value such as 64512:100. ${remediation}`
 }
 
 export const BGP_COMMUNITY_ERROR_HINTS = {
-  format: 'write 64512:100 (16 bits each) or large:64512:100:200 (32 bits each)',
-  value: 'a standard community is two numbers up to 65535, a large one is "large" and three up to 4294967295',
+  format: 'Write a standard community such as 64512:100, or a large one such as large:64512:100:200.',
+  value:
+    'Write two numbers up to 65535, as in 64512:100, or three numbers up to 4294967295, as in large:64512:100:200.',
 } as const
 
 function parseCommunity(text: string): BgpCommunity | 'format' | 'value' {

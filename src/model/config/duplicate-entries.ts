@@ -15,7 +15,7 @@ export function reportDuplicateListEntries(
     const first = firstIndexes.get(key)
     if (first === undefined) firstIndexes.set(key, index)
     else {
-      const message = `${options.what} is the same as ${field}[${first}]; remove one of the two`
+      const message = `This ${options.what} is the same as ${field}[${first}]. Remove one of the two.`
       options.reporter.error('duplicateEntry', `${field}[${index}]`, message)
     }
   }

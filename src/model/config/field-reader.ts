@@ -76,7 +76,7 @@ export class FieldReader<Section> {
     const value = this.#get(key)
     if (value === undefined) return {}
     if (isLabels(value)) return value
-    this.#reportField(key, 'a map of text to text', value)
+    this.#reportField(key, 'a map of strings', value)
     return {}
   }
 
@@ -136,7 +136,7 @@ export class FieldErrorCollector<Code extends string = string> {
 
   /** Records a schema error for a field whose value is not what `expected` describes. */
   add(field: string, expected: string, value: unknown): void {
-    this.error('schema', field, `this is ${describeValue(value)}, expected ${expected}; correct it`)
+    this.error('schema', field, `The value is ${describeValue(value)}, but must be ${expected}. Correct it.`)
   }
 
   error(code: Code | 'schema', field: string, message: string): void {

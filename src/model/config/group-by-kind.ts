@@ -64,7 +64,7 @@ export function isConfigObject(object: KubeObject, namespace: string): boolean {
 
 function reportWrongNamespace({ kind, metadata }: KubeObject, namespace: string, report: ProblemCollector): void {
   const { name } = metadata
-  const message = `${kind} ${name} is in namespace ${metadata.namespace} but only takes effect in ${namespace}; create it there`
+  const message = `${kind} ${name} is in namespace ${metadata.namespace} but only takes effect in ${namespace}. Create it there.`
   report.forObject({ kind, namespace: metadata.namespace, name }).error('wrongNamespace', 'metadata.namespace', message)
 }
 

@@ -132,7 +132,7 @@ function reportExcludeLabels(nodes: ReadonlyMap<string, Node>, report: ProblemCo
   const reporter = report.forObject({ kind: 'Node', namespace: '', name })
   const field = 'metadata.labels["node.kubernetes.io/exclude-from-external-load-balancers"]'
   const message =
-    'all Nodes have this label, so none announces anything; remove it from the nodes that should receive traffic, or start the speakers with --ignore-exclude-lb'
+    'All Nodes have this label, so none announces anything. Remove it from the nodes that should receive traffic, or start the speakers with --ignore-exclude-lb.'
   reporter.warning('allNodesExcluded', field, message)
 }
 
@@ -144,7 +144,7 @@ function rejectBgpExtras(index: ObjectsByKind, report: ProblemCollector): void {
   const extras = getNestedField(index.get('ConfigMap', 'bgpextras')?.data, 'extras')
   if (extras === undefined || extras === null || extras === '') return
   const message =
-    'bgpextras is configuration for FRR, which this speaker does not use; move the settings to BGPPeers and delete the ConfigMap'
+    'This ConfigMap configures FRR, which the speakers do not use. Move its settings to BGPPeers, and delete the ConfigMap.'
   report.forName('ConfigMap', 'bgpextras').error('bgpExtrasUnsupported', 'data.extras', message)
 }
 
@@ -203,6 +203,6 @@ function describeOverlap(later: Entry, earlier: readonly Entry[], replacements: 
       pool === later.pool ? `${quoteUserString(text)} of the same pool` : `${quoteUserString(text)} of pool ${pool}`,
     )
   const pools = [later, ...earlier].map(({ pool }) => pool)
-  const remediation = new Set(pools).size === 1 ? '' : `; ${replacements.formatRemediation(pools)}`
-  return `${quoteUserString(later.text)} of pool ${later.pool} overlaps ${formatList(others)}; every address may be in one pool only once${remediation}`
+  const remediation = new Set(pools).size === 1 ? '' : ` ${replacements.formatRemediation(pools)}`
+  return `${quoteUserString(later.text)} of pool ${later.pool} overlaps ${formatList(others)}. Change the ranges so that each address is listed only once.${remediation}`
 }

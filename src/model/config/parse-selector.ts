@@ -19,7 +19,7 @@ export function parseLabelSelectors(
   reporter: ProblemReporter,
 ): readonly Selector[] {
   const all = selectors ?? []
-  reportDuplicateListEntries(all.map(getSelectorKey), field, { reporter, what: 'this selector' })
+  reportDuplicateListEntries(all.map(getSelectorKey), field, { reporter, what: 'selector' })
   for (const [index, selector] of all.entries()) reportDuplicateExpressions(selector, `${field}[${index}]`, reporter)
   return all.map((selector, index) => parseLabelSelector(selector, `${field}[${index}]`, reporter))
 }
@@ -46,10 +46,10 @@ export function parseLabelSelector(selector: LabelSelector, field: string, repor
 function parseExpression({ key, operator: rawOperator, values = [] }: Expression): LabelRequirement | string {
   const operator = OPERATORS.find((known) => known === rawOperator)
   if (operator === undefined)
-    return `operator ${quoteUserString(rawOperator)} is none of ${OPERATORS.join(', ')}; use one of these`
+    return `The operator ${quoteUserString(rawOperator)} is unknown. Use one of ${OPERATORS.join(', ')}.`
   const takesValues = operator === 'In' || operator === 'NotIn'
-  if (takesValues && values.length === 0) return `operator ${operator} needs at least one value; add values`
-  if (!takesValues && values.length > 0) return `operator ${operator} takes no values; remove them`
+  if (takesValues && values.length === 0) return `The operator ${operator} needs at least one value. Add one to values.`
+  if (!takesValues && values.length > 0) return `The operator ${operator} takes no values. Remove them.`
   const error = validateLabelKey(key) ?? values.map(validateLabelValue).find((found) => found !== null)
   return error ?? { key, operator, values }
 }
@@ -58,12 +58,12 @@ function validateLabelKey(key: string): string | null {
   const slash = key.indexOf('/')
   const validPrefix = slash < 0 || DNS_SUBDOMAIN.test(key.slice(0, slash))
   if (validPrefix && NAME.test(key.slice(slash + 1))) return null
-  return `${quoteUserString(key)} is not a valid label key; write letters, digits, - _ . and at most one prefix with /`
+  return `${quoteUserString(key)} is not a valid label key. Use letters, digits, "-", "_" and ".", with an optional prefix such as example.com/.`
 }
 
 function validateLabelValue(value: string): string | null {
   if (value === '' || NAME.test(value)) return null
-  return `${quoteUserString(value)} is not a valid label value; write at most 63 letters, digits, - _ .`
+  return `${quoteUserString(value)} is not a valid label value. Use at most 63 characters, which may be letters, digits, "-", "_" or ".".`
 }
 
 /**
@@ -84,8 +84,8 @@ function reportDuplicateExpressions(
   reporter: ProblemReporter,
 ): void {
   const field = `${path}.matchExpressions`
-  reportDuplicateListEntries(matchExpressions.map(getExpressionKey), field, { reporter, what: 'this expression' })
+  reportDuplicateListEntries(matchExpressions.map(getExpressionKey), field, { reporter, what: 'expression' })
   for (const [index, { values = [] }] of matchExpressions.entries()) {
-    reportDuplicateListEntries(values, `${field}[${index}].values`, { reporter, what: 'this value' })
+    reportDuplicateListEntries(values, `${field}[${index}].values`, { reporter, what: 'value' })
   }
 }

@@ -92,16 +92,16 @@ export class ReplacementGraph {
     return this.#older.get(a)?.has(b) === true || this.#older.get(b)?.has(a) === true
   }
 
-  /** Returns the remediation for overlapping objects, as the last clause of an error message. */
+  /** Returns the remediation for overlapping objects, as the last sentence of an error message. */
   formatRemediation(names: readonly string[]): string {
     const { name = '', metallbNodes = [] } = this.#admission ?? {}
     if (metallbNodes.length > 0)
-      return `the annotation ${REPLACED_OBJECTS_ANNOTATION} does not help while MetalLB's speakers run (on ${formatList(metallbNodes)})`
+      return `The annotation ${REPLACED_OBJECTS_ANNOTATION} cannot allow this while the original MetalLB's speakers run on ${formatList(metallbNodes)}.`
     if (!names.includes(name))
-      return `if one replaces the other, give the new one the annotation ${REPLACED_OBJECTS_ANNOTATION}: OLD-NAME`
+      return `If one replaces the other, give the new one the annotation "${REPLACED_OBJECTS_ANNOTATION}: OLD-NAME".`
     const others = [...new Set(names)].filter((other) => other !== name)
     const all = [...(this.#older.get(name) ?? []), ...others].join(',')
-    return `if ${name} replaces ${formatList(others)}, give ${name} the annotation ${REPLACED_OBJECTS_ANNOTATION}: ${all}`
+    return `If ${name} replaces ${formatList(others)}, give ${name} the annotation "${REPLACED_OBJECTS_ANNOTATION}: ${all}".`
   }
 
   /** Returns the names of all objects that this object replaces, directly or transitively. */
@@ -113,10 +113,12 @@ export class ReplacementGraph {
 
   #validate({ kind, metadata: { name, annotations } }: KubeObject): readonly string[] {
     if ((annotations[REPLACED_OBJECTS_ANNOTATION] ?? '').length > MAX_ANNOTATION_LENGTH)
-      return [`this list has more than ${MAX_ANNOTATION_LENGTH} characters; remove the names of objects that are gone`]
+      return [
+        `This list has more than ${MAX_ANNOTATION_LENGTH} characters. Remove the names of objects that no longer exist.`,
+      ]
     const last = [...this.#collectReplaced(name)].find((item) => this.#older.get(item)?.has(name))
     if (last === undefined) return []
-    return [`${kind}s ${name} and ${last} replace each other; remove the annotation from the one that will be deleted`]
+    return [`${kind}s ${name} and ${last} replace each other. Remove the annotation from the one that will be deleted.`]
   }
 }
 

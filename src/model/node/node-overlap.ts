@@ -49,7 +49,7 @@ export function selectConflictReporter(
     reporter.warning(
       code,
       field,
-      `this is an error only if a Node matches the nodeSelectors of both objects, so add the Nodes to find out: ${message}`,
+      `${message} This is an error only if a Node matches the nodeSelectors of both objects. Add the Nodes to these files to find out.`,
     )
 }
 

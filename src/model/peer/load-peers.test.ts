@@ -494,7 +494,7 @@ for (const { name, first, second, expected } of PAIRS) {
 
 test('loadConfig names both peers, the endpoint and the node in a peer conflict', () => {
   const { problems } = loadTestConfig(buildNodeObject('n1'), buildPeerObject('a'), buildPeerObject('b'))
-  const expected = 'BGPPeer b connects to 192.0.2.254 port 179 from node n1, and so does BGPPeer a; '
+  const expected = 'BGPPeer b connects to 192.0.2.254 port 179 from node n1, and so does BGPPeer a. '
   assert.ok(problems[0]?.message.startsWith(expected), problems[0]?.message)
 })
 

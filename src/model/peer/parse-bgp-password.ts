@@ -35,24 +35,24 @@ export function parseBgpPassword(
   const { name = '', key = DEFAULT_PASSWORD_SECRET_KEY } = spec.passwordSecret ?? {}
   if (name === '') return trimPassword(spec.password ?? '') || null
   if (spec.password) {
-    const message = `password and passwordSecret ${truncateName(name)} are both set; remove password`
+    const message = `Both password and passwordSecret ${truncateName(name)} are set. Remove password.`
     reporter.error('conflictingPassword', 'spec.password', message)
   }
   const secret = findSecret(name)
   if (!secret) {
-    const message = `there is no Secret ${truncateName(name)} in the namespace of this BGPPeer; create it with key ${truncateName(key)}`
+    const message = `There is no Secret ${truncateName(name)} in the namespace of this BGPPeer. Create it with the key ${truncateName(key)}.`
     reporter.transient('unknownSecret', 'spec.passwordSecret.name', message)
     return null
   }
   if (secret['awaited'] === true) {
-    const message = `Secret ${truncateName(name)} has not reached this speaker: the leading controller copies passwords for speakers; check that a controller is running`
+    const message = `Secret ${truncateName(name)} has not reached this speaker. Speakers get their BGP passwords from the controller. Check that a controller is running.`
     reporter.transient('secretPending', 'spec.passwordSecret.name', message)
     return null
   }
   const { type } = secret
   if (!isPasswordSecretType(type)) {
     const found = typeof type === 'string' ? type : JSON.stringify(type)
-    const message = `Secret ${name} is of type ${quoteUserString(found)}; it must be kubernetes.io/basic-auth or Opaque`
+    const message = `Secret ${name} is of type ${quoteUserString(found)}. Recreate it with the type kubernetes.io/basic-auth or Opaque.`
     reporter.error('invalidSecret', 'spec.passwordSecret.name', message)
   }
   const value = readKey(secret, key)
@@ -73,21 +73,24 @@ function readKey(secret: KubeObject, key: string): PasswordResult {
     if (typeof password === 'string') return { ok: true, password }
     return {
       ok: false,
-      error: `has something other than text under stringData key ${quoteUserString(key)}; write text`,
+      error: `has a value that is not a string under the stringData key ${quoteUserString(key)}. Put the value in quotes.`,
     }
   }
   const value = getNestedField(secret.data, key)
   if (value === undefined) {
     const keys = Object.keys({ ...asRecord(secret.stringData), ...asRecord(secret.data) }).toSorted()
-    const others = keys.length === 0 ? 'it is empty' : `it has ${formatList(keys)}`
+    const others = keys.length === 0 ? 'It is empty.' : `It has only ${formatList(keys)}.`
     return {
       ok: false,
-      error: `has no key ${quoteUserString(key)}, ${others}; name the right one in passwordSecret.key`,
+      error: `has no key ${quoteUserString(key)}. ${others} Add the key, or set passwordSecret.key to the key that holds the password.`,
     }
   }
   // The API server accepts line breaks in base64, and a YAML block ends with one.
   const encoded = typeof value === 'string' ? value.replace(/[\r\n]/g, '') : '!'
   if (encoded.length % 4 !== 0 || !BASE64.test(encoded))
-    return { ok: false, error: `has something other than base64 under data key ${quoteUserString(key)}; encode it` }
+    return {
+      ok: false,
+      error: `has a value that is not base64 under the data key ${quoteUserString(key)}. Encode the value as base64.`,
+    }
   return { ok: true, password: Buffer.from(encoded, 'base64').toString('utf8') }
 }

@@ -31,11 +31,12 @@ export function parseBgpTimers(spec: Partial<BGPPeerSpec>, reporter: ProblemRepo
   const holdMs = Math.trunc(exactHold / 1000) * 1000
   if (exactHold < 0 || (holdMs !== 0 && holdMs < MIN_HOLD_TIME_MS) || holdMs > MAX_HOLD_TIME_MS) {
     const [field, given] = hold === null ? ['keepaliveTime', spec.keepaliveTime] : ['holdTime', spec.holdTime]
-    const origin = hold === null ? `three times keepaliveTime ${formatDurationText(given)}` : formatDurationText(given)
-    const message = `hold time ${origin} is neither 0s nor from 3s to 65535s; change spec.${field}`
+    const origin =
+      hold === null ? `(three times keepaliveTime ${formatDurationText(given)})` : formatDurationText(given)
+    const message = `The hold time ${origin} is out of range. Change spec.${field} so that the hold time is 0s, or from 3s to 65535s.`
     reporter.error('invalidHoldTime', `spec.${field}`, message)
   } else if (keepaliveMs > exactHold || keepaliveMs < 0) {
-    const message = `keepaliveTime ${formatDurationText(spec.keepaliveTime)} is not between 0s and holdTime ${formatDurationText(spec.holdTime)}; a third of holdTime is usual`
+    const message = `keepaliveTime ${formatDurationText(spec.keepaliveTime)} is not between 0s and holdTime ${formatDurationText(spec.holdTime)}. Set it to a value in that range, usually a third of holdTime.`
     reporter.error('invalidKeepaliveTime', 'spec.keepaliveTime', message)
   }
   // No KEEPALIVE is sent if the hold time is zero (RFC 4271 §4.4).
@@ -49,7 +50,7 @@ export function parseBgpTimers(spec: Partial<BGPPeerSpec>, reporter: ProblemRepo
 export function parseGracefulRestart(spec: Partial<BGPPeerSpec>, reporter: ProblemReporter): Peer['gracefulRestart'] {
   const { enableGracefulRestart: legacyFlag, gracefulRestart: section } = spec
   if (legacyFlag !== undefined && section !== undefined && legacyFlag !== section.enabled) {
-    const message = `enableGracefulRestart is ${legacyFlag} but gracefulRestart.enabled is ${section.enabled}; keep one of the two`
+    const message = `enableGracefulRestart is ${legacyFlag} but gracefulRestart.enabled is ${section.enabled}. Remove one of the two.`
     reporter.error('conflictingGracefulRestart', 'spec.gracefulRestart.enabled', message)
   }
   const field = 'spec.gracefulRestart.restartTime'
@@ -58,7 +59,7 @@ export function parseGracefulRestart(spec: Partial<BGPPeerSpec>, reporter: Probl
     reporter.error(
       'invalidRestartTime',
       field,
-      `restartTime ${formatDurationText(section?.restartTime)} is not from 1s to 4095s; change it`,
+      `restartTime ${formatDurationText(section?.restartTime)} is out of range. Use a value from 1s to 4095s.`,
     )
   }
   return (section?.enabled ?? legacyFlag) && restartMs !== null ? { restartMs } : null
@@ -69,7 +70,7 @@ function parseConnectTime(text: string | undefined, reporter: ProblemReporter): 
   // The CRD's validation rule uses whole milliseconds and ignores the remainder.
   const countedMs = Math.trunc(connectMs ?? 1000)
   if (countedMs < 1000 || countedMs > MAX_CONNECT_TIME_MS || countedMs % 1000 !== 0) {
-    const message = `connectTime ${formatDurationText(text)} is not a whole number of seconds from 1s to 65535s; change it`
+    const message = `connectTime ${formatDurationText(text)} is not valid. Use a whole number of seconds from 1s to 65535s.`
     reporter.error('invalidConnectTime', 'spec.connectTime', message)
   }
   return connectMs
@@ -86,7 +87,7 @@ function readDuration(text: string | undefined, field: string, reporter: Problem
     reporter.error(
       'invalidDuration',
       field,
-      `${quoteUserString(text)} is not a duration; write a number with its unit, such as 90s or 1m30s`,
+      `${quoteUserString(text)} is not a duration. Write a number with its unit, such as 90s or 1m30s.`,
     )
   }
   return ms ?? null

@@ -73,14 +73,15 @@ function parseRemoteAs(
   { myASN, peerASN, dynamicASN, ebgpMultiHop }: Spec,
   reporter: ProblemReporter,
 ): Peer['remoteAs'] | null {
-  if (!myASN) reporter.error('missingMyAsn', 'spec.myASN', 'myASN is 0 or missing; set the local AS number')
+  if (!myASN)
+    reporter.error('missingMyAsn', 'spec.myASN', 'myASN is 0 or missing. Set it to the AS number of the cluster.')
   if (!peerASN && !dynamicASN) {
-    reporter.error('missingPeerAsn', 'spec.peerASN', 'neither peerASN nor dynamicASN is set; set one of them')
+    reporter.error('missingPeerAsn', 'spec.peerASN', 'Neither peerASN nor dynamicASN is set. Set one of them.')
   } else if (peerASN && dynamicASN) {
-    const message = `peerASN ${peerASN} and dynamicASN ${dynamicASN} are both set; remove one of them`
+    const message = `peerASN ${peerASN} and dynamicASN ${dynamicASN} are both set. Remove one of them.`
     reporter.error('conflictingPeerAsn', 'spec.dynamicASN', message)
   } else if (peerASN && peerASN === myASN && ebgpMultiHop) {
-    const message = `ebgpMultiHop is for peers of another AS, but peerASN and myASN are both ${peerASN}; remove ebgpMultiHop`
+    const message = `ebgpMultiHop is for peers of another AS, but peerASN and myASN are both ${peerASN}. Remove ebgpMultiHop.`
     reporter.error('multihopToInternalPeer', 'spec.ebgpMultiHop', message)
   }
   return myASN ? peerASN || dynamicASN || null : null
@@ -89,10 +90,10 @@ function parseRemoteAs(
 /** Returns whether exactly one of peerAddress and interface is set, and reports an error otherwise. */
 function checkEndpoint({ peerAddress, interface: device }: Spec, reporter: ProblemReporter): boolean {
   if (!peerAddress && !device) {
-    const message = 'neither peerAddress nor interface is set; set one of them'
+    const message = 'Neither peerAddress nor interface is set. Set one of them.'
     reporter.error('missingPeerAddress', 'spec.peerAddress', message)
   } else if (peerAddress && device) {
-    const message = `peerAddress ${quoteUserString(peerAddress)} and interface ${quoteUserString(device)} are both set; remove one of them`
+    const message = `peerAddress ${quoteUserString(peerAddress)} and interface ${quoteUserString(device)} are both set. Remove one of them.`
     reporter.error('conflictingPeerAddress', 'spec.interface', message)
   }
   return Boolean(peerAddress) !== Boolean(device)
@@ -109,25 +110,25 @@ function checkSession(
 ): void {
   if (Buffer.byteLength(password ?? '') > MAX_BGP_PASSWORD_BYTES) {
     const field = passwordSecret?.name ? 'spec.passwordSecret' : 'spec.password'
-    const message = `the password is longer than the TCP MD5 limit of ${MAX_BGP_PASSWORD_BYTES} bytes, so it cannot be used; choose a shorter one, here and on the router`
+    const message = `The password is longer than the TCP MD5 limit of ${MAX_BGP_PASSWORD_BYTES} bytes, so it cannot be used. Choose a shorter one, here and on the router.`
     reporter.warning('passwordTooLong', field, message)
   }
   if (passive && !listens) {
-    const message = `${PASSIVE_PEER_NO_LISTENER_MESSAGE}; start speakers with --bgp-listen=:1179, or remove passive`
+    const message = `${PASSIVE_PEER_NO_LISTENER_MESSAGE}. Start the speakers with --bgp-listen=:1179, or remove passive.`
     reporter.warning('notListening', 'spec.passive', message)
   }
 }
 
 function checkProfile({ bfdProfile }: Spec, { profiles }: BgpPeerContext, reporter: ProblemReporter): void {
   if (!bfdProfile || profiles.has(bfdProfile)) return
-  const message = `there is no BFDProfile ${truncateName(bfdProfile)}; ${formatDidYouMeanHint(bfdProfile, [...profiles.keys()], 'BFDProfiles')}`
+  const message = `There is no BFDProfile ${truncateName(bfdProfile)}. ${formatDidYouMeanHint(bfdProfile, [...profiles.keys()], 'BFDProfiles')}`
   reporter.transient('unknownBfdProfile', 'spec.bfdProfile', message)
 }
 
 function readIp(text: string, key: keyof Spec, reporter: ProblemReporter): Ip | null {
   const ip = parseIp(text)
   if (ip) return ip
-  const message = `${quoteUserString(text)} is not an IP address; write one without prefix length, port or zone`
+  const message = `${quoteUserString(text)} is not an IP address. Write an address without a prefix length, port or zone.`
   reporter.error('invalidIp', `spec.${key}`, message)
   return null
 }
@@ -136,7 +137,7 @@ function readIp(text: string, key: keyof Spec, reporter: ProblemReporter): Ip | 
 function readRouterId(text: string, reporter: ProblemReporter): Ip | null {
   const ip = readIp(text, 'routerID', reporter)
   if (ip?.family !== 'ipv6') return ip
-  const message = `${quoteUserString(text)} is an IPv6 address; a router ID is written as an IPv4 address`
+  const message = `${quoteUserString(text)} is an IPv6 address. Write the router ID as an IPv4 address.`
   reporter.error('invalidIp', 'spec.routerID', message)
   return null
 }

@@ -26,8 +26,8 @@ export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacement
       const where = shared.length === 0 ? 'the same nodes' : `node ${formatList(shared)}`
       const names = formatList(earlier.map(({ name }) => name))
       const message =
-        `BGPPeer ${later.name} connects to ${endpoint} from ${where}, and so does BGPPeer ${names}; ` +
-        `keep one of them, or give them nodeSelectors that share no node; ${replacements.formatRemediation(getNames([later, ...earlier]))}`
+        `BGPPeer ${later.name} connects to ${endpoint} from ${where}, and so does BGPPeer ${names}. ` +
+        `Keep only one of them, or give them nodeSelectors that share no node. ${replacements.formatRemediation(getNames([later, ...earlier]))}`
       const field = later.address ? 'spec.peerAddress' : 'spec.interface'
       const reporter = report.forName('BGPPeer', later.name)
       selectConflictReporter(reporter, { object: later, others: earlier, nodes })('peersShareAddress', field, message)
@@ -65,8 +65,8 @@ export function reportBfdConflicts(
 function reportBfdConflict(later: Peer, earlier: Peer, { nodes, report }: Omit<Context, 'replacements'>): void {
   const endpoint = later.address ? formatIp(later.address) : `interface ${truncateName(later.interface ?? '')}`
   const message =
-    `BGPPeer ${later.name} and BGPPeer ${earlier.name} share one BFD session with ${endpoint}, and name BFDProfiles ` +
-    `${formatList([later.bfdProfile ?? '', earlier.bfdProfile ?? ''])} for it; name one profile in both`
+    `BGPPeer ${later.name} and BGPPeer ${earlier.name} share one BFD session with ${endpoint}, but use the different BFDProfiles ` +
+    `${formatList([later.bfdProfile ?? '', earlier.bfdProfile ?? ''])}. Set the same bfdProfile in both.`
   const reportConflict = selectConflictReporter(report.forName('BGPPeer', later.name), {
     object: later,
     others: [earlier],

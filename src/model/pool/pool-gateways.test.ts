@@ -23,7 +23,7 @@ const INVALID_ENTRIES = [
   { text: 'router.example.com', expected: /is not an IP address/ },
   { text: '<IPv4-ROUTER>', expected: /is not an IP address/ },
   { text: 'fe80::1%eth1', expected: /is not an IP address/ },
-  { text: '192.0.2.1/24', expected: /is a prefix; .* without a prefix length/ },
+  { text: '192.0.2.1/24', expected: /is a prefix\. .* without a prefix length/ },
   { text: '0.0.0.0', expected: /is the unspecified address/ },
   { text: '::', expected: /is the unspecified address/ },
   { text: '127.0.0.53', expected: /is a loopback address/ },
@@ -33,7 +33,7 @@ const INVALID_ENTRIES = [
   { text: '224.0.0.18', expected: /is a multicast address/ },
   { text: 'ff02::2', expected: /is a multicast address/ },
   { text: '255.255.255.255', expected: /is the broadcast address/ },
-  { text: '::ffff:c000:201', expected: /is an IPv4-mapped address; write 192\.0\.2\.1$/ },
+  { text: '::ffff:c000:201', expected: /is an IPv4-mapped address\. Write 192\.0\.2\.1\.$/ },
 ]
 for (const { text, expected } of INVALID_ENTRIES) {
   test(`loadConfig rejects the gateway "${text}"`, () => {

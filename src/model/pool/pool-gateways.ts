@@ -55,10 +55,10 @@ export function parseGateways(
     const family = IP_FAMILY_NAMES[ip.family]
     const earlier = entries.find((entry) => entry.ip.family === ip.family)
     if (families && !families.has(ip.family)) {
-      const message = `${text} is an ${family} address, and the pool has no ${family} addresses; remove it, or write the router's address in the family of the pool`
+      const message = `${text} is an ${family} address, and the pool has no ${family} addresses. Remove it, or write the router's address in the IP family of the pool.`
       reporter.error('gatewayFamilyMismatch', field, message)
     } else if (earlier) {
-      const message = `${text} is a second ${family} gateway after ${formatIp(earlier.ip)}; keep one per family, such as the virtual address of redundant routers`
+      const message = `${text} is a second ${family} gateway after ${formatIp(earlier.ip)}. Keep one gateway for each IP family. With redundant routers, use their virtual address.`
       reporter.error('duplicateGateway', field, message)
     } else entries.push({ ip, field })
   }
@@ -70,11 +70,13 @@ function parseGateway(text: string): Ip | string {
   const ip = parseIp(text)
   if (!ip) {
     const problem = parseCidr(text) ? 'is a prefix' : 'is not an IP address'
-    return `${problem}; write the address of the router without a prefix length, such as 192.0.2.1`
+    return `${problem}. Write the address of the router without a prefix length, such as 192.0.2.1.`
   }
-  if (ip.family === 'ipv4' && text.includes(':')) return `is an IPv4-mapped address; write ${formatIp(ip)}`
+  if (ip.family === 'ipv4' && text.includes(':')) return `is an IPv4-mapped address. Write ${formatIp(ip)}.`
   const description = describeUnusableGateway(ip)
-  return description === null ? ip : `is ${description}; write the router's address in the network of the pool`
+  return description === null
+    ? ip
+    : `is ${description}. Write the address that the router has in the network of the pool.`
 }
 
 /**
@@ -93,11 +95,11 @@ export function reportGatewayConflicts(
       const owner = index.find(ip)
       const distinct = accepted[ip.family]
       if (owner) {
-        const message = `gateway ${formatIp(ip)} is an address of pool ${owner.name}, so a Service could get it; remove it from spec.addresses of pool ${owner.name}, or correct the gateway`
+        const message = `The gateway ${formatIp(ip)} is an address of pool ${owner.name}, so a Service could get it. Remove it from spec.addresses of pool ${owner.name}, or correct the gateway.`
         reporter.error('gatewayInPool', field, message)
       } else if (distinct.size < MAX_DISTINCT_GATEWAYS_PER_FAMILY) distinct.add(ip.bits)
       else if (!distinct.has(ip.bits)) {
-        const message = `the pools have more than ${MAX_DISTINCT_GATEWAYS_PER_FAMILY} different ${IP_FAMILY_NAMES[ip.family]} gateways; remove one, or use the same gateway for the pools of one network`
+        const message = `The pools have more than ${MAX_DISTINCT_GATEWAYS_PER_FAMILY} different ${IP_FAMILY_NAMES[ip.family]} gateways. Remove one, or use the same gateway for the pools of one network.`
         reporter.error('tooManyGateways', field, message)
       }
     }

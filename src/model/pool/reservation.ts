@@ -178,22 +178,28 @@ function validateSpec(spec: v.InferOutput<typeof ReservationSpec>): Reservation[
   const given = spec.addresses
   const invalid = given.find((text) => !parseIp(text))
   if (invalid !== undefined)
-    return createSpecError('addresses', `${quoteUserString(invalid)} is not an IP address; write it as 192.0.2.10`)
+    return createSpecError(
+      'addresses',
+      `${quoteUserString(invalid)} is not an IP address. Write an address such as 192.0.2.10.`,
+    )
   if (new Set(given.map((text) => parseIp(text)?.family)).size < given.length)
     return createSpecError(
       'addresses',
-      'two addresses are of the same family; write one address, or one of each family',
+      'Two addresses are of the same IP family. Write one address, or one of each family.',
     )
   if (given.length === 0 && spec.pool === '')
-    return createSpecError('addresses', 'nothing is reserved; set spec.addresses or spec.pool')
+    return createSpecError('addresses', 'The reservation names no address. Set spec.addresses or spec.pool.')
   for (const field of ['service', 'takeFrom'] as const) {
     const key = spec[field]
     if (key !== '' && !SERVICE_KEY.test(key))
-      return createSpecError(field, `${quoteUserString(key)} is not a valid Service reference; write NAMESPACE/NAME`)
+      return createSpecError(field, `${quoteUserString(key)} is not a valid Service reference. Write NAMESPACE/NAME.`)
   }
   const from = spec.takeFrom
   if (from !== '' && (given.length === 0 || ['', from].includes(spec.service)))
-    return createSpecError('takeFrom', 'a move needs spec.addresses, and another Service in spec.service')
+    return createSpecError(
+      'takeFrom',
+      'spec.takeFrom needs an address and a Service to move it to. Set spec.addresses, and name another Service in spec.service.',
+    )
   return null
 }
 
@@ -210,7 +216,7 @@ export function validateReservationObject(object: KubeObject, namespace: string)
     return toProblems(
       'wrongNamespace',
       'metadata.namespace',
-      `an ${ref.kind} only takes effect in ${namespace}; create it there`,
+      `An ${ref.kind} only takes effect in namespace ${namespace}. Create it there.`,
     )
   if (!isAddressRetentionRecord(ref)) {
     const specError = validateSpec(v.parse(ReservationSpec, object['spec']))
@@ -220,7 +226,7 @@ export function validateReservationObject(object: KubeObject, namespace: string)
   return toProblems(
     'invalidReservation',
     'metadata.name',
-    'names that begin with "service." are reserved for the controller; choose another',
+    'Names that begin with "service." are reserved for the controller. Choose another name.',
   )
 }
 

@@ -187,19 +187,19 @@ export function resolveForeignRequest(service: Service, findPool?: PoolFinder): 
   const common = { key, coversSpec, warning: null }
   const override = findOverride(service, annotation.ips, findPool)
   if (override) {
-    const warning = `annotation ${key} requests ${quoteUserString(annotation.value)}, but annotation ${override.key} takes precedence; remove one of them`
+    const warning = `The annotation ${key} requests ${quoteUserString(annotation.value)}, but the annotation ${override.key} takes precedence. Remove one of them.`
     return { ...common, type: 'overridden', warning: override.agrees ? null : warning }
   }
   const differing = ofClass ? undefined : all.find(({ ips }) => !hasSameAddresses(ips, annotation.ips))
   if (differing) {
-    const message = `annotations ${key} and ${differing.key} request different addresses: remove one of them`
+    const message = `The annotations ${key} and ${differing.key} request different addresses. Remove one of them.`
     return { ...common, type: 'conflictingRequest', message }
   }
   if (named.length === 0) return { ...common, type: 'invalidRequest', message: describeUnusable(annotation) }
   const ips = selectAddresses(service, named)
   const dropped = [...new Set([...named, ...otherSpec].filter((ip) => !containsIp(ips, ip)).map(formatIp))]
-  const source = `annotation ${key}${otherSpec.length > 0 ? ' and spec.loadBalancerIP request' : ' requests'}`
-  const surplus = `${source} more than one address for each IP family of the Service, so ${formatList(dropped)} is not assigned; create another Service for it, or remove it`
+  const source = `The annotation ${key}${otherSpec.length > 0 ? ' and spec.loadBalancerIP request' : ' requests'}`
+  const surplus = `${source} more than one address for each IP family of the Service. The Service does not get ${formatList(dropped)}. Create another Service for each extra address, or remove it from the request.`
   const warning = annotation.unusable.length > 0 ? describeUnusable(annotation) : dropped.length > 0 ? surplus : null
   return { ...common, type: 'honored', ips, warning }
 }
@@ -240,5 +240,5 @@ function selectAddresses(service: Service, named: readonly Ip[]): readonly Ip[] 
 function describeUnusable({ key, mode, unusable: [entry = ''] }: AddressAnnotation): string {
   const isDhcp = mode === 'kube-vip' && parseIp(entry) !== undefined
   const problem = isDhcp ? 'asks for DHCP, which is not supported' : 'is not an IP address that a Service can have'
-  return `${quoteUserString(entry)} in annotation ${key} ${problem}: request an address of a pool instead`
+  return `${quoteUserString(entry)} in the annotation ${key} ${problem}. Request an address of a pool instead.`
 }

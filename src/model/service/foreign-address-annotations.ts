@@ -68,7 +68,7 @@ export function checkCompatibleAnnotations(
     : []
   const sharing = service.compatibility?.includes('cilium') ? readCiliumSharing(service) : null
   if (!sharing || (getAnnotation(service, 'allow-shared-ip') ?? sharing.value) === sharing.value) return warnings
-  const message = `annotation ${sharing.key} differs from annotation ${ANNOTATION_PREFIX}allow-shared-ip, which takes precedence; remove one of them`
+  const message = `The annotation ${sharing.key} differs from the annotation ${ANNOTATION_PREFIX}allow-shared-ip, which takes precedence. Remove one of them.`
   return [...warnings, { key: sharing.key, code, message }]
 }
 
@@ -82,7 +82,7 @@ function findIgnoredRequests(service: Service, findPool?: PoolFinder): readonly 
     if (!found) return []
     const addresses = found.ips.map(formatIp).join(',') || 'ADDRESS'
     const removal = loadBalancerIp === '' ? '' : ' and remove spec.loadBalancerIP'
-    const alternative = `write ${ANNOTATION_PREFIX}loadBalancerIPs: ${addresses}${removal}`
+    const alternative = `set the annotation "${ANNOTATION_PREFIX}loadBalancerIPs: ${addresses}"${removal}`
     return buildModeOffWarning(found.key, mode, alternative)
   })
   if (supported.length > 0 || loadBalancerIp !== '') return supported
@@ -90,7 +90,10 @@ function findIgnoredRequests(service: Service, findPool?: PoolFinder): readonly 
     const words = annotations[key]?.slice(0, MAX_VALUE_CHARS).split(/[\s,"[\]]+/) ?? []
     const ips = words.flatMap((word) => parseIp(word) ?? []).filter((ip) => findPool?.(ip))
     if (ips.length === 0) return []
-    return buildIgnoredWarning(key, `write ${ANNOTATION_PREFIX}loadBalancerIPs: ${ips.map(formatIp).join(',')}`)
+    return buildIgnoredWarning(
+      key,
+      `Set the annotation "${ANNOTATION_PREFIX}loadBalancerIPs: ${ips.map(formatIp).join(',')}" instead.`,
+    )
   })
 }
 
@@ -108,7 +111,7 @@ function findIgnoredOptIn(service: Service): readonly ForeignAnnotationWarning[]
     buildModeOffWarning(
       KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION,
       'kube-vip',
-      `write ${ANNOTATION_PREFIX}announce-without-endpoints: "true"`,
+      `set the annotation ${ANNOTATION_PREFIX}announce-without-endpoints: "true"`,
     ),
   ]
 }
@@ -117,15 +120,18 @@ function checkDifferentBackends(service: Service): readonly ForeignAnnotationWar
   const value = getAnnotation(service, 'allow-different-backends')?.toLowerCase() ?? 'false'
   if (value === 'false' || (value === 'true' && mayShareAddress(service))) return []
   const key = `${ANNOTATION_PREFIX}allow-different-backends`
-  const message = `annotation ${key} has no effect; it needs the value "true", and a sharing key in ${ANNOTATION_PREFIX}allow-shared-ip`
+  const message = `The annotation ${key} has no effect. Set it to "true", and set a sharing key in the annotation ${ANNOTATION_PREFIX}allow-shared-ip.`
   return [{ key, code: 'annotationNotHonored', message }]
 }
 
 function buildModeOffWarning(key: string, mode: CompatibilityMode, alternative: string): ForeignAnnotationWarning {
-  return { ...buildIgnoredWarning(key, `${formatCompatibilityHint(mode)}, or ${alternative}`), mode }
+  return {
+    ...buildIgnoredWarning(key, `To make it work, ${formatCompatibilityHint(mode)}. Alternatively, ${alternative}.`),
+    mode,
+  }
 }
 
 function buildIgnoredWarning(key: string, remediation: string): ForeignAnnotationWarning {
-  const message = `annotation ${key} is for another load balancer and has no effect here; ${remediation}`
+  const message = `The annotation ${key} is for another load balancer and has no effect here. ${remediation}`
   return { key, code: 'foreignAddressAnnotation', message }
 }

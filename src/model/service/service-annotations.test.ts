@@ -10,44 +10,46 @@ const CASES: Readonly<{ annotation: string; label: string; expectedMessage: RegE
   {
     annotation: 'metalb.io/address-pool',
     label: '',
-    expectedMessage: /^there is no annotation "metalb.io\/address-pool"; did you mean metallb.io\/address-pool\?$/,
+    expectedMessage:
+      /^The annotation "metalb.io\/address-pool" is unknown and has no effect\. Did you mean metallb.io\/address-pool\?$/,
   },
   {
     annotation: 'metallb.org/loadbalancerIP',
     label: '',
-    expectedMessage: /did you mean metallb.io\/loadBalancerIPs\?$/,
+    expectedMessage: /Did you mean metallb.io\/loadBalancerIPs\?$/,
   },
   {
     annotation: 'metallb.universe.io/allow-shared-ip',
     label: '',
-    expectedMessage: /did you mean metallb.io\/allow-shared-ip\?$/,
+    expectedMessage: /Did you mean metallb.io\/allow-shared-ip\?$/,
   },
-  { annotation: 'metallb.io/reservation', label: '', expectedMessage: /did you mean ipam.metallb.io\/reservation\?$/ },
+  { annotation: 'metallb.io/reservation', label: '', expectedMessage: /Did you mean ipam.metallb.io\/reservation\?$/ },
   { annotation: 'ipam.metallb.io/reservation', label: '', expectedMessage: null },
   {
     annotation: 'ipam.metallb.io/resevation',
     label: '',
-    expectedMessage: /did you mean ipam.metallb.io\/reservation\?$/,
+    expectedMessage: /Did you mean ipam.metallb.io\/reservation\?$/,
   },
   {
     annotation: 'ipam.metalb.io/reservation',
     label: '',
-    expectedMessage: /did you mean ipam.metallb.io\/reservation\?$/,
+    expectedMessage: /Did you mean ipam.metallb.io\/reservation\?$/,
   },
   {
     annotation: 'ipam.metallb.io/address-pool',
     label: '',
-    expectedMessage: /did you mean metallb.io\/address-pool\?$/,
+    expectedMessage: /Did you mean metallb.io\/address-pool\?$/,
   },
   {
     annotation: 'ipam.metallb.io/name',
     label: '',
-    expectedMessage: /^there is no annotation "ipam.metallb.io\/name"; did you mean ipam.metallb.io\/reservation\?$/,
+    expectedMessage:
+      /^The annotation "ipam.metallb.io\/name" is unknown and has no effect\. Did you mean ipam.metallb.io\/reservation\?$/,
   },
   {
     annotation: '',
     label: 'ipam.metallb.io/reservation',
-    expectedMessage: /has no effect; did you mean the annotation ipam.metallb.io\/reservation\?$/,
+    expectedMessage: /has no effect\. Did you mean the annotation ipam.metallb.io\/reservation\?$/,
   },
   { annotation: 'ipam.metallb.io/reservation', label: 'ipam.metallb.io/reservation', expectedMessage: null },
   { annotation: 'metal3.io/address-pool', label: '', expectedMessage: null },
@@ -56,12 +58,12 @@ const CASES: Readonly<{ annotation: string; label: string; expectedMessage: RegE
     annotation: '',
     label: POOL,
     expectedMessage:
-      /^the label "metallb.io\/address-pool" has no effect; did you mean the annotation metallb.io\/address-pool\?$/,
+      /^The label "metallb.io\/address-pool" has no effect\. Did you mean the annotation metallb.io\/address-pool\?$/,
   },
   {
     annotation: '',
     label: 'metalb.io/adress-pool',
-    expectedMessage: /did you mean the annotation metallb.io\/address-pool\?$/,
+    expectedMessage: /Did you mean the annotation metallb.io\/address-pool\?$/,
   },
   { annotation: POOL, label: POOL, expectedMessage: null },
   { annotation: '', label: 'metallb.io/zone', expectedMessage: null },

@@ -54,7 +54,7 @@ export function describeIneffectiveRequest(
 ): string | null {
   const request = (['loadBalancerIPs', 'address-pool'] as const).find((name) => getAnnotation(service, name))
   if (request === undefined || service.externalIps.length > 0) return null
-  return `a Service of type ${service.type} gets no address, so the annotation ${request} has no effect; set spec.type: LoadBalancer, or remove it`
+  return `A Service of type ${service.type} gets no address, so the annotation ${request} has no effect. Set spec.type to LoadBalancer, or remove the annotation.`
 }
 
 /** Returns whether a Service has the annotation under the current or the legacy key, regardless of its value. */
@@ -114,12 +114,12 @@ export function findUnknownAnnotations(
     ...misspelt.slice(0, limit).map((key) => {
       const message =
         key === ACKNOWLEDGED_WARNINGS_ANNOTATION
-          ? `the annotation ${key} has no effect on a Service; an administrator can set it on the IPAddressPool`
-          : `there is no annotation ${quoteUserString(key)}; ${formatSuggestion(key)}`
+          ? `The annotation ${key} has no effect on a Service. Ask an administrator to set it on the IPAddressPool.`
+          : `The annotation ${quoteUserString(key)} is unknown and has no effect. ${formatSuggestion(key)}`
       return { field: 'annotations', key, message } as const
     }),
     ...misplaced.map((key) => {
-      const message = `the label ${quoteUserString(key)} has no effect; did you mean the annotation ${suggestAnnotation(key)}?`
+      const message = `The label ${quoteUserString(key)} has no effect. Did you mean the annotation ${suggestAnnotation(key)}?`
       return { field: 'labels', key, message } as const
     }),
   ].slice(0, limit)
@@ -164,5 +164,5 @@ export function suggestAnnotation(key: string): string | undefined {
 
 function formatSuggestion(key: string): string {
   const suggestion = suggestAnnotation(key)
-  return suggestion === undefined ? formatDidYouMeanHint('', KEYS, 'annotations') : `did you mean ${suggestion}?`
+  return suggestion === undefined ? formatDidYouMeanHint('', KEYS, 'annotations') : `Did you mean ${suggestion}?`
 }

@@ -190,7 +190,7 @@ for (const { spec, status, field } of INVALID_FIELD_CASES) {
       result.problems.map((problem) => [problem.field, problem.code, problem.severity]),
       [[field, 'schema', 'error']],
     )
-    assert.match(result.problems[0]?.message ?? '', /^this is .+, expected .+; correct it$/)
+    assert.match(result.problems[0]?.message ?? '', /^The value is .+, but must be .+\. Correct it\.$/)
   })
 }
 

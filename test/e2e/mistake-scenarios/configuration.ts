@@ -92,9 +92,9 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
     isRepresentative: true,
     inject: (admin) =>
       admin.apply(...buildL2Service('two', '192.168.1.144/32', { advertisement: { ipAddressPools: ['tow'] } })),
-    injectOutput: { contains: [/Warning: .*did you mean two\?/] },
+    injectOutput: { contains: [/Warning: .*Did you mean two\?/] },
     printsFix: true,
-    finding: { code: 'unknownPool', contains: [/did you mean two\?/] },
+    finding: { code: 'unknownPool', contains: [/Did you mean two\?/] },
     commands: [
       { ...expectExplain('service two', /tow/, /patch .*l2advertisement two .*"two"/), lacks: /two-too|kind: L2Adv/ },
     ],
@@ -103,9 +103,9 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
     name: 'explain corrects a misspelled host name in nodeSelectors',
     inject: (admin) =>
       admin.apply(...buildL2Service('host', '192.168.1.145/32', { advertisement: selectNode('node1') })),
-    injectOutput: { contains: [/Warning: .*did you mean node-1\?/] },
+    injectOutput: { contains: [/Warning: .*Did you mean node-1\?/] },
     printsFix: true,
-    finding: { code: 'unknownLabel', contains: [/did you mean node-1\?/] },
+    finding: { code: 'unknownLabel', contains: [/Did you mean node-1\?/] },
     commands: [
       {
         ...expectExplain('service host', /patch .*l2advertisement host .*"node-1"/),
@@ -155,7 +155,7 @@ const ADVERTISEMENT_SCENARIOS: readonly MistakeScenario[] = [
     injectOutput: { contains: [/Warning: .*Secret.*uplink.*\(unknownSecret\)/] },
     finding: { code: 'unknownSecret', contains: [/BGPPeer uplink/, /namespace/] },
     commands: [
-      { ...expectExplain('peer uplink', /Secret uplink/), lacks: /there is no BGPPeer/ },
+      { ...expectExplain('peer uplink', /Secret uplink/), lacks: /there is no BGPPeer/i },
       { line: 'kubectl metallb peers', contains: [/uplink/], lacks: /create a BGPPeer/i },
     ],
   },

@@ -125,6 +125,6 @@ test('the poolNotShared warning names the annotation to set', () => {
   const { message = '' } = found.find(({ code }) => code === 'poolNotShared') ?? {}
   assert.match(
     message,
-    /^IPAddressPool lan contains 203.0.113.10, .*; set its annotation fleet.metallb.io\/shared: "true"$/,
+    /^IPAddressPool lan contains 203.0.113.10, .*\. Set its annotation fleet.metallb.io\/shared to "true"\.$/,
   )
 })

@@ -67,16 +67,16 @@ function checkGlobalAddress(
   const text = formatIp(address)
   const pool = draft.model.poolIndex.find(address)
   if (!pool) {
-    const message = `no IPAddressPool contains ${text}, so this cluster cannot announce it; add the address to a pool`
+    const message = `No IPAddressPool contains ${text}, so this cluster cannot announce it. Add the address to a pool.`
     return [{ field, code: 'addressInNoPool', message }]
   }
   const warnings: LintWarningDetails[] = []
   if (!shared.has(pool.name)) {
-    const message = `IPAddressPool ${pool.name} contains ${text}, but is not marked as shared with other clusters; set its annotation ${MULTI_CLUSTER_POOL_ANNOTATION}: "true"`
+    const message = `IPAddressPool ${pool.name} contains ${text}, but is not marked as shared with other clusters. Set its annotation ${MULTI_CLUSTER_POOL_ANNOTATION} to "true".`
     warnings.push({ field, code: 'poolNotShared', message })
   }
   if (!draft.model.bgpByPool.has(pool.name) && !invalidKinds.has('BGPAdvertisement')) {
-    const message = `${text} can be announced only with BGP, but no BGPAdvertisement selects its pool ${pool.name}; add a BGPAdvertisement`
+    const message = `${text} can be announced only with BGP, but no BGPAdvertisement selects its pool ${pool.name}. Add a BGPAdvertisement for that pool.`
     warnings.push({ field, code: 'sharedByClusters', message })
   }
   return warnings
@@ -86,7 +86,7 @@ const AUTO_ASSIGN_WARNING: LintWarningDetails = {
   field: 'spec.autoAssign',
   code: 'sharedPoolAutoAssign',
   message:
-    'other clusters also allocate from this pool, so different Services could get the same address; set autoAssign: false',
+    'Other clusters also allocate from this pool, so different Services could get the same address. Set autoAssign to false.',
 }
 
 /** Returns true if the IPAddressPool assigns addresses to Services that do not request it (`spec.autoAssign`). */

@@ -412,7 +412,7 @@ const MALFORMED_CASES = [
   { input: pool('blocks: []', 'Lan'), error: /:8: .*metadata.name: / },
   {
     input: l2Policy('nodeSelector: {matchExpressions: [{key: a, operator: Is}]}'),
-    error: /:9: .*nodeSelector: operator/,
+    error: /:9: .*nodeSelector: The operator/,
   },
   {
     input: configMap('range-global: 10.1.0.1'),

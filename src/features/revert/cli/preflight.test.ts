@@ -95,7 +95,7 @@ const BLOCKER_CASES: readonly Case[] = [
   {
     name: 'a pool that replaces another',
     objects: [pool('a'), pool('b', {}, REPLACES_A)],
-    expected: /^IPAddressPool b .* overlaps .* metallb\.io\/replaces does not help/,
+    expected: /^IPAddressPool b .* overlaps .* metallb\.io\/replaces cannot allow this/,
   },
   { name: 'a finished replacement', objects: [pool('b', {}, REPLACES_A)] },
   {
@@ -107,7 +107,7 @@ const BLOCKER_CASES: readonly Case[] = [
   {
     name: 'an error that the last valid configuration hides',
     objects: [pool('a', { addresses: ['192.0.2.1'] })],
-    expected: /neither a prefix nor a range/,
+    expected: /neither a CIDR nor a range/,
   },
   { name: 'an object that violates the schema', objects: [peer('a', { peerPort: 70_000 })], expected: /peerPort/ },
   { name: 'an error in a field that MetalLB lacks', objects: [pool('a', { retainFor: 'long' })] },
@@ -192,7 +192,7 @@ const BLOCKER_CASES: readonly Case[] = [
     name: 'dynamicASN in 0.14.8',
     objects: [peer('a', { peerASN: 0, dynamicASN: 'external' })],
     target: { version: '0.14.8' },
-    expected: /neither peerASN nor dynamicASN/,
+    expected: /Neither peerASN nor dynamicASN/,
   },
   { name: 'a localPref per aggregate', objects: TWO_LOCAL_PREFS },
   {

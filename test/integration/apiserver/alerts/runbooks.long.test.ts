@@ -266,7 +266,7 @@ async function testControllerRunbooks(t: TestContext): Promise<void> {
       await restartController()
       await assertRunbookFindsCause(
         'MetalLBConfigNotLoaded',
-        /no pools are in use, .* IPAddressPool wrong spec\.addresses\[0\]: .* overlaps/,
+        /No pools are in use, .* IPAddressPool wrong spec\.addresses\[0\]: .* overlaps/,
       )
       await cluster.kubectl('-n', NAMESPACE, 'delete', 'rolebinding', 'controller')
       await restartController()

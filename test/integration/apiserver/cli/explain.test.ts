@@ -158,7 +158,7 @@ test('kubectl metallb status shows the leader, pool usage and configuration erro
   ])
   const { status, out } = await run(PLUGIN_PATH, 'status')
   assert.match(out, /^metallb-ts \S+, leader \S+,\s/m)
-  assert.match(out, /the last valid pools stay in use/)
+  assert.match(out, /The last valid pools stay in use/)
   assert.match(out, /\n {2}first +\[#+\.+\] {2}3 of 11 IPv4 addresses in use\n/)
   assert.equal(status, 1)
 })

@@ -142,8 +142,8 @@ test('exactly one speaker reports the node network, even before a pool exists', 
 test('the webhook warns about a pool that covers the whole node network and suggests the free ranges', async () => {
   await waitForOutput(DRY_RUN_APPLY, /gateway/, buildPool('lan', '192.168.1.0/24'))
   const output = runShell('kubectl apply -f -', buildPool('lan', '192.168.1.0/24'))
-  assert.match(output, /Warning: .*192\.168\.1\.1 is a gateway of the nodes; 192\.168\.1\.2 is a name server/)
-  assert.match(output, /write 192\.168\.1\.3-192\.168\.1\.10, 192\.168\.1\.13-192\.168\.1\.254 instead/)
+  assert.match(output, /Warning: .*192\.168\.1\.1 is a gateway of the nodes, 192\.168\.1\.2 is a name server/)
+  assert.match(output, /Write 192\.168\.1\.3-192\.168\.1\.10, 192\.168\.1\.13-192\.168\.1\.254 instead/)
   assert.match(output, /created/)
 })
 

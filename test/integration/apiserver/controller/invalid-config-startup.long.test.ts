@@ -131,7 +131,7 @@ test('the speaker applies new BGP configuration although a BGPPeer for another n
 
 test('an invalid BGPPeer for this node freezes its BGP configuration, while new pools, Services and layer 2 keep working', async () => {
   await applyManifests(client, [buildPeer('spine', '10.0.0.3', NODE_NAME, { bfdProfile: 'none' })])
-  await waitForErrorSummary(`speaker-${NODE_NAME}`, /^the last valid BGP configuration stays in use/)
+  await waitForErrorSummary(`speaker-${NODE_NAME}`, /^The last valid BGP configuration stays in use/)
   await controller.waitForLog((line) => isUnknownProfileLine(line) && String(line['object']).endsWith('/spine'))
   await waitForErrorSummary('controller', /^$/)
   await applyManifests(client, [buildPool('more', '198.51.100.0/24')])
@@ -170,7 +170,7 @@ test('the stored last valid configuration has no passwords, and after a restart 
   await client.delete(SECRET)
   // The speakers' copy outlives the Secret.
   await client.delete({ ...SECRET, metadata: { ...SECRET.metadata, name: copy.name } })
-  await waitForErrorSummary(`speaker-${NODE_NAME}`, /the last valid BGP configuration on node-1 stays in use/)
+  await waitForErrorSummary(`speaker-${NODE_NAME}`, /The last valid BGP configuration on node-1 stays in use/)
   await restartBoth()
   await speaker.waitForLog('ready')
   const address = await waitForAddress(server, 'held')
@@ -186,7 +186,7 @@ test('components that start with invalid pools use the last valid pools', async 
     metadata: { name: 'metallb-webhook-configuration' },
   })
   await applyManifests(client, [buildPool('overlap', '192.0.2.128/25')])
-  await waitForErrorSummary('controller', /the last valid pools stay in use/)
+  await waitForErrorSummary('controller', /The last valid pools stay in use/)
   await restartBoth()
   await speaker.waitForLog('ready')
   await createAnnouncedService('latest')

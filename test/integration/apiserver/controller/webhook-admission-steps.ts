@@ -45,13 +45,13 @@ export const ADMISSION_STEPS: readonly AdmissionStep[] = [
   create(
     'is denied for an overlapping range',
     buildPool('b', '10.1.0.128/25'),
-    'overlaps "10.1.0.0/24" of pool a; every address',
+    'overlaps "10.1.0.0/24" of pool a. Change the ranges',
   ),
   create('is admitted for a disjoint range immediately afterwards', buildPool('b', '10.2.0.0/24')),
   create(
     'is denied for a range that overlaps the pool just created',
     buildPool('c', '10.2.0.1-10.2.0.9'),
-    'of pool b; every address',
+    'of pool b. Change the ranges',
   ),
   update('is denied when the pool grows into another one', buildPool('b', '10.0.0.0/8'), '(poolOverlap)'),
   update('is admitted when the pool grows into free space', buildPool('b', '10.2.0.0/23')),
@@ -70,7 +70,7 @@ export const ADMISSION_STEPS: readonly AdmissionStep[] = [
   create(
     'is denied for a range that contains the gateway of an earlier pool',
     buildPool('c', '10.4.0.0/29'),
-    'IPAddressPool dmz spec.gateways[0]: gateway 10.4.0.1 is an address of pool c',
+    'IPAddressPool dmz spec.gateways[0]: The gateway 10.4.0.1 is an address of pool c',
   ),
   remove('is admitted for a pool with a gateway', buildDmzPool()),
   create(
@@ -181,21 +181,23 @@ export const ADMISSION_STEPS: readonly AdmissionStep[] = [
 export const ANNOTATION_WARNING_CASES: readonly Readonly<{ key: string; warning: string }>[] = [
   {
     key: 'metallb.io/adress-pool',
-    warning: 'Warning: there is no annotation "metallb.io/adress-pool"; did you mean metallb.io/address-pool?\n',
+    warning:
+      'Warning: The annotation "metallb.io/adress-pool" is unknown and has no effect. Did you mean metallb.io/address-pool?\n',
   },
   {
     key: 'metallb.universe.tf/allow-shared',
     warning:
-      'Warning: there is no annotation "metallb.universe.tf/allow-shared"; did you mean metallb.io/allow-shared-ip?\n',
+      'Warning: The annotation "metallb.universe.tf/allow-shared" is unknown and has no effect. Did you mean metallb.io/allow-shared-ip?\n',
   },
   {
     key: 'metalb.io/address-pool',
-    warning: 'Warning: there is no annotation "metalb.io/address-pool"; did you mean metallb.io/address-pool?\n',
+    warning:
+      'Warning: The annotation "metalb.io/address-pool" is unknown and has no effect. Did you mean metallb.io/address-pool?\n',
   },
   {
     key: 'ipam.metallb.io/resevation',
     warning:
-      'Warning: there is no annotation "ipam.metallb.io/resevation"; did you mean ipam.metallb.io/reservation?\n',
+      'Warning: The annotation "ipam.metallb.io/resevation" is unknown and has no effect. Did you mean ipam.metallb.io/reservation?\n',
   },
   { key: 'metallb.io/address-pool', warning: '' },
   { key: 'metallb.universe.tf/ip-allocated-from-pool', warning: '' },

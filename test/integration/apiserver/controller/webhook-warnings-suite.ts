@@ -59,9 +59,9 @@ export async function testWebhookWarnings(
     assert.match(stdout, /created/)
     assert.match(
       stderr,
-      /^Warning: BGPPeer w spec\.bfdProfile: .*\(unknownBfdProfile\); until then BGP stays as it was/m,
+      /^Warning: BGPPeer w spec\.bfdProfile: .*\(unknownBfdProfile\) Until then, .* keep their BGP configuration/m,
     )
-    assert.match(stderr, /^Warning: BGPPeer w spec\.passwordSecret\.name: .*\(unknownSecret\); until then BGP/m)
+    assert.match(stderr, /^Warning: BGPPeer w spec\.passwordSecret\.name: .*\(unknownSecret\) Until then, /m)
   })
 
   await t.test(
@@ -82,7 +82,7 @@ export async function testWebhookWarnings(
         kubectl(server, [...NAMESPACE_ARGS, 'get', 'ipaddresspools']).stdout,
         /^NAME .* ADDRESSES +IN USE +FREE +RETAINED$/m,
       )
-      const warning = 'Warning: 1 Service loses its address with IPAddressPool used: default/user'
+      const warning = 'Warning: 1 Service loses its address with the deletion of IPAddressPool used: default/user'
       await waitFor(async () =>
         kubectl(server, [...NAMESPACE_ARGS, 'delete', 'ipaddresspool', 'used', '--dry-run=server']).stderr.startsWith(
           warning,

@@ -146,7 +146,7 @@ test('kubectl explains an exhausted pool and a pool in the wrong namespace', asy
   const misplaced = await kubectlApply({ ...more, metadata: { ...more.metadata, namespace: 'default' } })
   assert.match(
     misplaced.stderr,
-    /IPAddressPool more is in namespace default but only takes effect in metallb-system; create it there/,
+    /IPAddressPool more is in namespace default but only takes effect in metallb-system\. Create it there/,
   )
   await applyOrFail(more)
   assert.equal(await cluster.waitForAddress('shop'), '192.0.2.16')
@@ -154,10 +154,10 @@ test('kubectl explains an exhausted pool and a pool in the wrong namespace', asy
 
 test('kubectl suggests the correct key for a misspelt annotation', async () => {
   await applyOrFail(buildPool('vip', '192.0.2.32/28'))
-  const pattern = /there is no annotation "?metallb.io\/adress-pool"?; did you mean (\S+)\?/
+  const pattern = /The annotation "?metallb.io\/adress-pool"? is unknown and has no effect\.\s+Did you mean (\S+)\?/
   assert.match(
     await applyOrFail(buildServiceWithPoolAnnotation('metallb.io/adress-pool')),
-    /did you mean metallb\.io\/address-pool\?/,
+    /Did you mean metallb\.io\/address-pool\?/,
   )
   const [, suggestion = ''] = pattern.exec(await waitForDescribedEvent('service', 'db', pattern)) ?? []
   await applyOrFail(buildServiceWithPoolAnnotation(suggestion))
@@ -166,7 +166,7 @@ test('kubectl suggests the correct key for a misspelt annotation', async () => {
 
 test('kubectl warns when a pool in use is deleted, and the Service reports the unknown pool', async () => {
   const { stderr } = await cluster.kubectl('-n', NAMESPACE, 'delete', 'ipaddresspool', 'vip')
-  assert.match(stderr, /1 Service loses its address with IPAddressPool vip: default\/db/)
+  assert.match(stderr, /1 Service loses its address with the deletion of IPAddressPool vip: default\/db/)
   await waitForDescribedEvent('service', 'db', /unknown pool "vip"/)
   await applyOrFail(buildPool('vip', '192.0.2.32/28'))
   await cluster.waitForSpecificAddress('db', '192.0.2.32')
@@ -222,7 +222,7 @@ test('kubectl explains a missing BGP password Secret, and creating it fixes the 
     buildService('api', {}, { annotations: { 'metallb.io/address-pool': 'routed' } }),
     buildEndpointSlice('api', [NODE]),
   )
-  const pattern = /there is no Secret tor .*; create it with key password/
+  const pattern = /There is no Secret tor .*\.\s+Create it with the key password/
   assert.match(warnings, pattern)
   await waitForDescribedEvent('bgppeer', 'tor', pattern)
   await waitForDescribedEvent('service', 'api', pattern)

@@ -135,7 +135,7 @@ test('the Service of the high-availability example', async (t) => {
       await cluster.waitForConfigState('Invalid', 'IPAddressPool overlap spec.addresses[0]')
       await eventually(async () => {
         const { stdout } = await cluster.run([LAUNCHER, 'status', '-o', 'json'])
-        assert.match(stdout, /the last valid pools stay in use/)
+        assert.match(stdout, /The last valid pools stay in use/)
       }, TIMEOUT_MS)
       await cluster.kubectlOrFail('-n', 'metallb-system', 'delete', 'ipaddresspool', 'overlap')
       await cluster.waitForConfigState('Valid')

@@ -193,7 +193,7 @@ test('an address with both kinds of advertisement has BGP routes and gets ARP re
 test('a BGPPeer with a missing BFDProfile is admitted, and the last valid configuration stays in use', async () => {
   await resetNetwork(fixture, {})
   await apply(buildPeer('router-1', { bfdProfile: 'forgotten' }))
-  await fixture.cluster.waitForConfigState('Invalid', 'BGPPeer router-1', 'there is no BFDProfile forgotten')
+  await fixture.cluster.waitForConfigState('Invalid', 'BGPPeer router-1', 'There is no BFDProfile forgotten')
   await apply(buildService('wiki'))
   assert.equal(await fixture.cluster.waitForAddress('wiki'), '198.51.100.2')
   await apply({ ...buildMetallbObject('BFDProfile', 'forgotten', {}), spec: undefined })

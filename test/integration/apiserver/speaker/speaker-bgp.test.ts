@@ -370,7 +370,7 @@ test('renaming a pool and a BGPPeer with metallb.io/replaces keeps the address a
     spec,
   }
   await client.create(foreign)
-  await assert.rejects(client.create(withReplaces(newPool, 'a')), /MetalLB's speakers run \(on node-9\)/)
+  await assert.rejects(client.create(withReplaces(newPool, 'a')), /MetalLB's speakers run on node-9/)
   await client.patchStatus(foreign, { phase: 'Succeeded' })
 
   await applyManifests(client, [withReplaces(newPool, 'a'), withReplaces(newPeer, 'tor')])
