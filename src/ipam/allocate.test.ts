@@ -636,7 +636,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [buildPool('b', '192.0.2.0/24'), buildPool('a', '192.0.3.0/24')] },
     fields: requestPool('x'),
     code: 'unknownPool',
-    message: 'The Service requests the unknown pool "x". Available pools: a and b.',
+    message: 'The Service requests the unknown pool "x". Use one of the available pools: a and b.',
     waitsFor: [],
   },
   {
@@ -644,7 +644,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool] },
     fields: requestPool('x'),
     code: 'unknownPool',
-    message: 'The Service requests the unknown pool "x". Available pools: four.',
+    message: 'The Service requests the unknown pool "x". Use one of the available pools: four.',
     waitsFor: [],
   },
   {
@@ -848,7 +848,7 @@ const FAILURE_CASES: Readonly<{
       podSelector: { app: 'x' },
     },
     code: 'trafficPolicyMismatch',
-    message: `default/web cannot share an address with default/a. The Services that share 198.51.100.0 must all have externalTrafficPolicy Cluster, or all Local with one selector, or all the annotation metallb.io/allow-different-backends: "true".`,
+    message: `default/web cannot share an address with default/a. The Services that share 198.51.100.0 must all use externalTrafficPolicy Cluster, or all use Local with the same selector. Alternatively, give each of them the annotation metallb.io/allow-different-backends: "true".`,
     waitsFor: ['four'],
   },
   {

@@ -6,7 +6,6 @@
  */
 
 import type { Diagnostic } from '../lib/diagnostic.ts'
-import { capitalize, endSentence } from '../lib/sentences.ts'
 import { formatDidYouMeanHint, formatList, quoteUserString } from '../model/message-format.ts'
 import { CILIUM_CROSS_NAMESPACE_ANNOTATIONS } from '../model/service/compatibility.ts'
 import {
@@ -77,7 +76,7 @@ export function wrapMessage(
 const POOL_ANNOTATION = 'annotation metallb.io/address-pool'
 /** Follows a subject that names the Services of one address. */
 export const BACKENDS_RULE =
-  'must all have externalTrafficPolicy Cluster, or all Local with one selector, or all the annotation metallb.io/allow-different-backends: "true"'
+  'must all use externalTrafficPolicy Cluster, or all use Local with the same selector. Alternatively, give each of them the annotation metallb.io/allow-different-backends: "true"'
 const SHARING_ANNOTATION = 'annotation metallb.io/allow-shared-ip'
 /** The explanation for two Services whose equal sharing keys do not apply across their namespaces. */
 export const CROSS_NAMESPACE_RULE = `Cilium's sharing key applies across namespaces only if each Service lists the other's namespace in annotation ${CILIUM_CROSS_NAMESPACE_ANNOTATIONS[0]}`
@@ -156,7 +155,7 @@ export function createFamilyMismatchError(ips: readonly Ip[], familySet: FamilyS
 
 /** Returns the error for a requested pool that is not among the existing `pools`. */
 export function createUnknownPoolError(name: string, pools: readonly string[]): AllocationError {
-  const hint = endSentence(capitalize(formatDidYouMeanHint(name, pools, 'pools')))
+  const hint = formatDidYouMeanHint(name, pools, 'pools')
   return { code: 'unknownPool', message: `The Service requests the unknown pool ${quoteUserString(name)}. ${hint}` }
 }
 
@@ -320,5 +319,5 @@ export function createSharingConflictError(
 
 /** Returns the end of a message about two Services that kube-vip would have let share an address, or '' for others. */
 export function formatImplicitSharingHint(a: SharingParams, b: SharingParams): string {
-  return a.isImplicit && b.isImplicit ? "; kube-vip's sharing without a key applies only within one namespace" : ''
+  return a.isImplicit && b.isImplicit ? ". kube-vip's sharing without a key applies only within one namespace" : ''
 }

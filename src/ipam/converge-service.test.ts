@@ -500,7 +500,7 @@ const MESSAGES: Readonly<{
       [
         'Warning',
         'AllocationFailed',
-        'Failed to allocate IP for default/web: The Service requests the unknown pool "x". Available pools: both.',
+        'Failed to allocate IP for default/web: The Service requests the unknown pool "x". Use one of the available pools: both.',
       ],
     ],
   },

@@ -29,7 +29,7 @@ const CHECK_CASES: readonly Readonly<{ name: string; text: string; off: RegExp; 
   {
     name: 'a class',
     text: formatService('', 'loadBalancerClass: kube-vip.io/kube-vip-class'),
-    off: /spec\.loadBalancerClass.*--compatibility kube-vip/,
+    off: /spec\.loadBalancerClass.*--compatibility kube-vip/s,
   },
   {
     name: 'a request next to spec.loadBalancerIP',
@@ -112,6 +112,6 @@ for (const args of [['explain', 'svc/web'], ['doctor'], ['check', '--cluster', f
     if (args[0] === 'explain') await runCommandLine(context, ['explain', 'svc/classed'])
     const output = context.stdout + context.stderr
     assert.doesNotMatch(output, /no effect|no particular|does not handle/)
-    assert.match(output, /unknown.*--compatibility|--compatibility.*unknown/)
+    assert.match(output, /unknown\. Pass --compatibility|--compatibility[^.]*unknown/)
   })
 }

@@ -48,7 +48,7 @@ test('simulate -o table shows problems, allocation errors, BGP routes and Layer 
   )
   assert.match(invalid, /NOT APPLIED\n {2}Nothing is announced by BGP, because of an error\.\n/)
   const full = await simulateAsTable(join(CONTRACT_DIR, 'allocation.yaml'))
-  assert.match(full, /<pending> +poolExhausted: no available IPs/)
+  assert.match(full, /<pending> +error \(poolExhausted\)\n +There are no available IPs/)
   assert.match(full, /1 of 2\^63 or more/)
   const announced = await simulateAsTable(join(CONTRACT_DIR, 'announcing.yaml'))
   assert.match(
@@ -89,7 +89,7 @@ test('simulate -o table names the address of a dual-stack Service that no BGP se
   }
   assert.match(
     await simulateWith(''),
-    /192.0.2.1\/32 to web.*\n +not announced \(noPeer\)\n +no BGP session carries 2001:db8::1;/,
+    /192.0.2.1\/32 to web.*\n +not announced \(noPeer\)\n +No BGP session carries 2001:db8::1\./,
   )
   assert.doesNotMatch(await simulateWith('dualStackAddressFamily: true'), /not announced/)
 })
