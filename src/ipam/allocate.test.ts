@@ -877,5 +877,5 @@ test('findAllocation names at most three users of an address in its error', () =
   )
   const found = allocateInFixture({ pools: [ipv4Pool], others: sharers }, requestIps('198.51.100.0'))
   assert.ok(!found.ok)
-  assert.match(found.error.message, /belongs to default\/s0, default\/s1, default\/s2:/)
+  assert.match(found.error.message, /belongs to default\/s0, default\/s1, default\/s2\. /)
 })

@@ -45,7 +45,7 @@ const CASES: Readonly<{
     fields: { ...shared, ...local, ...withPorts('UDP/53') },
     code: 'trafficPolicyMismatch',
     messagePattern:
-      /an address with default\/ingress\. The Services that share 192\.0\.2\.0 must all have externalTrafficPolicy Cluster/,
+      /an address with default\/ingress\. The Services that share 192\.0\.2\.0 must all use externalTrafficPolicy Cluster/,
   },
   {
     name: 'portInUse when the pool is exhausted and the port is in use on the shared address',
