@@ -25,16 +25,18 @@ function readManifests(heading: string): string[] {
 }
 
 const formatRoute = (route: unknown) =>
-  ['node', 'peer', 'prepend'].flatMap((key) => getNestedField(route, key)).join(' ')
+  ['node', 'peer', 'prepend', 'localPref'].flatMap((key) => getNestedField(route, key) ?? []).join(' ')
 
 const ALL = ['a router', 'a router-2', 'b router', 'b router-2']
 const BY_RACK = ['a router', 'b router-2']
 const PREPENDED = ['a router', 'a router-2 64500 64500', 'b router', 'b router-2 64500 64500']
-/** The routes of the Services `internal` and `public`, each as node, peer and prepended AS numbers. */
+const PREFERRED = ['a router 200', 'a router-2 50', 'b router 200', 'b router-2 50']
+/** The routes of the Services `internal` and `public`, each as node, peer, prepended AS numbers and local preference. */
 const ROUTES_BY_RECIPE = {
   'Two routers': [ALL, ALL],
   'A router for each node or rack': [BY_RACK, BY_RACK],
   'Primary and backup by AS path prepending': [PREPENDED, PREPENDED],
+  'Primary and backup by local preference': [PREFERRED, PREFERRED],
   'Routes for chosen Services': [['a router', 'b router'], ALL],
 }
 
