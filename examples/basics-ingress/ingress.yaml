@@ -1,5 +1,6 @@
 # One address for many web sites: only the ingress controller needs a Service of type LoadBalancer.
 # Its chart usually creates that Service. Otherwise, adapt the namespace, the selector and the target ports.
+# docs/guides/ingress.md has the steps for an installed controller, and for DNS.
 apiVersion: v1
 kind: Namespace
 metadata: {name: edge}

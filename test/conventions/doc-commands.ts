@@ -17,6 +17,8 @@ const FENCE = /^[ \t]*```(\w*)[^\n]*\n([\s\S]*?)^[ \t]*```/gm
 const SHELLS = new Set(['sh', 'bash', 'shell'])
 /** Matches the header and the end of a shell `for` loop. The loop body is checked as separate commands. */
 const LOOP = /^(?:for \w+ in .*|do|done)$/
+/** Words that are followed by a command. */
+const COMMAND_PREFIXES = new Set(['sudo', 'while', 'do'])
 const METALLB = /^(?:(?:\.\/)?(?:bin|dist))?\/?metallb$/
 const DAEMONS = new Set(['controller', 'speaker', 'control-plane-speaker', 'fleet-controller'])
 /** Matches a shell word, which may contain quotes and command substitutions, or an operator that ends a command. */
@@ -25,7 +27,7 @@ const SHELL_TOKEN = /(?:"[^"]*"|'[^']*'|[$<]\([^)]*\)|>&|[^\s|;&])+|[|;&]+/g
 const MENTION = /(?<=`)(?:kubectl |bin\/)?metallb [^`]+(?=`)|(?<=Run: |^ *)kubectl metallb .+/gm
 /** System commands that the documentation may use. Their arguments are not checked. */
 const SYSTEM_COMMANDS = new Set(
-  'apt-get arping base64 birdc cat cd cosign cp crictl ctr curl cut diff docker echo git grep gunzip head helm ip jq kill kind kubeadm kubectl ln ls mkdir ndisc6 nft node npm nsenter openstack ping rm sha256sum skopeo sleep sort ssh sysctl tail tar tcpdump tee uniq vtysh watch'.split(
+  'apt-get arping base64 birdc cat cd cosign cp crictl ctr curl cut date diff dig docker echo git grep gunzip head helm ip jq kill kind kubeadm kubectl ln ls mkdir ndisc6 nft node npm nsenter openstack ping rm sha256sum skopeo sleep sort ssh sysctl tail tar tcpdump tee uniq vtysh watch'.split(
     ' ',
   ),
 )
@@ -80,7 +82,7 @@ function splitCommands(line: string): string[][] {
 
 function checkSimpleCommand(words: readonly string[], catalog: CommandCatalog): string[] {
   const tokens = words.filter((word) => !/^[A-Z_]+=/.test(word))
-  if (tokens[0] === 'sudo') tokens.shift()
+  if (COMMAND_PREFIXES.has(tokens[0] ?? '')) tokens.shift()
   if (LOOP.test(words.join(' '))) return []
   const [command = '', ...args] = tokens
   const files = args.filter((arg) => REPO_FILE.test(arg) && !catalog.exists(arg))

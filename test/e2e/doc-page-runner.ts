@@ -95,6 +95,11 @@ export class DocPageRunner {
     this.#pending = parseSteps(this.#markdown)
   }
 
+  /** The headings whose steps have been neither run nor taken, in the order of the page. */
+  get pendingHeadings(): readonly string[] {
+    return [...new Set(this.#pending.map((step) => step.heading))]
+  }
+
   /** Runs the steps under the given headings. */
   async run(...headings: readonly string[]): Promise<void> {
     for (const heading of headings) for (const step of this.take(heading)) await this.#runStep(step)
@@ -102,7 +107,7 @@ export class DocPageRunner {
 
   /** Runs all remaining steps before the given heading, or to the end of the page. */
   async runUntil(heading?: string): Promise<void> {
-    const headings = [...new Set(this.#pending.map((step) => step.heading))]
+    const headings = this.pendingHeadings
     assert.ok(heading === undefined || headings.includes(heading), `${this.#path} has no steps under "${heading}"`)
     await this.run(...headings.slice(0, heading === undefined ? undefined : headings.indexOf(heading)))
   }

@@ -25,13 +25,20 @@ const ROUTER = {
 }
 
 export type ReaderCluster = Readonly<{
+  cluster: E2eCluster
   shell: ReaderShell
   /** Starts FRR with the frr.conf that a page has written. */
   startRouter(): Promise<void>
 }>
 
-/** Builds the network and the cluster. With `hasDebugImage`, the nodes also have the speaker's `-debug` image. */
-export async function createReaderCluster(hasDebugImage: boolean): Promise<ReaderCluster> {
+/**
+ * Builds the network and the cluster. With `hasDebugImage`, the nodes also have the speaker's `-debug` image.
+ * `wrappers` are further commands for `createReaderShell`.
+ */
+export async function createReaderCluster(
+  hasDebugImage: boolean,
+  wrappers: Readonly<Record<string, string>> = {},
+): Promise<ReaderCluster> {
   const directory = getSandboxDirectory()
   assert(directory, 'this file must run in a sandbox')
   const archives = [
@@ -48,10 +55,14 @@ export async function createReaderCluster(hasDebugImage: boolean): Promise<Reade
 
   const frr = join(directory, 'frr')
   mkdirSync(frr)
-  const shell = createReaderShell(cluster, { vtysh: `/usr/bin/vtysh --config_dir ${frr} --vty_socket ${frr} "$@"` })
+  const shell = createReaderShell(cluster, {
+    ...wrappers,
+    vtysh: `/usr/bin/vtysh --config_dir ${frr} --vty_socket ${frr} "$@"`,
+  })
   chmodSync(directory, 0o755) // zebra and bfdd run as the user frr.
   const router = new FrrRouter({ host, directory: frr, name: 'router' }, ['zebra', 'bfdd'])
   return {
+    cluster,
     shell,
     startRouter: () => router.startWithConfigText(readFileSync(join(shell.directory, 'frr.conf'), 'utf8')),
   }

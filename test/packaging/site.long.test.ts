@@ -78,6 +78,14 @@ test('the sidebar shows ten entries until one is expanded', () =>
     assert.equal(await page.locator('.VPSidebar .item:visible').count(), 10)
   }))
 
+test('the sidebar is not cut off at the widths of common screens', () =>
+  visit('/concepts/election.html', DESKTOP, async (page) => {
+    for (const width of [1280, 1440, 1470, 1512, 1536, 1600, 1920]) {
+      await page.setViewportSize({ width, height: DESKTOP.viewport.height })
+      assert.equal(await countOverflowPx(page, '.VPSidebar'), 0, `at ${width} px`)
+    }
+  }))
+
 test('the landing page shows the install command without scrolling', () =>
   visit('/', DESKTOP, async (page) => {
     const box = await page.locator('pre', { hasText: 'tools/quickstart' }).boundingBox()
@@ -130,6 +138,29 @@ for (const { query, expected } of SEARCHES) {
       await page.getByRole('button', { name: 'Search' }).click()
       await page.locator('#localsearch-input').fill(query)
       assert.equal(await page.locator('a.result').first().getAttribute('href'), `/fork${expected}`)
+    }))
+}
+
+/** Topics that several pages mention. The page that explains each of them must be among the first three results. */
+const TOPICS: readonly Readonly<{ query: string; expected: string }>[] = [
+  { query: 'ingress', expected: '/guides/ingress.html#expose-an-ingress-controller' },
+  { query: 'high availability', expected: '/guides/high-availability.html#set-up-high-availability' },
+  { query: 'anti-affinity', expected: '/guides/high-availability.html#anti-affinity-for-the-controllers' },
+  { query: 'multi-zone', expected: '/guides/zones.html#multi-zone-clusters-keep-an-address-in-its-rack-or-zone' },
+  { query: 'local preference', expected: '/guides/bgp.html#primary-and-backup-by-local-preference' },
+  { query: 'resource limits', expected: '/guides/high-availability.html#resource-requests-and-limits' },
+]
+for (const { query, expected } of TOPICS) {
+  test(`the first three results of a search for "${query}" include ${expected}`, () =>
+    visit('/', DESKTOP, async (page) => {
+      await page.getByRole('button', { name: 'Search' }).click()
+      await page.locator('#localsearch-input').fill(query)
+      const results = page.locator('a.result')
+      await results.first().waitFor()
+
+      const firstThree = (await results.all()).slice(0, 3)
+      const links = await Promise.all(firstThree.map((result) => result.getAttribute('href')))
+      assert.ok(links.includes(`/fork${expected}`), `the results are ${links.join(', ')}`)
     }))
 }
 

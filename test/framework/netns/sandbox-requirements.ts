@@ -36,7 +36,10 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     files: 'integration/apiserver/fleet/@(external-dns|fleet-monitoring).*',
     prepare: () => build('tools/third-party/build-helm'),
   },
-  { files: 'integration/apiserver/fleet/external-dns.*', prepare: () => build('tools/third-party/build-external-dns') },
+  {
+    files: '{integration/apiserver/fleet/external-dns.*,matrix/ingress-and-availability-guides.*}',
+    prepare: () => build('tools/third-party/build-external-dns'),
+  },
   { files: 'integration/interop/fleet-dns.*', prepare: () => build('tools/third-party/build-coredns') },
   { files: '{e2e,matrix}/*', prepare: () => build('tools/third-party/build-kubernetes node') },
   {
@@ -44,7 +47,8 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
     prepare: () => build('tools/third-party/build-helm'),
   },
   {
-    files: '{e2e/!(api-failover.*|hardened-pods.*),matrix/@(lifecycle|rolling-updates).*}',
+    files:
+      '{e2e/!(api-failover.*|hardened-pods.*),matrix/@(ingress-and-availability-guides|lifecycle|rolling-updates).*}',
     prepare: () => build('make image'),
   },
   { files: '{e2e/hardened-pods.*,matrix/doc-pages.*}', prepare: () => build('make image-debug') },

@@ -36,6 +36,8 @@ export class BindServer {
   readonly #server: ManagedChildProcess
   /** One entry for each time that a monitored hostname resolved to no address. */
   readonly gaps: string[] = []
+  /** The arguments with which `dig` queries this server. */
+  readonly digArguments: readonly string[] = ['-p', String(PORT), `@${ADDRESS}`]
   #isMonitoring = false
 
   /** Starts BIND with an empty zone. */
@@ -84,7 +86,7 @@ zone "${ZONE}" {
 
   /** Returns the addresses that `dig` prints for a hostname, sorted and separated by spaces. */
   async dig(name: string, type = 'A'): Promise<string> {
-    const digArgs = ['+short', '+tries=3', '-p', String(PORT), `@${ADDRESS}`, name, type]
+    const digArgs = ['+short', '+tries=3', ...this.digArguments, name, type]
     const { stdout } = await run('dig', digArgs, { env: { PATH: SEARCH_PATH } })
     return stdout.trim().split('\n').toSorted().join(' ')
   }

@@ -121,9 +121,11 @@ test('kubectl drain of the only controller node is blocked when podDisruptionBud
   await assert.rejects(drain(3000), /would violate the pod's disruption budget/)
 })
 
-/** Runs the commands in the README of an example, and waits until all controllers run. */
-async function followReadme(example: string, variables: NodeJS.ProcessEnv = {}): Promise<void> {
-  const blocks = parseCodeBlocks(readFileSync(join(ROOT, 'examples', example, 'README.md'), 'utf8'))
+/** Runs the shell blocks of a page that apply an example, and waits until all controllers run. */
+async function applyExample(page: string, variables: NodeJS.ProcessEnv = {}): Promise<void> {
+  const blocks = parseCodeBlocks(readFileSync(join(ROOT, page), 'utf8')).filter(({ text }) =>
+    text.includes('examples/'),
+  )
   const PATH = [dirname(server.kubectl), dirname(ensureHelmBinary()), process.env['PATH']].join(delimiter)
   const env = { ...process.env, ...variables, PATH, KUBECONFIG: server.kubeconfig }
   await promisify(execFile)('sh', ['-ec', blocks.map(({ text }) => text).join('')], { cwd: ROOT, env })
@@ -144,13 +146,13 @@ test('the examples on a cluster of three nodes', async (t) => {
   await install()
 
   await t.test('high-availability puts a controller and a Pod of the application on each node', async () => {
-    await followReadme('high-availability')
+    await applyExample('docs/guides/high-availability.md')
     await waitForPlacement('app.kubernetes.io/component=controller', nodes)
     await waitForPlacement('app.kubernetes.io/name=portal', nodes)
   })
 
   await t.test('production adds NetworkPolicies, and the Secrets that its BGPPeers name', async () => {
-    await followReadme('production', { EDGE_A_PASSWORD: 'first', EDGE_B_PASSWORD: 'second' })
+    await applyExample('examples/production/README.md', { EDGE_A_PASSWORD: 'first', EDGE_B_PASSWORD: 'second' })
     await kubectl('get', 'networkpolicies', 'metallb-controller', 'default-deny')
     const secrets = await kubectl('get', 'bgppeers', '-o', 'jsonpath={.items[*].spec.passwordSecret.name}')
     const passwords = await kubectl('get', 'secrets', ...secrets.split(' '), '-o', 'jsonpath={.items[*].data.password}')
