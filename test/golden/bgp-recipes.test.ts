@@ -24,8 +24,12 @@ function readManifests(heading: string): string[] {
   return parseCodeBlocks(section)[0]?.text.split('---\n') ?? assert.fail(`bgp.md has no YAML under "${heading}"`)
 }
 
+/** A route without a local preference has `null`, which `join` turns into a trailing space. */
 const formatRoute = (route: unknown) =>
-  ['node', 'peer', 'prepend', 'localPref'].flatMap((key) => getNestedField(route, key) ?? []).join(' ')
+  ['node', 'peer', 'prepend', 'localPref']
+    .flatMap((key) => getNestedField(route, key))
+    .join(' ')
+    .trim()
 
 const ALL = ['a router', 'a router-2', 'b router', 'b router-2']
 const BY_RACK = ['a router', 'b router-2']

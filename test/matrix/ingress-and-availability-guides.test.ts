@@ -35,6 +35,8 @@ const fixture = await createReaderCluster(false, {
 const { cluster, shell } = fixture
 
 const openPage = (name: string) => new DocPageRunner(`docs/${name}.md`, shell)
+const isSuccess = (line: string) => line.endsWith(' 200')
+const setRouterLink = (state: 'up' | 'down') => run(['ip', 'link', 'set', 'router', state])
 const checks = new DocPageRunner('test/e2e/guide-checks.md', shell)
 
 /** Starts ExternalDNS with the arguments that the guide lists. */
@@ -69,7 +71,6 @@ async function countFailedRequests(page: DocPageRunner, heading: string, fault: 
   const command = ['ip', 'netns', 'exec', 'client', 'bash', '-c', step.command]
   const loop = new ManagedChildProcess('the request loop', command, join(cluster.directory, `${heading}.log`))
   const readLines = () => readFileSync(loop.logFile, 'utf8').split('\n').slice(0, -1)
-  const isSuccess = (line: string) => line.endsWith(' 200')
 
   async function waitUntilStable(): Promise<void> {
     const start = readLines().length
@@ -97,14 +98,15 @@ test('the guides to ingress controllers and high availability work as written', 
   t.after(() => bind.stop())
   await openPage('tutorials/first-address').run('With existing images', 'Step 2: Create a Service')
 
-  await t.test('ingress.md gives the controller a static address, and ExternalDNS publishes it', async () => {
+  await t.test('ingress.md gives the controller a static address, and ExternalDNS publishes it', async (subtest) => {
     const page = openPage('guides/ingress')
     await checks.run('Before ingress.md')
     await page.runUntil('With ExternalDNS')
     await checks.run('Publish the address, as an ingress controller does')
 
     const externalDns = await startExternalDns()
-    await page.runUntil().finally(() => externalDns.terminate())
+    subtest.after(() => externalDns.terminate())
+    await page.runUntil()
     await checks.run('After ingress.md')
   })
 
@@ -147,14 +149,13 @@ test('the guides to ingress controllers and high availability work as written', 
   })
 
   await t.test('high-availability.md keeps the address reachable when the active router fails', async (subtest) => {
-    const setLink = (state: string) => run(['ip', 'link', 'set', 'router', state])
-    const failures = await countFailedRequests(page, 'Switch the router off', () => setLink('down'))
+    const failures = await countFailedRequests(page, 'Switch the router off', () => setRouterLink('down'))
     subtest.diagnostic(`${failures} requests failed`)
     assert.ok(failures > 0, 'the requests did not pass through the router that failed')
     assert.ok(failures <= MAX_FAILURES_WITHOUT_ROUTER, `${failures} requests failed`)
     await page.run('Check the sessions')
 
-    await setLink('up')
+    await setRouterLink('up')
     await page.run('Bring the router back')
   })
 
