@@ -812,7 +812,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool], others: [buildService('a')] },
     fields: requestIps('198.51.100.0'),
     code: 'addressInUse',
-    message: `198.51.100.0 belongs to default/a. To share it, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
+    message: `198.51.100.0 belongs to default/a. Services can share an address if their ports differ. They must also all have externalTrafficPolicy Cluster, or all have Local and the same selector. To share it, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
     waitsFor: ['four'],
   },
   {
@@ -820,7 +820,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
     fields: requestIps('198.51.100.0'),
     code: 'addressInUse',
-    message: `198.51.100.0 belongs to default/a. To share it, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
+    message: `198.51.100.0 belongs to default/a. Services can share an address if their ports differ. They must also all have externalTrafficPolicy Cluster, or all have Local and the same selector. To share it, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
     waitsFor: ['four'],
   },
   {
