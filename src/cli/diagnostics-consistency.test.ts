@@ -306,5 +306,8 @@ test('status, doctor and explain report the same findings for every pair of fail
 
 test("the finding for a missing speaker suggests a fix based on the Pod's state", async () => {
   const [found] = await assertCommandsAgree([{ pods: { 'node-3': 'ImagePullBackOff' } }])
-  assert.match(found?.message ?? '', /^No speaker runs on node-3\. .*ImagePullBackOff\. Check the image's name/)
+  assert.match(
+    found?.message ?? '',
+    /^The speaker is not running on node-3\. .*ImagePullBackOff\. Check the image's name/,
+  )
 })

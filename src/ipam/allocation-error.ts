@@ -294,7 +294,7 @@ export function createSharingConflictError(
   const users = describeServicesForTenant(service, conflict.users)
   const mismatch = findSharingMismatch(sharing, existing)
   if (mismatch === 'noKey') {
-    const remediation = `To share it, set the ${SHARING_ANNOTATION} to the same value on each Service${formatImplicitSharingHint(sharing, existing)}. Otherwise, request another address.`
+    const remediation = describeHowToShare(sharing, existing)
     return { code: 'addressInUse', message: `${address} belongs to ${users.join(', ')}. ${remediation}` }
   }
   const found = `${service} cannot share an address with ${users.join(', ')}`
@@ -317,7 +317,17 @@ export function createSharingConflictError(
   return { code: 'trafficPolicyMismatch', message }
 }
 
-/** Returns the end of a message about two Services that kube-vip would have let share an address, or '' for others. */
-export function formatImplicitSharingHint(a: SharingParams, b: SharingParams): string {
-  return a.isImplicit && b.isImplicit ? ". kube-vip's sharing without a key applies only within one namespace" : ''
+/**
+ * Returns the advice for two Services that request one address without a common sharing key. It states the conditions
+ * instead of testing them, because the result would tell a tenant about the ports and the selector of another.
+ */
+export function describeHowToShare(a: SharingParams, b: SharingParams): string {
+  const sentences = [
+    'Services can share an address if their ports differ.',
+    'They must also all have externalTrafficPolicy Cluster, or all have Local and the same selector.',
+    ...(a.isImplicit && b.isImplicit ? ["kube-vip's sharing without a key applies only within one namespace."] : []),
+    `To share it, set the ${SHARING_ANNOTATION} to the same value on each Service.`,
+    'Otherwise, request another address.',
+  ]
+  return sentences.join(' ')
 }

@@ -10,7 +10,7 @@ import {
   type AllocationError,
   BACKENDS_RULE,
   CROSS_NAMESPACE_RULE,
-  formatImplicitSharingHint,
+  describeHowToShare,
 } from '../../ipam/allocation-error.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'
 import type { AllocationRequest } from '../../ipam/allocation-request-types.ts'
@@ -217,7 +217,7 @@ function describeSharingConflict(conflict: SharingConflict, sharing: SharingPara
   if (mismatch === 'namespace')
     return `${prefixText}. ${effect} ${CROSS_NAMESPACE_RULE}. Set that annotation, or request another address.`
   if (mismatch === 'noKey') {
-    return `${prefixText}. ${effect} To share it, set the annotation ${ANNOTATION_PREFIX}allow-shared-ip to the same value on each Service${formatImplicitSharingHint(sharing, existing)}. Otherwise, request another address.`
+    return `${prefixText}. ${effect} ${describeHowToShare(sharing, existing)}`
   }
   if (mismatch === 'key') {
     return `${prefixText} with sharing key ${quoteUserString(existing.sharingKey)} instead of ${quoteUserString(sharing.sharingKey)}. ${effect} Use the same sharing key.`

@@ -114,7 +114,7 @@ test('the UI groups Services with the same cause into one finding, and shows the
   const page = await openPage(uiUrl)
   const objects = /Service default\/late\s*Service default\/later\s*Service default\/latest/
   await page.locator('.problem', { hasText: objects }).waitFor()
-  await page.locator('.problem', { hasText: /No speaker runs on worker-4.*ImagePullBackOff/s }).waitFor()
+  await page.locator('.problem', { hasText: /The speaker is not running on worker-4.*ImagePullBackOff/s }).waitFor()
   const mainText = await page.locator('main').innerText()
   assert.equal(mainText.split('Pool edge is full').length, 2)
   await page.screenshot({ path: join(SCREENSHOT_DIRECTORY, 'findings.png') })
