@@ -30,7 +30,7 @@ for (const finding of CASES) {
 test("parseSpeakerFinding still reports a speaker's diagnostic finding whose details the API server has pruned", () => {
   const status = { ...buildStatus(CASES[0]), findings: undefined }
   const { message, fix } = parseSpeakerFinding(parseConfigurationState({ status }), 'mtuMismatch') ?? {}
-  assert.deepEqual([message, fix], ['any wording: run ip link set dev eth0 mtu 1500', ''])
+  assert.deepEqual([message, fix], ['any wording. Run: ip link set dev eth0 mtu 1500', ''])
 })
 
 test("the details of a speaker's diagnostic finding stay within the size limits of the CRD", () => {
