@@ -230,7 +230,7 @@ const ADMISSION_CASES: readonly Readonly<{ object: KubeObject; expected: RegExp 
   },
   { object: reservation('service.a', { pool: 'p' }), expected: /^refused: .*are reserved for the controller/ },
   { object: reservation('a', { pool: 'p' }, 'shop'), expected: /^refused: .*only takes effect in metallb-system/ },
-  { object: reservation('a', { pool: 'q' }), expected: /^AddressReservation.*there is no pool "q"/ },
+  { object: reservation('a', { pool: 'q' }), expected: /^AddressReservation.*There is no pool "q"/ },
   {
     object: reservation('a', { addresses: ['203.0.113.1'] }),
     expected: /^AddressReservation.*No pool can assign 203.0.113.1/,
