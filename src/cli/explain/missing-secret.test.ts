@@ -55,3 +55,11 @@ test('explain service believes a speaker that still announces by BGP while the p
 test('get peer does not say that a BGPPeer with a missing password Secret is not found', async () => {
   assert.match(await print('get peer tor'), /exists, but its current spec is not applied.* explain peer tor/)
 })
+
+test('status does not say that BGP announces nothing while sessions stay up without the password Secret', async () => {
+  assert.match(await print('status'), /Changes to BGP are not applied, because of an error\. Speakers still report/)
+
+  const context = createContext()
+  context.cluster.api.delete(BGP_SESSION_STATES, { namespace: NAMESPACE, name: 'node-1-tor' })
+  assert.match(await print('status', context), /Nothing is announced by BGP/)
+})
