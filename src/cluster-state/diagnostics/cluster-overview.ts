@@ -16,6 +16,7 @@ import {
 import { canNodeAnnounce } from '../../diagnostics/status-findings.ts'
 import {
   type AddressConflictRow,
+  type BgpSessionStatusRow,
   type ClusterOverview,
   compareServiceRows,
   findUnreadableReason,
@@ -66,7 +67,8 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
   const reports = { nodes, services, states: liveStates, model: configuration.model, speakers }
   const summaries: Partial<ClusterOverview> = {}
   if (hasReports) for (const feature of DIAGNOSTICS_FEATURES) Object.assign(summaries, feature.summarize?.(reports))
-  const staleParts = listStaleConfigParts(configuration)
+  const liveSessions = sessions && markDeadSpeakerBgpSessionsUnknown(sessions, nodes, states)
+  const staleParts = listStaleConfigParts(configuration, liveSessions ?? [])
   const reservationRows = buildReservationRows(view.reservationStore)
   const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
   return {
@@ -85,7 +87,7 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
     nodes,
     pools: (configuration.model?.pools ?? []).map((pool) => buildPoolRow(pool, view)),
     services,
-    sessions: sessions && markDeadSpeakerBgpSessionsUnknown(sessions, nodes, states),
+    sessions: liveSessions,
     conflicts: conflicts && filterCurrentConflicts(conflicts, services),
     // In the JSON output, this key precedes `reservations`.
     ...(summaries.l2Probe && { l2Probe: summaries.l2Probe }),
@@ -113,14 +115,23 @@ function filterCurrentConflicts(
   return conflicts.filter(({ service, address }) => addressesByService.get(service)?.includes(address))
 }
 
-function listStaleConfigParts({ staleParts, problems }: ClusterView['configuration']): readonly StaleConfigSection[] {
+function listStaleConfigParts(
+  { staleParts, problems }: ClusterView['configuration'],
+  sessions: readonly BgpSessionStatusRow[],
+): readonly StaleConfigSection[] {
   const errors = problems.filter(({ severity }) => severity === 'error')
   return staleParts.flatMap((one) => {
-    const [warning] = buildStaleConfigWarnings([one])
+    // Without a peer's password, the last valid configuration cannot be rebuilt here, but running speakers still have it.
+    const hasSessions = sessions.some(
+      ({ node, state }) => state === 'Established' && (one.nodes?.includes(node) ?? true),
+    )
+    const message =
+      one.part === 'bgp' && !one.hasFallback && hasSessions
+        ? 'Changes to BGP are not applied, because of an error. Speakers still report established sessions.'
+        : (buildStaleConfigWarnings([one])[0]?.message ?? '')
+
     const partErrors = errors.filter(({ object }) => (getConfigPart(object) ?? one.part) === one.part)
-    return partErrors.length === 0
-      ? []
-      : { part: one.part, nodes: one.nodes, message: warning?.message ?? '', errors: partErrors }
+    return partErrors.length === 0 ? [] : { part: one.part, nodes: one.nodes, message, errors: partErrors }
   })
 }
 
