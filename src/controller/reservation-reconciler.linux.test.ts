@@ -229,7 +229,10 @@ const ADMISSION_CASES: readonly Readonly<{ object: KubeObject; expected: RegExp 
     expected: /^refused: .*spec.takeFrom needs an address/,
   },
   { object: reservation('service.a', { pool: 'p' }), expected: /^refused: .*are reserved for the controller/ },
-  { object: reservation('a', { pool: 'p' }, 'shop'), expected: /^refused: .*only takes effect in metallb-system/ },
+  {
+    object: reservation('a', { pool: 'p' }, 'shop'),
+    expected: /^refused: .*only takes effect in namespace metallb-system/,
+  },
   { object: reservation('a', { pool: 'q' }), expected: /^AddressReservation.*There is no pool "q"/ },
   {
     object: reservation('a', { addresses: ['203.0.113.1'] }),
