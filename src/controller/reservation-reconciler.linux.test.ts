@@ -240,7 +240,7 @@ const ADMISSION_CASES: readonly Readonly<{ object: KubeObject; expected: RegExp 
   },
   {
     object: reservation('a', { addresses: ['192.0.2.9'] }),
-    expected: /^AddressReservation.*192.0.2.9 is in AddressReservation door, too/,
+    expected: /^AddressReservation.*AddressReservation door both name 192.0.2.9/,
   },
 ]
 
