@@ -300,7 +300,7 @@ test('Controller keeps addresses while a pool is split and both pools overlap, w
   )
   assert.match(
     getPoolDeletionWarning('lan', controller),
-    /: default\/gw$/,
+    /: default\/gw\.$/,
     'deleting the old pool now produces a warning',
   )
   api.apply(buildServiceWithPool('asks', 'lan', { 'metallb.io/loadBalancerIPs': '192.0.2.11' }))
@@ -549,7 +549,7 @@ test('deleting a replacement pool while the old pool exists warns only about Ser
     buildServiceWithPool('b', 'new'),
     buildService('c'),
   )
-  assert.match(getPoolDeletionWarning('new', controller), /: default\/b and default\/c$/)
+  assert.match(getPoolDeletionWarning('new', controller), /: default\/b and default\/c\.$/)
   api.delete('IPAddressPool', 'metallb-system', 'new')
   await controller.idle()
   assert.deepEqual(['a', 'b'].map(getIps), [['192.0.2.10'], []])

@@ -305,7 +305,7 @@ test('check and simulate both warn about objects in another namespace unless --n
   const input = POOL.replace('lan', 'lan\n  namespace: lb')
   const warnsAboutNamespace = (...args: readonly string[]) => {
     const { stdout } = spawnSync(join(ROOT, 'bin/metallb'), [...args, '-'], { input, encoding: 'utf8' })
-    return /only takes? effect in metallb-system.*--namespace/.test(stdout)
+    return /only takes? effect in metallb-system.*--namespace/s.test(stdout)
   }
   assert.deepEqual([warnsAboutNamespace('check'), warnsAboutNamespace('simulate')], [true, true])
   assert.deepEqual(

@@ -392,7 +392,7 @@ const CASES: readonly ImportCase[] = [
     ],
     report: [
       /default\/mqtt: 10.0.0.1 -> 10.1.0.5: .*DNS records/,
-      /default\/traefik: 10.0.0.1 -> none: .*pool lan is full/,
+      /default\/traefik: 10.0.0.1 -> none: .*Pool lan is full/,
     ],
     status: 1,
   },
