@@ -79,7 +79,7 @@ test('the last line of tools/quickstart puts the kubectl plugin on the PATH, fro
 
   assert.equal((await runOnClient(`unset CONTAINER_ENGINE BASE_IMAGE; cd / && ${pluginCommand}`)).status, 0)
 
-  assert.match((await runOnClient('cd / && kubectl metallb status')).output, /192\.168\.1\.240/)
+  assert.match((await runOnClient('cd / && kubectl metallb get services -A')).output, /192\.168\.1\.240/)
 })
 
 test('tools/quickstart leaves its own release alone if the addresses differ', async () => {
