@@ -2,7 +2,7 @@
 /**
  * Runs `metallb check` on every code block of the tutorials, guides and concepts that contains one of our custom
  * resources, including the here-documents of shell blocks. Each block is checked alone, because a page may show
- * alternatives. An error is intended if the page also shows the message that `metallb check` prints for it.
+ * alternatives. An error is intended if the page also shows the headline that `metallb check` prints for it.
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { runCheck } from '../../src/cli/check/main.ts'
+import { splitSentences } from '../../src/lib/sentences.ts'
 import { getNestedField, getNestedList } from '../../src/lib/unstructured.ts'
 import { listRepoFiles, readRepoFile } from '../conventions/repo-files.ts'
 import { parseCodeBlocks } from '../framework/markdown-blocks.ts'
@@ -48,7 +49,7 @@ async function listErrors(manifest: string): Promise<string[]> {
   return getNestedList(JSON.parse(text), 'problems').flatMap((problem) => {
     const [severity, code, message] = ['severity', 'code', 'message'].map((key) => String(getNestedField(problem, key)))
     const isError = severity === 'error' || code === 'unknownField'
-    return isError && !MISSING_OBJECT_CODES.has(code ?? '') ? [`${message} [${code}]`] : []
+    return isError && !MISSING_OBJECT_CODES.has(code ?? '') ? [`${splitSentences(message ?? '')[0]} [${code}]`] : []
   })
 }
 

@@ -216,7 +216,7 @@ export function validateReservationObject(object: KubeObject, namespace: string)
     return toProblems(
       'wrongNamespace',
       'metadata.namespace',
-      `An ${ref.kind} only takes effect in ${namespace}. Create it there.`,
+      `An ${ref.kind} only takes effect in namespace ${namespace}. Create it there.`,
     )
   if (!isAddressRetentionRecord(ref)) {
     const specError = validateSpec(v.parse(ReservationSpec, object['spec']))
