@@ -630,7 +630,7 @@ const MESSAGE_CASES: readonly Readonly<{
     objects: [buildPoolObject('a', [A]), buildSpeakerPod({ component: 'speaker' })],
     operation: 'CREATE',
     object: NEW_POOL,
-    expectedMessage: `IPAddressPool b spec.addresses[0]: "192.0.2.0/28" of pool b overlaps "192.0.2.0/28" of pool a. Change the ranges so that each address is listed only once. The annotation metallb.io/replaces cannot allow this while the original MetalLB's speakers run on n1. (poolOverlap)`,
+    expectedMessage: `IPAddressPool b spec.addresses[0]: "192.0.2.0/28" of pool b overlaps "192.0.2.0/28" of pool a. Change the ranges so that each address is listed only once. The annotation metallb.io/replaces cannot permit this overlap while the original MetalLB's speakers run on n1. (poolOverlap)`,
   },
   {
     name: 'both pools that replace each other',
@@ -638,7 +638,7 @@ const MESSAGE_CASES: readonly Readonly<{
     operation: 'UPDATE',
     object: withReplacesAnnotation(buildPoolObject('a', [B]), 'b'),
     expectedMessage:
-      'IPAddressPool a metadata.annotations["metallb.io/replaces"]: IPAddressPools a and b replace each other. Remove the annotation from the one that will be deleted. (invalidReplaces) The change causes 1 more error (invalidReplaces).',
+      'IPAddressPool a metadata.annotations["metallb.io/replaces"]: IPAddressPools a and b replace each other. Remove the annotation from the object that will be deleted. (invalidReplaces) The change causes 1 more error (invalidReplaces).',
   },
   {
     name: 'the BFD profile and the peer that uses it',

@@ -108,11 +108,11 @@ export function describeMissingCapabilities({
   omittedCapabilities,
   missingCapabilities,
 }: Pick<BgpSessionStatus, 'omittedCapabilities' | 'missingCapabilities'>): string {
-  const remediation = 'enable that on the router, or change the BGPPeer'
+  const remediation = 'enable the missing capabilities on the router, or change the BGPPeer'
   return [
     ...(omittedCapabilities.length === 0
       ? []
-      : [`the peer rejected our OPEN, so it now omits ${omittedCapabilities.join(', ')}`]),
+      : [`the peer rejected the OPEN message, so the speaker no longer offers ${omittedCapabilities.join(', ')}`]),
     ...(missingCapabilities.length === 0
       ? []
       : [`the session lacks ${missingCapabilities.join(', ')}, which the BGPPeer requests: ${remediation}`]),

@@ -96,7 +96,7 @@ function generateConfigTypoFixes({ objects, namespace }: FixCandidateInput): Ite
     .filter(({ apiVersion, metadata }) => apiVersion.startsWith('metallb.io/') && metadata.namespace === namespace)
     .flatMap((object) => {
       const patch = buildTypoPatch(object, objects)
-      const caution = `This corrects what looks like a typo in ${object.kind} ${object.metadata.name}.`
+      const caution = `This fix corrects what looks like a typo in ${object.kind} ${object.metadata.name}.`
       return patch ? [{ object, patch, caution }] : []
     })
     .take(MAX_TYPO_CANDIDATES)
@@ -119,7 +119,7 @@ function* generateServiceFixes(input: FixCandidateInput): Generator<FixCandidate
     yield annotate({ [`${ANNOTATION_PREFIX}allow-shared-ip`]: shared }, 'Both Services then share one address.')
   else yield* generateSharingFixes(input)
   const dropsRequest =
-    'This gives up the address or the pool that the Service requests. Check who can reach the new address.'
+    'With this fix, the Service no longer requests its address or pool. Check who can reach the new address.'
   if (foreignAnnotation) yield annotate({ [foreignAnnotation]: null }, dropsRequest)
   if (service.loadBalancerIp !== '') yield patchService({ spec: { loadBalancerIP: null } }, dropsRequest)
   for (const name of ['loadBalancerIPs', 'address-pool'] as const) {

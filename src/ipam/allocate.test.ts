@@ -596,7 +596,7 @@ const FAILURE_CASES: Readonly<{
     fields: { ...PREFER_DUAL_STACK, ipFamilyPolicy: 'SingleStack' },
     code: 'familyMismatch',
     message:
-      'The ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families. Set it to PreferDualStack.',
+      'The ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families. Set ipFamilyPolicy to PreferDualStack.',
     waitsFor: [],
   },
   {
@@ -619,7 +619,7 @@ const FAILURE_CASES: Readonly<{
     fields: {},
     code: 'noAvailablePool',
     message:
-      'There are no available IPs: no pool selects this Service. Pool a is restricted to namespaces other than default. Pool b does not select this Service: its serviceSelectors require other labels. Add a pool for it, or change the serviceAllocation of one.',
+      'There are no available IPs: no pool selects this Service. Pool a is restricted to namespaces other than default. Pool b does not select this Service: its serviceSelectors require other labels. Add a pool for it, or change the serviceAllocation of an existing pool.',
     waitsFor: [],
   },
   {
@@ -628,7 +628,7 @@ const FAILURE_CASES: Readonly<{
     fields: {},
     code: 'noAvailablePool',
     message:
-      'There are no available IPs: no pool selects this Service. Pool a has a serviceAllocation that selects nothing. Add a pool for it, or change the serviceAllocation of one.',
+      'There are no available IPs: no pool selects this Service. Pool a has a serviceAllocation that selects nothing. Add a pool for it, or change the serviceAllocation of an existing pool.',
     waitsFor: [],
   },
   {
@@ -795,7 +795,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool] },
     fields: { clusterFamilies: ['ipv4', 'ipv4'] },
     code: 'unknownFamily',
-    message: 'The IP family of the Service is unknown, because it has neither one cluster IP nor one of each family.',
+    message: 'The IP family of the Service is unknown, because its spec.clusterIPs is invalid (expected one address, or one IPv4 and one IPv6 address).',
     waitsFor: [],
   },
   {
@@ -812,7 +812,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool], others: [buildService('a')] },
     fields: requestIps('198.51.100.0'),
     code: 'addressInUse',
-    message: `198.51.100.0 belongs to default/a. Services can share an address if their ports differ. They must also all have externalTrafficPolicy Cluster, or all have Local and the same selector. To share it, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
+    message: `198.51.100.0 belongs to default/a. Services can share an address if their ports differ. They must also all use externalTrafficPolicy Cluster. Local works only if all of them use it and have the same selector. To share the address, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
     waitsFor: ['four'],
   },
   {
@@ -820,7 +820,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
     fields: requestIps('198.51.100.0'),
     code: 'addressInUse',
-    message: `198.51.100.0 belongs to default/a. Services can share an address if their ports differ. They must also all have externalTrafficPolicy Cluster, or all have Local and the same selector. To share it, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
+    message: `198.51.100.0 belongs to default/a. Services can share an address if their ports differ. They must also all use externalTrafficPolicy Cluster. Local works only if all of them use it and have the same selector. To share the address, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
     waitsFor: ['four'],
   },
   {

@@ -103,7 +103,7 @@ export function formatIpList(ips: readonly (string | Ip)[]): string {
 export function createNotConfiguredError(blockingError: string): AllocationError {
   return {
     code: 'notConfigured',
-    message: `No configuration is in use, because the current one has errors. The first is: ${blockingError}`,
+    message: `No configuration is in use, because the current one has errors. The first error is: ${blockingError}`,
   }
 }
 
@@ -133,14 +133,14 @@ export function createNotEnoughClusterIpsError(count: number): AllocationError {
 
 /** Returns the error for a Service that is headless, or has neither one cluster IP nor one of each IP family. */
 export function createUnknownFamilyError(headless: boolean): AllocationError {
-  const reason = headless ? 'it is headless (clusterIP None)' : 'it has neither one cluster IP nor one of each family'
+  const reason = headless ? 'it is headless (clusterIP None)' : 'its spec.clusterIPs is invalid (expected one address, or one IPv4 and one IPv6 address)'
   return { code: 'unknownFamily', message: `The IP family of the Service is unknown, because ${reason}.` }
 }
 
 /** Returns the error for a SingleStack Service that has cluster IPs of both families. */
 export function createSingleStackMismatchError(): AllocationError {
   const message =
-    'The ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families. Set it to PreferDualStack.'
+    'The ipFamilyPolicy is SingleStack, but the Service has cluster IPs of both families. Set ipFamilyPolicy to PreferDualStack.'
   return { code: 'familyMismatch', message }
 }
 
@@ -235,7 +235,7 @@ function joinPoolSentences(descriptions: readonly string[]): string {
 export function createNoAvailablePoolError(reasons: readonly string[]): AllocationError {
   return {
     code: 'noAvailablePool',
-    message: `There are no available IPs: no pool selects this Service. ${joinPoolSentences(reasons)}Add a pool for it, or change the serviceAllocation of one.`,
+    message: `There are no available IPs: no pool selects this Service. ${joinPoolSentences(reasons)}Add a pool for it, or change the serviceAllocation of an existing pool.`,
   }
 }
 
@@ -306,7 +306,7 @@ export function createSharingConflictError(
     const describe = (quote: (key: string) => string) =>
       conflict.users.some((user) => isInSameNamespace(service, user))
         ? `${found}. ${address} is shared under the key ${quote(existing.sharingKey)}, not ${quote(sharing.sharingKey)}. Make the keys equal in the ${SHARING_ANNOTATION}.`
-        : `${found}. ${address} is not shared under the key ${quote(sharing.sharingKey)}. Request another address, or agree on a key with its users.`
+        : `${found}. ${address} is not shared under the key ${quote(sharing.sharingKey)}. Request another address, or use the same sharing key as the Services that have the address.`
     return {
       code: 'sharingKeyMismatch',
       message: describe(quoteUserString),
@@ -324,9 +324,9 @@ export function createSharingConflictError(
 export function describeHowToShare(a: SharingParams, b: SharingParams): string {
   const sentences = [
     'Services can share an address if their ports differ.',
-    'They must also all have externalTrafficPolicy Cluster, or all have Local and the same selector.',
+    'They must also all use externalTrafficPolicy Cluster. Local works only if all of them use it and have the same selector.',
     ...(a.isImplicit && b.isImplicit ? ["kube-vip's sharing without a key applies only within one namespace."] : []),
-    `To share it, set the ${SHARING_ANNOTATION} to the same value on each Service.`,
+    `To share the address, set the ${SHARING_ANNOTATION} to the same value on each Service.`,
     'Otherwise, request another address.',
   ]
   return sentences.join(' ')

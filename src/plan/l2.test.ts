@@ -187,7 +187,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'if the local node is in another subnet',
     testCase: { fields: withNetworks({ 'node-b': '10.0.1.0/24' }) },
     reason: 'notOwner',
-    message: /node-a answers for 10\.0\.0\.1; node-b has no address in that network/,
+    message: /node-a answers for 10\.0\.0\.1; node-b has no connected interface in the network/,
   },
   {
     name: 'if another node wins the election',
@@ -224,7 +224,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     testCase: { service: buildService(local), spec: { l2: [buildL2Advertisement(['node-b'])] } },
     reason: 'notOwner',
     message:
-      /node-b has no ready endpoint.*\. Its Pods run on node-c, which no L2Advertisement selects for it\. Move them, or extend the nodeSelectors of L2Advertisement \S+$/,
+      /node-b has no ready endpoint.*\. Its Pods run on node-c, but no L2Advertisement selects those nodes for the Service\. Move the Pods, or extend the nodeSelectors of L2Advertisement \S+$/,
   },
   {
     name: 'with policy Local whose endpoint has no node',

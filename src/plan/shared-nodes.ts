@@ -9,7 +9,7 @@ import type { ClusterState } from './planner-input.ts'
 import { buildSkippedPlan, formatService, type SkippedPlan } from './skip-reason.ts'
 
 /** Follows the name of a node that is not among the shared nodes. */
-export const NOT_SHARED_PHRASE = 'is ruled out by a Service that shares the address'
+export const NOT_SHARED_PHRASE = 'is not among the nodes chosen for the Services that share the address'
 
 /**
  * Returns a function that gives a node's penalty for one sharer, or null if the node is not eligible for it. Infinity
@@ -72,7 +72,7 @@ function buildLeftOutPlan(service: SpeakerCachedService, nodes: ReadonlySet<stri
   return buildSkippedPlan(
     'sharedIPOnOtherNodes',
     `${formatService(service)} cannot be served on ${formatList([...nodes].toSorted())}. The other Services that share its address ` +
-      'allow no other node. Use Pod affinity to run its Pods beside theirs.',
+      'can be announced only from there. Use Pod affinity to run the Pods of all these Services on the same nodes.',
   )
 }
 

@@ -40,7 +40,7 @@ const STATUS_POLL_INTERVAL_MS = 2000
 const DETAILS_POLL_INTERVAL_MS = 10_000
 const REQUEST_TIMEOUT_MS = 10_000
 const NOT_IN_SNAPSHOT = 'This snapshot has no details about this object. Run kubectl metallb ui to see them.'
-const OUTDATED_VERDICT = 'The current state is unknown; this page shows the last one that it has received.'
+const OUTDATED_VERDICT = 'The current state is unknown; this page shows the last state that it received.'
 
 /** The data that `metallb ui -o FILE` embeds in an HTML snapshot. */
 type SnapshotData = Readonly<{

@@ -15,7 +15,7 @@ export function renderPoolList(pools: ReturnType<typeof listPoolAddresses>): rea
   return pools.map(({ pool, used }) => {
     const notes = [
       formatNextFreeAddresses(pool),
-      pool.autoAssign ? '' : 'a Service gets an address from this pool only if it requests one',
+      pool.autoAssign ? '' : 'a Service gets an address from this pool only by requesting the pool or the address',
       pool.gateways ? `replies to clients are sent through ${pool.gateways.join(', ')}` : '',
     ]
     const folded = used.slice(MAX_VISIBLE_ADDRESSES)

@@ -48,7 +48,7 @@ test('the fleet demo passes, and the commands that it prints with --keep work', 
   const [status = '', preview = ''] = demo.output.match(/test\/framework\/netns\/enter .* metallb .*/g) ?? []
   await assertCommandOutput(status, /SERVICES +3 healthy[^]*3 of 3 reachable/)
   await assertCommandOutput(`${status} --context c`, /^Fleet status from cluster c,/)
-  await assertCommandOutput(preview, /^drain +default\/site: a, b and c serve$/m)
+  await assertCommandOutput(preview, /^drain +default\/site: clusters a, b and c serve the traffic$/m)
   demo.child.kill('SIGINT')
   assert.equal(await demo.waitForExit(), 0, demo.output)
   demo.assertCleanedUp()

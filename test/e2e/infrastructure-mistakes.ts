@@ -144,7 +144,7 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
         await admin.apply(buildPeer('walled', 3, { password: 'secret' }))
       },
       diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /a firewall, or another password; open the port/,
+      expectedOutput: /a firewall, or another password. Open the port/,
       fix: createCleanup('', 'bgppeer/walled'),
     },
     {

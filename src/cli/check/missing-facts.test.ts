@@ -322,7 +322,7 @@ const SIMULATE_CASES: readonly SimulateCase[] = [
   {
     name: 'says that an allocation error depends on an absent Namespace',
     text: poolForNamespaces('team: a') + NODE + SERVED,
-    row: /<pending> .*Namespace default is not in these files\.\n +If it has labels/s,
+    row: /<pending> .*Namespace default is not in these files\.\n +If a pool selects that Namespace by its labels/s,
     assumptions: ['namespaces'],
   },
   {

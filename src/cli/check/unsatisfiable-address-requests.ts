@@ -207,7 +207,7 @@ function* checkDuplicateRequests(
 }
 
 function describeSharingConflict(conflict: SharingConflict, sharing: SharingParams): string {
-  const effect = 'One of the Services will not get it.'
+  const effect = 'One of the Services will not get the address.'
   if (conflict.type === 'port') {
     return `is also requested by ${conflict.user} with the same port ${conflict.port}. ${effect} Change the port or the address.`
   }
@@ -222,5 +222,5 @@ function describeSharingConflict(conflict: SharingConflict, sharing: SharingPara
   if (mismatch === 'key') {
     return `${prefixText} with sharing key ${quoteUserString(existing.sharingKey)} instead of ${quoteUserString(sharing.sharingKey)}. ${effect} Use the same sharing key.`
   }
-  return `${prefixText}. ${effect} To share it, these Services ${BACKENDS_RULE}.`
+  return `${prefixText}. ${effect} To share the address, these Services ${BACKENDS_RULE}.`
 }

@@ -103,7 +103,7 @@ function getLabel(object: AnyObject, key: string): string | undefined {
 }
 
 function describeState(namespace: string, state: NamespaceState): string {
-  if (state === 'upstream') return `namespace ${namespace} runs MetalLB itself, which this program does not manage`
+  if (state === 'upstream') return `namespace ${namespace} runs MetalLB itself, which this command does not manage`
   if (state === 'terminating')
     return `namespace ${namespace} is being deleted. When it is gone, install metallb-ts again and apply your pools`
   return `namespace ${namespace} has no controller. Check --context, or name another namespace with --metallb-namespace`

@@ -12,22 +12,22 @@ for (const { name, status, advertisement = {}, expected } of [
   {
     name: 'gives a failover time of 0.5 s if the speaker forwards connections',
     status: { forwardedConnections: 0 },
-    expected: /move 0\.5 s after it fails, because connection forwarding is on/,
+    expected: \/takes over after 0\\.5 s \.*because connection forwarding keeps connections open\/,
   },
   {
     name: 'gives a failover time of 4.7 s if forwarding is not configured',
     status: {},
-    expected: /move 4\.7 s after it fails.*Connection forwarding is off/,
+    expected: \/takes over after 4\.7 s.*Connection forwarding is off/,
   },
   {
-    name: 'says that a move can break connections, because not every data plane resets them',
+    name: 'says that moving an address can break open connections, because not every data plane resets them',
     status: { autoForwarding: { offReason: 'Calico runs in eBPF mode' } },
-    expected: /^(?!.*resets).*a move can break connections/,
+    expected: /^(?!.*resets).*moving an address can break open connections/,
   },
   {
     name: 'gives the reason why the speaker has left forwarding off',
     status: { autoForwarding: { offReason: 'kube-proxy uses IPVS' } },
-    expected: /move 4\.7 s after it fails.*Connection forwarding is off: kube-proxy uses IPVS/,
+    expected: \/takes over after 4\.7 s.*Connection forwarding is off: kube-proxy uses IPVS/,
   },
   {
     name: 'gives no failover time while the speaker has not decided on forwarding',

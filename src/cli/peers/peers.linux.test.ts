@@ -28,7 +28,7 @@ test('renderPeersTable and renderPeerDetails say that the uplink of a local peer
   const stats = { ...SAMPLE_PEER_STATS, isLocal: () => true }
   const response: unknown = JSON.parse([...streamJsonObject(buildPeersResponse(stats))].join(''))
   for (const render of [renderPeersTable, renderPeerDetails])
-    assert.equal(render(response, NOW_MS).match(/uplink to the routers is not checked/g)?.length, 1)
+    assert.equal(render(response, NOW_MS).match(/its sessions with the routers are not checked/g)?.length, 1)
 })
 
 test('renderPeersTable lists all peers and the number of suppressed routes', () => {

@@ -89,7 +89,7 @@ const ERROR_CASES: readonly Readonly<{ name: string; line: string; expected: Reg
     expected: /argument 'yaml' is invalid\. Allowed choices are json, table/,
   },
   { name: '--delete in the first step', line: 'a --delete Node/n', expected: /^--delete must follow a --then/ },
-  { name: 'an empty --then step', line: 'a --then --then b', expected: /^--then must be followed by a file/ },
+  { name: 'an empty --then step', line: 'a --then --then b', expected: /^--then needs a change to simulate/ },
   { name: 'stdin specified twice', line: '- --then -', expected: /^"-" \(stdin\) may be specified only once/ },
   {
     name: '--delete of an unsupported kind',

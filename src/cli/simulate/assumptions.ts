@@ -39,13 +39,13 @@ const RULES: readonly AssumptionRule[] = [
     code: 'nodes',
     findSubjects: (input) => (hasNodes(input.cluster) ? [] : listKeys(listAdvertised(input))),
     describe: () =>
-      'These files contain no Nodes, so one node without labels, node-1, is assumed. Add the Nodes to simulate your cluster.',
+      'These files contain no Nodes, so the simulation assumes one node, node-1, without labels. Add the Nodes to simulate your cluster.',
   },
   {
     code: 'namespaces',
     findSubjects: ({ cluster }) => [...listNamespacesWithUnknownLabels(listGivenObjects(cluster))],
     describe: (names) =>
-      `The labels of Namespace ${names} are unknown, so only the name label is assumed. Pools select namespaces by label, so add the Namespaces to these files.`,
+      `The labels of Namespace ${names} are unknown, so the simulation assumes only the label kubernetes.io/metadata.name. Pools select namespaces by label, so add the Namespaces to these files.`,
   },
   {
     code: 'endpoints',
@@ -64,7 +64,7 @@ const RULES: readonly AssumptionRule[] = [
     code: 'references',
     findSubjects: findDanglingReferences,
     describe: (names) =>
-      `An object needed by ${names} is not in these files, and is assumed not to exist. If it exists in your cluster, add it to these files.`,
+      `An object needed by ${names} is not in these files, so the simulation assumes that it does not exist. If your cluster has the object, add it to these files.`,
   },
   {
     code: 'networks',
@@ -82,20 +82,20 @@ const RULES: readonly AssumptionRule[] = [
       return restricted.flatMap(({ nodes }) => nodes.filter((node) => !input.settings.interfaces.has(node)))
     },
     describe: (nodes) =>
-      `The interfaces named in L2Advertisements are assumed to exist on ${nodes}. Pass --interfaces to list the actual ones.`,
+      `The network interfaces of ${nodes} are unknown. The simulation assumes that every interface named in an L2Advertisement exists. Pass --interfaces to list the actual interfaces.`,
   },
   {
     code: 'healthChecks',
     findSubjects: (input) =>
       listKeys(listAdvertised(input).filter(({ service }) => hasAnnotation(service, 'healthCheckNodePort'))),
-    describe: (keys) => `The health checks of ${keys} are assumed to pass on every node.`,
+    describe: (keys) => `The simulation cannot run the health check (annotation healthCheckNodePort) of Service ${keys}. It assumes that the check passes on every node.`,
   },
   {
     code: 'readiness',
     findSubjects: ({ model }) =>
       [...(model?.nodes.values() ?? [])].flatMap((node) => (node.isNotReady ? node.name : [])),
     describe: (nodes) =>
-      `Nodes that are not ready (${nodes}) are assumed to be the last choice for an address. In a cluster, a node keeps its rank if it was ready earlier while its speaker was running.`,
+      `Some nodes are not ready (${nodes}), so the simulation chooses them last to announce an address. A real cluster does that only if the node has not been ready since its speaker started.`,
   },
   {
     code: 'generatedServices',

@@ -216,7 +216,7 @@ function addNamespaceHint(assigned: SimulatedService, unknownNamespaces: Readonl
   const { error, service } = assigned
   if (!error || !unknownNamespaces.has(service.namespace) || !NAMESPACE_DEPENDENT_ERROR_CODES.has(error.code))
     return assigned
-  const caveat = `Namespace ${service.namespace} is not in these files. If it has labels that a pool selects, this error may not occur.`
+  const caveat = `Namespace ${service.namespace} is not in these files. If a pool selects that Namespace by its labels, this error may not occur in your cluster.`
   return { ...assigned, error: { ...error, message: `${error.message} ${caveat}` } }
 }
 

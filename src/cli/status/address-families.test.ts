@@ -128,7 +128,7 @@ const BGP_CASES: readonly Readonly<{
     ips: [IPV6],
     peers: [{ spec: DUAL_STACK }],
     code: 'noPeer',
-    text: /no node announces it .*Enable it on the router/,
+    text: /no node announces it .*Enable that family on the router/,
   },
   {
     name: 'the advertisement omits the IPv6 peer',

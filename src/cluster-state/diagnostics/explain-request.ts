@@ -172,7 +172,7 @@ export function buildClusterNetworkSteps(
     const ip = parseIp(address)
     const network = ip && networks.find(({ range }) => doRangesOverlap(range, convertIpToRange(ip)))
     if (!network) return []
-    const hint = 'Give the pool addresses that nothing in the cluster uses.'
+    const hint = 'Change the pool to a range that the cluster does not use.'
     const text = `${address} is in the ${network.use} network ${network.text}. ${hint}`
     return { ...buildFact('problem', text), restates: 'poolOverlapsNetwork' }
   })

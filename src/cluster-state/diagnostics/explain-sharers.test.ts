@@ -26,7 +26,7 @@ for (const { name, announcer, isReadable, expected } of [
     name: `follows the other Service to ${node}`,
     announcer: node,
     isReadable: true,
-    expected: /is ruled out by a Service that shares the address/,
+    expected: /is not among the nodes chosen for the Services that share the address/,
   })),
   {
     name: 'judges no node without the endpoints of the other Service',

@@ -130,7 +130,7 @@ test('explain lists whether each node announces a Service with an address', asyn
 
 test('explain shows the capability fallback message of an established BGP session', async () => {
   const objects = [...OBJECTS, buildPeerObject('tor', { myASN: 64_500, peerASN: 64_501, peerAddress: '10.0.0.1' })]
-  const message = 'the peer rejected our OPEN, so it now omits hostname'
+  const message = 'the peer rejected the OPEN message, so the speaker no longer offers hostname'
   const row = {
     node: 'node-1',
     peer: 'tor',
@@ -226,7 +226,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: {},
     answering: 'node-2',
     facts: [
-      'null node-1: standby; it would normally announce the address, but --l2-failback lets node-2 keep it',
+      'null node-1: standby; this node is the first choice, but the address stays on node-2 because of --l2-failback',
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
     flags: { failbackFlag: '--l2-failback' },
@@ -257,7 +257,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: { noCarrier: NO_CARRIER },
     answering: null,
     facts: [
-      `null node-1: should answer ARP and NDP requests, but its speaker does not confirm it. Its speaker reports: ${NO_CARRIER}.`,
+      `null node-1: should answer ARP and NDP requests, but its speaker has not reported doing so. Its speaker reports: ${NO_CARRIER}.`,
       'null node-2: standby',
     ],
   },

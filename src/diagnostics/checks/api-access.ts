@@ -33,11 +33,11 @@ export const API_ACCESS_CHECKS: readonly DoctorCheck[] = [
     failed: 'some are missing, or were restored without their objects',
   }),
   createAccessCheck('RBAC permissions', ['permissionMissing', 'serviceAccountMissing'], {
-    passed: 'no daemon reports a missing one',
+    passed: 'no daemon reports a missing permission',
     failed: 'some are missing',
   }),
   createAccessCheck('Informers', ['informerNotSynced'], {
-    passed: 'no daemon reports a failing one',
+    passed: 'no daemon reports a failing informer',
     failed: 'some are not in sync with the API server',
   }),
 ]

@@ -19,7 +19,7 @@ import {
 } from './check.ts'
 import { areAllSpeakersRestarting, listLiveSpeakerStates, reportNoSpeakerStates } from './speaker-reports.ts'
 
-const NEIGHBOR_HINT = "Other nodes have a session, so check that the router has this node's address as a neighbor."
+const NEIGHBOR_HINT = "Other nodes have a session with this router, so check that the router has this node's address as a neighbor."
 
 export const BGP_CHECKS: readonly DoctorCheck[] = [
   { group: 'bgp sessions', subject: 'BGP sessions', inputs: ['BGPPeer', 'Node'], run: checkSessions },
@@ -42,7 +42,7 @@ function checkSessions(snapshot: ClusterSnapshot): CheckOutcome {
   const established = sessions.filter(({ state }) => state === 'Established')
   const workingPeers = new Set(established.map(({ peer }) => peer))
   const localPeers = [...new Set(established.flatMap(({ peer, isLocal }) => (isLocal ? peer : [])))]
-  const uplink = `BGPPeer ${formatList(localPeers)} is a daemon on the node. Its uplink to the routers is not checked.`
+  const uplink = `BGPPeer ${formatList(localPeers)} points to a BGP daemon on the node itself. The sessions between that daemon and the routers are not checked.`
   return {
     findings: sessions.flatMap((row) => checkSession(row, nodesByName.get(row.node), workingPeers) ?? []),
     summary: `${established.length} of ${sessions.length} established`,

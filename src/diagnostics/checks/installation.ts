@@ -113,7 +113,7 @@ function checkCertificate({ certificate, namespace, nowMs }: ClusterSnapshot<'Co
   const hint =
     secret === ''
       ? 'Renew the files in --cert-dir.'
-      : 'Delete its Secret, and the controller creates a new certificate.'
+      : 'Delete the Secret of the certificate, so that the controller creates a new one.'
   const message = `The webhook certificate ${expiry}, and has not been renewed. ${hint}`
   const fix = secret === '' ? '' : `kubectl -n ${namespace} delete secret ${secret}`
   return { findings: [createFinding('certificateExpires', message, { fix })], summary: 'not renewed' }
@@ -126,7 +126,7 @@ function checkCrdVersion(snapshot: ClusterSnapshot): CheckOutcome {
   const message =
     'The ConfigurationState CRD is older than the speakers. ' +
     'They cannot report probe results, drain results, or why a Service is not announced. ' +
-    'If the other CRDs are as old, they drop newer fields such as spec.gateways. ' +
+    'If the other CRDs are outdated too, the API server drops newer fields such as spec.gateways. ' +
     'Update the CRDs, then restart the speakers.'
   return { findings: [createFinding('crdOutdated', message)], summary: 'outdated' }
 }

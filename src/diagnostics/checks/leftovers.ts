@@ -42,7 +42,7 @@ function findFinalizers(services: readonly KubeObject[]): readonly Finding[] {
     const affected = services.filter(({ metadata }) => metadata.finalizers?.includes(finalizer))
     const effect = affected.some(isDeleting) ? 'is blocking a deletion' : 'will block the deletion of the Service'
     const message =
-      `Another load balancer has left its finalizer ${finalizer}. The finalizer ${effect}. ` +
+      `The Service still has the finalizer ${finalizer} of another load balancer. The finalizer ${effect}. ` +
       'Turn that load balancer off, and then remove the finalizer.'
     // Unlike a JSON patch or a new list, this directive keeps the other finalizers even if they change meanwhile.
     const fix = buildPatchFix(affected, [], { metadata: { '$deleteFromPrimitiveList/finalizers': [finalizer] } })
@@ -56,8 +56,8 @@ function findCiliumConditions(services: readonly KubeObject[]): readonly Finding
     const affected = services.filter((service) => 'type' in findCondition(service, type))
     if (affected.length === 0) return []
     const message =
-      `Cilium has left its condition ${type}. ` +
-      "If Cilium's LB IPAM still runs, it removes the Service's address when its own pool changes. " +
+      `The Service still has the status condition ${type}, which Cilium set. ` +
+      "If Cilium's LB IPAM still runs, it will remove the Service's address whenever a Cilium pool changes. " +
       'Set enableLBIPAM=false in the Helm values of Cilium, restart its operator, and then remove the condition.'
     const patch = { status: { conditions: [{ type, $patch: 'delete' }] } }
     const fix = buildPatchFix(affected, ['--subresource=status'], patch)

@@ -150,7 +150,7 @@ function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
 
 function addExternalPools(outcome: CheckOutcome, { overview: { services } }: ClusterSnapshot): CheckOutcome {
   const pools = new Set(services.flatMap(({ state, pool }) => (state === 'AdvertisedExternally' ? (pool ?? []) : [])))
-  const line = `Pool ${formatList([...pools])} is left to another program. Check that it advertises the addresses.`
+  const line = `Pool ${formatList([...pools])} is expected to be advertised by another program. Check that this program advertises the addresses of the pool.`
   return pools.size === 0 ? outcome : { ...outcome, notChecked: [...(outcome.notChecked ?? []), line] }
 }
 

@@ -68,7 +68,7 @@ function* lintPeers(context: LintContext): Generator<Problem> {
   for (const object of listMetallbObjects(context, 'BGPPeer')) {
     const { name } = object.metadata
     if (!unused.has(name)) continue
-    const message = `No BGPAdvertisement selects BGPPeer ${name}, so it receives no routes. Add it to spec.peers of a BGPAdvertisement.`
+    const message = `No BGPAdvertisement selects BGPPeer ${name}, so that peer receives no routes. Add the peer to spec.peers of a BGPAdvertisement.`
     yield buildLintWarning(object, { field: 'metadata.name', code: 'unusedPeer', message })
   }
 }

@@ -95,7 +95,7 @@ function* warnIfCovered(narrow: Advertisement, wide: Advertisement): Generator<P
   const first = results.find(({ result }) => result === 'narrower')
   if (!first || results.some(({ result }) => result === 'different')) return
   const other = `${object.kind} ${wide.object.metadata.name}`
-  const amount = wide.spec[first.field].length === 0 ? 'all' : 'these and more'
+  const amount = wide.spec[first.field].length === 0 ? 'all' : 'the same and additional'
   const message = `This restriction has no effect on pool ${formatList([...pools])}, because ${other} selects ${amount} ${first.noun}. An address is announced wherever any advertisement allows it. Restrict ${isManagedByController(wide.object) ? '' : 'or delete '}${other}.`
   yield buildLintWarning(object, { field: `spec.${first.field}`, code: 'ineffectiveRestriction', message })
 }

@@ -178,7 +178,7 @@ test('the ineffectiveExclusion warning explains why the Nodes are still selected
   const found = collectProblems(toLoadedManifests([n1, n2, buildL2Advertisement('l', spec)]), DEFAULT_CHECK_OPTIONS)
   assert.equal(
     found.find(({ code }) => code === 'ineffectiveExclusion')?.message,
-    'This selector fails to exclude n1. A node is selected if it matches any one selector in the list. ' +
+    'This selector does not exclude n1. A node is selected if it matches any one selector in the list. ' +
       'Write all conditions into one selector.',
   )
 })

@@ -117,7 +117,7 @@ function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<strin
       excluded.filter(({ labels }) => selectors.some((other) => matchesSelector(other, labels))),
     )
     if (reselected.length === 0) continue
-    const message = `This selector fails to exclude ${formatList(reselected)}. A node is selected if it matches any one selector in the list. Write all conditions into one selector.`
+    const message = `This selector does not exclude ${formatList(reselected)}. A node is selected if it matches any one selector in the list. Write all conditions into one selector.`
     const field = `spec.nodeSelectors[${index}]`
     yield buildLintWarning(object, { field, code: 'ineffectiveExclusion', message })
   }

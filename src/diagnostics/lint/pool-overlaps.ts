@@ -130,5 +130,5 @@ function formatOverlapMessage(
   if (ranges.length === 0) return `${problem} Choose other addresses.`
 
   const replacement = ranges.slice(0, MAX_SUGGESTED_RANGES).join(', ') + more
-  return `${problem} A Service gets one of them only if it requests it. Write ${replacement} instead, and also leave out the addresses of DHCP and other hosts.`
+  return `${problem} A Service gets such an address only by requesting it explicitly. Write ${replacement} instead, and also leave out the addresses of DHCP and other hosts.`
 }

@@ -102,7 +102,7 @@ function buildClosedPortFinding(result: ObservedDataPathResult, facts: DataPathS
   const { service, port } = result
   const named = facts.getPolicyVerdict(result)?.policy
   const filter = named ? `the NetworkPolicy ${named}` : (nameUnreadPolicy(result, facts) ?? 'a firewall')
-  const message = `Port ${port} of Service ${service} refuses connections. The Service has other ports, so this one may be unused. If clients need it, check that the Pods listen on its targetPort, and not only on 127.0.0.1. Also check that ${filter} does not reject it.`
+  const message = `Port ${port} of Service ${service} refuses connections. The Service has other ports, so this port may be unused. If clients need the port, check that the Pods listen on its targetPort, and not only on 127.0.0.1. Also check that ${filter} does not reject the connections.`
   const code = 'targetPortClosed'
   const concerns = [`Service ${service}`] as const
   const causedBy = [{ code, objects: concerns }] as const
@@ -240,7 +240,7 @@ function describeServiceCauses(
   const { outcome, node } = failure
   const others =
     outcome === 'reset' && successes.paths.has(getPathKey(failure))
-      ? 'It connects in the other IP family, so check that the Pods listen on both 0.0.0.0 and [::].'
+      ? 'The probe succeeds in the other IP family, so check that the Pods listen on both 0.0.0.0 and [::].'
       : describeLikelyCauses(outcome, nodes.length === 1 ? node : 'each node')
   const policyHint = choosePolicyHint(failure, facts)
   const named = facts.getPolicyVerdict(failure)?.policy

@@ -132,7 +132,7 @@ function reportExcludeLabels(nodes: ReadonlyMap<string, Node>, report: ProblemCo
   const reporter = report.forObject({ kind: 'Node', namespace: '', name })
   const field = 'metadata.labels["node.kubernetes.io/exclude-from-external-load-balancers"]'
   const message =
-    'All Nodes have this label, so none announces anything. Remove it from the nodes that should receive traffic, or start the speakers with --ignore-exclude-lb.'
+    'All Nodes have this label, so no node announces any address. Remove the label from the nodes that should receive traffic, or start the speakers with --ignore-exclude-lb.'
   reporter.warning('allNodesExcluded', field, message)
 }
 

@@ -96,9 +96,9 @@ export class ReplacementGraph {
   formatRemediation(names: readonly string[]): string {
     const { name = '', metallbNodes = [] } = this.#admission ?? {}
     if (metallbNodes.length > 0)
-      return `The annotation ${REPLACED_OBJECTS_ANNOTATION} cannot allow this while the original MetalLB's speakers run on ${formatList(metallbNodes)}.`
+      return `The annotation ${REPLACED_OBJECTS_ANNOTATION} cannot permit this overlap while the original MetalLB's speakers run on ${formatList(metallbNodes)}.`
     if (!names.includes(name))
-      return `If one replaces the other, give the new one the annotation "${REPLACED_OBJECTS_ANNOTATION}: OLD-NAME".`
+      return `If one of these objects replaces the other, give the new object the annotation "${REPLACED_OBJECTS_ANNOTATION}: OLD-NAME".`
     const others = [...new Set(names)].filter((other) => other !== name)
     const all = [...(this.#older.get(name) ?? []), ...others].join(',')
     return `If ${name} replaces ${formatList(others)}, give ${name} the annotation "${REPLACED_OBJECTS_ANNOTATION}: ${all}".`
@@ -118,7 +118,7 @@ export class ReplacementGraph {
       ]
     const last = [...this.#collectReplaced(name)].find((item) => this.#older.get(item)?.has(name))
     if (last === undefined) return []
-    return [`${kind}s ${name} and ${last} replace each other. Remove the annotation from the one that will be deleted.`]
+    return [`${kind}s ${name} and ${last} replace each other. Remove the annotation from the object that will be deleted.`]
   }
 }
 

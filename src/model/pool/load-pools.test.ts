@@ -145,7 +145,7 @@ test('loadConfig names all overlapping entries in a poolOverlap message', () => 
   assert.equal(
     problems[0]?.message,
     '"192.0.2.0/24" of pool b overlaps "192.0.2.0/28" of pool a and "192.0.2.128/28" of pool a. ' +
-      'Change the ranges so that each address is listed only once. If one replaces the other, give the new one the annotation "metallb.io/replaces: OLD-NAME".',
+      'Change the ranges so that each address is listed only once. If one of these objects replaces the other, give the new object the annotation "metallb.io/replaces: OLD-NAME".',
   )
 })
 
@@ -160,13 +160,13 @@ test('loadConfig masks the host bits of a CIDR and warns with the resulting rang
         'warning',
         'hostBits',
         'spec.addresses[2]',
-        '"192.0.2.10/30" does not start at the address that it names. It covers 192.0.2.8 to 192.0.2.11. Write 192.0.2.8/30 if you mean these addresses, or else a range.',
+        '"192.0.2.10/30" does not name the first address of its CIDR block. The block covers 192.0.2.8 to 192.0.2.11. Write 192.0.2.8/30 if you mean the whole block. Otherwise, write a range.',
       ],
       [
         'warning',
         'hostBits',
         'spec.addresses[3]',
-        '"2001:db8::1/127" does not start at the address that it names. It covers 2001:db8:: to 2001:db8::1. Write 2001:db8::/127 if you mean these addresses, or else a range.',
+        '"2001:db8::1/127" does not name the first address of its CIDR block. The block covers 2001:db8:: to 2001:db8::1. Write 2001:db8::/127 if you mean the whole block. Otherwise, write a range.',
       ],
     ],
   )

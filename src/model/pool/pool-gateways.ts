@@ -55,7 +55,7 @@ export function parseGateways(
     const family = IP_FAMILY_NAMES[ip.family]
     const earlier = entries.find((entry) => entry.ip.family === ip.family)
     if (families && !families.has(ip.family)) {
-      const message = `${text} is an ${family} address, and the pool has no ${family} addresses. Remove it, or write the router's address in the IP family of the pool.`
+      const message = `${text} is an ${family} address, and the pool has no ${family} addresses. Remove this gateway, or write the router's address in the IP family of the pool.`
       reporter.error('gatewayFamilyMismatch', field, message)
     } else if (earlier) {
       const message = `${text} is a second ${family} gateway after ${formatIp(earlier.ip)}. Keep one gateway for each IP family. With redundant routers, use their virtual address.`
@@ -95,7 +95,7 @@ export function reportGatewayConflicts(
       const owner = index.find(ip)
       const distinct = accepted[ip.family]
       if (owner) {
-        const message = `The gateway ${formatIp(ip)} is an address of pool ${owner.name}, so a Service could get it. Remove it from spec.addresses of pool ${owner.name}, or correct the gateway.`
+        const message = `The gateway ${formatIp(ip)} is an address of pool ${owner.name}, so a Service could get it. Remove the address from spec.addresses of pool ${owner.name}, or correct the gateway.`
         reporter.error('gatewayInPool', field, message)
       } else if (distinct.size < MAX_DISTINCT_GATEWAYS_PER_FAMILY) distinct.add(ip.bits)
       else if (!distinct.has(ip.bits)) {

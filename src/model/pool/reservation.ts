@@ -198,7 +198,7 @@ function validateSpec(spec: v.InferOutput<typeof ReservationSpec>): Reservation[
   if (from !== '' && (given.length === 0 || ['', from].includes(spec.service)))
     return createSpecError(
       'takeFrom',
-      'spec.takeFrom needs an address and a Service to move it to. Set spec.addresses, and name another Service in spec.service.',
+      'spec.takeFrom needs both the address to move and the Service that receives it. Set spec.addresses, and name another Service in spec.service.',
     )
   return null
 }

@@ -32,7 +32,7 @@ export function isEstablished({ session }: Readonly<{ session: Pick<BgpPeerStatu
 
 /** Returns what the state of a session does not tell: missing capabilities and an unchecked uplink. May be ''. */
 export function describeSessionLimits(view: BgpPeerStatus, { isLocal }: Pick<BgpPeerStats, 'isLocal'>): string {
-  const uplink = 'the peer is a daemon on the node, whose uplink to the routers is not checked'
+  const uplink = 'the peer is a BGP daemon on the node itself, and its sessions with the routers are not checked'
   const limits = [describeMissingCapabilities(view.session), isEstablished(view) && isLocal?.(view.name) && uplink]
   return limits.filter(Boolean).join('; ')
 }

@@ -112,14 +112,14 @@ const CASES: readonly Case[] = [
     objects: [],
     expected: {
       speakerUnreachable:
-        /^No speaker answers on n2 and 192\.168\.1\.99\. Check .* Pod runs there\. If it does, open port 7946 \(TCP and UDP\)/,
+        /^No speaker answers on n2 and 192\.168\.1\.99\. Check .* runs a speaker Pod\. If so, open port 7946 \(TCP and UDP\)/,
     },
   },
   {
     name: 'a key mismatch for a missing speaker if undecryptable gossip arrives',
     fields: { memberlist: { ...withPeerSpeaker({}, ['192.168.1.12']).memberlist, hasKeyMismatch: true } },
     objects: [],
-    expected: { speakerUnreachable: /^No speaker answers on n2\. .*another key\. Restart the speakers/ },
+    expected: { speakerUnreachable: /^No speaker answers on n2\. .*a different key\. Restart the speakers/ },
   },
   {
     name: 'nothing for a missing speaker whose Node has Ready=Unknown',
@@ -206,7 +206,7 @@ const CASES: readonly Case[] = [
     name: "mtuMismatch if the local MTU is larger than another node's",
     fields: { links: [makeLink('eth0', '192.168.1.11', 9000)] },
     objects: [],
-    expected: { mtuMismatch: /MTU of 9000, but it is 1500 on n2 .* Run: ip link set dev eth0 mtu 1500$/ },
+    expected: { mtuMismatch: /MTU of 9000, but the MTU is 1500 on n2 .* Run: ip link set dev eth0 mtu 1500$/ },
   },
   {
     name: "nothing if the local MTU is smaller than another node's",

@@ -121,8 +121,8 @@ function checkSpeakersReachable({ memberlist, model }: NodeCheckInput): NodeChec
   if (missing.length > 0) {
     const nodeNames = missing.map((address) => findNode(address)?.name ?? address)
     const remediation = memberlist.hasKeyMismatch
-      ? 'Gossip messages arrive that are encrypted with another key. Restart the speakers that have the old key.'
-      : `Check that a speaker's Pod runs there. If it does, open port ${memberlist.port} (TCP and UDP) between the nodes.`
+      ? 'This speaker receives memberlist messages that are encrypted with a different key. Restart the speakers that have the old key.'
+      : `Check that each of these nodes runs a speaker Pod. If so, open port ${memberlist.port} (TCP and UDP) between the nodes.`
     return {
       message: `No speaker answers on ${formatList(nodeNames)}. ${remediation}`,
       peerNodes: nodeNames,
@@ -141,7 +141,7 @@ function checkLayer2Capability({ l2Disabled, model, node }: NodeCheckInput): Nod
   if (!l2Disabled || !model?.l2ByPool.values().some((ads) => ads.some(({ nodes }) => nodes.has(node)))) return null
   return {
     message:
-      'The speaker lacks the capability NET_RAW, so it cannot announce on Layer 2. Add it to securityContext.capabilities.add of the speaker container.',
+      'The speaker lacks the capability NET_RAW, so it cannot announce on Layer 2. Add NET_RAW to securityContext.capabilities.add of the speaker container.',
   }
 }
 
@@ -149,7 +149,7 @@ function checkSpeakerBfd({ memberlist }: NodeCheckInput): NodeCheckFailure | nul
   const bfdDown = memberlist?.peerSpeakers.filter(({ isBfdUp }) => isBfdUp === false) ?? []
   if (!memberlist || bfdDown.length === 0) return null
   const names = formatList(bfdDown.map(({ name }) => name))
-  const message = `No BFD packets arrive from ${names}. A failure there takes seconds longer to detect. Open port ${memberlist.bfdPort}/UDP between the nodes.`
+  const message = `No BFD packets arrive from ${names}. A failure of those nodes therefore takes seconds longer to detect. Open port ${memberlist.bfdPort}/UDP between the nodes.`
   return { message, peerNodes: bfdDown.map(({ name }) => name) }
 }
 
@@ -202,7 +202,7 @@ function checkMtu({ links, memberlist }: NodeCheckInput): NodeCheckFailure | nul
   if (smaller.length === 0) return null
   const mtu = Math.min(...smaller.map((one) => one.mtu))
   const names = formatList(smaller.map(({ name }) => name))
-  const message = `Interface ${link.name} has an MTU of ${link.mtu}, but it is ${mtu} on ${names} in the same network. Larger packets may be dropped.`
+  const message = `Interface ${link.name} has an MTU of ${link.mtu}, but the MTU is ${mtu} on ${names} in the same network. Larger packets may be dropped.`
   return { message, fix: `ip link set dev ${link.name} mtu ${mtu}` }
 }
 

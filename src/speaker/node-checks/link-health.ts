@@ -80,7 +80,7 @@ function checkPacketLoss(
     pings.size > 1
       ? `The link of ${node} loses packets to and from the other nodes`
       : `The link of ${[node, ...pings.keys()].toSorted().join(' or ')} loses packets between these nodes`
-  const message = `${symptom}. That slows clients down. Check its cable, its switch port and the counters of "ip -s link".`
+  const message = `${symptom}. Packet loss slows clients down. Check the cable, the switch port and the counters of "ip -s link".`
   return [createFinding('packetLoss', message, { pools: getNames(pools) })]
 }
 

@@ -33,7 +33,7 @@ test('buildSessionStates returns one frr-k8s-compatible state per BGPPeer, with 
 test('buildSessionStates marks a local peer, and says that its uplink is not checked while the session is established', () => {
   const [up, down] = buildSessionStates({ ...SAMPLE_PEER_STATS, isLocal: () => true }).values()
   assert.deepEqual([up?.peerLocation, down?.peerLocation], ['Local', 'Local'])
-  assert.match(up?.message ?? '', /uplink to the routers is not checked/)
+  assert.match(up?.message ?? '', /its sessions with the routers are not checked/)
   assert.equal(down?.message, 'cannot connect to fd00::2: connection refused')
 })
 

@@ -200,7 +200,7 @@ const DIAL_ERRORS: readonly Readonly<{
     dial: { to: CLOSED_IPV4, md5: 'x', timeoutMs: 100 },
     code: 'timeout',
     message:
-      /within 100 ms; the cause may be a firewall, or another password; open the port, and compare the passwords$/,
+      /within 100 ms. The cause may be a firewall, or another password. Open the port, and compare the passwords$/,
   },
 ]
 for (const { name, dial, code, message } of DIAL_ERRORS) {

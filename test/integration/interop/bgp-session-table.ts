@@ -226,7 +226,7 @@ export const BGP_SESSION_CASES: readonly BgpSessionCase[] = [
     asn: 64_521,
     peer: ({ routerIpv4 }) => ({ myASN: 64_500, peerASN: 64_521, peerAddress: routerIpv4, password: 'ours' }),
     neighbor: () => ({ remoteAs: 64_500 }),
-    refused: /no answer within .* the cause may be a firewall, or another password/,
+    refused: /no answer within .* The cause may be a firewall, or another password/,
   },
   {
     name: 'their-as',

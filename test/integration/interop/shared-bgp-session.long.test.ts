@@ -173,7 +173,7 @@ for (const [index, { name, node, kind, config, peer }] of CASES.entries()) {
     })
 
     await context.test('peers says that the uplink is not checked', async () => {
-      assert.match(await runPeers(node), /Established[^]*local: .*uplink to the routers is not checked/)
+      assert.match(await runPeers(node), /Established[^]*local: .*its sessions with the routers are not checked/)
     })
 
     await context.test('a session that the daemon rejects is not blamed on its source address', async () => {

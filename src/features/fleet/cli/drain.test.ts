@@ -43,16 +43,16 @@ function createContext(status: object, services: readonly GlobalServiceChanges[]
 }
 
 test('fleet drain annotates the GlobalServices under its own field manager and waits for the takeover', async () => {
-  const context = createContext({ drained: true, traffic: 'b', message: 'b serves' })
+  const context = createContext({ drained: true, traffic: 'b', message: 'cluster b serves the traffic' })
   assert.equal(await context.run(() => runFleetDrain(context, 'a', { dryRun: 'none' })), 0)
-  assert.equal(context.stdout, 'moved    d/shop: b serves\n')
+  assert.equal(context.stdout, 'moved    d/shop: cluster b serves the traffic\n')
   assert.partialDeepStrictEqual(context.cluster.api.writes, [
     { query: { fieldManager: 'metallb-fleet' }, body: { metadata: { annotations: { [DRAIN_ANNOTATION]: 'true' } } } },
   ])
 })
 
 test('fleet drain does not let a status message forge a line or control the terminal', async () => {
-  const context = createContext({ drained: true, message: `a serves${TERMINAL_INJECTION}\nmoved    d/b: b` })
+  const context = createContext({ drained: true, message: `cluster a serves the traffic${TERMINAL_INJECTION}\nmoved    d/b: b` })
   assert.equal(await context.run(() => runFleetDrain(context, 'a', { dryRun: 'none' })), 1)
   assert.match(context.stdout, /^remains {2}d\/shop: a serves[^\n]*\n$/)
   assert.doesNotMatch(context.stdout, CONTROL_CHARACTER)

@@ -25,7 +25,7 @@ const STATUS: MemberClusterStatus = {
     ]),
   },
   serving: ['a', 'c'],
-  message: 'a and c serve',
+  message: 'clusters a and c serve the traffic',
   probeAt: ['10.1.0.11:30080', '[2001:db8::1]:30080'],
   addresses: new Map([
     ['a', IPS],

@@ -95,7 +95,7 @@ const BLOCKER_CASES: readonly Case[] = [
   {
     name: 'a pool that replaces another',
     objects: [pool('a'), pool('b', {}, REPLACES_A)],
-    expected: /^IPAddressPool b .* overlaps .* metallb\.io\/replaces cannot allow this/,
+    expected: /^IPAddressPool b .* overlaps .* metallb\.io\/replaces cannot permit this overlap/,
   },
   { name: 'a finished replacement', objects: [pool('b', {}, REPLACES_A)] },
   {

@@ -171,16 +171,16 @@ test('explain and status show which cluster gets the traffic of a GlobalService,
     spec: {},
   }
   await server.client.create(shared)
-  await server.client.patchStatus(shared, { cluster: 'a', traffic: 'b', message: 'b serves, as a is drained' })
+  await server.client.patchStatus(shared, { cluster: 'a', traffic: 'b', message: 'cluster b serves the traffic; cluster a is drained' })
   await server.client.create(buildAnnotatedService('shared', { 'fleet.metallb.io/rank': 'withdrawn' }))
   const explained = await run(PLUGIN_PATH, 'explain', 'service', 'default/shared')
   assert.match(
     explained.out.replaceAll(/\s+/g, ' '),
-    /clients reach cluster b: b serves, as a is drained/,
+    /clients reach cluster b: cluster b serves the traffic; cluster a is drained/,
     explained.err,
   )
   const { out } = await run(PLUGIN_PATH, 'status', '-A', '-n', 'default')
-  assert.match(out, /\n {2}default\/shared served by b: b serves, as a is drained\n/)
+  assert.match(out, /\n {2}default\/shared served by b: cluster b serves the traffic; cluster a is drained\n/)
 })
 
 const buildPeer = (name: string, spec: object) =>

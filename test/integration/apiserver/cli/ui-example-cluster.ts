@@ -138,7 +138,7 @@ function putNode(
   for (const [bgpPeer, peer] of Object.entries(ROUTERS)) {
     const state =
       hasSessionDown && bgpPeer === 'tor-b'
-        ? { bgpStatus: 'Active', message: 'the cause may be a firewall, or another password' }
+        ? { bgpStatus: 'Active', message: 'The cause may be a firewall, or another password' }
         : { bgpStatus: 'Established' }
     const status = { node, bgpPeer, peer, bfdStatus: 'N/A', ...state }
     api.put(resources.BGP_SESSION_STATES, { ...inNamespace(`${node}-${bgpPeer}`), status })

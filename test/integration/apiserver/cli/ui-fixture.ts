@@ -135,7 +135,7 @@ async function createSessionState(client: ApiClient, node: string, peer: string)
   await client.create(object)
   const isDown = node === 'worker-2' && peer === 'tor-b'
   const state = isDown
-    ? { bgpStatus: 'Active', message: 'the cause may be a firewall, or another password' }
+    ? { bgpStatus: 'Active', message: 'The cause may be a firewall, or another password' }
     : { bgpStatus: 'Established' }
   await client.patchStatus(object, {
     node,

@@ -192,7 +192,7 @@ test('a pool in the Pod or Service network gets a warning, and explain does not 
   await createAndAwaitAddress('inside', 'pods')
   const explanation = queryCli('explain service default/inside')
   assert.equal(getNestedField(explanation, 'remediation'), null)
-  assert.match(JSON.stringify(explanation), /is in the Pod network 10\.244\.1\.0\/24\. Give the pool addresses/)
+  assert.match(JSON.stringify(explanation), /is in the Pod network 10\.244\.1\.0\/24\. Change the pool to a range/)
   assert.match(JSON.stringify(getNestedList(queryCli('status'), 'findings')), /poolOverlapsNetwork/)
 })
 

@@ -138,12 +138,12 @@ test('a GlobalService keeps its anycast address reachable through faults in thre
     'with the GlobalService policy "all", routers spread clients over all clusters except one that fails its health check',
     async () => {
       await applyGlobalService({})
-      await waitForMessage('a, b and c serve')
+      await waitForMessage('clusters a, b and c serve the traffic')
       await waitForRouterNextHops(fixture, [a, b, c])
       await runWithTraffic([a, b, c], async () => await sleep(SETTLE_MS / 3))
       b.toggleFailure()
       await waitForRouterNextHops(fixture, [a, c])
-      await waitForMessage('a and c serve; b fails the health check (HTTP status 500)')
+      await waitForMessage('clusters a and c serve the traffic; cluster b fails the health check (HTTP status 500)')
       await runWithTraffic([a, c], async () => {
         b.toggleFailure()
         await waitForRouterNextHops(fixture, [a, b, c])
@@ -158,7 +158,7 @@ test('a GlobalService keeps its anycast address reachable through faults in thre
         await b.kubectl(['delete', 'service', 'demo-app'])
         await c.kubectl(['delete', 'ipaddresspool', 'all-clusters', '-n', 'metallb-system'])
         await a.restartFleetController(AN_HOUR_AHEAD)
-        await waitForMessage('a serves; b has no such Service; c has no pool with the address')
+        await waitForMessage('cluster a serves the traffic; cluster b has no such Service; cluster c has no pool with the address')
         await waitForMemberHealth([a, b], ({ code }) => code === 'memberMissing')
         await waitForMemberHealth([b, c], ({ code }) => code === 'addressInNoPool')
         await waitForMemberHealth([c, a], ({ code, message }) => {
@@ -170,13 +170,13 @@ test('a GlobalService keeps its anycast address reachable through faults in thre
       })
       await a.restartFleetController()
       await applyApplication()
-      await waitForMessage('a, b and c serve')
+      await waitForMessage('clusters a, b and c serve the traffic')
     },
   )
 
   await t.test('a cut link between two clusters moves no traffic', async () => {
     await applyGlobalService({ clusters: [{ name: 'a' }, { name: 'b' }], policy: 'failover' })
-    await waitForMessage('a serves; b is on standby', [a, b])
+    await waitForMessage('cluster a serves the traffic; cluster b is on standby', [a, b])
     await waitForRouterNextHops(fixture, [a])
     await sleep(SETTLE_MS)
     const responders = await runWithTraffic([a], async () => {
@@ -187,6 +187,6 @@ test('a GlobalService keeps its anycast address reachable through faults in thre
       await healPartitions()
     })
     assert.deepEqual([...responders], ['a'])
-    await waitForMessage('a serves; b is on standby', [a, b])
+    await waitForMessage('cluster a serves the traffic; cluster b is on standby', [a, b])
   })
 })

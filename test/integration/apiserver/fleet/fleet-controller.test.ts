@@ -235,7 +235,7 @@ async function annotate(name: string, annotations: Readonly<Record<string, strin
 test("each fleet controller reports the fleet's state and publishes its cluster's BGP route preference to its speakers", async () => {
   await applyAll(buildFailoverService('a', 'b'))
   for (const name of ['a', 'b']) {
-    const status = await waitForStatusMessage(name, 'a serves; b is on standby')
+    const status = await waitForStatusMessage(name, 'cluster a serves the traffic; cluster b is on standby')
     assert.equal(getNestedField(status, 'endpoints'), 1)
     assert.equal(getNestedField(status, 'connected'), true)
     assert.deepEqual(getNestedField(status, 'standby'), ['b'])
@@ -261,7 +261,7 @@ test("the order of spec.clusters determines the clusters' route preferences, and
 
 test('a drained cluster gets a lower BGP route preference and keeps it when another fleet controller replica takes over', async () => {
   await annotate('a', { 'fleet.metallb.io/drain': 'true' })
-  await waitForStatusMessage('b', 'b serves; a is drained')
+  await waitForStatusMessage('b', 'cluster b serves the traffic; cluster a is drained')
   await waitForRank('a', '5')
   const one = getCluster('a')
   const standby = startFleetController('a', one.server)
@@ -274,23 +274,23 @@ test('a drained cluster gets a lower BGP route preference and keeps it when anot
   assert.equal((await one.server.client.get(`${SERVICES}/demo`)).metadata.resourceVersion, resourceVersion)
   await annotate('a', { 'fleet.metallb.io/drain': null })
   await waitForRank('a', '1')
-  await waitForStatusMessage('b', 'a serves; b is on standby')
+  await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby')
   const moves = standby.lines.filter(({ event }) => event === 'trafficMoved')
   assert.deepEqual(
     moves.map(({ msg }) => msg),
-    ['traffic: a serves; b is on standby'],
+    ['traffic: cluster a serves the traffic; cluster b is on standby'],
   )
 })
 
 test('a cluster without endpoints does not serve, and the GlobalService is not Ready when no cluster serves', async () => {
   const { client } = getCluster('a').server
   await client.delete(buildEndpointSlice('demo', []))
-  await waitForStatusMessage('b', 'b serves; a has no endpoints')
+  await waitForStatusMessage('b', 'cluster b serves the traffic; cluster a has no endpoints')
   await getCluster('b').server.client.delete(buildEndpointSlice('demo', []))
-  assert.equal(await waitForReadyReason('b', 'NoClusterServes'), 'no cluster serves; a and b have no endpoints')
+  assert.equal(await waitForReadyReason('b', 'NoClusterServes'), 'no cluster serves; clusters a and b have no endpoints')
   await getCluster('b').server.client.create(buildEndpointSlice('demo', ['n1']))
   await client.create(buildEndpointSlice('demo', ['n1']))
-  await waitForStatusMessage('b', 'a serves; b is on standby')
+  await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby')
 })
 
 test('a cluster with an unavailable API server is reported, and its status is trusted again only after its new leader has written it', async () => {
@@ -298,7 +298,7 @@ test('a cluster with an unavailable API server is reported, and its status is tr
   const { server } = one
   await Promise.all([server.kill(), one.program.kill()])
   assert.match(await waitForReadyReason('b', 'ClusterUnreachable'), /^Cluster a cannot be reached: /)
-  await waitForStatusMessage('b', 'b serves; a cannot be reached and may still announce')
+  await waitForStatusMessage('b', 'cluster b serves the traffic; cluster a cannot be reached and may still announce the address')
   const seen = program.lines.length
   await server.start()
   // Simulate a leader that has not written any status yet.
@@ -316,7 +316,7 @@ test('a cluster with an unavailable API server is reported, and its status is tr
     [],
   )
   one.program = startFleetController('a', server)
-  await waitForStatusMessage('b', 'a serves; b is on standby')
+  await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby')
 })
 
 /**
@@ -341,9 +341,9 @@ test('traffic leaves a cluster that fails its health check, and returns when it 
     for (const { name } of clusters) await waitForAllHealthy(name)
     apps.a.status = 500
     await waitForRank('a', '7')
-    await waitForStatusMessage('b', 'b serves; a fails the health check (HTTP status 500)')
+    await waitForStatusMessage('b', 'cluster b serves the traffic; cluster a fails the health check (HTTP status 500)')
     apps.a.status = 200
-    await waitForStatusMessage('b', 'a serves; b is on standby')
+    await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby')
   } finally {
     for (const { server } of Object.values(apps)) server.close()
   }
@@ -360,10 +360,10 @@ test('when a cluster fails while its API server is unavailable, the next cluster
     for (const { name } of clusters) await waitForAllHealthy(name)
     await server.kill()
     await waitForReadyReason('b', 'ClusterUnreachable')
-    await waitForStatusMessage('b', 'a serves; b is on standby') // Cluster a still passes its health check, so it keeps its rank.
+    await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby') // Cluster a still passes its health check, so it keeps its rank.
     apps.a.status = 500
     await waitForRank('b', '0')
-    await waitForStatusMessage('b', 'b serves; a fails the health check (HTTP status 500)')
+    await waitForStatusMessage('b', 'cluster b serves the traffic; cluster a fails the health check (HTTP status 500)')
     apps.a.status = 200
     await waitForRank('b', '2')
   } finally {
@@ -371,7 +371,7 @@ test('when a cluster fails while its API server is unavailable, the next cluster
     for (const one of Object.values(apps)) one.server.close()
   }
   await applyAll(buildFailoverService('a', 'b'))
-  await waitForStatusMessage('b', 'a serves; b is on standby')
+  await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby')
 })
 
 /**
@@ -439,7 +439,7 @@ test('the fleet controller reports an unusable kubeconfig until it is replaced, 
   await server.client.apply({ ...good, stringData: { kubeconfig: '{"token": "half-a-token' } })
   assert.match(await waitForReadyReason('b', 'BadKubeconfig'), /^Secret cluster-a: invalid kubeconfig/)
   await server.client.apply(good)
-  await waitForStatusMessage('b', 'a serves; b is on standby')
+  await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby')
   const logText = JSON.stringify(program.lines)
   for (const token of ['expired-token', 'half-a-token', getCluster('a').server.getToken(READER)])
     assert.ok(!logText.includes(token))
@@ -478,7 +478,7 @@ test('a cluster that is removed from spec.clusters stays withdrawn, even without
   const { client } = getCluster('b').server
   await applyAll(buildFailoverService('a'))
   await waitForRank('b', 'withdrawn')
-  await waitForStatusMessage('b', 'a serves; b is not one of its clusters')
+  await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is not one of its clusters')
   await client.delete(buildClusterSecret(getCluster('a')))
   await waitForReadyReason('b', 'NoClusterServes')
   await client.delete(buildFailoverService())
@@ -490,7 +490,7 @@ test('a cluster that is removed from spec.clusters stays withdrawn, even without
   await client.apply(buildClusterSecret(getCluster('a')))
   await applyAll(buildFailoverService('a', 'b'))
   await waitForRank('b', '2')
-  await waitForStatusMessage('a', 'a serves; b is on standby')
+  await waitForStatusMessage('a', 'cluster a serves the traffic; cluster b is on standby')
 })
 
 test('the standby is demoted without its GlobalService, and the preferred cluster then loses its annotations with its own', async () => {

@@ -69,7 +69,7 @@ const isUp = (object: unknown) =>
 export async function waitForHealthyFleet(): Promise<void> {
   for (const cluster of fixture.clusters) {
     for (const name of ['demo-app', 'site']) {
-      await waitForGlobalServiceMessage(cluster, 'a serves; b and c are on standby', name)
+      await waitForGlobalServiceMessage(cluster, 'cluster a serves the traffic; clusters b and c are on standby', name)
       await waitForObject(
         cluster.server.client,
         { path: GLOBAL_SERVICES_PATH, name },

@@ -24,7 +24,7 @@ import { TIMEOUT_MS } from './start-fleet.ts'
 
 /** Long enough for several evaluations by each fleet controller. */
 const SETTLE_MS = 3000
-const HEALTH_CHECK_FAILED_MESSAGE = 'b serves; a fails the health check (HTTP status 500); c is on standby'
+const HEALTH_CHECK_FAILED_MESSAGE = 'cluster b serves the traffic; cluster a fails the health check (HTTP status 500); cluster c is on standby'
 
 await applyToClusters(fixture.clusters, buildGlobalServices([a, b, c]))
 await waitForHealthyFleet()
@@ -54,7 +54,7 @@ test('routes, DNS and balancers stay with the active cluster while its API serve
     await sleep(SETTLE_MS)
     await waitForTrafficTarget(a)
   })
-  await waitForGlobalServiceMessage(b, 'a serves; b and c are on standby')
+  await waitForGlobalServiceMessage(b, 'cluster a serves the traffic; clusters b and c are on standby')
 })
 
 test('traffic moves to the next cluster when the application fails during an API server outage, and the other clusters report it', async () => {
@@ -98,7 +98,7 @@ test('no request reaches a returning cluster that is kept away as the guide show
       const findRoute = async () => (await router.listRoutes()).find(({ asPath }) => asPath.includes(a.config.asn))
       await pollUntil(findRoute, () => `${name} has no route through a`, TIMEOUT_MS)
     }
-    await waitForGlobalServiceMessage(b, 'b serves; a is drained; c is on standby', 'site')
+    await waitForGlobalServiceMessage(b, 'cluster b serves the traffic; cluster a is drained; cluster c is on standby', 'site')
     await sleep(SETTLE_MS)
   })
   await a.kubectl(['metallb', 'fleet', 'undrain', 'a'])
@@ -134,7 +134,7 @@ test('a cluster that is removed as documented stops announcing while its DNS ser
     }
     await c.kubectl(['delete', 'globalservices', 'demo-app', 'site'])
     // The HAProxy of c is no longer updated. If it kept its routes, it would still send clients to a after the drain below.
-    await waitForGlobalServiceMessage(b, 'a and b serve; c fails the health check', BALANCER.name)
+    await waitForGlobalServiceMessage(b, 'clusters a and b serve the traffic; cluster c fails the health check', BALANCER.name)
     await sleep(SETTLE_MS)
     await waitForTrafficTarget(a)
   })

@@ -139,16 +139,16 @@ test('a wrong BGP password is reported in a BGPPeer event, the BGPSessionState a
     buildMetallbObject('BGPAdvertisement', 'a', {}),
   ])
   await applyManifests(client, [buildPeer('password', {}), buildService('web'), buildEndpointSlice('web', [NODE_NAME])])
-  await waitForSessionState('password', /"Active".*the cause may be a firewall, or another password/)
+  await waitForSessionState('password', /"Active".*The cause may be a firewall, or another password/)
   await waitForPeerEvent(
     'password',
-    /^node "node-1" has no BGP session with peer "password": .*the cause may be a firewall, or another password; open the port, and compare the passwords$/,
+    /^node "node-1" has no BGP session with peer "password": .*The cause may be a firewall, or another password. Open the port, and compare the passwords$/,
   )
   await waitForAnnouncedCondition(
     /^False NoSession default\/web is not advertised to any router. node-1 has no session with BGPPeer /,
   )
   const shown = await kubectl('-n', 'metallb-system', 'describe', 'bgppeer', 'password')
-  assert.match(shown, /Warning +BGPSessionDown .* the cause may be a firewall, or another password/)
+  assert.match(shown, /Warning +BGPSessionDown .* The cause may be a firewall, or another password/)
   const [head = '', row = ''] = (await kubectl('-n', 'metallb-system', 'get', 'bgpsessionstates')).split('\n')
   assert.deepEqual(head.split(/ +/), ['NAME', 'NODE', 'PEER', 'VRF', 'BGP', 'BFD'])
   assert.match(row, /^node-1-password-\S+ +node-1 +10\.0\.0\.2 +Active +N\/A$/)
