@@ -795,7 +795,8 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool] },
     fields: { clusterFamilies: ['ipv4', 'ipv4'] },
     code: 'unknownFamily',
-    message: 'The IP family of the Service is unknown, because its spec.clusterIPs is invalid (expected one address, or one IPv4 and one IPv6 address).',
+    message:
+      'The IP family of the Service is unknown, because its spec.clusterIPs is invalid (expected one address, or one IPv4 and one IPv6 address).',
     waitsFor: [],
   },
   {

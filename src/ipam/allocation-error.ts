@@ -133,7 +133,9 @@ export function createNotEnoughClusterIpsError(count: number): AllocationError {
 
 /** Returns the error for a Service that is headless, or has neither one cluster IP nor one of each IP family. */
 export function createUnknownFamilyError(headless: boolean): AllocationError {
-  const reason = headless ? 'it is headless (clusterIP None)' : 'its spec.clusterIPs is invalid (expected one address, or one IPv4 and one IPv6 address)'
+  const reason = headless
+    ? 'it is headless (clusterIP None)'
+    : 'its spec.clusterIPs is invalid (expected one address, or one IPv4 and one IPv6 address)'
   return { code: 'unknownFamily', message: `The IP family of the Service is unknown, because ${reason}.` }
 }
 

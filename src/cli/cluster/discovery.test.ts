@@ -120,7 +120,10 @@ test('requireLeader describes the controller Pods if there is no leader', async 
   })
   await assert.rejects(requireLeader(cluster, clock), /Pod c-1 is Pending \(ImagePullBackOff\)/)
   cluster.api.fail({ resource: 'pods' }, 'forbidden')
-  await assert.rejects(requireLeader(cluster, clock), /controller Pods could not be read: missing permission to list pods/)
+  await assert.rejects(
+    requireLeader(cluster, clock),
+    /controller Pods could not be read: missing permission to list pods/,
+  )
 })
 
 for (const { strategy, isInProgress } of [

@@ -73,7 +73,10 @@ for (const args of [[], ['--l2-failback=10m']]) {
     const { status, text } = await explainDuringOutage({ node: 'node-5', reporters: ['node-1', 'node-2'], args })
     assert.match(text, /LAYER 2 ✗ node-5: does not answer the other speakers, so node-1 announces the address instead/)
     assert.match(text, /BGP ✗ node-5: does not answer the other speakers/)
-    assert.match(text, /PODS 3 of 3 are ready ✗ node-5: does not answer the other speakers, so the Pods on this node may be down/)
+    assert.match(
+      text,
+      /PODS 3 of 3 are ready ✗ node-5: does not answer the other speakers, so the Pods on this node may be down/,
+    )
     assert.doesNotMatch(text, /failback/)
     assert.equal(status, 1)
   })

@@ -12,12 +12,12 @@ for (const { name, status, advertisement = {}, expected } of [
   {
     name: 'gives a failover time of 0.5 s if the speaker forwards connections',
     status: { forwardedConnections: 0 },
-    expected: \/takes over after 0\\.5 s \.*because connection forwarding keeps connections open\/,
+    expected: /takes over after 0\.5 s .*because connection forwarding keeps connections open/,
   },
   {
     name: 'gives a failover time of 4.7 s if forwarding is not configured',
     status: {},
-    expected: \/takes over after 4\.7 s.*Connection forwarding is off/,
+    expected: /takes over after 4\.7 s.*Connection forwarding is off/,
   },
   {
     name: 'says that moving an address can break open connections, because not every data plane resets them',
@@ -27,7 +27,7 @@ for (const { name, status, advertisement = {}, expected } of [
   {
     name: 'gives the reason why the speaker has left forwarding off',
     status: { autoForwarding: { offReason: 'kube-proxy uses IPVS' } },
-    expected: \/takes over after 4\.7 s.*Connection forwarding is off: kube-proxy uses IPVS/,
+    expected: /takes over after 4\.7 s.*Connection forwarding is off: kube-proxy uses IPVS/,
   },
   {
     name: 'gives no failover time while the speaker has not decided on forwarding',

@@ -58,7 +58,9 @@ export function parseSimulateArguments({ steps: texts, flags, namespace }: Simul
   const [first, ...later] = steps
   if (first?.deletions.length) throw createUsageError('--delete must follow a --then')
   if (later.some(({ paths, deletions }) => paths.length + deletions.length === 0))
-    throw createUsageError('--then needs a change to simulate. After it, name a file or a directory ("-" reads stdin), or pass --delete')
+    throw createUsageError(
+      '--then needs a change to simulate. After it, name a file or a directory ("-" reads stdin), or pass --delete',
+    )
   if (steps.flatMap(({ paths }) => paths).filter((path) => path === '-').length > 1)
     throw createUsageError('"-" (stdin) may be specified only once')
   return {

@@ -88,7 +88,8 @@ const RULES: readonly AssumptionRule[] = [
     code: 'healthChecks',
     findSubjects: (input) =>
       listKeys(listAdvertised(input).filter(({ service }) => hasAnnotation(service, 'healthCheckNodePort'))),
-    describe: (keys) => `The simulation cannot run the health check (annotation healthCheckNodePort) of Service ${keys}. It assumes that the check passes on every node.`,
+    describe: (keys) =>
+      `The simulation cannot run the health check (annotation healthCheckNodePort) of Service ${keys}. It assumes that the check passes on every node.`,
   },
   {
     code: 'readiness',

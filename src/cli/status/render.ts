@@ -216,7 +216,9 @@ function summarizeNodes({ nodes: rows, findings, configured, unreadable }: Statu
     return reasons.length > 0 ? `${row.name} ${reasons.join(', ')}` : []
   })
   const ability =
-    unreadable?.Pod === undefined ? 'can announce' : 'can announce if their speakers are running (the Pods could not be read)'
+    unreadable?.Pod === undefined
+      ? 'can announce'
+      : 'can announce if their speakers are running (the Pods could not be read)'
   const able = new Set(rows.filter(canNodeAnnounce).map(({ name }) => name))
   const bgpOnly = able.intersection(listBgpOnlyNodes(findings)).size
   const suffix = bgpOnly === 0 ? '' : `, ${bgpOnly} more only by BGP`

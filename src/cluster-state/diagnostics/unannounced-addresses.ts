@@ -44,7 +44,9 @@ function checkAddress(address: string, row: ServiceStatusRow, { view, sessions, 
       const session = sessions.get(node)?.find((one) => one.peer === peer.name)
       const isDown = session && session.state !== 'Established'
       if (!isDown && session?.addressFamilies?.includes(family) !== false) return null
-      const cause = isDown ? 'has no session.' : 'has not negotiated the IP family of this address. Enable that family on the router.'
+      const cause = isDown
+        ? 'has no session.'
+        : 'has not negotiated the IP family of this address. Enable that family on the router.'
       const message = `No BGP session carries ${address}. BGPPeer ${peer.name} ${cause}`
       fault = { address, code: isDown ? 'noSession' : 'noPeer', message }
     }

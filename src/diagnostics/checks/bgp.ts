@@ -19,7 +19,8 @@ import {
 } from './check.ts'
 import { areAllSpeakersRestarting, listLiveSpeakerStates, reportNoSpeakerStates } from './speaker-reports.ts'
 
-const NEIGHBOR_HINT = "Other nodes have a session with this router, so check that the router has this node's address as a neighbor."
+const NEIGHBOR_HINT =
+  "Other nodes have a session with this router, so check that the router has this node's address as a neighbor."
 
 export const BGP_CHECKS: readonly DoctorCheck[] = [
   { group: 'bgp sessions', subject: 'BGP sessions', inputs: ['BGPPeer', 'Node'], run: checkSessions },

@@ -22,8 +22,13 @@ export const FORWARDING_DIAGNOSTICS: DiagnosticsFeature = {
     const obstacle = findNodeObstacle(state)
     if (!obstacle && state.status.forwardedConnections === undefined) return []
     const lines = obstacle
-      ? ['if this node fails, another node takes over after 4.7 s by default (the delay is long because moving an address can break open connections)', obstacle.message]
-      : ['if this node fails, another node takes over after 0.5 s by default (the delay is short because connection forwarding keeps connections open when an address moves)']
+      ? [
+          'if this node fails, another node takes over after 4.7 s by default (the delay is long because moving an address can break open connections)',
+          obstacle.message,
+        ]
+      : [
+          'if this node fails, another node takes over after 0.5 s by default (the delay is short because connection forwarding keeps connections open when an address moves)',
+        ]
     return [{ title: 'Layer 2 failover', facts: lines.map((text) => buildFact('note', text)) }]
   },
   explainPath(explained) {

@@ -118,7 +118,9 @@ export class ReplacementGraph {
       ]
     const last = [...this.#collectReplaced(name)].find((item) => this.#older.get(item)?.has(name))
     if (last === undefined) return []
-    return [`${kind}s ${name} and ${last} replace each other. Remove the annotation from the object that will be deleted.`]
+    return [
+      `${kind}s ${name} and ${last} replace each other. Remove the annotation from the object that will be deleted.`,
+    ]
   }
 }
 

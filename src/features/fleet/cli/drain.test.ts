@@ -52,7 +52,10 @@ test('fleet drain annotates the GlobalServices under its own field manager and w
 })
 
 test('fleet drain does not let a status message forge a line or control the terminal', async () => {
-  const context = createContext({ drained: true, message: `cluster a serves the traffic${TERMINAL_INJECTION}\nmoved    d/b: b` })
+  const context = createContext({
+    drained: true,
+    message: `cluster a serves the traffic${TERMINAL_INJECTION}\nmoved    d/b: b`,
+  })
   assert.equal(await context.run(() => runFleetDrain(context, 'a', { dryRun: 'none' })), 1)
   assert.match(context.stdout, /^remains {2}d\/shop: a serves[^\n]*\n$/)
   assert.doesNotMatch(context.stdout, CONTROL_CHARACTER)

@@ -171,7 +171,11 @@ test('explain and status show which cluster gets the traffic of a GlobalService,
     spec: {},
   }
   await server.client.create(shared)
-  await server.client.patchStatus(shared, { cluster: 'a', traffic: 'b', message: 'cluster b serves the traffic; cluster a is drained' })
+  await server.client.patchStatus(shared, {
+    cluster: 'a',
+    traffic: 'b',
+    message: 'cluster b serves the traffic; cluster a is drained',
+  })
   await server.client.create(buildAnnotatedService('shared', { 'fleet.metallb.io/rank': 'withdrawn' }))
   const explained = await run(PLUGIN_PATH, 'explain', 'service', 'default/shared')
   assert.match(

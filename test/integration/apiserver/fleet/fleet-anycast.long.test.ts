@@ -158,7 +158,9 @@ test('a GlobalService keeps its anycast address reachable through faults in thre
         await b.kubectl(['delete', 'service', 'demo-app'])
         await c.kubectl(['delete', 'ipaddresspool', 'all-clusters', '-n', 'metallb-system'])
         await a.restartFleetController(AN_HOUR_AHEAD)
-        await waitForMessage('cluster a serves the traffic; cluster b has no such Service; cluster c has no pool with the address')
+        await waitForMessage(
+          'cluster a serves the traffic; cluster b has no such Service; cluster c has no pool with the address',
+        )
         await waitForMemberHealth([a, b], ({ code }) => code === 'memberMissing')
         await waitForMemberHealth([b, c], ({ code }) => code === 'addressInNoPool')
         await waitForMemberHealth([c, a], ({ code, message }) => {

@@ -287,7 +287,10 @@ test('a cluster without endpoints does not serve, and the GlobalService is not R
   await client.delete(buildEndpointSlice('demo', []))
   await waitForStatusMessage('b', 'cluster b serves the traffic; cluster a has no endpoints')
   await getCluster('b').server.client.delete(buildEndpointSlice('demo', []))
-  assert.equal(await waitForReadyReason('b', 'NoClusterServes'), 'no cluster serves; clusters a and b have no endpoints')
+  assert.equal(
+    await waitForReadyReason('b', 'NoClusterServes'),
+    'no cluster serves; clusters a and b have no endpoints',
+  )
   await getCluster('b').server.client.create(buildEndpointSlice('demo', ['n1']))
   await client.create(buildEndpointSlice('demo', ['n1']))
   await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby')
@@ -298,7 +301,10 @@ test('a cluster with an unavailable API server is reported, and its status is tr
   const { server } = one
   await Promise.all([server.kill(), one.program.kill()])
   assert.match(await waitForReadyReason('b', 'ClusterUnreachable'), /^Cluster a cannot be reached: /)
-  await waitForStatusMessage('b', 'cluster b serves the traffic; cluster a cannot be reached and may still announce the address')
+  await waitForStatusMessage(
+    'b',
+    'cluster b serves the traffic; cluster a cannot be reached and may still announce the address',
+  )
   const seen = program.lines.length
   await server.start()
   // Simulate a leader that has not written any status yet.
@@ -478,7 +484,7 @@ test('a cluster that is removed from spec.clusters stays withdrawn, even without
   const { client } = getCluster('b').server
   await applyAll(buildFailoverService('a'))
   await waitForRank('b', 'withdrawn')
-  await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is not one of its clusters')
+  await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is not a member')
   await client.delete(buildClusterSecret(getCluster('a')))
   await waitForReadyReason('b', 'NoClusterServes')
   await client.delete(buildFailoverService())

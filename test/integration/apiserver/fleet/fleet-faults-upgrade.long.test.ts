@@ -24,7 +24,8 @@ import { TIMEOUT_MS } from './start-fleet.ts'
 
 /** Long enough for several evaluations by each fleet controller. */
 const SETTLE_MS = 3000
-const HEALTH_CHECK_FAILED_MESSAGE = 'cluster b serves the traffic; cluster a fails the health check (HTTP status 500); cluster c is on standby'
+const HEALTH_CHECK_FAILED_MESSAGE =
+  'cluster b serves the traffic; cluster a fails the health check (HTTP status 500); cluster c is on standby'
 
 await applyToClusters(fixture.clusters, buildGlobalServices([a, b, c]))
 await waitForHealthyFleet()
@@ -98,7 +99,11 @@ test('no request reaches a returning cluster that is kept away as the guide show
       const findRoute = async () => (await router.listRoutes()).find(({ asPath }) => asPath.includes(a.config.asn))
       await pollUntil(findRoute, () => `${name} has no route through a`, TIMEOUT_MS)
     }
-    await waitForGlobalServiceMessage(b, 'cluster b serves the traffic; cluster a is drained; cluster c is on standby', 'site')
+    await waitForGlobalServiceMessage(
+      b,
+      'cluster b serves the traffic; cluster a is drained; cluster c is on standby',
+      'site',
+    )
     await sleep(SETTLE_MS)
   })
   await a.kubectl(['metallb', 'fleet', 'undrain', 'a'])
@@ -134,7 +139,11 @@ test('a cluster that is removed as documented stops announcing while its DNS ser
     }
     await c.kubectl(['delete', 'globalservices', 'demo-app', 'site'])
     // The HAProxy of c is no longer updated. If it kept its routes, it would still send clients to a after the drain below.
-    await waitForGlobalServiceMessage(b, 'clusters a and b serve the traffic; cluster c fails the health check', BALANCER.name)
+    await waitForGlobalServiceMessage(
+      b,
+      'clusters a and b serve the traffic; cluster c fails the health check',
+      BALANCER.name,
+    )
     await sleep(SETTLE_MS)
     await waitForTrafficTarget(a)
   })

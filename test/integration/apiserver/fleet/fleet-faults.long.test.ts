@@ -27,14 +27,19 @@ import { TIMEOUT_MS } from './start-fleet.ts'
 test('a cluster without the GlobalService still answers DNS queries for its hostname', async () => {
   await applyToClusters([a, b], buildGlobalServices([a, b, c]))
   await waitForTrafficTarget(a)
-  await waitForGlobalServiceMessage(b, 'cluster a serves the traffic; cluster b is on standby; c lacks the GlobalService', 'site')
+  await waitForGlobalServiceMessage(
+    b,
+    'cluster a serves the traffic; cluster b is on standby; cluster c lacks the GlobalService',
+    'site',
+  )
   await applyToClusters([c], buildGlobalServices([a, b, c]))
   await waitForHealthyFleet()
 })
 
 test('the other clusters report that a partitioned cluster may still announce, which it does', async () => {
   await isolateCluster(fixture, a)
-  const message = 'cluster b serves the traffic; cluster a cannot be reached and may still announce the address; cluster c is on standby'
+  const message =
+    'cluster b serves the traffic; cluster a cannot be reached and may still announce the address; cluster c is on standby'
   await waitForGlobalServiceMessage(b, message)
   await waitForRouterNextHops(fixture, [a])
   assert.ok((await b.kubectl(['get', 'globalservices', 'demo-app'])).includes(message))
@@ -47,7 +52,7 @@ test('routes, DNS and balancers move to the other clusters when the application 
   a.toggleFailure()
   await waitForTrafficTarget(b, [b, c])
   await waitForDnsTargets(fixture, [b, c], [a]) // Cluster a has no information about b or c.
-  const healthCheckMessage = 'a fails the health check (HTTP status 500)'
+  const healthCheckMessage = 'cluster a fails the health check (HTTP status 500)'
   await waitForGlobalServiceMessage(
     a,
     `no cluster is known to serve; ${healthCheckMessage}; clusters b and c cannot be reached and may still announce the address`,
