@@ -57,7 +57,7 @@ test('fleet drain does not let a status message forge a line or control the term
     message: `cluster a serves the traffic${TERMINAL_INJECTION}\nmoved    d/b: b`,
   })
   assert.equal(await context.run(() => runFleetDrain(context, 'a', { dryRun: 'none' })), 1)
-  assert.match(context.stdout, /^remains {2}d\/shop: a serves[^\n]*\n$/)
+  assert.match(context.stdout, /^remains {2}d\/shop: cluster a serves[^\n]*\n$/)
   assert.doesNotMatch(context.stdout, CONTROL_CHARACTER)
 })
 
