@@ -256,7 +256,7 @@ const CASES: readonly Case[] = [
     name: 'reports a BGPPeer without a BGPAdvertisement',
     objects: [...HEALTHY, buildPeerObject('tor')],
     fields: {},
-    expected: [['unusedPeer', 'BGPPeer tor', /Add it to spec\.peers/]],
+    expected: [['unusedPeer', 'BGPPeer tor', /Add the peer to spec\.peers/]],
   },
   {
     name: 'reports a BGPAdvertisement without a BGPPeer',

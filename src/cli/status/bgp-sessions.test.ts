@@ -38,8 +38,8 @@ for (const { name, command } of [
   test(`${name} mentions the uplink of a local peer, but not of a router, and exits with 0`, async () => {
     const local = await runWithSession(LOCAL, command)
     assert.equal(local.exitStatus, 0, local.text)
-    assert.match(local.text, /uplink/)
-    assert.doesNotMatch((await runWithSession({ peer: '10.0.0.254' }, command)).text, /uplink/)
+    assert.match(local.text, /daemon on the node itself/)
+    assert.doesNotMatch((await runWithSession({ peer: '10.0.0.254' }, command)).text, /daemon on the node itself/)
   })
 }
 
@@ -59,7 +59,7 @@ test('status lists the uplink of a local peer as not checked, and nothing as unk
   const context = createDiagnosedCluster()
   putSession(context, LOCAL)
   const { notChecked = [], unchecked } = await readClusterStatus(context)
-  assert.match(notChecked.join('\n'), /BGPPeer tor .* uplink/)
+  assert.match(notChecked.join('\n'), /BGPPeer tor .* the routers are not checked/)
   assert.deepEqual(unchecked, [])
 })
 

@@ -42,5 +42,8 @@ test('doctor tells a user who may not list BGPPeers that the copy in the report 
   context.cluster.api.fail({ resource: 'bgppeers' }, 'forbidden')
   context.cluster.stopLeader()
   await context.run(() => runDoctor(context, TABLE))
-  assert.match(context.stdout.replaceAll(/\s+/g, ' '), /list bgppeers[^?]*, and no controller is the leader/)
+  assert.match(
+    context.stdout.replaceAll(/\s+/g, ' '),
+    /list bgppeers[^?]*a copy of the BGPPeers either, because no controller is the leader/,
+  )
 })

@@ -28,7 +28,7 @@ const CASES: readonly Readonly<{
     name: 'status notes a joining node instead of warning that it has no speaker',
     node: buildNodeObject('node-5', {}, NOT_READY),
     expected:
-      /NODES 1 of 2 can announce .*does not report node-5 as ready yet\. \(nodeNotReady\) .*only if no other node can/,
+      /NODES 1 of 2 can announce .*does not report node-5 as ready yet\. \(nodeNotReady\) .*only the addresses that no other node can/,
   },
   {
     name: 'status names the label of a control-plane node, which needs no speaker',

@@ -39,7 +39,7 @@ test("on stopping a BGP session, the speaker chooses a drain if the peer's OPEN 
 test('the speaker ends a BGP session with a drain and a shutdown message if graceful restart is off or the node is leaving', () => {
   assert.deepEqual(chooseSessionStopReason(WITHOUT_GRACEFUL_RESTART, null, CAPABLE_SESSION), {
     kind: 'drain',
-    text: 'metallb: the speaker stops',
+    text: 'metallb: the speaker is stopping',
   })
   for (const peer of [WITH_GRACEFUL_RESTART, WITHOUT_GRACEFUL_RESTART]) {
     const text = 'metallb: node n1 is being deleted'

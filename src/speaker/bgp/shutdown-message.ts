@@ -21,7 +21,7 @@ export function chooseSessionStopReason(
   session: Pick<BgpSessionStatus, 'received'>,
 ): BgpStopReason {
   if (gracefulRestart && drainReason === null && mayKeepRoutes(session)) return { kind: 'handover', text: '' }
-  return createDrainStopReason(drainReason?.message ?? 'the speaker stops')
+  return createDrainStopReason(drainReason?.message ?? 'the speaker is stopping')
 }
 
 /**

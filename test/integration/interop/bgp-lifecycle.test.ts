@@ -171,7 +171,7 @@ async function testGracefulShutdown(pair: BgpSessionFixture): Promise<void> {
   await stopping
   await pair.waitForSession(({ isUp }) => !isUp)
   assert.deepEqual(await pair.router.listRoutes(), [])
-  await waitForRouterLog(pair, 'metallb: the speaker stops')
+  await waitForRouterLog(pair, 'metallb: the speaker is stopping')
 }
 
 function hasGracefulShutdownCommunity({ communities }: ReceivedRoute): boolean {
