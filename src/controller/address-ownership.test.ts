@@ -160,7 +160,7 @@ for (const oldAddress of [FIRST, '192.0.2.7']) {
       await cluster.start()
       assert.deepEqual(readMoved(cluster), [oldAddress, '192.0.2.8'])
     }
-    assert.match(String(cluster.readStatus('moved')['message']), /^shop\/new cannot have the address/)
+    assert.match(String(cluster.readStatus('moved')['message']), /^Service shop\/new cannot get the reserved address/)
   })
 }
 

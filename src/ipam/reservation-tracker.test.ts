@@ -224,7 +224,7 @@ const MOVE_CASES: readonly Readonly<{ name: string; services: readonly Service[]
   {
     name: 'a dual-stack target cannot share the address',
     services: [sharing, sibling, buildTarget({ ...PREFER_DUAL_STACK, ...withIngressIps('192.0.2.5', '2001:db8::5') })],
-    error: /^edge\/new cannot have the address \(used by or retained for shop\/udp\)/,
+    error: /^Service edge\/new cannot get the reserved address \(used by or retained for shop\/udp\)/,
   },
   {
     name: 'the IP families differ',
@@ -239,7 +239,7 @@ const MOVE_CASES: readonly Readonly<{ name: string; services: readonly Service[]
   {
     name: 'the target Service does not exist',
     services: [buildSource()],
-    error: /^edge\/new cannot have the address: it is not a Service of type LoadBalancer/,
+    error: /^Service edge\/new cannot get the reserved address\. It is not a Service of type LoadBalancer/,
   },
 ]
 

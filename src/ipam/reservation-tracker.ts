@@ -207,16 +207,16 @@ export class ReservationTracker {
   #checkOwnerHasAddresses({ service: key, addresses, takeFrom }: Reservation, holder: string): Rejection | null {
     if (key === '' || key === holder) return null
     const service = this.#hooks.getService(key)
-    const prefix = `${key} cannot have the address`
+    const prefix = `Service ${key} cannot get the reserved address`
     if (service?.type !== 'LoadBalancer') {
-      const message = `${prefix}: it is not a Service of type LoadBalancer that this controller handles; name one that is`
+      const message = `${prefix}. It is not a Service of type LoadBalancer that this controller handles. Set spec.service to such a Service.`
       return service || holder !== '' ? { reason: 'ServiceNotHandled', message } : null
     }
     const request = parseAllocationRequest(service, this.#table)
     const found = request.requested.ok
       ? allocateRequested(this.#table, request, request.requested.ips)
       : request.requested
-    if (found.ok) return { reason: 'NotAllocated', message: `${prefix}: see its events` }
+    if (found.ok) return { reason: 'NotAllocated', message: `${prefix}. Read the Events of the Service for the cause.` }
     // Only administrators read this status, so it names the Services that the allocation error omits.
     const hidden = addresses
       .flatMap((address) => [
@@ -226,7 +226,7 @@ export class ReservationTracker {
       .filter((other) => other !== takeFrom && !isInSameNamespace(key, other))
     const others =
       hidden.length === 0 ? '' : ` (used by or retained for ${formatList([...new Set(hidden)].toSorted())})`
-    return { reason: 'AllocationFailed', message: `${prefix}${others}: ${found.error.message}` }
+    return { reason: 'AllocationFailed', message: `${prefix}${others}. ${found.error.message}` }
   }
 
   /**

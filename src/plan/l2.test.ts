@@ -211,7 +211,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'on a drained node',
     testCase: { fields: withDrained('node-b') },
     reason: 'notOwner',
-    message: /node-a answers.*; node-b is drained$/,
+    message: /node-a answers.*, and node-b is drained$/,
   },
   {
     name: 'with policy Local and no local endpoint',

@@ -52,11 +52,13 @@ function condenseSteps({ steps, findings, code, symptom }: ExplainResponse): rea
   const printed = new Set<string>(findings.map((finding) => finding.code))
   const errors = findings.filter(({ severity }) => severity === 'error')
   // A root cause replaces the finding that has the response's own code.
-  const rootCauses = [...new Set(errors.map((finding) => finding.code))].join(', ') || 'the summary'
+  const rootCauses = [...new Set(errors.map((finding) => finding.code))].join(', ')
   const condense = (fact: ExplainFact) => {
     const { restates } = fact
     if (restates === undefined || (restates !== (symptom ?? code) && !printed.has(restates))) return fact
-    return { ...fact, text: `see ${printed.has(restates) ? restates : rootCauses} above` }
+
+    const codes = printed.has(restates) ? restates : rootCauses
+    return { ...fact, text: codes === '' ? 'see the summary above' : `has the problem described above (${codes})` }
   }
   return [...Map.groupBy(steps, ({ title }) => title)].map(([title, group]) => ({
     title,

@@ -69,7 +69,7 @@ const SUMMARY_CASES: Readonly<{ kind: string; name: string; isFound: boolean; su
     kind: 'service',
     name: 'shop/bb',
     isFound: false,
-    summary: /did you mean shop\/b\?$|there are shop\/a and shop\/b$/,
+    summary: /Did you mean shop\/b\?$|there are shop\/a and shop\/b$/,
   },
   { kind: 'address', name: '192.0.2.1', isFound: true, summary: /^it is in pool lan, and shop\/a has it$/ },
   { kind: 'address', name: '192.0.2.9', isFound: true, summary: /^it is in no pool, and no Service has it$/ },
@@ -82,7 +82,7 @@ const SUMMARY_CASES: Readonly<{ kind: string; name: string; isFound: boolean; su
     summary:
       /^0 of 1 IPv4 addresses in use. Only Services that name the pool get its addresses. The next free address is \S+$/,
   },
-  { kind: 'pool', name: 'vpi', isFound: false, summary: /did you mean vip\?$/ },
+  { kind: 'pool', name: 'vpi', isFound: false, summary: /Did you mean vip\?$/ },
   {
     kind: 'peer',
     name: 'tor',
@@ -226,7 +226,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: {},
     answering: 'node-2',
     facts: [
-      'null node-1: standby; this node is the first choice, but the address stays on node-2 because of --l2-failback',
+      'null node-1: standby; this node is the first choice, but the address stays on node-2 until failback (Helm value speaker.layer2.failback, flag --l2-failback)',
       'true node-2: should answer ARP and NDP requests, and its speaker confirms it',
     ],
     flags: { failbackFlag: '--l2-failback' },

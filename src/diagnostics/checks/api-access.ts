@@ -36,8 +36,8 @@ export const API_ACCESS_CHECKS: readonly DoctorCheck[] = [
     passed: 'no daemon reports a missing permission',
     failed: 'some are missing',
   }),
-  createAccessCheck('Informers', ['informerNotSynced'], {
-    passed: 'no daemon reports a failing informer',
+  createAccessCheck('API watches', ['informerNotSynced'], {
+    passed: 'no daemon reports a failing watch',
     failed: 'some are not in sync with the API server',
   }),
 ]
@@ -61,7 +61,7 @@ function createAccessCheck(
     if (withoutSpeakers && ('unknown' in withoutSpeakers || withoutSpeakers.notChecked)) return withoutSpeakers
     // An informer that fails for a missing CRD or permission is reported by those checks, but it is not in sync.
     if (all.length > 0 && codes.includes('informerNotSynced'))
-      return { unknown: 'informers cannot be checked while a CRD or a permission is missing' }
+      return { unknown: 'a CRD or a permission is missing, so the daemons cannot watch all resources' }
     return { findings, summary: summaries.passed }
   }
   return { group: 'cluster', subject, inputs: DAEMON_REPORTS, run }

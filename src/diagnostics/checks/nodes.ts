@@ -131,7 +131,7 @@ function findForgottenDrains({ states, lintContext, nowMs }: ClusterSnapshot): R
     const isOverdue = nowMs - Date.parse(readUncordonTime(state) ?? '') >= UNDRAIN_GRACE_MS
     if (!node || node.drain === null || node.cordoned || !isOverdue) continue
     const { name, drain } = node
-    const message = `${name} was uncordoned but is still drained (${drain}). It announces only the addresses that no other node can announce.`
+    const message = `Node ${name} is still drained of load balancer traffic (${drain}). The node was uncordoned, but that does not end this drain. It announces only the addresses that no other node can announce.`
     const fix = `kubectl metallb undrain ${name}`
     findings.set(name, createFinding('undrainForgotten', message, { fix, concerns: [`Node ${name}`] }))
   }

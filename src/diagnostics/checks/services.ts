@@ -2,7 +2,6 @@
 /** Checks that Services have their addresses, are announced, and are the only users of those addresses. */
 
 import { formatPluralizedCount } from '../../lib/plural.ts'
-import { endSentence } from '../../lib/sentences.ts'
 import { formatList } from '../../model/message-format.ts'
 import { findClosedTargetPorts } from '../backend-checks.ts'
 import { OTHER_LOAD_BALANCER_REASON } from '../catalogue.ts'
@@ -197,13 +196,11 @@ function checkProbeReplies(snapshot: ClusterSnapshot): CheckOutcome {
   const { l2Probe } = snapshot.overview
   if (!l2Probe) return { notApplicable: 'no address is announced on Layer 2', notChecked }
   const summary = formatL2ProbeSummary(l2Probe)
-  for (const [reason, rows] of Map.groupBy(snapshot.overview.services, ({ l2ProbeReason }) => l2ProbeReason))
-    if (reason)
-      notChecked.push(
-        endSentence(
-          `ARP/NDP replies for ${formatList(rows.map(({ service }) => service))} are not verified: ${reason}`,
-        ),
-      )
+  for (const [check, rows] of Map.groupBy(snapshot.overview.services, (row) => row.check)) {
+    const names = formatList(rows.map(({ service }) => service))
+    if (check === 'pending') notChecked.push(`The ARP/NDP check of ${names} is still pending.`)
+    if (check === 'unverified') notChecked.push(`No other speaker can check the ARP/NDP replies for ${names}.`)
+  }
   return l2Probe.ok === 0
     ? { notApplicable: 'no other node has reported a reply', notChecked }
     : { findings, summary, notChecked, verified: `ARP/NDP replies for ${formatPluralizedCount(l2Probe.ok, 'address')}` }

@@ -12,6 +12,7 @@ import type { Finding } from '../../diagnostics/finding.ts'
 import { hasOutdatedCrd } from '../../diagnostics/speaker-findings.ts'
 import { type DataPathSummary, formatDataPathSummary } from '../../diagnostics/status-response.ts'
 import { formatPluralizedCount } from '../../lib/plural.ts'
+import { endSentence } from '../../lib/sentences.ts'
 import { formatApproximateAge } from '../../lib/time-format.ts'
 import { formatList } from '../../model/message-format.ts'
 import { PROBE_LIMITS } from './messages.ts'
@@ -56,7 +57,7 @@ function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOu
   const limits = counts?.ok ? PROBE_LIMITS : []
   const summary = counts ? formatDataPathSummary(counts) : 'no speaker has reported a probe yet'
   if (findings.length > 0) return { findings, summary, notChecked: [...notChecked, ...errors], limits }
-  if (errors.length > 0) return { unknown: errors.join('; '), notChecked, limits }
+  if (errors.length > 0) return { unknown: errors.map(endSentence).join(' '), notChecked, limits }
   if (!counts && !isAnnounced) return { notApplicable: 'no Service is announced', notChecked }
   // An outdated CRD prunes the status field that holds the probe results.
   if (listLiveSpeakerStates(snapshot).some(hasOutdatedCrd)) return { unknown: 'the ConfigurationState CRD is outdated' }

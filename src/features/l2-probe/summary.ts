@@ -54,7 +54,7 @@ export function createProbeResultMerger(
     if (hasBacklog) return 'the first probe is queued'
     return speakers?.get(owner)?.isLegacy
       ? "MetalLB's speaker announces it, and no probe has run yet"
-      : "no probe has run yet (after two minutes, read the speakers' logs)"
+      : "no probe has run yet. If this lasts two minutes, read the speakers' logs."
   }
   const getProbeResult = ({
     addresses,

@@ -119,7 +119,7 @@ test('L2AnnouncementReporter emits announceFailed once, with the local interface
   reporter.onServicePlanned(failing)
   reporter.onServicePlanned(failing)
   assert.deepEqual(takeCalls(), ['no answer', 'Warning announceFailed a/web u 192.0.2.1', 'no answer'])
-  assert.deepEqual(messages.splice(0), [`a/web: ${message}; node n has eth0 and eth1`])
+  assert.deepEqual(messages.splice(0), [`a/web: ${message}. Usable interfaces on node n: eth0 and eth1.`])
   setInterfaces('eth0', 'eth1', 'eth9')
   reporter.onServicePlanned(makeL2Plan(makeClaim('192.0.2.1', ['eth9'])))
   reporter.onServicePlanned(failing)

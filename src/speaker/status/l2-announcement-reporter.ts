@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { AddressClaim } from '../../l2/claimed-address-table.ts'
 import type { EventWrite } from '../../lib/kube-object.ts'
+import { endSentence } from '../../lib/sentences.ts'
 import { formatList } from '../../model/message-format.ts'
 import type { PlannedService } from '../announce-decision-observer.ts'
 import { buildNodeAssignedEvent, buildServiceEvent } from './service-events.ts'
@@ -82,7 +83,8 @@ export class L2AnnouncementReporter {
     if (isDeepStrictEqual(before?.unanswerableIps, unanswerableIps)) return
     for (const ip of unanswerableIps) {
       const named = claims.flatMap((claim) => (claim.ip === ip && claim.interfaces !== 'all' ? claim.interfaces : []))
-      this.#emitAnnounceFailed(key, uid, `${ip} is to be answered on interface ${formatList(named)}`)
+      const reason = `This node cannot announce ${ip}, because it has no interface ${formatList(named)}.`
+      this.#emitAnnounceFailed(key, uid, reason)
     }
   }
 
@@ -90,7 +92,7 @@ export class L2AnnouncementReporter {
   #emitAnnounceFailed(key: string, uid: string, reason: string): void {
     const { node, answeringInterfaces } = this.#options
     const available = formatList(answeringInterfaces().toSorted()) || 'none'
-    const message = `${reason}; node ${node} has ${available}`
+    const message = `${endSentence(reason)} Usable interfaces on node ${node}: ${available}.`
     this.#options.event(buildServiceEvent(key, uid, { type: 'Warning', reason: 'announceFailed', message }))
   }
 

@@ -96,7 +96,7 @@ test('probeClusterDataPaths names the first paths that connected, and has no rem
   const { remark } = await probeCluster('ok', ['ok'], ['ns/a', 'ns/b', 'ns/c', 'ns/d'])
   assert.match(
     remark ?? '',
-    /^--probe reached ns\/a \(192\.0\.2\.1 port 80\) from b through a; ns\/b .*; ns\/c .*; 1 more; 4 ports through the nodes/,
+    /^--probe reached ns\/a \(192\.0\.2\.1 port 80\) from b through a, ns\/b .*, ns\/c .* and 1 more\. It also reached 4 ports through the nodes/,
   )
   assert.equal((await probeCluster('ok', ['pending'])).remark, null)
 })

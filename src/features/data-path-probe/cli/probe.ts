@@ -30,7 +30,6 @@ type SpeakerProbes = Pick<OnDemandDataPathProbes, 'results' | 'l2Statuses' | 'er
 /** Both limits stay below those of the controller's live API, which relays the requests. */
 const MAX_SPEAKERS = 32
 const MAX_CONCURRENT_REQUESTS = 6
-const MAX_LISTED_PATHS = 3
 
 /**
  * Probes the Service that `argument` names, or with `true` those that most need it, through the announcing nodes and then
@@ -57,7 +56,7 @@ export async function probeClusterDataPaths(
     results: probes.results,
     l2Statuses: probes.l2Statuses ?? new Map(),
     successorFailures: successors.failures,
-    errors: errors.length === 0 ? [] : [`--probe failed: ${joinClauses(errors, '; ')}`],
+    errors: errors.length === 0 ? [] : [`--probe failed: ${joinClauses(errors, ', and ')}`],
     notChecked: [
       ...probes.leftOut.map((what) => `The limit of --probe left out ${what}, so their last results are shown.`),
       ...successors.notChecked,
@@ -181,11 +180,10 @@ function describeOnDemandProbes(results: readonly ObservedDataPathResult[], thro
       ({ service, address, port, node, from }) => `${service} (${address} port ${port}) from ${from} through ${node}`,
     )
   if (paths.length === 0) return null
-  const listed = paths.toSorted().slice(0, MAX_LISTED_PATHS)
-  const rest = paths.length > listed.length ? [`${paths.length - listed.length} more`] : []
-  const successorPorts =
-    throughSuccessors > 0
-      ? [`${formatPluralizedCount(throughSuccessors, 'port')} through the nodes that would take over`]
-      : []
-  return `--probe reached ${[...listed, ...rest, ...successorPorts].join('; ')}`
+
+  const reached = `--probe reached ${formatList(paths.toSorted())}.`
+  if (throughSuccessors === 0) return reached
+
+  const ports = formatPluralizedCount(throughSuccessors, 'port')
+  return `${reached} It also reached ${ports} through the nodes that would take over after a failure.`
 }

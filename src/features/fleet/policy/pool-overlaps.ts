@@ -80,6 +80,6 @@ function buildOverlapProblem(
   const descriptions = others.map((other) => {
     return `${quoteUserString(other.text)} of pool ${other.pool.metadata.name} in ${clusters[other.cluster]?.name}`
   })
-  const message = `${quoteUserString(text)} overlaps ${formatList(descriptions)}; give each cluster its own range, or if they share it on purpose, set the annotation ${MULTI_CLUSTER_POOL_ANNOTATION}: "true" on all of these pools`
+  const message = `The range ${quoteUserString(text)} overlaps ${formatList(descriptions)}. Give each cluster its own range. If the clusters share the range on purpose, set the annotation ${MULTI_CLUSTER_POOL_ANNOTATION}: "true" on all of these pools.`
   return { severity: 'error', object: toObjectRef(pool), field, code: 'poolOverlapsCluster', message, transient: false }
 }

@@ -75,7 +75,7 @@ export class PingFeature implements NftablesFeature {
 
   pollStatus(): ReturnType<NftablesFeature['pollStatus']> {
     const problems = this.#listProblems()
-    const findings = problems.length > 0 ? [createFinding('pingDisabled', problems.join('; '))] : []
+    const findings = problems.length > 0 ? [createFinding('pingDisabled', problems.join(' '))] : []
     return { findings, fields: { pingEnabled: true } }
   }
 
