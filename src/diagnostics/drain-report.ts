@@ -26,7 +26,9 @@ export function buildCordonedDuringDrainCondition(isCordoned: boolean) {
     type: CORDONED_DURING_DRAIN_CONDITION,
     status: isCordoned ? 'True' : 'False',
     reason: isCordoned ? 'Cordoned' : 'Uncordoned',
-    message: isCordoned ? 'the node is drained and cordoned' : 'the node was uncordoned, but its load balancer drain has not been ended with "kubectl metallb undrain"',
+    message: isCordoned
+      ? 'the node is drained and cordoned'
+      : 'the node was uncordoned, but its load balancer drain has not been ended with "kubectl metallb undrain"',
   } as const
 }
 

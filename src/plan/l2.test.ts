@@ -175,7 +175,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'if the local interface has no carrier',
     testCase: { spec: { l2: [onEth1] }, fields: withoutCarrier('node-b') },
     reason: 'notOwner',
-    message: /node-a answers.*; node-b has no carrier on eth1 and eth2$/,
+    message: /node-a answers.*, and node-b has no carrier on eth1 and eth2$/,
   },
   {
     name: 'with announceFailed on the would-be owner if no node has carrier',
@@ -187,7 +187,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'if the local node is in another subnet',
     testCase: { fields: withNetworks({ 'node-b': '10.0.1.0/24' }) },
     reason: 'notOwner',
-    message: /node-a answers for 10\.0\.0\.1; node-b has no connected interface in the network/,
+    message: /node-a answers for 10\.0\.0\.1, and node-b has no connected interface in the network/,
   },
   {
     name: 'if another node wins the election',

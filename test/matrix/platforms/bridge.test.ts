@@ -167,7 +167,10 @@ async function findVerdict(): Promise<string | undefined> {
 }
 
 test('doctor --probe reaches both Services through the bridge, as the client does', async () => {
-  assert.match((await waitForCodes('', ['doctor', '--probe'])).out, /--probe reached default\/web4 .* and default\/web6 /)
+  assert.match(
+    (await waitForCodes('', ['doctor', '--probe'])).out,
+    /--probe reached default\/web4 .* and default\/web6 /,
+  )
   assert.deepEqual(await checkClient(), [true, true])
 })
 

@@ -300,7 +300,9 @@ test('the speaker lists advertised interfaces in ServiceL2Status, and records an
   await waitForObjects(server.client, buildEventsPath('bound', 'announceFailed'), {
     holds: (objects) =>
       [...objects.values()].some(({ message }) =>
-        String(message).endsWith('192.0.2.8, because it has no interface eth9. Usable interfaces on node node-1: eth0.'),
+        String(message).endsWith(
+          '192.0.2.8, because it has no interface eth9. Usable interfaces on node node-1: eth0.',
+        ),
       ),
     what: 'an announceFailed event exists',
   })
