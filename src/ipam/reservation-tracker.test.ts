@@ -214,7 +214,7 @@ const MOVE_CASES: readonly Readonly<{ name: string; services: readonly Service[]
   {
     name: 'a port is in use',
     services: [sharing, sibling, buildTarget(withSharing('k', 'UDP/53'))],
-    error: /retained for shop\/udp\): Port UDP\/53 is already in use .*\. Change the port/,
+    error: /retained for shop\/udp\)\. Port UDP\/53 is already in use .*\. Change the port/,
   },
   {
     name: 'the sharing keys differ',
