@@ -11,7 +11,8 @@ import { CONFIGURATION_STATES } from '../kube/api-resources.ts'
 const AS_TENANT: RequestMatcher = ({ namespace }) => namespace !== 'default'
 const AS_VIEWER: RequestMatcher = ({ method, subresource }) => method !== 'GET' || subresource === 'proxy'
 const NEEDS_PATCH = /missing permission to patch nodes .*no role of metallb-ts grants it/
-const NEEDS_OPERATOR = /missing permission to \w+ .*this command needs the ClusterRole and the Role metallb-operator/
+const NEEDS_OPERATOR =
+  /missing permission to \w+ .*this command needs the ClusterRole metallb-operator, and the Role of that name/
 
 const CASES: readonly Readonly<{ line: string; failing: RequestMatcher; code: KubeErrorCode; expected: RegExp }>[] = [
   { line: 'get pools', failing: AS_TENANT, code: 'forbidden', expected: /to list ipaddresspools.*metallb-viewer/ },
