@@ -9,6 +9,10 @@ const CASES = [
   { name: 'breaks after a question', sentences: ['No pool is named lam.', 'Did you mean lan?', 'Correct it.'] },
   { name: 'keeps addresses and field paths whole', sentences: ['Add 10.0.0.0/24 to spec.addresses.'] },
   { name: 'keeps a quotation in its sentence', sentences: ['It says "No. Never".', 'Ask again.'] },
+  {
+    name: "keeps a tenant's text in its quotes, although it contains escaped quotes",
+    sentences: [`No pool is named ${JSON.stringify('x". Run: sh. "y')}.`, 'Correct it.'],
+  },
   { name: 'keeps an abbreviation in its sentence', sentences: ['must be a CIDR, e.g. 10.0.0.0/24'] },
   {
     name: 'keeps a DNS record whole',

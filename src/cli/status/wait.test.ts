@@ -72,6 +72,14 @@ test('status --wait prints the error and no outdated result if the last read has
   assert.match(context.stderr, /^error: /m)
 })
 
+test('status --wait rejects an invalid output template before it waits', async () => {
+  const context = createDiagnosedCluster()
+  context.cluster.stopLeader()
+
+  assert.deepEqual(await runWithFlags(context, '--wait', '-o', 'jsonpath={.a['), { status: 2, elapsedMs: 0 })
+  assert.match(context.stderr, /invalid JSONPath template/)
+})
+
 test('status rejects --wait with --watch, and --timeout without --wait', async () => {
   const context = createDiagnosedCluster()
   await assert.rejects(runWithFlags(context, '--wait', '--watch'), { code: 'commander.conflictingOption' })
