@@ -3,9 +3,10 @@
 
 /**
  * Matches text up to a full stop or question mark that is followed by a space, and is neither in quotes nor part of an
- * abbreviation or a DNS record. The next sentence may begin with a lower-case name.
+ * abbreviation or a DNS record. The next sentence may begin with a lower-case name. An escaped quote does not end a
+ * quotation, so that a tenant's quoted text cannot get a line of its own and pass for advice.
  */
-const SENTENCE = /(?=\S)(?:"[^"]*"|.)+?(?:$|(?<=[.?])(?<!\be\.g\.|\bi\.e\.)(?= )(?! \d+ IN ))/gs
+const SENTENCE = /(?=\S)(?:"(?:[^"\\]|\\.)*"|.)+?(?:$|(?<=[.?])(?<!\be\.g\.|\bi\.e\.)(?= )(?! \d+ IN ))/gs
 
 /**
  * Breaks text into its sentences, so that each can be shown on its own line. Text that is not in sentence form, such as

@@ -257,7 +257,7 @@ const SKIPPED_NODE_CASES: Readonly<{
     links: { noCarrier: NO_CARRIER },
     answering: null,
     facts: [
-      `null node-1: should answer ARP and NDP requests, but its speaker has not reported doing so. Its speaker reports: ${NO_CARRIER}.`,
+      `null node-1: should answer ARP and NDP requests, but no speaker has confirmed that. Its speaker reports: ${NO_CARRIER}.`,
       'null node-2: standby',
     ],
   },

@@ -127,7 +127,7 @@ function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
   const unconfirmed = rows.filter(({ state }) => state === 'Assigned').length
   const services = formatPluralizedCount(rows.length, 'Service')
   if (findings.length === 0 && unconfirmed === rows.length) {
-    const reason = 'no speaker has reported an announcement yet'
+    const reason = 'no running speaker reports an announcement'
     if (rows.some(({ announcers }) => announcers === null))
       return {
         unknown:
@@ -137,7 +137,7 @@ function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
     // The status objects are missing for a moment in each failover. If that lasts, a speaker reports the reason.
     const hasSpeakers = listLiveSpeakerStates(snapshot).length > 0 || areAllSpeakersRestarting(snapshot)
     return hasSpeakers
-      ? { notApplicable: reason, notChecked: ['No speaker has reported an announcement yet.'] }
+      ? { notApplicable: reason, notChecked: ['No running speaker reports an announcement.'] }
       : { unknown: reason }
   }
   const suffix = unconfirmed === 0 ? '' : `, ${unconfirmed} not confirmed yet`
