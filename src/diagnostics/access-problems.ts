@@ -144,7 +144,7 @@ function describeProblems(code: AccessProblemCode, entries: readonly Entry[]): s
     case 'permissionMissing':
       return `The ${daemon} lacks the RBAC permission to ${list}.${waiting} Do not restart any Pod. To restore the roles and their bindings, ${REINSTALL}. If you have set rbac.create=false, add the permission to your own roles instead.`
     case 'serviceAccountMissing':
-      return `The ServiceAccount ${list} of the ${daemon} is missing, so the API server rejects its token. To restore it, ${REINSTALL}. Restart the Pods only after that.`
+      return `The ServiceAccount ${list} of the ${daemon} is missing, so the API server rejects the ${daemon}'s token. To restore the ServiceAccount, ${REINSTALL}. Restart the Pods only after that.`
     case 'informerNotSynced':
       return `The ${daemon} cannot list or watch ${list}, so it misses changes. The error is: ${endSentence(entries[0]?.detail ?? 'unknown')}${waiting} The ${daemon} keeps trying, so do not restart it. Check why the API server does not serve the resource.`
   }

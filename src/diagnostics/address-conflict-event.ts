@@ -14,7 +14,7 @@ const ANNOTATION_PREFIX = 'metallb.io/conflict-'
 
 /** Returns the human-readable description of a Layer 2 address conflict. */
 export function formatAddressConflict({ address, mac, interface: link, node }: ObservedAddressConflict): string {
-  return `Another host (${mac}) also uses the address ${address}. Node ${node} has seen it on interface ${link}. Remove the address from the pool, and give the Service another one.`
+  return `Another host (${mac}) also uses the address ${address}. Node ${node} has seen that host on interface ${link}. Remove the address from the pool, and give the Service another one.`
 }
 
 /** Returns the annotations of an `AddressConflict` Event, such as `metallb.io/conflict-mac`. */

@@ -141,7 +141,7 @@ export function diagnoseUnreadyPods(
   if (!pod) {
     const labels = formatList(Object.entries(selector).map(([key, value]) => `${key}=${value}`))
     return {
-      message: `No Pod in namespace ${namespace} has the labels ${labels}. Start one, or correct the Service's namespace or spec.selector.`,
+      message: `No Pod in namespace ${namespace} has the labels ${labels}. Start such a Pod, or correct the Service's namespace or spec.selector.`,
       fix: '',
     }
   }
@@ -186,7 +186,7 @@ function buildPortFact({ target, result, openPort, refusingPod }: TargetPortProb
   if (refusingPod !== undefined)
     return buildFact(
       'problem',
-      `Pod ${truncateName(refusingPod)} is ready, but refuses connections on port ${target}. The Service's other Pods accept them. If this Pod does not belong to the Service, narrow spec.selector. Otherwise, give it a readiness probe. ${LOOPBACK_HINT}`,
+      `Pod ${truncateName(refusingPod)} is ready, but refuses connections on port ${target}. The Service's other Pods accept connections. If this Pod does not belong to the Service, narrow spec.selector. Otherwise, give the Pod a readiness probe. ${LOOPBACK_HINT}`,
     )
   if (result === 'open') return buildFact('ok', `a Pod answers on port ${target}`)
   if (result === 'timeout')

@@ -61,7 +61,7 @@ export type ExplainFact = Readonly<{
 
 /** What no speaker can observe about BGP. FRR, for example, discards all eBGP routes unless it has an import policy. */
 export const ROUTER_POLICY_LIMIT =
-  'Whether the router accepts the routes is not checked. See the import policy on the router.'
+  'This command does not check whether the router accepts the routes. See the import policy on the router.'
 
 export const ON_DEMAND_PROBE_STEP_TITLE = 'On the network, just now'
 

@@ -177,7 +177,7 @@ test('the allocator warns and does not restore a retained address that is in the
   assert.equal(getAddresses(cluster, 'shop/web'), '192.0.2.2')
   assert.match(
     listEventMessages(cluster, 'retainedAddressLost').join(),
-    /^192.0.2.1 was retained for this Service, but cannot be reused: .* got it from another controller/,
+    /^192.0.2.1 was retained for this Service, but cannot be reused: .* Another controller assigned the address/,
   )
 })
 

@@ -619,7 +619,7 @@ const FAILURE_CASES: Readonly<{
     fields: {},
     code: 'noAvailablePool',
     message:
-      'There are no available IPs: no pool selects this Service. Pool a is restricted to namespaces other than default. Pool b does not select this Service: its serviceSelectors require other labels. Add a pool for it, or change the serviceAllocation of an existing pool.',
+      'There are no available IPs: no pool selects this Service. Pool a is restricted to namespaces other than default. Pool b does not select this Service: its serviceSelectors require other labels. Add a pool for this Service, or change the serviceAllocation of an existing pool.',
     waitsFor: [],
   },
   {
@@ -628,7 +628,7 @@ const FAILURE_CASES: Readonly<{
     fields: {},
     code: 'noAvailablePool',
     message:
-      'There are no available IPs: no pool selects this Service. Pool a has a serviceAllocation that selects nothing. Add a pool for it, or change the serviceAllocation of an existing pool.',
+      'There are no available IPs: no pool selects this Service. Pool a has a serviceAllocation that selects nothing. Add a pool for this Service, or change the serviceAllocation of an existing pool.',
     waitsFor: [],
   },
   {
@@ -813,7 +813,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool], others: [buildService('a')] },
     fields: requestIps('198.51.100.0'),
     code: 'addressInUse',
-    message: `198.51.100.0 belongs to default/a. Services can share an address if their ports differ. They must also all use externalTrafficPolicy Cluster. Local works only if all of them use it and have the same selector. To share the address, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
+    message: `198.51.100.0 belongs to default/a. Services can share an address if their ports differ. The Services must also either all use externalTrafficPolicy Cluster, or all use Local and have the same selector. To share the address, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
     waitsFor: ['four'],
   },
   {
@@ -821,7 +821,7 @@ const FAILURE_CASES: Readonly<{
     fixture: { pools: [ipv4Pool], others: [buildService('a', withSharingKey('k'))] },
     fields: requestIps('198.51.100.0'),
     code: 'addressInUse',
-    message: `198.51.100.0 belongs to default/a. Services can share an address if their ports differ. They must also all use externalTrafficPolicy Cluster. Local works only if all of them use it and have the same selector. To share the address, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
+    message: `198.51.100.0 belongs to default/a. Services can share an address if their ports differ. The Services must also either all use externalTrafficPolicy Cluster, or all use Local and have the same selector. To share the address, set the annotation metallb.io/allow-shared-ip to the same value on each Service. Otherwise, request another address.`,
     waitsFor: ['four'],
   },
   {

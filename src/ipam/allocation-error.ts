@@ -237,7 +237,7 @@ function joinPoolSentences(descriptions: readonly string[]): string {
 export function createNoAvailablePoolError(reasons: readonly string[]): AllocationError {
   return {
     code: 'noAvailablePool',
-    message: `There are no available IPs: no pool selects this Service. ${joinPoolSentences(reasons)}Add a pool for it, or change the serviceAllocation of an existing pool.`,
+    message: `There are no available IPs: no pool selects this Service. ${joinPoolSentences(reasons)}Add a pool for this Service, or change the serviceAllocation of an existing pool.`,
   }
 }
 
@@ -274,7 +274,7 @@ export function createBuggyIpError(ip: Ip, pool: string): AllocationError {
  * `user`.
  */
 export function createAddressOfOtherControllerError(service: string, address: string, user: string): AllocationError {
-  const message = `${address} belongs to ${describeServiceForTenant(service, user)}, which got it from another controller. Request another address.`
+  const message = `${address} belongs to ${describeServiceForTenant(service, user)}. Another controller assigned the address to that Service. Request another address.`
   return { code: 'addressInUse', message }
 }
 
@@ -326,8 +326,10 @@ export function createSharingConflictError(
 export function describeHowToShare(a: SharingParams, b: SharingParams): string {
   const sentences = [
     'Services can share an address if their ports differ.',
-    'They must also all use externalTrafficPolicy Cluster. Local works only if all of them use it and have the same selector.',
-    ...(a.isImplicit && b.isImplicit ? ["kube-vip's sharing without a key applies only within one namespace."] : []),
+    'The Services must also either all use externalTrafficPolicy Cluster, or all use Local and have the same selector.',
+    ...(a.isImplicit && b.isImplicit
+      ? ["Without a sharing key, kube-vip's Services can share an address only within one namespace."]
+      : []),
     `To share the address, set the ${SHARING_ANNOTATION} to the same value on each Service.`,
     'Otherwise, request another address.',
   ]

@@ -241,7 +241,7 @@ const SKIP_CASES: Readonly<{ name: string; testCase: Case; reason: SkipReason; m
     name: 'on a drained node',
     testCase: { fields: { drained: new Set(N1) } },
     reason: 'nodeLeaving',
-    message: /n1 is drained, and others announce/,
+    message: /n1 is drained, and other nodes announce/,
   },
   {
     name: 'whose health check fails on the local node',

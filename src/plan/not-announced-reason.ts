@@ -310,7 +310,7 @@ function buildUnadvertisedPlan(service: SpeakerCachedService, pool: string, node
   const message =
     nodes.length === 0
       ? `There are no Nodes that could announce ${formatService(service)}.`
-      : `No L2Advertisement or BGPAdvertisement applies to ${formatService(service)}. One must select its pool ${pool}, the Service and at least one Node.`
+      : `No L2Advertisement or BGPAdvertisement applies to ${formatService(service)}. An advertisement must select pool ${pool}, the Service and at least one Node.`
   return { announce: false, reason: 'noMatchingAdvertisement', message }
 }
 

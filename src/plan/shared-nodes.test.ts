@@ -213,7 +213,10 @@ test('checkAnyNodeAnnounces suggests Pod affinity to a sharer that is left out, 
     statuses.map((status) => status?.reason),
     [undefined, 'sharedIPOnOtherNodes', 'noEndpoints'],
   )
-  assert.match(statuses[1]?.message ?? '', new RegExp(`^default/s8 cannot be served on ${B}. [^/]* Use Pod affinity`))
+  assert.match(
+    statuses[1]?.message ?? '',
+    new RegExp(`^default/s8 is not announced, [^/]* limited to ${B}, [^/]* Use Pod affinity`),
+  )
 })
 
 test('countBalancedEndpoints does not balance a Service that allows different backends', () => {

@@ -71,8 +71,9 @@ export class SharedNodeSelector {
 function buildLeftOutPlan(service: SpeakerCachedService, nodes: ReadonlySet<string>): SkippedPlan {
   return buildSkippedPlan(
     'sharedIPOnOtherNodes',
-    `${formatService(service)} cannot be served on ${formatList([...nodes].toSorted())}. The other Services that share its address ` +
-      'can be announced only from there. Use Pod affinity to run the Pods of all these Services on the same nodes.',
+    `${formatService(service)} is not announced, because it shares its address with Services that need other nodes. ` +
+      `Those Services are limited to ${formatList([...nodes].toSorted())}, where this Service cannot be announced. ` +
+      'Use Pod affinity to run the Pods of all these Services on the same nodes.',
   )
 }
 

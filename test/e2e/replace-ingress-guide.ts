@@ -79,7 +79,7 @@ export async function runReplaceIngressGuide(fixture: E2eCluster): Promise<void>
 
   const [inspect, attempt, preview, move, back, end, ...others] = listCodeBlocks('sh')
   assert.deepEqual(others, [])
-  assert.match(await runCommands(inspect), new RegExp(`it has ${ADDRESS} `))
+  assert.match(await runCommands(inspect), new RegExp(`Service \\S+ has ${ADDRESS} `))
   assert.match(await runCommands(attempt?.replace('192.168.1.241', await getGatewayAddress())), /gateway-/)
   // The old Service requests the address and will stay pending, so simulate exits with status 1.
   const previewed = await runCommands(`${preview?.trimEnd()} || [ $? = 1 ]`)

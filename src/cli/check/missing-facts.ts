@@ -52,7 +52,7 @@ export function listMissingFacts({ objects, services }: LintContext, guessedFami
     guessedFamilies.length > 0 &&
       `whether the cluster has the IP families needed by ${formatList(guessedFamilies)}. Pass --service-network.`,
     namespaces.length > 0 &&
-      `which pools select Namespace ${formatList(namespaces)}, whose labels are unknown. Add the Namespaces to these files.`,
+      `which pools Namespace ${formatList(namespaces)} may use. Pools select Namespaces by label, so add the Namespaces to these files.`,
     bound.length > 0 &&
       `whether the AddressReservation of ${formatList(bound)} exists. Add the AddressReservations to these files.`,
   ].filter((fact) => fact !== false)

@@ -14,6 +14,6 @@ export function describeChartVip(workloads: readonly Json<V1DaemonSet | V1Deploy
   const address = /--address=([\da-f.:]{2,45})/i.exec(args.join(' '))?.[1]
   return (
     `the release provides the API server's virtual IP${address ? ` ${address}` : ''} (controlPlane.enabled), and removing the release removes that address. ` +
-    'Before you remove it, point kubeconfigs and nodes that use this address to another one'
+    'Before you remove the release, switch all kubeconfigs and nodes to another address of the API server'
   )
 }

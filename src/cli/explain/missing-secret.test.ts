@@ -35,7 +35,7 @@ test('explain peer shows the sessions that stay up while the password Secret is 
   const text = await print('explain peer tor')
   assert.match(
     text,
-    /^peer tor: its current spec is not applied because this BGPPeer has a problem, but 1 of 1 reported sessions/,
+    /^Peer tor: the current spec is not applied because this BGPPeer has a problem, but 1 of 1 reported sessions/,
   )
   assert.match(text, /SESSIONS ✓ node-1: Established/)
   assert.doesNotMatch(text, /not in use/)
@@ -45,7 +45,7 @@ test('explain peer claims no sessions if no speaker reports one', async () => {
   const context = createContext()
   context.cluster.api.delete(BGP_SESSION_STATES, { namespace: NAMESPACE, name: 'node-1-tor' })
   const text = await print('explain peer tor', context)
-  assert.match(text, /^peer tor: its current spec is not applied because this BGPPeer has a problem PROBLEMS/)
+  assert.match(text, /^Peer tor: the current spec is not applied because this BGPPeer has a problem\. PROBLEMS/)
 })
 
 test('explain service believes a speaker that still announces by BGP while the password Secret is missing', async () => {

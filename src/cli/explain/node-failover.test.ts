@@ -6,7 +6,7 @@ import { createDiagnosedCluster } from '../../../test/framework/fake/diagnosed-c
 import { CONFIGURATION_STATES, L2_ADVERTISEMENTS } from '../../kube/api-resources.ts'
 import { runExplain } from './main.ts'
 
-const NO_FAILOVER_TIME = /^node node-1: (?!.*takes over after)/
+const NO_FAILOVER_TIME = /^Node node-1 (?!.*takes over after)/
 
 for (const { name, status, advertisement = {}, expected } of [
   {

@@ -43,8 +43,8 @@ test('renderExplanation prints the result, then the suggested fix, then the reas
   )
   assert.equal(
     text,
-    `service default/web: it has no address: no available IPs: pool lan is
-full, with 2 of 2 in use (for 10 min)
+    `Service default/web has no address: no available IPs: pool lan is full,
+with 2 of 2 in use (for 10 min).
 
 SUGGESTED FIX
 kubectl apply -f - <<'END'

@@ -6,7 +6,7 @@
 
 import type { ExplainFact, ExplainResponse, ExplainStep } from '../../diagnostics/explain-response.ts'
 import { compareFindings, type Remediation } from '../../diagnostics/finding.ts'
-import { endSentence, splitSentences } from '../../lib/sentences.ts'
+import { capitalize, endSentence, splitSentences } from '../../lib/sentences.ts'
 import { sanitizeForTerminal } from '../../lib/text-table.ts'
 import { formatApproximateAge, formatTime } from '../../lib/time-format.ts'
 import { renderTerminalFindings, toTerminalFinding, wrapShellCommand } from '../render-findings.ts'
@@ -27,7 +27,10 @@ export function renderExplanation(
   const duration =
     since === null || (code === null && !isUnhealthy) ? '' : ` (for ${formatApproximateAge(since, Date.parse(at))})`
   const [state, ...details] = splitSentences(sanitizeForTerminal(response.headline ?? summary))
-  const headlines = [`${kind} ${name}: ${state.replace(/\.$/, '')}${duration}`, ...details.map(endSentence)]
+  const subject = `${capitalize(kind)} ${name}`
+  // A summary calls its object "it". The headline names the object instead.
+  const statement = state.startsWith('it ') ? state.replace('it', () => subject) : `${subject}: ${state}`
+  const headlines = [`${statement.replace(/\.$/, '')}${duration}`, ...details].map(endSentence)
   // The suggested fix replaces the commands of the errors, and the general advice for the code.
   const findings = response.findings.map((one) => (remediation && one.severity === 'error' ? { ...one, fix: '' } : one))
   const title = paint('title', isUnhealthy ? 'PROBLEMS' : 'NOTES')

@@ -49,7 +49,7 @@ const MAX_TEXT_CHARS = 1000
 const MAX_EVENTS = 10
 const MAX_ADDRESSES = 4
 const LIMITED_VIEW =
-  'The controller, the announcing nodes and the pools were not checked. To see them, ask an administrator for the role metallb-viewer.'
+  'The controller, the announcing nodes and the pools were not checked. To check them, ask an administrator for the role metallb-viewer.'
 
 /** Reads and explains a Service with the permissions of the `view` role in its namespace. Throws KubeError. */
 export async function explainServiceAsTenant(

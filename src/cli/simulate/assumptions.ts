@@ -64,7 +64,7 @@ const RULES: readonly AssumptionRule[] = [
     code: 'references',
     findSubjects: findDanglingReferences,
     describe: (names) =>
-      `An object needed by ${names} is not in these files, so the simulation assumes that it does not exist. If your cluster has the object, add it to these files.`,
+      `These files lack an object needed by ${names}, so the simulation assumes that the object does not exist. If your cluster has the object, add it to these files.`,
   },
   {
     code: 'networks',
@@ -96,7 +96,7 @@ const RULES: readonly AssumptionRule[] = [
     findSubjects: ({ model }) =>
       [...(model?.nodes.values() ?? [])].flatMap((node) => (node.isNotReady ? node.name : [])),
     describe: (nodes) =>
-      `Some nodes are not ready (${nodes}), so the simulation chooses them last to announce an address. A real cluster does that only if the node has not been ready since its speaker started.`,
+      `Some nodes are not ready (${nodes}), so the simulation chooses them last to announce an address. In a real cluster, a node is chosen last only if it has never been ready since its speaker started.`,
   },
   {
     code: 'generatedServices',
@@ -106,7 +106,7 @@ const RULES: readonly AssumptionRule[] = [
         .filter(({ annotations }) => Object.keys(annotations).some(suggestAnnotation))
         .map(({ ref }) => `${ref.kind} ${ref.name}`),
     describe: (names) =>
-      `A controller may create a Service for ${names}. That Service is simulated only if it is in these files.`,
+      `Another program, such as an operator, may create a Service for ${names}. To simulate that Service, add it to these files.`,
   },
 ]
 

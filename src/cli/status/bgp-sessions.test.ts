@@ -51,7 +51,10 @@ for (const { name, command } of [
     const { exitStatus, text } = await runWithSession({}, command)
     assert.equal(exitStatus, 0, text)
     assert.match(text, /not checked.* import policy/i)
-    assert.doesNotMatch((await runWithSession({ bgpStatus: 'Active' }, command)).text, /Whether the router accepts/)
+    assert.doesNotMatch(
+      (await runWithSession({ bgpStatus: 'Active' }, command)).text,
+      /does not check whether the router accepts/,
+    )
   })
 }
 

@@ -48,7 +48,7 @@ const CASES: readonly Readonly<{
     speaker: {},
     explain: EXPLAIN,
     expected:
-      /node-5: not chosen: the node is not ready yet, so it ranks last.* node-5 is not ready yet, and others announce/,
+      /node-5: not chosen: the node is not ready yet, so it ranks last.* node-5 is not ready yet, and other nodes announce/,
   },
   {
     name: 'explain does not blame readiness if the speaker has seen its node ready',

@@ -118,7 +118,7 @@ const CASES: readonly Readonly<{
     name: 'says why an address is not verified',
     command: 'explain svc web',
     status: 0,
-    expected: /not verified yet .*NOT CHECKED ARP\/NDP replies: no probe has run yet/,
+    expected: /not verified yet\. .*NOT CHECKED ARP\/NDP replies: no probe has run yet/,
   },
   {
     name: 'says what it has verified',
@@ -130,7 +130,7 @@ const CASES: readonly Readonly<{
     name: "uses the context's namespace",
     command: 'explain svc web',
     status: 0,
-    expected: /^service default\/web: .* announced by node-1/,
+    expected: /^Service default\/web has .* announced by node-1/,
   },
   {
     name: 'says that the report does not cover its Pods',
@@ -440,7 +440,7 @@ const CASES: readonly Readonly<{
     command: 'explain svc web',
     arrange: ({ cluster }) => cluster.api.fail(({ namespace }) => namespace !== 'default', 'forbidden'),
     status: 0,
-    expected: /^service default\/web: .*192\.0\.2\.10/,
+    expected: /^Service default\/web has .*192\.0\.2\.10/,
     unexpected: /node-1/,
   },
 ]

@@ -100,7 +100,7 @@ const CASES: readonly Readonly<{ name: string; explain?: string[]; arrange(api: 
     name: 'explain node says that a speaker without CAP_NET_RAW announces only by BGP',
     explain: ['node', 'node-1'],
     arrange: disableLayer2,
-    expected: /^node node-1: it can announce addresses only by BGP/,
+    expected: /^Node node-1 can announce addresses only by BGP/,
   },
   {
     name: 'status suggests adding a neighbor if only some nodes have no session',

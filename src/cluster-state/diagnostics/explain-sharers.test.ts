@@ -32,7 +32,7 @@ for (const { name, announcer, isReadable, expected } of [
     name: 'judges no node without the endpoints of the other Service',
     announcer: 'n1',
     isReadable: false,
-    expected: /unknown: the endpoints of a Service that shares/,
+    expected: /unknown: another Service shares the address, and the endpoints/,
   },
 ]) {
   test(`explain for a Service that allows different backends ${name}`, async (context) => {

@@ -138,7 +138,7 @@ test("the leader's Pod name is parsed from the Lease holder identity", () => {
 })
 
 const formatConflictMessage = (ip: string) =>
-  `Another host (02:00:00:00:00:01) also uses the address ${ip}. Node n1 has seen it on interface eth0. Remove the address from the pool, and give the Service another one.`
+  `Another host (02:00:00:00:00:01) also uses the address ${ip}. Node n1 has seen that host on interface eth0. Remove the address from the pool, and give the Service another one.`
 const buildConflictEvent = (name: string, lastTimestamp: string, address = '192.0.2.10') => ({
   metadata: {
     annotations: buildConflictAnnotations({ address, mac: '02:00:00:00:00:01', interface: 'eth0', node: 'n1' }),

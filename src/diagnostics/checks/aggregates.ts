@@ -71,7 +71,7 @@ export function findAggregatedLocalServices(
     const nodes = [...new Set(affected.flatMap(listOthers))].toSorted()
     const message =
       `The aggregate route ${prefix} sends traffic to nodes that drop it. ` +
-      `It covers a Service that has externalTrafficPolicy Local and no endpoint on ${formatList(nodes)}. ` +
+      `The route covers a Service that has externalTrafficPolicy Local and no endpoint on ${formatList(nodes)}. ` +
       `Remove the aggregation length from BGPAdvertisement ${ad.name}, or use externalTrafficPolicy Cluster.`
     return createFinding('aggregateCoversLocalService', message, {
       concerns: [`BGPAdvertisement ${ad.name}`, ...affected.map(({ service }) => `Service ${service}` as const)],

@@ -83,7 +83,7 @@ function checkWebhooks(snapshot: ClusterSnapshot<'ControllerReport'>): CheckOutc
   const message =
     `The API server cannot call the webhooks that validate the configuration. ${error} ` +
     'Let the API server reach port 9443 of the controllers. ' +
-    'Check that the caBundle of the ValidatingWebhookConfiguration matches their certificate.'
+    "Check that the caBundle of the ValidatingWebhookConfiguration matches the controllers' certificate."
   return {
     findings: [createFinding('webhookUnreachable', message)],
     summary: 'unreachable from the API server',
@@ -97,7 +97,7 @@ function checkGuardPolicy({ isGuardEnforced = { value: null } }: ClusterSnapshot
   const message =
     'The ValidatingAdmissionPolicy that restricts the controller is not in effect. ' +
     'The API server accepted a dry run that the policy should deny. ' +
-    "If the controller's token is stolen, only RBAC limits what it can change. " +
+    "If the controller's token is stolen, only RBAC limits what the thief can change. " +
     "Install the policy, its binding and the controller's ClusterRole again."
   return summarizeFindings(isEnforced ? [] : [createFinding('guardPolicyInactive', message)], {
     passed: 'applies to the controller',
@@ -125,7 +125,7 @@ function checkCrdVersion(snapshot: ClusterSnapshot): CheckOutcome {
   if (!states.some(hasOutdatedCrd)) return { findings: [], summary: 'no speaker reports missing status fields' }
   const message =
     'The ConfigurationState CRD is older than the speakers. ' +
-    'They cannot report probe results, drain results, or why a Service is not announced. ' +
+    'The speakers therefore cannot report probe results, drain results, or why a Service is not announced. ' +
     'If the other CRDs are outdated too, the API server drops newer fields such as spec.gateways. ' +
     'Update the CRDs, then restart the speakers.'
   return { findings: [createFinding('crdOutdated', message)], summary: 'outdated' }

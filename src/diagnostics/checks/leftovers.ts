@@ -111,9 +111,9 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
     const places = formatList(found.map((one) => `${one.address} on ${one.interface}`))
     const message =
       `${node} has a Service's address on its own interface: ${places}. ` +
-      'It therefore answers for the Service even while another node announces it. ' +
+      'The node therefore answers for the address even while another node announces the Service. ' +
       "If this is the node's own address or the VIP of the API server, give the Service another address. " +
-      `Otherwise, turn off the program that added it, such as kube-vip, and remove the address on ${node}.`
+      `Otherwise, turn off the program that added the address, such as kube-vip, and remove the address on ${node}.`
     // `ip address del` would need the prefix length, which speakers do not report.
     const commands = found.map((one) => `ip address flush dev ${quoteShellArgument(one.interface)} to ${one.address}`)
     const services = new Set(found.flatMap(({ address }) => usesByAddress.get(address) ?? []).map((use) => use.service))

@@ -109,7 +109,7 @@ function findDuplicateAddresses(nodes: readonly NodeStatusRow[]): readonly Findi
     if (!address || group.length === 1) return []
     const message =
       `${group.length} Nodes have the same InternalIP ${address}. ` +
-      'Their speakers cannot find each other, so all of them answer for the same Services. ' +
+      'Their speakers cannot find each other, so all of these nodes answer for the same Services. ' +
       'Start each kubelet with --node-ip set to an address of its own.'
     return createFinding('duplicateNodeAddress', message, {
       concerns: group.map(({ name }) => `Node ${name}` as const),
@@ -131,7 +131,7 @@ function findForgottenDrains({ states, lintContext, nowMs }: ClusterSnapshot): R
     const isOverdue = nowMs - Date.parse(readUncordonTime(state) ?? '') >= UNDRAIN_GRACE_MS
     if (!node || node.drain === null || node.cordoned || !isOverdue) continue
     const { name, drain } = node
-    const message = `Node ${name} is still drained of load balancer traffic (${drain}). The node was uncordoned, but that does not end this drain. It announces only the addresses that no other node can announce.`
+    const message = `Node ${name} is still drained of load balancer traffic (${drain}). "kubectl uncordon" let Pods run on the node again, but does not bring this traffic back. The node announces an address only if no other node can.`
     const fix = `kubectl metallb undrain ${name}`
     findings.set(name, createFinding('undrainForgotten', message, { fix, concerns: [`Node ${name}`] }))
   }

@@ -172,7 +172,7 @@ function findUnconfirmed({ overview: { services, nodes }, unconfirmedServices }:
 }
 
 function describeUnconfirmed(subject: string): string {
-  return `No speaker has reported whether it announces ${subject}. Check in the speakers' logs that each can reach the API server.`
+  return `No speaker has reported whether it announces ${subject}. Check in the speakers' logs that each speaker can reach the API server.`
 }
 
 function checkTargetPorts({ backends }: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
@@ -183,7 +183,7 @@ function checkTargetPorts({ backends }: ClusterSnapshot<'ControllerReport'>): Ch
   // A NetworkPolicy may drop or reject the controller's probe, so the other results prove nothing.
   const open = probes.filter(({ result }) => result === 'open').length
   if (open > 0) return { findings, summary: `${open} of ${probes.length} probed accept connections` }
-  const reason = 'no Pod accepted a test connection from the controller, which a NetworkPolicy may block'
+  const reason = "no Pod accepted the controller's test connection (a NetworkPolicy may block the controller)"
   return { notApplicable: reason, notChecked: ['Target ports are not verified, as no Pod accepted a test connection.'] }
 }
 

@@ -101,7 +101,7 @@ function* warnNoPeer(object: KubeObject, context: LintContext): Generator<Proble
     yield buildLintWarning(object, { field: 'metadata.name', code, message })
   } else if (targeted.length > 0 && readable.length === targeted.length) {
     const field = peers.length === 0 ? 'metadata.name' : 'spec.peers'
-    const message = `None of the nodes that this advertisement selects has a session with BGPPeer ${formatList(targeted)}. No router receives its routes. Change the nodeSelectors so that the advertisement and a peer share a node.`
+    const message = `This advertisement selects no node that has a session with BGPPeer ${formatList(targeted)}. No router receives the routes of this advertisement. Change the nodeSelectors so that the advertisement and a peer share a node.`
     yield buildLintWarning(object, { field, code, message })
   }
 }

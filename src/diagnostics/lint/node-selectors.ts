@@ -100,7 +100,7 @@ function checkLabelExists(key: string, wanted: readonly string[] | 'any', labels
 
 function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
   if (!getSpec(object).nodeSelectors?.length || selectNodes(parseNodeSelectors(object), nodes).size > 0) return
-  const message = `No Node matches any of these selectors, so this ${object.kind} has no effect. Change them to match one of the available Nodes: ${formatList([...nodes.keys()])}.`
+  const message = `No Node matches any of these selectors, so this ${object.kind} has no effect. Change the selectors to match one of the available Nodes: ${formatList([...nodes.keys()])}.`
   yield buildLintWarning(object, { field: 'spec.nodeSelectors', code: 'selectsNoNode', message })
 }
 

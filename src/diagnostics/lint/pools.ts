@@ -30,7 +30,7 @@ export function* lintPools(context: LintContext): Generator<Problem> {
     if (isUnadvertised(pool, context) && !(pool.overlapsWith && pool.blocks.length === 0)) {
       const message = pool.allowsNoAdvertisement
         ? `No advertisement selects pool ${pool.name}, so another program must announce its addresses.`
-        : `Nothing advertises pool ${pool.name}, so its addresses are unreachable. Add an L2Advertisement or a BGPAdvertisement for it. If another program advertises it, give the pool the annotation "${ACKNOWLEDGED_WARNINGS_ANNOTATION}: unadvertisedPool".`
+        : `Nothing advertises pool ${pool.name}, so its addresses are unreachable. Add an L2Advertisement or a BGPAdvertisement for the pool. If another program advertises the addresses, give the pool the annotation "${ACKNOWLEDGED_WARNINGS_ANNOTATION}: unadvertisedPool".`
       yield buildLintWarning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
     }
   }

@@ -29,7 +29,7 @@ export function lintSharedAddresses(services: readonly Service[], model: ConfigM
     const selections = sharers.map(({ ads }) => listCandidates(ads, ip, model).join())
     // A sharer without candidates adds no announcer.
     if (new Set(selections.filter(Boolean)).size < 2) continue
-    const message = `Two nodes can answer for the shared address ${ip} at the same time. L2Advertisements ${formatList([...names].toSorted())} select or prefer different nodes for the Services that share it. Make the same advertisements select all of these Services.`
+    const message = `Two nodes can answer for the shared address ${ip} at the same time. L2Advertisements ${formatList([...names].toSorted())} select or prefer different nodes for the Services that share the address. Make the same advertisements select all of these Services.`
     for (const { service } of sharers) messages.set(service, message)
   }
   return messages

@@ -257,7 +257,7 @@ function describePolicyCause(verdict: PolicyVerdict | undefined, facts: DataPath
     return `The NetworkPolicy ${verdict.policy} admits only outside clients. ${MASQUERADING_HINT}`
   if (verdict?.type !== 'noClients') return null
   const unless = facts.mayHavePluginPolicies ? ', unless a policy of the network plugin does' : ''
-  return `The NetworkPolicy ${verdict.policy} selects the Pods, and no NetworkPolicy admits outside clients to this port. Add an ingress rule that admits them${unless}.`
+  return `The NetworkPolicy ${verdict.policy} selects the Pods, and no NetworkPolicy admits outside clients to this port. Add an ingress rule that admits these clients${unless}.`
 }
 
 /** Names the kind of policy that has not been read and may explain a failure. Returns null if there is none. */

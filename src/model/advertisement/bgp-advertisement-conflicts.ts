@@ -51,7 +51,7 @@ function checkPrepend(
   if (!asn || loopingPeers.length === 0) return
   const names = formatList(loopingPeers.map(({ name }) => name))
   const message =
-    `asPrepend.asn ${asn} is the AS number of BGPPeer ${names}. A router drops routes that contain its own AS number as loops. ` +
+    `asPrepend.asn ${asn} is the AS number of BGPPeer ${names}. A router treats a route with its own AS number as a loop, and drops the route. ` +
     'Prepend the local AS number, or leave that peer out of spec.peers.'
   selectConflictReporter(reporter, { object, others: loopingPeers, nodes })(
     'prependsPeerAsn',
@@ -140,7 +140,7 @@ function checkAggregationLength(length: number, family: IpFamily, pool: Pool): s
   if (!narrowest || length >= narrowest.bits) return null
   const { text, bits } = narrowest
   return (
-    `${AGGREGATION_FIELDS[family]} ${length} would announce addresses outside pool ${pool.name}. The largest prefix in its entry ${quoteUserString(text)} is a /${bits}. ` +
+    `${AGGREGATION_FIELDS[family]} ${length} would announce addresses outside pool ${pool.name}. The largest prefix in the pool's entry ${quoteUserString(text)} is a /${bits}. ` +
     `Use a length of ${bits} or more, or put the whole /${length} into the pool.`
   )
 }

@@ -144,7 +144,7 @@ function rejectBgpExtras(index: ObjectsByKind, report: ProblemCollector): void {
   const extras = getNestedField(index.get('ConfigMap', 'bgpextras')?.data, 'extras')
   if (extras === undefined || extras === null || extras === '') return
   const message =
-    'This ConfigMap configures FRR, which the speakers do not use. Move its settings to BGPPeers, and delete the ConfigMap.'
+    'This ConfigMap configures FRR, which the speakers do not use. Move the settings to BGPPeers, and delete the ConfigMap.'
   report.forName('ConfigMap', 'bgpextras').error('bgpExtrasUnsupported', 'data.extras', message)
 }
 

@@ -36,7 +36,7 @@ export function parseBgpTimers(spec: Partial<BGPPeerSpec>, reporter: ProblemRepo
     const message = `The hold time ${origin} is out of range. Change spec.${field} so that the hold time is 0s, or from 3s to 65535s.`
     reporter.error('invalidHoldTime', `spec.${field}`, message)
   } else if (keepaliveMs > exactHold || keepaliveMs < 0) {
-    const message = `keepaliveTime ${formatDurationText(spec.keepaliveTime)} is not between 0s and holdTime ${formatDurationText(spec.holdTime)}. Set it to a value in that range, usually a third of holdTime.`
+    const message = `keepaliveTime ${formatDurationText(spec.keepaliveTime)} is not between 0s and holdTime ${formatDurationText(spec.holdTime)}. Set keepaliveTime to a value in that range, usually a third of holdTime.`
     reporter.error('invalidKeepaliveTime', 'spec.keepaliveTime', message)
   }
   // No KEEPALIVE is sent if the hold time is zero (RFC 4271 §4.4).

@@ -199,7 +199,7 @@ export function resolveForeignRequest(service: Service, findPool?: PoolFinder): 
   const ips = selectAddresses(service, named)
   const dropped = [...new Set([...named, ...otherSpec].filter((ip) => !containsIp(ips, ip)).map(formatIp))]
   const source = `The annotation ${key}${otherSpec.length > 0 ? ' and spec.loadBalancerIP request' : ' requests'}`
-  const surplus = `${source} more than one address for each IP family of the Service. The Service does not get ${formatList(dropped)}. Create another Service for each extra address, or remove it from the request.`
+  const surplus = `${source} more than one address for each IP family of the Service. The Service does not get ${formatList(dropped)}. Create another Service for each extra address, or remove the extra addresses from the request.`
   const warning = annotation.unusable.length > 0 ? describeUnusable(annotation) : dropped.length > 0 ? surplus : null
   return { ...common, type: 'honored', ips, warning }
 }

@@ -114,7 +114,7 @@ export function findUnknownAnnotations(
     ...misspelt.slice(0, limit).map((key) => {
       const message =
         key === ACKNOWLEDGED_WARNINGS_ANNOTATION
-          ? `The annotation ${key} has no effect on a Service. Ask an administrator to set it on the IPAddressPool.`
+          ? `The annotation ${key} has no effect on a Service. Ask an administrator to set the annotation on the IPAddressPool.`
           : `The annotation ${quoteUserString(key)} is unknown and has no effect. ${formatSuggestion(key)}`
       return { field: 'annotations', key, message } as const
     }),

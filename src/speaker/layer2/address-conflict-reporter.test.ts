@@ -36,7 +36,10 @@ function createFixture(isMigrating = () => false) {
     isMigrating,
   })
   conflicts.onEvent(({ object, type, reason, uid, message }) => {
-    assert.match(message, /host \(02:[0-9a-f:]+\) also uses the address \S+ Node n1 has seen it on interface eth0/)
+    assert.match(
+      message,
+      /host \(02:[0-9a-f:]+\) also uses the address \S+ Node n1 has seen that host on interface eth0/,
+    )
     events.push(`${type} ${reason} ${object.namespace}/${object.name} (${uid})`)
   })
   const injectConflict = (ms: number, fields: Partial<{ ip: string; mac: string }> = {}) => {

@@ -151,7 +151,7 @@ const CASES: readonly Case[] = [
     objects: [],
     expected: {
       reversePathFilter:
-        /filter of eth1 is strict.* reaches through eth0\. Run: sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/,
+        /filter of eth1 is strict.* goes through eth0\. Run: sysctl -w net\.ipv4\.conf\.eth1\.rp_filter=2$/,
     },
   },
   {
@@ -280,7 +280,7 @@ const CASES: readonly Case[] = [
     name: 'a Layer 2 pool outside all local networks',
     fields: {},
     objects: [LAN, FAR, buildL2Advertisement('all')],
-    expected: { poolOutsideNetworks: /^Pool far is .* no network of this node contains it \(192\.168\.1\.0\/24\)/ },
+    expected: { poolOutsideNetworks: /^Pool far is .* is outside the networks of this node \(192\.168\.1\.0\/24\)/ },
   },
   ...[
     { name: 'no address', addresses: [] },

@@ -167,7 +167,7 @@ function checkReversePathFilter(input: NodeCheckInput): NodeCheckFailure | null 
     .filter((link) => strictLinks.has(link.name) && link.name !== defaultLink && !hasReturnPath(link, input))
     .map(({ name }) => name)
   if (ipv4Links.length < 2 || defaultLink === null || strict.length === 0) return null
-  const message = `The reverse-path filter of ${formatList(strict)} is strict. It drops the requests of clients that the node reaches through ${defaultLink}.`
+  const message = `The reverse-path filter of ${formatList(strict)} is strict. The filter drops a client's requests if the node's route to that client goes through ${defaultLink}.`
   return {
     message,
     fix: `sysctl -w ${strict.map((name) => `net.ipv4.conf.${escapeSysctlName(name)}.rp_filter=2`).join(' ')}`,
@@ -295,7 +295,7 @@ function checkL2PoolsOnLink({ node, model, links, gateways = [] }: NodeCheckInpu
   )
   if (networks.length === 0 || outside.length === 0) return null
   const available = formatList(networks.map(formatCidr))
-  const message = `Pool ${formatPoolNames(outside)} is announced on Layer 2, but no network of this node contains it (${available}). Hosts send ARP/NDP requests only for addresses in their own network. If your router has a route for the pool on this link, nothing needs to change. Otherwise, use addresses from the node's network, or announce the pool by BGP.`
+  const message = `Pool ${formatPoolNames(outside)} is announced on Layer 2, but is outside the networks of this node (${available}). Hosts send ARP/NDP requests only for addresses in their own network. If your router has a route for the pool on this link, nothing needs to change. Otherwise, use addresses from the node's network, or announce the pool by BGP.`
   return { message, pools: outside.map(({ name }) => name) }
 }
 
@@ -316,7 +316,7 @@ function checkBgpPoolsOffLink({ node, model, links }: NodeCheckInput): NodeCheck
   const inside = routed.filter((pool) => networks.some((network) => doesPoolOverlapNetwork(pool, network)))
   const network = networks.find((one) => inside.some((pool) => doesPoolOverlapNetwork(pool, one)))
   if (!network) return null
-  const message = `Pool ${formatPoolNames(inside)} is announced by BGP only, but lies in the node's network ${formatCidr(network)}. Hosts in that network send ARP requests for its addresses and get no reply. Use addresses outside that network, or add an L2Advertisement.`
+  const message = `Pool ${formatPoolNames(inside)} is announced by BGP only, but lies in the node's network ${formatCidr(network)}. Hosts in that network send ARP requests for the pool's addresses and get no reply. Use addresses outside that network, or add an L2Advertisement.`
   return { message, pools: inside.map(({ name }) => name) }
 }
 

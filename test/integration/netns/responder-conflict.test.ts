@@ -128,7 +128,7 @@ test('persistent ARP/NDP claims by external hosts raise one event per address an
     [...conflicts.active()].map(({ ip, mac, interface: link }) => `${ip} ${mac} ${link}`),
     [`${VIP} 02:00:00:00:03:f3 near`, `${VIP6} 02:00:00:00:03:f5 near`],
   )
-  const summaries = events.map((event) => event.replace(/\. Node \S+ has seen it on interface near\. .*$/, ''))
+  const summaries = events.map((event) => event.replace(/\. Node \S+ has seen that host on interface near\. .*$/, ''))
   assert.deepEqual(summaries, [
     `addressConflict a/web: Another host (02:00:00:00:03:f0) also uses the address ${VIP}`,
     `addressConflict a/web: Another host (02:00:00:00:03:f4) also uses the address ${VIP6}`,

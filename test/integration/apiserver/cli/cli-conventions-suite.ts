@@ -26,8 +26,8 @@ const CASES: readonly Readonly<{ line: string; status: number; output: RegExp }>
   { line: 'get svc/web -o jsonpath={.service}', status: 0, output: /^default\/web\s*$/ },
   { line: 'get services -A', status: 0, output: /^NAMESPACE +NAME +ADDRESS +POOL +NODES +PROTOCOL +STATE\n/ },
   { line: 'status -n default', status: 1, output: /3 of 9 IPv4 addresses in use/ },
-  { line: 'explain svc web', status: 1, output: /^service default\/web: it has 192\.0\.2\.1 / },
-  { line: 'explain svc web -n other-team', status: 1, output: /^service other-team\/web: it has 192\.0\.2\.9 / },
+  { line: 'explain svc web', status: 1, output: /^Service default\/web has 192\.0\.2\.1 / },
+  { line: 'explain svc web -n other-team', status: 1, output: /^Service other-team\/web has 192\.0\.2\.9 / },
   { line: 'logs svc/web -n other-team', status: 0, output: /other-team\/web: Assigned IP/ },
   { line: 'failover-test svc web --dry-run', status: 2, output: /default\/web/ },
   { line: 'move web next --dry-run=server', status: 0, output: /kind: AddressReservation/ },
@@ -61,7 +61,7 @@ export function registerConventionTests(getFixture: () => CliFixture): void {
     }
     const child = spawn(fixture.server.kubectl, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
     const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
-    assert.match(stdout, /^service default\/pending: it has no address/)
+    assert.match(stdout, /^Service default\/pending has no address/)
     assert.deepEqual([child.exitCode, stderr, stdout.includes('\u001b')], [1, '', false])
   })
 }

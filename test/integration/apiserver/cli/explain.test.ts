@@ -111,7 +111,7 @@ for (const { name, pending, expectedReason } of PENDING_SERVICE_CASES) {
 test("explain accepts kubectl's ways of naming a Service, and peers responds", async () => {
   for (const argument of ['svc first', 'service/first -n default', 'services first -ndefault']) {
     const { out, err } = await run(PLUGIN_PATH, 'explain', ...argument.split(' '))
-    assert.match(out, /^service \S*first: it has 192/, err)
+    assert.match(out, /^Service \S*first has 192/, err)
   }
   assert.match((await run(PLUGIN_PATH, 'explain', 'svc', 'first', '-n', 'shop')).err, /no Service .* "shop\/first"/)
   assert.match((await run(PLUGIN_PATH, 'peers')).out, /^No BGP sessions found/)

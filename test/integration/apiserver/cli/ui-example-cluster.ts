@@ -60,7 +60,7 @@ function buildExtraService(index: number): ExampleService {
   if (index > 1) return { key, pool: 'tenants', ips, node: `node-${1 + (index % NODES.length)}` }
   const failure = {
     reason: 'NoMatchingAdvertisement',
-    message: `No L2Advertisement or BGPAdvertisement applies to ${key}. One must select its pool lab, the Service and at least one Node.`,
+    message: `No L2Advertisement or BGPAdvertisement applies to ${key}. An advertisement must select pool lab, the Service and at least one Node.`,
   }
   return { key, pool: 'lab', ips: ['10.65.0.1'], failure }
 }

@@ -185,7 +185,11 @@ test('kubectl describe shows a command that fixes Pod Security forbidding the on
 })
 
 test('kubectl describe explains a missing advertisement, and creating one fixes it', async () => {
-  await waitForDescribedEvent('service', 'web', /No L2Advertisement .* its pool tiny, .*\. Create an L2Advertisement/)
+  await waitForDescribedEvent(
+    'service',
+    'web',
+    /No L2Advertisement .* select pool tiny, .*\. Create an L2Advertisement/,
+  )
   await applyOrFail(buildMetallbObject('L2Advertisement', 'tiny', { ipAddressPools: ['tiny'] }))
   await waitForAnnounced('web')
 })
@@ -207,7 +211,7 @@ test('kubectl describe explains a Service without endpoints and an interface tha
   await waitForDescribedEvent(
     'service',
     'shop',
-    /has interface eth9, .* interfaces of node-1 are: .*eth0.*\. Correct spec\.interfaces/,
+    /requires interface eth9, .* interfaces of node-1 are: .*eth0.*\. Correct spec\.interfaces/,
   )
   await applyOrFail(buildL2Advertisement(['eth0']), buildEndpointSlice('db', [NODE]))
   await Promise.all(['db', 'shop'].map(waitForAnnounced))

@@ -119,7 +119,7 @@ test('a Service reports within 15 s that no node has the advertised interface, d
     assert.ok(performance.now() - sinceMs < 15_000)
     assert.match(
       JSON.stringify(web?.['status']),
-      /has interface enp0s3, .*\. The interfaces of node-\d are: eth0\. Correct spec.interfaces/,
+      /requires interface enp0s3, .*\. The interfaces of node-\d are: eth0\. Correct spec.interfaces/,
     )
   } finally {
     clearInterval(churn)
