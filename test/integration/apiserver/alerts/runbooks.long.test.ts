@@ -161,7 +161,7 @@ async function testServiceRunbooks(t: TestContext): Promise<void> {
       const unannounced = { placeholders: { 'NAMESPACE/SERVICE': 'default/dark' } }
       await assertRunbookFindsCause(
         'MetalLBServiceNotAnnounced',
-        /1 NotAnnounced, .* default\/dark \(\S+ NotAnnounced .*: see unadvertisedPool .* service default\/dark: .* add an L2Advertisement .* SUGGESTED FIX kubectl /,
+        /1 NotAnnounced, .* default\/dark \(\S+ NotAnnounced .*: see unadvertisedPool .* Service default\/dark has .* Add an L2Advertisement .* SUGGESTED FIX kubectl /,
         unannounced,
       )
     },
