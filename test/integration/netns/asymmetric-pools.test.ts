@@ -132,7 +132,7 @@ const CASES: readonly Case[] = [
     name: 'a pool on an interface without an address',
     objects: buildL2(['10.2.0.16/28'], {}, { interfaces: ['eth2'] }),
     expected: `${WARNING} ["<IPv4-ROUTER>"]`,
-    message: /arrive on eth2, which has no address, but replies leave by the default route on eth0/,
+    message: /arrive on eth2, which has no address\. Replies leave by the default route on eth0/,
   },
   {
     name: "an interface without an address in the default route's network",
@@ -149,7 +149,7 @@ const CASES: readonly Case[] = [
     name: 'a BGP peer on the second interface',
     objects: buildBgp({ peerAddress: '10.1.0.1' }),
     expected: `${WARNING} ["10.1.0.1"]`,
-    message: /arrive on eth1 from BGPPeer tor0, but replies leave/,
+    message: /arrive on eth1 from BGPPeer tor0\. Replies leave/,
   },
   {
     name: 'two BGP peers on the second interface',

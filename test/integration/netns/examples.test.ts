@@ -205,7 +205,7 @@ test("a pool overlap is reported with the other pool's name and the shared addre
 test('the error for a reference to an unknown BGPPeer lists the names of the existing peers', () => {
   const [problem] = evaluateManifests(BGP_WITH_HOST_NAMES).problems
   assert.match(problem?.message ?? '', /gateway\.example\.net/)
-  assert.match(problem?.message ?? '', /\bgateway\b(?!\.)/)
+  assert.match(problem?.message ?? '', /available BGPPeers: gateway\.$/)
 })
 
 test('the deprecated BGPPeer version is parsed with its timers and router ID', () => {
