@@ -116,7 +116,8 @@ for (const action of ['reject', 'drop'] as const) {
     await fixture.restartController()
     const healthy = await fixture.waitForDoctor(
       (one) =>
-        describeDataPath(one).startsWith('5 of 5 connected') && one.text.includes('no Pod accepted a connection'),
+        describeDataPath(one).startsWith('5 of 5 connected') &&
+        one.text.includes("no Pod accepted the controller's test connection"),
     )
     for (const service of SERVICES) await fixture.assertClient(service, 'succeeds')
     assert.deepEqual(listProblems(healthy), [])

@@ -113,7 +113,7 @@ test("explain accepts kubectl's ways of naming a Service, and peers responds", a
     const { out, err } = await run(PLUGIN_PATH, 'explain', ...argument.split(' '))
     assert.match(out, /^Service \S*first has 192/, err)
   }
-  assert.match((await run(PLUGIN_PATH, 'explain', 'svc', 'first', '-n', 'shop')).err, /no Service .* "shop\/first"/)
+  assert.match((await run(PLUGIN_PATH, 'explain', 'svc', 'first', '-n', 'shop')).err, /shop\/first does not exist/)
   assert.match((await run(PLUGIN_PATH, 'peers')).out, /^No BGP sessions found/)
 })
 

@@ -38,7 +38,7 @@ const hasOneAssigned = (seen: unknown) => getNestedField(seen, 'status', 'assign
 const hasResult = (result: string) => (seen: unknown) => getNestedField(seen, 'status', 'result') === result
 const isNoPoolsEvent = (event: unknown) =>
   getNestedField(event, 'reason') === 'AllocationFailed' &&
-  String(getNestedField(event, 'message')).includes('no IPAddressPool')
+  String(getNestedField(event, 'message')).includes('No IPAddressPool')
 let server: ApiServer
 let controller: MetallbProcess | undefined
 

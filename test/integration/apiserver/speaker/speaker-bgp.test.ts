@@ -360,7 +360,7 @@ test('renaming a pool and a BGPPeer with metallb.io/replaces keeps the address a
   ]
   const { totalSessions } = tor
   const addressBefore = getNestedField(await client.get(`${SERVICES}/web`), 'status', 'loadBalancer')
-  await assert.rejects(client.create(newPool), /give b the annotation metallb\.io\/replaces: a/)
+  await assert.rejects(client.create(newPool), /give b the annotation "metallb\.io\/replaces: a"/)
   const labels = { 'app.kubernetes.io/component': 'speaker' }
   const spec = { nodeName: 'node-9', serviceAccountName: 'speaker', containers: [{ name: 'speaker', image: 'none' }] }
   const foreign = {
