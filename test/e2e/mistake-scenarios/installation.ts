@@ -31,7 +31,7 @@ export const MISSING_IMAGE_ROUND: ScenarioRound = {
         const [, node] = INCOMPLETE_POD.exec(await admin.mustRun(LIST_SPEAKERS)) ?? []
         assert.ok(node, 'no speaker Pod has two containers')
         const contains = [/container sidecar/, new RegExp(node)]
-        const lacks = /no speaker runs|speaker is not running|has no running speaker/i
+        const lacks = /no speaker Pod on|speaker is not running|has no running speaker/i
         for (const line of [STATUS_COMMAND, `kubectl metallb explain node ${node}`])
           await waitForCommand(admin, { line, status: 1, contains, lacks }, 0)
         await waitForCommand(

@@ -324,8 +324,11 @@ test('splitting a pool and renaming a BGPPeer with metallb.io/replaces causes no
 
   const pool = buildPool('single', `${SHOP_ADDRESS}/32`)
   const renamed = { ...peer, metadata: { ...peer.metadata, name: 'rack' } }
-  await assert.rejects(apply(pool), /give single the annotation metallb\.io\/replaces: public \(poolOverlap\)/)
-  await assert.rejects(apply(renamed), /give rack the annotation metallb\.io\/replaces: router-1 \(peersShareAddress\)/)
+  await assert.rejects(apply(pool), /give single the annotation "metallb\.io\/replaces: public"\. \(poolOverlap\)/)
+  await assert.rejects(
+    apply(renamed),
+    /give rack the annotation "metallb\.io\/replaces: router-1"\. \(peersShareAddress\)/,
+  )
 
   // Like a GitOps tool, apply first and prune later.
   await apply(markAsReplacement(pool, 'public'), markAsReplacement(renamed, 'router-1'))
