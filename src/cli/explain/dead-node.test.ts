@@ -11,6 +11,7 @@ import {
 } from '../../../test/framework/fake/diagnosed-cluster.ts'
 import { hashBackendSpec } from '../../cluster-state/controller-report.ts'
 import { parsePodSummary } from '../../diagnostics/backend-checks.ts'
+import { ADDRESS_ASSIGNED_CONDITION } from '../../ipam/service-status.ts'
 import { CONFIGURATION_STATES, ENDPOINT_SLICES, NODES, PODS, SERVICES } from '../../kube/api-resources.ts'
 import { ObjectTrimmer } from '../../kube/trim-cached-objects.ts'
 import { runExplain } from './main.ts'
@@ -26,10 +27,14 @@ async function explainDuringOutage({ node: dead, reporters, args = [], isNotRead
   context.clock.stepWallClock(3_600_000)
   const formatAgo = (seconds: number) => new Date(context.clock.wallMs() - 1000 * seconds).toISOString()
 
+  const conditions = [{ type: ADDRESS_ASSIGNED_CONDITION, status: 'True', lastTransitionTime: formatAgo(600) }]
+  const web = buildLoadBalancer('default/web', '192.0.2.10')
+  api.put(SERVICES, { ...web, status: { ...web.status, conditions } })
+
   api.delete(PODS, { namespace: NAMESPACE, name: 'speaker-1' })
   for (const node of NODE_NAMES) {
-    const conditions = [{ type: 'Ready', status: isNotReady && node === dead ? 'Unknown' : 'True' }]
-    api.put(NODES, buildNodeObject(node, {}, { conditions }))
+    const ready = { type: 'Ready', status: isNotReady && node === dead ? 'Unknown' : 'True' }
+    api.put(NODES, buildNodeObject(node, {}, { conditions: [ready] }))
 
     const metadata = { namespace: NAMESPACE, name: `speaker-${node}` }
     const state = { running: { startedAt: formatAgo(600) } }
@@ -93,6 +98,11 @@ test('explain service still names the dead node as the reason after Kubernetes h
   const { text } = await explainDuringOutage({ node: 'node-5', reporters: [], isNotReady: true })
   assert.match(text, /node-5: does not report to Kubernetes, so node-1 announces the address instead/)
   assert.match(text, /node-5: does not report to Kubernetes, so the Pods on this node may be down/)
+})
+
+test("explain service does not present the age of the address as the duration of a dead node's outage", async () => {
+  const { text } = await explainDuringOutage({ node: 'node-5', reporters: ['node-1', 'node-2'] })
+  assert.match(text, /^Service default\/web has [^(]* PROBLEMS/)
 })
 
 test('explain service does not call a dead node a standby', async () => {
