@@ -184,7 +184,7 @@ function checkTargetPorts({ backends }: ClusterSnapshot<'ControllerReport'>): Ch
   const open = probes.filter(({ result }) => result === 'open').length
   if (open > 0) return { findings, summary: `${open} of ${probes.length} probed accept connections` }
   const reason = "no Pod accepted the controller's test connection (a NetworkPolicy may block the controller)"
-  return { notApplicable: reason, notChecked: ['Target ports are not verified, as no Pod accepted a test connection.'] }
+  return { notApplicable: reason, notChecked: ['Target ports are not verified: the controller cannot reach the Pods.'] }
 }
 
 function checkProbeReplies(snapshot: ClusterSnapshot): CheckOutcome {
