@@ -27,9 +27,10 @@ async function explainDuringOutage({ node: dead, reporters, args = [], isNotRead
   context.clock.stepWallClock(3_600_000)
   const formatAgo = (seconds: number) => new Date(context.clock.wallMs() - 1000 * seconds).toISOString()
 
-  const conditions = [{ type: ADDRESS_ASSIGNED_CONDITION, status: 'True', lastTransitionTime: formatAgo(600) }]
-  const web = buildLoadBalancer('default/web', '192.0.2.10')
-  api.put(SERVICES, { ...web, status: { ...web.status, conditions } })
+  const conditions = [
+    { type: ADDRESS_ASSIGNED_CONDITION, status: 'True', reason: 'Assigned', lastTransitionTime: formatAgo(600) },
+  ]
+  api.patch(SERVICES, { namespace: 'default', name: 'web' }, { status: { conditions } })
 
   api.delete(PODS, { namespace: NAMESPACE, name: 'speaker-1' })
   for (const node of NODE_NAMES) {
