@@ -226,7 +226,7 @@ const ADMISSION_CASES: readonly Readonly<{ object: KubeObject; expected: RegExp 
   { object: reservation('a', { pool: 'p', service: 'web' }), expected: /^refused: .*Write NAMESPACE\/NAME/ },
   {
     object: reservation('a', { pool: 'p', service: 'a/b', takeFrom: 'a/c' }),
-    expected: /^refused: .*spec.takeFrom needs both the address to move/,
+    expected: /^refused: .*spec.takeFrom requires spec.addresses and spec.service/,
   },
   { object: reservation('service.a', { pool: 'p' }), expected: /^refused: .*are reserved for the controller/ },
   {

@@ -192,7 +192,7 @@ function* generateSharingFixes(input: FixCandidateInput): Generator<FixCandidate
   if (sharing.sharingKey === '') edits.push({ object, patch })
 
   const last = edits.pop()
-  const caution = `The Service then shares the address with ${formatList(holders)}. Anyone who knows the sharing key can use the other ports of the address, also from another namespace.`
+  const caution = `The Service then shares the address with ${formatList(holders)}. Any Service with the same sharing key can claim the unused ports of the address, even in another namespace.`
   if (last) yield { ...last, caution, prerequisites: edits }
 }
 

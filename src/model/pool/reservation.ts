@@ -198,7 +198,7 @@ function validateSpec(spec: v.InferOutput<typeof ReservationSpec>): Reservation[
   if (from !== '' && (given.length === 0 || ['', from].includes(spec.service)))
     return createSpecError(
       'takeFrom',
-      'spec.takeFrom needs both the address to move and the Service that receives it. Set spec.addresses, and name another Service in spec.service.',
+      'spec.takeFrom requires spec.addresses and spec.service. List the address to move in spec.addresses. Name the Service that receives it in spec.service, which must differ from spec.takeFrom.',
     )
   return null
 }

@@ -11,7 +11,7 @@ const relayedMember = (name: string): MemberReachability => ({
 })
 const bfdOnlyMember = (name: string): MemberReachability => ({ name, state: 'suspect', reachableVia: { way: 'bfd' } })
 const PORT_BLOCKED =
-  'error gossipPortBlocked: The speakers on n1 and n2 reach each other only by BFD. After a restart or a drain, two nodes can answer for one address'
+  'error gossipPortBlocked: The speakers on n1 and n2 reach each other only by BFD heartbeats, because their memberlist traffic is blocked. After a restart or a drain, two nodes might announce the same address'
 
 /** Test cases: name, the other members as n2 sees them, and the expected findings without the common remediation. */
 const CASES: readonly Readonly<{ name: string; others: readonly MemberReachability[]; expected: readonly string[] }>[] =

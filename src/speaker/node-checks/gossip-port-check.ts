@@ -41,7 +41,7 @@ export function checkGossipPort(
     ...buildFinding(
       'gossipPortBlocked',
       blocked,
-      'by BFD. After a restart or a drain, two nodes can answer for one address',
+      'by BFD heartbeats, because their memberlist traffic is blocked. After a restart or a drain, two nodes might announce the same address',
     ),
     ...buildFinding('speakerIndirectOnly', relayed, `through ${formatList(relays)}`),
   ]
