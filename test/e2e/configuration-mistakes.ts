@@ -86,7 +86,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
     {
       name: 'kubectl apply warns about a BGPPeer whose Secret is missing',
       inject: (admin) => admin.apply(buildPeer('locked', 9, { passwordSecret: { name: 'bgp' } })),
-      expectedOutput: /Warning: .*Secret.*bgp.*create.*\(unknownSecret\)/,
+      expectedOutput: /Warning: .*Secret.*bgp.*Create.*\(unknownSecret\)/,
       expectedFinding: /unknownSecret/,
       fix: createCleanup('', 'bgppeer/locked'),
     },
@@ -227,7 +227,7 @@ export const CONFIGURATION_MISTAKES: MistakeRounds = {
       name: 'status reports loadBalancerSourceRanges that exclude the client',
       inject: (admin) => admin.apply(buildService('closed', {}, { loadBalancerSourceRanges: ['10.0.0.0/8'] })),
       diagnoseCommand: STATUS_COMMAND,
-      expectedOutput: /only clients from 10\.0\.0\.0\/8 can connect.*loadBalancerSourceRanges/,
+      expectedOutput: /Only clients from 10\.0\.0\.0\/8 can connect.*loadBalancerSourceRanges/,
       service: 'closed',
       fix: createCleanup('closed'),
     },

@@ -102,7 +102,7 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
         )
       },
       diagnoseCommand: 'kubectl describe service first',
-      expectedOutput: /AddressConflict .*02:00:00:00:01:00.*Remove the address from the pool/,
+      expectedOutput: /AddressConflict .*02:00:00:00:01:00.*take the address out of the pool/,
       expectedFinding: /02:00:00:00:01:00/,
       service: 'first',
       async verify(admin) {

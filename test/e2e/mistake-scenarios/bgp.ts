@@ -65,7 +65,7 @@ export const BGP_ROUND: ScenarioRound = {
     {
       name: 'status reports that UDP port 7947 is closed on all nodes as one problem',
       inject: (admin) => addDropRule(admin, MESH_BFD_RULE),
-      finding: { code: 'speakerBfdDown', contains: [/open port 7947\/UDP/] },
+      finding: { code: 'speakerBfdDown', contains: [/Open port 7947\/UDP/] },
       repair: (admin) => removeDropRule(admin, MESH_BFD_RULE),
     },
     {

@@ -80,7 +80,7 @@ export const LAYER2_ROUND: ScenarioRound = {
       },
       inject: (admin) => admin.getNode('node-1').host.run(['ip', 'address', 'add', '192.168.1.182/32', 'dev', 'eth0']),
       service: 'leftover',
-      finding: { code: 'leftoverAddress', contains: [/default\/leftover"/, /node-1 has 192\.168\.1\.182 on eth0/] },
+      finding: { code: 'leftoverAddress', contains: [/default\/leftover"/, /node-1 has .*: 192\.168\.1\.182 on eth0/] },
       printsFix: true,
       commands: [
         expectExplain('address 192.168.1.182', /Both (?:\S+ and node-1|node-1 and \S+) answer for the address/),
