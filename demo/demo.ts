@@ -54,8 +54,9 @@ async function runNetnsDemo(directory: string, { keep, broken, routers }: Option
   })
   log('the controller and three speakers are ready, each in a separate process; speakers have only CAP_NET_RAW')
   log('each node also runs the nftables agent, with CAP_NET_ADMIN')
-  if (!hasConnectionForwarding)
+  if (!hasConnectionForwarding) {
     log('skipping load balancing and connection forwarding: their nftables rules require root (sudo make demo)')
+  }
   if (broken) log(`disabled: ${broken}`)
   const rows = await runSteps(hasConnectionForwarding ? DEMO_STEPS : ROOTLESS_DEMO_STEPS, fixture, log)
   const ok = rows.every(({ outcome }) => outcome === 'ok')

@@ -48,13 +48,15 @@ export async function killRouter(fixture: DemoFixture, log: DemoLogger): Promise
   await traffic.waitForResponses(10)
   const stats = await traffic.stop()
   log(`client: now routes via ${second.name}; ${formatTrafficStats(stats)}, longest interruption ${stats.maxGapMs} ms`)
-  if (stats.maxGapMs > MAX_OUTAGE_MS)
+  if (stats.maxGapMs > MAX_OUTAGE_MS) {
     throw createExpectationError(`The client received no response for ${stats.maxGapMs} ms.`)
+  }
   const peerStates = await Promise.all(
     nodes.map(({ name }) => waitForPeerState(fixture, [name, first.name], isPeerDown)),
   )
-  for (const [index, { state, bfd, reason }] of peerStates.entries())
+  for (const [index, { state, bfd, reason }] of peerStates.entries()) {
     log(`${nodes[index]?.name}: ${first.name} is ${state}, BFD ${bfd}; ${reason}`)
+  }
   return `failed over to ${second.name}; longest interruption ${stats.maxGapMs} ms`
 }
 
@@ -113,8 +115,9 @@ export async function stopSpeakerGracefully(fixture: DemoFixture, log: DemoLogge
   const stats = await traffic.stop()
   log(`client: ${formatTrafficStats(stats)}`)
   assertOnlyResets(stats, MAX_PATH_CHANGES, `while the speaker on ${node.name} was shutting down`)
-  if (status !== 0)
+  if (status !== 0) {
     throw createExpectationError(`The speaker on ${node.name} exited with status ${status}. ${speaker.describe()}`)
+  }
   return `${GRACEFUL_SHUTDOWN} first, then withdrawn; ${formatTrafficStats(stats)}`
 }
 

@@ -52,8 +52,9 @@ async function startRouters(fixture: DemoFixture, log: DemoLogger): Promise<stri
   }
   if (restarted.length > 0) log(`restarted: the speaker on ${restarted.join(', ')}`)
   log(APPLIED_MESSAGE)
-  for (const file of globSync('*.yaml', { cwd: BGP_EXAMPLE_DIR }).toSorted())
+  for (const file of globSync('*.yaml', { cwd: BGP_EXAMPLE_DIR }).toSorted()) {
     applyManifestFile(join(BGP_EXAMPLE_DIR, file), fixture.manifests)
+  }
   await Promise.all(uplinks.map((uplink) => waitForSessionsUp(fixture, uplink)))
   const names = nodes.map(({ name }) => name).join(', ')
   for (const { name } of uplinks) log(`${name}: BGP is Established and BFD is Up with ${names}`)
@@ -63,8 +64,9 @@ async function startRouters(fixture: DemoFixture, log: DemoLogger): Promise<stri
 async function compareRouters(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   const address = await waitForServiceAddress(fixture, 'downloads')
   log(`controller: default/downloads has EXTERNAL-IP ${address}`)
-  if (address !== BGP_SERVICE_ADDRESS)
+  if (address !== BGP_SERVICE_ADDRESS) {
     throw createExpectationError(`Expected the first address of the pool, ${BGP_SERVICE_ADDRESS}, got ${address}.`)
+  }
   const firstPaths: ReceivedRoute[] = []
   for (const uplink of fixture.uplinks) {
     const paths = await waitForPaths(uplink, BGP_SERVICE_PREFIX, (found) => hasExpectedPaths(fixture, uplink, found))
@@ -89,8 +91,9 @@ async function spreadRequests(fixture: DemoFixture, log: DemoLogger): Promise<st
   const formatCounts = () => [...counts].map(([name, count]) => `${name} ${count}`).join(', ')
   let requests = 0
   for (; [...counts.values()].includes(0) || requests < 12; requests++) {
-    if (requests === MAX_REQUESTS)
+    if (requests === MAX_REQUESTS) {
       throw createExpectationError(`${requests} requests did not reach all nodes: ${formatCounts()}.`)
+    }
     const ingressNode = findIngressNode(fixture, await waitForBackendResponse(fixture, `${BGP_SERVICE_ADDRESS}:80`))
     counts.set(ingressNode, (counts.get(ingressNode) ?? 0) + 1)
   }

@@ -46,8 +46,9 @@ export const LAYER2_DEMO_STEPS: readonly DemoStep<DemoFixture>[] = [
 async function checkNetwork(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   for (const { name, config } of fixture.nodes) {
     const reply = await fixture.neighbors.resolve(config.address)
-    if (reply?.mac !== config.mac)
+    if (reply?.mac !== config.mac) {
       throw createExpectationError(`${name} does not reply to ARP for its node address ${config.address}.`)
+    }
     log(`client: ${config.address} is ${name}, MAC ${config.mac}`)
   }
   await waitForNoArpReply(fixture, ADDRESS)
@@ -57,14 +58,16 @@ async function checkNetwork(fixture: DemoFixture, log: DemoLogger): Promise<stri
 async function applyBasics(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   const mark = fixture.neighbors.mark()
   log('applied: pool lan (192.168.1.240-192.168.1.250), its L2Advertisement, Service whoami')
-  for (const file of ['pool.yaml', 'deployment.yaml', 'service.yaml'])
+  for (const file of ['pool.yaml', 'deployment.yaml', 'service.yaml']) {
     applyManifestFile(join(BASICS_EXAMPLE_DIR, file), fixture.manifests)
+  }
   const address = await waitForServiceAddress(fixture, 'whoami')
   log(`controller: default/whoami has EXTERNAL-IP ${address}`)
   const mac = await waitForGratuitousArp(fixture, address, mark)
   log(`client: received a gratuitous ARP: ${address} is at ${mac} (${findNodeByMac(fixture, mac)})`)
-  if (address !== ADDRESS)
+  if (address !== ADDRESS) {
     throw createExpectationError(`Expected the first address of the pool, ${ADDRESS}, got ${address}.`)
+  }
   return `announced: ${address} is at ${mac} (${findNodeByMac(fixture, mac)})`
 }
 
@@ -74,8 +77,9 @@ async function checkSingleResponder(fixture: DemoFixture, log: DemoLogger): Prom
   log(`client: ARP who-has ${ADDRESS}: reply from ${findNodeByMac(fixture, mac)}, ${mac}`)
   await waitForNoArpReply(fixture, NEXT_ADDRESS)
   const claimants = fixture.neighbors.listClaimants(ADDRESS, mark)
-  if (claimants.size > 1)
+  if (claimants.size > 1) {
     throw createExpectationError(`More than one node replies to ARP for ${ADDRESS}: ${[...claimants].join(', ')}.`)
+  }
   return `only ${mac} (${findNodeByMac(fixture, mac)}) replies`
 }
 
@@ -107,8 +111,9 @@ async function killOwner(fixture: DemoFixture, log: DemoLogger): Promise<string>
   const before = await waitForArpReply(fixture, ADDRESS)
   const owner = findNodeByMac(fixture, before)
   const speaker = fixture.speakers[fixture.nodes.findIndex(({ name }) => name === owner)]
-  if (fixture.hasConnectionForwarding)
+  if (fixture.hasConnectionForwarding) {
     log(`client: received ${await continueDownload(fixture, ADDRESS, 'first')} of a download, started through ${owner}`)
+  }
   const killedMs = performance.now()
   speaker?.signal('SIGKILL')
   log(`killed: the speaker on ${owner}, without a graceful shutdown`)
@@ -119,8 +124,9 @@ async function killOwner(fixture: DemoFixture, log: DemoLogger): Promise<string>
   const cause = fixture.hasConnectionForwarding ? 'connection forwarding' : 'speaker.failureDetector.interval=100ms'
   log(`note: ${cause} gives this speed; the default without forwarding is about 5 s`)
   const responder = await waitForArpReply(fixture, ADDRESS)
-  if (responder !== mac)
+  if (responder !== mac) {
     throw createExpectationError(`${ADDRESS} was announced by ${mac}, but the ARP reply came from ${responder}.`)
+  }
   const { pod } = await waitForBackendResponse(fixture, `${ADDRESS}:80`)
   log(`client: GET http://${ADDRESS}/ served by ${pod}`)
   return `${findNodeByMac(fixture, mac)} announced it ${ms} ms after ${owner} failed`
@@ -134,12 +140,14 @@ async function checkDownloadContinues(fixture: DemoFixture, log: DemoLogger): Pr
 
 async function shareAddress(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   log('applied: Service whoami-metrics, port 9113; both Services are annotated metallb.io/allow-shared-ip: whoami')
-  for (const file of ['service.yaml', 'metrics.yaml'])
+  for (const file of ['service.yaml', 'metrics.yaml']) {
     applyManifestFile(join(SHARED_IP_MANIFESTS_DIR, file), fixture.manifests)
+  }
   const address = await waitForServiceAddress(fixture, 'whoami-metrics')
   log(`controller: default/whoami-metrics has EXTERNAL-IP ${address}`)
-  if (address !== ADDRESS)
+  if (address !== ADDRESS) {
     throw createExpectationError(`Expected default/whoami-metrics to share ${ADDRESS}, got ${address}.`)
+  }
   const metrics = await waitForBackendResponse(fixture, `${ADDRESS}:9113`, ({ port }) => port === 9113)
   log(`client: GET http://${ADDRESS}:9113/ served by ${metrics.pod}, port 9113`)
   const web = await waitForBackendResponse(fixture, `${ADDRESS}:80`, ({ port }) => port === 80)
@@ -149,8 +157,9 @@ async function shareAddress(fixture: DemoFixture, log: DemoLogger): Promise<stri
 
 async function exhaustPool(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   log(`applied: pool lan reduced to ${ADDRESS}/32, then Service blog, which does not allow sharing`)
-  for (const file of ['pool.yaml', 'blog.yaml'])
+  for (const file of ['pool.yaml', 'blog.yaml']) {
     applyManifestFile(join(FULL_POOL_MANIFESTS_DIR, file), fixture.manifests)
+  }
   const { condition, event } = await waitForAllocationFailure(fixture, 'blog')
   log('controller: default/blog has EXTERNAL-IP <pending>, with this reason:')
   log(`  event      ${event.type} ${event.reason}: ${event.message}`)

@@ -34,14 +34,16 @@ export async function balanceRequests(fixture: DemoFixture, log: DemoLogger): Pr
   log(formatShares(fixture, responses))
 
   const counts = countByPod(responses)
-  if (counts.length < PODS || counts.some((count) => Math.abs(count - REQUESTS_PER_POD) > MAX_DEVIATION))
+  if (counts.length < PODS || counts.some((count) => Math.abs(count - REQUESTS_PER_POD) > MAX_DEVIATION)) {
     throw createExpectationError(
       `Expected ${REQUESTS_PER_POD} ± ${MAX_DEVIATION} requests for each of ${PODS} Pods. See the logs speaker-node-*.log.`,
     )
+  }
   const { address } = fixture.client.config
   const translated = responses.find(({ client }) => client !== address)
-  if (translated)
+  if (translated) {
     throw createExpectationError(`Expected the source address ${address}, but a Pod saw ${translated.client}.`)
+  }
   deleteManifestFile(MANIFEST, fixture.manifests)
   log('deleted: pool and Service shop')
   return `${PODS} Pods get ${Math.min(...counts)} to ${Math.max(...counts)} requests each, all from ${address}`
@@ -55,10 +57,11 @@ async function sendRequests({ client }: DemoFixture, endpoint: string, sourcePor
   const responses: BackendResponse[] = []
   for (const port of sourcePorts) {
     const response = await client.fetch(`http://${endpoint}/`, DEFAULT_TIMEOUT_MS, port)
-    if (!response.ok)
+    if (!response.ok) {
       throw createExpectationError(
         `GET http://${endpoint}/ failed: ${response.reason}. See the logs nftables-agent-node-*.log.`,
       )
+    }
     responses.push(JSON.parse(response.body))
   }
   return responses

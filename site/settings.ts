@@ -8,7 +8,8 @@ export type SiteSettings = Readonly<{ base: string; repositoryUrl: string | null
 export function parseSiteSettings(env: Readonly<Record<string, string | undefined>>): SiteSettings {
   const { DOCS_BASE: base = '', DOCS_REPOSITORY_URL: url = '' } = env
   if (!/^[\w./~-]*$/.test(base)) throw new Error(`DOCS_BASE is "${base}"; expected a path such as /metallb-ts/`)
-  if (url !== '' && !/^https?:\/\/[^\s"]+$/.test(url))
+  if (url !== '' && !/^https?:\/\/[^\s"]+$/.test(url)) {
     throw new Error(`DOCS_REPOSITORY_URL is "${url}"; expected the repository's web address, starting with https://`)
+  }
   return { base: `/${base}/`.replaceAll(/\/+/g, '/'), repositoryUrl: url.replace(/(?:\.git)?\/*$/, '') || null }
 }

@@ -54,8 +54,9 @@ function runQuickstart(args: readonly string[], overrides: StandIns = {}, missin
   const tools = join(state, 'tools')
   mkdirSync(tools)
   symlinkSync('.', join(tools, 'build')) // One directory serves as tools/, tools/build/ and PATH.
-  for (const name of ['quickstart', 'quickstart-kind.sh', 'quickstart-client.cjs', 'build/container-engine.sh'])
+  for (const name of ['quickstart', 'quickstart-kind.sh', 'quickstart-client.cjs', 'build/container-engine.sh']) {
     copyFileSync(join(import.meta.dirname, name), join(tools, name))
+  }
   for (const name of SYSTEM_TOOLS) symlinkSync(`/usr/bin/${name}`, join(tools, name))
   for (const [name, branches] of Object.entries(HEALTHY).filter(([program]) => program !== missing)) {
     const script = `#!/bin/sh\necho "${name} $*" >>"$STATE/calls"\ncase "$*" in ${overrides[name] ?? ''} ${branches} esac\n`

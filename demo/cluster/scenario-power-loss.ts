@@ -46,8 +46,9 @@ export async function powerOffAnnouncer(fixture: ClusterDemo, address: string, l
   ])
   const { slow, failed } = countOutcomes(requests)
   const summary = `of ${requests.length} requests, ${slow} were slow and ${failed} failed`
-  if (failed > MAX_FAILED_SHARE * requests.length)
+  if (failed > MAX_FAILED_SHARE * requests.length) {
     throw createExpectationError(`${summary}; expected that connection retry takes nearly all to a live Pod`)
+  }
   await pollUntil(
     async () => {
       const row = await Promise.all(await startRow(fixture, address))
@@ -70,8 +71,9 @@ async function waitForMove(fixture: ClusterDemo, address: string, log: DemoLogge
   )
   const tookMs = Math.round(movedMs - startMs)
   const next = await waitForRespondingNode(fixture, address)
-  if (neighbors.listMacChangeTimes(address, mark).length > 1)
+  if (neighbors.listMacChangeTimes(address, mark).length > 1) {
     throw createExpectationError(`more than one node has taken over ${address}`)
+  }
   log(`client: ${address} moved to ${next} after ${tookMs} ms`)
   return tookMs
 }

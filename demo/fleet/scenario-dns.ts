@@ -82,8 +82,9 @@ async function checkNsRecords({ clusters, client }: FleetFixture): Promise<void>
   for (const { name, config } of clusters) {
     const output = await client.run(['dig', `@${config.address}`, DNS_ZONE, 'NS', '+tcp', '+short'])
     const found = output.trim().split('\n').toSorted().join()
-    if (found !== expected)
+    if (found !== expected) {
       throw createExpectationError(`The DNS server of cluster ${name} returns unexpected NS records: ${found}.`)
+    }
   }
 }
 
@@ -164,8 +165,9 @@ export async function scrapeMetrics({ clusters, client }: FleetFixture, log: Dem
   const used = await Promise.all(
     clusters.map(async ({ name, config }) => {
       const response = await client.fetch(`http://${config.address}:7472/metrics`, SCRAPE_TIMEOUT_MS)
-      if (!response.ok)
+      if (!response.ok) {
         throw createExpectationError(`Cannot scrape the metrics of cluster ${name}: ${response.reason}.`)
+      }
       const counts = [...response.body.matchAll(/^metallb_allocator_addresses_in_use_total\{.*\} (\d+)$/gm)]
       return `${name} ${counts.reduce((sum, [, count]) => sum + Number(count), 0)}`
     }),

@@ -132,8 +132,9 @@ async function loseCluster(fixture: FleetDemoContext, log: DemoLogger): Promise<
     (sum, { traffic }) => sum + traffic.countResponsesWithout(formatClusterMarker('b'), movedMs),
     0,
   )
-  if (misrouted > 0)
+  if (misrouted > 0) {
     throw createExpectationError(`${misrouted} requests were served by another cluster after the failover.`)
+  }
   const [byAddress] = results
   if (byAddress) log(`client, via the address: ${formatTrafficStats(byAddress)}`)
   for (const { ms, limitMs } of times) assertWithin(ms, limitMs * fixture.tolerance)

@@ -53,8 +53,9 @@ export async function reviewAdmissionRequest(
   context: AdmissionDeps,
 ): Promise<AdmissionDecision> {
   const { operation, object, oldObject } = request
-  if (operation === 'DELETE')
+  if (operation === 'DELETE') {
     return toAdmissionDecision(oldObject ? await validateDeletion(rule, oldObject, context) : VALID, [])
+  }
   if (object === null || operation === 'CONNECT') return toAdmissionDecision(VALID, [])
   if (await context.compute(() => isExemptUpdate(object, oldObject))) return toAdmissionDecision(VALID, [])
   // An object in the wrong namespace cannot be created, but an existing one is harmless and may be updated.
@@ -85,8 +86,9 @@ async function validateWithLiveObjects(
   object: KubeObject,
   { api, namespace, compute }: AdmissionDeps,
 ): Promise<ObjectValidation> {
-  if (api === null)
+  if (api === null) {
     return { ...VALID, errors: (await compute(() => validateWithExistingObjects(object, [], { namespace }))).errors }
+  }
   const reader = createAdmissionObjectReader(api)
   const lists = await Promise.all(
     [rule.resource, ...(rule.related ?? [])].map((each) => listFromApiServer(reader, each, namespace)),
@@ -255,8 +257,9 @@ export async function listFromApiServer(
     return { namespace: namespace || undefined, query: { limit: String(LIST_PAGE_SIZE), ...selector }, timeoutMs }
   }
   const objects: KubeObject[] = []
-  for await (const page of iterateListPages(api, resource, getOptions))
+  for await (const page of iterateListPages(api, resource, getOptions)) {
     objects.push(...page.flatMap((item) => trimmer.trim(item) ?? []))
+  }
   return objects
 }
 

@@ -129,8 +129,12 @@ function onDetectExpired(session: BfdStateVariables): BfdStateVariables {
 function pollIfTimersChanged(before: BfdStateVariables, next: BfdStateVariables): BfdStateVariables {
   if (before.state !== 'Up' || next.state !== 'Up') return next
   const [oldTimers, newTimers] = [getAdvertisedTimers(before), getAdvertisedTimers(next)]
-  if (oldTimers.desiredMinTxUs === newTimers.desiredMinTxUs && oldTimers.requiredMinRxUs === newTimers.requiredMinRxUs)
+  if (
+    oldTimers.desiredMinTxUs === newTimers.desiredMinTxUs &&
+    oldTimers.requiredMinRxUs === newTimers.requiredMinRxUs
+  ) {
     return next
+  }
   return { ...next, polling: true, previousTimers: next.previousTimers ?? oldTimers }
 }
 

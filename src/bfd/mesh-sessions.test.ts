@@ -424,8 +424,9 @@ test('BFD mesh completes the poll sequence despite packet loss', async () => {
     network.setLoss('*', '*', 0)
     await clock.advance(3000)
     assert.deepEqual([a.isUp(B), b.isUp(A)], [true, true])
-    for (const { sentDatagrams: sent } of [a, b])
+    for (const { sentDatagrams: sent } of [a, b]) {
       assert.equal(decodeDatagram(sent.at(-1) ?? new Uint8Array()).poll, false)
+    }
   }
 })
 

@@ -105,8 +105,9 @@ export class BfdMeshSessions {
     const desired = new Map(peers.map((peer) => [peer.name, peer]))
     for (const [name, { peer }] of this.#peers) {
       const updated = desired.get(name)
-      if (updated?.address !== peer.address || updated.port !== peer.port || updated.start !== peer.start)
+      if (updated?.address !== peer.address || updated.port !== peer.port || updated.start !== peer.start) {
         this.#closeSession(name)
+      }
     }
     for (const peer of desired.values()) {
       if (!this.#peers.has(peer.name)) this.#peers.set(peer.name, { peer, runner: this.#openSession(peer) })

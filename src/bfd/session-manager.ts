@@ -130,8 +130,9 @@ export class BfdSessionManager {
       else this.#sessionsByKey.set(key, this.#createSession(shared))
     }
     this.#sessionsByPeerName.clear()
-    for (const peer of this.#sessionsByKey.values())
+    for (const peer of this.#sessionsByKey.values()) {
       for (const name of peer.shared.names) this.#sessionsByPeerName.set(name, peer)
+    }
     this.#cancelRestartGrace([...this.#pendingRestarts.keys()].filter((name) => !this.#isRestartGraceValid(name)))
     this.#openMissing()
     this.#closeUnneeded()
@@ -186,8 +187,9 @@ export class BfdSessionManager {
     // Close any old session to this endpoint first. Otherwise the fast path would deliver the new session's packets to
     // the one that is still sending AdminDown.
     for (const closing of this.#closing.keys()) {
-      if (formatRemoteEndpointKey(closing.shared.config) === formatRemoteEndpointKey(shared.config))
+      if (formatRemoteEndpointKey(closing.shared.config) === formatRemoteEndpointKey(shared.config)) {
         this.#finishClose(closing)
+      }
     }
     const { fastPath, clock, log, random } = this.#options
     const inUse = new Set([...this.#sessionsByKey.values(), ...this.#closing.keys()].map(({ localId }) => localId))
@@ -252,18 +254,20 @@ export class BfdSessionManager {
     const logFields = { event: 'bfdNotOpened', bgpPeers: names }
     try {
       peer.open(this.#sockets.getOrOpen(config))
-      if (peer.lastError !== null)
+      if (peer.lastError !== null) {
         log.info(`opened the BFD session with ${describeBfdPeer(config)} after an earlier failure`, logFields)
+      }
       peer.lastError = null
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
       const { message: errorMessage } = error
       const retryHint = `retrying every ${RETRY_MS / 1000} s`
-      if (errorMessage !== peer.lastError)
+      if (errorMessage !== peer.lastError) {
         log.warn(
           `cannot open the BFD session with ${describeBfdPeer(config)}: ${errorMessage}; ${retryHint}`,
           logFields,
         )
+      }
       peer.lastError = errorMessage
     }
   }

@@ -134,11 +134,12 @@ export class BfdSessionRunner {
   dispatch(event: BfdEvent): void {
     const [next, isPolled] = stepBfdSession(this.#session, event)
     this.#session = next
-    if (isPolled)
+    if (isPolled) {
       this.#options.fastPath.send(
         this.#id,
         encodeControlPacket({ ...buildControlPacket(next), poll: false, final: true }),
       )
+    }
     this.#syncFastPath()
   }
 

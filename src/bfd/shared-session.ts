@@ -248,10 +248,12 @@ const DIAGNOSTIC_NAMES: Readonly<Record<BfdDiagnostic, string>> = {
  */
 export function describeDownReason(before: BfdStateVariables, after: BfdStateVariables): string {
   const diagnostic = DIAGNOSTIC_NAMES[after.diag]
-  if (after.diag === 'timeExpired')
+  if (after.diag === 'timeExpired') {
     return `no packet received for ${formatMs(computeDetectionTimeUs(before))} (${diagnostic})`
-  if (after.diag === 'echoFailed')
+  }
+  if (after.diag === 'echoFailed') {
     return `no echo packet returned for ${formatMs(computeEchoTimers(before)?.detectUs ?? 0)} (${diagnostic})`
+  }
   if (after.remoteState === 'AdminDown') return 'the peer has disabled BFD (Administratively Down)'
   const remoteDiag = after.remote?.diag ?? 'none'
   if (remoteDiag === 'none') return 'the peer signaled Down without a diagnostic, as it does after a restart'

@@ -94,13 +94,14 @@ const CASES: readonly Readonly<{
 for (const { name, localCapabilities, rejections, expected } of CASES) {
   test(`when a BGP peer rejects the local OPEN, the capability fallback ${name}`, () => {
     let fallback = INITIAL_CAPABILITY_FALLBACK
-    for (const [at, [data, nowMs]] of rejections.entries())
+    for (const [at, [data, nowMs]] of rejections.entries()) {
       fallback = advanceFallbackOnRejection(fallback, {
         localCapabilities,
         response: buildNotification(2, 7, Buffer.from(data, 'hex')),
         attempts: at + 1,
         nowMs,
       })
+    }
     assert.equal(selectOmittedCapabilities(fallback, localCapabilities).join(', '), expected)
   })
 }

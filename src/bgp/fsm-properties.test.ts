@@ -206,8 +206,9 @@ for (const passive of [false, true]) {
         assert.equal(responses.length, event.type === 'accepted' ? 1 : 0)
         session = next
         // The `settled` timer expires once per session and is irrelevant afterwards.
-        if (session.state === 'Established' && event.type === 'expired' && event.timer === 'stable')
+        if (session.state === 'Established' && event.type === 'expired' && event.timer === 'stable') {
           env.armed.add('stable')
+        }
         assertInvariants(session, env)
         reached.add(`${session.state}${session.colliding === null ? '' : ' and another'}`)
       }

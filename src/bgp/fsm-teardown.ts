@@ -177,8 +177,9 @@ export function handleConnectionClosed(session: BgpFsmState, id: number, reason:
   if (id !== connection?.id) return [session, []]
   // Record an OPEN rejection only if there is no collision. In a collision the peer closes one connection regardless of
   // our OPEN (RFC 4271 §6.8).
-  if (state === 'OpenSent' && colliding === null)
+  if (state === 'OpenSent' && colliding === null) {
     return handlePrimaryConnectionLost(recordOpenRejection(session), reason)
+  }
   if (state !== 'Established') return handlePrimaryConnectionLost(session, reason)
   return colliding === null
     ? transitionToIdle(session, { reason, notification: null, keepsRoutes: true })
@@ -225,8 +226,9 @@ export function handlePrimaryConnectionLost(
       [...teardown, buildOpenTimerAction('hold', session)],
     ]
   }
-  if (session.dialling !== null)
+  if (session.dialling !== null) {
     return [{ ...disconnected, state: 'Connect' }, [...teardown, failed, buildConnectRetryTimerAction(session)]]
+  }
   // RFC 4271 §8.2.2, event 18: only OpenSent goes to Active without passing through Idle.
   if (state !== 'OpenSent' && !hasOtherSession) return transitionToIdle(session, { reason, notification: null })
   const [waiting, actions] = transitionToActive({ ...disconnected, attempts: session.attempts + 1 })
@@ -259,17 +261,19 @@ export function closeCollidingConnection(
 /** Handles expiry of the BGP hold timer by closing the session with a NOTIFICATION (RFC 4271 §6.5). */
 export function handleHoldTimerExpired(session: BgpFsmState): BgpFsmStep {
   const outgoing = buildNotification(HOLD_TIMER_EXPIRED_CODE, 0)
-  if (session.state === 'OpenSent')
+  if (session.state === 'OpenSent') {
     return transitionToIdle(
       { ...session, openTimeouts: session.openTimeouts + 1 },
       { reason: `no OPEN within ${computeOpenTimeoutMs(session.openTimeouts) / 1000} s`, notification: outgoing },
     )
+  }
   const { holdMs = 0, notificationRestart = false } = session.negotiated ?? {}
-  if (holdMs === 0)
+  if (holdMs === 0) {
     return transitionToIdle(session, {
       reason: `no KEEPALIVE within ${MAX_OPEN_TIMEOUT_MS / 1000} s`,
       notification: outgoing,
     })
+  }
   const reason = `hold time expired: no message received from the peer for ${holdMs / 1000} s`
   return transitionToIdle(session, { reason, notification: outgoing, keepsRoutes: notificationRestart })
 }
@@ -297,14 +301,17 @@ export function handleReceivedNotification(session: BgpFsmState, message: Notifi
     : ''
   const reason = `received NOTIFICATION: ${formatNotification(message)}${localAsHint}`
   const isOpening = session.state !== 'Established'
-  if (isOpening && code === CEASE.code && subcode === CEASE.collision)
+  if (isOpening && code === CEASE.code && subcode === CEASE.collision) {
     return handlePrimaryConnectionLost(session, reason, { hasOtherSession: true })
+  }
   // The peer is in Idle, so skip Idle here. If both sides alternated in Idle and rejected each other, they would never
   // connect.
-  if (session.state === 'OpenSent' && code === CEASE.code && subcode === CEASE.rejected)
+  if (session.state === 'OpenSent' && code === CEASE.code && subcode === CEASE.rejected) {
     return handlePrimaryConnectionLost(session, reason)
-  if (isOpening && mayBeCapabilityRejection(message))
+  }
+  if (isOpening && mayBeCapabilityRejection(message)) {
     return transitionToIdle(recordOpenRejection(session, message), { reason, notification: null })
+  }
   const keepsRoutes = session.negotiated?.notificationRestart === true && !isHardReset(message)
   return transitionToIdle(session, { reason, notification: null, keepsRoutes })
 }

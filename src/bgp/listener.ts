@@ -90,8 +90,9 @@ export class BgpListener {
     this.#desired = desired
     for (const [device, listener] of this.#open) {
       const access = this.#getAccessList(device)
-      if (!areAccessListsEqual(before.get(device) ?? new Map(), access))
+      if (!areAccessListsEqual(before.get(device) ?? new Map(), access)) {
         this.#runReportingErrors(device, () => listener.setPeers(access))
+      }
     }
     this.#reconcile()
   }
@@ -129,8 +130,9 @@ export class BgpListener {
       this.#open.delete(device)
     }
     for (const device of devices) {
-      if (!this.#open.has(device) && !this.#opening.has(device))
+      if (!this.#open.has(device) && !this.#opening.has(device)) {
         runInBackground('listening', this.#tryListen(device, local))
+      }
     }
   }
 

@@ -112,11 +112,13 @@ export class BgpPeerRunner {
     const hasDialChanged = dial !== null && this.#dial !== null && !areDialOptionsEqual(this.#dial, dial)
     const isSameRouter = dial === null || dial.to.address === this.#dial?.to.address
     this.#dial = dial ?? this.#dial
-    if (hasDialChanged || doesConfigChangeResetSession(before.config, peerConfig.config))
+    if (hasDialChanged || doesConfigChangeResetSession(before.config, peerConfig.config)) {
       return this.#replaceSession(isSameRouter)
+    }
     const { keepaliveMs, connectMs, passive } = peerConfig.config
-    if (!isDeepStrictEqual(peerConfig.config, before.config))
+    if (!isDeepStrictEqual(peerConfig.config, before.config)) {
       this.#session.configure({ keepaliveMs, connectMs, passive })
+    }
     this.#syncDialing()
   }
 
@@ -271,8 +273,9 @@ export class BgpPeerRunner {
 
   #onFailed(reason: string): void {
     if (this.#peerConfig.transport.dial !== null) this.#deps.onEvent({ type: 'failed', peer: this.name, reason })
-    if (this.#session.fallback.series && !this.#hasQueriedSpeakers)
+    if (this.#session.fallback.series && !this.#hasQueriedSpeakers) {
       runInBackground('querying other speakers about a BGP peer', this.#queryOtherSpeakers())
+    }
     this.#syncDialing()
   }
 

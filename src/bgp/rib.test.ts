@@ -332,8 +332,9 @@ test('the BGP RIB re-evaluates only one prefix when one of 2,000 Services change
   const rib = new Rib({ slicePrefixes: 1 })
   const peers = new Map(FOUR_PEERS.map((name) => [name, new FakeRibPeer()]))
   for (const name of FOUR_PEERS) rib.establish(name, EGRESS)
-  for (let at = 0; at < 2000; at++)
+  for (let at = 0; at < 2000; at++) {
     rib.set(`s${at}`, routesForPeers(FOUR_PEERS, buildRoute(prefix(at), { communities: [1] })))
+  }
   for (const [name, peer] of peers) {
     assert.equal(flushUpdates(rib, name, peer), 2000)
     assert.equal(new Set([...rib.sent(name)].map(({ outgoing }) => outgoing)).size, 1)

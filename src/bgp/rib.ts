@@ -55,8 +55,9 @@ export class Rib {
   set(service: string, routes: readonly PeerRoute[]): void {
     const changed = this.#originated.set(service, routes)
     for (const { entry, pathGroup } of changed) {
-      for (const [peer, out] of this.#adjRibsOut)
+      for (const [peer, out] of this.#adjRibsOut) {
         if (pathGroup.peers.has(getBgpPeerNameOfSession(peer))) out.markDirty(entry)
+      }
     }
     for (const { entry } of changed) this.#removeIfUnused(entry)
   }

@@ -72,8 +72,9 @@ export function listPossibleFamilies(
   const { ipFamilyPolicy, ipFamilies, headless } = service
   const { clusterIP, clusterIPs } = v.parse(ServiceSpecFields, spec)
   const hasClusterIp = clusterIP !== '' || clusterIPs.length > 0
-  if (headless || hasClusterIp || ipFamilies.length > 1 || ipFamilyPolicy === 'RequireDualStack')
+  if (headless || hasClusterIp || ipFamilies.length > 1 || ipFamilyPolicy === 'RequireDualStack') {
     return [service.clusterFamilies]
+  }
   const primary = ipFamilies[0] ?? clusterFamilies[0]
   const single: readonly Families[] = primary ? [[primary]] : [['ipv4'], ['ipv6']]
   if (ipFamilyPolicy === 'SingleStack' || clusterFamilies.length === 1) return single

@@ -284,8 +284,9 @@ async function assertCommandsAgree(scenarios: readonly FailureScenario[]): Promi
     printed.flatMap(({ text }) => text.split('\n')).filter(({ length }) => length > 80),
     [],
   )
-  for (const { text } of printed)
+  for (const { text } of printed) {
     assert.doesNotMatch(text, /(?:: run\s+|Run: )kubectl/, 'a suggested command must be on a separate line')
+  }
   return status.findings
 }
 

@@ -40,16 +40,18 @@ export async function loadManifests(
   paths: readonly string[],
   options: ReadPathsOptions,
 ): Promise<readonly ManifestFile[]> {
-  if (paths.filter((path) => path === '-').length > 1)
+  if (paths.filter((path) => path === '-').length > 1) {
     throw createUnreadablePathError('-', '"-" may be specified only once')
+  }
   const contents: NamedFileContent[] = []
   const unreadableFiles: ManifestFile[] = []
   for (const path of paths) {
     const files = readManifestsAtPath(path, ({ kind, message }) => {
       unreadableFiles.push(createUnreadableManifest(kind.path, { severity: 'warning', code: 'unreadable', message }))
     })
-    for await (const content of files)
+    for await (const content of files) {
       contents.push(path === '-' ? { ...content, file: options.stdinName ?? path } : content)
+    }
   }
   return [...parseManifestContents(contents, options), ...unreadableFiles]
 }

@@ -44,12 +44,14 @@ export async function runLogs(context: CommandContext, args: readonly string[], 
       const source = `container ${container.name} of Pod ${container.pod}`
       try {
         const entries = await readMatchingEntries(cluster.api, container, { ...options, subject })
-        if (entries.length === MAX_ENTRIES_PER_CONTAINER)
+        if (entries.length === MAX_ENTRIES_PER_CONTAINER) {
           io.warn(`Warning: showing only the first ${entries.length} lines of ${source}; use --since or --tail`)
+        }
         logs.push(entries)
       } catch (error) {
-        if (!(error instanceof KubeError) || error.kind.code === 'forbidden' || error.kind.code === 'unauthorized')
+        if (!(error instanceof KubeError) || error.kind.code === 'forbidden' || error.kind.code === 'unauthorized') {
           throw error
+        }
         io.warn(`Warning: cannot read the log of ${source}: ${error.reason}`)
       }
     }

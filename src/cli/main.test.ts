@@ -51,5 +51,6 @@ const EXECUTABLES = [
   { path: 'C:\\Tools\\kubectl_complete-metallb.cmd', expected: 'kubectl_complete-metallb' },
   { path: 'dist/cli/metallb.cjs', expected: 'metallb' },
 ]
-for (const { path, expected } of EXECUTABLES)
+for (const { path, expected } of EXECUTABLES) {
   test(`getExecutableName returns ${expected} for ${path}`, () => assert.equal(getExecutableName(path), expected))
+}

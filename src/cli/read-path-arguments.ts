@@ -72,11 +72,12 @@ async function readStream(path: string, stream: AsyncIterable<unknown>): Promise
   } catch (thrown) {
     throw createUnreadablePathError(path, describeFileError(thrown), thrown)
   }
-  if (length > MAX_MANIFEST_BYTES)
+  if (length > MAX_MANIFEST_BYTES) {
     throw createUnreadablePathError(
       path,
       `input exceeds the limit of ${MAX_MANIFEST_BYTES} bytes. Split it into smaller files.`,
     )
+  }
   return Buffer.concat(chunks)
 }
 

@@ -15,7 +15,7 @@ export function isStructuredFormat(format: string): boolean {
  */
 export async function formatStructuredOutput(value: unknown, format: string): Promise<string | null> {
   if (format === 'json') return formatJsonOutput(value)
-  if (format === 'yaml')
+  if (format === 'yaml') {
     return (await import('yaml')).stringify(value, {
       aliasDuplicateObjects: false,
       lineWidth: 0,
@@ -23,6 +23,7 @@ export async function formatStructuredOutput(value: unknown, format: string): Pr
       doubleQuotedAsJSON: true,
       version: '1.1',
     })
+  }
   if (!format.startsWith(JSONPATH_PREFIX)) return null
   const { renderJsonPathTemplate } = await import('./jsonpath-template.ts')
   return renderJsonPathTemplate(format.slice(JSONPATH_PREFIX.length), value)

@@ -221,7 +221,8 @@ test('AnnouncementIndex updates each affected Service once when a BGP session go
 
 test('AnnouncementIndex ignores the objects that a backup has restored without their status', () => {
   const { announcers } = createFixture()
-  for (const protocol of ['layer2', 'bgp'] as const)
+  for (const protocol of ['layer2', 'bgp'] as const) {
     relist(announcers.createStatusStore(protocol), buildStatus('one', 'web', { status: undefined }))
+  }
   assert.deepEqual(announcers.all(), new Map())
 })

@@ -75,8 +75,9 @@ export class NodeNetworkIndex {
   onEvent({ type, object: { kind, metadata, status } }: ObjectWatchEvent): void {
     const { name, namespace } = metadata
     if (kind !== 'ConfigurationState' || namespace !== this.#options.namespace) return
-    if (name.startsWith(SPEAKER_PREFIX))
+    if (name.startsWith(SPEAKER_PREFIX)) {
       this.#setInterfaces(name.slice(SPEAKER_PREFIX.length), type === 'applied' ? parseInterfaceAddresses(status) : [])
+    }
     const isKnown = this.#reports.has(name) || this.#retained.has(name)
     if (!isKnown && this.#reports.size + this.#retained.size >= MAX_CACHED_SPEAKER_NETWORK_REPORTS) return
     const before = this.#reports.get(name) ?? EMPTY_REPORT

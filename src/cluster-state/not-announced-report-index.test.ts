@@ -33,7 +33,8 @@ test('NotAnnouncedReportIndex returns the latest status report of a live speaker
 test('NotAnnouncedReportIndex bounds the total size of reports from a compromised speaker', () => {
   const { index, report } = createFixture()
   const overhead = JSON.stringify([{ services: ['100'], reason: REASON, message: '' }]).length
-  for (let at = 100; at < 200; at++)
+  for (let at = 100; at < 200; at++) {
     report(`made-up-${at}`, [`${at}`], 'x'.repeat(MAX_CACHED_SPEAKER_REPORT_CHARS / 80 - overhead))
+  }
   assert.equal(Array.from({ length: 100 }, (_, at) => index.get(`${100 + at}`)).filter(Boolean).length, 80)
 })

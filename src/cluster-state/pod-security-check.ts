@@ -70,8 +70,9 @@ export class PodSecurityCheck {
         if (!failure && (await this.#hasSpeaker())) return
         if (!failure || failure.message === recorded) continue
         const { daemonSet: name, uid, message } = failure
-        if (message !== logged)
+        if (message !== logged) {
           log.error(message, { event: 'speakersForbidden', object: `DaemonSet/${namespace}/${name}` })
+        }
         logged = message
         const event = { type: 'Warning', reason: 'speakersForbidden', message } as const
         await writeEvent({ object: { kind: 'DaemonSet', namespace, name }, uid, ...event })

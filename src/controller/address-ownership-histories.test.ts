@@ -44,8 +44,9 @@ class History {
     for (let step = 0; step < 60; step++) {
       await this.#step()
       const retained = this.#readRetained()
-      for (const [key, { address, untilMs }] of this.#expected)
+      for (const [key, { address, untilMs }] of this.#expected) {
         this.#check(untilMs <= cluster.clock.monotonicMs() || retained.get(address) === key, `${key} lost ${address}`)
+      }
     }
     await cluster.advance(RETAIN_MS + 1000)
     this.#check(this.#readRetained().size === 0, 'an address was retained for longer than retainFor')
@@ -64,17 +65,19 @@ class History {
     else if (action === 'restart') await cluster.start()
     else if (action === 'gateway') await this.#writeGateway(`${parseNamespace(key)}/gateway`, address)
     else if (action === 'delete') await this.#delete(target)
-    else if (action === 'status' && !existing.some((one) => cluster.readAddress(one) === address))
+    else if (action === 'status' && !existing.some((one) => cluster.readAddress(one) === address)) {
       await this.#apply(target, { address })
-    else if (!existing.includes(key))
+    } else if (!existing.includes(key)) {
       await this.#apply(key, action === 'request' ? { spec: { loadBalancerIP: address } } : {})
+    }
   }
 
   async #delete(key: string): Promise<void> {
     const address = this.#cluster.readAddress(key)
     await this.#cluster.delete(key)
-    if (address !== '' && address !== RESERVED.address)
+    if (address !== '' && address !== RESERVED.address) {
       this.#expected.set(key, { address, untilMs: this.#cluster.clock.monotonicMs() + RETAIN_MS })
+    }
   }
 
   async #writeGateway(key: string, address: string): Promise<void> {
@@ -144,6 +147,7 @@ test('Controller gives a retained address to another namespace only if the pool 
   const coverage = { returned: 0, ownReassigned: 0, foreignReassigned: 0, statusIgnored: 0 }
   for (let seed = 1; seed <= Number(process.env['FUZZ_RUNS'] ?? 15); seed++) await new History(seed, coverage).run()
   context.diagnostic(JSON.stringify(coverage))
-  for (const [what, count] of Object.entries(coverage))
+  for (const [what, count] of Object.entries(coverage)) {
     assert.ok(count >= 10, `case ${what} was covered only ${count} times`)
+  }
 })

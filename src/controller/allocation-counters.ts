@@ -43,8 +43,9 @@ export class AllocationCounters {
   recordResult(service: Service, { allocation, error }: ConvergeResult, table: Pick<AllocationTable, 'pool'>): void {
     const before = new Set(service.ingress.map(({ ip }) => ip))
     const addedCount = allocation?.ips.filter((ip) => !before.has(ip)).length ?? 0
-    if (allocation && addedCount > 0)
+    if (allocation && addedCount > 0) {
       this.#allocated.set(allocation.pool, (this.#allocated.get(allocation.pool) ?? 0) + addedCount)
+    }
     const ongoing = this.#ongoingFailures.get(service.key)
     const requestedPool = getAnnotation(service, 'address-pool') ?? ''
     const pool = table.pool(requestedPool) ? requestedPool : '' // An arbitrary pool name must not create a time series.

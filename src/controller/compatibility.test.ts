@@ -277,8 +277,9 @@ test('Controller keeps shared addresses while our annotations are added one by o
     { key: 'a/v2', old: { [VIP]: B }, own: { [OWN_KEY]: 'v', [OWN_IPS]: B }, status: B },
   ]
   const read = () => services.map(({ key }) => cluster.readAddress(key))
-  for (const [at, { key, old, status }] of services.entries())
+  for (const [at, { key, old, status }] of services.entries()) {
     await apply(cluster, key, { annotations: old, status, port: at + 1 })
+  }
   await cluster.start(COMPATIBILITY_MODES)
   for (const [at, { key, own }] of services.entries()) {
     await apply(cluster, key, { annotations: own, port: at + 1 })

@@ -37,10 +37,11 @@ export class ControlPlaneIndex {
     this.#options = options
     this.#configured = ip ? [formatIp(ip)] : []
     // A typo must not keep the controller from allocating.
-    if (!ip && text !== '')
+    if (!ip && text !== '') {
       log.error(
         `ignoring --control-plane-address: ${JSON.stringify(text)} is not an IP address; correct the Helm value controlPlane.address`,
       )
+    }
   }
 
   onEvent({ type, object }: ObjectWatchEvent): void {

@@ -331,7 +331,7 @@ test('Controller neither assigns nor releases addresses before it has had a vali
 for (const { edit, annotations } of [
   { edit: 'removed', annotations: {} },
   { edit: 'changed', annotations: { [ALLOCATED_FROM_POOL_ANNOTATION]: 'other' } },
-])
+]) {
   test(`Controller does not restore a pool annotation that another program has ${edit}, until it writes for another reason`, async () => {
     const { api, controller } = await createFixture(buildPool('a', '192.0.2.10/32'), buildService('web'))
     const getService = () => api.objects.get('Service/default/web') ?? assert.fail()
@@ -347,6 +347,7 @@ for (const { edit, annotations } of [
     assert.equal(parseServiceStatus(getService()).pool, 'b')
     await restarted.stop()
   })
+}
 
 test('Controller writes nothing after a restart for up-to-date Services, including those assigned by MetalLB', async () => {
   const { api, controller } = await createFixture(
@@ -433,8 +434,9 @@ test('Controller never assigns an address twice or leaves one unused when writes
     for (let step = 0; step < 120; step++) {
       const name = `s${next(14)}`
       if (next(3) === 0) api.delete('Service', 'default', name)
-      else
+      else {
         api.apply(buildService(name, next(4) === 0 ? { 'metallb.io/loadBalancerIPs': `192.0.2.${10 + next(8)}` } : {}))
+      }
       if (next(5) === 0) api.writesToFail = next(4)
       if (next(4) === 0) await new Promise(setImmediate)
     }

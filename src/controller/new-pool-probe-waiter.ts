@@ -96,8 +96,9 @@ function listCandidates({ pools, l2ByPool, bgpByPool }: ConfigModel): readonly C
 function isProbeExpected(candidate: Candidate | undefined, speakers: readonly NewPoolProbeProgress[]): boolean {
   if (!candidate) return false
   const pending = new Set(speakers.flatMap(({ probedNetworks }) => probedNetworks))
-  for (const { probedNetworks, probedPools } of speakers)
+  for (const { probedNetworks, probedPools } of speakers) {
     if (probedPools.includes(candidate.id)) for (const prefix of probedNetworks) pending.delete(prefix)
+  }
   return pending.values().some((prefix) => {
     const network = parseCidr(prefix)
     return network !== undefined && doesPoolOverlapNetwork(candidate.pool, network)

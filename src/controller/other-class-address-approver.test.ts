@@ -122,8 +122,9 @@ test('while it has no valid configuration, OtherClassAddressApprover revokes add
 test('OtherClassAddressApprover enforces the per-namespace and total limits on address approvals and keeps those already published', async (context) => {
   const { approver, state, claim, publish } = setUp(context)
   approver.apply({ type: 'applied', object: buildList('z/old fd00::1') })
-  for (let tenant = 1; tenant <= 6; tenant++)
+  for (let tenant = 1; tenant <= 6; tenant++) {
     for (let host = 1; host <= 1100; host++) claim(`t${tenant}/gw${host}`, `fd00::${tenant}:${host}`)
+  }
   claim('z/old', 'fd00::1')
   const approvals = await publish()
   assert.equal(approvals.length, MAX_APPROVED_ADDRESSES)

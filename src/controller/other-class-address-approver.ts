@@ -171,10 +171,11 @@ export class OtherClassAddressApprover {
       selected.add(approval)
     }
     const omitted = valid.find((approval) => !selected.has(approval))
-    if (omitted !== undefined && !this.#wasTruncated)
+    if (omitted !== undefined && !this.#wasTruncated) {
       this.#options.log.warn(
         `some addresses of Services of other classes are not announced, such as ${omitted}: the limit is ${MAX_APPROVED_ADDRESSES_PER_NAMESPACE} for a namespace and ${MAX_APPROVED_ADDRESSES} in all; delete such Services, or add their class to --lb-class`,
       )
+    }
     this.#wasTruncated = omitted !== undefined
     return selected
   }

@@ -192,14 +192,16 @@ test('ReservationReconciler persists retention records and reserved addresses ac
 
 test('a speaker on a manifest directory reads the retained and reserved addresses that the controller wrote', async () => {
   const dir = createScratchDirectory('promises')
-  for (const object of [RETAINING_POOL, buildService('web'), reservation('door', { pool: 'p' })])
+  for (const object of [RETAINING_POOL, buildService('web'), reservation('door', { pool: 'p' })]) {
     writeFileSync(join(dir, `${object.metadata.name}.json`), JSON.stringify(object))
+  }
   const source = createDirectoryStore(dir, { namespace, log, role: 'speaker' })
   const seen = new Map<string, unknown>()
   await source.start({
     onEvents: (events) => {
-      for (const { type, object } of events)
+      for (const { type, object } of events) {
         seen.set(object.metadata.name, type === 'deleted' ? type : asRecord(object['status'])['addresses'])
+      }
     },
     onProblems: () => {},
   })

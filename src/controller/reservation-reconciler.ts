@@ -101,8 +101,9 @@ export class ReservationReconciler {
       if (services.get(service)) this.#allocator.requeue(service)
     }
     // A record older than this term was unreadable when the term began, or was restored from a backup.
-    if (type === 'created' && record && record.sinceMs < this.#termStartMs && !table.reservations.getRecord(service))
+    if (type === 'created' && record && record.sinceMs < this.#termStartMs && !table.reservations.getRecord(service)) {
       this.#load([record])
+    }
     retention.changed.add(service)
   }
 
@@ -119,10 +120,11 @@ export class ReservationReconciler {
     const [wallMs, monotonicMs] = [clock.wallMs(), clock.monotonicMs()]
     const jumpMs = wallMs - monotonicMs - this.#clockOffsetMs
     this.#clockOffsetMs += jumpMs
-    if (Math.abs(jumpMs) >= MIN_CLOCK_JUMP_MS)
+    if (Math.abs(jumpMs) >= MIN_CLOCK_JUMP_MS) {
       log.warn('the system clock jumped; retained addresses will not expire early because of it', {
         details: { jumpSeconds: Math.round(jumpMs / 1000) },
       })
+    }
     this.#allocator.retention.advance(wallMs, monotonicMs)
   }
 
@@ -158,11 +160,12 @@ export class ReservationReconciler {
   #load(stored: readonly RetentionRecord[]): void {
     this.advanceClock()
     const services = this.#allocator.retention.load(stored)
-    if (services.length > 0)
+    if (services.length > 0) {
       this.#options.log.warn(
         `retainFor restarts for ${services.length} retained addresses: it expired while there was no leader, or the system clock jumped`,
         { services: services.slice(0, MAX_LOGGED_SERVICES) },
       )
+    }
     for (const { service } of stored) if (this.#options.services.get(service)) this.#allocator.requeue(service)
   }
 
@@ -215,8 +218,9 @@ export class ReservationReconciler {
         if (!isAddressRetentionRecord(object)) this.onChange({ reservation: name })
       }
       if (outcome.type === 'written') this.#requeue(this.#unstored)
-      else if (outcome.type === 'gone' && isAddressRetentionRecord(object) && 'state' in status)
+      else if (outcome.type === 'gone' && isAddressRetentionRecord(object) && 'state' in status) {
         this.#onCrdMissing(parseRetentionRecordName(name))
+      }
     })
   }
 

@@ -283,8 +283,9 @@ export class ServiceReconciler {
     // this replica has a separate log.
     const isAlreadyRecorded = isFirst && !isChanged
     const released = getReleasedAddresses(service, result)
-    if (!isAlreadyRecorded && !newEvents.some(({ reason }) => reason === CLEAR_ASSIGNMENT))
+    if (!isAlreadyRecorded && !newEvents.some(({ reason }) => reason === CLEAR_ASSIGNMENT)) {
       this.#log.logRelease(service.key, released)
+    }
     for (const event of newEvents) {
       const logFields = event.reason === CLEAR_ASSIGNMENT ? released : toLogFields(result)
       if (!isAlreadyRecorded) this.#recordEvent(entry, event, logFields)

@@ -94,8 +94,9 @@ const getAnnouncedCondition = (api: MemoryApiServer) => {
 }
 
 async function until(predicate: () => boolean | Promise<boolean>): Promise<void> {
-  for (let attempt = 0; attempt < 10_000 && !(await predicate()); attempt++)
+  for (let attempt = 0; attempt < 10_000 && !(await predicate()); attempt++) {
     await new Promise((resolve) => setTimeout(resolve, 2))
+  }
   assert.ok(await predicate())
 }
 

@@ -156,8 +156,9 @@ export class AccessMonitor {
     if (isDeepStrictEqual(confirmed, this.#problems)) return
     this.#problems = confirmed
     const { component, log } = this.#options
-    for (const { code, message } of buildAccessFindings([{ component, node: '', problems: confirmed }]))
+    for (const { code, message } of buildAccessFindings([{ component, node: '', problems: confirmed }])) {
       log.error(message, { code })
+    }
     if (confirmed.length === 0) log.info('no CRD, permission or informer problem remains')
   }
 
@@ -183,8 +184,9 @@ export class AccessMonitor {
       this.#reviewDueMs = 0
       log.debug?.('cannot review the RBAC permissions', { error: thrown.message })
       const reported = new Set(this.#problems.map(({ subject }) => subject))
-      if (thrown.kind.status !== 0)
+      if (thrown.kind.status !== 0) {
         return this.#missingPermissions.filter((one) => reported.has(formatRequiredPermission(one)))
+      }
       this.#suspected = new Set(this.#problems.map(getProblemKey))
       return null
     }

@@ -54,8 +54,9 @@ const REPORTER_CASES: readonly Readonly<{ name: string; invalid: KubeObject; exp
 for (const { name, invalid, expected } of REPORTER_CASES) {
   test(`ConfigStore reports to the affected components only: error in ${name}`, async () => {
     const configuration = new ConfigStore(NAMESPACE)
-    for (const object of [buildNodeObject('n1'), buildNodeObject('n2'), a, invalid])
+    for (const object of [buildNodeObject('n1'), buildNodeObject('n2'), a, invalid]) {
       configuration.apply({ type: 'applied', object })
+    }
     configuration.reload()
     const reporters = [undefined, 'n1', 'n2'].filter(
       (nodeName) => formatConfigErrorSummary(configuration.listReportedProblems(nodeName)) !== '',

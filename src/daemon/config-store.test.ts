@@ -373,8 +373,9 @@ test('ConfigStore.restoreLastGood preserves the metallb.io/replaces annotations 
   ]
   const [first, next] = [new ConfigStore(NAMESPACE), new ConfigStore(NAMESPACE)]
   for (const object of objects) first.apply({ type: 'applied', object })
-  for (const object of [buildNodeObject('n1'), buildPoolObject('a', ['x']), buildPeerObject('p', { myASN: 0 })])
+  for (const object of [buildNodeObject('n1'), buildPoolObject('a', ['x']), buildPeerObject('p', { myASN: 0 })]) {
     next.apply({ type: 'applied', object })
+  }
   const { pools } = first.reload() ?? {}
   next.restoreLastGood(serializeLastGoodConfig(first.lastGood))
   assert.deepEqual(next.reload()?.pools, pools)

@@ -147,8 +147,9 @@ export class CrdPresenceChecker {
         if (!(error instanceof KubeError)) throw error
         const { code } = error.kind
         if (code === 'notFound') return { description, reason: 'no longer exists', creationTimestamp: '' }
-        if (code === 'forbidden' || code === 'unauthorized')
+        if (code === 'forbidden' || code === 'unauthorized') {
           return { description, reason: 'can no longer be read (access denied)', creationTimestamp: '', isDenied: true }
+        }
         await sleep(clock, computeRetryDelayMs(failures, error.kind.retryAfterMs, Math.random()), signal)
       }
     }

@@ -65,7 +65,7 @@ const CASES: readonly Case[] = [
   },
 ]
 
-for (const { name, options, results = [], steps, runsAtMs } of CASES)
+for (const { name, options, results = [], steps, runsAtMs } of CASES) {
   test(`Job ${name}`, async () => {
     const clock = new SimClock()
     const startMs = clock.monotonicMs()
@@ -96,6 +96,7 @@ for (const { name, options, results = [], steps, runsAtMs } of CASES)
     await clock.advance(5000)
     assert.deepEqual(actual, runsAtMs)
   })
+}
 
 test('Job can pause after each run for as long as the run took', async () => {
   const idle = new SimClock()

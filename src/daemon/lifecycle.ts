@@ -93,8 +93,9 @@ export async function initializeDaemon(
   logProcessWarnings(plainLog)
   const stopped = waitForStopSignal(plainLog)
   const directory = component === 'control-plane-speaker' ? NO_RUN_DIRECTORY : prepareRunDirectory(flags['run-dir'])
-  if (!directory.usable && directory !== NO_RUN_DIRECTORY)
+  if (!directory.usable && directory !== NO_RUN_DIRECTORY) {
     plainLog.info(`the flight recorder is kept in memory only: ${directory.reason}`)
+  }
   const flightRecorder = new RecentLogBuffer({ component, directory, clock })
   const metrics = new MetricRegistry()
   registerProcessMetrics(metrics, component)

@@ -56,8 +56,9 @@ export async function fetchOwnPodOwnerReference(
   for (let failures = 1; !signal.aborted; failures++) {
     try {
       const pod = toOwnerReference(podName === '' ? await searchPod(options, signal) : await getPod(options, signal))
-      if (!pod)
+      if (!pod) {
         log.warn(`${POD_NOT_FOUND_MESSAGE}: expected exactly one Pod with these labels`, { details: { ...search } })
+      }
       return pod
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown

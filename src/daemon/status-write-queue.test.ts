@@ -25,8 +25,9 @@ test('StatusWriteQueue replaces a pending status with the latest one and reports
   const gate = Promise.withResolvers<void>()
   sink.writeBarrier = gate.promise
   const written: string[] = []
-  for (const text of ['first', 'second', 'third'])
+  for (const text of ['first', 'second', 'third']) {
     writer.enqueueStatus(buildStatusWrite(text), () => written.push(text))
+  }
   gate.resolve()
   await writer.waitForFlush()
   assert.equal(sink.statusWrites.at(-1)?.status['text'], 'third')

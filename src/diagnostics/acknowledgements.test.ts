@@ -69,8 +69,9 @@ const CASES: readonly Readonly<{
     warning: { concerns: ['IPAddressPool lan'] },
   },
 ]
-for (const { name, objects, warning, expected } of CASES)
+for (const { name, objects, warning, expected } of CASES) {
   test(`Acknowledgements.find ${name}`, () => assert.equal(create(objects).find(warn(warning)), expected))
+}
 
 test('Acknowledgements.buildCommand prefers the pool to the Nodes, and keeps the codes that it lists', () => {
   const warnings = (['Node n1', 'Node n2'] as const).map((node) => warn({ concerns: [node], pools: ['lan'] }))

@@ -183,24 +183,28 @@ export function addPodDiagnosis(
 }
 
 function buildPortFact({ target, result, openPort, refusingPod }: TargetPortProbe): ExplainFact {
-  if (refusingPod !== undefined)
+  if (refusingPod !== undefined) {
     return buildFact(
       'problem',
       `Pod ${truncateName(refusingPod)} is ready, but refuses connections on port ${target}. The Service's other Pods accept connections. If this Pod does not belong to the Service, narrow spec.selector. Otherwise, give the Pod a readiness probe. ${LOOPBACK_HINT}`,
     )
+  }
   if (result === 'open') return buildFact('ok', `a Pod answers on port ${target}`)
-  if (result === 'timeout')
+  if (result === 'timeout') {
     return buildFact('note', `port ${target} is not checked, because the controller cannot connect to the Pods`)
-  if (result === 'undeclared')
+  }
+  if (result === 'undeclared') {
     return buildFact(
       'problem',
       `No Pod has a port named ${quoteUserString(String(target))}. Correct the Service's targetPort.`,
     )
-  if (openPort !== undefined)
+  }
+  if (openPort !== undefined) {
     return buildFact(
       'problem',
       `No Pod answers on port ${target}, but one answers on port ${openPort}. Check the Service's targetPort. ${LOOPBACK_HINT}`,
     )
+  }
   return buildFact(
     'note',
     `No Pod answers the controller on port ${target}. A firewall or a NetworkPolicy may reject only the controller. If clients are refused too, check the Service's targetPort. ${LOOPBACK_HINT}`,
@@ -231,8 +235,9 @@ export function explainsFailedConnections(backends: ServiceBackends): boolean {
 function assessTargetPorts(backends: ServiceBackends): readonly (ExplainFact & { severity?: Finding['severity'] })[] {
   const tcp = backends.ports.map((port) => {
     const fact = buildPortFact(port)
-    if (!isIdlePort(port, backends))
+    if (!isIdlePort(port, backends)) {
       return fact.ok === false ? ({ ...fact, severity: port.result === 'open' ? 'warning' : 'error' } as const) : fact
+    }
     const text = `No Pod answers on port ${formatTarget(port.target)}, which is one of several ports of the Service. If clients need this port, check its targetPort.${port.result === 'refused' ? ` ${LOOPBACK_HINT}` : ''}`
     return { ...buildFact('note', text), severity: 'warning' } as const
   })

@@ -17,8 +17,9 @@ export function explainBgpFailoverTime(peer: Peer, sessions: readonly Session[])
     const holdMs = parseDuration(holdTime)
     return holdMs === undefined || bfd === 'up' ? [] : formatTime(holdMs, parseDuration(gracefulRestartTime))
   })
-  if (texts.length === 0 && peer.bfdProfile === null)
+  if (texts.length === 0 && peer.bfdProfile === null) {
     texts.push(formatTime(peer.holdMs ?? DEFAULT_HOLD_TIME_MS, peer.gracefulRestart?.restartMs))
+  }
   return [...new Set(texts)].map((text) =>
     buildFact('note', `without BFD, peer ${peer.name} may keep sending traffic to a dead node ${text}`),
   )

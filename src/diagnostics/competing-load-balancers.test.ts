@@ -13,12 +13,13 @@ const CASES = [
   { manager: 'purelb', hasClass: false, hint: /^purelb keeps .*loadBalancerClass of its own\.$/, fix: /^$/ },
   { manager: '', hasClass: false, hint: /^Another controller keeps/, fix: /^$/ },
 ] as const
-for (const { manager, hasClass, hint, fix } of CASES)
+for (const { manager, hasClass, hint, fix } of CASES) {
   test(`describeCompetingLoadBalancer says how to turn off '${manager}' for a Service ${hasClass ? 'with' : 'without'} a class`, () => {
     const remediation = describeCompetingLoadBalancer(manager, hasClass)
     assert.match(remediation.message, hint)
     assert.match(remediation.fix, fix)
   })
+}
 
 const ADDRESSES = { 'f:status': { 'f:loadBalancer': { 'f:ingress': {} } } }
 const buildEntry = (manager: string, time: string, fieldsV1: object = ADDRESSES) => ({ manager, time, fieldsV1 })

@@ -109,15 +109,16 @@ function* generateServiceFixes(input: FixCandidateInput): Generator<FixCandidate
   yield* generateAnnotationTypoFixes({ object, service })
   const requestedIps = getAnnotation(service, 'loadBalancerIPs') ?? ''
   const withoutPrefixLength = requestedIps.replaceAll(/\/\d+/g, '')
-  if (withoutPrefixLength !== requestedIps)
+  if (withoutPrefixLength !== requestedIps) {
     yield annotate({ [`${ANNOTATION_PREFIX}loadBalancerIPs`]: withoutPrefixLength })
+  }
   const { pool: requestedPool, foreignAnnotation } = parseAllocationRequest(service)
   const suggestion = table.pool(requestedPool) ? undefined : findClosestMatch(requestedPool, getNames(model.pools))
   if (suggestion !== undefined) yield annotate({ [`${ANNOTATION_PREFIX}address-pool`]: suggestion })
   const shared = findSharingKey(service, table)
-  if (shared !== '')
+  if (shared !== '') {
     yield annotate({ [`${ANNOTATION_PREFIX}allow-shared-ip`]: shared }, 'Both Services then share one address.')
-  else yield* generateSharingFixes(input)
+  } else yield* generateSharingFixes(input)
   const dropsRequest =
     'With this fix, the Service no longer requests its address or pool. Check who can reach the new address.'
   if (foreignAnnotation) yield annotate({ [foreignAnnotation]: null }, dropsRequest)

@@ -43,12 +43,19 @@ export function keepsRestrictions(edit: ObjectEdit, context: FixPolicyContext): 
     return templates.length === 0 || templates.some(hasSameRestrictions)
   }
   const { patch } = edit
-  if (object.kind === 'Service')
+  if (object.kind === 'Service') {
     return hasOnlyFields(patch['metadata'], ['annotations']) && hasOnlyFields(patch['spec'], EDITABLE_SERVICE_FIELDS)
-  if (object.kind === 'Node')
+  }
+  if (object.kind === 'Node') {
     return isDeepStrictEqual(patch, { metadata: { labels: { [EXCLUDE_FROM_LB_LABEL]: null } } })
-  if (object.kind === 'IPAddressPool' && hasOnlyFields(patch, ['spec']) && hasOnlyFields(patch['spec'], ['addresses']))
+  }
+  if (
+    object.kind === 'IPAddressPool' &&
+    hasOnlyFields(patch, ['spec']) &&
+    hasOnlyFields(patch['spec'], ['addresses'])
+  ) {
     return true
+  }
   return isDeepStrictEqual(patch, buildTypoPatch(object, context.objects))
 }
 

@@ -38,8 +38,9 @@ export class CauseLinker {
   link(finding: Finding): Finding {
     const row = this.#rows.get(getAffectedObjectNames(finding, 'Service')[0] ?? '')
     const { code, concerns = [] } = finding
-    if (this.#unresponsive.length > 0 && UNRESPONSIVE_NODE_SYMPTOMS.has(code))
+    if (this.#unresponsive.length > 0 && UNRESPONSIVE_NODE_SYMPTOMS.has(code)) {
       return { ...finding, causedBy: this.#unresponsive, concerns: concerns.filter((one) => !one.startsWith('Node ')) }
+    }
     const { causedBy = [], causedOnSameObjectBy = [], mergeBy } = describeCode(code)
     const causes = [...causedBy.map((cause) => ({ code: cause })), ...referTo(causedOnSameObjectBy, concerns)]
     const fields = row?.code === code && mergeBy !== 'cause' ? this.#linkService(row, code) : buildMergeKey(finding)

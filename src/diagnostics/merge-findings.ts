@@ -41,8 +41,9 @@ export function mergeFindings(findings: readonly Finding[]): readonly MergedFind
     groupOf.set(finding, group)
   }
   for (const [causedBy, alike] of Map.groupBy(symptoms, (symptom) => symptom.causedBy)) {
-    for (const group of new Set(findRoots(causedBy).map((cause) => groupOf.get(cause))))
+    for (const group of new Set(findRoots(causedBy).map((cause) => groupOf.get(cause)))) {
       for (const symptom of alike) group?.symptoms.push(symptom)
+    }
   }
   return Array.from(groups.values(), (group) => ({ ...group, finding: combine(group) }))
 }

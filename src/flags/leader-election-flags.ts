@@ -34,13 +34,15 @@ export function readLeaderElectionTiming(flags: FlagValues<typeof LEADER_ELECTIO
   const renewDeadlineMs = flags['leader-elect-renew-deadline']
   const retryPeriodMs = flags['leader-elect-retry-period']
   if (retryPeriodMs === 0) throw createFlagError('--leader-elect-retry-period must be greater than 0')
-  if (renewDeadlineMs <= 1.2 * retryPeriodMs)
+  if (renewDeadlineMs <= 1.2 * retryPeriodMs) {
     throw createFlagError(
       `--leader-elect-renew-deadline (${renewDeadlineMs / 1000}s) must be greater than 1.2 times --leader-elect-retry-period (${retryPeriodMs / 1000}s)`,
     )
-  if (leaseDurationMs <= renewDeadlineMs)
+  }
+  if (leaseDurationMs <= renewDeadlineMs) {
     throw createFlagError(
       `--leader-elect-lease-duration (${leaseDurationMs / 1000}s) must be greater than --leader-elect-renew-deadline (${renewDeadlineMs / 1000}s)`,
     )
+  }
   return { leaseDurationMs, renewDeadlineMs, retryPeriodMs }
 }

@@ -45,8 +45,9 @@ test('for an indirect gossip ping, IndirectPingTable sends the requested nack be
 test('IndirectPingTable holds at most 512 indirect gossip pings and accepts new ones after they expire', () => {
   const table = new IndirectPingTable(500)
   let served = 0
-  for (let localSequence = 0; localSequence < 1_000; localSequence++)
+  for (let localSequence = 0; localSequence < 1_000; localSequence++) {
     if (table.add(localSequence, buildRequest(localSequence), 0)) served++
+  }
   assert.equal(served, 512)
   table.expire(500)
   assert.ok(table.add(2_000, buildRequest(1), 500))

@@ -46,8 +46,9 @@ for (const { name, bytes, text, usable } of ADDRESSES) {
 }
 
 test('parseMemberAddress rejects unspecified and invalid addresses', () => {
-  for (const text of ['0.0.0.0', '::', 'node1', '', '10.0.0.256'])
+  for (const text of ['0.0.0.0', '::', 'node1', '', '10.0.0.256']) {
     assert.equal(parseMemberAddress(text), undefined, text)
+  }
 })
 
 const LOCAL_VERSIONS = MEMBERLIST_VERSIONS

@@ -142,8 +142,9 @@ export class SwimProbeRunner {
       if (effects.length > 0) applyEffects(effects)
     } else if (member.reachableVia?.way !== 'relay') {
       this.#directPathChecks.start({ name, by: reachableVia.by, sequence: this.#detector.nextSequence() })
-      if (!timers.isArmed('directPathChecks'))
+      if (!timers.isArmed('directPathChecks')) {
         timers.arm('directPathChecks', member.lastAckMs, this.#runDirectPathChecks)
+      }
     }
   }
 
@@ -153,12 +154,13 @@ export class SwimProbeRunner {
       const member = members.get(check.name)
       // Do not piggyback updates: each has a limited number of transmissions, and this path probably loses them.
       if (!member) this.#directPathChecks.remove(check.name)
-      else if (check.pingsLeft > 0)
+      else if (check.pingsLeft > 0) {
         sender.sendToAddress(toSocketAddress(member), this.#buildPing(member.name, check.sequence))
-      else runInBackground('gossip TCP ping', this.#finishDirectPathCheck(member, check))
+      } else runInBackground('gossip TCP ping', this.#finishDirectPathCheck(member, check))
     }
-    if (this.#directPathChecks.size > 0)
+    if (this.#directPathChecks.size > 0) {
       timers.arm('directPathChecks', nowMs + this.#config.probeTimeoutMs / 2, this.#runDirectPathChecks)
+    }
   }
 
   /**
@@ -209,8 +211,9 @@ export class SwimProbeRunner {
           ...(action.suspectMessage ? [action.ping, action.suspectMessage] : [action.ping]),
         )
       case 'indirectPing':
-        for (const to of action.helpers)
+        for (const to of action.helpers) {
           this.#deps.sender.sendToMember(to, { ...action.request, nack: supportsNacks(to) })
+        }
         return
       case 'pingStream':
         return runInBackground('gossip TCP ping', this.#pingStream(action))

@@ -190,8 +190,9 @@ export class GossipStreamReader {
     const code = bytes[0]
     if (code === undefined) return null
     const { key, verifyIncoming } = this.#envelope
-    if (code === MESSAGE_TYPE_CODES.encrypt)
+    if (code === MESSAGE_TYPE_CODES.encrypt) {
       return key ? this.#readEncrypted(bytes, key) : { malformed: 'notDecrypted' }
+    }
     if (key && verifyIncoming) return { malformed: 'notEncrypted' }
     if (!isStreamMessageType(code) && code !== MESSAGE_TYPE_CODES.compress) return { malformed: 'unknownType' }
     this.#endScanner ??= new MessageEndScanner(this.#maxBytes)

@@ -39,9 +39,11 @@ export function applyProbeResult(
   const next = result.ok
     ? Math.min(Math.max(streak, 0) + 1, SUCCESS_THRESHOLD)
     : Math.max(Math.min(streak, 0) - 1, -FAILURE_THRESHOLD)
-  if (next === SUCCESS_THRESHOLD && state !== 'passing')
+  if (next === SUCCESS_THRESHOLD && state !== 'passing') {
     return [{ state: 'passing', streak: next }, `${SUCCESS_THRESHOLD} consecutive successful probes`]
-  if (!result.ok && next === -FAILURE_THRESHOLD && state !== 'failing')
+  }
+  if (!result.ok && next === -FAILURE_THRESHOLD && state !== 'failing') {
     return [{ state: 'failing', streak: next }, result.reason]
+  }
   return [{ state, streak: next }, null]
 }

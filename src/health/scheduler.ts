@@ -125,8 +125,9 @@ export class HealthCheckScheduler {
     const untilMs = (check.atMs - this.#getPhaseMs() + HEALTH_CHECK_INTERVAL_MS) % HEALTH_CHECK_INTERVAL_MS
     this.#arm(check, untilMs < HEALTH_CHECK_INTERVAL_MS / 2 ? untilMs + HEALTH_CHECK_INTERVAL_MS : untilMs)
     if (check.attempt && !this.#isHung(check.attempt)) return
-    if (check.attempt)
+    if (check.attempt) {
       this.#finish(check, { ok: false, reason: `the probe did not finish within ${HUNG_PROBE_TIMEOUT_MS} ms` })
+    }
     // `onChange` may have removed the health check.
     if (this.#checks.get(formatTargetKey(check.target)) === check) {
       check.attempt = { started: null }

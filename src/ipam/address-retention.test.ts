@@ -330,8 +330,9 @@ test('two namespaces that keep recreating Services with shared addresses in an e
 
 test("at the total limit of retained addresses, AddressRetentionTracker evicts no other namespace's address and leaves capacity for a new namespace", () => {
   const cluster = createClusterAfterDeletion([buildRetainingPool('10.0.0.0/8')])
-  for (let count = 0; count < MAX_RETAINED_DELETED_SERVICES.total + 500; count++)
+  for (let count = 0; count < MAX_RETAINED_DELETED_SERVICES.total + 500; count++) {
     retain(cluster, [`greedy${count % 25}/s${count}`])
+  }
   retain(cluster, ['bank/web'])
   assert.deepEqual([isRetained(cluster, 'shop/web'), isRetained(cluster, 'bank/web')], [true, true])
   for (let count = 0; count < 1100; count++) retain(cluster, [`preview${count}/web`])

@@ -152,8 +152,9 @@ export class AddressRetentionTracker {
 
   /** Applies the current retainFor of each pool to the addresses that are already retained. */
   onPoolsChanged(): void {
-    for (const record of this.#listRetainedRecords())
+    for (const record of this.#listRetainedRecords()) {
       this.#set(record.service, { ...record, retainMs: this.#getRetainMs(record) })
+    }
     this.advance(this.#nowMs, this.#monotonicMs)
   }
 
@@ -198,9 +199,9 @@ export class AddressRetentionTracker {
     const addresses = (allocation?.ips ?? previous.slice(0, 2)).filter(
       (address) => reservations.findReservations(address).length === 0,
     )
-    if (allocation ? retainMs === 0 || addresses.length === 0 : previous.length > 0 && addresses.length === 0)
+    if (allocation ? retainMs === 0 || addresses.length === 0 : previous.length > 0 && addresses.length === 0) {
       this.forget(key)
-    else if (allocation || (!before && previous.length > 0)) {
+    } else if (allocation || (!before && previous.length > 0)) {
       const sorted = addresses.toSorted((a, b) => Number(a.includes(':')) - Number(b.includes(':')))
       const sinceMs = before?.state === 'InUse' && before.addresses[0] === sorted[0] ? before.sinceMs : this.#nowMs
       this.#set(key, {
@@ -262,9 +263,11 @@ export class AddressRetentionTracker {
     const record = this.#table.reservations.getRecord(key)
     if (record?.state !== 'InUse') return
     const retainMs = this.#getRetainMs(record)
-    for (const address of record.addresses)
-      for (const other of this.#table.reservations.listRetainedRecords(address))
+    for (const address of record.addresses) {
+      for (const other of this.#table.reservations.listRetainedRecords(address)) {
         if (!canShareWithRetainedService(other, record)) this.#releaseAddress(other, address, `last used by ${key}`)
+      }
+    }
     this.#set(key, { ...record, state: retainMs > 0 ? 'Retained' : 'Remembered', sinceMs: this.#nowMs, retainMs })
     if (retainMs > 0) this.#enforceLimits(getNamespaceOfServiceKey(key))
   }

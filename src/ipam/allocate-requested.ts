@@ -60,8 +60,9 @@ export function validateAgainstPools(
 ): AllocateResult {
   for (const ip of ips) {
     const excluded = table.getExcluded(ip)
-    if (excluded && isDeniedAsVip(excluded, getStatusAddresses(service).includes(formatIp(ip))))
+    if (excluded && isDeniedAsVip(excluded, getStatusAddresses(service).includes(formatIp(ip)))) {
       return createAllocateFailure(createControlPlaneAddressError(excluded))
+    }
   }
   const pools = ips.map((ip) => table.findPool(ip))
   const outsidePools = ips.filter((_, i) => !pools[i])
@@ -97,15 +98,17 @@ export function checkAddressConflicts(
     const user = table
       .listUnmanagedUsers(address)
       .find((other) => other !== service.key && !isStatusAddressIgnored(table, other, address))
-    if (user !== undefined && !getStatusAddresses(service).includes(address))
+    if (user !== undefined && !getStatusAddresses(service).includes(address)) {
       return createAllocateFailure(createAddressOfOtherControllerError(service.key, address, user), [candidate.pool])
+    }
     const reservationError = checkReservedOrRetained(table, request, address)
     if (reservationError) return createAllocateFailure(reservationError, [candidate.pool])
   }
   const conflict = table.findConflict(service.key, candidate, findServiceToEvict(table, request, candidate.ips))
   if (!conflict) return { ok: true, candidate }
-  if (reservation?.service !== '' || isSharing(candidate.sharing) || conflict.type === 'port')
+  if (reservation?.service !== '' || isSharing(candidate.sharing) || conflict.type === 'port') {
     return createAllocateFailure(createSharingConflictError(service.key, candidate.sharing, conflict), [candidate.pool])
+  }
   const [user = ''] = conflict.users
   const message = `${formatIp(conflict.ip)} of AddressReservation ${reservation.name} is in use by ${describeServiceForTenant(service.key, user)}. ${formatMoveCommandHint(user, service)}`
   return createAllocateFailure({ code: 'addressInUse', message }, [candidate.pool])
@@ -131,12 +134,14 @@ export function allocateRequested(
 
 function checkRequested(table: AllocationTable, request: AllocationRequest, ips: readonly Ip[]): AllocateResult {
   const { pool, familySet } = request
-  if (familySet !== null && toFamilySet(ips.map(({ family }) => family)) !== familySet)
+  if (familySet !== null && toFamilySet(ips.map(({ family }) => family)) !== familySet) {
     return createAllocateFailure(createFamilyMismatchError(ips, familySet))
+  }
   const validated = validateAgainstPools(table, request, ips)
   if (!validated.ok) return validated
   const { candidate } = validated
-  if (pool !== '' && !table.poolNameMatches(pool, candidate.pool))
+  if (pool !== '' && !table.poolNameMatches(pool, candidate.pool)) {
     return createAllocateFailure(createPoolMismatchError(ips, { actualPool: candidate.pool, requestedPool: pool }))
+  }
   return checkAddressConflicts(table, request, candidate)
 }

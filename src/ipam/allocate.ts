@@ -97,8 +97,9 @@ function chooseSecondAddress(
     table.reservations
       .listRetainedRecords(formatIp(ip))
       .some((record) => record.service !== request.service.key && !canShareWithRetainedService(record, kept.sharing))
-  if (paired && !isRetainedForOther(paired) && checkAddressConflicts(table, request, { ...kept, ips: [paired] }).ok)
+  if (paired && !isRetainedForOther(paired) && checkAddressConflicts(table, request, { ...kept, ips: [paired] }).ok) {
     return paired
+  }
   const first = table.findFirstUsable(kept.pool, family, kept.sharing)
   return (first && findPairedAddress(first) && table.findUnclaimed(kept.pool, family)) ?? first
 }
@@ -111,8 +112,9 @@ function searchPools(table: AllocationTable, request: AllocationRequest): Alloca
   if (oversized) return createAllocateFailure(oversized)
   if (familySet === null) return createAllocateFailure(createUnknownFamilyError(service.headless))
   if (requested.ips.length > 0) return allocateRequested(table, request, requested.ips)
-  if (familySet === 'dual' && service.ipFamilyPolicy === 'SingleStack')
+  if (familySet === 'dual' && service.ipFamilyPolicy === 'SingleStack') {
     return createAllocateFailure(createSingleStackMismatchError())
+  }
   const candidate = reusePreviousAddresses(table, request)
   if (candidate) return { ok: true, candidate }
   return pool === '' ? allocateAutomatically(table, request) : allocateFromPool(table, request)

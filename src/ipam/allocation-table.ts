@@ -120,9 +120,9 @@ export class AllocationTable {
     for (const { usage, bits } of located) {
       const ip = { family: usage.family, bits }
       // Services may share an address that is only reported, unless it is also reserved or retained.
-      if (excluded && isWithheld(excluded))
+      if (excluded && isWithheld(excluded)) {
         usage.setState(bits, reserved ? { ...excluded, isReported: false } : excluded)
-      else usage.setState(bits, reserved ? { ...reserved, ip } : excluded && { ...excluded, kind: 'hint' })
+      } else usage.setState(bits, reserved ? { ...reserved, ip } : excluded && { ...excluded, kind: 'hint' })
     }
     return located.map(({ pool }) => pool)
   }

@@ -377,8 +377,9 @@ test('no Service stays pending for its first address while another Service gets 
 // test/e2e/disruption/address-histories.test.ts runs 10,000 histories.
 test('property: retained and reserved addresses stay with their owners despite a greedy tenant and leader crashes', () => {
   const tally = runRetentionHistories(Number(process.env['FUZZ_RUNS'] ?? 500))
-  for (const [what, count] of Object.entries(tally))
+  for (const [what, count] of Object.entries(tally)) {
     assert.ok(count >= 50, `the histories covered ${what} only ${count} times`)
+  }
 })
 
 /** Returns every address that the pool may assign, in the order of its spec. */

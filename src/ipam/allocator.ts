@@ -127,8 +127,9 @@ export class Allocator<One extends AllocatorServiceEntry> {
     const service = this.#hasInitialState && this.#entries.get(key)?.service
     if (service) this.table.observeStatus(key, getStatusAddresses(service))
     // A frozen Service may have waited for this change, so that they can share the address again.
-    for (const ip of service ? getStatusAddresses(service) : [])
+    for (const ip of service ? getStatusAddresses(service) : []) {
       for (const user of this.table.listUnmanagedUsers(ip)) this.#dirty.add(user)
+    }
     this.#pending.remove(key)
     this.#dirty.add(key)
   }
@@ -291,13 +292,14 @@ export class Allocator<One extends AllocatorServiceEntry> {
   *#wakeEarly(): Generator<null> {
     for (const key of this.#dirty) {
       const service = this.table.getAllocation(key) && this.#entries.get(key)?.service
-      if (service)
+      if (service) {
         this.#pending.onFreed(
           this.table.predictFreedPools(
             key,
             validateExistingAddresses(this.table, parseAllocationRequest(service, this.table)).kept,
           ),
         )
+      }
       yield null
     }
     this.#wake()
@@ -331,8 +333,9 @@ export class Allocator<One extends AllocatorServiceEntry> {
     this.reservations.onServiceConverged(service, allocation)
     this.table.externallyWritten.set(service.key, [])
     entry.lastEvents = new Set(events.map(formatEventKey))
-    if (!isStatusUpToDate(service, allocation))
+    if (!isStatusUpToDate(service, allocation)) {
       entry.service = copyServiceWithAddresses(service, allocation ?? { ips: [], pool: null })
+    }
     this.#pending.set(entry.service, waitsFor, waitsFor.length > 0 && this.#needsDedicatedQueue(service))
     this.#pending.onFreed(freed)
     const newEvents = events.filter((event) => !lastEvents?.has(formatEventKey(event)))

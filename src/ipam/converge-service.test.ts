@@ -452,11 +452,12 @@ for (const { name, pools, fields, others, expected } of RULE_CASES) {
     const before = buildService('web', fields)
     table.setPools(pools)
     for (const other of others) assert.notEqual(convergeService(table, other).allocation, null)
-    if (expected.freed)
+    if (expected.freed) {
       convergeService(
         table,
         buildService('web', { ...fields, ...AS_BEFORE, annotations: {}, ...getAssignedFamilies(before) }),
       )
+    }
     const result = convergeService(table, before)
     assert.deepEqual(summarizeResult(result), { ...EMPTY_SUMMARY, ...expected })
     assert.deepEqual(table.getAllocation('default/web'), result.allocation)

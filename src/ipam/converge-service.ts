@@ -180,8 +180,9 @@ function addSecondAddress(
     return { events: [event, ...buildExcludedAddressWarnings(table, request, added)], error: null, waitsFor: [] }
   }
   const { error, waitsFor } = found
-  if (!prefersDualStack(request))
+  if (!prefersDualStack(request)) {
     return { events: [createErrorEvent('AdditionalAssignFailed', error, describeFailure)], error, waitsFor }
+  }
   const { assigned, capacity } = table.getUsage(pool, family)
   const reason =
     capacity === 0n ? `it has no ${IP_FAMILY_NAMES[family]} addresses` : `${assigned} of ${capacity} in use`

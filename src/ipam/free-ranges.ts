@@ -125,8 +125,9 @@ export class FreeAddressRanges {
     assert(interval && position <= interval.value, 'only a free position can be taken')
     this.#intervals = removeSortedMapEntry(this.#intervals, interval.key)
     if (interval.key < position) this.#intervals = insertSortedMapEntry(this.#intervals, interval.key, position - 1n)
-    if (position < interval.value)
+    if (position < interval.value) {
       this.#intervals = insertSortedMapEntry(this.#intervals, position + 1n, interval.value)
+    }
   }
 
   /** Marks a used position as free. Throws if the position is already free. */

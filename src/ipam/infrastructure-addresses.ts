@@ -127,8 +127,9 @@ export function buildExcludedAddresses(
     if (!excluded.has(address)) excluded.set(address, { ip, ...use })
     if (isOutsideCluster || NEVER_DEDICATED_KINDS.has(use.kind)) neverDedicated.add(address)
   }
-  for (const item of listAddressesOfDedicatedPools(excluded, configured?.poolIndex))
+  for (const item of listAddressesOfDedicatedPools(excluded, configured?.poolIndex)) {
     if (!neverDedicated.has(formatIp(item.ip))) excluded.set(formatIp(item.ip), { ...item, isDedicated: true })
+  }
   return excluded
 }
 
@@ -136,20 +137,26 @@ export function buildExcludedAddresses(
 type AddressUse = Omit<ExcludedAddress, 'ip'> & Readonly<{ ip: Ip | undefined; isOutsideCluster?: boolean }>
 
 function* listVipUses(vips: readonly ControlPlaneAddress[]): Generator<AddressUse> {
-  for (const { address, isServing } of vips)
+  for (const { address, isServing } of vips) {
     yield { ip: parseIp(address), kind: 'controlPlane', description: 'the VIP of the API server', isServing }
+  }
 }
 
 function* listConfiguredUses(configured: NodesAndBgpPeers): Generator<AddressUse> {
-  for (const { name, addresses } of configured.nodes.values())
-    for (const ip of addresses)
+  for (const { name, addresses } of configured.nodes.values()) {
+    for (const ip of addresses) {
       yield { ip, kind: 'node', description: `the address of Node ${name}`, ...markShareable(ip, name, configured) }
-  for (const { name, address, port } of configured.peers)
+    }
+  }
+  for (const { name, address, port } of configured.peers) {
     yield { ip: address ?? undefined, kind: 'bgpPeer', description: `the address of BGPPeer ${name}`, port }
+  }
   // A valid gateway is in no pool. But the last known good pools may contain the gateway of a pool that is not in effect.
-  for (const { name, gateways } of configured.pendingPools ?? [])
-    for (const ip of Object.values(gateways))
+  for (const { name, gateways } of configured.pendingPools ?? []) {
+    for (const ip of Object.values(gateways)) {
       yield { ip, kind: 'gateway', description: `the gateway of IPAddressPool ${name}` }
+    }
+  }
 }
 
 function* listNetworkUses(
@@ -159,7 +166,7 @@ function* listNetworkUses(
   const [onlyNode = ''] = configured?.nodes.size === 1 ? configured.nodes.keys() : []
   const isReported = true
   for (const { prefix, nodeAddresses = [], gateways = [], nameServers = [], isSubnet } of networks) {
-    for (const ip of nodeAddresses.flatMap((text) => parseIp(text) ?? []))
+    for (const ip of nodeAddresses.flatMap((text) => parseIp(text) ?? [])) {
       yield {
         ip,
         kind: 'node',
@@ -167,13 +174,15 @@ function* listNetworkUses(
         isReported,
         ...markShareable(ip, onlyNode, configured),
       }
-    for (const text of gateways)
+    }
+    for (const text of gateways) {
       yield { ip: parseIp(text), kind: 'gateway', description: 'a gateway of the nodes', isReported }
+    }
     // Any other prefix is only an on-link route, such as one for the pool itself, and all of its addresses are usable.
     const [first, last] = isSubnet || nodeAddresses.length + gateways.length > 0 ? getNetworkAndBroadcast(prefix) : []
     yield { ip: first, kind: 'network', description: `the first address of the network ${prefix}`, isReported }
     yield { ip: last, kind: 'network', description: `the last address of the network ${prefix}`, isReported }
-    for (const text of nameServers)
+    for (const text of nameServers) {
       yield {
         ip: parseIp(text),
         kind: 'nameServer',
@@ -181,6 +190,7 @@ function* listNetworkUses(
         port: DNS_PORT,
         isReported,
       }
+    }
   }
 }
 
@@ -188,9 +198,11 @@ function* listHintedUses(
   { replies = [], interfaces = [] }: AddressInUseHints,
   configured: NodesAndBgpPeers | null,
 ): Generator<AddressUse> {
-  for (const [node, addresses] of interfaces)
-    for (const { address, interface: name } of addresses)
+  for (const [node, addresses] of interfaces) {
+    for (const { address, interface: name } of addresses) {
       yield { ip: parseIp(address), kind: 'hint', description: `in use on interface ${name} of Node ${node}` }
+    }
+  }
   for (const [mac, hostReplies] of Map.groupBy(replies, (reply) => reply.mac)) {
     const isWeak = new Set(hostReplies.map(({ address }) => address)).size >= MIN_PROXY_ARP_REPLIES
     for (const { address, node } of hostReplies) {
@@ -289,8 +301,9 @@ export function listInfrastructureAddresses(
 ): readonly ExcludedAddress[] {
   const served = new Set<ExcludedAddress>()
   for (const service of services) {
-    for (const item of getStatusAddresses(service).map((address) => excluded.get(address)))
+    for (const item of getStatusAddresses(service).map((address) => excluded.get(address))) {
       if (item && mayKeep(item, service)) served.add(item)
+    }
   }
   return [...excluded.values()].filter(
     (item) => item.kind !== 'hint' && item.kind !== 'controlPlane' && !served.has(item),

@@ -46,8 +46,9 @@ export type SharingParams = Readonly<{
  * Service.
  */
 export function getSharingParams(service: Service): SharingParams {
-  if (findTruncatedSharingField(service))
+  if (findTruncatedSharingField(service)) {
     return { namespace: service.namespace, sharingKey: '', backendKey: '', key: '', ports: [] }
+  }
   const cilium = findCiliumSharing(service)
   const sharingKey = cilium?.value ?? getAnnotation(service, 'allow-shared-ip') ?? ''
   const backendKey = service.externalTrafficPolicy === 'Local' ? formatSelector(service.podSelector) : ''

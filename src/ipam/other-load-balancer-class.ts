@@ -62,11 +62,12 @@ export function checkOtherClassService(
       (stripAnnotationPrefix(key) ?? ALLOCATED_FROM_POOL_ANNOTATION_NAME) !== ALLOCATED_FROM_POOL_ANNOTATION_NAME,
   )
   if (pools.some(({ announceClasses }) => announceClasses.includes(name))) return null
-  if (mode && annotation === undefined && service.ingress.length === 0)
+  if (mode && annotation === undefined && service.ingress.length === 0) {
     return {
       annotation: null,
       message: `${notHandled}, so it gets no address here. If this load balancer replaces ${mode}, ${formatCompatibilityHint(mode)}.`,
     }
+  }
   if (annotation === undefined) return null
   const remediation = `Add ${quoteUserString(name)} to --lb-class, or to spec.announceClasses of the pool if another controller writes the address.${hint}`
   return {
@@ -101,7 +102,8 @@ export function explainOtherClassServicePending(service: Service): string {
  * installation may handle them, and each of its Services starts without an address.
  */
 export function listOtherClassEvents(service: Service, pools: ConfigModel['pools']): readonly ServiceEvent[] {
-  if (!/^metal+-?lb$/i.test(service.loadBalancerClass ?? '') || !isLoadBalancerClassLikelyWrong(service, { pools }))
+  if (!/^metal+-?lb$/i.test(service.loadBalancerClass ?? '') || !isLoadBalancerClassLikelyWrong(service, { pools })) {
     return []
+  }
   return [createWarningEvent('otherClass', explainOtherClassServicePending(service))]
 }

@@ -333,8 +333,9 @@ export class SharedAddressIndex {
   occupy(position: bigint, ports: readonly string[]): void {
     this.#all = insertSortedMapEntry(this.#all, position, null)
     this.#users.set(position, (this.#users.get(position) ?? 0) + 1)
-    for (const port of ports)
+    for (const port of ports) {
       this.#byPort.set(port, insertSortedMapEntry(this.#byPort.get(port) ?? null, position, null))
+    }
   }
 
   /** Records that a Service no longer uses `ports` on the address at `position`. */

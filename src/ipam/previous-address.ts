@@ -95,12 +95,14 @@ function validatePreviousAddress(table: AllocationTable, request: AllocationRequ
   const excluded = table.getExcluded(ip)
   // One speaker's report must not take away a retained or shared address.
   const mayIgnore = excluded?.isReported && isRetainedOrShared(table, request, ip)
-  if (excluded && isWithheld(excluded) && !mayIgnore && !isServiceThePeerOrNameServer(excluded, service))
+  if (excluded && isWithheld(excluded) && !mayIgnore && !isServiceThePeerOrNameServer(excluded, service)) {
     return createAllocateFailure({ code: 'addressInUse', message: describeExcludedAddress(excluded) })
+  }
   // Unless the address is retained for the Service, the Service has no more right to it than any other.
   const reserved = isRetained ? undefined : table.reservations.getAddressState(formatIp(ip))
-  if (reserved && sharing.key === '')
+  if (reserved && sharing.key === '') {
     return createAllocateFailure({ code: 'addressRetained', message: `${formatIp(ip)} is ${reserved.description}.` })
+  }
   const pool = table.findPool(ip)
   const isOffered = request.pool !== '' || (pool && listAutoAssignPoolGroups([pool], service).flat().length > 0)
   if (!isRetained && !isOffered) return createAllocateFailure(createAutoAssignOffError(pool ? [pool.name] : []))

@@ -62,8 +62,9 @@ export class ReservationIndex {
 
   /** Returns whether the address is reserved or retained, or undefined if it is neither. */
   getAddressState(address: string): ReservedAddressState | undefined {
-    if (this.findReservations(address).length > 0)
+    if (this.findReservations(address).length > 0) {
       return { kind: 'reservation', description: 'reserved by an AddressReservation' }
+    }
     const records = this.listRetainedRecords(address).toSorted((a, b) => b.sinceMs - a.sinceMs)
     const [newest] = records
     if (!newest) return undefined
@@ -73,8 +74,9 @@ export class ReservationIndex {
 
   /** Reports all reserved and retained addresses as changed. Call it after the pools have changed. */
   refreshAll(): void {
-    for (const address of [...this.#retained.listAddresses(), ...this.#reserved.listAddresses()])
+    for (const address of [...this.#retained.listAddresses(), ...this.#reserved.listAddresses()]) {
       this.#onAddressChanged(address)
+    }
   }
 
   /** Replaces or removes the retention record of a Service. Returns the pools in which capacity may have been freed. */

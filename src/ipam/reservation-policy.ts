@@ -138,8 +138,9 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
   const accessError = isHolder && service.key === takeFrom ? null : checkReservationAccess(table, request, reservation)
   if (accessError !== null) return createRequestError('addressReserved', `AddressReservation ${name} ${accessError}`)
   const error = checkReservationUsable(table, reservation, service.key)
-  if (error !== null)
+  if (error !== null) {
     return createRequestError('invalidReservation', `AddressReservation ${name} cannot be used. ${error}`)
+  }
   if (!explicit.ok) return explicit
   const families = familySet === null ? [] : listFamilies(familySet)
   const ips = parseReservationIps(reservation).filter(({ family }) => families.includes(family))
@@ -154,11 +155,12 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
       `${formatIp(unusableIp)} of AddressReservation ${name} is ${family}. Add ${family} to spec.ipFamilies of the Service.`,
     )
   }
-  if (ips.length < families.length && service.ipFamilyPolicy !== 'PreferDualStack')
+  if (ips.length < families.length && service.ipFamilyPolicy !== 'PreferDualStack') {
     return createRequestError(
       'familyMismatch',
       `AddressReservation ${name} has only ${addresses.join()}. Set the ipFamilyPolicy to PreferDualStack.`,
     )
+  }
   const other = explicit.ips.map(formatIp).find((address) => !addresses.includes(address))
   if (other === undefined) return { ok: true, ips }
   return createRequestError(
@@ -194,10 +196,12 @@ export function checkReservationUsable(
  */
 export function validateReservation(table: AllocationTable, reservation: Reservation, reader?: string): string | null {
   const { name, error, pool, addresses, service } = reservation
-  if (error)
+  if (error) {
     return reader ? `${error.field} is invalid. See the status of the reservation.` : `${error.field}: ${error.message}`
-  if (pool !== '' && !table.pool(pool))
+  }
+  if (pool !== '' && !table.pool(pool)) {
     return `There is no pool ${quoteUserString(pool)}. Create the pool, or change spec.pool.`
+  }
   const excluded = addresses.flatMap((address) => parseIp(address) ?? []).map((ip) => table.getExcluded(ip))
   const vip = excluded.find((item) => item?.kind === 'controlPlane')
   if (vip) return createControlPlaneAddressError(vip).message
@@ -211,10 +215,12 @@ export function validateReservation(table: AllocationTable, reservation: Reserva
   }
   for (const ip of parseReservationIps(reservation)) {
     const found = table.findPool(ip)
-    if (!found || (found.avoidBuggyIps && isBuggyIp(ip)))
+    if (!found || (found.avoidBuggyIps && isBuggyIp(ip))) {
       return `No pool can assign ${formatIp(ip)}. Add the address to a pool, or change spec.addresses.`
-    if (pool !== '' && !table.poolNameMatches(pool, found.name))
+    }
+    if (pool !== '' && !table.poolNameMatches(pool, found.name)) {
       return `${formatIp(ip)} belongs to pool ${found.name}. Change spec.pool.`
+    }
   }
   return null
 }
@@ -230,8 +236,9 @@ export function checkReservationAccess(
 ): string | null {
   const { service: owner, takeFrom, namespaces } = reservation
   if (service.key === owner) return null
-  if (!namespaces.includes(service.namespace))
+  if (!namespaces.includes(service.namespace)) {
     return `is not for namespace ${service.namespace}. An administrator can add the namespace to its spec.namespaces.`
+  }
   const isSharer = isSharing(sharing) && service.key !== takeFrom && isReservationBoundToOwner(table, reservation)
   return owner === '' || isSharer ? null : describeOwner(owner, service)
 }
@@ -332,11 +339,12 @@ export function checkReservedOrRetained(
     ? (checkReservationAccess(table, request, reservation) ??
       checkSharedOwner(table, request, { reservation, address }))
     : null
-  if (reservation && accessError !== null)
+  if (reservation && accessError !== null) {
     return {
       code: 'addressReserved',
       message: `${address} is in ${describeReservationForTenant(service.key, reservation)}, which ${accessError}`,
     }
+  }
   return checkRetained(request, address, retained)
 }
 

@@ -130,8 +130,9 @@ export class ReservationTracker {
     const { reservation } = request
     if (reservation?.service !== service.key || !isReservationBoundToOwner(this.#table, reservation)) return
     const from = this.#hooks.getService(getDisplacedService(request))
-    if (from && getStatusAddresses(from).some((address) => allocation?.ips.includes(address)))
+    if (from && getStatusAddresses(from).some((address) => allocation?.ips.includes(address))) {
       this.#hooks.requeue(from.key)
+    }
     if (!allocation || allocation.ips.join() === previous.join()) return
     // Services that share the reserved addresses with the owner can get them now.
     this.#hooks.onFreed([allocation.pool])
@@ -254,7 +255,8 @@ export class ReservationTracker {
   #wake({ name, addresses, service, takeFrom }: Reservation): void {
     this.changed.add(name)
     const holders = addresses.flatMap((address) => [...this.#table.listHolders(address)])
-    for (const key of [service, takeFrom, ...holders, ...this.#binders.listServices(name)])
+    for (const key of [service, takeFrom, ...holders, ...this.#binders.listServices(name)]) {
       if (this.#hooks.getService(key)) this.#hooks.requeue(key)
+    }
   }
 }

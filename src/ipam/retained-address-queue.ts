@@ -64,8 +64,9 @@ export class RetainedAddressQueue {
     const before = this.#ranksByNamespace.get(namespace) ?? null
     const oldCount = countSortedMapEntries(before)
     const oldRank = findMinEntry(before)?.key
-    if (oldRank !== undefined)
+    if (oldRank !== undefined) {
       this.#oldestByNamespace = removeSortedMapEntry(this.#oldestByNamespace, buildKey(oldCount, oldRank))
+    }
     const after = change(before)
     const count = countSortedMapEntries(after)
     const rank = findMinEntry(after)?.key

@@ -93,8 +93,9 @@ export class AddressConflictChecker {
     const pool = this.#findPool(address)
     if (!pool) return null
     const ip = parseIp(address)
-    if (ip && this.#table.getExcluded(ip)?.kind === 'controlPlane')
+    if (ip && this.#table.getExcluded(ip)?.kind === 'controlPlane') {
       return `${address} in spec.externalIPs is the VIP of the API server, which no Service can have. Remove it.`
+    }
     const found = `${address} in spec.externalIPs belongs to pool ${pool.name}, and is neither allocated to nor announced for this Service`
     const remediations = [
       ...(service.type === 'LoadBalancer' ? [] : ['give the Service the type LoadBalancer']),

@@ -132,8 +132,9 @@ function checkOutdated(
   if (
     !hasServiceLeftReservedAddresses(reservation, service.key, held) ||
     !isAutomaticRequest(parseAllocationRequest(service).requested)
-  )
+  ) {
     return null
+  }
   const reserved = reservation.addresses.join()
   return createAllocateFailure({
     code: 'invalidReservation',
@@ -163,8 +164,9 @@ export function validateStatusAddresses(
       ),
     )
   }
-  if (familySet === null)
+  if (familySet === null) {
     events.push(createWarningEvent('noclusterIPsIPFamily', createUnknownFamilyError(service.headless).message))
+  }
   if (!ips || !currentFamilySet) return { kept: null, events }
   const check = (some: readonly Ip[]) => {
     const validated = validateAgainstPools(table, request, some)

@@ -122,8 +122,9 @@ export function parseConversionReview(body: string): ReviewParseResult<Conversio
   if (!parsed.ok) return parsed
   const { uid, desiredAPIVersion, objects } = parsed.request
   if (typeof desiredAPIVersion !== 'string') return parseFailure('request.desiredAPIVersion must be a string')
-  if (!Array.isArray(objects) || objects.length > MAX_CONVERTED_OBJECTS)
+  if (!Array.isArray(objects) || objects.length > MAX_CONVERTED_OBJECTS) {
     return parseFailure(`request.objects must be a list of at most ${MAX_CONVERTED_OBJECTS} objects`)
+  }
   const raw = objects.filter(isUnconvertedObject)
   if (raw.length < objects.length) return parseFailure('request.objects must contain only Kubernetes objects')
   const { apiVersion } = parsed
@@ -160,8 +161,9 @@ function parseReview(
   if (review === undefined) return parseFailure('the body is not JSON')
   const fields = isRecord(review) ? review : {}
   const apiVersion = apiVersions.find((known) => known === fields['apiVersion'])
-  if (fields['kind'] !== kind || apiVersion === undefined)
+  if (fields['kind'] !== kind || apiVersion === undefined) {
     return parseFailure(`expected kind ${kind} with apiVersion ${apiVersions.join(' or ')}`)
+  }
   const { request } = fields
   if (!isRecord(request)) return parseFailure('the review has no request')
   const { uid } = request
@@ -181,8 +183,9 @@ function checkJsonLimits(body: string, maxValues: number): string | null {
   for (let at = 0; at < body.length; at++) {
     const character = body[at]
     if (character === '"') inString = !inString
-    else if (inString)
-      at += character === '\\' ? 1 : 0 // An escaped character does not end the string.
+    else if (inString) {
+      at += character === '\\' ? 1 : 0
+    } // An escaped character does not end the string.
     else if (character === '[' || character === '{') depth++
     else if (character === ']' || character === '}') depth--
     else if (character === ',') values++

@@ -176,8 +176,9 @@ class InformerSet implements KubeInformerSet {
     const before = this.#connection
     const { log, clock } = this.#options
     const sinceMs = before.up ? clock.wallMs() : before.sinceMs
-    if (!this.#isOutageLogged)
+    if (!this.#isOutageLogged) {
       log.warn('the API server is unreachable; continuing with the cached objects', { error: reason })
+    }
     this.#isOutageLogged = true
     this.#connection = { up: false, sinceMs }
   }

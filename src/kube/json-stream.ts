@@ -113,8 +113,9 @@ export class JsonListScanner {
 
   /** Finishes scanning and returns the list metadata. Throws OperationalError if the input was not a complete list. */
   end(): ListResponseMetadata {
-    if (this.#depth > 0 || this.#inString)
+    if (this.#depth > 0 || this.#inString) {
       throw new OperationalError<JsonStreamErrorDetails>({ code: 'cut' }, 'the list is truncated')
+    }
     const envelope = parse(Buffer.from(this.#envelope, 'latin1').toString())
     const { items, metadata } = (envelope ?? {}) as Readonly<{ items?: unknown; metadata?: Json<V1ListMeta> }>
     // Go encodes a nil slice as null. A non-empty array at this point was not recognized as the items during scanning.

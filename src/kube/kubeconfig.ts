@@ -43,8 +43,9 @@ export async function readKubeconfig(path: string): Promise<KubeConfig> {
  */
 export async function parseKubeconfig(text: string, name: string): Promise<KubeConfig> {
   const root = await parse(text).catch(() => undefined)
-  if (!isRecord(root))
+  if (!isRecord(root)) {
     throw createKubeConfigError(`${name}: invalid kubeconfig; expected a map with contexts, clusters and users`)
+  }
   const config = new KubeconfigResolver(name, [{ directory: '', root }]).resolve()
   const { ca, token, certificate } = config
   if ([ca, token, certificate?.certificate, certificate?.key].some((each) => each && 'file' in each)) {
@@ -59,15 +60,17 @@ type KubeconfigFile = Readonly<{ directory: string; root: UnstructuredObject }>
 
 async function readFile(path: string): Promise<KubeconfigFile> {
   const root = await parseFile(path)
-  if (!isRecord(root))
+  if (!isRecord(root)) {
     throw createKubeConfigError(`${path}: expected a kubeconfig: a map with contexts, clusters and users`)
+  }
   return { directory: dirname(path), root }
 }
 
 async function parseFile(path: string): Promise<unknown> {
   const text = readDataOrFile({ file: path }, 'a kubeconfig')
-  if (text.length > MAX_FILE_BYTES)
+  if (text.length > MAX_FILE_BYTES) {
     throw createKubeConfigError(`${path}: it is larger than 1 MiB; expected a kubeconfig`)
+  }
   try {
     return await parse(text)
   } catch (thrown) {
@@ -95,8 +98,9 @@ class KubeconfigResolver {
   /** Returns the client configuration of the current context. */
   resolve(): KubeConfig {
     const contextName = this.getCurrentContext()
-    if (contextName === '')
+    if (contextName === '') {
       throw this.createError('it has no current-context; choose one by `kubectl config use-context`')
+    }
     const context = this.getEntry('contexts', 'context', contextName)
     const cluster = this.getEntry('clusters', 'cluster', this.text(context, 'cluster', 'the context'))
     const userName = this.text(context, 'user', 'the context')
@@ -180,8 +184,9 @@ class KubeconfigResolver {
     for (const [key, what] of UNSUPPORTED_USER_FIELDS) {
       if (user[key] !== undefined) throw this.createError(`user "${name}" uses ${what}, which is not supported`)
     }
-    if (cluster['proxy-url'] !== undefined)
+    if (cluster['proxy-url'] !== undefined) {
       throw this.createError('its cluster has a proxy-url, which is not supported')
+    }
   }
 }
 

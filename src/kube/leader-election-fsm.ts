@@ -176,8 +176,9 @@ function handleObserved(state: LeaderElectionState, record: LeaseRecord | null, 
   if (state.writing || !isNewerRecord(state.record, record)) return [state, []]
   const observed = { ...state, record }
   const isHeldBySelf = record?.holder === state.self.identity
-  if (state.role === 'leader' && !isHeldBySelf)
+  if (state.role === 'leader' && !isHeldBySelf) {
     return chainEvent(stepDown(observed), { type: 'observed', record, atMs })
+  }
   // This replica may be the holder because of a request that appeared to fail. Another renewal then establishes the
   // renew deadline.
   const isFree = record === null || record.holder === '' || isHeldBySelf || isHeldByPreviousProcess(state.self, record)

@@ -154,8 +154,9 @@ class SimulatedReplica {
     const outcome = simulation.isApiReliable ? SUCCESSFUL_ROLL : this.#roll(12)
     simulation.at(sentMs + 1 + this.#roll(outcome === 2 ? 2400 : 60), () => {
       const record = outcome === 0 ? null : simulation.write(current, this.name)
-      if (outcome < 2)
+      if (outcome < 2) {
         return simulation.at(sentMs + 2500, () => this.#apply(() => ({ type: 'failed', atMs: simulation.nowMs })))
+      }
       this.#apply(() =>
         record
           ? { type: 'written', record, sentMs, atMs: simulation.nowMs }
@@ -220,8 +221,9 @@ test('leader election with a Lease of 4 s fails over within 4.5 s of a crash and
     const check = () => assert.ok(simulation.listLeaders().length <= 1)
     const runUntilLeader = () => {
       const sinceMs = simulation.nowMs
-      while (simulation.listLeaders().length === 0 && simulation.nowMs < sinceMs + 60_000)
+      while (simulation.listLeaders().length === 0 && simulation.nowMs < sinceMs + 60_000) {
         simulation.runUntil(simulation.nowMs + 10, check)
+      }
       return simulation.nowMs - sinceMs
     }
     runUntilLeader()

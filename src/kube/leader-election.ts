@@ -152,8 +152,9 @@ export class LeaderElection {
     const { record, self } = this.#state
     if (!record || record.holder === this.#reportedHolder) return // An unknown holder has probably not changed.
     this.#reportedHolder = record.holder
-    if (this.#reportedHolder !== '' && this.#reportedHolder !== self.identity)
+    if (this.#reportedHolder !== '' && this.#reportedHolder !== self.identity) {
       this.#listener?.onNewLeader?.(this.#reportedHolder)
+    }
   }
 
   #execute(action: LeaderElectionAction): void {

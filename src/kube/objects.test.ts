@@ -6,8 +6,9 @@ import { CONFIG_MAPS, PODS } from './api-resources.ts'
 import { applyObject, getObject, getRequiredObject, listObjects, listPage } from './objects.ts'
 
 test('listPage copies nothing from a response that is not a list', async () => {
-  for (const response of ['text', [1, 2], null, { items: 'text', other: 1 }])
+  for (const response of ['text', [1, 2], null, { items: 'text', other: 1 }]) {
     assert.deepEqual(await listPage({ request: () => Promise.resolve(response) }, PODS, {}), { items: [] })
+  }
 })
 
 test('listObjects follows the continue token and keeps the selector', async () => {

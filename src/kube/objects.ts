@@ -71,8 +71,9 @@ export async function listObjects<T>(
     limit: String(PAGE_SIZE),
   }
   const objects: T[] = []
-  for await (const page of iterateListPages(api, resource, () => ({ ...options, namespace, query })))
+  for await (const page of iterateListPages(api, resource, () => ({ ...options, namespace, query }))) {
     objects.push(...page)
+  }
   return objects
 }
 

@@ -132,9 +132,9 @@ test('replaying the events that ObjectVersionStore emits always reproduces the m
         })
         for (const name of versions.keys()) if (!(name in round)) versions.delete(name)
         for (const event of fixture.store.replace(objects)) {
-          if (event?.type === 'applied')
+          if (event?.type === 'applied') {
             mirror.set(event.object.metadata.name, event.object.metadata.resourceVersion ?? '')
-          else if (event) mirror.delete(event.object.metadata.name)
+          } else if (event) mirror.delete(event.object.metadata.name)
         }
         assert.deepEqual(mirror, new Map([...versions].map(([name, at]) => [name, `${at}`])))
         assert.equal(fixture.versions.size, versions.size)

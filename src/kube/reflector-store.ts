@@ -82,8 +82,9 @@ export class ObjectVersionStore implements ObjectStore {
       delivered === undefined
         ? this.#deliveredVersions.size >= this.#maxObjects
         : compareResourceVersions(version, delivered) <= 0
-    )
+    ) {
       return null
+    }
     if (!this.#versions.observe(key, version)) return null
     this.#deliveredVersions.set(key, version)
     return { type: 'applied', object }
@@ -103,8 +104,9 @@ export class ObjectVersionStore implements ObjectStore {
    */
   #applyListed(object: KubeObject): ObjectWatchEvent | null {
     const key = getObjectKey(object)
-    if (compareResourceVersions(object.metadata.resourceVersion ?? '', this.#deliveredVersions.get(key) ?? '') < 0)
+    if (compareResourceVersions(object.metadata.resourceVersion ?? '', this.#deliveredVersions.get(key) ?? '') < 0) {
       this.#resetVersion(key)
+    }
     return this.apply(object)
   }
 

@@ -58,8 +58,9 @@ export async function findMissingPermissions(
     const { status } = await createObject(api, RULES_REVIEWS, { object: { spec: { namespace } } })
     const rules = status?.resourceRules ?? []
     const isComplete = status?.incomplete !== true
-    for (const permission of permissions.filter((one) => !rules.some((rule) => isGrantedBy(rule, one))))
+    for (const permission of permissions.filter((one) => !rules.some((rule) => isGrantedBy(rule, one)))) {
       if (isComplete || !(await isAllowed(api, { ...permission, namespace }))) missing.push(permission)
+    }
   }
   return missing
 }

@@ -255,8 +255,9 @@ export class KubeStatusWriter implements StatusAndEventSink {
     try {
       return await response
     } catch (thrown) {
-      if (thrown instanceof KubeError && thrown.kind.retryAfterMs !== null)
+      if (thrown instanceof KubeError && thrown.kind.retryAfterMs !== null) {
         this.#recordRetryAfter(kind, thrown.kind.retryAfterMs)
+      }
       throw thrown
     } finally {
       this.#inFlight.delete(response)

@@ -39,8 +39,9 @@ const cache = new WeakMap<Link, Readonly<{ nodeAddress: string | null; permanent
  * `Link`.
  */
 export function selectProbeSource(link: Link, target: string, roles: PermanentAddressHints): string | null {
-  if (getNeighborProtocol(target) === 'ndp')
+  if (getNeighborProtocol(target) === 'ndp') {
     return link.linkLocalMayFloat || link.linkLocal === target ? null : link.linkLocal
+  }
   let cached = cache.get(link)
   if (cached?.nodeAddress !== roles.nodeAddress) {
     cached = { nodeAddress: roles.nodeAddress, permanent: listPermanentAddresses(link, roles.nodeAddress) }

@@ -61,8 +61,9 @@ export function parseNameGroups<Value>(
   for (const group of groups.slice(0, MAX_GROUPS)) {
     const value = parse(group)
     if (value === null) continue
-    for (const name of parseObjectNameList(getNestedList(group, namesField), MAX_NAMES - values.size))
+    for (const name of parseObjectNameList(getNestedList(group, namesField), MAX_NAMES - values.size)) {
       values.set(name, value)
+    }
   }
   return values
 }

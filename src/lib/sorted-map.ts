@@ -114,15 +114,17 @@ function balance<V>(entry: SortedMapEntry<V>, left: SortedMap<V>, right: SortedM
 
 function rotateLeft<V>(entry: SortedMapEntry<V>, left: SortedMap<V>, right: Node<V>): Node<V> {
   const inner = right.left
-  if (inner === null || countSortedMapEntries(inner) < RATIO * countSortedMapEntries(right.right))
+  if (inner === null || countSortedMapEntries(inner) < RATIO * countSortedMapEntries(right.right)) {
     return createNode(right, createNode(entry, left, inner), right.right)
+  }
   return createNode(inner, createNode(entry, left, inner.left), createNode(right, inner.right, right.right))
 }
 
 function rotateRight<V>(entry: SortedMapEntry<V>, left: Node<V>, right: SortedMap<V>): Node<V> {
   const inner = left.right
-  if (inner === null || countSortedMapEntries(inner) < RATIO * countSortedMapEntries(left.left))
+  if (inner === null || countSortedMapEntries(inner) < RATIO * countSortedMapEntries(left.left)) {
     return createNode(left, left.left, createNode(entry, inner, right))
+  }
   return createNode(inner, createNode(left, left.left, inner.left), createNode(entry, inner.right, right))
 }
 

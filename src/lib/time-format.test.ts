@@ -9,8 +9,9 @@ const TIME_CASES = [
   { time: 0, expected: '1970-01-01 00:00:00 UTC' },
   { time: 'soon', expected: 'an unknown time' },
 ]
-for (const { time, expected } of TIME_CASES)
+for (const { time, expected } of TIME_CASES) {
   test(`formatTime formats ${time} as ${expected}`, () => assert.equal(formatTime(time), expected))
+}
 
 const DURATION_CASES = [
   { ms: -5, expected: '0 s' },
@@ -20,6 +21,7 @@ const DURATION_CASES = [
   { ms: 172_800_000, expected: '2 d' },
   { ms: Number.NaN, expected: 'an unknown time' },
 ]
-for (const { ms, expected } of DURATION_CASES)
+for (const { ms, expected } of DURATION_CASES) {
   test(`formatApproximateDuration formats ${ms} ms as ${expected}`, () =>
     assert.equal(formatApproximateDuration(ms), expected))
+}

@@ -21,8 +21,9 @@ export function decodeManifestText(bytes: Uint8Array): Readonly<{ text: string; 
   const text = new TextDecoder('utf-8').decode(bytes)
   // Valid UTF-8 may also contain U+FFFD, so the bytes are checked as well.
   const replaced = text.indexOf('\ufffd')
-  if (replaced >= 0 && !isUtf8(bytes))
+  if (replaced >= 0 && !isUtf8(bytes)) {
     return { text, diagnostic: createNotTextError('These bytes are not UTF-8. Save the file as UTF-8.', replaced) }
+  }
   const control = CONTROL_CHARACTER_PATTERN.exec(text)
   if (!control) return { text }
   const code = control[0].charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')

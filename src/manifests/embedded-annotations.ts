@@ -33,12 +33,13 @@ export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnot
   const visit = (value: unknown, path: FieldPath): void => {
     const children = Array.isArray(value) ? [...value.entries()] : isRecord(value) ? Object.entries(value) : []
     for (const [key, child] of children) {
-      if (typeof child === 'string' && REQUEST_PATTERN.test(`${key}: ${child}\n${child}`))
+      if (typeof child === 'string' && REQUEST_PATTERN.test(`${key}: ${child}\n${child}`)) {
         found.push({ ref, path: [...path, key], annotations: {} })
+      }
       if (typeof child !== 'object' || child === null) continue
-      if (/annotations$/i.test(String(key)) && Object.keys(child).some((annotation) => KEY_PATTERN.test(annotation)))
+      if (/annotations$/i.test(String(key)) && Object.keys(child).some((annotation) => KEY_PATTERN.test(annotation))) {
         found.push({ ref, path: [...path, key], annotations: toStringMap(child) })
-      else visit(child, [...path, key])
+      } else visit(child, [...path, key])
     }
   }
   visit(object, [])

@@ -66,23 +66,26 @@ function extractItem(
   item: unknown,
   { namespace, isRelevantKind, allowForeignDocuments = false, relevantTextPattern }: ExtractOptions,
 ): ExtractionResult {
-  if (isList(item))
+  if (isList(item)) {
     return !allowForeignDocuments || item.items.some(isMetallbRelated)
       ? NESTED_LIST_RESULT
       : { foreign: NON_KUBERNETES_DOCUMENTS_LABEL }
+  }
   const foreignKind = isRelevantKind ? getForeignKind(item, isRelevantKind) : undefined
-  if (foreignKind !== undefined)
+  if (foreignKind !== undefined) {
     return { foreign: foreignKind, embeddedAnnotations: allowForeignDocuments ? findEmbeddedAnnotations(item) : [] }
+  }
   const isRelevant = !allowForeignDocuments || isMetallbRelated(item)
   const unrenderedReason = allowForeignDocuments && isRelevant && isRecord(item) ? checkForPlaceholders(item) : null
   const parsed = parseKubeObject(item, namespace)
   if (unrenderedReason !== null) return { problems: [createUnrenderedProblem(item, parsed, unrenderedReason)] }
   // Helm values may ask for a Service too. Their annotations are left out, because a problem with one needs an object.
-  if (!parsed.ok && !isRelevant && !matchesObjectText(item, relevantTextPattern))
+  if (!parsed.ok && !isRelevant && !matchesObjectText(item, relevantTextPattern)) {
     return {
       foreign: NON_KUBERNETES_DOCUMENTS_LABEL,
       embeddedAnnotations: findEmbeddedAnnotations(item).map((one) => ({ ...one, annotations: {} })),
     }
+  }
   if (!parsed.ok) return { broken: true, problems: [{ severity: 'error', transient: false, ...parsed.error }] }
   const namespaceProblem = checkNamespace(parsed.object, namespace)
   if (namespaceProblem) return { problems: [namespaceProblem] }
@@ -139,8 +142,9 @@ function* flattenList(value: unknown): Generator<{ item: unknown; path: FieldPat
   const { apiVersion } = value
   const kind = value.kind.slice(0, -'List'.length)
   const defaults = kind === '' ? {} : { apiVersion, kind }
-  for (const [index, item] of value.items.entries())
+  for (const [index, item] of value.items.entries()) {
     yield { item: isRecord(item) ? { ...defaults, ...item } : item, path: ['items', index] }
+  }
 }
 
 const NESTED_LIST_MESSAGE =
@@ -152,8 +156,9 @@ const NESTED_LIST_RESULT: ExtractionResult = {
 
 /** Reports unknown fields of a LoadBalancer Service, such as `annotations` outside of metadata. */
 function checkUnknownServiceFields(item: unknown, ref: ObjectRef): readonly Problem[] {
-  if (!isRecord(item) || ref.kind !== 'Service' || !isRecord(item['spec']) || item['spec']['type'] !== 'LoadBalancer')
+  if (!isRecord(item) || ref.kind !== 'Service' || !isRecord(item['spec']) || item['spec']['type'] !== 'LoadBalancer') {
     return []
+  }
   const unknown: UnknownField[] = []
   pruneAndDefault(item, SERVICE_SCHEMA, { path: [], onUnknown: (field) => unknown.push(field) })
   return toUnknownFieldProblems(unknown, ref, () => undefined)

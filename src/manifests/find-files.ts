@@ -77,10 +77,11 @@ export function* walkManifestFiles(
     try {
       const isDirectory = entry.isSymbolicLink() ? statSync(path).isDirectory() : entry.isDirectory()
       if (!isDirectory && !/\.(?:ya?ml|json)$/.test(entry.name)) continue
-      if (++seen.paths > MAX_VISITED_PATHS)
+      if (++seen.paths > MAX_VISITED_PATHS) {
         throw new Error(
           `it contains more than ${MAX_VISITED_PATHS} manifests, including those reached through symbolic links`,
         )
+      }
       if (isDirectory) yield* walkManifestFiles(path, visitor, ancestorIds + id, seen)
       else yield path
     } catch (thrown) {

@@ -95,10 +95,12 @@ function compose(text: string, tokenBudget: number): Composed {
     for (const token of parser.next(lexeme)) documents.push(...composer.next(token))
     tokens++
     // The parser stack holds the document, its open collections and the current scalar.
-    if (parser.stack.length > MAX_YAML_DEPTH + 2)
+    if (parser.stack.length > MAX_YAML_DEPTH + 2) {
       return { documents: [], tokens, limitError: createError('tooDeep', YAML_TOO_DEEP_MESSAGE, parser.offset) }
-    if (tokens > tokenBudget)
+    }
+    if (tokens > tokenBudget) {
       return { documents: [], tokens, limitError: createError('tooLarge', TOO_LARGE_MESSAGE, parser.offset) }
+    }
   }
   for (const token of parser.end()) documents.push(...composer.next(token))
   documents.push(...composer.end())
@@ -117,8 +119,9 @@ function checkForDirective(text: string): TextDiagnostic | undefined {
 
 function findSyntaxError([first, second]: readonly Document.Parsed[]): TextDiagnostic | undefined {
   const [syntaxError] = first?.errors ?? []
-  if (syntaxError)
+  if (syntaxError) {
     return createError('notYaml', `This is not valid YAML: ${describeSyntaxError(syntaxError)}.`, syntaxError.pos[0])
+  }
   const message = 'Another document begins here. Write its `---` on a line of its own.'
   return second && createError('notYaml', message, second.range[0])
 }
@@ -129,8 +132,9 @@ function findSyntaxError([first, second]: readonly Document.Parsed[]): TextDiagn
  */
 function describeSyntaxError({ code, message }: YAMLError): string {
   if (code === 'TAG_RESOLVE_FAILED') return 'the tag is malformed. If a value starts with !, put it in quotes'
-  if (code === 'BAD_DQ_ESCAPE')
+  if (code === 'BAD_DQ_ESCAPE') {
     return 'invalid escape sequence. If a value contains backslashes, put it in single quotes'
+  }
   const [summary = ''] = message.split(/(?<=\w): /, 1)
   return `${summary.charAt(0).toLowerCase()}${summary.slice(1)}`
 }

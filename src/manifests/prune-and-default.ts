@@ -83,8 +83,9 @@ export function getFieldSchema(
 /** Returns the schema of the field at a path, or undefined if there is none. */
 export function findSchemaAtPath(root: StructuralSchema, path: FieldPath): StructuralSchema | undefined {
   let current: StructuralSchema | undefined = root
-  for (const part of path)
+  for (const part of path) {
     current = current && (typeof part === 'number' ? current.items : getFieldSchema(current, part))
+  }
   return current
 }
 

@@ -129,8 +129,9 @@ for (const { group, kind, versions } of SCHEMAS) {
 
     for (const field of walkFields(schema, [])) {
       test(`validateAgainstCrdSchema rejects invalid values of ${formatFieldPath(field.path)} in ${kind} ${version}`, () => {
-        for (const [, value] of listInvalidValues(field))
+        for (const [, value] of listInvalidValues(field)) {
           assertProblemAt(withValue(object, field.path, value), field.path)
+        }
         const absent = withValue(object, field.path, REMOVED)
         if (field.required) assertProblemAt(absent, field.path)
         else if (typeof field.path.at(-1) === 'string') {

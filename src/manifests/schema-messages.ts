@@ -71,8 +71,9 @@ export function suggestValueFix(value: unknown, schema: StructuralSchema): strin
     case 'string':
       return suggestStringFix(value, schema)
     case 'array':
-      if (Array.isArray(value))
+      if (Array.isArray(value)) {
         return value.length < (schema.minItems ?? 0) ? 'Add an entry.' : 'Remove the extra entries.'
+      }
       return 'Put each entry on a line of its own that starts with "- ".'
     case 'object':
       if (Array.isArray(value)) return 'Remove the "- " in front of its fields.'
@@ -81,8 +82,9 @@ export function suggestValueFix(value: unknown, schema: StructuralSchema): strin
 }
 
 function suggestIntegerFix(value: unknown): string {
-  if (typeof value === 'number')
+  if (typeof value === 'number') {
     return Number.isInteger(value) ? 'Choose a number in this range.' : 'Leave the fraction out.'
+  }
   return typeof value === 'string' && /^\d{1,20}$/.test(value) ? 'Remove the quotes.' : 'Write a number in digits.'
 }
 

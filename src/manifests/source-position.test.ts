@@ -11,9 +11,10 @@ const FIELD_PATH_CASES: readonly Readonly<{ field: string; path: (string | numbe
   { field: 'metadata.labels["say \\"x\\""]', path: ['metadata', 'labels', 'say "x"'] },
   { field: 'metadata.annotations[metallb.io/pool]', path: ['metadata', 'annotations', 'metallb.io/pool'] },
 ]
-for (const { field, path } of FIELD_PATH_CASES)
+for (const { field, path } of FIELD_PATH_CASES) {
   test(`parseFieldPath splits the manifest field path '${field}' into its segments`, () =>
     assert.deepEqual(parseFieldPath(field), path))
+}
 
 const YAML = `metadata:
   annotations:

@@ -20,21 +20,25 @@ export type ParseObjectResult =
  * is the default for metallb.io objects.
  */
 export function parseKubeObject(value: unknown, namespace: string): ParseObjectResult {
-  if (!isRecord(value))
+  if (!isRecord(value)) {
     return createNotAnObjectError('', `This document is ${describeType(value)}, but must be a Kubernetes object.`)
+  }
   const { apiVersion, kind, metadata } = value
-  if (!isNonEmptyString(apiVersion))
+  if (!isNonEmptyString(apiVersion)) {
     return createNotAnObjectError(
       'apiVersion',
       `${describeMissingField('apiVersion', value)} Set it to an API version such as v1.`,
     )
-  if (!isNonEmptyString(kind))
+  }
+  if (!isNonEmptyString(kind)) {
     return createNotAnObjectError('kind', `${describeMissingField('kind', value)} Set it to a kind such as Service.`)
-  if (!isRecord(metadata))
+  }
+  if (!isRecord(metadata)) {
     return createNotAnObjectError(
       'metadata',
       `${describeMissingField('metadata', value)} Write a map that contains the name of this ${kind}.`,
     )
+  }
   const identity = parseObjectRef({ apiVersion, kind, metadata }, namespace)
   if (!identity.ok) return identity
   const rest = parseOptionalMetadata(identity.ref, metadata)
@@ -84,17 +88,20 @@ function parseObjectRef(
   const fail = (field: string, code: ManifestProblemCode, message: string): ParseFailure => {
     return { ok: false, error: { object: ref, field: `metadata.${field}`, code, message } }
   }
-  if (name === '' && isNonEmptyString(metadata['generateName']))
+  if (name === '' && isNonEmptyString(metadata['generateName'])) {
     return fail(
       'generateName',
       'noName',
       `generateName would create a new ${kind} each time the file is read. Set metadata.name instead.`,
     )
+  }
   if (name === '') return fail('name', 'noName', `This ${kind} has no name. Set metadata.name.`)
-  if (!isNonEmptyString(name) || !isValidName(name, kind))
+  if (!isNonEmptyString(name) || !isValidName(name, kind)) {
     return fail('name', 'invalidName', describeInvalidName(name, kind))
-  if (!clusterScoped && (!isNonEmptyString(namespace) || !DNS_LABEL.test(namespace)))
+  }
+  if (!clusterScoped && (!isNonEmptyString(namespace) || !DNS_LABEL.test(namespace))) {
     return fail('namespace', 'invalidName', describeInvalidName(namespace, 'Namespace'))
+  }
   return { ok: true, ref: { kind, namespace: ref.namespace, name } }
 }
 
@@ -125,12 +132,13 @@ function parseOptionalMetadata(
 ): { ok: true; meta: OptionalMetadata } | ParseFailure {
   for (const field of ['labels', 'annotations']) {
     const map = metadata[field] ?? {}
-    if (!isRecord(map))
+    if (!isRecord(map)) {
       return createMetadataError(
         object,
         field,
         `metadata.${field} is ${describeType(map)}, but must be a map of strings.`,
       )
+    }
     const invalidEntry = Object.entries(map).find(([, value]) => typeof value !== 'string')
     if (!invalidEntry) continue
     const [key, value] = invalidEntry

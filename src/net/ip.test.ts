@@ -215,8 +215,9 @@ test('parseCidr and convertCidrToRange agree with ipaddr.js for random prefixes'
         toOctets(first, ip.family === 'ipv4' ? 4 : 16),
         oracle.networkAddressFromCIDR(text).toByteArray(),
       )
-      if (ip.family === 'ipv4')
+      if (ip.family === 'ipv4') {
         assert.deepEqual(toOctets(last, 4), ipaddr.IPv4.broadcastAddressFromCIDR(text).toByteArray())
+      }
     }),
   )
 })

@@ -69,8 +69,9 @@ function parseIpv6(text: string): bigint | undefined {
   const missing = 8 - head.length - tail.length
   if (halves.length === 2 ? missing < 1 : missing !== 0) return undefined
   let bits = 0n
-  for (const group of [...head, ...Array.from({ length: missing }, () => 0), ...tail])
+  for (const group of [...head, ...Array.from({ length: missing }, () => 0), ...tail]) {
     bits = (bits << 16n) | BigInt(group)
+  }
   return bits
 }
 

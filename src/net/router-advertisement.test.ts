@@ -91,9 +91,10 @@ const VALID_CASES: Readonly<{ name: string; hex: string; from: string; expected:
     expected: buildSolicitation(null),
   },
 ]
-for (const { name, hex, from, expected } of VALID_CASES)
+for (const { name, hex, from, expected } of VALID_CASES) {
   test(`the decoder of IPv6 router advertisements and solicitations accepts ${name}`, () =>
     assert.deepEqual(decode(hex, { from }), expected))
+}
 
 const MALFORMED_CASES: Readonly<{
   name: string
@@ -144,9 +145,10 @@ const MALFORMED_CASES: Readonly<{
     malformed: 'option',
   },
 ]
-for (const { name, outcome, malformed } of MALFORMED_CASES)
+for (const { name, outcome, malformed } of MALFORMED_CASES) {
   test(`the decoder of IPv6 router advertisements and solicitations drops ${name} with reason ${malformed}`, () =>
     assert.deepEqual(outcome, { malformed }))
+}
 
 test('the decoder of IPv6 router discovery messages rejects a truncated message unless it ends at an option boundary', () => {
   const message = decodeHex(`${FRR} 0501 0000000005dc`)

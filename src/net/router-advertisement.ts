@@ -69,8 +69,9 @@ export function decodeRouterMessage({
   if (!ip || (type === 'advertisement' && !isLinkLocal(ip))) return { malformed: 'source' }
   const options = readOptions(bytes.subarray(OPTIONS_OFFSET[type]))
   if (options === null) return { malformed: 'option' }
-  if (type === 'advertisement')
+  if (type === 'advertisement') {
     return { type, lifetimeS: 256 * (bytes[LIFETIME_OFFSET] ?? 0) + (bytes[LIFETIME_OFFSET + 1] ?? 0), ...options }
+  }
   // A solicitation from the unspecified address must not carry a link-layer address (RFC 4861 §6.1.1).
   return ip.bits === 0n && options.linkLayer !== null ? { malformed: 'option' } : { type, ...options }
 }
@@ -105,8 +106,9 @@ function readOptions(options: Uint8Array): Omit<RouterSolicitation, 'type'> | nu
   for (let at = 0; at < options.length; ) {
     const bytes = (options[at + 1] ?? 0) * OPTION_UNIT_BYTES
     if (bytes === 0 || at + bytes > options.length) return null
-    if (options[at] === SOURCE_LINK_LAYER && bytes === OPTION_UNIT_BYTES)
+    if (options[at] === SOURCE_LINK_LAYER && bytes === OPTION_UNIT_BYTES) {
       linkLayer ??= formatMac(options.subarray(at + 2, at + OPTION_UNIT_BYTES))
+    }
     isFromSpeaker ||= SPEAKER_OPTION.every((byte, index) => options[at + index] === byte)
     at += bytes
   }

@@ -163,8 +163,9 @@ test('a connection forwarding entry is encoded in the documented 84-byte record 
 })
 
 test('encodeAddressRecords throws a RangeError for a target in another IP family or for more than three targets', () => {
-  for (const targets of [[ip('fd00::1')], [ADDRESS, ADDRESS, ADDRESS, ADDRESS]])
+  for (const targets of [[ip('fd00::1')], [ADDRESS, ADDRESS, ADDRESS, ADDRESS]]) {
     assert.throws(() => encodeAddressRecords({ ip: ADDRESS, port: 80, targets }), RangeError)
+  }
 })
 
 test('the connection forwarding table sends each bucket of a balanced address, and retains only bucket 0', () => {

@@ -97,8 +97,9 @@ export class TrafficReadingDecoder {
 
   *#decodePorts(): Generator<PortCounters> {
     for (const chunk of this.#chunks) {
-      for (let at = 0; chunk[at] === MESSAGE_TYPES.counters; at += TRAFFIC_MESSAGE_BYTES)
+      for (let at = 0; chunk[at] === MESSAGE_TYPES.counters; at += TRAFFIC_MESSAGE_BYTES) {
         yield decodePortCounters(chunk.subarray(at))
+      }
     }
   }
 }

@@ -33,8 +33,9 @@ const CASES: readonly Readonly<{
 for (const { name, connections, expected } of CASES) {
   test(`the per-source rate limiter for incoming TCP connections ${name}`, () => {
     const limiter = new AcceptRateLimiter()
-    for (const [source, count, atMs] of connections)
+    for (const [source, count, atMs] of connections) {
       for (let i = 0; i < count; i++) limiter.recordConnection(source, atMs)
+    }
     assert.deepEqual(limiter.listThrottledSources(1000), expected)
   })
 }
@@ -49,8 +50,9 @@ test('AcceptRateLimiter stops throttling a source 10 s after it last exceeded th
 
 test('the rate limiter for incoming TCP connections evicts the oldest source address when more than 32 are throttled', () => {
   const limiter = new AcceptRateLimiter()
-  for (let source = 0; source < 40; source++)
+  for (let source = 0; source < 40; source++) {
     for (let i = 0; i < 128; i++) limiter.recordConnection(`2001:db8:0:${source}::`, 0)
+  }
   const sources = limiter.listThrottledSources(0)
   assert.deepEqual([sources.length, sources[0]], [32, '2001:db8:0:8::'])
   assert.ok(

@@ -67,8 +67,9 @@ export function limitAcceptRate(server: Server): void {
     if (
       remoteAddress !== undefined &&
       limiter.recordConnection(getClientRateLimitKey(remoteAddress), performance.now())
-    )
+    ) {
       update()
+    }
   })
   server.once('close', () => {
     clearTimeout(timer)
@@ -118,8 +119,9 @@ function createThrottler(server: Server): (sources: readonly string[]) => void {
     const fd = getSocketDescriptor(server)
     if (fd !== null && sources.length > 0) {
       if (sink < 0) sink = native.tcpOpenSink(fd)
-      if (sink < 0 || native.tcpSetAcceptFilter(fd, encodeBpfProgram(buildAcceptThrottleBpfFilter(sources))) === 0)
+      if (sink < 0 || native.tcpSetAcceptFilter(fd, encodeBpfProgram(buildAcceptThrottleBpfFilter(sources))) === 0) {
         return
+      }
     }
     if (sink >= 0) native.tcpClose(sink)
     sink = -1

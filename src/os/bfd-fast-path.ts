@@ -73,8 +73,9 @@ class LinuxBfdFastPath implements BfdFastPath {
   }
 
   closeSocket(socket: FastPathId): void {
-    for (const [session, generations] of this.#generations)
+    for (const [session, generations] of this.#generations) {
       if (generations.socket === socket) this.#generations.delete(session)
+    }
     this.#native.bfdCloseSocket(this.#handle, socket)
     this.#closeUnusedDescriptors()
   }
@@ -179,8 +180,13 @@ class LinuxBfdFastPath implements BfdFastPath {
    * takes milliseconds.
    */
   #closeUnusedDescriptors(): void {
-    for (let fd = this.#native.bfdTakeUnusedFd(this.#handle); fd >= 0; fd = this.#native.bfdTakeUnusedFd(this.#handle))
+    for (
+      let fd = this.#native.bfdTakeUnusedFd(this.#handle);
+      fd >= 0;
+      fd = this.#native.bfdTakeUnusedFd(this.#handle)
+    ) {
       close(fd, () => undefined)
+    }
   }
 
   #onPacket(session: number, socket: number, packet: { ttl: number; from: Uint8Array; bytes: Uint8Array }): void {
@@ -204,8 +210,9 @@ function encodeAddress({ address, port }: SocketAddress): Uint8Array {
 
 function encodeDevice(device: string | undefined): Uint8Array {
   const name = Buffer.from(device ?? '')
-  if (name.length > MAX_INTERFACE_NAME_BYTES || name.includes(0))
+  if (name.length > MAX_INTERFACE_NAME_BYTES || name.includes(0)) {
     throw createSystemError(-ENODEV, `use the interface '${device}'`)
+  }
   return name
 }
 
@@ -215,20 +222,23 @@ function decodeAddress(bytes: Uint8Array): SocketAddress {
 }
 
 function toNetworkError(result: number, action: string): Error {
-  if (result === -EADDRINUSE)
+  if (result === -EADDRINUSE) {
     return new OperationalError<NetworkErrorDetails>(
       { code: 'addressInUse' },
       `cannot ${action}: the address is already in use by another process`,
     )
-  if (result === -EADDRNOTAVAIL)
+  }
+  if (result === -EADDRNOTAVAIL) {
     return new OperationalError<NetworkErrorDetails>(
       { code: 'noAddress' },
       `cannot ${action}: this node does not have the address`,
     )
-  if (result === -EAFNOSUPPORT)
+  }
+  if (result === -EAFNOSUPPORT) {
     return new OperationalError<NetworkErrorDetails>(
       { code: 'noAddress' },
       `cannot ${action}: the socket has a different IP family`,
     )
+  }
   return createSystemError(result, action)
 }

@@ -115,11 +115,12 @@ function setOptions(
   }
   if (from === undefined) return
   const actionWithSource = `${action} from ${from}`
-  if (parseScopedAddress(from).ip.family !== ip.family)
+  if (parseScopedAddress(from).ip.family !== ip.family) {
     throw new OperationalError<TcpError>(
       { code: 'noAddress' },
       `cannot ${actionWithSource}: the source and destination are in different IP families`,
     )
+  }
   bindToAddress(fd, { address: from, port: 0 }, actionWithSource)
 }
 

@@ -88,8 +88,9 @@ for (const { name, text, expected } of HEADERS) {
   test(name, () => {
     const bytes = hex(text)
     assert.deepEqual(parseSavedTcpSyn(bytes), expected)
-    for (let length = 0; length < bytes.length; length++)
+    for (let length = 0; length < bytes.length; length++) {
       assert.equal(parseSavedTcpSyn(bytes.subarray(0, length)), null, `${length}`)
+    }
   })
 }
 

@@ -137,8 +137,9 @@ export class NativeResponderTableSyncer {
       )
       // Ignore a deleted link, which the link monitor will report. Without a filter all frames pass, so nothing is
       // missed.
-      if (result < 0 && result !== -ENODEV)
+      if (result < 0 && result !== -ENODEV) {
         throw createSystemError(result, `attach a socket filter on interface ${link.name}`)
+      }
     }
   }
 

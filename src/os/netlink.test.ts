@@ -300,8 +300,9 @@ for (const { title, hex, expected } of OTHER_ADDRESS_CASES) {
 
 test('decodeLinks ignores a truncated netlink address message without throwing', () => {
   const whole = decodeHex(ETH0 + address('80', 'fd', ip6('0100', FE80_2)))
-  for (let length = decodeHex(ETH0).length; length < whole.length; length++)
+  for (let length = decodeHex(ETH0).length; length < whole.length; length++) {
     assert.deepEqual(decodeLinks(whole.subarray(0, length)), [link({})])
+  }
 })
 
 const VECTORS: Readonly<{ title: string; hex: string; expected: Link[] }>[] = [

@@ -78,8 +78,9 @@ export function setTcpMd5Key(fd: number, { family, first, prefixBits }: Cidr, ke
 
 function createMd5KeyError(result: number): OperationalError<TcpError> {
   const action = 'use a TCP MD5 password'
-  if (result === -ENOPROTOOPT || result === -EOPNOTSUPP)
+  if (result === -ENOPROTOOPT || result === -EOPNOTSUPP) {
     return new OperationalError({ code: 'noMd5' }, `cannot ${action}: the kernel is built without CONFIG_TCP_MD5SIG`)
+  }
   if (result === -ENOMEM || result === -ENOBUFS) {
     const reason = 'the socket has no memory for more keys; raise the sysctl net.core.optmem_max'
     return new OperationalError({ code: 'tooManyKeys' }, `cannot ${action}: ${reason}`)
@@ -112,11 +113,12 @@ export function bindToAddress(fd: number, { address, port }: SocketAddress, acti
   )
   if (result >= 0) return
   // The kernel returns EINVAL for a link-local address without an interface.
-  if (result === -EINVAL && scope === null)
+  if (result === -EINVAL && scope === null) {
     throw new OperationalError<TcpError>(
       { code: 'noAddress' },
       `cannot ${action}: the link-local address ${address} needs an interface, as in fe80::1%eth0`,
     )
+  }
   const code = getSystemErrorName(result)
   if (!ADDRESS_ERRORS.has(code)) throw createSystemError(result, action)
   throw toNetworkError(Object.assign(new Error(code), { code }), action)

@@ -106,8 +106,9 @@ function createIncrementalPlanner(
   const [fixed, memberIndex] = [buildClusterState(sketch), new LiveMemberMetadataIndex()]
   let before: Readonly<{ view: ReturnType<typeof buildMembershipView>; cluster: ClusterState }> | null = null
   return (members: readonly LiveMember[]) => {
-    for (const name of fixed.speakers.difference(new Set(members.map((member) => member.name))))
+    for (const name of fixed.speakers.difference(new Set(members.map((member) => member.name)))) {
       memberIndex.delete(name)
+    }
     for (const member of members) memberIndex.set(member)
     const view = memberIndex.buildView(healthResults)
     const now = { ...fixed, ...view }
@@ -173,8 +174,9 @@ function generateHistories(names: readonly string[], varyingNodes: readonly stri
 /** Converts member states to memberlist members. The local node n0 is always alive. */
 function buildMembers(states: ReadonlyMap<string, MemberState>): LiveMember[] {
   return [...states].flatMap(([name, state]): LiveMember[] => {
-    if (typeof state !== 'string')
+    if (typeof state !== 'string') {
       return [{ name, metadata: { ...DEFAULT_METADATA, ...state, ...(name === 'n0' && { announces: true }) } }]
+    }
     if (name === 'n0') return [{ name, metadata: { ...DEFAULT_METADATA, ...withFailback(2, false) } }]
     return state === 'dead' ? [] : [{ name, metadata: null }]
   })

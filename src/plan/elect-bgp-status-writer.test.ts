@@ -79,8 +79,9 @@ for (const { name, testCase } of CASES) {
 
 test("the only node that has the BGPPeer's sourceAddress is chosen to report a Service's BGP status", () => {
   const spec = { nodes: addressed, peers: [buildPeer('tor', NAMES, { sourceAddress: NODE_ADDRESS })] }
-  for (const baseService of SERVICES)
+  for (const baseService of SERVICES) {
     assert.ok(findAnnouncersAndReporters(baseService, { spec }).reporting.includes('n3'))
+  }
 })
 
 test('when a node leaves, only the Services whose BGP status it reported get a new reporting node', () => {

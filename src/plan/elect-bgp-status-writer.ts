@@ -56,8 +56,9 @@ export function findOtherBgpAnnouncer(
   const nonDraining = { ...clusterState, draining: false }
   for (const other of findCandidates(service, endpoints, clusterState)) {
     const isExcluded = other === node || [noBgpSession, legacySpeakers, drained].some((names) => names?.has(other))
-    if (!isExcluded && getPeerCoverage(service, endpoints, { clusterState: nonDraining, node: other }) === 'all')
+    if (!isExcluded && getPeerCoverage(service, endpoints, { clusterState: nonDraining, node: other }) === 'all') {
       return other
+    }
   }
   return null
 }

@@ -21,8 +21,9 @@ export function checkNodeAddresses(node: string, ips: Iterable<string>, { nodes 
 
 function indexByAddress(nodes: ConfigModel['nodes']): ReadonlyMap<string, readonly string[]> {
   const index = new Map<string, readonly string[]>()
-  for (const { name, addresses } of nodes.values())
+  for (const { name, addresses } of nodes.values()) {
     for (const ip of addresses.map(formatIp)) index.set(ip, [...(index.get(ip) ?? []), name])
+  }
   INDEX_CACHE.set(nodes, index)
   return index
 }

@@ -46,8 +46,9 @@ export class NodeSubnetIndex {
     const copy = new NodeSubnetIndex(new Map())
     copy.#knownNodes = new Set(this.#knownNodes)
     for (const family of ['ipv4', 'ipv6'] as const) {
-      for (const [hostBits, byPrefix] of this.#tables[family])
+      for (const [hostBits, byPrefix] of this.#tables[family]) {
         copy.#tables[family].set(hostBits, new Map(Array.from(byPrefix, ([bits, nodes]) => [bits, new Set(nodes)])))
+      }
     }
     return copy
   }

@@ -69,8 +69,9 @@ export function checkServiceHasAdvertisement(
 ): NotAnnouncedStatus | null {
   const assigned = resolveAssignedAddresses(service, model)
   if (!assigned.ok) return toNotAnnouncedStatus(assigned.skipped)
-  if (!resolveFleetRoute(service, assigned).announces)
+  if (!resolveFleetRoute(service, assigned).announces) {
     return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
+  }
   const pool = assigned.pool.name
   if (listPoolAdvertisements(pool, model).some(({ nodes }) => nodes.size > 0)) return null
   return (
@@ -163,11 +164,12 @@ export function getNotAnnouncedReport(
   const known = isOnlyLayer2 ? { ...clusterState, ...alone, interfaces: new Map([[node, interfaces]]) } : clusterState
   const status = checkAnyNodeAnnounces(service, endpoints, known)
   if (!status) return null
-  if (status.reason === 'announceFailed')
+  if (status.reason === 'announceFailed') {
     return {
       ...status,
       message: `${status.message} The interfaces of ${node} are: ${formatList(arpInterfaces) || 'none'}.`,
     }
+  }
   const all = { ...clusterState, speakers: new Set(clusterState.model.nodes.keys()) }
   if (all.speakers.size === known.speakers.size) return status
   const wouldBeOwner = planL2ForAllNodes(service, endpoints, all).announcer?.node
@@ -228,10 +230,12 @@ export function checkAnyNodeAnnounces(
   const clusterState = { ...known, draining: false }
   const assigned = resolveAssignedAddresses(service, clusterState.model)
   if (!assigned.ok) return toNotAnnouncedStatus(assigned.skipped)
-  if (!resolveFleetRoute(service, assigned).announces)
+  if (!resolveFleetRoute(service, assigned).announces) {
     return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
-  if (!endpoints.some(({ canServe }) => canServe) && !isAnnouncedWithoutEndpoints(service))
+  }
+  if (!endpoints.some(({ canServe }) => canServe) && !isAnnouncedWithoutEndpoints(service)) {
     return toNotAnnouncedStatus(buildNoEndpointsResult(service))
+  }
   const { announcer, preferredOwner: wouldBeOwner } = planL2ForAllNodes(service, endpoints, clusterState)
   if (announcer || findBgpAnnouncers(service, endpoints, clusterState).some(() => true)) return null
   const excluded = checkAllNodesExcluded(service, { pool: assigned.pool.name, endpoints }, clusterState)

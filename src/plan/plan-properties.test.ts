@@ -131,17 +131,19 @@ const reverseMap = <T>(entries: ReadonlyMap<string, T>) => new Map([...entries].
 function reverseUnordered(clusterState: ClusterState): ClusterState {
   const { model } = clusterState
   const l2 = reverseMap(model.l2ByPool)
-  for (const [name, ads] of l2)
+  for (const [name, ads] of l2) {
     l2.set(
       name,
       ads.map((ad) => ({ ...ad, nodes: reverseSet(ad.nodes), scores: reverseMap(ad.scores) })),
     )
+  }
   const bgp = reverseMap(model.bgpByPool)
-  for (const [name, ads] of bgp)
+  for (const [name, ads] of bgp) {
     bgp.set(
       name,
       ads.map((ad) => ({ ...ad, nodes: reverseSet(ad.nodes), peers: reverseSet(ad.peers) })),
     )
+  }
   const peers = model.peers.map((each) => ({ ...each, nodes: reverseSet(each.nodes) }))
   return {
     model: { ...model, l2ByPool: l2, bgpByPool: bgp, peers, nodes: reverseMap(model.nodes) },

@@ -165,6 +165,7 @@ for (const { name, layer2, bgp, ...given } of CASES) {
 
 test('planL2 and planBgp report that a node has only terminating endpoints', () => {
   const { layer2, bgp } = planAll({})[1] ?? assert.fail()
-  for (const plan of [layer2, bgp])
+  for (const plan of [layer2, bgp]) {
     assert.match(plan.announce ? '' : plan.message, /node-b has only terminating endpoints/)
+  }
 })

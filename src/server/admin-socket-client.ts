@@ -50,11 +50,12 @@ async function requestFromDaemon(daemon: LocalDaemonAddress, adminRequest: Admin
       return null
     })
     if (result?.status === 200) return result.body
-    if (result)
+    if (result) {
       throw new OperationalError<LocalClientErrorDetails>(
         { code: 'refused' },
         `the ${daemon.component} responded: ${result.body.trim()}`,
       )
+    }
   }
   const message = `cannot reach a ${daemon.component} on this machine: ${reasons.join('; ').replaceAll('\0', '@')}`
   throw new OperationalError<LocalClientErrorDetails>({ code: 'noDaemon' }, message)

@@ -153,8 +153,9 @@ async function startMetricsServer(
 ): Promise<ListeningServer> {
   const { flags } = options
   const settings = getTlsSettings(flags) // Invalid TLS flags are reported even if HTTPS is not used.
-  if (flags['metrics-secure'] ?? port === HTTPS_METRICS_PORT)
+  if (flags['metrics-secure'] ?? port === HTTPS_METRICS_PORT) {
     return await startSecureMetricsServer(options, { port, flag: 'port', settings }, bind)
+  }
   const server = createHttpServer(createRequestListener('the metrics server', createPublicMetricsHandler(options)))
   return await bind(server, { port, flag: 'port' })
 }

@@ -38,8 +38,9 @@ export function createLiveHandler({ getLiveApi, getAuthorizer, clock, log }: Liv
   const handleWithinLimits = async (handle: () => ReturnType<RequestHandler>): Promise<HttpResponse> => {
     const atMs = clock.monotonicMs()
     const tokens = countBucketTokens(bucket, RATE_LIMIT, atMs)
-    if (tokens < 1 || inFlight >= MAX_CONCURRENT_REQUESTS)
+    if (tokens < 1 || inFlight >= MAX_CONCURRENT_REQUESTS) {
       return buildTextResponse(429, 'too many live API requests: try again')
+    }
     bucket = { tokens: tokens - 1, atMs }
     inFlight++
     try {

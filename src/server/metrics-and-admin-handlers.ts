@@ -37,8 +37,9 @@ export function createPublicMetricsHandler({ metrics, readPublicStatus }: Metric
     if (path === '/metrics') return buildMetricsResponse(metrics)
     const status = path === '/status' && readPublicStatus?.()
     if (status) return buildJsonResponse(status)
-    if (matchAdminEndpoint(path, ALL_ADMIN_ENDPOINTS) === null)
+    if (matchAdminEndpoint(path, ALL_ADMIN_ENDPOINTS) === null) {
       return buildTextResponse(404, 'not found: this port serves only /metrics')
+    }
     return buildTextResponse(
       404,
       'the admin API is served only over HTTPS (--metrics-secure=true, or --port=9120) and on the local socket',

@@ -69,8 +69,9 @@ const ALLOWED_FETCH_SITES: ReadonlySet<unknown> = new Set([undefined, 'same-orig
  * Cross-site requests are denied too, so that they cannot put load on the cluster.
  */
 export function checkRequestOrigin({ host = '', origin, ...others }: IncomingHttpHeaders): string | null {
-  if (!LOCALHOST_PATTERN.test(host))
+  if (!LOCALHOST_PATTERN.test(host)) {
     return 'invalid Host header: open the web UI at http://localhost or http://127.0.0.1'
+  }
   const isSameOrigin =
     ALLOWED_FETCH_SITES.has(others['sec-fetch-site']) && (origin === undefined || origin === `http://${host}`)
   return isSameOrigin ? null : 'cross-origin requests are not allowed; enter the URL in the browser directly'

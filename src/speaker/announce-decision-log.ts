@@ -49,8 +49,9 @@ export class AnnounceDecisionLog {
    * over if one of those nodes fails. `candidates` restricts the Services to check; null checks all.
    */
   *listDeferredTo(nodes: ReadonlySet<string>, candidates: readonly string[] | null): Generator<string> {
-    for (const key of candidates ?? this.#decisions.keys())
+    for (const key of candidates ?? this.#decisions.keys()) {
       if (nodes.has(this.#decisions.get(key)?.higherRanked ?? '')) yield key
+    }
   }
 
   /** Returns the keys of the Services that this node announces. */

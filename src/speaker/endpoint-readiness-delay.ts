@@ -46,8 +46,9 @@ export class EndpointReadinessDelay {
     if (candidates.size === 0) return
     // The delay also starts when the old Pod is deleted, because kube-proxy may see the deletion as late as it sees the
     // new Pod.
-    for (const node of candidates.difference(findNodesWithOnlyTerminatingEndpoints(LOCAL, now, {})))
+    for (const node of candidates.difference(findNodesWithOnlyTerminatingEndpoints(LOCAL, now, {}))) {
       this.#start(key, node)
+    }
   }
 
   /** Returns the endpoints, with those on the delayed nodes marked as terminating. */

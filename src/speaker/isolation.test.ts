@@ -135,8 +135,9 @@ async function runHistory(history: readonly Step[]) {
       await clock.advance(3000)
       await speaker.waitUntilIdle()
       for (const ip of ADDRESSES) conflicts.recordConflict({ ip, mac: '02:00:00:00:00:ff', link: 'eth0' })
-      for (const key of keys)
+      for (const key of keys) {
         skipReasons.push({ key, text: JSON.stringify(speaker.view.findNotAnnouncedReason(key, links)) })
+      }
     }
   } finally {
     await speaker.stop()

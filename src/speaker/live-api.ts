@@ -57,14 +57,16 @@ function createTcpProbeHandler(options: SpeakerLiveApiOptions): (params: URLSear
     const ip = parseIp(params.get('address') ?? '')
     if (!ip) return BAD_ADDRESS_RESPONSE
     const [port, seconds] = [Number(params.get('port')), Number(params.get('seconds'))]
-    if (!(seconds >= 1 && seconds <= MAX_TCP_PROBE_SECONDS))
+    if (!(seconds >= 1 && seconds <= MAX_TCP_PROBE_SECONDS)) {
       return buildTextResponse(400, `the parameter seconds must be between 1 and ${MAX_TCP_PROBE_SECONDS}`)
+    }
     const key = params.get('service') ?? ''
-    if (ip.family !== 'ipv4' || !(await isServiceEndpoint(options, { key, ip, port })))
+    if (ip.family !== 'ipv4' || !(await isServiceEndpoint(options, { key, ip, port }))) {
       return buildTextResponse(
         400,
         'the target must be an IPv4 address and a TCP port of the named LoadBalancer Service',
       )
+    }
     if (isProbing) return buildTextResponse(429, 'another TCP probe is running on this node')
     isProbing = true
     try {
@@ -87,8 +89,9 @@ async function isServiceEndpoint(
     !getIngress(key)
       .flatMap((item) => parseIp(item.ip) ?? [])
       .some((address) => isSameIp(address, ip))
-  )
+  ) {
     return false
+  }
   // Speakers do not cache the ports of Services, and may list Services but not get them.
   const [namespace = '', name = ''] = key.split('/')
   const query = { fieldSelector: `metadata.name=${name}` }

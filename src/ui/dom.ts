@@ -49,8 +49,9 @@ export function redrawIfChanged(container: HTMLElement, data: unknown, draw: () 
   const focused = active && container.contains(active) ? active.getAttribute('href') : null
   const wereOpen = Array.from(container.querySelectorAll('details'), ({ open }) => open)
   container.replaceChildren(...draw())
-  for (const [index, details] of container.querySelectorAll('details').entries())
+  for (const [index, details] of container.querySelectorAll('details').entries()) {
     details.open = wereOpen[index] ?? false
+  }
   if (focused !== null) findAnchorsByHref(focused, container)[0]?.focus({ preventScroll: true })
 }
 

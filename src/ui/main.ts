@@ -87,8 +87,9 @@ function draw(): void {
   )
   drawDetailPanel(currentStatus, selection)
   for (const link of document.querySelectorAll('a[aria-current]')) link.removeAttribute('aria-current')
-  if (selection.kind !== '')
+  if (selection.kind !== '') {
     for (const link of findAnchorsByHref(location.hash)) link.setAttribute('aria-current', 'true')
+  }
 }
 
 function drawDetailPanel(currentStatus: UiStatusResponse, { kind, name }: UiSelection): void {
@@ -106,8 +107,9 @@ function drawDetailPanel(currentStatus: UiStatusResponse, { kind, name }: UiSele
 }
 
 function renderObjectPanel({ services, codeDocs }: UiStatusResponse, { kind, name }: UiSelection): readonly DomChild[] {
-  if (currentExplanation?.kind === kind && currentExplanation.name === name)
+  if (currentExplanation?.kind === kind && currentExplanation.name === name) {
     return renderExplanationPanel(currentExplanation, codeDocs)
+  }
   const row = services.find(({ service }) => kind === 'service' && service === name)
   return [createMutedParagraph(snapshot ? row?.message || NOT_IN_SNAPSHOT : 'Loading…')]
 }
@@ -189,8 +191,9 @@ function onSelectionChange(): void {
   draw()
   void explainSelected()
   const panel = requireElementById('answer')
-  if (panel.getBoundingClientRect().top > innerHeight || panel.getBoundingClientRect().bottom < 0)
+  if (panel.getBoundingClientRect().top > innerHeight || panel.getBoundingClientRect().bottom < 0) {
     panel.scrollIntoView()
+  }
 }
 
 /**

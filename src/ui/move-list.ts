@@ -17,8 +17,9 @@ export function renderMoveList(
   { kind, name }: UiSelection,
   services: readonly ServiceStatusRow[],
 ): readonly DomChild[] {
-  if (!moves)
+  if (!moves) {
     return [createMutedParagraph('It is unknown which Services moved between nodes, because Events could not be read.')]
+  }
   const isFiltered = ['service', 'address', 'node'].includes(kind)
   const names = new Set([name, ...services.flatMap((row) => (row.addresses.includes(name) ? row.service : []))])
   const matching = moves.filter(({ service, node }) => !isFiltered || names.has(service) || node === name)

@@ -33,14 +33,16 @@ export function listPoolAddresses({
 }>[] {
   const conflicting = new Set(conflicts?.map(({ address }) => address))
   const byAddress = new Map<string, UsedAddress>()
-  for (const { addresses, description: users } of reservations)
-    for (const address of addresses)
+  for (const { addresses, description: users } of reservations) {
+    for (const address of addresses) {
       byAddress.set(address, {
         address,
         label: 'reserved or retained',
         users,
         href: buildSelectionHref('address', address),
       })
+    }
+  }
   const pairs = services.flatMap((row) => row.addresses.map((address) => ({ address, row })))
   for (const [address, entries] of Map.groupBy(pairs, (pair) => pair.address)) {
     const rows = entries.map(({ row }) => row)
@@ -64,8 +66,9 @@ function describeAddress(address: string, rows: readonly ServiceStatusRow[], has
   const users = rows.map(({ service }) => service).join(', ')
   const isShared = rows.length > 1
   const href = isShared || hasConflict ? buildSelectionHref('address', address) : buildSelectionHref('service', users)
-  if (hasConflict || rows.some(isServiceUnhealthy))
+  if (hasConflict || rows.some(isServiceUnhealthy)) {
     return { address, label: hasConflict ? 'in conflict' : 'unhealthy', isFaulty: true, users, href }
+  }
   return { address, label: isShared ? 'shared' : '', users, href }
 }
 

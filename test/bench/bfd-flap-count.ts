@@ -14,7 +14,8 @@ export type BfdEndpointCounters = Readonly<{ id: number; downs: number }>
 export function countFlaps(before: BfdEndpointCounters, after: BfdEndpointCounters): number {
   // A new discriminator means that the old session failed and the new one started counting at 0.
   const count = after.id === before.id ? after.downs - before.downs : after.downs + 1
-  if (!(count >= 0))
+  if (!(count >= 0)) {
     throw new Error(`down counter changed from ${before.downs} to ${after.downs} in the same session ${after.id}`)
+  }
   return count
 }

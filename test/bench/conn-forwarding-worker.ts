@@ -41,8 +41,8 @@ async function measureLatencies(withRules: boolean): Promise<ForwardingLatencies
 const runs: ForwardingOverheadRun[] = []
 while (runs.length < RUNS) {
   // Also alternate which variant runs first.
-  if (runs.length % 2 === 0)
+  if (runs.length % 2 === 0) {
     runs.push({ withoutRules: await measureLatencies(false), withRules: await measureLatencies(true) })
-  else runs.push({ withRules: await measureLatencies(true), withoutRules: await measureLatencies(false) })
+  } else runs.push({ withRules: await measureLatencies(true), withoutRules: await measureLatencies(false) })
 }
 process.stdout.write(JSON.stringify(runs), stopForwardingFixture)

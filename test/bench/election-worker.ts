@@ -66,8 +66,9 @@ function findOutrankingOwners({ speaker: { view } }: LargeClusterFixture): strin
 function estimateAllHashesMs(): number {
   const names = Array.from({ length: CLUSTER_SIZE.members }, (_, index) => `node${index}`)
   const beginMs = readCpuMs()
-  for (let index = 0; index < CLUSTER_SIZE.services / 50; index++)
+  for (let index = 0; index < CLUSTER_SIZE.services / 50; index++) {
     for (const name of names) computeDigest(name, `10.20.0.${index}`)
+  }
   return (readCpuMs() - beginMs) * 50
 }
 

@@ -72,8 +72,9 @@ function measureGrowth(
 /** Returns the mean milliseconds per Service. */
 function measureAllocateAll(services: readonly Service[]): number {
   const elapsedMs = measureMs(() => {
-    for (const [{ key }, { allocation }] of convergeServiceBatch(new AllocationTable(POOLS), services))
+    for (const [{ key }, { allocation }] of convergeServiceBatch(new AllocationTable(POOLS), services)) {
       assert(allocation, key)
+    }
   })
   return elapsedMs / services.length
 }

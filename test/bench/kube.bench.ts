@@ -70,8 +70,9 @@ async function measureInitialSync(url: string): Promise<{ readMs: number; longes
   const longestIterationMs = monitor.stop()
   await source.stop()
   api.close()
-  if (receivedEvents.length !== 2 * COUNT)
+  if (receivedEvents.length !== 2 * COUNT) {
     throw new Error(`received ${receivedEvents.length} objects, expected ${2 * COUNT}`)
+  }
   return { readMs, longestIterationMs }
 }
 

@@ -93,8 +93,9 @@ type RunningNode = Awaited<ReturnType<typeof startNode>>
 
 async function compareNodes(small: RunningNode, large: RunningNode): Promise<Measurement[]> {
   const rounds = []
-  for (let round = 0; round < ROUNDS; round++)
+  for (let round = 0; round < ROUNDS; round++) {
     rounds.push({ smallMs: await small.changeServices(round), largeMs: await large.changeServices(round) })
+  }
   await small.assertAllTablesHave(`10.0.${200 + ROUNDS - 1}.${CHANGES_PER_ROUND - 1}`)
   await large.assertAllTablesHave(`10.0.${200 + ROUNDS - 1}.${CHANGES_PER_ROUND - 1}`)
   return [

@@ -102,8 +102,9 @@ async function assertTrafficWasCounted(client: NftablesAgentClient): Promise<voi
   for (const { values } of ports) {
     const [packetsIn = 0, , packetsOut = 0, , connections = 0] = values
     assert.ok(Math.min(packetsIn, packetsOut) >= samples, `too few packets: ${values.join()}`)
-    if (connections < samples)
+    if (connections < samples) {
       assert.ok(packetsIn + packetsOut < 2.2 * samples, `a timed call sends several packets: ${values.join()}`)
+    }
   }
 }
 
@@ -127,8 +128,9 @@ for (const variant of process.argv.slice(2)) {
     const node = index + 1
     const client = await writeFeatures(agent, settings)
     assert.deepEqual(client.state, { code: 'writing' })
-    for (let count = 0; count < RUNS_PER_NODE; count++)
+    for (let count = 0; count < RUNS_PER_NODE; count++) {
       for (const family of FAMILIES) runs.push({ variant, family, node, ...(await measure(node, family, settings)) })
+    }
     if (settings.tables.includes('traffic')) await assertTrafficWasCounted(client)
     await client.remove()
     client.close()

@@ -79,8 +79,9 @@ export function formatReport(measurements: readonly Measurement[]): string {
 export function updateResultsTable(document: string, run: BenchRun, command: string): string {
   const lines = document.split('\n')
   const start = lines.indexOf(TABLE_HEADER)
-  if (start < 0)
+  if (start < 0) {
     throw new Error(`cannot record the run: the document must have a table that starts with ${TABLE_HEADER}`)
+  }
   const end = lines.indexOf('', start)
   const rows = new Map(lines.slice(start, end).map((line) => [line.split('|')[1]?.trim(), line]))
   for (const measurement of run.measurements) {

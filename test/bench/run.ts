@@ -59,8 +59,9 @@ function record(measurements: readonly Measurement[]): void {
 const initialLoad = loadavg()[0] ?? 0
 const measurements: Measurement[] = []
 for (const file of globSync('*.bench.ts', { cwd: FOLDER }).toSorted()) {
-  if (names.length === 0 || names.includes(file.replace('.bench.ts', '')))
+  if (names.length === 0 || names.includes(file.replace('.bench.ts', ''))) {
     measurements.push(...(await measureWithRetries(file)))
+  }
 }
 process.stdout.write(formatReport(measurements))
 if (measurements.length === 0 || measurements.some(exceedsThreshold)) process.exitCode = 1

@@ -189,8 +189,9 @@ export class SimulatedMemberlist {
     const [simulated, messages] = [this.#members[index], decodeGossipPacket(bytes, this.#envelope)]
     assert(simulated && !('malformed' in messages))
     for (const message of messages) {
-      if (message.type === 'ping')
+      if (message.type === 'ping') {
         this.#send(simulated, { type: 'ack', sequence: message.sequence, payload: EMPTY_BYTES })
+      }
     }
   }
 

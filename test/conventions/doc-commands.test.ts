@@ -58,8 +58,9 @@ test("the examples of the CLI's help are valid command lines", () => {
 
 test('README.md shows make demo and make test', () => {
   const commands = extractCommands(readRepoFile('README.md'))
-  for (const command of ['make demo', 'make test'])
+  for (const command of ['make demo', 'make test']) {
     assert.ok(commands.includes(command), `README.md does not show ${command}`)
+  }
 })
 
 test('metallb and its subcommands support --help, and --version prints the package version', () => {

@@ -73,8 +73,9 @@ function splitCommands(line: string): string[][] {
   for (const token of line.match(SHELL_TOKEN) ?? []) {
     if (token === '#') break
     if (/^[|;&]+$/.test(token)) commands.push([])
-    else if (!isRedirectTarget && !/^\d?>|^<(?:<|$)/.test(token))
+    else if (!isRedirectTarget && !/^\d?>|^<(?:<|$)/.test(token)) {
       commands.at(-1)?.push(token.replace(/^(["'])(.*)\1$/, '$2'))
+    }
     isRedirectTarget = /^(?:\d?>+|<)$/.test(token)
   }
   return commands
@@ -94,8 +95,9 @@ function checkExecutable(command: string, args: readonly string[], catalog: Comm
     const missing = args.filter((arg) => !arg.startsWith('-') && !catalog.targets.has(arg))
     return missing.map((target) => `the Makefile has no target ${target}`)
   }
-  if (METALLB.test(command))
+  if (METALLB.test(command)) {
     return DAEMONS.has(args[0] ?? '') ? checkDaemonFlags(args, catalog) : checkCli('metallb', args)
+  }
   if (command === 'kubectl' && args[0] === 'metallb') return checkCli('kubectl metallb', args.slice(1))
   const [inPod = '', ...inPodArgs] =
     command === 'kubectl' && args.includes('--') ? args.slice(args.indexOf('--') + 1) : []

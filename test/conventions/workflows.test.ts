@@ -29,8 +29,9 @@ for (const path of PATHS) {
 
   test(`${path} is read-only by default, and leaves no token in a checkout`, () => {
     assert.deepEqual(workflow.permissions, { contents: 'read' })
-    for (const step of steps.filter(({ uses }) => uses?.startsWith('actions/checkout@')))
+    for (const step of steps.filter(({ uses }) => uses?.startsWith('actions/checkout@'))) {
       assert.equal(step.with?.['persist-credentials'], false)
+    }
   })
 
   test(`${path} grants write permissions only to jobs that install no npm packages`, () => {
@@ -49,8 +50,9 @@ test('the weekly workflow audits the runtime dependencies', () => {
 })
 
 test("the scripts behind the workflows' targets run no install scripts of npm packages", () => {
-  for (const path of ['Makefile', 'tools/third-party/install', 'deploy/image/build-step'])
+  for (const path of ['Makefile', 'tools/third-party/install', 'deploy/image/build-step']) {
     assert.doesNotMatch(readRepoFile(path), /^[^#\n]*(?:npm|"\$@") (?:ci|install)\b(?!.*--ignore-scripts)/m, path)
+  }
 })
 
 test('the weekly workflow has a step for each benchmark target of the Makefile', () => {

@@ -100,16 +100,18 @@ function openConnection(ip: string): void {
 /** Closes a connection. If `reason` is given, an established connection is recorded as broken. */
 function closeConnection(connection: Connection, reason?: string): void {
   const { ip, node, sourceAddress, openedMs, requestSentMs, socket } = connection
-  if (connections.delete(connection) && reason && node !== '')
+  if (connections.delete(connection) && reason && node !== '') {
     stats.broken.push({ ip, node, sourceAddress, reason, openedMs, requestSentMs, brokenMs: Date.now() })
+  }
   socket.destroy()
 }
 
 function sendRequests(): void {
   for (const connection of connections) {
     if (connection.requestSentMs > 0) {
-      if (Date.now() - connection.requestSentMs > (connection.node === '' ? CONNECT_TIMEOUT_MS : RESPONSE_TIMEOUT_MS))
+      if (Date.now() - connection.requestSentMs > (connection.node === '' ? CONNECT_TIMEOUT_MS : RESPONSE_TIMEOUT_MS)) {
         closeConnection(connection, 'silent')
+      }
       // A node may die between acknowledging a request and responding to it. Only a client that keeps sending can get a
       // reset.
       else if (connection.node !== '') connection.socket.write('?')
@@ -120,8 +122,9 @@ function sendRequests(): void {
     }
   }
   const byIp = Map.groupBy(connections, ({ ip }) => ip)
-  for (const ip of wanted.ips)
+  for (const ip of wanted.ips) {
     for (let count = byIp.get(ip)?.length ?? 0; count < wanted.each; count++) openConnection(ip)
+  }
 }
 
 async function handleCommand(command: LoadClientCommand): Promise<void> {
@@ -130,8 +133,9 @@ async function handleCommand(command: LoadClientCommand): Promise<void> {
     wanted = command
     stats = { answered: 0, endedWithPod: 0, broken: [] }
   }
-  if (command.type === 'forget')
+  if (command.type === 'forget') {
     for (const connection of connections) if (connection.node === command.node) closeConnection(connection)
+  }
   const sinceMs = Date.now()
   const isSettled = () =>
     connections.size === wanted.ips.length * wanted.each &&

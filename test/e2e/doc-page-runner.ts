@@ -128,22 +128,25 @@ export class DocPageRunner {
     for (;;) {
       const { isSuccess, lines } = await this.#shell.run(command, step.host)
       // A command whose output is shown may fail, because the pages also show errors.
-      if (step.output?.length ? matchesShownOutput(step.output, lines) : isSuccess && (!step.output || !lines.length))
+      if (step.output?.length ? matchesShownOutput(step.output, lines) : isSuccess && (!step.output || !lines.length)) {
         return
+      }
       if (performance.now() < deadline) await sleep(RETRY_INTERVAL_MS)
       else if (IS_RECORDING && step.output) return this.#record(step, lines)
-      else
+      else {
         assert.fail(
           `${this.#path}:${step.line}: ${command} printed:\n${lines.join('\n')}\nbut the page shows:\n${step.output?.join('\n') ?? 'that it succeeds'}`,
         )
+      }
     }
   }
 
   #record(step: CommandStep, output: readonly string[]): void {
     this.#recorded.set(step, output)
     const lines = this.#markdown.split('\n')
-    for (const [{ line, output: shown }, actual] of [...this.#recorded].toSorted(([a], [b]) => b.line - a.line))
+    for (const [{ line, output: shown }, actual] of [...this.#recorded].toSorted(([a], [b]) => b.line - a.line)) {
       lines.splice(line, shown?.length ?? 0, ...actual)
+    }
     writeFileSync(join(ROOT, this.#path), lines.join('\n'))
   }
 }

@@ -269,8 +269,9 @@ test('hardened Pods announce, fail over and can be inspected with kubectl', asyn
     const log = await runInNamespace('logs', '--selector=component=speaker', '--tail=30')
     const lines = log.split('\n').filter((line) => line.includes('"event":"sessionUp"'))
     assert.equal(lines.length, NODES.length, log)
-    for (const line of lines)
+    for (const line of lines) {
       assert.partialDeepStrictEqual(JSON.parse(line), { level: 'info', msg: 'session up', bgpPeer: 'client' })
+    }
   })
 
   await t.test('the BGPPeer gets a BGPSessionUp event', async () => {

@@ -60,8 +60,9 @@ async function upgrade(cluster: SampledCluster): Promise<void> {
   sampler.beginPhase('upgrade')
   const values = 'speaker.logLevel=warn,controller.logLevel=warn'
   await runHelm(fixture, 'upgrade', 'metallb', CHART_DIRECTORY, '--reuse-values', '--set', values)
-  for (const workload of ['deployment/metallb-controller', 'daemonset/metallb-speaker'])
+  for (const workload of ['deployment/metallb-controller', 'daemonset/metallb-speaker']) {
     await runKubectl(fixture, 'rollout', 'status', workload, ...METALLB_NAMESPACE_ARGS, '--timeout=150s')
+  }
   await waitForStatus(cluster, 'the upgraded cluster serves', isFullyServing)
 }
 

@@ -65,8 +65,9 @@ test('the controller and speaker images share their layers and differ in entrypo
 })
 
 test('the images are labelled with the version in package.json', () => {
-  for (const { config } of [controller, speaker, debug])
+  for (const { config } of [controller, speaker, debug]) {
     assert.equal(config.Labels['org.opencontainers.image.version'], version)
+  }
 })
 
 test('each entrypoint runs with only the files in its image', () => {
@@ -174,8 +175,9 @@ test('the image contains the license of every component', () => {
   const licences = join(controller.folder, 'root/usr/share/doc/metallb')
   const expected = ['metallb-ts', 'node', 'libc6', 'libgcc-s1', 'libstdc++6', 'npm-packages']
   assert.deepEqual(readdirSync(licences).toSorted(), expected.toSorted())
-  for (const name of expected)
+  for (const name of expected) {
     assert.match(readFileSync(join(licences, name), 'utf8'), /licen[cs]e|permission to use/i, name)
+  }
   const notices = readFileSync(join(licences, 'npm-packages'), 'utf8')
   for (const name of Object.keys(dependencies)) assert.ok(notices.includes(`=== ${name} `), name)
 })

@@ -93,8 +93,9 @@ export const INFRASTRUCTURE_MISTAKES: MistakeRounds = {
     {
       name: 'kubectl describe reports an address conflict with an idle host in an overlapping DHCP range',
       async inject(admin) {
-        for (const last of [80, 81])
+        for (const last of [80, 81]) {
           await admin.cluster.client.run(['ip', 'address', 'add', `192.168.1.${last}/32`, 'dev', 'lo'])
+        }
         await admin.apply(
           buildPool('dhcp', formatLanRange(80, 83)),
           buildL2Advertisement('dhcp'),

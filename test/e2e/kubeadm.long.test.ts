@@ -159,8 +159,9 @@ test('kubectl uses the VIP, which is on no interface and is not the address of a
   await runOnClient(`kubectl wait --for=condition=Ready node --all --timeout=${TIMEOUT_MS}ms`)
   const addresses = await runOnClient(`kubectl get nodes -o 'jsonpath={..addresses[?(@.type!="Hostname")].address}'`)
   assert.deepEqual(addresses.split(' '), PEERS)
-  for (const node of machines.nodes)
+  for (const node of machines.nodes) {
     assert.ok(!(await runOnNode(node, 'ip address; ip route show table all')).includes(VIP))
+  }
 })
 
 test('the kubelet of the owner works through the VIP', async () => {
@@ -179,8 +180,9 @@ test('metallb control-plane status on a node shows the owner, and that each node
   const owner = await findOwner()
   const rows = machines.nodes.map(({ name, host }) => `${host.config.address} +${name} +Ready +${name}\n`)
   const expected = new RegExp(`^VIP ${VIP} is owned by ${owner.name}, 3 of 3 nodes active[^]*\n${rows.join('')}$`)
-  for (const node of machines.nodes)
+  for (const node of machines.nodes) {
     await waitForOutput(() => runOnNode(node, 'metallb control-plane status'), expected)
+  }
 })
 
 test(`the working set of each Pod is at most ${MAX_WORKING_SET_MB} MB`, async () => {
@@ -289,12 +291,13 @@ spec: {type: LoadBalancer, selector: {run: web}, ports: [{port: 6443, targetPort
 test(`the working set of each Pod is at most ${MAX_WORKING_SET_BESIDE_CHART_MB} MB beside the chart`, async () => {
   // It now includes about 45 MB of the Node.js binary, which the Pod has read first and shares with the chart's Pods.
   // That part grows further when those exit (docs/dev/benchmarks.md#memory).
-  for (const node of machines.nodes)
+  for (const node of machines.nodes) {
     assertWorkingSet(
       `on ${node.name} beside the chart`,
       (await openWorkingSet(node))(),
       MAX_WORKING_SET_BESIDE_CHART_MB,
     )
+  }
 })
 
 test('a Service with the VIP in externalIPs does not capture the connections to the API server', async () => {

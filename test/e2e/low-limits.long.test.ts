@@ -23,8 +23,9 @@ test('with limits of 25m and 100Mi, all Pods of the chart become ready without a
   const helm = [ensureHelmBinary(), '--kubeconfig', cluster.server.kubeconfig, ...NAMESPACE_ARGS]
   await run([...helm, 'install', 'metallb', CHART_DIRECTORY, '--create-namespace', ...LIMITS])
   try {
-    for (const workload of ['deployment/metallb-controller', 'daemonset/metallb-speaker'])
+    for (const workload of ['deployment/metallb-controller', 'daemonset/metallb-speaker']) {
       await runKubectl(cluster, 'rollout', 'status', workload, '--timeout=6m', ...NAMESPACE_ARGS)
+    }
     await sleep(OBSERVED_MS)
     const restarts = '--output=jsonpath={.items[*].status.containerStatuses[*].restartCount}'
     // Two controllers, and three speakers with their nftables agents.

@@ -61,8 +61,9 @@ async function listPrintedFixes(
   const fixes = new Map<string, readonly string[]>()
   for (const finding of findings) {
     const { fix, concerns } = finding
-    if (fix !== '' && (isOwnFinding(finding) || concerns?.includes(`Service default/${service}`)))
+    if (fix !== '' && (isOwnFinding(finding) || concerns?.includes(`Service default/${service}`))) {
       fixes.set(fix, fix.startsWith('kubectl') ? [] : getAffectedObjectNames(finding, 'Node'))
+    }
   }
   if (explanation?.remediation) fixes.set(explanation.remediation.fix, [])
   return fixes

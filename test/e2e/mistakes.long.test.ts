@@ -68,8 +68,9 @@ for (const round of SCENARIO_ROUNDS) {
   if (scenarios.length === 0) continue
   test(round.name, async (context) => {
     await ensureLanPool()
-    for (const { name, failures } of await runRound(rootShell, { ...round, scenarios }))
+    for (const { name, failures } of await runRound(rootShell, { ...round, scenarios })) {
       await context.test(name, () => assert.ok(failures.length === 0, failures.join('\n\n')))
+    }
   })
 }
 defineRounds(INFRASTRUCTURE_MISTAKES)
@@ -114,10 +115,11 @@ async function runMistake(
       : Math.max(0, (await admin.waitForOutput(diagnoseCommand, expectedOutput)).startedMs - injectedMs)
   process.stderr.write(`named after ${(tookMs / 1000).toFixed(1)} s: ${name}\n`)
   // Other mistakes are present at the same time, so the exit status alone would prove nothing.
-  if (expectedFinding)
+  if (expectedFinding) {
     await Promise.all(
       [STATUS_COMMAND, 'kubectl metallb doctor'].map((line) => admin.waitForOutput(line, expectedFinding)),
     )
+  }
   if (expectedFinding && service) await admin.waitForOutput(`kubectl metallb explain svc ${service}`, expectedFinding)
   await verify?.(admin)
   if (expectedFinding) {

@@ -81,8 +81,9 @@ export async function assertSharingWithDifferentPods(fixture: ConnectionForwardi
   await applyYaml(fixture, pods.join('---'))
   await runKubectl(fixture, 'wait', 'pod', '--selector=scenario=sharing', '--for=condition=Ready', '--timeout=60s')
   await applyYaml(fixture, services.join('---'))
-  for (const [pool, ip] of Object.entries(ADDRESSES))
+  for (const [pool, ip] of Object.entries(ADDRESSES)) {
     assert.equal(await waitForLoadBalancerIp(fixture, `second-${pool}`), ip)
+  }
   await waitForKubeProxy(fixture, Object.values(ADDRESSES))
   await assertSecondIsLeftOut(fixture)
   await waitUntilServed(fixture, ['first'], ['node-1', 'node-2'])

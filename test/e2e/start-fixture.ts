@@ -80,8 +80,9 @@ export function createReaderShell(
   for (const folder of [home, bin]) mkdirSync(folder)
   for (const name of ['bin', 'deploy']) symlinkSync(join(ROOT, name), join(home, name))
   symlinkSync(join(ROOT, 'bin/kubectl-metallb'), join(bin, 'kubectl-metallb'))
-  for (const [name, command] of Object.entries({ sudo: '"$@"', ...wrappers }))
+  for (const [name, command] of Object.entries({ sudo: '"$@"', ...wrappers })) {
     writeFileSync(join(bin, name), `#!/bin/sh\nexec ${command}\n`, { mode: 0o755 })
+  }
   return new ReaderShell(home, {
     PATH: [bin, dirname(server.kubectl), dirname(ensureHelmBinary()), SEARCH_PATH].join(delimiter),
     KUBECONFIG: server.kubeconfig,

@@ -95,8 +95,9 @@ export async function createMigrationFixture(): Promise<MigrationFixture> {
  */
 async function routeBySourcePort(client: NetnsHost): Promise<void> {
   const commands = [`route add ${RANGE} via ${ROUTERS[0]}`, `route add ${RANGE} via ${ROUTERS[1]} table 2`]
-  for (let port = EPHEMERAL_PORTS.first; port <= EPHEMERAL_PORTS.last; port += 2 * PORTS_PER_BLOCK)
+  for (let port = EPHEMERAL_PORTS.first; port <= EPHEMERAL_PORTS.last; port += 2 * PORTS_PER_BLOCK) {
     commands.push(`rule add sport ${port}-${port + PORTS_PER_BLOCK - 1} table 2`)
+  }
   await client.run(['ip', '-batch', '-'], commands.join('\n'))
 }
 
@@ -269,8 +270,9 @@ export function startAsAdmin(admin: AdminEnvironment, helmPath: string, plain: r
   const [program = '', ...args] = buildAdminCommand(admin, helmPath, command)
   const child = spawn(program, args, { detached: true })
   let output = ''
-  for (const stream of [child.stdout, child.stderr])
+  for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => (output += text))
+  }
   child.stdout.on('data', (text: string) => answer && text.includes('[y/N]') && child.stdin.write(`${answer}\n`))
   return { pid: child.pid, result: once(child, 'close').then(() => ({ status: child.exitCode, output })) }
 }

@@ -199,7 +199,8 @@ async function runUnderTraffic(
       `longest outages ${layer2.maxGapMs} and ${bgp.maxGapMs} ms; ARP requests went unanswered for ${arpGapMs.toFixed(0)} ms`,
   )
   assertLossOnlyAtPathChanges(fixture, layer2, bgp)
-  for (const { maxGapMs } of [layer2, bgp])
+  for (const { maxGapMs } of [layer2, bgp]) {
     assert.ok(maxGapMs - control.maxGapMs < MAX_OUTAGE_MS, `no response for ${maxGapMs} ms`)
+  }
   return minNextHops
 }

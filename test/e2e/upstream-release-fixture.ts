@@ -21,8 +21,9 @@ export async function buildFrrImage(directory: string): Promise<string> {
     mkdirSync(dirname(destination), { recursive: true })
     copyFileSync(path, destination)
   }
-  for (const folder of ['run', 'var/run/frr', 'etc/pam.d', 'tmp', 'var/tmp/frr', 'etc/frr'])
+  for (const folder of ['run', 'var/run/frr', 'etc/pam.d', 'tmp', 'var/tmp/frr', 'etc/frr']) {
     mkdirSync(join(root, folder), { recursive: true })
+  }
   writeFileSync(join(root, 'etc/frr/vtysh.conf'), '')
   writeFileSync(join(root, 'etc/pam.d/frr'), `auth required ${pamPermit}\naccount required ${pamPermit}\n`)
   writeFileSync(join(root, 'etc/passwd'), 'root:x:0:0::/:\nfrr:x:100:100::/:\n')

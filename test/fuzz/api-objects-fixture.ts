@@ -215,8 +215,9 @@ export type JsonPath = readonly (string | number)[]
 export function* listMutablePaths(value: unknown, path: JsonPath = []): Generator<JsonPath> {
   if (path.length > 0 && !['metadata', 'metadata.name', 'metadata.namespace'].includes(path.join('.'))) yield path
   if (typeof value !== 'object' || value === null) return
-  for (const [key, inner] of Object.entries(value))
+  for (const [key, inner] of Object.entries(value)) {
     yield* listMutablePaths(inner, [...path, Array.isArray(value) ? Number(key) : key])
+  }
 }
 
 /** Returns a copy of `value` in which the value at the path is replaced, or removed if the replacement is `ABSENT`. */

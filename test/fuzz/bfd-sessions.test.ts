@@ -100,8 +100,9 @@ test(`a BFD session keeps its invariants through ${FUZZ_RUNS} mutated packets, d
       sessions.configure([buildSessionConfig(timers)])
     }
     const bytes = mutateBfdPacket(validPackets[Math.floor(random() * validPackets.length)] ?? new Uint8Array(), random)
-    if (bytes.length >= CONTROL_PACKET_BYTES && Buffer.from(bytes).readUInt32BE(8) === fastPath.discriminator)
+    if (bytes.length >= CONTROL_PACKET_BYTES && Buffer.from(bytes).readUInt32BE(8) === fastPath.discriminator) {
       fastPath.controlIn++
+    }
     fastPath.listener?.onPacket({ socket: 1, session: 2, from, ttl: 255, bytes })
     assertInvariants(fixture, timers)
   }

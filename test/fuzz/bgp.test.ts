@@ -332,8 +332,9 @@ test('the BGP encoder packs 100,000 prefixes with 10 attribute sets within 1 s a
       { family: 'ipv4', nextHops: [nextHop], prefixes },
       attributes,
       FOUR_OCTET_AS_OPTIONS,
-    ))
+    )) {
       bytes += update.length
+    }
   }
   const elapsedMs = readNormalizedCpuMs() - start
   context.diagnostic(`${bytes} bytes in ${Math.round(elapsedMs)} ms`)

@@ -65,8 +65,9 @@ test(`HttpStatusParser gives the same result for any split of ${RUNS} mutated re
     if (outcome === 200) assert.match(text, /(?:^|\n)HTTP\/1\.\d 200(?=[ \r\n])[^]*\n\r*\n/)
     seen.add(outcome)
   }
-  for (const outcome of [200, 503, 'notHttp', 'tooLarge', null] as const)
+  for (const outcome of [200, 503, 'notHttp', 'tooLarge', null] as const) {
     assert(seen.has(outcome), `the outcome ${outcome} never occurred`)
+  }
 })
 
 test('HttpStatusParser rejects a response with endless headers after 16 KiB', () => {

@@ -267,8 +267,9 @@ async function checkSubstitution(
     )
   }
   const after = cluster.snapshotAddresses()
-  if (errors.length > 0)
+  if (errors.length > 0) {
     assert.deepEqual(after, before, "an invalid configuration must not change any Service's addresses")
+  }
   if (good.resource === SERVICES || good.resource === ENDPOINT_SLICES) {
     const mutatedKey =
       good.resource === SERVICES ? `default/${String(getValueAtPath(good.raw, ['metadata', 'name']))}` : null
@@ -343,14 +344,17 @@ test(`the controller and the speaker start with randomly corrupted objects and r
     checkProblemMessages(cluster.listProblems())
     checkWrites(cluster.api)
     const after = cluster.snapshotAddresses()
-    if (cluster.hasNoPools)
-      for (const [key, addresses] of before)
+    if (cluster.hasNoPools) {
+      for (const [key, addresses] of before) {
         assert.deepEqual(parseAssignedIps(after.get(key)), parseAssignedIps(addresses), key)
+      }
+    }
     for (const good of VALID_CLUSTER_OBJECTS) cluster.put(good)
     await cluster.waitForIdle()
     assert.deepEqual(cluster.listProblems(), [])
-    for (const [key, addresses] of cluster.snapshotAddresses())
+    for (const [key, addresses] of cluster.snapshotAddresses()) {
       assert.equal(parseAssignedIps(addresses).length, 1, `${key} must have an address again`)
+    }
     await cluster.stop()
   })
   await fc.assert(property, { numRuns: RUNS, seed: SEED, endOnFailure: false })

@@ -15,8 +15,9 @@ export async function runGoldenCase({ args }: Pick<GoldenCase, 'args'>): Promise
  * message wording or unrelated fields. Arrays keep their length, so an extra item still fails the comparison.
  */
 export function pickExpectedKeys(actual: unknown, expected: unknown): unknown {
-  if (Array.isArray(actual) && Array.isArray(expected))
+  if (Array.isArray(actual) && Array.isArray(expected)) {
     return actual.map((item, at) => pickExpectedKeys(item, expected[at]))
+  }
   if (!isRecord(actual) || !isRecord(expected)) return actual
   const kept = Object.entries(actual).filter(([key]) => Object.hasOwn(expected, key))
   return Object.fromEntries(kept.map(([key, value]) => [key, pickExpectedKeys(value, expected[key])]))

@@ -44,8 +44,9 @@ before(async () => {
   const secret = mkdtempSync(join(directory, 'secret-'))
   writeFileSync(join(secret, 'secretkey'), 'the key of the memberlist and of BFD between speakers')
   const flags = [`--l2-bfd-interval=${BFD_INTERVAL_MS}ms`, '--log-level=debug']
-  for (const node of fixture.nodes)
+  for (const node of fixture.nodes) {
     await fixture.launch(node, { secret, flags }).waitForLog('"msg":"ready"', START_TIMEOUT_MS)
+  }
 })
 
 after(async () => {
@@ -67,13 +68,15 @@ test('each speaker has a BFD session with BIRD, and advertises the IPv4 address 
 })
 
 test('each speaker has an authenticated BFD session with both other speakers', async () => {
-  for (const node of fixture.nodes)
+  for (const node of fixture.nodes) {
     await waitForValue(() => listLoggedNodes(node, 'speakerBfdUp'), listOtherNodes(node))
+  }
 })
 
 test('when a node freezes, its addresses fail over, and BFD removes its route', async () => {
-  for (const ip of [IPV4, IPV6])
+  for (const ip of [IPV4, IPV6]) {
     await runOnClient(`ip neighbor replace ${ip} lladdr ${fixture.getMac(OWNER)} dev eth0 nud stale`)
+  }
   const survivors = listOtherNodes(OWNER)
   const listLostNodes = () => [...new Set(survivors.flatMap((node) => listLoggedNodes(node, 'speakerLost')))]
   assert.deepEqual(listLostNodes(), [])

@@ -41,8 +41,9 @@ before(async () => {
   const input = readFileSync(join(CLI_OUTPUT_DIRECTORY, formatArchiveName(PLATFORM)))
   execFileSync('tar', ['-xzf', '-'], { cwd: unpacked, input })
   const executable = formatExecutableName(PLATFORM)
-  for (const name of ['metallb', 'kubectl_complete-metallb'])
+  for (const name of ['metallb', 'kubectl_complete-metallb']) {
     linkSync(join(unpacked, executable), join(unpacked, executable.replace('kubectl-metallb', name)))
+  }
 
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const address = server.address()

@@ -69,8 +69,9 @@ for (const { name, add } of [
     for (const { ips } of workload.services) {
       const hosts = Array.from({ length: 25 }, () => nextClientHost++)
       await addAddresses(client.host, 'eth0', SUBNETS.remote, hosts)
-      for (const sources of hosts.map((host) => formatAddresses(SUBNETS.remote, host)))
+      for (const sources of hosts.map((host) => formatAddresses(SUBNETS.remote, host))) {
         targets.push(...ips.map((ip, at) => ({ ip, protocol: 'TCP' as const, source: sources[at] ?? '' })))
+      }
     }
     const ask = await openFlows(t, client, targets)
     const pods = await ask()

@@ -142,8 +142,9 @@ test('connection forwarding keeps the connections of a Cluster Service on six no
   const workload = await Workload.deploy(t, cluster, { podCounts: [1, 1, 1, 1, 1, 1], spec, isBalanced: false })
   const shuffle = createShuffler()
   const move = async () => {
-    for (let i = 0; i < 8; i++)
+    for (let i = 0; i < 8; i++) {
       await drainOnly(workload, [await workload.findAnnouncer(), ...shuffle(cluster.nodes).slice(0, i % 5)])
+    }
   }
   await assertFlowsSurvive(t, workload, move)
 })

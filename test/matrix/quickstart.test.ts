@@ -32,8 +32,9 @@ before(async () => {
   registry = await startClusterRegistry(cluster)
   const blocked = join(directory, 'blocked')
   mkdirSync(blocked)
-  for (const name of ['node', 'npm', 'jq', 'make'])
+  for (const name of ['node', 'npm', 'jq', 'make']) {
     writeFileSync(join(blocked, name), `#!/bin/sh\necho "a user may not have ${name}" >&2; exit 127\n`, { mode: 0o755 })
+  }
   path = [blocked, dirname(cluster.server.kubectl), dirname(ensureHelmBinary()), ...SYSTEM_PATH].join(':')
   // The plugin is installed into these directories. The mounts exist only in the sandbox.
   for (const target of ['/usr/local/bin', '/usr/local/lib']) await run(['mount', '-t', 'tmpfs', 'lab', target])
@@ -69,8 +70,9 @@ test('tools/quickstart builds, pushes and installs, and its Service answers a cl
   assert.match(output, /192\.168\.1\.240 also answers ping/)
   assert.equal(await readPodSecurityLevel(), 'privileged')
   const requests = readFileSync(registry.server.logFile, 'utf8')
-  for (const { host } of cluster.nodes)
+  for (const { host } of cluster.nodes) {
     assert.match(requests, new RegExp(`^${host.config.address} .*"GET /v2/metallb-ts/speaker/blobs/`, 'm'))
+  }
   pluginCommand = output.trimEnd().split('\n').at(-1) ?? ''
 })
 
@@ -109,8 +111,9 @@ test('a second run rolls out a changed image, and says so if only a Pod can reac
 
 test('the commands that tools/quickstart prints remove everything that it has created', async () => {
   assert.equal(cleanup.length, 3)
-  for (const command of cleanup)
+  for (const command of cleanup) {
     assert.equal((await runOnClient(command.replace('metallb uninstall', '$& --yes'))).status, 0)
+  }
   assert.doesNotMatch(
     await runKubectl(cluster, 'get', 'crds,clusterroles,services,daemonsets', '-A', '-o', 'name'),
     /metallb/,

@@ -114,13 +114,15 @@ test('bin/metallb runs the sources instead of a possibly stale dist/', () => {
 })
 
 test('the bundles that start.cjs reads as Latin-1 are pure ASCII, which V8 stores with one byte per character', () => {
-  for (const file of ['metallb.cjs', 'cli/main.cjs'])
+  for (const file of ['metallb.cjs', 'cli/main.cjs']) {
     assert.deepEqual(readFileSync(join(DIST, file), 'utf8').match(/.{0,20}[^\0-\x7f]/g), null, file)
+  }
 })
 
 test('the bundles contain no path of the checkout', () => {
-  for (const file of ['metallb.cjs', 'cli/main.cjs', 'cli/kubernetes-client.cjs'])
+  for (const file of ['metallb.cjs', 'cli/main.cjs', 'cli/kubernetes-client.cjs']) {
     assert.ok(!readFileSync(join(DIST, file), 'utf8').includes(ROOT), file)
+  }
 })
 
 /** Returns the names of the modules that a running daemon has loaded. */

@@ -271,9 +271,9 @@ test('a BGP session also backs off when each flap has a different cause', async 
   const { peers } = await startWithScriptedPeer(sim, (peer, nth) => {
     peer.sendHandshake()
     if (nth % 3 === 0) peer.sendRaw(BROKEN_UPDATE)
-    else if (nth % 3 === 1)
+    else if (nth % 3 === 1) {
       peer.sendMessages({ type: 'notification', code: 6, subcode: 4, data: new Uint8Array(0), reason: '' })
-    else peer.destroy()
+    } else peer.destroy()
   })
   await sim.clock.advance(60 * MINUTE_MS)
   assert.ok(peers.length < 60, `${peers.length} sessions in an hour`)
@@ -284,9 +284,9 @@ test('a BGP session falls back to an OPEN without capabilities after the peer ha
   const { near, peers } = await startWithScriptedPeer(sim, (peer) => {
     sim.clock.after(100, () => {
       const [open] = peer.receivedMessages
-      if (open?.type === 'open' && open.capabilities.length === 0)
+      if (open?.type === 'open' && open.capabilities.length === 0) {
         peer.sendHandshake({ ...PEER_OPEN, capabilities: [] })
-      else peer.sendMessages({ type: 'notification', code: 2, subcode: 4, data: new Uint8Array(0), reason: '' })
+      } else peer.sendMessages({ type: 'notification', code: 2, subcode: 4, data: new Uint8Array(0), reason: '' })
     })
   })
   await sim.waitUntil(() => near.isUp, 75_000, 'the session is up')

@@ -215,8 +215,9 @@ test('with three nodes and two routers, each router receives its planned routes 
   await Promise.all(nodes.map(({ speaker }) => speaker.waitForFlush()))
   const hops = addresses.map((node) => routers[1]?.getSession(node).routes.get(PREFIX_B)?.nextHops)
   assert.deepEqual(hops, [['10.0.0.1'], ['10.0.0.2'], ['10.0.0.3']])
-  for (const router of routers)
+  for (const router of routers) {
     for (const node of addresses) assert.deepEqual(router.getSession(node).endsOfRib, ['ipv4'])
+  }
 })
 
 test('BgpSpeaker.close sends the shutdown communication and leaves no timers or dials after 2 s', async () => {

@@ -52,8 +52,9 @@ for (const seed of [1, 2]) {
     for (const afterMs of [0, 60_000]) {
       await cluster.advance(afterMs)
       assert.deepEqual(cluster.findOwnershipViolations(), [])
-      for (const end of ends)
+      for (const end of ends) {
         assert.match(formatFindings(end), /^gossipPortBlocked: The speakers on node0 and node1 .* Open port 7946/)
+      }
     }
     cluster.network.heal()
     assert.ok(await cluster.runUntil(() => ends.every((end) => formatFindings(end) === ''), 20_000))

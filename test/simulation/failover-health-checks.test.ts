@@ -97,8 +97,9 @@ test('a shared address has one owner, and its health check applies only while al
     { port: PORT, owner: second },
     { port: undefined, owner: first },
   ] as const) {
-    for (const each of buildServiceObjects(ip, buildSharedIpAnnotations(port)))
+    for (const each of buildServiceObjects(ip, buildSharedIpAnnotations(port))) {
       cluster.api.put({ ...each, metadata: { ...each.metadata, namespace: 'other' } })
+    }
     await cluster.advance(100)
     assert.deepEqual(cluster.listResponders(ip), [owner.name], `the other Service uses health check port ${port}`)
   }

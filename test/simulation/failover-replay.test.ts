@@ -29,8 +29,9 @@ function captureGossip(cluster: SimSpeakerCluster): WireDatagram[] {
 /** Resends each captured datagram to each of the given addresses, spoofing its original source. */
 function replay(cluster: SimSpeakerCluster, captured: readonly WireDatagram[], addresses: readonly string[]): void {
   for (const datagram of captured) {
-    for (const address of addresses)
+    for (const address of addresses) {
       cluster.network.injectDatagram({ ...datagram, to: { address, port: MEMBERLIST_PORT } })
+    }
   }
 }
 

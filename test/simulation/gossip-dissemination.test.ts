@@ -36,8 +36,9 @@ test('under 30 % packet loss, a metadata update reaches nearly all members withi
   await cluster.clock.advance(2_000)
   cluster.network.setLoss(quiet.address, '*', 0.3)
   // Block traffic between the other members, so that each can get the update only directly from the sender.
-  for (const node of cluster.nodes)
+  for (const node of cluster.nodes) {
     for (const other of cluster.nodes) if (node !== other) cluster.network.setLoss(node.address, other.address, 1)
+  }
   let known = 0
   for (let time = 0; time < 10; time++) {
     quiet.gossip.setMeta(Buffer.from(`m${time}`))

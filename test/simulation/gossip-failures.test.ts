@@ -42,8 +42,9 @@ for (const { nodes, withinMs } of [
     )
     const failures = [...transitions].filter((change) => !change.endsWith('alive')).toSorted()
     assert.deepEqual(failures, ['node1 dead', 'node1 suspect'])
-    for (const node of listNodesExcept(cluster, victim))
+    for (const node of listNodesExcept(cluster, victim)) {
       assert.equal(cluster.getMemberState(node, victim), undefined, 'the dead node must eventually be removed')
+    }
     cluster.close()
   })
 }
@@ -214,8 +215,9 @@ test('a member that can send but not receive is declared dead, and the other mem
   const cluster = await SimMemberlistCluster.start(5)
   await cluster.clock.advance(5_000)
   const cutOffNode = cluster.node(2)
-  for (const other of listNodesExcept(cluster, cutOffNode))
+  for (const other of listNodesExcept(cluster, cutOffNode)) {
     cluster.network.setLoss(other.address, cutOffNode.address, 1)
+  }
   assert.ok(await cluster.clock.runUntil(() => isDeadEverywhere(cluster, cutOffNode), 30_000))
   await cluster.clock.advance(20_000)
   const others = listNodesExcept(cluster, cutOffNode)

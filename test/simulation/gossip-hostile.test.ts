@@ -167,8 +167,9 @@ test('memberlist still acks a ping while a flood of suspect messages overflows i
   const cluster = await SimMemberlistCluster.start(2)
   const attacker = await Attacker.create(cluster)
   const before = attacker.packets
-  for (let i = 0; i < 3_000; i++)
+  for (let i = 0; i < 3_000; i++) {
     attacker.sendMessages(cluster.node(0), { type: 'suspect', incarnation: 1, node: `x${i}`, from: 'y' })
+  }
   attacker.sendMessages(cluster.node(0), { type: 'ping', sequence: 7, node: 'node0', ...source })
   await cluster.clock.advance(1)
   assert.equal(attacker.packets - before, 1)
@@ -242,8 +243,9 @@ test('memberlist limits inbound streams to 256, concurrent push/pull replies to 
   }
   await cluster.clock.advance(100)
   assert.equal(state.open - state.closed, 256)
-  for (const stream of streams)
+  for (const stream of streams) {
     stream.write(encodeGossipStream(encodeGossipMessage(buildPushPull(1)), PLAINTEXT_ENVELOPE))
+  }
   await cluster.clock.advance(100)
   assert.ok(state.answered <= 128, `${state.answered} replies`)
   assert.ok(state.answered > 100)

@@ -272,8 +272,9 @@ function generateK3s(cluster: GeneratedCluster): void {
     }
     cluster.add('apps/v1', 'DaemonSet', { name: `svclb-${svcname}`, namespace: 'kube-system', labels }, {})
   }
-  if (cluster.chance())
+  if (cluster.chance()) {
     cluster.add('metallb.io/v1beta1', 'IPAddressPool', { name: 'lan' }, { spec: { addresses: ['10.1.0.0/24'] } })
+  }
   addDaemonSet(cluster.addService({}))
   const addServed: Scenario = () => {
     cluster.addChangingService({

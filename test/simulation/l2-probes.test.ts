@@ -247,8 +247,9 @@ test("ARP/NDP probes name both nodes and suggest strictARP when a second node's 
   fixture.externalHosts.set(fixture.cluster.getNode(2).links.list()[0]?.mac ?? '', (ip) => ip.startsWith('10.20.'))
   await fixture.cluster.advance(20_000)
   assert.ok(fixture.eventLines.length > 0)
-  for (const line of fixture.eventLines)
+  for (const line of fixture.eventLines) {
     assert.match(line, /Both node[01] and node2 answer for the address\. .*strictARP/)
+  }
 })
 
 test('ARP/NDP probes detect a split brain and report the other node and the cause, a blocked port or a key mismatch', async () => {
@@ -263,11 +264,12 @@ test('ARP/NDP probes detect a split brain and report the other node and the caus
   ] as const) {
     await fixture.cluster.advance(45_000)
     assert.deepEqual(fixture.progress, { failed: 16 })
-    for (const line of fixture.eventLines)
+    for (const line of fixture.eventLines) {
       assert.match(
         line,
         /^duplicateResponder .*answer for the address\. The speaker on node. is in a separate memberlist/,
       )
+    }
     for (const line of fixture.eventLines) assert.match(line, reason)
   }
 })
@@ -441,11 +443,12 @@ for (const { name, nodes, hasRouter } of [
     await cluster.advance(60_000)
     assert.deepEqual(listFailedAddresses(fixture), cluster.listOwnedAddresses(cluster.getNode(1)).toSorted())
     assert.equal(fixture.events.length, listFailedAddresses(fixture).length)
-    for (const line of fixture.eventLines)
+    for (const line of fixture.eventLines) {
       assert.match(
         line,
         /^addressUnresponsive \S+ Node node1 should answer .* Other hosts there reply\. .*switch port of node1/,
       )
+    }
     fixture.cutOff.clear()
     assert.ok(await cluster.runUntil(() => fixture.progress['ok'] === 8, 40_000))
   })

@@ -197,8 +197,9 @@ export class PeeringNode {
       ...options,
     })
     this.peering.onSession((event) => {
-      if (event.type !== 'conflictsChanged')
+      if (event.type !== 'conflictsChanged') {
         this.sessionEvents.push(`${event.type} ${event.peer}${'reason' in event ? `: ${event.reason}` : ''}`)
+      }
     })
     this.speaker = this.#createSpeaker(options)
     registerPeerMetrics(this.metrics, this.peering.stats)

@@ -39,8 +39,9 @@ const POOL_EDITS: Readonly<{ name: string; steps: [type: 'applied' | 'deleted', 
 for (const { name, steps } of POOL_EDITS) {
   test(`no Service loses its address when ${name}, although the objects arrive one at a time`, () => {
     const configuration = new ConfigStore(NAMESPACE)
-    for (const object of [buildPoolObject('a', LOW), buildPoolObject('b', HIGH)])
+    for (const object of [buildPoolObject('a', LOW), buildPoolObject('b', HIGH)]) {
       configuration.apply({ type: 'applied', object })
+    }
     const cluster = new AllocatorFixture(configuration.reload()?.pools ?? [])
     cluster.apply(...['s1', 's2', 's3', 's4'].map((each) => buildService(each)))
     const before = listAddresses(cluster)

@@ -47,10 +47,11 @@ async function bundleAsset(file: string): Promise<string> {
     logLevel: 'warning',
   })
   const text = outputFiles[0]?.text.trim() ?? ''
-  if (/<\/(?:script|style)|<!--/i.test(text))
+  if (/<\/(?:script|style)|<!--/i.test(text)) {
     throw new Error(
       `${file}: cannot be inlined in HTML, because it contains a closing script or style tag, or an HTML comment`,
     )
+  }
   return text
 }
 

@@ -78,8 +78,9 @@ export async function buildCliBundle(cli: string): Promise<Metafile[]> {
       bundle({ entryPoints: [specifier], outfile: join(cli, file) }),
     ),
   ])
-  if (listBundledPackages(cliMetafiles.slice(0, 1)).some(({ name }) => name === '@kubernetes/client-node'))
+  if (listBundledPackages(cliMetafiles.slice(0, 1)).some(({ name }) => name === '@kubernetes/client-node')) {
     throw new Error('src/cli imports a module of @kubernetes/client-node that CLIENT_LIBRARY_BUNDLES does not list')
+  }
   const page = await buildWebUi()
   for (const name of CLI_EXECUTABLES) await writeFile(join(cli, `${name}.cjs`), CLI_LAUNCHER, { mode: 0o755 })
   await copyFile(join(ROOT, 'docs/reference/errors.md'), join(cli, 'errors.md')) // Read by `metallb explain`.

@@ -79,8 +79,9 @@ for (const { name, commands, choice, output } of ENGINE_CASES) {
   test(`find_engine ${name}`, () => {
     const bin = mkdtempSync(join(scratch, 'bin-'))
     symlinkSync('/usr/bin/grep', join(bin, 'grep'))
-    for (const [command, body] of Object.entries(commands))
+    for (const [command, body] of Object.entries(commands)) {
       writeFileSync(join(bin, command), `#!/bin/sh\n${body}\n`, { mode: 0o755 })
+    }
     const options = {
       cwd: import.meta.dirname,
       env: { PATH: bin, CONTAINER_ENGINE: choice },

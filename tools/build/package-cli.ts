@@ -105,8 +105,9 @@ function readEntry(directory: string, name: string): ArchiveEntry {
 /** Returns a tar.gz archive that does not depend on time, user or umask. */
 async function createArchive(entries: readonly ArchiveEntry[]): Promise<Buffer> {
   const archive = pack()
-  for (const { name, content, isExecutable } of entries)
+  for (const { name, content, isExecutable } of entries) {
     archive.entry({ name, mode: isExecutable ? 0o755 : 0o644, mtime: new Date(0) }, content)
+  }
   archive.finalize()
   return gzipSync(await buffer(archive))
 }

@@ -44,8 +44,9 @@ export function listFlagRows(): FlagRow[] {
 function buildRows(section: FlagSection): FlagRow[] {
   const flags = listSectionFlags(section)
   const unknown = Object.keys(section.flags).find((name) => !flags.has(name))
-  if (unknown !== undefined)
+  if (unknown !== undefined) {
     throw new Error(`${TEXT_FILE} describes --${unknown}, which is no flag of "${section.heading}"; remove or move it`)
+  }
   const keys = section.daemons.map((daemon) => CHART_KEYS[daemon] ?? daemon)
   const extraArgs = `${keys.length > 1 ? 'COMPONENT' : keys.join()}.extraArgs`
   return [...flags].map(([name, flag]) => {

@@ -36,8 +36,9 @@ function generate(root: string, ...options: string[]): { status: number | null; 
  */
 function createCheckout(change: (crd: string) => string): string {
   const root = mkdtempSync(join(tmpdir(), 'metallb-generate-'))
-  for (const path of [CRD_SOURCE_DIRECTORY, 'docs/reference/configuration.yaml', ...CHART_VALUES, ...GENERATED])
+  for (const path of [CRD_SOURCE_DIRECTORY, 'docs/reference/configuration.yaml', ...CHART_VALUES, ...GENERATED]) {
     cpSync(join(ROOT, path), join(root, path), { recursive: true })
+  }
   const crd = join(root, CRD_SOURCE_DIRECTORY, 'bgppeers.metallb.io.yaml')
   writeFileSync(crd, change(readFileSync(crd, 'utf8')))
   return root

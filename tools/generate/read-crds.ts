@@ -57,8 +57,9 @@ function assertSupportedKeywords(schema: StructuralSchema, where: string): void 
     )
   }
   if (typeof schema.default === 'object') throw new Error(`${where}: offline validation supports only scalar defaults`)
-  for (const [name, field] of Object.entries(schema.properties ?? {}))
+  for (const [name, field] of Object.entries(schema.properties ?? {})) {
     assertSupportedKeywords(field, `${where}, ${name}`)
+  }
   for (const part of [schema.items, schema.additionalProperties]) if (part) assertSupportedKeywords(part, where)
 }
 

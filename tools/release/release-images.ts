@@ -66,8 +66,9 @@ function readDocument(layout: string, path: string): OciDocument {
 function inspectImage(layout: string, image: OciDescriptor, architecture: Architecture): ImageContents {
   const root = mkdtempSync(join(tmpdir(), 'metallb-image-'))
   try {
-    for (const layer of readDocument(layout, getBlobPath(image)).layers ?? [])
+    for (const layer of readDocument(layout, getBlobPath(image)).layers ?? []) {
       execFileSync('tar', ['--extract', '--file', join(layout, getBlobPath(layer)), '--directory', root])
+    }
     return readImageContents(architecture, root)
   } finally {
     rmSync(root, { recursive: true })

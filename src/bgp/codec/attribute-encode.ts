@@ -33,14 +33,16 @@ export function encodePathAttributes(
   const known = encodeKnownValues(attributes, nextHop, codecOptions)
   const pieces: EncodedAttribute[] = []
   for (const [name, value] of known) {
-    if (value !== null)
+    if (value !== null) {
       pieces.push({
         code: ATTRIBUTE_TYPE_CODES[name],
         bytes: encodeAttribute(ATTRIBUTE_TYPE_CODES[name], getAttributeFlags(name), value),
       })
+    }
   }
-  for (const { flags, code, value } of attributes.unknown ?? [])
+  for (const { flags, code, value } of attributes.unknown ?? []) {
     pieces.push({ code, bytes: encodeAttribute(code, flags, value) })
+  }
   return Buffer.concat(pieces.toSorted((one, other) => one.code - other.code).map(({ bytes }) => bytes))
 }
 

@@ -108,12 +108,14 @@ type DecodeContext = Readonly<{
 function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, context: DecodeContext): void {
   const { draft, unknown, codecOptions, errors } = context
   const { name } = rule
-  if (rule.internal && !codecOptions.internal)
+  if (rule.internal && !codecOptions.internal) {
     return errors.add(buildAttributeDiscardError(`${name} from an external peer`))
+  }
   // RFC 6793 §4.1: these attributes are meaningless between two speakers that support 4-octet AS numbers.
   const isAs4Attribute = name === 'as4Path' || name === 'as4Aggregator'
-  if (isAs4Attribute && codecOptions.fourOctetAs)
+  if (isAs4Attribute && codecOptions.fourOctetAs) {
     return errors.add(buildAttributeDiscardError(`${name} from a 4-octet AS speaker`))
+  }
   const reportError = (subcode: number, reason: string, treatment: UpdateErrorTreatment = rule.treatment): void =>
     errors.add({ treatment, subcode, data: raw.whole, reason: `${name}: ${reason}` })
   // RFC 7606 §3 c: wrong flags always cause treat-as-withdraw. The prefixes are still decoded so that they can be

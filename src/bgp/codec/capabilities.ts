@@ -176,8 +176,9 @@ const MAX_RESTART_SECONDS = 0xfff
  * invalid.
  */
 function decodeGracefulRestart(value: Uint8Array): BgpCapability[] | null {
-  if (value.length < RESTART_HEADER_BYTES || (value.length - RESTART_HEADER_BYTES) % RESTART_FAMILY_BYTES !== 0)
+  if (value.length < RESTART_HEADER_BYTES || (value.length - RESTART_HEADER_BYTES) % RESTART_FAMILY_BYTES !== 0) {
     return null
+  }
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
   const families: GracefulRestartCapability['families'][number][] = []
   for (let at = RESTART_HEADER_BYTES; at < value.length; at += RESTART_FAMILY_BYTES) {

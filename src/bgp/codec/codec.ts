@@ -43,8 +43,9 @@ export function decodeBgpMessage(bytes: Uint8Array, codecOptions: CodecOptions):
   const malformed = validateBgpHeader(bytes, codecOptions.maxBytes)
   if (malformed !== null) return malformed
   const length = readBgpMessageLength(bytes)
-  if (length !== bytes.length)
+  if (length !== bytes.length) {
     return buildBadLengthError(bytes, `message has ${bytes.length} bytes, but its header specifies ${length}`)
+  }
   switch (bytes[BGP_TYPE_OFFSET]) {
     case BGP_MESSAGE_TYPES.open:
       return decodeOpen(bytes)

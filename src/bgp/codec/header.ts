@@ -60,8 +60,9 @@ export function validateBgpHeader(bytes: Uint8Array, maxBytes: number): Malforme
   }
   const length = readBgpMessageLength(bytes)
   const type = bytes[BGP_TYPE_OFFSET] ?? 0
-  if (length < BGP_HEADER_BYTES || length > maxBytes)
+  if (length < BGP_HEADER_BYTES || length > maxBytes) {
     return buildBadLengthError(bytes, `invalid message length ${length}`)
+  }
   const minLength = MIN_BYTES_BY_TYPE[type] ?? 0
   if (minLength === 0) {
     const data = bytes.subarray(BGP_TYPE_OFFSET, BGP_HEADER_BYTES)
@@ -72,11 +73,13 @@ export function validateBgpHeader(bytes: Uint8Array, maxBytes: number): Malforme
   }
   const maxLength =
     type === BGP_MESSAGE_TYPES.open || type === BGP_MESSAGE_TYPES.keepalive ? MAX_STANDARD_MESSAGE_BYTES : maxBytes
-  if (length < minLength || length > maxLength)
+  if (length < minLength || length > maxLength) {
     return buildBadLengthError(bytes, `invalid length ${length} for message type ${type}`)
+  }
   // RFC 4271 §4.4: a KEEPALIVE consists of the header only.
-  if (type === BGP_MESSAGE_TYPES.keepalive && length !== BGP_HEADER_BYTES)
+  if (type === BGP_MESSAGE_TYPES.keepalive && length !== BGP_HEADER_BYTES) {
     return buildBadLengthError(bytes, 'KEEPALIVE has a body')
+  }
   return null
 }
 

@@ -81,8 +81,9 @@ function decodeParameters(body: Uint8Array): BgpCapability[] | MalformedMessage 
   // RFC 9072 §2: the type byte selects the format. The length byte before it only has to be non-zero.
   if (length === 0 || body[FIXED_BYTES] !== EXTENDED_PARAMETERS_TYPE) {
     const parameters = body.subarray(FIXED_BYTES)
-    if (parameters.length !== length)
+    if (parameters.length !== length) {
       return buildOpenError('unspecific', 'optional parameters length does not match the message length')
+    }
     return readParameters(parameters, 'plain')
   }
   const parameters = body.subarray(FIXED_BYTES + 3)

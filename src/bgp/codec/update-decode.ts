@@ -47,8 +47,9 @@ export function decodeUpdate(bytes: Uint8Array, codecOptions: CodecOptions): Upd
   const fields = splitUpdate(body)
   if ('malformed' in fields) return fields
   // RFC 4724 §2: an empty UPDATE is the End-of-RIB marker for IPv4.
-  if (body.length === LENGTHS_BYTES)
+  if (body.length === LENGTHS_BYTES) {
     return { ...EMPTY_UPDATE, endOfRib: codecOptions.families.has('ipv4') ? 'ipv4' : null }
+  }
   const errors = new UpdateErrorCollector()
   const read = decodePathAttributes(fields.attributes, codecOptions, errors)
   const missing = findMissingAttribute(fields, read)

@@ -203,8 +203,9 @@ for (const { name, family, nextHops } of ENCODING_CASES) {
       if (canAttributesFitInUpdate(reach, attributes, FOUR_OCTET_AS_OPTIONS)) {
         fitted++
         for (const bytes of packAnnouncements(reach, attributes, FOUR_OCTET_AS_OPTIONS)) assert(bytes.length <= 4096)
-      } else
+      } else {
         assert.throws(() => [...packAnnouncements(reach, attributes, FOUR_OCTET_AS_OPTIONS)], assert.AssertionError)
+      }
     }
     assert(fitted > 50 && fitted < 200)
   })

@@ -61,8 +61,9 @@ export function* packAnnouncements(
   const fixed = encodeSharedAttributes(reach, attributes, codecOptions)
   const budgetBytes = codecOptions.maxBytes - EMPTY_UPDATE_BYTES - fixed.length
   if (usesIpv4NlriField(reach)) {
-    for (const prefixes of encodePrefixChunks(reach.prefixes, budgetBytes))
+    for (const prefixes of encodePrefixChunks(reach.prefixes, budgetBytes)) {
       yield assembleUpdate(NO_BYTES, [fixed], prefixes)
+    }
     return
   }
   const head = encodeMpReachHeader(reach)

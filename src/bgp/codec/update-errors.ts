@@ -24,8 +24,9 @@ export class UpdateErrorCollector {
 
   /** Records an UPDATE error if it is the most severe so far. The first of equally severe errors is kept. */
   add(updateError: UpdateError): void {
-    if (this.#worst === null || SEVERITY[updateError.treatment] > SEVERITY[this.#worst.treatment])
+    if (this.#worst === null || SEVERITY[updateError.treatment] > SEVERITY[this.#worst.treatment]) {
       this.#worst = updateError
+    }
   }
 
   get worst(): UpdateError | null {

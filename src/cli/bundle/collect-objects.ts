@@ -99,13 +99,14 @@ export async function collectObjects(
     collect({ resource: GLOBAL_SERVICES }),
     collect({ resource: NODES }),
   ])
-  if (mayHaveVip && namespace !== STATIC_POD_NAMESPACE)
+  if (mayHaveVip && namespace !== STATIC_POD_NAMESPACE) {
     await collect({
       resource: PODS,
       namespace: STATIC_POD_NAMESPACE,
       labelSelector: CONTROL_PLANE_POD_SELECTOR,
       onCopied,
     })
+  }
   const { slices, namespaces, events } = buildDependentRequests(lists, namespace)
   await Promise.all([collect(slices), collect(namespaces), collect(events)])
   return { lists, pods: lists.has(PODS) ? pods : [] }

@@ -62,8 +62,9 @@ export async function runWithBundle(
   try {
     status = await runDoctor((result) => void (outcome.result = result))
   } catch (error) {
-    if (error instanceof OperationalError)
+    if (error instanceof OperationalError) {
       await writeBundle(context, cluster, { file, doctor: outcome.result ?? describeError(error) })
+    }
     throw error
   }
   await writeBundle(context, cluster, { file, doctor: outcome.result ?? 'there is no result' })
@@ -90,8 +91,9 @@ async function writeBundle(
   trapInterrupts() // A signal must not end the process while the temporary file exists.
   writePrivateFile(file, archive)
   for (const line of omissions.slice(0, MAX_PRINTED_OMISSIONS)) io.warn(`not in the bundle: ${line}`)
-  if (omissions.length > MAX_PRINTED_OMISSIONS)
+  if (omissions.length > MAX_PRINTED_OMISSIONS) {
     io.warn(`not in the bundle: ${omissions.length - MAX_PRINTED_OMISSIONS} more, which its README.txt lists`)
+  }
   io.warn(`Wrote the support bundle ${file}, without Secrets, passwords and sharing keys.`)
   io.warn(CONTENT_NOTICE)
 }

@@ -61,8 +61,9 @@ export class Scrubber {
   addSecret(value: string): void {
     if (!isDistinctive(value.trim())) return
     const text = value.trim().toWellFormed()
-    for (const form of [text, encodeURIComponent(text), Buffer.from(text).toString('base64')])
+    for (const form of [text, encodeURIComponent(text), Buffer.from(text).toString('base64')]) {
       this.#register(form, REDACTED)
+    }
   }
 
   /** Registers a sharing key. Every occurrence of one key gets the same pseudonym. */
@@ -77,8 +78,9 @@ export class Scrubber {
    */
   addPublicName(name: string): void {
     for (let at = 0; at < name.length; at++) {
-      for (let found = this.#findSecret(name, at); found; found = this.#findSecret(name, at))
+      for (let found = this.#findSecret(name, at); found; found = this.#findSecret(name, at)) {
         this.#secrets.get(found.secret.slice(0, PREFIX_CHARS))?.delete(found.secret)
+      }
     }
   }
 
@@ -159,11 +161,12 @@ export class Scrubber {
       const similar = this.#secrets.get(prefix) ?? new Map<string, string>()
       this.#secrets.set(prefix, similar.set(form, replacement))
       const lengths = this.#lengths.get(prefix) ?? []
-      if (!lengths.includes(form.length))
+      if (!lengths.includes(form.length)) {
         this.#lengths.set(
           prefix,
           [...lengths, form.length].toSorted((a, b) => b - a),
         )
+      }
     }
   }
 

@@ -56,9 +56,9 @@ export class FieldSelector {
   registerSecrets(value: unknown): void {
     if (typeof value !== 'object' || value === null) return
     for (const [key, child] of Object.entries(value)) {
-      if (key === 'httpHeaders' && Array.isArray(child))
+      if (key === 'httpHeaders' && Array.isArray(child)) {
         for (const header of child) this.#registerCredential(v.parse(NamedValue, header).value)
-      else if (typeof child !== 'string') this.registerSecrets(child)
+      } else if (typeof child !== 'string') this.registerSecrets(child)
       else if (key === 'password') this.#scrubber.addSecret(child)
       else if (key === 'sharingKey' || isSharingAnnotation(key)) this.#scrubber.addSharingKey(child)
       else if (key.endsWith('/last-applied-configuration')) this.#registerLastApplied(tryParseJson(child))
@@ -74,8 +74,9 @@ export class FieldSelector {
   #registerLastApplied(object: unknown): void {
     const { spec, metadata } = v.parse(LastApplied, object)
     this.#scrubber.addSecret(spec.password)
-    for (const [key, value] of Object.entries(metadata.annotations))
+    for (const [key, value] of Object.entries(metadata.annotations)) {
       if (isSharingAnnotation(key)) this.#scrubber.addSharingKey(value)
+    }
   }
 
   /** The value may also be printed without its scheme, as in `Bearer VALUE`. */

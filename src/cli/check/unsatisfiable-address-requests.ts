@@ -58,8 +58,9 @@ export function* checkAddressRequests(subject: LintContext): Generator<Problem> 
       const { code, message } = error
       yield buildLintWarning(object, { field: findErrorField(service, code), code, message })
     }
-    for (const { key, code, message } of checkForeignAnnotations(service, findPool))
+    for (const { key, code, message } of checkForeignAnnotations(service, findPool)) {
       yield buildLintWarning(object, { field: formatFieldPath(['metadata', 'annotations', key]), code, message })
+    }
     const request = parseAllocationRequest(service, allocations ?? undefined)
     const requestedIps = error ? listUnallocatedReservation(request, error) : listRequestedIps(request, allocations)
     yield* checkDuplicateRequests({ ...request, requestedIps }, object, usages)
@@ -142,8 +143,9 @@ export function findErrorField(service: Service, code: AllocationError['code']):
 }
 
 function findAddressField(service: Service): string | undefined {
-  if (Object.hasOwn(service.annotations, RESERVATION_ANNOTATION))
+  if (Object.hasOwn(service.annotations, RESERVATION_ANNOTATION)) {
     return formatFieldPath(['metadata', 'annotations', RESERVATION_ANNOTATION])
+  }
   const { foreignAnnotation } = parseAllocationRequest(service)
   if (foreignAnnotation) return formatFieldPath(['metadata', 'annotations', foreignAnnotation])
   const external = service.externalIps.length === 0 ? undefined : 'spec.externalIPs'
@@ -214,8 +216,9 @@ function describeSharingConflict(conflict: SharingConflict, sharing: SharingPara
   const { users, existing } = conflict
   const prefixText = `is also requested by ${formatList(users)}`
   const mismatch = findSharingMismatch(sharing, existing)
-  if (mismatch === 'namespace')
+  if (mismatch === 'namespace') {
     return `${prefixText}. ${effect} ${CROSS_NAMESPACE_RULE}. Set that annotation, or request another address.`
+  }
   if (mismatch === 'noKey') {
     return `${prefixText}. ${effect} ${describeHowToShare(sharing, existing)}`
   }

@@ -9,12 +9,15 @@ export function describeError(error: OperationalError<{ code: string }>): string
   if (!(error instanceof KubeError)) return error.message
   const { code, status } = error.kind
   if (code === 'forbidden') return `forbidden: ${describeMissingPermission(error)}`
-  if (code === 'unauthorized')
+  if (code === 'unauthorized') {
     return 'unauthorized: the API server rejected your credentials. They may have expired; log in again, or check --context'
-  if (code === 'timeout')
+  }
+  if (code === 'timeout') {
     return `the API server is unreachable or slow: ${error.reason}. Check --context and your network, or raise --request-timeout`
-  if (code === 'unavailable' && status === 0)
+  }
+  if (code === 'unavailable' && status === 0) {
     return `the API server is unreachable: ${error.reason}. Check --context and your network`
+  }
   const crd = findMissingCrd(error)
   if (crd === null) return error.message
   return `the CRD ${crd} is not installed. Apply the CRDs of metallb-ts, for example with "helm upgrade" or "kubectl apply -k deploy/manifests"`

@@ -68,8 +68,9 @@ async function* listCandidates(api: KubeApi): AsyncGenerator<string> {
   yield DEFAULT_NAMESPACE
   // The CRD may be missing, or may have been installed separately with the default namespace.
   const bindings = await ignoreForbidden(listObjects(api, CLUSTER_ROLE_BINDINGS, { labelSelector: 'app=metallb' }))
-  for (const binding of bindings ?? [])
+  for (const binding of bindings ?? []) {
     if (binding.metadata?.name?.endsWith(':controller')) yield binding.subjects?.[0]?.namespace ?? ''
+  }
 }
 
 /** An expired Lease is no evidence of an installation, because `helm uninstall` leaves it behind. */
@@ -104,7 +105,8 @@ function getLabel(object: AnyObject, key: string): string | undefined {
 
 function describeState(namespace: string, state: NamespaceState): string {
   if (state === 'upstream') return `namespace ${namespace} runs MetalLB itself, which this command does not manage`
-  if (state === 'terminating')
+  if (state === 'terminating') {
     return `namespace ${namespace} is being deleted. When it is gone, install metallb-ts again and apply your pools`
+  }
   return `namespace ${namespace} has no controller. Check --context, or name another namespace with --metallb-namespace`
 }

@@ -119,8 +119,9 @@ function defineHelpCommand(): DocumentedCommand {
     .argument('[command...]', 'command and subcommand')
     .action((names: string[], _options: unknown, help: Command) => {
       let command = help.parent ?? help
-      for (const name of names)
+      for (const name of names) {
         command = findSubcommand(command, name) ?? command.error(`error: unknown command '${name}'`)
+      }
       command.outputHelp()
     })
 }

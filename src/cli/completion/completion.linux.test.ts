@@ -53,8 +53,9 @@ const CASES = [
   { name: 'a Service after svc/', line: 'move svc/w', expected: 'svc/web :4' },
   { name: 'nothing after the last argument', line: 'move a b ', expected: ':4' },
 ]
-for (const { name, line, expected } of CASES)
+for (const { name, line, expected } of CASES) {
   test(`completion offers ${name}`, async () => assert.equal(await complete(line), expected))
+}
 
 const FAILURES = [
   { name: "a tenant's own Services", code: 'forbidden', expected: 'web :4' },

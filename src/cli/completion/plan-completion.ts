@@ -97,10 +97,11 @@ function planArgument(command: Command, positionals: readonly string[]): Pick<Co
     ...(argument?.argChoices ?? (isFirst ? kindArguments : [])).map((value) => ({ value })),
   ]
   if (!argument || argument.argChoices) return { candidates }
-  if (kindArguments.length > 0)
+  if (kindArguments.length > 0) {
     return {
       candidates,
       names: positionals.length === 1 ? KIND_ARGUMENTS.get(positionals[0]?.replace(/s$/, '') ?? '') : undefined,
     }
+  }
   return { candidates, names: completes[positionals.length] ?? completes.at(-1) }
 }

@@ -110,8 +110,9 @@ export async function waitForDrain(
 /** Says why a drain is not confirmed, and what to check. */
 export function describeUnconfirmedDrain(node: string, { outcome }: UnconfirmedDrain): string {
   if (outcome === 'interrupted') return `interrupted before the speaker on ${node} confirmed the drain`
-  if (outcome === 'timeout')
+  if (outcome === 'timeout') {
     return `timed out before the speaker on ${node} confirmed the drain; check that it is running and is a metallb-ts speaker`
+  }
   return `the speaker on ${node} cannot confirm the drain, because the ConfigurationState CRD lacks status.drain; update the CRDs`
 }
 

@@ -80,8 +80,9 @@ export function evaluateHandovers({ report, before, others, service }: HandoverI
   const all = new Map([...before, ...listed].map((announcement) => [formatAnnouncement(announcement), announcement]))
   const unexplained = [...all.keys()].filter((key) => !staying.has(key) && !successors.has(key))
   // If the speaker's lists are truncated, its count can still show that all unexplained announcements stay.
-  if (service === undefined && unexplained.length === report.remaining - listed.length)
+  if (service === undefined && unexplained.length === report.remaining - listed.length) {
     for (const key of unexplained) staying.add(key)
+  }
   return [...all]
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(([key, { service: name, protocol }]): Handover => {

@@ -83,16 +83,17 @@ export async function runUndrain(
   const node = parseSingleNode(args)
   const cluster = await connect()
   const object = await requireNode(cluster, node)
-  if (object.metadata?.annotations?.[DRAIN_ANNOTATION] === undefined)
+  if (object.metadata?.annotations?.[DRAIN_ANNOTATION] === undefined) {
     io.print(`node ${node} has no annotation ${DRAIN_ANNOTATION}; nothing to do`)
-  else {
+  } else {
     if (dryRun !== 'client') await undrainNode(cluster, node, { isDryRun: dryRun === 'server' })
     io.print(dryRun === 'none' ? `node ${node} undrained` : `node ${node} would be undrained (dry run)`)
   }
-  if (object.spec?.unschedulable)
+  if (object.spec?.unschedulable) {
     io.warn(
       `Warning: node ${node} is cordoned; a speaker with --drain-on-cordon keeps it drained until you uncordon it`,
     )
+  }
   return EXIT_CODE.ok
 }
 
@@ -140,9 +141,11 @@ function parseSingleNode(args: readonly string[]): string {
 
 function parseReason(reason: string | undefined): string {
   if (reason === undefined) return ''
-  if (reason === '' || reason.includes('\n') || escapeForTerminal(reason) !== reason)
+  if (reason === '' || reason.includes('\n') || escapeForTerminal(reason) !== reason) {
     throw createUsageError('--reason must be one line of text without control characters')
-  if (reason.length > MAX_REASON_LENGTH)
+  }
+  if (reason.length > MAX_REASON_LENGTH) {
     throw createUsageError(`--reason must not be longer than ${MAX_REASON_LENGTH} characters`)
+  }
   return reason
 }

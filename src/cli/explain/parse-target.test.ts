@@ -20,8 +20,8 @@ const CASES: Readonly<{ input: string; namespace: string; expected: string | Reg
 for (const { input, namespace, expected } of CASES) {
   test(`parseExplainTarget resolves or rejects the arguments "${input}${namespace && ` -n ${namespace}`}"`, () => {
     const args = input.split(' ')
-    if (typeof expected === 'string')
+    if (typeof expected === 'string') {
       assert.equal(Object.values(parseExplainTarget(args, namespace)).join(' '), expected)
-    else assert.throws(() => parseExplainTarget(args, namespace), expected)
+    } else assert.throws(() => parseExplainTarget(args, namespace), expected)
   })
 }

@@ -125,8 +125,9 @@ function evaluateService(service: Json<V1Service>, endpoints: EndpointCount | nu
   const assigned = readCondition(service, ADDRESS_ASSIGNED_CONDITION)
   const announced = readCondition(service, ANNOUNCED_CONDITION)
   const type = truncate(service.spec?.type)
-  if (type !== 'LoadBalancer')
+  if (type !== 'LoadBalancer') {
     return createProblem(`it has type ${type}, but only a LoadBalancer Service gets an address`)
+  }
   if (addresses === '') {
     if (assigned?.isTrue === false) return createProblem(`it has no address. ${assigned.message}`, assigned)
     const className = truncate(service.spec?.loadBalancerClass)
@@ -135,12 +136,15 @@ function evaluateService(service: Json<V1Service>, endpoints: EndpointCount | nu
       `it has no address, and no reason is reported. Ask an administrator whether a controller ${cause}.`,
     )
   }
-  if (announced && isAnnouncementFailing(announced))
+  if (announced && isAnnouncementFailing(announced)) {
     return createProblem(`it has ${addresses}, but is not announced. ${announced.message}`, announced)
-  if (assigned && assigned.code !== 'Assigned')
+  }
+  if (assigned && assigned.code !== 'Assigned') {
     return createProblem(`it keeps ${addresses}, but has a problem. ${assigned.message}`, assigned)
-  if (endpoints?.ready === 0 && announced?.code !== 'scaledToZero')
+  }
+  if (endpoints?.ready === 0 && announced?.code !== 'scaledToZero') {
     return createProblem(`it has ${addresses}, but no ready endpoint`)
+  }
   return { summary: `it has ${addresses}, and no problem is reported`, isUnhealthy: false, code: null, since: null }
 }
 
@@ -172,8 +176,9 @@ function isAnnouncementFailing({ isTrue, code }: Condition): boolean {
 }
 
 function describeEndpoints({ ready, total }: EndpointCount): ExplainFact {
-  if (total === 0)
+  if (total === 0) {
     return buildFact('problem', "there are none. Check that the Service's selector matches running Pods.")
+  }
   return buildFact(ready > 0 ? 'ok' : 'problem', `${ready} of ${total} ready`)
 }
 

@@ -79,9 +79,9 @@ export async function runGet(context: CommandContext, args: readonly string[], o
   }
   const structured = await formatStructuredOutput(query.name ? listing.items[0] : { items: listing.items }, output)
   if (structured !== null) io.write(structured)
-  else if (listing.items.length === 0)
+  else if (listing.items.length === 0) {
     io.warn(`No ${noun}s found${scope}${query.kind === 'service' ? ' that this load balancer handles' : ''}.`)
-  else if (output === 'name') for (const name of listing.names) io.print(`${RESOURCE_NAMES[query.kind]}/${name}`)
+  } else if (output === 'name') for (const name of listing.names) io.print(`${RESOURCE_NAMES[query.kind]}/${name}`)
   else {
     const table = listing.render({ isWide: output === 'wide', hasNamespace: allNamespaces })
     io.write(options.headers === false ? table.slice(table.indexOf('\n') + 1) : table)
@@ -142,8 +142,9 @@ async function buildListing(reading: ClusterReading, query: Query): Promise<List
   const { services, pools, nodes, sessions, configured } = await buildClusterStatus(reading)
   const { configuration, unreadable } = reading.sources.view
   if (query.kind === 'service') return listServices(services, query)
-  if (!configured)
+  if (!configured) {
     throw new OperationalError({ code: 'unread' }, 'no configuration is in use, because an IPAddressPool is invalid')
+  }
   if (query.kind === 'pool') return listNamed(pools, query, renderPoolTable)
   if (query.kind === 'node') return listNamed(nodes, query, renderNodeTable)
   const known = { sessions, hasNodes: unreadable?.Node === undefined }

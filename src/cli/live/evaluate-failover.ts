@@ -30,25 +30,29 @@ export function evaluateFailover({
   drainStartMs,
   outcomes,
 }: FailoverObservations): FailoverMeasurement {
-  if (handovers.every(({ outcome }) => outcome === 'stays'))
+  if (handovers.every(({ outcome }) => outcome === 'stays')) {
     return { ok: false, reason: 'the Service stayed on the drained node, so there was no failover' }
+  }
   if (handovers.some(({ outcome }) => outcome === 'unreported')) {
-    if (report.remaining > report.listed.length)
+    if (report.remaining > report.listed.length) {
       return { ok: false, reason: 'no other node has reported the Service, so it may have stayed on the drained node' }
-    if (outcomes.some(({ node }) => node !== null))
+    }
+    if (outcomes.some(({ node }) => node !== null)) {
       return {
         ok: false,
         reason:
           'no other node has reported the Service, so the probing node may have taken it over. Probe from another host with --client',
       }
+    }
   }
   const successors = new Set(handovers.flatMap((handover) => (handover.outcome === 'moved' ? handover.nodes : [])))
   const clients = outcomes.filter(({ node }) => node === null || !successors.has(node))
-  if (clients.length === 0)
+  if (clients.length === 0) {
     return {
       ok: false,
       reason: 'the Service moved to the only node that could probe it. Probe from another host with --client',
     }
+  }
   const measured = clients.filter((outcome) => 'result' in outcome)
   if (measured.length === 0) return { ok: false, reason: describeProbeErrors(clients) }
   const [worst] = measured

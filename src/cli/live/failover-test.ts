@@ -60,8 +60,9 @@ export async function runFailoverTest(
   const plan = await planTest(context, cluster, { args, command: options.client })
   const { node, target } = plan
   if (options.dryRun !== 'none') {
-    if (options.dryRun === 'server')
+    if (options.dryRun === 'server') {
       await requestDrain(context, cluster, { node, reason: DRAIN_REASON, isDryRun: true })
+    }
     const clients = plan.clients.map((client) => formatClient(client.node)).join(' and ')
     io.print(`node ${node} would be drained while ${target.address}:${target.port} is probed from ${clients} (dry run)`)
     return EXIT_CODE.ok
@@ -114,8 +115,9 @@ async function readProbeTarget(
   args: readonly string[],
 ): Promise<ProbeTarget> {
   const [argument, ...others] = joinKindAndName(args, SERVICE_KIND_NAMES)
-  if (argument === undefined || others.length > 0)
+  if (argument === undefined || others.length > 0) {
     throw createUsageError('expected exactly one Service, as NAME, svc/NAME or NAMESPACE/NAME')
+  }
   const name = parseNamespacedName(argument, cluster.objectNamespace)
   const service = `${name.namespace}/${name.name}`
   const object = await getObject(cluster.api, SERVICES, name)

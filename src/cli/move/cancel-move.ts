@@ -31,11 +31,11 @@ export async function runCancel(context: CommandContext, client: MoveClient, dry
   const { from, to } = client.move
   const outcome = await cancelMove(client, dryRun)
   if (outcome === 'none') context.io.print(`no move from ${from} to ${to} is pending; nothing to do`)
-  else if (outcome === 'cancelled')
+  else if (outcome === 'cancelled') {
     context.io.print(
       `the move from ${from} to ${to} ${dryRun === 'none' ? 'is cancelled' : 'would be cancelled (dry run)'}`,
     )
-  else {
+  } else {
     reportTooLate(context, client.move, outcome)
     return EXIT_CODE.problemsFound
   }

@@ -46,8 +46,9 @@ export async function runMove(
     return `${namespace}/${name}`
   }
   const move = { from: toKey(names.source), to: toKey(names.target) }
-  if (move.from === move.to)
+  if (move.from === move.to) {
     throw createUsageError(`the source and the target are both ${move.from}; name two Services`)
+  }
   const client = new MoveClient(cluster.api, await cluster.findMetallbNamespace(), move)
   if (options.cancel) return await runCancel(context, client, options.dryRun)
   const run = { context, cluster, client, options, moveId: randomUUID() }

@@ -142,8 +142,9 @@ export function evaluateProgress(
   reservation: StoredReservation | null,
   { from, to, moveId }: Move & Readonly<{ moveId: string }>,
 ): MoveProgress {
-  if (reservation?.moveId !== moveId || reservation.takeFrom !== from || reservation.service !== to)
+  if (reservation?.moveId !== moveId || reservation.takeFrom !== from || reservation.service !== to) {
     return { state: 'superseded' }
+  }
   if (!hasPendingMove(reservation)) return { state: 'completed' }
   const { status } = reservation.object
   if (!isStatusOfMove(status, moveId)) return { state: 'pending', message: '' }

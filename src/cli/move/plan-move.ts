@@ -81,8 +81,9 @@ function planNewMove({ from, to, source, reservations }: MoveState): MovePlan {
         !isAddressRetentionRecord({ kind: RESERVATION_KIND, name }) && addresses.some((one) => held.includes(one)),
     ) ?? null
   // If the source is the target of the reservation's move, that move has given it the address and is over.
-  if (existing && hasPendingMove(existing) && !(existing.service === from && inUse.length > 0))
+  if (existing && hasPendingMove(existing) && !(existing.service === from && inUse.length > 0)) {
     return { type: 'otherMovePending', reservation: existing }
+  }
   // Both IP families move, even if only the Service or only its reservation has both.
   const addresses = held.length > 1 || !existing ? held : existing.addresses
   const previous = existing && snapshotReservation(existing.object)

@@ -66,8 +66,9 @@ async function rejectUnknownNode(
   { node, sessions }: Readonly<{ node: string; sessions: readonly BgpSessionStatusRow[] }>,
 ): Promise<void> {
   const session = sessions.find(({ peer }) => peer === node)
-  if (session && (await ignoreForbidden(getObject(cluster.api, NODES, { name: node }))) === null)
+  if (session && (await ignoreForbidden(getObject(cluster.api, NODES, { name: node }))) === null) {
     throw createUsageError(`${node} is a BGPPeer, not a node; run: ${formatCommand('peers', session.node, node)}`)
+  }
   await ignoreForbidden(requireNode(cluster, node))
 }
 
@@ -80,9 +81,9 @@ async function printSessionStates(
   const sessions = all.filter((row) => row.node === node && row.peer === (peer ?? row.peer))
   const structured = await formatStructuredOutput({ node, sessions }, output)
   if (structured !== null) io.write(structured)
-  else if (sessions.length === 0)
+  else if (sessions.length === 0) {
     io.print(`No BGPSessionState found for node ${node}${peer ? ` and peer ${peer}` : ''}.`)
-  else {
+  } else {
     const table = formatTable(sessions, {
       PEER: (row) => row.peer,
       ADDRESS: ({ router, vrf }) => (vrf === '' ? router : `${router} in VRF ${vrf}`),

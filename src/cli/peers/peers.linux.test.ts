@@ -27,8 +27,9 @@ const RESPONSE: unknown = JSON.parse([...streamJsonObject(buildPeersResponse(SAM
 test('renderPeersTable and renderPeerDetails say that the uplink of a local peer is not checked', () => {
   const stats = { ...SAMPLE_PEER_STATS, isLocal: () => true }
   const response: unknown = JSON.parse([...streamJsonObject(buildPeersResponse(stats))].join(''))
-  for (const render of [renderPeersTable, renderPeerDetails])
+  for (const render of [renderPeersTable, renderPeerDetails]) {
     assert.equal(render(response, NOW_MS).match(/its sessions with the routers are not checked/g)?.length, 1)
+  }
 })
 
 test('renderPeersTable lists all peers and the number of suppressed routes', () => {

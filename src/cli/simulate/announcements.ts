@@ -83,8 +83,9 @@ export class AnnouncementSimulator {
     this.#features = features
     this.#groups = state ? groupEquivalentBgpNodes(state) : []
     this.#endpoints = groupEndpointsByService(cluster)
-    for (const one of services.filter(isAnnounced))
+    for (const one of services.filter(isAnnounced)) {
       this.sharers.set(one.service.key, { service: one.announced ?? one.service, endpoints: this.#getEndpoints(one) })
+    }
     this.#state = state && { ...state, sharers: this.sharers }
     this.#hasNodes = hasNodes(cluster)
     this.#sharedPrefixes = this.#mergeSharedRoutes(services.filter(isAnnounced))
@@ -208,8 +209,9 @@ export class AnnouncementSimulator {
       }
     }
     const shared = new Set([...seen].flatMap(([prefix, users]) => (users.length > 1 ? prefix : [])))
-    for (const assigned of new Set([...shared].flatMap((prefix) => seen.get(prefix) ?? [])))
+    for (const assigned of new Set([...shared].flatMap((prefix) => seen.get(prefix) ?? []))) {
       for (const [node, plan] of this.#planBgpByNode(assigned)) this.#mergeRoutes(node, plan, shared)
+    }
     return shared
   }
 

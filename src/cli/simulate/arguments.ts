@@ -57,12 +57,14 @@ export function parseSimulateArguments({ steps: texts, flags, namespace }: Simul
   const steps = texts.map(({ paths, deletions }) => ({ paths, deletions: deletions.map(parseDeletion) }))
   const [first, ...later] = steps
   if (first?.deletions.length) throw createUsageError('--delete must follow a --then')
-  if (later.some(({ paths, deletions }) => paths.length + deletions.length === 0))
+  if (later.some(({ paths, deletions }) => paths.length + deletions.length === 0)) {
     throw createUsageError(
       '--then needs a change to simulate. After it, name a file or a directory ("-" reads stdin), or pass --delete',
     )
-  if (steps.flatMap(({ paths }) => paths).filter((path) => path === '-').length > 1)
+  }
+  if (steps.flatMap(({ paths }) => paths).filter((path) => path === '-').length > 1) {
     throw createUsageError('"-" (stdin) may be specified only once')
+  }
   return {
     steps,
     output: flags.output ?? (process.stdout.isTTY ? 'table' : 'json'),
@@ -94,8 +96,9 @@ function parseDeletion(text: string): ObjectDeletion {
     throw createUsageError(`--delete ${text}: unsupported kind "${kind}"; expected one of: ${kinds}`)
   }
   const expectedForm = isClusterScoped ? `${kind}/NAME` : `${kind}/NAMESPACE/NAME`
-  if (rest.length !== (isClusterScoped ? 1 : 2) || rest.includes(''))
+  if (rest.length !== (isClusterScoped ? 1 : 2) || rest.includes('')) {
     throw createUsageError(`--delete ${text}: expected ${expectedForm}`)
+  }
   const [namespace = '', name = ''] = isClusterScoped ? ['', ...rest] : rest
   return { key: buildObjectKey(kind, namespace, name), text }
 }

@@ -54,8 +54,9 @@ export function applyManifests(
     if (rest) partialObjects.set(key, rest)
     else partialObjects.delete(key)
   }
-  for (const [key, found] of Map.groupBy(from.problems, ({ object }) => getProblemKey(object)))
+  for (const [key, found] of Map.groupBy(from.problems, ({ object }) => getProblemKey(object))) {
     problems.set(key, [...(problems.get(key) ?? []), ...found])
+  }
   for (const { key, object } of from.entries) {
     if (!object) continue
     const parsed = object.kind === 'Service' ? parseService(object, { fillDefaults: true, compatibility }) : null

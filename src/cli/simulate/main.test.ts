@@ -137,8 +137,9 @@ test('metallb simulate --help lists every flag', () => {
     '--interfaces',
     '--metallb-namespace',
     '--lb-class',
-  ])
+  ]) {
     assert.ok(stdout.includes(option), option)
+  }
 })
 
 test('metallb simulate reports the duplicates in a directory with the manifests of several clusters', async () => {

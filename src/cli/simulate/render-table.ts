@@ -23,12 +23,13 @@ const MAX_NODES_PER_CELL = 3
 /** Yields the simulation result as human-readable tables, one section at a time. */
 export function* renderSimulationTable(result: SimulationResult): Generator<string> {
   const { problems, held, snapshot, before, pools, ignored, assumptions } = result
-  if (before)
+  if (before) {
     yield formatTableSection(
       'CHANGES',
       ['SERVICE', 'CHANGE', 'BEFORE', 'AFTER'],
       buildChangeRows([...diffSnapshots(before, snapshot)]),
     )
+  }
   if (problems.length > 0) yield `PROBLEMS\n${problems.map(formatProblem).join('')}\n`
   if (held.length > 0) yield formatMessageSection('NOT APPLIED', buildStaleConfigWarnings(held))
   const rows = [...snapshot.services.values()].flatMap((one) => buildServiceRows(one, snapshot.announcements))

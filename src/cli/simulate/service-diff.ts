@@ -32,12 +32,15 @@ export function* diffSnapshots(before: StepSnapshot | null, after: StepSnapshot)
     const { namespace, name } = service
     const identity = { namespace, name }
     const isAddedOrDeleted = !old || !now
-    if (isAddedOrDeleted || !isDeepStrictEqual(old.ips, now.ips))
+    if (isAddedOrDeleted || !isDeepStrictEqual(old.ips, now.ips)) {
       yield { ...identity, what: 'address', before: old && old.ips, after: now && now.ips }
-    if (!isDeepStrictEqual(old?.owners ?? [], now?.owners ?? []))
+    }
+    if (!isDeepStrictEqual(old?.owners ?? [], now?.owners ?? [])) {
       yield { ...identity, what: 'l2Node', before: old && old.owners, after: now && now.owners }
-    if (!isDeepStrictEqual(old?.routes ?? [], now?.routes ?? []))
+    }
+    if (!isDeepStrictEqual(old?.routes ?? [], now?.routes ?? [])) {
       yield { ...identity, what: 'routes', before: old && old.routes, after: now && now.routes }
+    }
   }
 }
 

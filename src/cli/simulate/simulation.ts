@@ -214,8 +214,9 @@ function addSkippedPoolHint(assigned: SimulatedService, skippedPoolMessage: stri
 
 function addNamespaceHint(assigned: SimulatedService, unknownNamespaces: ReadonlySet<string>): SimulatedService {
   const { error, service } = assigned
-  if (!error || !unknownNamespaces.has(service.namespace) || !NAMESPACE_DEPENDENT_ERROR_CODES.has(error.code))
+  if (!error || !unknownNamespaces.has(service.namespace) || !NAMESPACE_DEPENDENT_ERROR_CODES.has(error.code)) {
     return assigned
+  }
   const caveat = `Namespace ${service.namespace} is not in these files. If a pool selects that Namespace by its labels, this error may not occur in your cluster.`
   return { ...assigned, error: { ...error, message: `${error.message} ${caveat}` } }
 }
@@ -255,10 +256,11 @@ function getSortKey({ object, field, code, message, file = '', line = 0 }: Probl
 function validateNodeNames({ speakers, interfaces, networks }: SimulationSettings, nodes: ReadonlySet<string>): void {
   const validateFlag = (flag: string, names: Iterable<string>): void => {
     for (const name of names) {
-      if (!nodes.has(name))
+      if (!nodes.has(name)) {
         throw createUsageError(
           `${flag} ${name}: Node not found. ${formatDidYouMeanHint(name, [...nodes].toSorted(), 'Nodes')}`,
         )
+      }
     }
   }
   validateFlag('--speakers', speakers ?? [])

@@ -98,16 +98,18 @@ function selectBgpObjects({ namespace, objects, report, hasLeader, failures }: V
   const current = reasons.ControllerReport === undefined ? (report?.redactedObjects ?? null) : null
   // The controller keeps the last BGPPeers while their CRD is missing, so its report does not make up for that.
   if (current && hasCrd) delete reasons.BGPPeer
-  if (!hasLeader && !current && hasCrd && reasons.BGPPeer !== undefined)
+  if (!hasLeader && !current && hasCrd && reasons.BGPPeer !== undefined) {
     reasons.BGPPeer +=
       '. The controller cannot supply a copy of the BGPPeers either, because no controller is the leader'
+  }
   const peers = objects.peers ?? reportedPeers
   const reportedKeys = listPasswordSecretKeys(current ? reportedPeers : [])
   const unknownSecrets = [...listPasswordSecretKeys(peers)]
     .filter(([name, keys]) => !keys.isSubsetOf(reportedKeys.get(name) ?? new Set()))
     .map(([name, keys]) => buildPlaceholderSecret({ namespace, name }, keys))
-  if (unknownSecrets.length > 0)
+  if (unknownSecrets.length > 0) {
     reasons.Secret =
       reasons.ControllerReport ?? 'the controller has not checked the password Secret of at least one BGPPeer'
+  }
   return [...peers, ...(current?.filter(({ kind }) => kind !== 'BGPPeer') ?? []), ...unknownSecrets]
 }

@@ -195,8 +195,9 @@ class Lister {
     const trimmer = new ObjectTrimmer(SERVICES)
     return this.#list(SERVICES, {}, (service) => {
       const object = trimmer.trim(service)
-      if (object && parseServiceStatus(object).condition?.reason === OTHER_LOAD_BALANCER_REASON)
+      if (object && parseServiceStatus(object).condition?.reason === OTHER_LOAD_BALANCER_REASON) {
         competingManagers.set(`${object.metadata.namespace}/${object.metadata.name}`, findStatusFieldManager(service))
+      }
       return object
     })
   }

@@ -496,8 +496,9 @@ for (const { name, arrange, expected, message } of CASES) {
     const { findings } = await readClusterStatus(context)
     assert.deepEqual([...new Set(findings.map(({ severity, code }) => `${severity} ${code}`))].toSorted(), expected)
     if (message) assert.match(findings[0]?.message ?? '', message)
-    for (const run of [runStatus, runDoctor])
+    for (const run of [runStatus, runDoctor]) {
       assert.equal(await context.run(() => run(context, { output: 'table' })), exitStatus, context.stdout)
+    }
   })
 }
 

@@ -111,8 +111,9 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
 /** Records the inputs that are unknown because a daemon does not provide them, although every request may have succeeded. */
 function recordUnknownState({ reasons }: ReadFailures, controller: ControllerState, unreported: string | null): void {
   if (controller.missingLeader !== null) reasons.Leader = 'no controller is the leader'
-  if (!controller.report && reasons.ControllerReport !== undefined)
+  if (!controller.report && reasons.ControllerReport !== undefined) {
     reasons.LoadBalancerClasses = reasons.ControllerReport
+  }
   if (unreported !== null) reasons.SpeakerState = unreported
 }
 
@@ -172,8 +173,9 @@ export async function buildClusterDoctorResponse({ sources, controller }: Cluste
     ...response.checks,
   ]
   const subject = 'Leader election'
-  if (controller.missingLeader === null)
+  if (controller.missingLeader === null) {
     return { ...response, checks: [...listUnknownCheck(subject, Lease), ...checks] }
+  }
   const failed: DoctorCheckResult = {
     group: 'cluster',
     subject,

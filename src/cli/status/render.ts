@@ -149,8 +149,9 @@ function listServiceCauseReferences({ services: rows, findings, at }: StatusResp
 
 function summarizeConfiguration({ staleConfig, findings }: StatusResponse): SectionSummary | null {
   const title = 'CONFIGURATION'
-  if (staleConfig.length > 0)
+  if (staleConfig.length > 0) {
     return { title, summary: 'not applied because of errors', rest: staleConfig.map(({ message }) => message) }
+  }
   const groupFindings = findings.filter(({ group }) => group === 'configuration')
   // An error does not block the configuration if its object selects no node.
   const found = countFindings(groupFindings.toSorted(compareFindings))
@@ -203,8 +204,9 @@ function summarizeBgpSessions({ sessions: rows }: StatusResponse): SectionSummar
 
 function summarizeNodes({ nodes: rows, findings, configured, unreadable }: StatusResponse): SectionSummary {
   // Without a valid configuration, the response has no rows for the Nodes.
-  if (unreadable?.Node !== undefined || (!configured && rows.length === 0))
+  if (unreadable?.Node !== undefined || (!configured && rows.length === 0)) {
     return { title: 'NODES', summary: 'unknown' }
+  }
   const optOuts = findings.filter(
     ({ code }) => code === 'nodeDrained' || code === 'undrainForgotten' || code === 'nodeNotReady',
   )
@@ -230,8 +232,9 @@ function listLines(title: string, rest: readonly string[] = []): SectionSummary 
 }
 
 function summarizePools({ pools: rows, configured, unreadable }: StatusResponse): SectionSummary {
-  if (unreadable?.Configuration ?? (!configured && unreadable?.LastGoodConfig))
+  if (unreadable?.Configuration ?? (!configured && unreadable?.LastGoodConfig)) {
     return { title: 'POOLS', summary: 'unknown' }
+  }
   if (!configured && rows.length === 0) return { title: 'POOLS', summary: 'none in use' }
   const width = Math.max(0, ...rows.map(({ name }) => name.length))
   const rest = rows.flatMap((row) => renderPoolLines(row, width))

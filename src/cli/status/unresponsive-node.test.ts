@@ -98,8 +98,9 @@ const OUTAGES: readonly (Case & Readonly<{ state?: string }>)[] = [
     name: 'the cluster has two nodes',
     arrange({ api }) {
       api.delete(NODES, { name: 'node-2' })
-      for (const kind of [PODS, CONFIGURATION_STATES])
+      for (const kind of [PODS, CONFIGURATION_STATES]) {
         api.delete(kind, { namespace: NAMESPACE, name: 'speaker-node-2' })
+      }
     },
   },
   ...['timeout', 'intermittent', 'unlisted'].map((outcome) => ({

@@ -44,8 +44,9 @@ export async function runUninstall(context: CommandContext, options: UninstallOp
     for (const line of [`Nothing of metallb-ts is left in ${where}.`, ...plan.kept]) io.print(line)
     return EXIT_CODE.ok
   }
-  for (const line of [`To remove metallb-ts from ${where}, this command will:`, ...lines, '', ...plan.kept])
+  for (const line of [`To remove metallb-ts from ${where}, this command will:`, ...lines, '', ...plan.kept]) {
     io.print(line)
+  }
   if (options.isDryRun) {
     io.print('This was a dry run, so nothing was changed.')
     return EXIT_CODE.ok
@@ -124,8 +125,9 @@ async function execute(
   io.showProgress('Removing the leftovers')
   for (const service of plan.services) await cleanService(api, service, plan.hasReplacedMetallb)
   const annotations = Object.fromEntries(NODE_ANNOTATIONS.map((key) => [key, null]))
-  for (const name of plan.nodes)
+  for (const name of plan.nodes) {
     await ignoreNotFound(patchObject(api, NODES, { name, patch: { metadata: { annotations } } }))
+  }
   let remaining = [...plan.objects, ...(plan.namespace ? [plan.namespace] : []), ...plan.crds]
   for (const deletion of remaining) await deleteIfUnchanged(api, deletion)
   const { outcome } = await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS }, async () => {

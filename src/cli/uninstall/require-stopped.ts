@@ -40,28 +40,31 @@ export async function requireDaemonsStopped(
     io.showProgress(`Waiting for ${remaining} to stop`)
     return undefined
   })
-  if (outcome !== 'done')
+  if (outcome !== 'done') {
     throw refuse(
       `${remaining} did not stop in time. If a node is down, delete its Pod with "kubectl delete pod --force"`,
     )
+  }
 }
 
 async function requireNoWorkloads(api: KubeApi, namespace: string): Promise<void> {
   const lists = await Promise.all([listLabeled(api, DEPLOYMENTS, SELECTORS), listLabeled(api, DAEMON_SETS, SELECTORS)])
   const workloads = lists.flat().filter((one) => isMetallbWorkload(one) && !one.metadata?.deletionTimestamp)
   const foreign = workloads.find((one) => !hasOurLabels(one))
-  if (foreign !== undefined)
+  if (foreign !== undefined) {
     throw refuse(
       `${formatName(foreign)} belongs to MetalLB itself, which needs the CRDs and the addresses of the Services`,
     )
+  }
   const [first] = workloads
   if (!first) return
   // Tenants can imitate our labels and Helm's annotations, so only our namespace may suggest a command.
   const ours = workloads.find((one) => one.metadata?.namespace === namespace)
-  if (ours === undefined)
+  if (ours === undefined) {
     throw refuse(
       `${formatName(first)} has the labels of metallb-ts, but is not in the namespace ${namespace}. If it is an installation, name its namespace with --metallb-namespace. Otherwise remove its labels`,
     )
+  }
   const release = ours.metadata?.annotations?.['meta.helm.sh/release-name'] ?? ''
   const advice =
     release === ''

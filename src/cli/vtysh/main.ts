@@ -22,8 +22,9 @@ export type VtyshOptions = Readonly<{ command: readonly string[]; runDir: string
 /** Runs the vtysh commands in order. The first one that fails prints an error to stderr and results in exit status 1. */
 export async function main(io: CommandIo, { command, runDir }: VtyshOptions): Promise<number> {
   try {
-    if (command.length === 0)
+    if (command.length === 0) {
       throw createCommandError(`interactive mode is not supported; use -c with ${listSupportedCommands()}`)
+    }
     for (const text of command) io.write(await runCommand(text, runDir))
     return EXIT_CODE.ok
   } catch (thrown) {
@@ -35,8 +36,9 @@ export async function main(io: CommandIo, { command, runDir }: VtyshOptions): Pr
 
 async function runCommand(text: string, runDirectory: string): Promise<string> {
   const request = parseVtyshCommand(text)
-  if (request === null)
+  if (request === null) {
     throw createCommandError(`unknown command ${JSON.stringify(text)}; supported commands: ${listSupportedCommands()}`)
+  }
   if (request.what === 'debug') {
     const adminRequest = buildDebugBgpRequest(request.neighbor, request.on)
     return `${await sendLocalCommand({ component: 'speaker', runDirectory }, adminRequest)}\n`

@@ -9,8 +9,9 @@ import { formatTable } from '../table.ts'
 /** Renders `show bfd peers` as a human-readable table. */
 export function renderBfdPeers(response: PeersResponse, nowMs: number): string {
   const sessions = response.bfd
-  if (sessions.length === 0)
+  if (sessions.length === 0) {
     return 'no BFD sessions: no BGPPeer of this node has a bfdProfile, or no peer address is known yet\n'
+  }
   const table = formatTable(sessions, {
     Peer: (session) => session.address,
     Local: (session) => session.local,

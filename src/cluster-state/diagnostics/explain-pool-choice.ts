@@ -26,8 +26,9 @@ export function listPoolSteps(
   const currentPool = address && table.findPool(address)?.name
   const facts = pools.map((pool): ExplainFact => {
     const subject = pool.name
-    if (subject === currentPool)
+    if (subject === currentPool) {
       return buildFact('ok', `allocated ${formatList(service.ingress.map(({ ip }) => ip))}`, subject)
+    }
     const mismatch = explainMismatch(pool, service, table)
     if (mismatch !== null) return buildFact('note', mismatch, subject)
     const error = tryPool(pool, service, table)
@@ -44,14 +45,17 @@ export function listPoolSteps(
 /** Returns why a pool is not meant for the Service, or null if it is. */
 function explainMismatch(pool: Pool, service: Service, table: AllocationTable): string | null {
   const requestedPool = getAnnotation(service, 'address-pool') ?? ''
-  if (requestedPool !== '' && !table.poolNameMatches(requestedPool, pool.name))
+  if (requestedPool !== '' && !table.poolNameMatches(requestedPool, pool.name)) {
     return `not used, because the Service requests pool ${requestedPool}`
+  }
   const { requested } = parseAllocationRequest(service, table)
   if (!requested.ok) return 'is not considered, because the request is invalid'
-  if (requested.ips.length > 0 && !requested.ips.some((ip) => table.findPool(ip)?.name === pool.name))
+  if (requested.ips.length > 0 && !requested.ips.some((ip) => table.findPool(ip)?.name === pool.name)) {
     return 'does not contain the requested address'
-  if (requestedPool === '' && !pool.autoAssign && requested.ips.length === 0)
+  }
+  if (requestedPool === '' && !pool.autoAssign && requested.ips.length === 0) {
     return 'has autoAssign off, and the Service does not name it'
+  }
   const mismatch = checkServiceAllocation(pool, service)
   return mismatch && `${mismatch} (it is for ${describeServiceAllocation(pool)})`
 }

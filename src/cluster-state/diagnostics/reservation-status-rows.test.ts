@@ -44,8 +44,9 @@ test('status, explain address and the UI show retained addresses, reserved addre
   ]
 
   const output = JSON.stringify(renderClusterStatus(status, { width: 200, paint: (_, text) => text }))
-  for (const line of [`192.0.2.1 is ${retained}`, `192.0.2.2 is ${reserved}`, 'No pool can assign 203.0.113.1'])
+  for (const line of [`192.0.2.1 is ${retained}`, `192.0.2.2 is ${reserved}`, 'No pool can assign 203.0.113.1']) {
     assert.ok(output.includes(line), output)
+  }
   assert.deepEqual(status.findings.find(({ code }) => code === 'invalidReservation')?.concerns, [
     'AddressReservation astray',
   ])

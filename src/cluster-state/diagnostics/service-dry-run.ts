@@ -127,8 +127,9 @@ export async function buildAllocationTable(
     if (service.key !== exceptKey) recordAllocation(table, service)
     if (slicer.isExhausted) await slicer.waitForNextSlice()
   }
-  for (const { service } of services.foreign.values())
+  for (const { service } of services.foreign.values()) {
     table.setForeignAddresses(service.key, getStatusAddresses(service))
+  }
   return table
 }
 

@@ -114,13 +114,14 @@ export function buildServiceRow(
   const readSince = (type: string) => v.parse(ConditionFields, findCondition(object, type)).lastTransitionTime || null
   const failure = current.condition && current.condition.reason !== 'Assigned' ? toProblem(current.condition) : null
   const since = readSince(ADDRESS_ASSIGNED_CONDITION)
-  if (current.ips.length === 0)
+  if (current.ips.length === 0) {
     return {
       ...common,
       state: 'Pending',
       ...(failure ?? NO_PROBLEM),
       since: since ?? object.metadata.creationTimestamp ?? null,
     }
+  }
   if (current.announced?.status === 'False') {
     const problem = toProblem(current.announced)
     const state = getUnannouncedState(problem.code, failure?.code)

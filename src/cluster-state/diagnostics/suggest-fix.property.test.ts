@@ -82,8 +82,9 @@ test('findFix keeps every restriction, and the requested pool', async () => {
       const after = formatRestrictions(applyObjectEdit(edit))
       assert.ok(before.length === 0 || before.map(formatRestrictions).includes(after), JSON.stringify(edit))
     }
-    if (fix && 'metallb.io/address-pool' in annotations)
+    if (fix && 'metallb.io/address-pool' in annotations) {
       assert.match(fix.outcome.service.ingress[0]?.ip ?? '', /^192\.0\.2\./)
+    }
   })
   await fc.assert(property, { numRuns: 150, seed: 1 })
   assert.deepEqual([...editedKinds].toSorted(), ['L2Advertisement', 'new L2Advertisement'])

@@ -39,8 +39,9 @@ function checkAddress(address: string, row: ServiceStatusRow, { view, sessions, 
   let fault: AddressFault = { address, code: 'noPeer', message: describeUncarriedAddress(address) }
   for (const node of isSampled ? model.nodes.keys() : (row.announcers ?? []).map((one) => one.node)) {
     for (const peer of peers) {
-      if (!peer.nodes.has(node) || !ads.some((ad) => ad.nodes.has(node) && doesAdvertisementTargetPeer(ad, peer)))
+      if (!peer.nodes.has(node) || !ads.some((ad) => ad.nodes.has(node) && doesAdvertisementTargetPeer(ad, peer))) {
         continue
+      }
       const session = sessions.get(node)?.find((one) => one.peer === peer.name)
       const isDown = session && session.state !== 'Established'
       if (!isDown && session?.addressFamilies?.includes(family) !== false) return null

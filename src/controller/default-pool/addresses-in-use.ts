@@ -17,15 +17,17 @@ export function listAddressesInUse({
       if (ip) found.push({ ip, user, pool })
     }
   }
-  for (const { service, current, pending } of services.values())
+  for (const { service, current, pending } of services.values()) {
     add(new Set([...current.ips, ...(pending?.ips ?? [])]), `Service ${service.key}`, current.pool)
+  }
   // Speakers announce the Services of other classes only while their addresses are in a pool.
   for (const [key, { service }] of services.foreign) {
     const addresses = service.ingress.map(({ ip }) => ip)
     add(addresses, `Service ${key}`)
   }
-  for (const [name, { reservation }] of reservationStore.reservations)
+  for (const [name, { reservation }] of reservationStore.reservations) {
     add(reservation.addresses, `AddressReservation ${name}`)
+  }
   for (const [key, record] of reservationStore.retentionRecords) {
     // A record stays InUse for a moment after its Service is deleted, and only then becomes Retained.
     const willBeRetained = record?.state === 'InUse' && record.retainMs > 0 && !services.get(key)

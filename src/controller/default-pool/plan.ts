@@ -52,15 +52,17 @@ export function planDefaultPool(input: DefaultPoolInput): DefaultPoolPlan {
   if (invalid) return refuse(`${endSentence(invalid.message)} Correct the value`)
   const desired = parseValidBlocks(input.addresses)
   const pool = findDefaultObject(input.configuration, IP_ADDRESS_POOLS)
-  if (pool && !isManagedByController(pool))
+  if (pool && !isManagedByController(pool)) {
     return refuse(
       `IPAddressPool default was not created from it. Empty the value, or let the controller manage that pool with the label ${MANAGED_BY.key}=${MANAGED_BY.value}`,
     )
+  }
   const stranded = findAddressOfLostPool(input, desired)
-  if (stranded)
+  if (stranded) {
     return refuse(
       `there are no pools, and creating one would take ${formatIp(stranded.ip)} away from ${stranded.user}. Restore the pool of that address, add the address to the value, or recreate the Service`,
     )
+  }
 
   const current = readAddresses(pool)
   const kept = findRangesToKeep(input, desired, current)
@@ -101,8 +103,9 @@ function planAdvertisement({ configuration }: DefaultPoolInput, warnings: readon
   if (advertisement && !isManagedByController(advertisement)) {
     const { model } = configuration
     const isKnown = model?.pools.some(({ name }) => name === DEFAULT_POOL_NAME) === true
-    if (!model || !isKnown || model.l2ByPool.has(DEFAULT_POOL_NAME) || model.bgpByPool.has(DEFAULT_POOL_NAME))
+    if (!model || !isKnown || model.l2ByPool.has(DEFAULT_POOL_NAME) || model.bgpByPool.has(DEFAULT_POOL_NAME)) {
       return { write: null, warnings }
+    }
     const reason =
       'L2Advertisement default was not created from it and does not select pool default. Add the pool to its spec.ipAddressPools, or rename it'
     return { write: null, warnings: [buildNotAppliedWarning(reason), ...warnings] }
@@ -135,8 +138,9 @@ function findRangesToKeep(
   current: readonly string[],
 ): readonly KeptRange[] {
   const obsolete: AddressBlock[] = []
-  for (const block of parseValidBlocks([...current, ...previousAddresses]))
+  for (const block of parseValidBlocks([...current, ...previousAddresses])) {
     obsolete.push(...subtractBlocks(block, [...desired, ...obsolete]))
+  }
   if (obsolete.length === 0) return []
   // A pool that replaces this one (metallb.io/replaces) keeps the addresses in its own ranges valid.
   const others = configuration.model?.pools.flatMap(({ name, blocks }) => (name === DEFAULT_POOL_NAME ? [] : blocks))

@@ -111,8 +111,9 @@ class DefaultPoolReconciler {
       return error
     } finally {
       // A request that has timed out may have been applied nevertheless.
-      if (resource === IP_ADDRESS_POOLS)
+      if (resource === IP_ADDRESS_POOLS) {
         this.#previous = { addresses: before, untilMs: clock.monotonicMs() + PREVIOUS_ADDRESSES_TTL_MS }
+      }
     }
   }
 
@@ -131,8 +132,9 @@ class DefaultPoolReconciler {
     this.#published = JSON.stringify(published)
 
     const object = { kind: IP_ADDRESS_POOLS.kind, namespace: view.configuration.namespace, name: DEFAULT_POOL_NAME }
-    for (const { code, message } of warnings.filter(({ key }) => !this.#logged.has(key)))
+    for (const { code, message } of warnings.filter(({ key }) => !this.#logged.has(key))) {
       log.warn(message, { event: code, object: `${object.kind}/${object.namespace}/${object.name}` })
+    }
     this.#logged = new Set(warnings.map(({ key }) => key))
     this.#recorded = this.#recorded.intersection(this.#logged)
     for (const { key, code, message } of warnings.filter((one) => !this.#recorded.has(one.key))) {
@@ -160,8 +162,9 @@ function writeObject(
 ): Promise<unknown> {
   const { resource, spec, resourceVersion } = write
   const name = DEFAULT_POOL_NAME
-  if (resourceVersion !== null)
+  if (resourceVersion !== null) {
     return patchObject(api, resource, { ...options, name, patch: { metadata: { resourceVersion }, spec } })
+  }
   const metadata = { namespace: options.namespace, name, labels: { [MANAGED_BY.key]: MANAGED_BY.value } }
   return createObject(api, resource, { ...options, object: { metadata, spec } })
 }

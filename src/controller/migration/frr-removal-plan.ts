@@ -48,8 +48,9 @@ export function planFrrRemovalStep({
   // A starting speaker becomes ready when its sessions are established or a router has timed out.
   const unready = [...excluded].find((node) => speakers.get(node)?.isReady === false)
   if (unready !== undefined) return wait(`the speaker of ${unready} is not ready`)
-  if (excluded.size > 0 && sinceLastExclusionMs < sessionSetupMs)
+  if (excluded.size > 0 && sinceLastExclusionMs < sessionSetupMs) {
     return wait('the last node is establishing its sessions')
+  }
   if (running.size === 0) return { type: 'delete' }
   const candidates = [...running].filter((node) => speakers.get(node)?.isMetallbTs === true).toSorted()
   // Prefer a speaker that is not ready: it is waiting for its sessions, and blocks the speaker rollout.

@@ -79,11 +79,12 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
         sessionSetupMs,
       })
       const description = describeStep(step)
-      if (description !== lastLogged)
+      if (description !== lastLogged) {
         log.info(`removing MetalLB's FRR from the nodes: ${description}`, {
           event: 'oldFrr',
           object: `DaemonSet/${options.namespace}/${name}`,
         })
+      }
       lastLogged = description
       if (step.type !== 'delete') deleteAtMs = null
       else if (deleteAtMs === null) deleteAtMs = clock.monotonicMs() + DELETION_DELAY_MS

@@ -7,8 +7,9 @@ import { findObsoleteCrds } from './legacy-resources.ts'
 
 test("findObsoleteCrds reports the AddressPool CRD, but not frr-k8s's, which every switch from MetalLB 0.16 leaves", async () => {
   const api = new MemoryKubeApi()
-  for (const name of ['addresspools.metallb.io', 'bgpsessionstates.frrk8s.metallb.io'])
+  for (const name of ['addresspools.metallb.io', 'bgpsessionstates.frrk8s.metallb.io']) {
     api.put(CUSTOM_RESOURCE_DEFINITIONS, { metadata: { name } })
+  }
   const fixes = (await findObsoleteCrds(api)).map(({ fix }) => fix)
   assert.deepEqual(fixes, ['kubectl delete crd addresspools.metallb.io'])
 })

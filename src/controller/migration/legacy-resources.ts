@@ -21,8 +21,9 @@ const OBSOLETE_CRDS: readonly (readonly [name: string, message: string])[] = [
 export async function findObsoleteCrds(api: Pick<KubeApi, 'request'>): Promise<readonly Remediation[]> {
   const found: Remediation[] = []
   for (const [name, message] of OBSOLETE_CRDS) {
-    if (await getObject(api, CUSTOM_RESOURCE_DEFINITIONS, { name }))
+    if (await getObject(api, CUSTOM_RESOURCE_DEFINITIONS, { name })) {
       found.push({ message, fix: `kubectl delete crd ${name}` })
+    }
   }
   return found
 }
@@ -45,8 +46,9 @@ export async function findLegacyConfigMap(
 /** Logs a warning for each obsolete CRD. A failed API request is only logged at debug level. */
 export async function warnAboutObsoleteCrds(api: KubeApi, log: Log): Promise<void> {
   try {
-    for (const remediation of await findObsoleteCrds(api))
+    for (const remediation of await findObsoleteCrds(api)) {
       log.warn(formatRemediation(remediation), { event: 'obsoleteKind' })
+    }
   } catch (error) {
     if (!(error instanceof KubeError)) throw error
     log.debug?.('failed to check for obsolete CRDs', { error: error.message })

@@ -257,8 +257,9 @@ export class AnnouncedConditionReconciler {
     const diagnosis = await diagnose(key, this.#watch.getDownSessions(key))
     unannounced.unexplainedSinceMs = diagnosis ? undefined : (unannounced.unexplainedSinceMs ?? clock.monotonicMs())
     if (diagnosis && this.#restartGraceForScaleUp(key, diagnosis)) return null
-    if (!diagnosis || (lastWritten?.reason === diagnosis.reason && lastWritten.message === diagnosis.message))
+    if (!diagnosis || (lastWritten?.reason === diagnosis.reason && lastWritten.message === diagnosis.message)) {
       return null
+    }
     return { status: 'False', reason: diagnosis.reason, message: diagnosis.message }
   }
 

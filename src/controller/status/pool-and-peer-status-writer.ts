@@ -132,8 +132,9 @@ export function buildPoolStatuses(
       if (
         !table.pool(name)?.retainMs &&
         statuses.get(kind, name)?.['retained' satisfies keyof IPAddressPoolStatus] === undefined
-      )
+      ) {
         return status
+      }
       return {
         kind,
         name,

@@ -16,8 +16,9 @@ test('ServiceEventLogger logs the first warnings of each minute and one summary 
     clock,
   )
   const logFailures = (count: number) => {
-    for (let i = 0; i < count; i++)
+    for (let i = 0; i < count; i++) {
       log.logEvent({ type: 'Warning', reason: 'AllocationFailed', message: 'full' }, `a/${i}`)
+    }
   }
   logFailures(10_000)
   assert.equal(lines.length, MAX_LOGGED_WARNINGS_PER_MINUTE + 1)

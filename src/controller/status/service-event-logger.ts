@@ -38,15 +38,17 @@ export class ServiceEventLogger {
     }
     this.#warnings++
     if (this.#warnings <= MAX_LOGGED_WARNINGS_PER_MINUTE) this.#log.warn(message, fields)
-    else if (this.#warnings === MAX_LOGGED_WARNINGS_PER_MINUTE + 1)
+    else if (this.#warnings === MAX_LOGGED_WARNINGS_PER_MINUTE + 1) {
       this.#log.warn(
         'more Services have warnings; logging is suppressed for up to a minute, see their events and conditions',
       )
+    }
   }
 
   /** Logs that a Service released its addresses because it was deleted or changed its request. */
   logRelease(service: string, { ips, pool }: Pick<ServiceStatusFields, 'ips' | 'pool'>): void {
-    if (ips.length > 0)
+    if (ips.length > 0) {
       this.#log.info(`Released IP ${JSON.stringify(ips)}`, { event: 'IPReleased', service, ips, pool })
+    }
   }
 }

@@ -90,8 +90,9 @@ export class ServiceStatusWriter {
       entry.pending = null
       entry.previousPending = null
       entry.isWritten = desired.isExternallyManaged !== true
-    } else if (entry.pending && getResourceVersion(entry.base) !== getResourceVersion(entry.object))
+    } else if (entry.pending && getResourceVersion(entry.base) !== getResourceVersion(entry.object)) {
       this.write(entry, entry.pending)
+    }
   }
 }
 

@@ -226,8 +226,9 @@ export class CertRotator {
     if (serving === null) return 'there is no certificate yet'
     for (const { kind } of [WEBHOOK_CONFIGURATION_RESOURCE, CUSTOM_RESOURCE_DEFINITIONS]) {
       const object = this.#objects.get(kind)
-      if (object && !hasCaInAllBundles(object, serving.issuer))
+      if (object && !hasCaInAllBundles(object, serving.issuer)) {
         return `the caBundle of ${kind} ${object.metadata.name} does not contain the CA`
+      }
     }
     return null
   }

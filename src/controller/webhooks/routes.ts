@@ -54,8 +54,9 @@ export function createWebhookRoute(path: string, isSecretPath: boolean, context:
     const kind = (object ?? oldObject)?.kind
     if (object && kind === SERVICES.kind) return await checkServiceAnnotations(object, compute)
     const { validateReservation } = context
-    if (object && kind === RESERVATION_KIND && isSecretPath && validateReservation)
+    if (object && kind === RESERVATION_KIND && isSecretPath && validateReservation) {
       return await compute(() => validateReservation(object))
+    }
     const rule = ADMISSION_RULES.find(({ resource }) => resource.kind === kind)
     if (!rule) return { denial: null, warnings: [] }
     const { denial, warnings } = await reviewAdmissionRequest(rule, request, {
@@ -89,8 +90,9 @@ async function listOverlapWarnings(
   { namespace, getExcludedAddresses }: WebhookRouteDeps,
   compute: ScheduleTaskFn,
 ): Promise<readonly string[]> {
-  if (object?.kind !== IP_ADDRESS_POOLS.kind || object.metadata.namespace !== namespace || !getExcludedAddresses)
+  if (object?.kind !== IP_ADDRESS_POOLS.kind || object.metadata.namespace !== namespace || !getExcludedAddresses) {
     return []
+  }
   const excluded = await getExcludedAddresses()
   return await compute(() => {
     const structure = validateAgainstCrdSchema(object)

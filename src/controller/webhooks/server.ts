@@ -89,8 +89,9 @@ export async function startWebhooks(options: WebhooksOptions): Promise<RunningWe
   })
   let isReady = false
   const reportReadiness = (notReadyReason: string | null) => {
-    if (isReady !== (notReadyReason === null))
+    if (isReady !== (notReadyReason === null)) {
       log.info(notReadyReason === null ? 'webhooks are ready' : 'webhooks are not ready', {})
+    }
     isReady = notReadyReason === null
     if (notReadyReason === null) readiness.markReady(READINESS_CONDITION)
     else readiness.markNotReady(READINESS_CONDITION, notReadyReason)

@@ -20,7 +20,8 @@ export function validateReservation(
   const denial = buildDenial(validateReservationObject(object, configuration.namespace))
   if (denial || !configuration.model) return { denial, warnings: [] }
   const table = new AllocationTable(configuration.model.pools)
-  for (const [name, { reservation }] of reservationStore.reservations)
+  for (const [name, { reservation }] of reservationStore.reservations) {
     table.reservations.setReservation(name, reservation)
+  }
   return { denial, warnings: loadAndLintReservations(table, [object]).map(formatAdmissionProblem) }
 }

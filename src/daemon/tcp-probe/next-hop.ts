@@ -36,8 +36,9 @@ export async function resolveNextHop(probe: AddressProbe, address: string): Prom
     }
   }
   if (probe.openError) throw probe.openError
-  if (isSent)
+  if (isSent) {
     throw new OperationalError({ code: 'unreachable' }, 'no ARP reply for the address or from a default gateway')
+  }
   const message = `${address} is not checked: no interface has a permanent IPv4 address to send from; run the command on another node`
   throw new OperationalError({ code: 'noAddress' }, message)
 }

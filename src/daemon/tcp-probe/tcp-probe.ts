@@ -65,8 +65,9 @@ export async function probeTcpEndpoint(options: TcpProbeOptions): Promise<TcpPro
     const bypassesTc = hasEbpfDataPlane(options.links)
     const attempts = await sendSynProbes({ arp, sender, nextHop, source, bypassesTc }, options)
     const failed = attempts.filter(({ isAccepted }) => !isAccepted).length
-    if (failed < attempts.length)
+    if (failed < attempts.length) {
       return { attempts: attempts.length, failed, longestOutageMs: computeLongestOutageMs(attempts) }
+    }
     const caveat = bypassesTc
       ? "; this node's eBPF data plane may hide the replies, so probe from outside the cluster"
       : ''

@@ -46,10 +46,11 @@ for (const { name, ads, prefix = '198.51.100.', nodes = ['n1'], isFound } of CAS
       findings.map(({ concerns }) => concerns),
       isFound ? [['BGPAdvertisement ad-0', 'Service shop/local']] : [],
     )
-    if (isFound)
+    if (isFound) {
       assert.match(
         findings[0]?.message ?? '',
         /^The aggregate route \S+\/(24|64) .* no endpoint on n2\. Remove the aggregation length/,
       )
+    }
   })
 }

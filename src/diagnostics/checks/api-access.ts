@@ -60,8 +60,9 @@ function createAccessCheck(
     const withoutSpeakers = listLiveSpeakerStates(snapshot).length === 0 && reportNoSpeakerStates(snapshot)
     if (withoutSpeakers && ('unknown' in withoutSpeakers || withoutSpeakers.notChecked)) return withoutSpeakers
     // An informer that fails for a missing CRD or permission is reported by those checks, but it is not in sync.
-    if (all.length > 0 && codes.includes('informerNotSynced'))
+    if (all.length > 0 && codes.includes('informerNotSynced')) {
       return { unknown: 'a CRD or a permission is missing, so the daemons cannot watch all resources' }
+    }
     return { findings, summary: summaries.passed }
   }
   return { group: 'cluster', subject, inputs: DAEMON_REPORTS, run }

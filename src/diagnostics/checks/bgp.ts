@@ -63,8 +63,9 @@ function checkSession(
   if (!finding || !node || (row.state === UNKNOWN_SESSION_STATE && nodeFinding)) return finding
   const concerns = [`Node ${row.node}`, `BGPPeer ${row.peer}`] as const
   if (listNodeOptOutReasons(node).length > 0) return null
-  if (node.maintenance === undefined && row.state === 'Active' && !row.isLocal && workingPeers.has(row.peer))
+  if (node.maintenance === undefined && row.state === 'Active' && !row.isLocal && workingPeers.has(row.peer)) {
     return { ...finding, message: `${endSentence(finding.message)} ${NEIGHBOR_HINT}` }
+  }
   if (node.maintenance === undefined || workingPeers.size === 0) return finding
   return buildTransitionNote('A BGP session is not established yet after a restart or a drain.', concerns)
 }

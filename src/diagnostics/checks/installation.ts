@@ -72,8 +72,9 @@ function checkWebhooks(snapshot: ClusterSnapshot<'ControllerReport'>): CheckOutc
   const { webhookError, certificate, nowMs, webhookCalledAtMs = nowMs } = snapshot
   if ('error' in webhookError) return { unknown: webhookError.error }
   const reason = webhookError.value
-  if (reason === null)
+  if (reason === null) {
     return certificate ? { findings: [], summary: 'no failed call from the API server' } : NO_WEBHOOKS
+  }
 
   const error = `The error was ${JSON.stringify(reason)}.`
   if (isControllerInTransition(snapshot, nowMs) || isControllerInTransition(snapshot, webhookCalledAtMs)) {

@@ -91,12 +91,13 @@ const CASES: readonly Readonly<{ name: string; fields: SnapshotOverrides; fix?: 
     fields: { states: reportAddress('192.168.1.100'), services: [{ ...WEB, state: 'AddressInUse' }] },
   },
 ]
-for (const { name, fields, fix } of CASES)
+for (const { name, fields, fix } of CASES) {
   test(`findLeftovers ${fix ? 'reports' : 'ignores'} ${name}`, () => {
     const findings = findLeftovers(buildSnapshot(HEALTHY, fields))
     assert.equal(findings.length, fix ? 1 : 0)
     if (fix) assert.match(findings[0]?.fix ?? '', fix)
   })
+}
 
 for (const { name, prefix, holders, count } of [
   { name: 'a routed address that all nodes have', prefix: '10.0.0.0/24', holders: ['n1', 'n2'], count: 0 },

@@ -63,10 +63,11 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
     const { node, failures, isReady, isTerminating } = pod
     if (node === '' || unresponsive.has(node)) return []
     const concerns = [`Node ${node}`] as const
-    if (failures.length > 0)
+    if (failures.length > 0) {
       return failures.map((failure) =>
         createFinding('containerFailing', describeContainerFailure(failure), { concerns }),
       )
+    }
     if ((isReady && !isTerminating) || isPodInTransition(pod, nowMs) || excused.has(node)) return []
 
     const state = isTerminating ? 'stuck terminating' : 'not ready'
@@ -85,8 +86,9 @@ export function checkControllerPods(
 ): CheckOutcome {
   const title = DAEMON_TITLES[component]
   const pods = listPods(snapshot, component).filter(({ isTerminating }) => !isTerminating)
-  if (!workload && pods.every(({ isReady }) => isReady === null))
+  if (!workload && pods.every(({ isReady }) => isReady === null)) {
     return { notApplicable: `Kubernetes has not reported on a ${title} Pod` }
+  }
   const desired = workload?.desired ?? pods.length
   const ready = pods.filter(({ isReady }) => isReady).length
   const summary = `${ready} of ${desired} ready`
@@ -105,8 +107,9 @@ function checkControllerPod(
   const { name, node, failures, schedulingError } = pod
   const title = DAEMON_TITLES[pod.component]
   const concerns = [`Pod ${name}`] as const
-  if (failures.length > 0)
+  if (failures.length > 0) {
     return failures.map((failure) => createFinding('containerFailing', describeContainerFailure(failure), { concerns }))
+  }
   if (isPodInTransition(pod, nowMs)) return [buildTransitionNote(`A ${title} is starting.`, concerns)]
   // With a required anti-affinity, the replacement of an evicted Pod has to wait for the drained node.
   const awaited = overview.nodes.find(
@@ -114,8 +117,9 @@ function checkControllerPod(
       (row.drained !== null || row.maintenance !== undefined) &&
       (row.name === node || (schedulingError !== '' && lintContext.draft.model.nodes.get(row.name)?.cordoned)),
   )
-  if (awaited && isAnyReady)
+  if (awaited && isAnyReady) {
     return [buildTransitionNote(`A ${title} is waiting for the maintenance of ${awaited.name} to end.`, concerns)]
+  }
   const cause =
     schedulingError === ''
       ? 'Read the events and the log of each affected Pod.'
@@ -129,8 +133,9 @@ function describeMissingPods(
   { count, title }: Readonly<{ count: string; title: string }>,
   nowMs: number,
 ): Finding {
-  if (creationError === '' && isWithinRolloutGrace(changedMs, nowMs))
+  if (creationError === '' && isWithinRolloutGrace(changedMs, nowMs)) {
     return buildTransitionNote(`A ${title} Pod is being created.`)
+  }
   const cause =
     creationError === '' ? 'Read the events of the Deployment.' : endSentence(`The error is: ${creationError}`)
   return createFinding('controllerNotReady', `${count}. Kubernetes does not create the missing Pods. ${cause}`, {

@@ -128,12 +128,13 @@ function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
   const services = formatPluralizedCount(rows.length, 'Service')
   if (findings.length === 0 && unconfirmed === rows.length) {
     const reason = 'no running speaker reports an announcement'
-    if (rows.some(({ announcers }) => announcers === null))
+    if (rows.some(({ announcers }) => announcers === null)) {
       return {
         unknown:
           findUnreadableReason(snapshot.overview, 'ServiceL2Status', 'ServiceBGPStatus') ??
           'the announcing nodes could not be read',
       }
+    }
     // The status objects are missing for a moment in each failover. If that lasts, a speaker reports the reason.
     const hasSpeakers = listLiveSpeakerStates(snapshot).length > 0 || areAllSpeakersRestarting(snapshot)
     return hasSpeakers

@@ -69,11 +69,12 @@ export function* lintIneffectiveRestrictions(context: Pick<LintContext, 'draft' 
         : []
     })
     const widest = all.toSorted((a, b) => countRestrictions(a) - countRestrictions(b)).slice(0, MAX_COMPARED)
-    for (const narrow of all)
+    for (const narrow of all) {
       yield* widest
         .values()
         .flatMap((wide) => warnIfCovered(narrow, wide))
         .take(1)
+    }
   }
 }
 

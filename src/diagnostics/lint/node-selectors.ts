@@ -89,12 +89,14 @@ function* findUnknownLabelsInSelector(
 /** Returns a message if no Node has the label with one of the wanted values, and null otherwise. */
 function checkLabelExists(key: string, wanted: readonly string[] | 'any', labels: LabelValues): string | null {
   const existing = labels.get(key)
-  if (!existing)
+  if (!existing) {
     return `No Node has the label ${key}, so this selector matches nothing. ${formatDidYouMeanHint(key, [...labels.keys()], 'labels')}`
+  }
   if (wanted === 'any' || wanted.some((value) => existing.has(value))) return null
   const [only = ''] = wanted
-  if (wanted.length === 1)
+  if (wanted.length === 1) {
     return `No Node has the label ${key}=${only}, so this selector matches nothing. ${formatDidYouMeanHint(only, [...existing], 'values')}`
+  }
   return `No Node has the label ${key} with any of the values ${formatList(wanted)}, so this selector matches nothing. Use one of the available values: ${formatList([...existing])}.`
 }
 

@@ -114,8 +114,9 @@ for (const { name, observations, expected, headline } of CASES) {
       findings.map(({ severity, code }) => `${severity} ${code.replace('controlPlane', '')}`),
       expected,
     )
-    if (headline)
+    if (headline) {
       assert.equal(formatControlPlaneHeadline(summarizeControlPlane(VIP, observations)), `${VIP} ${headline}`)
+    }
   })
 }
 
@@ -140,8 +141,9 @@ const PARSER_CASES = [
   },
 ]
 
-for (const { name, value, expected } of PARSER_CASES)
+for (const { name, value, expected } of PARSER_CASES) {
   test(`parseControlPlaneStatus ${name}`, () => assert.deepEqual(parseControlPlaneStatus(value), expected))
+}
 
 test('parseControlPlaneStatus bounds lists and messages', () => {
   const members = Array.from({ length: 1000 }, () => STATUS.members[0])

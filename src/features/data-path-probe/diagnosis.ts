@@ -253,8 +253,9 @@ function describeServiceCauses(
 
 /** Describes a NetworkPolicy that is known to block the probe. Returns null if there is none. */
 function describePolicyCause(verdict: PolicyVerdict | undefined, facts: DataPathServiceFacts): string | null {
-  if (verdict?.type === 'outsideOnly')
+  if (verdict?.type === 'outsideOnly') {
     return `The NetworkPolicy ${verdict.policy} admits only outside clients. ${MASQUERADING_HINT}`
+  }
   if (verdict?.type !== 'noClients') return null
   const unless = facts.mayHavePluginPolicies ? ', unless a policy of the network plugin does' : ''
   return `The NetworkPolicy ${verdict.policy} selects the Pods, and no NetworkPolicy admits outside clients to this port. Add an ingress rule that admits these clients${unless}.`

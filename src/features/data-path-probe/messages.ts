@@ -96,9 +96,11 @@ export const ENDPOINTS_HINT =
 
 /** Lists the likely causes of a failure other than policies. */
 export function describeLikelyCauses(failure: DataPathFailure, node: string): string {
-  if (failure === 'intermittent')
+  if (failure === 'intermittent') {
     return `Check that the selector matches only Pods that listen on the targetPort. Check that ${node} reaches the Pods of all nodes through the Pod network (the CNI plugin).`
-  if (failure === 'reset')
+  }
+  if (failure === 'reset') {
     return `Check that the Pods listen on the targetPort, and not only on 127.0.0.1. ${describeProxyCauses(node)} Check that no firewall rejects the connection.`
+  }
   return describeNodeCauses(node)
 }

@@ -127,8 +127,9 @@ function listAssignments({ l2, bgp, state, service }: Omit<AssignmentCase, 'name
   ).toSorted()
 }
 
-for (const { name, expected, ...input } of ASSIGNMENT_CASES)
+for (const { name, expected, ...input } of ASSIGNMENT_CASES) {
   test(`assignDataPathProbes: ${name}`, () => assert.deepEqual(listAssignments(input), expected))
+}
 
 test('assignDataPathProbes lets each node report its own announcements if there is no memberlist', () => {
   assert.deepEqual(listAssignments({ l2: ['a'], bgp: ['b'] }, false), ['a > a layer2 null', 'b > b bgp null'])

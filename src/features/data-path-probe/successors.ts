@@ -45,9 +45,9 @@ export function evaluateSuccessors(
     if (outcome === 'noPeerOnLink') unchecked.push({ path, reason: 'the two nodes share no link' })
     else if (isDataPathSkipReason(outcome)) unchecked.push({ path, reason: describeSkipReason(outcome) })
     if (!isDataPathFailure(outcome)) continue
-    if (throughOwners.find((one) => isThroughOwner(one, result))?.outcome === 'ok')
+    if (throughOwners.find((one) => isThroughOwner(one, result))?.outcome === 'ok') {
       failures.push({ ...result, outcome })
-    else unchecked.push({ path, reason: 'the probes fail, and may also fail through the current node' })
+    } else unchecked.push({ path, reason: 'the probes fail, and may also fail through the current node' })
   }
   const notChecked = Array.from(
     Map.groupBy(unchecked, ({ reason }) => reason),

@@ -127,13 +127,15 @@ export function explainDataPath(
 function buildResultFact(result: ObservedDataPathResult, nowMs: number): ExplainFact {
   const { address: subject, port, node, outcome, from, probedAtMs } = result
   const origin = `${from} ${formatApproximateAge(probedAtMs, nowMs)} ago`
-  if (isDataPathFailure(outcome))
+  if (isDataPathFailure(outcome)) {
     return {
       ...buildFact('problem', describeDataPathFailure(result, outcome, origin), subject),
       restates: DATA_PATH_FAILED_CODE,
     }
-  if (outcome === 'closed')
+  }
+  if (outcome === 'closed') {
     return { ...buildFact('note', describeClosedPort(port), subject), restates: 'targetPortClosed' }
+  }
   if (outcome === 'ok') return buildFact('ok', `port ${port} connects through ${node} (probed from ${origin})`, subject)
   const reason = isDataPathSkipReason(outcome) ? describeSkipReason(outcome, result.networkPolicy) : 'not probed yet'
   return buildFact('note', `not checked through ${node}: ${reason}`, subject)

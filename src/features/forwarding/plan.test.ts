@@ -241,8 +241,9 @@ for (const nodes of [2, 3, 6, 8]) {
     for (const spec of [
       { self: 0, nodes },
       { self: 1, nodes, routed: true },
-    ] as const)
+    ] as const) {
       assert.equal(new Set(trace(spec)).size, nodes)
+    }
   })
 }
 
@@ -295,8 +296,9 @@ const SEARCHES: readonly Readonly<{ name: string; spec: ForwardingCase; visited:
     visited: [0, 2],
   },
 ]
-for (const { name, spec, visited } of SEARCHES)
+for (const { name, spec, visited } of SEARCHES) {
   test(`a BGP search ${name}`, () => assert.deepEqual(new Set(trace(spec)), new Set(visited)))
+}
 
 const NINE_PODS = { self: 2, nodes: 9, pods: [0, 1, 2, 3, 4, 5, 6, 7, 8], routed: true } as const
 const RISKS: readonly Readonly<{ title: string; spec: ForwardingCase; risk?: ConnectionResetRisk }>[] = [

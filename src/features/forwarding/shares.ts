@@ -55,8 +55,9 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
   const pool = clusterState?.model.pools.find(({ name }) => name === row.pool)
   if (!clusterState || !pool?.loadBalancing || !row.announcers?.length) return []
   const counts = countBalancedEndpoints(service, knownEndpoints ?? [], clusterState)
-  if (allowsDifferentBackends(service))
+  if (allowsDifferentBackends(service)) {
     return [buildFact('note', 'not balanced, because of the annotation allow-different-backends')]
+  }
   if (!counts) {
     const cause = hasTcpPort(service) ? 'externalTrafficPolicy is Cluster' : 'only TCP is balanced'
     return [buildFact('note', `left to kube-proxy, because ${cause}`)]

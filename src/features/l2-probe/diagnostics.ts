@@ -29,8 +29,9 @@ export const L2_PROBE_DIAGNOSTICS: DiagnosticsFeature = {
     l2ProbeReason ? [{ title: 'Not checked', facts: [buildFact('note', l2ProbeReason, 'ARP/NDP replies')] }] : [],
   extendSnapshot(snapshot) {
     const probeFailures = new Map<string, Readonly<{ message: string; from: string }>>()
-    for (const [from, { failures }] of parseL2ProbeReports(snapshot.states ?? []))
+    for (const [from, { failures }] of parseL2ProbeReports(snapshot.states ?? [])) {
       for (const [ip, { code, message }] of failures) probeFailures.set(`${code} ${ip}`, { message, from })
+    }
     return { ...snapshot, probeFailures }
   },
 }

@@ -53,8 +53,9 @@ export function explainOnDemandL2ProbeResult(
   const { node, link, nodes, externalHosts } = result
   const isOwner = result.isOwner || vipOwners.includes(node)
   const title = ON_DEMAND_PROBE_STEP_TITLE
-  if (link === '')
+  if (link === '') {
     return { title, facts: [buildFact('note', 'no speaker is in the network of the address, so no probe was sent')] }
+  }
   if (result.isSkipped) {
     const text = `not checked: probes are turned off, or interface ${link} has no permanent address other than this one`
     return { title, facts: [buildFact('note', text, node)] }

@@ -41,8 +41,9 @@ export function createProbeResultMerger(
 ): (row: ServiceStatusRow) => ServiceStatusRow {
   const failures = new Map<string, L2ProbeFailure>()
   for (const report of reports.values()) {
-    for (const [ip, failure] of report.failures)
+    for (const [ip, failure] of report.failures) {
       if (getSeverityRank(failure) < getSeverityRank(failures.get(ip))) failures.set(ip, failure)
+    }
   }
   const results = new Set(
     [...reports.values()].flatMap(({ checked }) =>

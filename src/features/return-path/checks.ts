@@ -89,8 +89,9 @@ function listPoolGateways({ lintContext, overview }: ClusterSnapshot): readonly 
       .filter((ip) => inEffect.includes(formatIp(ip)))
       .map((ip) => {
         const nodes: PoolGateway['nodes'] = { Reachable: [], Unreachable: [], NotOnLink: [], Unknown: [], Off: [] }
-        for (const row of rows.get(formatIp(ip)) ?? [])
+        for (const row of rows.get(formatIp(ip)) ?? []) {
           nodes[row.state].push(...row.nodes.filter((node) => ads.some((ad) => ad.nodes.has(node))))
+        }
         return { pool, ip, nodes }
       })
   })
@@ -105,10 +106,11 @@ function findSpeakersWithoutReturnPath(
   const pools = [...new Set(affected.map(({ pool }) => pool.name))]
   const concerns = [...new Set(affected.flatMap(({ nodes }) => nodes.Off))].map((node) => `Node ${node}` as const)
   const isEnabledElsewhere = snapshot.overview.gateways?.some(({ state }) => state !== 'Off')
-  if (isEnabledElsewhere && snapshot.overview.nodes.some(({ maintenance }) => maintenance === 'restarting'))
+  if (isEnabledElsewhere && snapshot.overview.nodes.some(({ maintenance }) => maintenance === 'restarting')) {
     return [
       buildTransitionNote('The gateways of pools are not used yet, because the speakers are being replaced.', concerns),
     ]
+  }
   const remediation = isEnabledElsewhere
     ? 'Finish the rollout of the speakers with the Helm value speaker.returnPath=true.'
     : 'Set the Helm value speaker.returnPath=true.'

@@ -48,8 +48,9 @@ const MAX_CANDIDATE_LINKS = 16
 export function listPoolGateways(pools: readonly Pool[]): ReadonlyMap<string, PoolGateway> {
   const gateways = new Map<string, PoolGateway>()
   for (const pool of pools) {
-    for (const ip of Object.values(pool.gateways))
+    for (const ip of Object.values(pool.gateways)) {
       gateways.set(formatIp(ip), { ip, pools: [...(gateways.get(formatIp(ip))?.pools ?? []), pool] })
+    }
   }
   return gateways
 }

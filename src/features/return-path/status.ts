@@ -134,8 +134,9 @@ function describeReport(
   const unused = 'so replies follow the routing table'
   switch (state) {
     case 'Reachable':
-      if (mayLackRules)
+      if (mayLackRules) {
         return `${gateway} answers, but the node may lack the rules that send replies there (run doctor)`
+      }
       return `replies go through ${gateway}${method === 'PolicyRouting' ? ', by policy routing' : ''}${exception}`
     case 'Unreachable':
       return `${gateway} does not answer, ${unused}`

@@ -108,8 +108,9 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     this.#listener = listener
     await this.refresh()
     const error = this.#manifests.readErrors.get(this.#dir)
-    if (error !== undefined)
+    if (error !== undefined) {
       throw new OperationalError<DirectoryErrorDetails>({ code: 'noDirectory', path: this.#dir }, error)
+    }
   }
 
   async refresh(): Promise<void> {

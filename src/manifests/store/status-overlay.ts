@@ -133,8 +133,9 @@ export class StatusOverlay {
 
   /** Removes the status file of an object that was deleted from the manifests. Throws OperationalError on failure. */
   forget(object: KubeObject): void {
-    if (KINDS_WITH_STATUS.includes(object.kind) || isMetallbIoGroup(object.apiVersion))
+    if (KINDS_WITH_STATUS.includes(object.kind) || isMetallbIoGroup(object.apiVersion)) {
       this.#files.remove(getStatusFilePath(toObjectRef(object)))
+    }
   }
 
   /**
@@ -147,8 +148,9 @@ export class StatusOverlay {
         getStatusFilePath,
       ),
     )
-    for (const path of KINDS_WITH_STATUS.flatMap((kind) => this.#files.list(getKindDirectory(kind))))
+    for (const path of KINDS_WITH_STATUS.flatMap((kind) => this.#files.list(getKindDirectory(kind)))) {
       if (!wanted.has(path)) this.#files.remove(path)
+    }
   }
 
   /** Reloads the status files that have changed on disk. */

@@ -108,8 +108,9 @@ export function reportOversizedAggregates(
             removeCoveredBlocks(pool, pools, advertisement[AGGREGATION_FIELDS[family]]),
           ) ?? [],
       )
-      for (const error of errors.slice(0, MAX_REPORTED_POOLS))
+      for (const error of errors.slice(0, MAX_REPORTED_POOLS)) {
         reporter.error('aggregationExceedsPool', `spec.${AGGREGATION_FIELDS[family]}`, error)
+      }
     }
   }
 }

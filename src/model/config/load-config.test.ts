@@ -201,12 +201,13 @@ test('loadConfig loads 100 nodes, 20 advertisements of each kind and 20 peers', 
     buildPoolObject('a', ['10.0.0.0/16']),
     ...Array.from({ length: 100 }, (_, i) => buildNodeObject(`n${i}`)),
   ]
-  for (let i = 0; i < 20; i++)
+  for (let i = 0; i < 20; i++) {
     objects.push(
       buildBgpAdvertisement(`b${i}`),
       buildL2Advertisement(`l${i}`),
       buildPeerObject(`p${i}`, { peerAddress: `192.0.2.${i}` }),
     )
+  }
   assert.ok(loadTestConfig(...objects).model)
 })
 

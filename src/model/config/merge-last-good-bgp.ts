@@ -59,8 +59,9 @@ export function mergeLastGoodBgp(
   { nodes, scope: options }: Readonly<{ nodes: ReadonlyMap<string, Node>; scope: LoadConfigOptions }>,
 ): MergedBgpConfig {
   const first = evaluateSnapshot(current, current.clusterObjects, options)
-  if (first.isValid)
+  if (first.isValid) {
     return { config: first.config, staleParts: [], history: { partiallyValid: [], lastValid: current } }
+  }
   const all: NodeNames = new Set(nodes.keys())
   const configs = [restrictToNodes(first.config, first.nodes)]
   const staleNodes = all.difference(first.nodes)

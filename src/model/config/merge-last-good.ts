@@ -88,13 +88,14 @@ export function mergeWithLastGoodConfig(
     unparsable: unparsable.filter((object) => (getConfigPart(object) ?? 'bgp') === 'bgp'),
     clusterObjects,
   }
-  if (invalidObjects.length === 0)
+  if (invalidObjects.length === 0) {
     return {
       model: current,
       problems,
       staleParts: [],
       lastGood: { pools, layer2, bgp: { partiallyValid: [], lastValid: snapshot } },
     }
+  }
 
   const { model } = loadConfig([...clusterObjects, ...(layer2 ?? [])], options)
   const context = { nodes: model.nodes, scope: options }

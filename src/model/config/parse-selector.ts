@@ -45,8 +45,9 @@ export function parseLabelSelector(selector: LabelSelector, field: string, repor
 /** Parses one matchExpressions entry. Returns the requirement, or an error message. */
 function parseExpression({ key, operator: rawOperator, values = [] }: Expression): LabelRequirement | string {
   const operator = OPERATORS.find((known) => known === rawOperator)
-  if (operator === undefined)
+  if (operator === undefined) {
     return `The operator ${quoteUserString(rawOperator)} is unknown. Use one of ${OPERATORS.join(', ')}.`
+  }
   const takesValues = operator === 'In' || operator === 'NotIn'
   if (takesValues && values.length === 0) return `The operator ${operator} needs at least one value. Add one to values.`
   if (!takesValues && values.length > 0) return `The operator ${operator} takes no values. Remove them.`

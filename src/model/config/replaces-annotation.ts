@@ -95,10 +95,12 @@ export class ReplacementGraph {
   /** Returns the remediation for overlapping objects, as the last sentence of an error message. */
   formatRemediation(names: readonly string[]): string {
     const { name = '', metallbNodes = [] } = this.#admission ?? {}
-    if (metallbNodes.length > 0)
+    if (metallbNodes.length > 0) {
       return `The annotation ${REPLACED_OBJECTS_ANNOTATION} cannot permit this overlap while the original MetalLB's speakers run on ${formatList(metallbNodes)}.`
-    if (!names.includes(name))
+    }
+    if (!names.includes(name)) {
       return `If one of these objects replaces the other, give the new object the annotation "${REPLACED_OBJECTS_ANNOTATION}: OLD-NAME".`
+    }
     const others = [...new Set(names)].filter((other) => other !== name)
     const all = [...(this.#older.get(name) ?? []), ...others].join(',')
     return `If ${name} replaces ${formatList(others)}, give ${name} the annotation "${REPLACED_OBJECTS_ANNOTATION}: ${all}".`
@@ -112,10 +114,11 @@ export class ReplacementGraph {
   }
 
   #validate({ kind, metadata: { name, annotations } }: KubeObject): readonly string[] {
-    if ((annotations[REPLACED_OBJECTS_ANNOTATION] ?? '').length > MAX_ANNOTATION_LENGTH)
+    if ((annotations[REPLACED_OBJECTS_ANNOTATION] ?? '').length > MAX_ANNOTATION_LENGTH) {
       return [
         `This list has more than ${MAX_ANNOTATION_LENGTH} characters. Remove the names of objects that no longer exist.`,
       ]
+    }
     const last = [...this.#collectReplaced(name)].find((item) => this.#older.get(item)?.has(name))
     if (last === undefined) return []
     return [

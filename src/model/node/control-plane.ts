@@ -80,16 +80,19 @@ function describeBadAddress(flag: string, text: string, expected: string): strin
 function parsePeers(texts: readonly string[], address: Ip): readonly Ip[] | string {
   const expected = 'the IP addresses of the control-plane nodes, separated by commas'
   if (texts.length === 0) return describeBadAddress('--peers', '', expected)
-  if (texts.length > MAX_CONTROL_PLANE_PEERS)
+  if (texts.length > MAX_CONTROL_PLANE_PEERS) {
     return `--peers has ${texts.length} addresses; expected at most ${MAX_CONTROL_PLANE_PEERS}, since it lists only the control-plane nodes`
+  }
   const peers = new Map<bigint, Ip>()
   for (const text of texts) {
     const peer = parseHostAddress(text)
     if (!peer) return describeBadAddress('--peers', text, expected)
-    if (peer.family !== address.family)
+    if (peer.family !== address.family) {
       return `--peers: ${text} is not an ${IP_FAMILY_NAMES[address.family]} address; list the nodes’ addresses in the family of --address`
-    if (peer.bits === address.bits)
+    }
+    if (peer.bits === address.bits) {
       return `--address ${formatIp(address)} is also in --peers; the VIP must be an address that no node has`
+    }
     if (peers.has(peer.bits)) return `--peers lists ${formatIp(peer)} twice; list each control-plane node once`
     peers.set(peer.bits, peer)
   }
@@ -101,14 +104,16 @@ function parsePorts(texts: readonly string[]): ControlPlaneSettings['ports'] | s
   for (const text of texts) {
     const [, first = '0', second = first] = /^(\d{1,5})(?::(\d{1,5}))?$/.exec(text) ?? []
     const [port, targetPort] = [Number(first), Number(second)]
-    if ([port, targetPort].some((number) => number < 1 || number > 65_535))
+    if ([port, targetPort].some((number) => number < 1 || number > 65_535)) {
       return `--ports: ${JSON.stringify(text.slice(0, 64))} is not a port; expected PORT or PORT:TARGET_PORT from 1 to 65535, such as 6443 or 8443:6443`
+    }
     if (ports.some((one) => one.port === port)) return `--ports lists ${port} twice; list each port of the VIP once`
     ports.push({ port, targetPort })
   }
   const [apiServer, ...others] = ports
-  if (!apiServer || ports.length > MAX_CONTROL_PLANE_PORTS)
+  if (!apiServer || ports.length > MAX_CONTROL_PLANE_PORTS) {
     return `--ports has ${ports.length} ports; expected 1 to ${MAX_CONTROL_PLANE_PORTS}, starting with the API server’s, such as 6443,9345`
+  }
   return [apiServer, ...others]
 }
 

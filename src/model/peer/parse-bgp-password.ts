@@ -87,10 +87,11 @@ function readKey(secret: KubeObject, key: string): PasswordResult {
   }
   // The API server accepts line breaks in base64, and a YAML block ends with one.
   const encoded = typeof value === 'string' ? value.replace(/[\r\n]/g, '') : '!'
-  if (encoded.length % 4 !== 0 || !BASE64.test(encoded))
+  if (encoded.length % 4 !== 0 || !BASE64.test(encoded)) {
     return {
       ok: false,
       error: `has a value that is not base64 under the data key ${quoteUserString(key)}. Encode the value as base64.`,
     }
+  }
   return { ok: true, password: Buffer.from(encoded, 'base64').toString('utf8') }
 }

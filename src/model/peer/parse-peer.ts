@@ -73,8 +73,9 @@ function parseRemoteAs(
   { myASN, peerASN, dynamicASN, ebgpMultiHop }: Spec,
   reporter: ProblemReporter,
 ): Peer['remoteAs'] | null {
-  if (!myASN)
+  if (!myASN) {
     reporter.error('missingMyAsn', 'spec.myASN', 'myASN is 0 or missing. Set it to the AS number of the cluster.')
+  }
   if (!peerASN && !dynamicASN) {
     reporter.error('missingPeerAsn', 'spec.peerASN', 'Neither peerASN nor dynamicASN is set. Set one of them.')
   } else if (peerASN && dynamicASN) {

@@ -177,29 +177,34 @@ function createSpecError(field: string, message: string): Reservation['error'] {
 function validateSpec(spec: v.InferOutput<typeof ReservationSpec>): Reservation['error'] {
   const given = spec.addresses
   const invalid = given.find((text) => !parseIp(text))
-  if (invalid !== undefined)
+  if (invalid !== undefined) {
     return createSpecError(
       'addresses',
       `${quoteUserString(invalid)} is not an IP address. Write an address such as 192.0.2.10.`,
     )
-  if (new Set(given.map((text) => parseIp(text)?.family)).size < given.length)
+  }
+  if (new Set(given.map((text) => parseIp(text)?.family)).size < given.length) {
     return createSpecError(
       'addresses',
       'Two addresses are of the same IP family. Write one address, or one of each family.',
     )
-  if (given.length === 0 && spec.pool === '')
+  }
+  if (given.length === 0 && spec.pool === '') {
     return createSpecError('addresses', 'The reservation names no address. Set spec.addresses or spec.pool.')
+  }
   for (const field of ['service', 'takeFrom'] as const) {
     const key = spec[field]
-    if (key !== '' && !SERVICE_KEY.test(key))
+    if (key !== '' && !SERVICE_KEY.test(key)) {
       return createSpecError(field, `${quoteUserString(key)} is not a valid Service reference. Write NAMESPACE/NAME.`)
+    }
   }
   const from = spec.takeFrom
-  if (from !== '' && (given.length === 0 || ['', from].includes(spec.service)))
+  if (from !== '' && (given.length === 0 || ['', from].includes(spec.service))) {
     return createSpecError(
       'takeFrom',
       'spec.takeFrom requires spec.addresses and spec.service. List the address to move in spec.addresses. Name the Service that receives it in spec.service, which must differ from spec.takeFrom.',
     )
+  }
   return null
 }
 
@@ -212,12 +217,13 @@ export function validateReservationObject(object: KubeObject, namespace: string)
   const toProblems = (code: string, field: string, message: string): Problem[] => [
     { severity: 'error', object: ref, field, code, message, transient: false },
   ]
-  if (ref.namespace !== namespace)
+  if (ref.namespace !== namespace) {
     return toProblems(
       'wrongNamespace',
       'metadata.namespace',
       `An ${ref.kind} only takes effect in namespace ${namespace}. Create it there.`,
     )
+  }
   if (!isAddressRetentionRecord(ref)) {
     const specError = validateSpec(v.parse(ReservationSpec, object['spec']))
     return specError ? toProblems('invalidReservation', specError.field, specError.message) : []

@@ -211,8 +211,9 @@ function findOverride(
   findPool?: PoolFinder,
 ): Readonly<{ key: string; agrees: boolean }> | null {
   const own = getAnnotation(service, 'loadBalancerIPs')
-  if (own)
+  if (own) {
     return { key: `${ANNOTATION_PREFIX}loadBalancerIPs`, agrees: hasSameAddresses(ips, parseIps(splitList(own))) }
+  }
   const key = [RESERVATION_ANNOTATION, FLEET_ADDRESS_ANNOTATION].find((known) => service.annotations[known])
   const held = listHeldIps(service)
   if (key) return { key, agrees: held.length === 0 || ips.every((ip) => containsIp(held, ip)) }

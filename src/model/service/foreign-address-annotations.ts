@@ -105,8 +105,12 @@ function findIgnoredSharing(service: Service): readonly ForeignAnnotationWarning
 }
 
 function findIgnoredOptIn(service: Service): readonly ForeignAnnotationWarning[] {
-  if (isAnnouncedWithoutEndpoints(service) || !isAnnouncedWithoutEndpoints({ ...service, compatibility: ['kube-vip'] }))
+  if (
+    isAnnouncedWithoutEndpoints(service) ||
+    !isAnnouncedWithoutEndpoints({ ...service, compatibility: ['kube-vip'] })
+  ) {
     return []
+  }
   return [
     buildModeOffWarning(
       KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION,

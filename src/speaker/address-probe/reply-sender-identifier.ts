@@ -136,8 +136,9 @@ export class ProbeReplySenderIdentifier {
       .filter((mac) => this.#findPublisher(mac) === null)
       .map((mac) => this.#getOrAddHost(mac, link))
     if (!this.isMigrating) {
-      for (const { ips } of unpublished)
+      for (const { ips } of unpublished) {
         setEvictingOldest(ips, { key: ip, value: nowMs, maxSize: MIN_ADDRESSES_TO_ASSUME_PROXY_ARP })
+      }
     }
     const unknown = unpublished.filter(({ lastResolvedMs }) => nowMs - lastResolvedMs >= MAC_CACHE_TTL_MS)
     if (unknown.length > 0) await this.#sweepNodes(link)
@@ -157,8 +158,9 @@ export class ProbeReplySenderIdentifier {
   ): Promise<ProbeResponders> {
     let responders = await this.whoHas(ip, link, options)
     const [host] = responders.externalHosts
-    if (host !== undefined && !this.isMigrating && needsConfirmation(responders))
+    if (host !== undefined && !this.isMigrating && needsConfirmation(responders)) {
       await this.identifyHost({ ip, mac: host, link: link.name })
+    }
     for (let attempts = 1; attempts < MAX_PROBE_ATTEMPTS && needsConfirmation(responders); attempts++) {
       await sleep(this.#options.clock, RETRY_DELAY_MS)
       responders = await this.whoHas(ip, link, { ...options, isRoutine: false })
@@ -193,8 +195,9 @@ export class ProbeReplySenderIdentifier {
     const promptReplies = await Promise.all(answered.map((ip) => probeQueue.probeImmediately(ip, link)))
     if (promptReplies.every((macs) => macs.has(mac))) return
     const { ips } = this.#getOrAddHost(mac, link)
-    for (const key of [formatIp({ family, bits }), ...answered])
+    for (const key of [formatIp({ family, bits }), ...answered]) {
       setEvictingOldest(ips, { key, value: clock.monotonicMs(), maxSize: MIN_ADDRESSES_TO_ASSUME_PROXY_ARP })
+    }
     this.#countProxies()
   }
 

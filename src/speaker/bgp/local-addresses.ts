@@ -14,8 +14,9 @@ import { isLoopback } from '../../net/prefix.ts'
  * Otherwise they are all links, those without a master first, because separate networks may use the same addresses.
  */
 export function listLinksTowardPeer({ vrf }: Pick<Peer, 'vrf'>, links: readonly Link[]): readonly Link[] {
-  if (vrf === null)
+  if (vrf === null) {
     return [...links.filter(({ hasMaster }) => !hasMaster), ...links.filter(({ hasMaster }) => hasMaster)]
+  }
   const device = links.find(({ name }) => name === vrf)
   return device ? links.filter((link) => link === device || link.master === device.index) : []
 }

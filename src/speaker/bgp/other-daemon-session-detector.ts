@@ -89,8 +89,9 @@ export class OtherDaemonBgpSessionDetector {
         dial ? [[name, { dial, isPassive: config.passive }]] : [],
       ),
     )
-    for (const name of this.#acceptedAddresses.keys())
+    for (const name of this.#acceptedAddresses.keys()) {
       if (!this.#targets.has(name)) this.#acceptedAddresses.delete(name)
+    }
     const established = this.#listEstablished()
     const isSame = JSON.stringify([...before]) === JSON.stringify([...this.#targets])
     if (!isSame) this.#check(new Map([...established].filter(([name]) => this.#isUnchanged(name, before))))
@@ -148,8 +149,9 @@ export class OtherDaemonBgpSessionDetector {
       const endpoints = this.#findEndpoints(dial, source)
       if (!this.#hasConflict(endpoints, connections)) return true
       // The router may connect to a different local address than the one checked for the session.
-      if (!this.#conflicts.has(name) && this.#acceptedAddresses.get(name) !== source)
+      if (!this.#conflicts.has(name) && this.#acceptedAddresses.get(name) !== source) {
         this.#warn(name, describeBgpSessionConflict(endpoints))
+      }
       if (source) this.#acceptedAddresses.set(name, source)
       return false
     })
@@ -168,9 +170,9 @@ export class OtherDaemonBgpSessionDetector {
       if (!this.#hasConflict(endpoints, connections)) continue
       // A port probe or a connection that the router rejects is gone by the next check and should not cause a warning.
       const isConfirmed = !established.has(name) || this.#conflicts.has(name) || this.#unconfirmed.has(name)
-      if (isConfirmed)
+      if (isConfirmed) {
         conflicts.set(name, describeBgpSessionConflict(endpoints, { isEstablished: established.has(name) }))
-      else unconfirmed.add(name)
+      } else unconfirmed.add(name)
     }
     for (const [name, message] of conflicts) if (this.#conflicts.get(name) !== message) this.#warn(name, message)
     this.#hasChanged ||= JSON.stringify([...conflicts]) !== JSON.stringify([...this.#conflicts])

@@ -44,8 +44,9 @@ export class BgpPeerBfdManager {
     this.#configs = configs
     if (configs.length > 0) this.#sessions ??= this.#tryOpen()
     const recreated = this.#findRecreatedDevices(getIndex)
-    if (recreated.size > 0)
+    if (recreated.size > 0) {
       this.#sessions?.configure(configs.filter((config) => !recreated.has(getBoundDevice(config))))
+    }
     this.#sessions?.configure(configs)
   }
 
@@ -120,8 +121,9 @@ export class BgpPeerBfdManager {
       })
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
-      if (this.#lastError !== thrown.message)
+      if (this.#lastError !== thrown.message) {
         baseLog.warn(`cannot start BFD: ${thrown.message}`, { event: 'bfdNotOpened' })
+      }
       this.#lastError = thrown.message
       return null
     }

@@ -76,8 +76,9 @@ export class UnnumberedPeerDiscovery {
       return routers
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
-      if (this.#lastError !== thrown.message)
+      if (this.#lastError !== thrown.message) {
         this.#log.warn(`routers on interfaces cannot be found: ${thrown.message}`, { event: 'routerDiscoveryFailed' })
+      }
       this.#lastError = thrown.message
       return null
     }

@@ -201,8 +201,9 @@ export class CheckpointingObjectSource implements ObjectSource {
       const { omitted } = this.#checkpointFile
       const omittedBefore = omitted.size
       await this.#checkpointFile.write(events.values())
-      if (omitted.size > omittedBefore)
+      if (omitted.size > omittedBefore) {
         this.#options.log.warn(describeNamespacesOverQuota(omitted), { code: 'checkpointFailed' })
+      }
       if (this.#isFailing) this.#options.log.info('the last known state is stored again')
       this.#isFailing = false
       this.#options.onWrite?.(null, omitted)

@@ -99,8 +99,9 @@ export class AddressConflictReporter implements AddressConflictStats {
   /** Updates the set of announced addresses from a Service's plan. */
   onPlanned(planned: PlannedService): void {
     const before = this.#announced.get(planned.key)
-    if (planned.l2?.announce)
-      this.#announced.set(planned.key, { ...planned, bgp: null }) // BGP routes are not needed here.
+    if (planned.l2?.announce) {
+      this.#announced.set(planned.key, { ...planned, bgp: null })
+    } // BGP routes are not needed here.
     else this.#announced.delete(planned.key)
     for (const ip of listClaimedAddresses(planned)) this.#adjustRefCount(ip, 1)
     for (const ip of before ? listClaimedAddresses(before) : []) this.#adjustRefCount(ip, -1)

@@ -94,8 +94,9 @@ async function parseYamlList(text: string, path: string): Promise<readonly strin
   if (error) throw createFileError(path, error.message)
   if (value === null) return []
   const items = isRecord(value) ? (value[KEY] ?? []) : null
-  if (!Array.isArray(items))
+  if (!Array.isArray(items)) {
     throw createFileError(path, `expected one document with ${KEY}: a list of regular expressions`)
+  }
   return items.map((item: unknown) => {
     if (typeof item === 'string') return item
     throw createFileError(path, `${KEY} contains ${JSON.stringify(item)}; each regular expression must be a string`)

@@ -102,8 +102,9 @@ export class FailbackController {
     if (phase === before.phase && published === before.published) return
     this.#timer?.cancel()
     const isHeldDown = phase === 'heldDown'
-    if (isHeldDown && failback !== 'manual')
+    if (isHeldDown && failback !== 'manual') {
       this.#timer = clock.after(failback, () => this.#dispatch({ type: 'released' }))
+    }
     if (isHeldDown !== (before.phase === 'heldDown')) this.#listener(isHeldDown ? [this.#buildFinding()] : [])
   }
 

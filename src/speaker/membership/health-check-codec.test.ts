@@ -89,8 +89,9 @@ test('selectHealthChecksThatFit returns as many leading health checks as fit the
       const fitting = selectHealthChecksThatFit(checks, maxBytes)
       assert.deepEqual(fitting, checks.slice(0, fitting.length))
       assert.ok(fitting.length === 0 || measureEncodedBytes(fitting, 'failing') <= maxBytes)
-      if (fitting.length < checks.length)
+      if (fitting.length < checks.length) {
         assert.ok(measureEncodedBytes(checks.slice(0, fitting.length + 1), 'passing') > maxBytes)
+      }
     }),
   )
 })

@@ -110,8 +110,9 @@ export class MemberlistJoinLoop {
   allowTriggeredRound(): boolean {
     const nowMs = this.#options.clock.monotonicMs()
     const recent = this.#triggeredMs.filter((atMs) => nowMs - atMs < JOIN_INTERVAL_MS)
-    if (recent.length >= MAX_TRIGGERED_ROUNDS || nowMs - (recent[0] ?? -Infinity) < MIN_TRIGGERED_ROUND_GAP_MS)
+    if (recent.length >= MAX_TRIGGERED_ROUNDS || nowMs - (recent[0] ?? -Infinity) < MIN_TRIGGERED_ROUND_GAP_MS) {
       return false
+    }
     this.#triggeredMs = [nowMs, ...recent]
     return true
   }

@@ -54,8 +54,9 @@ export async function printMembers(
   write: (text: string) => void = writeToStdout,
 ): Promise<void> {
   const response = tryParseJson(await queryLocalDaemon(daemon, 'members'))
-  if (response === undefined)
+  if (response === undefined) {
     throw new OperationalError({ code: 'refused' }, 'the response of the speaker is not valid JSON')
+  }
   write(formatMemberTables(response))
 }
 

@@ -104,9 +104,10 @@ const INVALID: Readonly<{ name: string; hex: string }>[] = [
   { name: 'a field that extends past the end', hex: '4d6201 01 0002 00' },
   { name: 'a truncated field header', hex: '4d6201 01 00' },
 ]
-for (const { name, hex } of INVALID)
+for (const { name, hex } of INVALID) {
   test(`the decoder of a speaker's memberlist metadata returns null for ${name}`, () =>
     assert.equal(decodeSpeakerMetadata(decodeHex(hex)), null))
+}
 
 test('decodeSpeakerMetadata skips unknown fields', () => {
   assert.deepEqual(decodeSpeakerMetadata(decodeHex('4d6201 63 0003 616263 01 0001 01')), {

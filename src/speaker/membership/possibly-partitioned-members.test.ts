@@ -108,6 +108,7 @@ test('PossiblyPartitionedMemberTracker selects symmetric BFD peers across the tw
     meshPeersByNode.get('node3'),
     allMeshPeers.filter((name) => halves[1].includes(name)),
   )
-  for (const [self, others] of meshPeersByNode)
+  for (const [self, others] of meshPeersByNode) {
     for (const other of others) assert.ok(meshPeersByNode.get(other)?.includes(self))
+  }
 })

@@ -28,12 +28,13 @@ export class PossiblyPartitionedMemberTracker {
    */
   update({ name, address, port, state, sinceMs }: MemberView, meshPeer: MeshPeer | null): void {
     if (state !== 'dead' || !meshPeer) this.#members.delete(name)
-    else
+    else {
       setEvictingOldest(this.#members, {
         key: name,
         value: { address, port, meshPeer, sinceMs },
         maxSize: MAX_LOST_MEMBERS,
       })
+    }
   }
 
   /** Returns the memberlist address of a lost member, or undefined if the member is not lost. */

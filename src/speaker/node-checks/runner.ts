@@ -62,8 +62,9 @@ export class NodeCheckRunner {
       return this.#reported.filter(({ code }) => code === finding.code)
     })
     report(this.#reported)
-    for (const { code } of findings)
+    for (const { code } of findings) {
       this.#job.triggerAfter(describeCode(code).pollIntervalMs ?? DEFAULT_POLL_INTERVAL_MS)
+    }
   }
 }
 

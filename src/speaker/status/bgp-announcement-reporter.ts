@@ -62,8 +62,9 @@ export class BgpAnnouncementReporter {
     }
     this.#options.setStatus(key, status)
     const now = this.#services.get(key)
-    if (before && now && (!isDeepStrictEqual(before.prefixes, now.prefixes) || this.#unsent.has(key)))
+    if (before && now && (!isDeepStrictEqual(before.prefixes, now.prefixes) || this.#unsent.has(key))) {
       this.onAnnouncementStart(key)
+    }
   }
 
   /** The number of Services whose routes this node should send. */
@@ -92,8 +93,9 @@ export class BgpAnnouncementReporter {
    * published whether they have a session.
    */
   onRemoteSessionsChange(): void {
-    if (this.#unsent.size > 0)
+    if (this.#unsent.size > 0) {
       this.#timer ??= this.#options.clock.after(BGP_SESSION_DOWN_REPORT_DELAY_MS, () => this.#reportRemoteSenders())
+    }
   }
 
   /** Cancels the pending report. */

@@ -124,8 +124,9 @@ for (const { name, timeline, expected } of ATTEMPTS) {
     const collect = () =>
       actual.push(...takeEvents().map((one) => one.replace('tor', String(clock.monotonicMs() / SECOND_MS))))
     for (let second = 0; second < 400; second++) {
-      for (const [, transition, reason] of timeline.filter(([at]) => at === second))
+      for (const [, transition, reason] of timeline.filter(([at]) => at === second)) {
         events[transition]('tor', transition === 'up' ? '' : reason)
+      }
       collect()
       await clock.advance(SECOND_MS)
       collect()
@@ -207,8 +208,9 @@ for (const { name, timeline, expected } of FLAP_CASES) {
     const collect = () =>
       actual.push(...takeEvents().map((one) => `${clock.monotonicMs() / SECOND_MS} ${one.split(' ')[1]}`))
     for (let second = 0; second < 300; second++) {
-      for (const [, transition] of timeline.filter(([at]) => at === second))
+      for (const [, transition] of timeline.filter(([at]) => at === second)) {
         events[transition]('tor', transition === 'up' ? '' : 'why')
+      }
       collect()
       await clock.advance(SECOND_MS)
       collect()

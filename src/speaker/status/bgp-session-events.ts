@@ -133,13 +133,14 @@ export class BgpSessionEventRecorder {
       const uid = getPeerUid?.(name)
       const about = { object: { kind: 'BGPPeer', namespace, name }, ...(uid === undefined ? {} : { uid }) }
       event({ ...about, ...eventFields })
-      if (warning)
+      if (warning) {
         event({
           ...about,
           type: 'Warning',
           reason: 'BGPSessionLimited',
           message: `${eventFields.message}, but ${warning}`,
         })
+      }
     }
     this.#scheduleNext()
   }

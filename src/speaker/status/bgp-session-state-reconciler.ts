@@ -142,11 +142,12 @@ export class SessionStateReconciler {
     } catch (thrown) {
       const code: KubeErrorCode | null = thrown instanceof OperationalError ? thrown.kind.code : null
       if (!(thrown instanceof OperationalError) || (code !== 'invalid' && code !== 'notFound')) throw thrown
-      if (code === 'invalid')
+      if (code === 'invalid') {
         log.warn('the API server refuses a BGPSessionState', {
           object: `BGPSessionState/${name}`,
           error: thrown.message,
         })
+      }
       // A name that is too long for a label stays invalid, but a missing CRD may be installed within the next minute.
       entry.written = code === 'invalid' ? desired : null
       if (code === 'notFound') writes = MAX_SESSION_STATE_WRITES_PER_MINUTE

@@ -15,8 +15,9 @@ function startCallers(
 ) {
   const rateLimiter = new ClusterRateLimiter(clock, { node: 'a', liveSpeakers: () => SPEAKERS, ...options })
   const [startMs, slots] = [clock.monotonicMs(), new Array<number>()]
-  for (let index = 0; index < count; index++)
+  for (let index = 0; index < count; index++) {
     void rateLimiter.waitForSlot().then(() => slots.push((clock.monotonicMs() - startMs) / SLOT_MS))
+  }
   return { clock, slots }
 }
 

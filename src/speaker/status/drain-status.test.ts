@@ -52,9 +52,11 @@ for (const { name, hasMemberlist, announced, expected } of CASES) {
       layer2: new AnnounceDecisionLog(options, 'layer2'),
       bgp: new AnnounceDecisionLog(options, 'bgp'),
     }
-    for (const protocol of ['layer2', 'bgp'] as const)
-      for (const key of announced[protocol] ?? [])
+    for (const protocol of ['layer2', 'bgp'] as const) {
+      for (const key of announced[protocol] ?? []) {
         decisions[protocol].record(key, { announce: true, ips: ['192.0.2.1'] })
+      }
+    }
     const tracker = new DrainStatusTracker(options, decisions)
     const drained = buildClusterState({ nodes: [buildNode('n1')] }, { drained: new Set(['n1']) })
     const { layer2 = [], bgp = [] } = announced

@@ -74,8 +74,9 @@ export class NotAnnouncedReporter {
 
   #work(): void {
     const nowMs = this.#options.clock.monotonicMs()
-    for (const [service, dueMs] of this.#planned.entries().take(BATCH_SIZE))
+    for (const [service, dueMs] of this.#planned.entries().take(BATCH_SIZE)) {
       this.#checkService(service, Math.min(dueMs, nowMs))
+    }
     for (const [service, { entry, sinceMs }] of this.#unconfirmed) {
       if (nowMs - sinceMs < NOT_ANNOUNCED_REPORT_DELAY_MS) break
       if (this.#planned.has(service)) continue

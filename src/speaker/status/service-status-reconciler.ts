@@ -125,8 +125,9 @@ export class ServiceStatusReconciler<Answer> {
         if (node !== this.#options.node) this.#forget(service, name)
       }
     } else {
-      if (this.#options.statusKind.isOnePerService && !this.#desired.has(service))
+      if (this.#options.statusKind.isOnePerService && !this.#desired.has(service)) {
         this.#scheduleLookup(service, PREVIOUS_OWNER_GRACE_MS)
+      }
       this.#desired.set(service, this.#interner.intern(content))
     }
     if (this.#isStarted) this.#queue.add(service)
@@ -244,8 +245,9 @@ export class ServiceStatusReconciler<Answer> {
     if (!parsed) return this.#recordUnlabeled(object.metadata.name, present)
     const { service, status } = parsed
     if (present && status.node !== this.#options.node) return
-    if (present && this.#options.statusKind.isOnePerService)
+    if (present && this.#options.statusKind.isOnePerService) {
       this.#writtenVersions.set(service, object.metadata.resourceVersion ?? '')
+    }
     const before = this.#known.get(service)?.find(({ name }) => name === status.name)
     // Ignore the creation event, which can arrive after the status was written.
     if (present && before?.status && !status.status) return

@@ -27,8 +27,9 @@ test('SpeakerStatusReporter does not let a rate-limited ConfigurationState write
   const written: number[] = []
   const api: KubeApi = {
     request(request) {
-      if (request.path.endsWith('/speaker-node-0/status'))
+      if (request.path.endsWith('/speaker-node-0/status')) {
         written.push(getNestedList(request.body, 'status', 'externalHosts').length)
+      }
       return store.request(request)
     },
     stream: (request) => store.stream(request),

@@ -203,8 +203,9 @@ export class SpeakerStatusReporter {
     if (added.length === 0 && findings.length === this.#gossipFindings.length) return
     this.#gossipFindings = findings
     this.state.setFindings(findings, 'memberlist')
-    for (const { code: reason, message } of added)
+    for (const { code: reason, message } of added) {
       this.event(buildNodeEvent(this.#options.node, { type: 'Warning', reason, message }))
+    }
   }
 
   /** Emits a Kubernetes Event, subject to the rate limit. */

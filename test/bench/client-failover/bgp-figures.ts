@@ -39,7 +39,7 @@ export function buildBgpFigures(result: BgpEventResult): Measurement[] {
   const { event, routerRecoveryMs: value } = result
   const figures = buildForEachSeries(result, buildConnectionFigures)
   if (event === 'power-loss') figures.push(...buildResetTimeFigures(result))
-  if (value !== undefined)
+  if (value !== undefined) {
     figures.push({
       name: 'all next hops are back',
       value,
@@ -47,6 +47,7 @@ export function buildBgpFigures(result: BgpEventResult): Measurement[] {
       threshold: MAX_ROUTER_RECOVERY_MS,
       timer: 'ConnectRetryTimer',
     })
+  }
   return figures
 }
 

@@ -106,6 +106,7 @@ async function startOldClient(cluster: BenchCluster): Promise<RunningClient> {
 
 async function waitUntilHealthy(cluster: BenchCluster): Promise<void> {
   await waitForPods(cluster, ADDRESSES)
-  for (const { ip, announcer } of SERVICES)
+  for (const { ip, announcer } of SERVICES) {
     await retry(async () => assert.equal(await waitForRespondingNode(cluster, ip), announcer))
+  }
 }

@@ -105,8 +105,9 @@ async function runBenchmark(directory: string, options: Options): Promise<number
       log(`${variant}, load ${loadavg()[0]?.toFixed(1)}\n${formatReport(buildFigures(result))}`)
     }
   }
-  for (const { name } of options.variants)
+  for (const { name } of options.variants) {
     log(`${name}: all figures\n${formatReport(buildVariantFigures(results, name))}`)
+  }
   log(`the time series and the logs of the Pods are in ${output}`)
   if (options.record) recordRun(protocol, results, initialLoad)
   return VARIANTS.flatMap(({ name }) => buildVariantFigures(results, name)).some(exceedsThreshold) ? 1 : 0

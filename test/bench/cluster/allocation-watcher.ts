@@ -61,8 +61,9 @@ export class AllocationWatcher {
     if (
       this.allocatedAtMs.has(name) ||
       getNestedField(object, 'status', 'loadBalancer', 'ingress', 0, 'ip') === undefined
-    )
+    ) {
       return
+    }
     const now = performance.now()
     this.allocatedAtMs.set(name, now)
     this.#waiters.get(name)?.(now)

@@ -109,8 +109,9 @@ async function spawnRouter(command: string, sessions: readonly SessionAddresses[
   if (await isLinkMissing()) await createLink() // The veth pair was destroyed with the namespace of an earlier run.
   await run(['ip', 'link', 'set', ROUTER_INTERFACE, 'netns', pid])
   const nsenter = ['nsenter', '-t', pid, '-n']
-  for (const address of new Set(sessions.map(({ router: routerAddress }) => routerAddress)))
+  for (const address of new Set(sessions.map(({ router: routerAddress }) => routerAddress))) {
     await run([...nsenter, 'ip', 'address', 'add', `${address}/24`, 'dev', ROUTER_INTERFACE])
+  }
   await run([...nsenter, 'ip', 'link', 'set', ROUTER_INTERFACE, 'up'])
   router.stdin?.write('go\n')
   return router

@@ -112,8 +112,9 @@ async function churnServices({ client }: ApiServer, durationMs: number): Promise
     const oldest = live.length > 3 ? live.shift() : undefined
     if (oldest) for (const object of [buildService(oldest), buildEndpointSlice(oldest, [])]) await client.delete(object)
   }
-  for (const name of live)
+  for (const name of live) {
     for (const object of [buildService(name), buildEndpointSlice(name, [])]) await client.delete(object)
+  }
 }
 
 /**

@@ -84,8 +84,9 @@ export async function runChurn(
     await sleep(Math.max(0, CHURN_INTERVAL_MS - (performance.now() - startMs)))
   }
   clearInterval(sampler)
-  for (const name of live)
+  for (const name of live) {
     await Promise.all([client.delete(buildService(name)), client.delete(buildEndpointSlice(name, []))])
+  }
   return { latenciesMs: sortAscending(latenciesMs), createsMs: sortAscending(createsMs), workingSetMb }
 }
 

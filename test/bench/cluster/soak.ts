@@ -41,8 +41,9 @@ async function soak(fixture: BenchClusterFixture): Promise<readonly string[]> {
   await sleep(1000) // Wait for the last deletions to arrive.
   const held = ownership.count
   ownership.stop()
-  if (held !== options.services)
+  if (held !== options.services) {
     ownership.violations.push(`${held} of ${options.services} Services hold an address at the end`)
+  }
   return [...growthFailures, ...ownership.violations, ...(await stopAndCollectErrors(programs))]
 }
 
@@ -66,8 +67,9 @@ async function simulateApiOutage({ server }: BenchClusterFixture): Promise<void>
 
 async function measureGrowth(fixture: BenchClusterFixture, programs: Daemons): Promise<readonly string[]> {
   const recorders: [string, ResourceUsageRecorder][] = []
-  for (const [name, program] of Object.entries(programs))
+  for (const [name, program] of Object.entries(programs)) {
     recorders.push([name, await ResourceUsageRecorder.start(program)])
+  }
   const latenciesMs: number[] = []
   for (let leftMs = seconds * 1000; leftMs > 0; leftMs -= PHASE_MS) {
     latenciesMs.push(...(await runChurnPhase(fixture, Math.min(leftMs, PHASE_MS))))
@@ -91,10 +93,12 @@ function checkGrowth(component: string, { samples }: ResourceUsageRecorder): str
     const trend = `${slope.perHour.toFixed(1)} ± ${slope.noisePerHour.toFixed(1)} ${unit} an hour in the later half`
     const summary = `${component}, ${name}: ${first.toFixed(1)} to ${last.toFixed(1)} ${unit}, ${trend}`
     printLine(summary)
-    if (allowance !== null && isRising(slope, allowance))
+    if (allowance !== null && isRising(slope, allowance)) {
       failures.push(`growth detected: ${summary}; the limit is ${allowance.perHour} per hour`)
-    if (key === 'workingSet' && !(last <= MAX_WORKING_SET_MB))
+    }
+    if (key === 'workingSet' && !(last <= MAX_WORKING_SET_MB)) {
       failures.push(`more than ${MAX_WORKING_SET_MB} MB: ${summary}`)
+    }
   }
   return failures
 }
@@ -103,8 +107,9 @@ async function stopAndCollectErrors(programs: Daemons): Promise<readonly string[
   const failures: string[] = []
   for (const [name, program] of Object.entries(programs)) {
     if (program.hasExited) failures.push(`the ${name} exited: ${program.formatLogTail()}`)
-    else if ((await program.stop()) !== 0)
+    else if ((await program.stop()) !== 0) {
       failures.push(`the ${name} did not shut down cleanly: ${program.formatLogTail()}`)
+    }
     const errors = program.lines.filter(({ level }) => level === 'error')
     for (const error of errors) failures.push(`the ${name} logged an error: ${JSON.stringify(error)}`)
   }

@@ -18,8 +18,9 @@ const KEEPALIVED_RUNS = readCount('API_FAILOVER_KEEPALIVED_RUNS', 4)
 const FILTER = new RegExp(process.env['API_FAILOVER_SCENARIO'] ?? '')
 
 const scenarios = SCENARIOS.filter(({ name }) => FILTER.test(name))
-if (scenarios.length === 0)
+if (scenarios.length === 0) {
   throw new Error(`API_FAILOVER_SCENARIO matches none of: ${SCENARIOS.map(({ name }) => name).join('; ')}`)
+}
 const fixture = await createApiFailoverFixture()
 const problems: string[] = []
 const loads: number[] = []
@@ -76,15 +77,18 @@ function formatBound({ maxGapMs, allowsFailedRequests }: Scenario): string {
 }
 
 const [speaker, keepalived] = [new Map<Scenario, Measurement[]>(), new Map<Scenario, Measurement[]>()]
-for (const scenario of scenarios)
+for (const scenario of scenarios) {
   speaker.set(scenario, await repeat(scenario, fixture.speakers.IPv4, Math.min(RUNS, scenario.maxRuns ?? RUNS)))
-for (const scenario of scenarios.filter(({ maxRuns }) => maxRuns === undefined))
+}
+for (const scenario of scenarios.filter(({ maxRuns }) => maxRuns === undefined)) {
   keepalived.set(scenario, await repeat(scenario, fixture.keepalived, KEEPALIVED_RUNS))
+}
 
 print('\nThe worst of all runs: longest gap / failed requests / longest gap of a watch (number of runs)\n')
 print('| event | bound | control-plane speaker | keepalived with HAProxy |\n|---|---|---|---|')
-for (const one of scenarios)
+for (const one of scenarios) {
   print(`| ${one.name} | ${formatBound(one)} | ${formatCell(speaker.get(one))} | ${formatCell(keepalived.get(one))} |`)
+}
 print(
   `\nLoad average: ${Math.min(...loads).toFixed(1)} to ${Math.max(...loads).toFixed(1)} on ${availableParallelism()} cores`,
 )

@@ -254,8 +254,9 @@ export async function createControlPlaneCluster(directory: string): Promise<Cont
     })),
   )
   await run(['ip', 'address', 'add', `${ETCD.address}/24`, 'dev', 'switch'])
-  for (const host of hosts)
+  for (const host of hosts) {
     await host.run(['ip', 'address', 'add', `${toIpv6(host.config.address)}/64`, 'dev', 'eth0', 'nodad'])
+  }
   const nodes = hosts.filter(({ name }) => name !== OUTSIDE_HOST)
   const addresses = [...Object.values(VIP), ...nodes.map(({ config }) => config.address)]
   const [admin, tokenFile] = [createAdminUser(), join(directory, 'tokens.csv')]

@@ -62,8 +62,9 @@ export class ApiFailoverFixture {
   ): Promise<ControlPlaneNode> {
     const { nodes } = this.cluster
     await this.ensureApiServers(api)
-    for (const other of this.#running.filter((one) => one !== balancer))
+    for (const other of this.#running.filter((one) => one !== balancer)) {
       await Promise.all(nodes.map((node) => other.stop(node)))
+    }
     this.#running = [balancer]
     for (const node of nodes) balancer.start(node)
     await balancer.waitUntilSettled()

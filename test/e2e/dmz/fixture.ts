@@ -163,8 +163,9 @@ export class DmzFixture {
     await this.network.configureLink(setup)
     if (setup.proxyMode !== this.#applied.proxyMode) await this.#switchProxyMode(setup.proxyMode)
     await this.install(setup.features)
-    if (setup.hasGateways !== this.#applied.hasGateways)
+    if (setup.hasGateways !== this.#applied.hasGateways) {
       await retryUntilAccepted(() => applyYaml(this.cluster, formatLayer2Objects(setup.hasGateways)))
+    }
     this.#applied = setup
     await this.waitForPods()
     await waitForKubeProxy(this.cluster, [...DMZ_IPS, ...SERVICES.lan.ips])

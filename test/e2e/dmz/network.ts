@@ -81,8 +81,9 @@ export async function buildDmzNetwork({ nodes, client }: E2eCluster): Promise<Dm
     ...nodes.map((node) => ({ host: node.name, peer: `eth1 address ${formatDmzMac(node)}` })),
   ]
   // Duplicate address detection would delay the link-local addresses, which IPv6 routers need for neighbor discovery.
-  for (const name of ['firewall', 'outside', 'dmz-host'])
+  for (const name of ['firewall', 'outside', 'dmz-host']) {
     await run(['ip', 'netns', 'exec', name, 'sysctl', '-w', 'net.ipv6.conf.default.accept_dad=0'])
+  }
   const links = ports.flatMap(({ host, peer }) => [
     `link add ${formatDmzPort(host)} type veth peer name ${peer} netns ${host}`,
     `link set ${formatDmzPort(host)} master dmz up`,
@@ -110,8 +111,9 @@ export async function buildDmzNetwork({ nodes, client }: E2eCluster): Promise<Dm
     ...formatAddressCommands('eth0', ['203.0.113.100', '2001:db8:d::100']),
     ...formatDefaultRoutes(...DMZ_GATEWAYS),
   )
-  for (const { name } of [client, ...nodes])
+  for (const { name } of [client, ...nodes]) {
     await runIpBatch(name, ...formatDefaultRoutes('192.168.1.1', '2001:db8:1::1'))
+  }
   for (const { name } of nodes) await runIpBatch(name, 'link set eth1 up')
   return new DmzNetwork(firewall, nodes)
 }

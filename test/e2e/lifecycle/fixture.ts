@@ -150,8 +150,9 @@ export async function createLifecycleFixture({
   await runHelm(fixture, 'install', ...fixture.release, '--create-namespace', '--wait')
   await applyObjects(cluster, ...POOLS.map((pool) => pools.build(pool)), ...ADVERTISEMENTS)
   for (const pool of POOLS) {
-    for (const index of FIRST_ADDRESSES[pool].keys())
+    for (const index of FIRST_ADDRESSES[pool].keys()) {
       await applyObjects(cluster, buildWebService(`${pool}-${index}`, pool, index % 2 === 0 ? 'Cluster' : 'Local'))
+    }
   }
   return fixture
 }

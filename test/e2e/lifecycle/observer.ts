@@ -80,8 +80,9 @@ export class ServiceObserver {
           SERVICES,
           metadata.resourceVersion,
           new AbortController().signal,
-        ))
+        )) {
           if (type === 'ADDED' || type === 'MODIFIED') this.#record(object)
+        }
       } catch {
         // The API server is stopped.
       }

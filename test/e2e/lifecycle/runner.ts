@@ -172,8 +172,9 @@ async function findProblem(observer: ServiceObserver): Promise<string | undefine
 function saveLogs({ directory, pools }: LifecycleFixture, seed: number): string {
   const target = join(LOG_DIRECTORY, `lifecycle-${seed}${pools.isBalanced ? '-balanced' : ''}`)
   rmSync(target, { recursive: true, force: true })
-  for (const file of globSync(['*/*.log', '*/logs/**/*.log'], { cwd: directory }))
+  for (const file of globSync(['*/*.log', '*/logs/**/*.log'], { cwd: directory })) {
     cpSync(join(directory, file), join(target, file))
+  }
   return target
 }
 

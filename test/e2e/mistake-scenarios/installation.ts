@@ -32,8 +32,9 @@ export const MISSING_IMAGE_ROUND: ScenarioRound = {
         assert.ok(node, 'no speaker Pod has two containers')
         const contains = [/container sidecar/, new RegExp(node)]
         const lacks = /no speaker Pod on|speaker is not running|has no running speaker/i
-        for (const line of [STATUS_COMMAND, `kubectl metallb explain node ${node}`])
+        for (const line of [STATUS_COMMAND, `kubectl metallb explain node ${node}`]) {
           await waitForCommand(admin, { line, status: 1, contains, lacks }, 0)
+        }
         await waitForCommand(
           admin,
           { line: 'kubectl metallb explain service web', contains: [/announced by/], lacks },
@@ -79,8 +80,9 @@ async function setLoadBalancerClass(admin: AdminShellFixture, name: string): Pro
   await admin.mustRun(
     `${RENDER_SPEAKER} --show-only templates/controller.yaml --set loadBalancerClass=${name} | kubectl apply -f -`,
   )
-  for (const workload of ['deployment/controller', 'daemonset/speaker'])
+  for (const workload of ['deployment/controller', 'daemonset/speaker']) {
     await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} rollout status ${workload}`)
+  }
 }
 
 const UNDO_CLASS = /Undo the change of the Helm value loadBalancerClass/
@@ -119,8 +121,9 @@ export const MISSING_CRD_ROUND: ScenarioRound = {
         await admin.waitForClient(ip, 'succeeds')
         await admin.mustRun(`${KUBECTL_METALLB_SYSTEM} delete pods --all`)
         await admin.waitForOutput(`${KUBECTL_METALLB_SYSTEM} get pods`, /(Running.*){4}/)
-        for (const line of [STATUS_COMMAND, 'kubectl metallb doctor'])
+        for (const line of [STATUS_COMMAND, 'kubectl metallb doctor']) {
           await waitForCommand(admin, { line, status: 1, contains: NAMES_CRD, lacks: EMPTY_CLUSTER })
+        }
       },
       async repair(admin) {
         await admin.mustRun('kubectl apply -k deploy/manifests')

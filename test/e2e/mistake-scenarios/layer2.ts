@@ -22,8 +22,9 @@ async function addStorageNetwork({ cluster }: AdminShellFixture): Promise<void> 
     `link set storage-${node} master storage up`,
   ])
   await run(['ip', '-batch', '-'], ['link add storage type bridge', 'link set storage up', ...links].join('\n'))
-  for (const [index, { host }] of cluster.nodes.entries())
+  for (const [index, { host }] of cluster.nodes.entries()) {
     await host.run(['ip', '-batch', '-'], `address add 10.20.0.${11 + index}/24 dev eth1\nlink set eth1 up`)
+  }
 }
 
 const ARP_INSPECTION_RULE = {

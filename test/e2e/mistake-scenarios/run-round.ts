@@ -59,8 +59,9 @@ export async function runRound(rootShell: AdminShellFixture, round: ScenarioRoun
 /** Waits until both `status` and `doctor` exit with 0. */
 async function waitUntilHealthy(admin: AdminShellFixture): Promise<void> {
   const deadlineMs = performance.now() + RECOVERY_TIMEOUT_MS
-  for (const line of [STATUS_COMMAND, DOCTOR_COMMAND])
+  for (const line of [STATUS_COMMAND, DOCTOR_COMMAND]) {
     await waitForCommand(admin, { line, status: 0, contains: [] }, deadlineMs)
+  }
 }
 
 /** Polls a command until it has the expected result, and throws with its last output if the deadline passes first. */
@@ -121,8 +122,9 @@ async function checkDiagnosis(
     await collectFailure(run, () => assertResult(result, { line: result.line, status: exitStatus, contains }))
   }
   if (finding) await collectFailure(run, () => assertFinding(doctorJson, finding, exitStatus))
-  for (const command of commands)
+  for (const command of commands) {
     await collectFailure(run, () => waitForCommand(admin, command, injectedMs + MAX_DIAGNOSIS_MS))
+  }
   await collectFailure(run, () => scenario.verify?.(admin))
 }
 

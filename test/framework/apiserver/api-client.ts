@@ -106,8 +106,9 @@ export class ApiClient {
     const end = () => response.destroy()
     signal.addEventListener('abort', end)
     try {
-      if (response.statusCode !== 200)
+      if (response.statusCode !== 200) {
         throw new OperationalError({ code: 'refused', status: response.statusCode ?? 0 }, path)
+      }
       const lines = createInterface({ input: response })
       // A broken connection also ends the watch normally.
       for (const event of ['error', 'close']) response.on(event, () => lines.close())
@@ -126,11 +127,12 @@ export class ApiClient {
       this.#discoveryCache.delete(root) // A CRD may have been installed since discovery was cached.
       resource = (await this.#discover(root)).get(kind)
     }
-    if (!resource)
+    if (!resource) {
       throw new OperationalError(
         { code: 'refused', status: 404 },
         `the API server does not serve kind ${kind} in ${apiVersion}`,
       )
+    }
     const namespacePath = resource.namespaced ? `/namespaces/${metadata.namespace ?? 'default'}` : ''
     return `${root}${namespacePath}/${resource.name}/${metadata.name}`
   }

@@ -169,8 +169,9 @@ export class ApiServer {
   /** Starts etcd and kube-apiserver if they are not running, and waits until the API server is ready. */
   async start(): Promise<void> {
     const { directory, etcd, command } = this.#config
-    if (!this.#etcd || this.#etcd.hasExited)
+    if (!this.#etcd || this.#etcd.hasExited) {
       this.#etcd = new ManagedChildProcess('etcd', etcd, join(directory, 'etcd.log'))
+    }
     if (!this.#server || this.#server.hasExited) {
       this.#server = new ManagedChildProcess('kube-apiserver', command, join(directory, 'kube-apiserver.log'))
     }

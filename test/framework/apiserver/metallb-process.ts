@@ -51,8 +51,9 @@ export class MetallbProcess {
     const fullEnv = { ...process.env, METALLB_DATA_PATH_PROBES: 'false', ...env }
     this.#process = spawn(executable, rest, { env: fullEnv, stdio: ['ignore', 'pipe', 'pipe'] })
     this.#process.stderr?.setEncoding('utf8').on('data', (text: string) => this.#appendOutput(text))
-    if (this.#process.stdout)
+    if (this.#process.stdout) {
       createInterface({ input: this.#process.stdout }).on('line', (line) => this.#handleLine(line))
+    }
     this.exited = once(this.#process, 'close').then(([code, signal]) => {
       this.#hasExited = true
       this.#notifyListeners()

@@ -50,12 +50,14 @@ export async function waitForObjects(
   try {
     while (!holds(objects)) {
       const next = await Promise.race([events.next(), timedOut])
-      if (next === 'late')
+      if (next === 'late') {
         throw createExpectationError(
           `${what}: timed out after ${deadlineMs / 1000} s; last state: ${formatObjects(objects)}`,
         )
-      if (next.done)
+      }
+      if (next.done) {
         throw createExpectationError(`${what}: the API server closed the watch; last state: ${formatObjects(objects)}`)
+      }
       const { type, object } = next.value
       if (type === 'DELETED') objects.delete(object.metadata.name)
       else if (type === 'ADDED' || type === 'MODIFIED') objects.set(object.metadata.name, object)

@@ -28,8 +28,9 @@ export type ImageVariant = '' | '-debug'
 export async function prepareImageArchives(directory: string, kind: ImageVariant): Promise<string[]> {
   const projectArchives = IMAGE_NAMES.map((name) => join(IMAGE_DIRECTORY, `${name}${kind}.tar`))
   const missing = projectArchives.find((file) => !existsSync(file))
-  if (missing)
+  if (missing) {
     throw new OperationalError({ code: 'notBuilt' }, `${missing} does not exist; run make image${kind} to build it`)
+  }
   return [...(await buildTestImages(directory)), ...projectArchives]
 }
 

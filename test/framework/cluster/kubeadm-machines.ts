@@ -91,7 +91,8 @@ function writeCommands(folder: string, kubeadm: string, version: string): string
     esac
     exec ${kubeadm} "$@"`,
   }
-  for (const [name, text] of Object.entries(scripts))
+  for (const [name, text] of Object.entries(scripts)) {
     writeFileSync(join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 })
+  }
   return folder
 }

@@ -132,11 +132,12 @@ export class SimBfdFastPath implements BfdFastPath {
 
   openSocket(local: SocketAddress, { ttl }: Readonly<{ ttl: number }>): FastPathId {
     for (const other of this.#sockets.values()) {
-      if (other.local.address === local.address && other.local.port === local.port)
+      if (other.local.address === local.address && other.local.port === local.port) {
         throw new OperationalError<NetworkErrorDetails>(
           { code: 'addressInUse' },
           `UDP ${local.address} port ${local.port} is in use`,
         )
+      }
     }
     const id = ++this.#lastId
     this.#sockets.set(
@@ -156,10 +157,12 @@ export class SimBfdFastPath implements BfdFastPath {
   openSession(socket: FastPathId, peer: BfdFastPathPeer): FastPathId {
     const opened = this.#sockets.get(socket)
     const families = [opened?.local.address, peer.to.address, peer.source?.address ?? peer.to.address]
-    if (new Set(families.map((address) => parseIp(address ?? '')?.family)).size > 1)
+    if (new Set(families.map((address) => parseIp(address ?? '')?.family)).size > 1) {
       throw new OperationalError<NetworkErrorDetails>({ code: 'noAddress' }, 'the socket is of the other IP family')
-    if (peer.to.address.startsWith('fe80:') && peer.device === undefined)
+    }
+    if (peer.to.address.startsWith('fe80:') && peer.device === undefined) {
       throw new OperationalError<NetworkErrorDetails>({ code: 'noAddress' }, 'a link-local address needs a device')
+    }
     const id = ++this.#lastId
     const empty = new Uint8Array(0)
     const state = { packet: empty, intervalUs: 0, detectMult: 1, detectUs: 0, expected: empty }
@@ -403,8 +406,9 @@ export class SimBfdFastPath implements BfdFastPath {
 
   #scheduleWakeup(): void {
     let firstMs = NEVER
-    for (const { sendAtMs, timer, echo } of this.#sessions.values())
+    for (const { sendAtMs, timer, echo } of this.#sessions.values()) {
       firstMs = Math.min(firstMs, sendAtMs, timer.expiresAtMs, echo.sendAtMs, echo.timer.expiresAtMs)
+    }
     if (firstMs === this.#wakeupMs || this.#closed) return
     this.#wakeupTimer?.cancel()
     this.#wakeupMs = firstMs

@@ -23,8 +23,9 @@ export function createSessionRateLimit(): SessionRateLimit {
 
 /** Returns whether one more packet from the address may be passed to JavaScript, and counts it if so. */
 export function tryAdmitPacket(from: string, limit: SessionRateLimit | UnknownSourceRateLimit, nowMs: number): boolean {
-  if ('delivered' in limit)
+  if ('delivered' in limit) {
     return limit.queued < MAX_QUEUED_PER_SESSION && tryAcquireRateLimit(limit.delivered, MAX_PACKETS_PER_SECOND, nowMs)
+  }
   const window = limit.bySource.get(from) ?? createRateLimitWindow()
   limit.bySource.set(from, window)
   const hasCapacity = limit.queued < MAX_QUEUED_UNKNOWN

@@ -90,8 +90,9 @@ export class SimPeerSockets implements BgpSockets {
     this.dials.push(dial)
     const to = { ...dial.to, address: stripZone(dial.to.address) }
     const from = dial.from ?? this.#selectLocalAddress(to.address)
-    if (!this.#addresses.includes(stripZone(from)))
+    if (!this.#addresses.includes(stripZone(from))) {
       throw new OperationalError({ code: 'noAddress' }, `cannot connect from ${from}: this machine has no such address`)
+    }
     if (this.#bgpNetwork.passwordsMatch(dial, from)) {
       const stream = await this.#network.connectStream(to, { timeoutMs: dial.timeoutMs })
       this.#streams.push(stream)
@@ -111,8 +112,9 @@ export class SimPeerSockets implements BgpSockets {
   }
 
   async listen({ local, device = '', peers, onStream, onError }: BgpListenOptions): Promise<BgpListenSocket> {
-    if (this.missingDevices.has(device))
+    if (this.missingDevices.has(device)) {
       throw new OperationalError({ code: 'noAddress' }, `there is no device ${device}`)
+    }
     const server = device === '' ? await this.#serve({ local, peers, onStream, onError }) : null
     this.#access.set(device, peers)
     return {
@@ -148,8 +150,9 @@ export class SimPeerSockets implements BgpSockets {
 
   #selectLocalAddress(address: string): string {
     const localAddress = this.#addresses.find((one) => one.includes(':') === address.includes(':'))
-    if (localAddress === undefined)
+    if (localAddress === undefined) {
       throw new OperationalError({ code: 'unreachable' }, `no address of ours has the family of ${address}`)
+    }
     return localAddress
   }
 }

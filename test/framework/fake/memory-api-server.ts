@@ -87,8 +87,9 @@ export class MemoryApiServer {
 
   async #writeStatus(write: StatusWrite): Promise<StatusWriteOutcome> {
     await this.#admitWrite()
-    if (this.shouldFailWrite(write))
+    if (this.shouldFailWrite(write)) {
       throw new OperationalError({ code: 'unavailable' }, 'the API server rejected this write')
+    }
     const { kind, namespace, name } = write.object
     const existing =
       this.objects.get(buildObjectKey(kind, namespace, name)) ??

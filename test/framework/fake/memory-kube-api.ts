@@ -94,8 +94,9 @@ export class MemoryKubeApi implements KubeApi {
       if (response !== undefined) return response
     }
     const response = structuredClone(this.#serve(request))
-    if (request.method !== 'GET' && !request.query?.['dryRun'])
+    if (request.method !== 'GET' && !request.query?.['dryRun']) {
       for (const listener of this.#writeListeners) listener(request)
+    }
     return response
   }
 
@@ -119,9 +120,11 @@ export class MemoryKubeApi implements KubeApi {
     if (!existing) throw createError('notFound', request)
     if (verb === 'get') return existing
     const preconditions = getNestedField(body, verb === 'delete' ? 'preconditions' : 'metadata')
-    for (const field of ['resourceVersion', 'uid'])
-      if (!['', getMetadata(existing, field)].includes(getNestedString(preconditions, field)))
+    for (const field of ['resourceVersion', 'uid']) {
+      if (!['', getMetadata(existing, field)].includes(getNestedString(preconditions, field))) {
         throw createError('conflict', request)
+      }
+    }
     if (verb === 'delete') {
       if (!query['dryRun']) this.#objects.delete(formatKey(request))
       return existing

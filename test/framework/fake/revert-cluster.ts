@@ -77,8 +77,9 @@ export class FakeRevertCluster {
       if (verb !== 'delete' || !name.startsWith('old-')) return
       this.log.push(`delete ${name}`)
       const node = name.replace('old-', '')
-      for (const resource of [SERVICE_L2_STATUSES, SERVICE_BGP_STATUSES])
+      for (const resource of [SERVICE_L2_STATUSES, SERVICE_BGP_STATUSES]) {
         this.api.delete(resource, { namespace, name: node })
+      }
       this.context.clock.after(POD_START_MS, () => this.startMetallbSpeaker(node))
     })
   }

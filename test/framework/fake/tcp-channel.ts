@@ -110,8 +110,9 @@ export class SimTcpChannel {
 
   #retransmit(): void {
     const { clock } = this.#ends.from
-    if (this.#inFlight[0] === 'reset')
-      this.#giveUp() // The kernel does not retransmit a reset.
+    if (this.#inFlight[0] === 'reset') {
+      this.#giveUp()
+    } // The kernel does not retransmit a reset.
     else if (clock.monotonicMs() - this.#firstAttemptMs >= GIVE_UP_MS) {
       this.#giveUp()
       this.#ends.onTimeout()

@@ -112,8 +112,9 @@ export class FleetCluster {
     await applyManifests(this.server.client, join(DEPLOY, 'fleet/fleet.yaml'))
     await this.kubectl(['-n', NAMESPACE, 'set', 'env', 'deployment/fleet', `METALLB_CLUSTER=${this.name}`])
     await this.#populateTokenSecret(READER_ACCOUNT, NAMESPACE)
-    if (publishes)
+    if (publishes) {
       this.#frontServers = new DnsAndBalancerServers(this.config, this.#getHost(this.config.host), this.#directory)
+    }
     this.#fleetArgs = [...args, ...(this.#frontServers?.flags ?? [])]
     const patch = [{ op: 'add', path: '/spec/template/spec/containers/0/args', value: this.#fleetArgs }]
     await this.kubectl(['-n', NAMESPACE, 'patch', 'deployment/fleet', '--type=json', '-p', JSON.stringify(patch)])

@@ -147,10 +147,11 @@ export class FleetTrafficMonitor {
       const misrouted = traffic
         .listResponses(sinceMs)
         .filter((reply) => !clusters.some(({ name }) => reply.includes(formatClusterMarker(name))))
-      if (misrouted.length > 0)
+      if (misrouted.length > 0) {
         throw createExpectationError(
           `${misrouted.length} requests to ${url} were not served by the expected clusters: ${misrouted[0]}`,
         )
+      }
     }
   }
 

@@ -21,8 +21,9 @@ test('parseArpClaim parses replies and gratuitous ARPs and ignores other arp-pro
   const reply = parseArpClaim('198.18.0.1 02:00:00:00:00:0a reply 1500000')
   assert.deepEqual(reply, { ip: IP, mac: A, kind: 'reply', atMs: 1.5 })
   assert.equal(parseArpClaim('198.18.0.1 02:00:00:00:00:0a gratuitous 7000000')?.kind, 'gratuitous')
-  for (const other of ['ready', '', '198.18.0.1 02:00:00:00:00:0a asks 5'])
+  for (const other of ['ready', '', '198.18.0.1 02:00:00:00:00:0a asks 5']) {
     assert.equal(parseArpClaim(other), undefined)
+  }
 })
 
 const REPLY_GAP_CASES: readonly Readonly<{

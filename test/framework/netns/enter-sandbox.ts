@@ -14,8 +14,9 @@ import { getSandboxDirectory, initSandbox } from './sandbox.ts'
 const [, testFile = ''] = process.argv
 
 if (getSandboxDirectory() === undefined) {
-  if (process.execve === undefined || process.execArgv.includes('--test'))
+  if (process.execve === undefined || process.execArgv.includes('--test')) {
     throw new Error('a test in a sandbox needs Linux and a process of its own; run it without --test-isolation=none')
+  }
   const launcher = join(import.meta.dirname, 'run-test-in-sandbox.ts')
   const command = [process.execPath, launcher, testFile, ...process.execArgv]
   process.execve(process.execPath, command, { ...process.env, PATH: SEARCH_PATH })

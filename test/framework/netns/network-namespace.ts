@@ -12,8 +12,9 @@ const ROOT = join(import.meta.dirname, '../../..')
 
 /** Builds the native addon and the C test programs unless they are up to date. */
 export function buildNativePrograms(): void {
-  for (const script of ['tools/build/build-native', 'tools/test/build-test-programs'])
+  for (const script of ['tools/build/build-native', 'tools/test/build-test-programs']) {
     execFileSync(join(ROOT, script), { stdio: ['ignore', 'ignore', 'inherit'] })
+  }
 }
 
 /** Returns the path of the up-to-date program of a C file, which is named relative to the repository's root. */

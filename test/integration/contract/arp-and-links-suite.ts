@@ -244,8 +244,9 @@ export function defineArpAndLinkTests(name: string, createFixture: () => Promise
     const conflicts: unknown[] = []
     fixture.fastPath.listen({ onConflict: (conflict) => conflicts.push(conflict), onSuspended: () => undefined })
     claimAddress(fixture)
-    for (const operation of ['request', 'reply'] as const)
+    for (const operation of ['request', 'reply'] as const) {
       fixture.inject(encodeArpFrame(buildGratuitousArp(operation, CLAIMED_IP, HOST_MAC)))
+    }
     fixture.inject(encodeArpFrame(buildGratuitousArp('reply', CLAIMED_IP, fixture.near().mac ?? '')))
     await fixture.received()
     const conflict = { ip: CLAIMED_IP_TEXT, mac: HOST_MAC, index: fixture.near().index }

@@ -278,8 +278,9 @@ export function defineBfdFastPathTests(name: string, createFixture: () => Promis
         auth: seal,
       })
       const changed = eighth.map((byte, index) => (index === 4 ? byte ^ 1 : byte))
-      for (const bytes of [changed, buildPacket(9), eighth, eighth, seventh, seventh.subarray(0, 16)])
+      for (const bytes of [changed, buildPacket(9), eighth, eighth, seventh, seventh.subarray(0, 16)]) {
         far.send(plain, bytes)
+      }
       assert.ok(await fixture.waitUntil(() => near.counters().authFailed === 5))
       far.send(authenticated, buildPacket(9))
       assert.ok(await fixture.waitUntil(() => received.length === 2))

@@ -155,11 +155,12 @@ test('BFD mesh stays Up when both speakers are suspended and resumed together', 
       TIMEOUT_MS,
     )
     await sleep(1000)
-    for (const { reports } of both)
+    for (const { reports } of both) {
       assert.deepEqual(
         reports.filter((line) => line !== 'paused'),
         ['up'],
       )
+    }
   } finally {
     for (const peer of both) await peer.stop()
   }

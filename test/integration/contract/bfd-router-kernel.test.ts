@@ -31,8 +31,9 @@ const FAMILIES = [
   ['IPv6', IPV6],
 ] as const
 
-for (const [family, [near, far]] of FAMILIES)
+for (const [family, [near, far]] of FAMILIES) {
   defineBfdRouterTests(`kernel, ${family}`, () => createKernelBfdFixture({ near, far }))
+}
 
 function defineTest(
   title: string,

@@ -144,8 +144,9 @@ export function defineBfdRouterTests(name: string, createFixture: () => Promise<
       const { near, far, addresses } = fixture
       const { nearSocket, nearSession, farSession, received } = await connect(fixture)
       const sessions = [nearSession]
-      for (let i = 1; i < 5; i++)
+      for (let i = 1; i < 5; i++) {
         sessions.push(near.openSession(nearSocket, buildBfdPeer(addresses.far, addresses.near, NEAR_DISCRIMINATOR + i)))
+      }
       for (const session of sessions) near.send(session, buildPacket(session, FAR_DISCRIMINATOR))
       assert.ok(await fixture.waitUntil(async () => (await far.listReceived()).length === sessions.length))
       const arrivals = await far.listReceived()
@@ -288,11 +289,12 @@ export function defineBfdRouterTests(name: string, createFixture: () => Promise<
       )
       const source = isIpv6 ? '192.0.2.1' : '2001:db8::1'
       assert.throws(() => near.openSession(socket, buildBfdPeer(addresses.far, source, 1)), hasErrorCode('noAddress'))
-      if (isIpv6)
+      if (isIpv6) {
         assert.throws(
           () => near.openSession(socket, buildBfdPeer('fe80::1', addresses.near, 1)),
           hasErrorCode('noAddress'),
         )
+      }
     },
   )
 }

@@ -203,12 +203,13 @@ test('HTTP probe fails on a closed port or an unknown node address, and does not
 test('HTTP probe accepts a truncated response exactly when its headers are complete', async (context) => {
   let length = 0
   const { port } = await serve(context, (socket) => void socket.end(OK_RESPONSE.slice(0, length)))
-  for (; length <= OK_RESPONSE.length; length++)
+  for (; length <= OK_RESPONSE.length; length++) {
     assert.deepEqual(
       await probePort(port),
       length < HEADER_BYTES ? { ok: false, reason: CLOSED } : { ok: true },
       `${length} bytes`,
     )
+  }
 })
 
 test('HTTP probe returns a result for randomly corrupted responses', async (context) => {

@@ -114,7 +114,8 @@ test("listOtherProcessTcpConnections finds IPv4-mapped sockets and ignores both 
     await once(daemon.stdout, 'data')
   }
   assert.deepEqual(listConnections('127.0.0.1'), [])
-  for (const remotes of [['127.0.0.2'], ['127.0.0.2', '::5', '127.0.0.9'], ['::5', '127.0.0.9', '127.0.0.2']])
+  for (const remotes of [['127.0.0.2'], ['127.0.0.2', '::5', '127.0.0.9'], ['::5', '127.0.0.9', '127.0.0.2']]) {
     assert.deepEqual(listConnections(...remotes), ['127.0.0.1:179 127.0.0.2'])
+  }
   assert.deepEqual(listConnections('127.0.0.9', '::5'), [])
 })

@@ -125,11 +125,12 @@ test(`the manifest directory store loses and duplicates no write when the contro
       const confirmed = [...getOutput().matchAll(/^(svc-\d+) (\d+)$/gm)]
       const sequenceNumbers = await readSequenceNumbers(fixture)
       for (const [, name = '', sequence] of confirmed) written.set(name, Number(sequence))
-      for (const [name, sequence] of written)
+      for (const [name, sequence] of written) {
         assert(
           sequence <= (sequenceNumbers.get(name) ?? -1),
           `write ${sequence} of ${name} was lost; the file has ${sequenceNumbers.get(name)}`,
         )
+      }
       // Each confirmed status write is followed by an event. The last event may be missing.
       const events = (await sumEventCounts(fixture)) - counted
       assert(events <= confirmed.length + 1, `${confirmed.length} events became ${events}`)
@@ -139,8 +140,9 @@ test(`the manifest directory store loses and duplicates no write when the contro
     const recorder = await fixture.start()
     const sequenceNumbers = await readSequenceNumbers(fixture)
     assert(sequenceNumbers.size >= SERVICE_COUNT / 2, `only ${sequenceNumbers.size} Services were ever written`)
-    for (const [name, sequence] of sequenceNumbers)
+    for (const [name, sequence] of sequenceNumbers) {
       assert.equal(getNestedField(recorder.getLatest(name), 'status', 'turn'), sequence)
+    }
     assert.deepEqual(
       await readdir(fixture.path('.status/.tmp')),
       [],

@@ -92,8 +92,9 @@ const CASES: readonly Readonly<{ name: string; run: (fixture: DirectoryFixture) 
       fixture.write('a.yaml', buildServiceYaml('a'))
       fixture.write('deep/er/b.yml', buildServiceYaml('b'))
       fixture.write('c.json', JSON.stringify(buildServiceManifest('c')))
-      for (const name of ['.d.yaml', '.hidden/e.yaml', '.status/f.yaml', 'g.yaml~', 'h.txt', '#i.yaml#'])
+      for (const name of ['.d.yaml', '.hidden/e.yaml', '.status/f.yaml', 'g.yaml~', 'h.txt', '#i.yaml#']) {
         fixture.write(name, buildServiceYaml('no'))
+      }
       const { recorder } = await fixture.open()
       assert.deepEqual(recorder.drainEvents().toSorted(), ['applied a', 'applied b', 'applied c'])
       assert.deepEqual(recorder.problems, [])
@@ -314,8 +315,9 @@ const CASES: readonly Readonly<{ name: string; run: (fixture: DirectoryFixture) 
     run: async (fixture) => {
       const opened = await fixture.open()
       fixture.write('a.json', JSON.stringify(buildServiceManifest('a')))
-      for (let index = 0; index < 10_000; index++)
+      for (let index = 0; index < 10_000; index++) {
         writeFileSync(fixture.path(`${index}.json`), JSON.stringify(buildServiceManifest(`svc-${index}`)))
+      }
       const countSeen = (): number => new Set(opened.recorder.events.map(({ object }) => object.metadata.name)).size
       await opened.recorder.waitUntil('all are seen', () => countSeen() === 10_001)
     },
@@ -431,8 +433,9 @@ const CASES: readonly Readonly<{ name: string; run: (fixture: DirectoryFixture) 
     run: async (fixture) => {
       const { directory } = await fixture.open('controller')
       const event = { object: webStatus.object, type: 'Warning', reason: 'AllocationFailed', message: 'full' } as const
-      for (let index = 0; index < MAX_EVENT_FILES + 20; index++)
+      for (let index = 0; index < MAX_EVENT_FILES + 20; index++) {
         await directory.writeEvent({ ...event, message: `${index}` })
+      }
       const files = () => readdirSync(fixture.path('.status/events'))
       assert.equal(files().length, MAX_EVENT_FILES)
       const before = new Set(files())

@@ -2,7 +2,7 @@
 import { MemoryApiServer } from '../../framework/fake/memory-api-server.ts'
 import { defineObjectSourceTests, toKubeObject } from './object-source-suite.ts'
 
-for (const versioned of [false, true])
+for (const versioned of [false, true]) {
   defineObjectSourceTests(versioned ? 'in-memory with resourceVersions' : 'memory', async () => {
     const api = new MemoryApiServer({ versioned })
     return {
@@ -16,3 +16,4 @@ for (const versioned of [false, true])
       close: async () => {},
     }
   })
+}

@@ -21,8 +21,9 @@ export function defineBindTests(defineTest: DefineSocketsTest): void {
       const udp = await bindRecordingSocket(fixture.near, NEAR_IPV4)
       const listener = { local: { address: NEAR_IPV4, port: 0 }, onReceived: () => undefined, onError: failOnError }
       const tcp = await fixture.near.listenStreams(listener)
-      for (const { local } of [udp, tcp])
+      for (const { local } of [udp, tcp]) {
         assert.ok(local.address === NEAR_IPV4 && local.port > 1023, JSON.stringify(local))
+      }
       for (const address of [NEAR_IPV4, '0.0.0.0']) {
         await assertNetworkError(fixture, bindRecordingSocket(fixture.near, address, udp.local.port), 'addressInUse')
         const local = { address, port: tcp.local.port }
@@ -43,12 +44,13 @@ export function defineBindTests(defineTest: DefineSocketsTest): void {
       const listener = { local, onReceived: () => undefined, onError: failOnError }
       await assertNetworkError(fixture, fixture.near.listenStreams(listener), 'noAddress')
     }
-    for (const address of ['localhost', '', '127.0.0.1.'])
+    for (const address of ['localhost', '', '127.0.0.1.']) {
       await assertNetworkError(
         fixture,
         fixture.near.connectStream({ address, port: 80 }, { timeoutMs: 1000 }),
         'noAddress',
       )
+    }
   })
 
   defineTest('the IPv4 and IPv6 wildcard addresses share a port and each receives only its family', async (fixture) => {
@@ -108,10 +110,12 @@ export function defineDatagramTests(defineTest: DefineSocketsTest): void {
       await bindRecordingSocket(fixture.far, FAR_IPV4),
     ]
     const { port } = far.local
-    for (const address of [FAR_IPV6, '', 'localhost', '127.0.0.2.', '300.0.0.1', '255.255.255.255', 'a\0b', '%'])
+    for (const address of [FAR_IPV6, '', 'localhost', '127.0.0.2.', '300.0.0.1', '255.255.255.255', 'a\0b', '%']) {
       near.send({ address, port }, toLatin1Bytes('nowhere'))
-    for (const invalidPort of [0, -1, 65_536, 1.5, Number.NaN])
+    }
+    for (const invalidPort of [0, -1, 65_536, 1.5, Number.NaN]) {
       near.send({ address: FAR_IPV4, port: invalidPort }, toLatin1Bytes('nowhere'))
+    }
     near.send({ address: FAR_IPV4, port: 1 }, toLatin1Bytes('nobody listens'))
     near.send({ address: '', port: near.local.port }, toLatin1Bytes('no address is not our own'))
     await fixture.waitForDelivery()

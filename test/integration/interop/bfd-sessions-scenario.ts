@@ -258,8 +258,9 @@ export async function runBfdScenario(t: TestContext, kind: BfdRouterKind): Promi
     assert.match(bgp.msg, testCase.bgp ?? testCase.bfd)
     const bfd = await waitForLogEvent(createLogReader(testCase.name), 'bfdDown', sinceMs)
     assert.match(bfd.msg, testCase.bfd)
-    for (const { atMs, msg } of [bgp, bfd])
+    for (const { atMs, msg } of [bgp, bfd]) {
       assert.ok(atMs - sinceMs < DETECTION_LIMIT_MS, `${msg}: it took ${atMs - sinceMs} ms. ${router.describe()}`)
+    }
   }
 
   async function assertImmediateReconnect({ name }: FailureCase, sinceMs: number): Promise<void> {

@@ -132,8 +132,9 @@ async function testGracefulRestart(pair: BgpSessionFixture): Promise<void> {
   await pair.waitForEndOfRib()
   await pair.stopSpeaker('SIGTERM')
   await pair.waitForSession(({ isUp }) => !isUp)
-  if (pair.kind !== 'exabgp')
+  if (pair.kind !== 'exabgp') {
     assert.deepEqual(listPrefixes(await pair.router.listRoutes()), INITIAL_PREFIXES.toSorted())
+  }
   await pair.startSpeaker()
   await pair.waitForEndOfRib()
 }

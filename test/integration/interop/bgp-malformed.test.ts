@@ -152,11 +152,12 @@ await suite("the BGP speaker's handling of a peer that sends malformed messages"
         name,
       )
       const restart = isGraceful(sent) ? /^graceful restart \(120 s, ipv4 preserved/ : /^graceful restart \(as helper\)/
-      for (const side of [status.capabilities.sent, status.capabilities.received ?? []])
+      for (const side of [status.capabilities.sent, status.capabilities.received ?? []]) {
         assert.ok(
           side.some((capability) => restart.test(capability)),
           `${name}: ${side.join(', ')}`,
         )
+      }
       withdrawn.set(name, status.received.withdrawn)
     }
     assert.deepEqual([...withdrawn.values()], [1, 1, 2, 2, 1], JSON.stringify([...withdrawn]))

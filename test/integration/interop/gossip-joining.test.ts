@@ -87,8 +87,9 @@ await suite("metallb-ts members and serf agents join each other's memberlist", {
     const cluster = fixture.createCluster(t)
     const hosts = [fixture.allocateHost(), fixture.allocateHost()] as const
     const addresses = ['fd00::1', 'fd00::2'] as const
-    for (const [index, host] of hosts.entries())
+    for (const [index, host] of hosts.entries()) {
       await host.run(['ip', 'address', 'add', `${addresses[index]}/64`, 'dev', 'eth0', 'nodad'])
+    }
     const local = await cluster.startMember(
       { key: GOSSIP_KEY, bind: { address: addresses[0], port: GOSSIP_PORT } },
       hosts[0],

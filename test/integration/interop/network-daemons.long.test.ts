@@ -105,8 +105,9 @@ test("the speaker's probes and announcements cost no host an address, route or V
   await runIp(fixture, NODE, 'address add 2001:db8::11/64 dev eth0 nodad')
   const dhcpcd = startDhcpcd(fixture, { host: DHCPCD, address: DHCPCD_ADDRESS, gateway: GATEWAY })
   startNetworkd(fixture, { host: NETWORKD, address: NETWORKD_ADDRESS, gateway: GATEWAY })
-  for (const host of [NODE, 'visitor'])
+  for (const host of [NODE, 'visitor']) {
     await waitForIp(fixture, host, ['-6 address show dev eth0 -tentative', 'fe80::'])
+  }
   const master = await startKeepalived(fixture, { host: NODE, priority: 255, groups: VRRP_GROUPS })
   const backup = await startKeepalived(fixture, { host: 'visitor', priority: 100, groups: VRRP_GROUPS })
   for (const host of [DHCPCD, NETWORKD]) await waitForIp(fixture, host, ['route', `default via ${GATEWAY}`])
@@ -142,8 +143,9 @@ test("the speaker's probes and announcements cost no host an address, route or V
   const owners = new Map([[NODE_ADDRESS, NODE], ...[GATEWAY, GATEWAY_6].map((entry) => [entry, 'visitor'] as const)])
   assert.ok((await assertNeighbors(fixture, owners)) >= 6)
   assert.doesNotMatch(backup.log.slice(backupLog.length), /Entering (?:BACKUP|FAULT) STATE/)
-  for (const { name, log, hasExited } of monitors)
+  for (const { name, log, hasExited } of monitors) {
     assert.deepEqual([name, hasExited, log.match(/^Deleted.*/gm)], [name, false, null])
+  }
   assert.doesNotMatch(dhcpcd.log, /claims|defence/)
 
   const counts = Object.entries(PACKETS).map(([kind, pattern]) => ({
@@ -180,8 +182,9 @@ test('the speaker reports a Linux router with proxy ARP and its default delay as
   const speaker = await fixture.start(NODE)
   await speaker.waitForLog('"event":"proxyArp"', TIMEOUT_MS)
   // Each of these takes as long as a probe that could still confirm a conflict.
-  for (const address of generateServiceAddresses(3))
+  for (const address of generateServiceAddresses(3)) {
     assert.deepEqual(await probeFrom(fixture, PROBER, [address]), [[fixture.getMac('visitor')]])
+  }
   assert.match(
     listProbeWarnings(fixture, NODE).join('\n'),
     new RegExp(`^proxyArp Host ${fixture.getMac('visitor')} [^\n]+$`),

@@ -155,9 +155,10 @@ test("`peers` shows each router's hold time and the omitted and missing capabili
   assert.match(entry, /^ {2}omitted +extended message\n {2}missing +graceful restart$/m)
 })
 
-for (const { name, title } of FRR_BASED_ROUTERS)
+for (const { name, title } of FRR_BASED_ROUTERS) {
   test(`an FRR router that is configured like ${title} receives the speaker's route`, () =>
     waitForNextHop(getFrr(name), nodeAddress))
+}
 
 test('FRR with its default settings establishes the session but accepts no routes without a policy', async () => {
   const router = getFrr('no-policy')
@@ -178,6 +179,7 @@ test("when the node's address changes, the router drops the old next hop long be
 
 test('docs/dev/routers-tested.md has a row for each tested router', () => {
   const guide = readFileSync(join(ROOT, 'docs/dev/routers-tested.md'), 'utf8')
-  for (const { title } of [...EMULATED_ROUTERS, ...FRR_BASED_ROUTERS])
+  for (const { title } of [...EMULATED_ROUTERS, ...FRR_BASED_ROUTERS]) {
     assert.ok(guide.includes(`\n| ${title} |`), title)
+  }
 })

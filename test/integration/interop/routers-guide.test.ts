@@ -40,8 +40,9 @@ test('routers configured as in the routers guide accept pool routes from all nod
     }
     await pollUntil(check, () => `${router} does not forward IPv6 to both nodes`, SLOW_POLLING)
   }
-  for (const router of ROUTERS)
+  for (const router of ROUTERS) {
     assert.deepEqual(await listNextHopNodes(router, UNLISTED_ADDRESS), [], `${router} has a route to the unlisted pool`)
+  }
   for (const node of NODES) {
     const isUp = async () => ((await fetchPeers(node)).every(({ bfd }) => bfd?.state === 'Up') ? true : undefined)
     await pollUntil(isUp, () => `not all BFD sessions are up on ${node}`, SLOW_POLLING)

@@ -180,8 +180,9 @@ for (const [index, { name, node, kind, config, peer }] of CASES.entries()) {
       await daemon.stop()
       const reject = "require('node:net').createServer((socket) => socket.end()).listen(179, '0.0.0.0')"
       // FRR removes its addresses when it stops.
-      for (const address of ['169.254.179.1/29', '169.254.179.2/32'])
+      for (const address of ['169.254.179.1/29', '169.254.179.2/32']) {
         await fixture.host(node).run(['ip', 'address', 'replace', address, 'dev', 'lo'])
+      }
       const server = fixture.start(node, `reject-${node}`, [process.execPath, '-e', reject])
       const reason = await pollUntil(
         () => findRejection(node),

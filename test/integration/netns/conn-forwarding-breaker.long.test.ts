@@ -90,11 +90,12 @@ for (const { name, topology, isBalanced = false, shape = {} } of [
   test(`the circuit breaker of the ingress node limits a flood ${name}`, async (t) => {
     await configure(topology, { isBalanced, packetsPerSecond: 10_000 })
     t.after(floodBothFamilies({ dataBytes: 1400, ...shape }, 2000))
-    for (const family of FAMILIES)
+    for (const family of FAMILIES) {
       await waitForCondition(
         `${family} packets are limited`,
         async () => (await ingress.countLimitedPackets(family)) > 500,
       )
+    }
   })
 }
 

@@ -24,11 +24,12 @@ export function defineDataPathTests(agentBinary: string): void {
       node.startPod({ flags: ['--ports=6443,9345,8443:6443'], agentBinary })
       await client.waitForAnswer(node)
       const assertAnswers = async (server: Host, getSource: (from: Host) => string) => {
-        for (const from of [client, node])
+        for (const from of [client, node]) {
           for (const port of [6443, 9345, 8443]) {
             const expected = `${server.name} ${port === 8443 ? 6443 : port} ${getSource(from)}`
             await subnet.waitFor(`${from.name} gets "${expected}"`, async () => (await from.request(port)) === expected)
           }
+        }
       }
       await assertAnswers(node, ({ address }) => address)
       await assertVipIsNotLocal(subnet, node)

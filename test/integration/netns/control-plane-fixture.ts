@@ -112,8 +112,9 @@ export class Host {
     const resolveFile = (name: string) => this.resolveFile(name)
     const { peers } = this.#subnet
     const commands = buildControlPlaneCommands({ node: this.name, address, peers, resolveFile, flags, agentBinary })
-    for (const [program, command] of Object.entries(commands))
+    for (const [program, command] of Object.entries(commands)) {
       if (this.#processes.get(program)?.hasExited !== false) this.start(program, ['env', ...env, ...command])
+    }
   }
 
   async stopPod(signal: NodeJS.Signals = 'SIGTERM'): Promise<(number | null)[]> {

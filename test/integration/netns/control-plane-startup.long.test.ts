@@ -47,8 +47,9 @@ suite('a starting control-plane speaker', { concurrency: 4 }, () => {
     const [first, second, client] = await Promise.all([subnet.addNode(1), subnet.addNode(2), subnet.addClient()])
     first.startPod()
     second.startPod(OTHER_KEY)
-    for (const node of [first, second])
+    for (const node of [first, second]) {
       await node.waitForStatus('reports the keys', ({ problems }) => problems[0]?.code === 'keyMismatch')
+    }
     const phases = await Promise.all([first, second].map(async (node) => (await node.readStatus())?.phase))
     assert.ok(phases.includes('Blocked'), phases.join())
     const [remaining, stopped] = phases[1] === 'Active' ? [second, first] : [first, second]
@@ -66,8 +67,9 @@ suite('a starting control-plane speaker', { concurrency: 4 }, () => {
     second.startPod(OTHER_KEY)
     await waitUntilRecorded(subnet, second)
     first.startPod()
-    for (const node of [first, second])
+    for (const node of [first, second]) {
       await node.waitForStatus('reports the keys', ({ problems }) => problems[0]?.code === 'keyMismatch')
+    }
   })
 
   test('rotates the key as the kubeadm tutorial describes', async (t) => {
@@ -142,8 +144,9 @@ suite('a starting control-plane speaker', { concurrency: 4 }, () => {
       const node = await subnet.addNode(1)
       await node.run(`ip address add ${subnet.formatAssignment(subnet.vip)}`)
       // For IPv4, the kernel would otherwise prefer the first address of the subnet.
-      if (family === 'IPv4')
+      if (family === 'IPv4') {
         await node.run(`ip route replace local ${subnet.vip} dev eth0 table local src ${subnet.vip}`)
+      }
       const stream = await node.openStream('/idle')
       assert.match(stream.log, new RegExp(` ${subnet.vip}\n`))
       node.startPod({ flags: ['--migrate'] })

@@ -37,8 +37,9 @@ suite('the control-plane speaker', { concurrency: true }, () => {
       assert.doesNotMatch(await client.request(7952, node.address), new RegExp(node.name), 'the proxy relays')
       node.assertCleanLog()
       assert.deepEqual(await node.stopPod(), [0, 0])
-      for (const host of [client, node])
+      for (const host of [client, node]) {
         assert.match(await host.run(`ip neighbor show ${subnet.vip}`), new RegExp(holder.mac))
+      }
       await client.stop('SIGTERM')
       assert.match(capture.log, /^0 packets captured/m)
     })

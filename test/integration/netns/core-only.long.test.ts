@@ -21,8 +21,9 @@ const ADDRESS = '192.168.1.240'
 const fixture = await BgpFixture.build(['node', 'router'])
 const core = mkdtempSync(fixture.getManifestDirectory('core-'))
 const isCore = (path: string) => path !== join(ROOT, 'src/features') && !path.endsWith('.test.ts')
-for (const path of ['src', 'bin', 'package.json', 'tsconfig.json'])
+for (const path of ['src', 'bin', 'package.json', 'tsconfig.json']) {
   cpSync(join(ROOT, path), join(core, path), { recursive: true, filter: isCore })
+}
 for (const path of ['node_modules', 'build']) symlinkSync(join(ROOT, path), join(core, path))
 for (const path of globSync(join(core, 'src/**/{features,feature-codes}.ts'))) {
   const withoutImports = readFileSync(path, 'utf8').replaceAll(/^import [^']*'[./]+features\/.*\n/gm, '')

@@ -115,8 +115,9 @@ test('speakers report a BGP node without NAT rules, although its router passes t
   assert.deepEqual(listFailures(fixture), [])
 
   await fixture.host('node-1').run(['nft', 'delete', 'table', 'inet', 'kube_proxy'])
-  for (const ip of addresses)
+  for (const ip of addresses) {
     await fixture.speaker('node-2').waitForLog(`${ip} port 80 through node-1 failed`, LOG_TIMEOUT_MS)
+  }
   assert.deepEqual(
     listFailures(fixture),
     addresses.map((ip) => `node-2: ${ip} through node-1`),

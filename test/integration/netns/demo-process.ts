@@ -28,8 +28,9 @@ export class DemoProcess {
     const [executable = '', ...rest] = [...wrapper, process.execPath, join(ROOT, script), ...args]
     this.child = spawn(executable, rest, { env, stdio: ['ignore', 'pipe', 'pipe'] })
     running.add(this.child)
-    for (const stream of [this.child.stdout, this.child.stderr])
+    for (const stream of [this.child.stdout, this.child.stderr]) {
       stream?.setEncoding('utf8').on('data', (text: string) => (this.output += text))
+    }
   }
 
   get directory(): string {

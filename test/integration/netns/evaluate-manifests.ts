@@ -114,10 +114,11 @@ function planAnnouncements(
     for (const node of nodes) {
       const plan = planBgp(service, endpoints, { clusterState, node })
       if (!plan.announce) continue
-      for (const { peer, route } of plan.routes)
+      for (const { peer, route } of plan.routes) {
         routes.push(
           `${node} → ${peer}: ${formatCidr(route.prefix)} ${route.communities.map(formatCommunity).join(' ')}`,
         )
+      }
     }
   }
   return { announcements, routes }

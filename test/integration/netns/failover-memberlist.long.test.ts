@@ -61,8 +61,9 @@ for (const secret of ['', SECRET]) {
     await speakerSide.waitForSoleOwner(fixture.getMac('node-1'))
     const joinedMs = monotonicMs()
     await sleep(1000)
-    for (const ip of serfSide.ips)
+    for (const ip of serfSide.ips) {
       assert.deepEqual(serfSide.record.listClaims(ip, joinedMs), [], 'serf owns the address, so no node replies for it')
+    }
 
     const crashedMs = monotonicMs()
     fixture.speaker('node-1').signal('SIGKILL')

@@ -65,10 +65,11 @@ suite("the effect of two Services' health checks on which node announces their a
     await prober.waitForSoleOwner(owner.config.mac)
     const fromMs = monotonicMs()
     await fixture.getSpeaker(owner).waitForLog(NEVER_PASSED_EVENT, FAIL_BOUNDS.latestMs)
-    for (const node of others)
+    for (const node of others) {
       await fixture
         .getSpeaker(node)
         .waitForLog('health check on port 8080 is failing on this node', FAIL_BOUNDS.latestMs)
+    }
     await Promise.all(fixture.cluster.nodes.map((node) => fixture.startResponder(node, PORT)))
     for (const node of fixture.cluster.nodes) {
       await fixture.getSpeaker(node).waitForLog('health check on port 8080 is passing', PASS_BOUNDS.latestMs)

@@ -32,8 +32,9 @@ test("330 health checks in one namespace neither move another namespace's addres
   assert(owner && next)
   const prober = await fixture.startArpProber(ip)
   await prober.waitForSoleOwner(owner.config.mac)
-  for (const node of nodes)
+  for (const node of nodes) {
     await fixture.getSpeaker(node).waitForLog(`health check on port ${PORT} is passing`, FAIL_TIMEOUT_MS)
+  }
 
   const fromMs = monotonicMs()
   await fixture.startResponder(owner, FIRST_PORT, { count: RESPONDING })

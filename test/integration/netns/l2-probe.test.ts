@@ -29,8 +29,9 @@ test('ARP/NDP probes distinguish a conflicting host, a switch filter, kube-proxy
   await run(['nft', '-f', '-'], `table netdev switch { ${filter}; }`)
   await fixture.startAll()
   await fixture.speaker('node-1').waitForLog('"event":"proxyArp"', LOG_TIMEOUT_MS)
-  for (const event of ['addressConflict', 'addressUnresponsive', 'duplicateResponder'])
+  for (const event of ['addressConflict', 'addressUnresponsive', 'duplicateResponder']) {
     await fixture.speaker('node-2').waitForLog(`"event":"${event}"`, LOG_TIMEOUT_MS)
+  }
   assert.match(
     listProbeWarnings(fixture, 'node-1').join('\n'),
     new RegExp(`^proxyArp Host ${fixture.getMac('client')} [^\n]+$`),

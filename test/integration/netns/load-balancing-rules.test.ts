@@ -249,8 +249,9 @@ for (const hasAffinity of [false, true]) {
         'router',
         routes.map((route) => `route delete ${route}`),
       )
-      for (const family of ['-4', '-6'])
+      for (const family of ['-4', '-6']) {
         await run(['ip', '-all', 'netns', 'exec', 'ip', family, 'route', 'flush', 'cache'])
+      }
     }
   })
 }
@@ -335,8 +336,9 @@ const listElements = async (host: string) =>
 test('the nftables agent restores flushed buckets, and `nft` can reload their listing', async () => {
   await balance([1, 2, 3, 4])
   const before = (await listElements('node-1')) ?? assert.fail('the map is empty')
-  for (const family of ['ip', 'ip6'])
+  for (const family of ['ip', 'ip6']) {
     await applyNftScript('pod-1', await listNftObjects('node-1', 'table', family, 'metallb'))
+  }
   assert.equal(await listElements('pod-1'), before)
   await applyNftScript('pod-1', 'flush ruleset')
   await applyNftScript('node-1', 'flush map ip metallb to_owner')
@@ -357,8 +359,9 @@ test('the open circuit breaker spares new flows and those that have not moved', 
     [1400, 0].flatMap((dataBytes) => buildStraySegments(10, family, { dataBytes })),
   )
   t.after(startFlood('router', strays, process.env['METALLB_EMULATED'] ? 40 : 1000))
-  for (const family of families)
+  for (const family of families) {
     await waitForCondition('the breaker is open', async () => (await agents[1].countLimitedPackets(family)) > 50)
+  }
   sockets.push(...(await openConnections(20)))
   assert.equal(await countBrokenConnections(sockets), 0)
   destroySockets(sockets)

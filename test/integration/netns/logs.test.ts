@@ -88,8 +88,9 @@ test("`kubectl metallb logs` shows an address's allocation, announcement, move a
     const matches = async () => (pattern.test((await runLogsCommand(command)).join('\n')) ? true : undefined)
     await pollUntil(matches, () => `${command} should print ${pattern}`, 20_000)
   }
-  for (const file of ['pool.yaml', 'deployment.yaml', 'service.yaml'])
+  for (const file of ['pool.yaml', 'deployment.yaml', 'service.yaml']) {
     applyManifestFile(join(BASICS_EXAMPLE_DIR, file), fixture.manifests)
+  }
   await waitForOutput(/ announcing from node "node-3"/)
   drain('node-3')
   await waitForOutput(/ withdrawn from node "node-3"/)

@@ -107,8 +107,9 @@ for (const { description, prefix, interfaces } of [
   test(`the other node takes over when the interface that ${description} loses its carrier or last member`, async (context) => {
     const fixture = await createFailoverFixture({ nodes: NODES, interfaces })
     await addSecondLinks(fixture, prefix)
-    for (const [at, node] of interfaces.length === 0 ? NODES.entries() : [])
+    for (const [at, node] of interfaces.length === 0 ? NODES.entries() : []) {
       await runIpBatch(fixture, node, `address add 198.18.255.${at + 1}/16 dev lan`)
+    }
     await fixture.startAll()
     const toggleLink = (state: 'up' | 'down') => () => fixture.setLinkState(`${prefix}1`, state)
     const changeBridgeMember = (change: string) => () => runIpBatch(fixture, SECOND, `link set member ${change}`)

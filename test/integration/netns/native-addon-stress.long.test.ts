@@ -155,8 +155,9 @@ test('attaching and detaching interfaces during an ARP flood leaks no file descr
     )
     fastPath.attach('arp', near())
     assert.throws(() => fastPath.attach('arp', near()))
-    for (const claimed of ['198.51.100.2', CLAIMED_IP])
+    for (const claimed of ['198.51.100.2', CLAIMED_IP]) {
       fastPath.update([{ ip: claimed, links: i % 2 ? 'all' : [near().index] }])
+    }
     if (i % 20 === 0) await waitUntil(() => countDescriptors() === before, 'detached sockets to be closed')
   }
   await waitUntil(() => countDescriptors() === before, 'the last socket to be closed')

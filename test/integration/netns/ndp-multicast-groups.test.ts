@@ -129,11 +129,12 @@ test('with a small optmem_max, the NDP responder joins the groups of all 2,000 a
   for (const i of [0, 1, 999, 1998, 1999, 2000]) tap.send(buildSolicitation(formatNthAddress(i)))
   const replies = (await tap.drainWhenIdle()).filter((frame) => frame[54] === 136)
   assert.equal(replies.length, 5)
-  for (let i = 0; i < 500; i++)
+  for (let i = 0; i < 500; i++) {
     fastPath.update([
       { ip: formatNthAddress(i), links: null },
       { ip: formatNthAddress(i + 2000), links: 'all' },
     ])
+  }
   assert.equal(listSolicitedNodeGroups('near').length, 2000)
   assert.ok(readdirSync('/proc/self/fd').length - before <= sockets + 1, 'freed membership slots are reused')
   fastPath.detach({ protocol: 'ndp', index: near.index })

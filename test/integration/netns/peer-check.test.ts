@@ -69,8 +69,9 @@ async function startPair(
     join(fixture.manifests, 'objects.json'),
     renderFailoverManifests({ nodes, addresses: [SERVICE_IPV4, SERVICE_IPV6], preferred: 'node-1' }),
   )
-  for (const { name, address } of [...nodes, { name: 'visitor', address: gateway }])
+  for (const { name, address } of [...nodes, { name: 'visitor', address: gateway }]) {
     await fixture.host(name).run(['ip', 'address', 'replace', `${address}/${prefixBits}`, 'dev', 'eth0', 'nodad'])
+  }
   for (const node of NODES) await waitForLinkLocalAddress(fixture, node)
   for (const { name, address } of nodes) {
     await fixture.host(name).run(['ip', 'route', 'add', 'default', 'via', gateway, 'dev', 'eth0'])

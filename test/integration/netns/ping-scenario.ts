@@ -145,8 +145,9 @@ export async function runPingScenario(t: TestContext, binary: string): Promise<v
     'the address of the node answers a ping that has the same identifier as one for the Service address',
     async () => {
       await waitForReply(CLIENT, '-e', '77')
-      for (const address of ['10.0.0.1', 'fd00::1'])
+      for (const address of ['10.0.0.1', 'fd00::1']) {
         assert.equal(countReplies(await ping(CLIENT, address, '-c1', '-W30', '-e', '77'), address), 1)
+      }
     },
   )
 

@@ -159,16 +159,18 @@ async function testTraffic(t: TestContext, { agent, otherAgent }: Agents, setup:
     await assertEndpointsWork(200_000)
     await assertTcpWorks(PORTS.masqueradedByDefaultRoute)
     if (hasAddress) await assertTcpWorks(PORTS.masqueradedBehindGatewayInterface)
-    for (const port of [PORTS.localPod, PORTS.masqueraded, PORTS.hostNetwork])
+    for (const port of [PORTS.localPod, PORTS.masqueraded, PORTS.hostNetwork]) {
       assert.deepEqual(await forBothFamilies((family) => requestDatagram(family, port, 3000)), [3000, 3000])
+    }
   })
 
   await t.test(`${name}: ICMP errors and resets reach the client`, async () => {
-    for (const port of [PORTS.closedInPod, PORTS.closedOnHost])
+    for (const port of [PORTS.closedInPod, PORTS.closedOnHost]) {
       assert.deepEqual(await forBothFamilies((family) => requestDatagram(family, port, 1)), [
         'ECONNREFUSED',
         'ECONNREFUSED',
       ])
+    }
     await assert.rejects(assertTcpWorks(PORTS.reset), /ECONNREFUSED/)
   })
 

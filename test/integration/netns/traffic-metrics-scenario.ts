@@ -325,9 +325,9 @@ export async function runTrafficMetricsScenario(t: TestContext, binary: string):
       socket.on('data', (chunk: Buffer) => (unread = Buffer.concat([unread, chunk]))).resume()
       while (!reading) {
         if (unread.length < AGENT_STATUS_REPORT_BYTES) await once(socket, 'data')
-        else if (TrafficReadingDecoder.accepts(unread))
-          [reading, unread] = [decoder.push(unread), unread.subarray(TRAFFIC_MESSAGE_BYTES)]
-        else unread = unread.subarray(AGENT_STATUS_REPORT_BYTES)
+        else if (TrafficReadingDecoder.accepts(unread)) {
+          ;[reading, unread] = [decoder.push(unread), unread.subarray(TRAFFIC_MESSAGE_BYTES)]
+        } else unread = unread.subarray(AGENT_STATUS_REPORT_BYTES)
       }
       assert.equal(reading.ok && [...reading.ports].length, ports.length)
       socket.destroy()

@@ -55,11 +55,13 @@ export async function startArgoCd(cluster: E2eCluster, charts: Readonly<Record<s
 
 async function createRepository(charts: Readonly<Record<string, string>>): Promise<void> {
   const { path, targetRevision } = EXAMPLE.spec.source
-  for (const [to, from] of Object.entries({ [path]: join(ROOT, path), ...charts }))
+  for (const [to, from] of Object.entries({ [path]: join(ROOT, path), ...charts })) {
     cpSync(from, join(REPOSITORY, to), { recursive: true })
+  }
   const git = ['git', '-C', REPOSITORY, '-c', 'user.name=test', '-c', 'user.email=test@example.org']
-  for (const command of ['init', 'add .', 'commit -m charts', `tag ${targetRevision}`])
+  for (const command of ['init', 'add .', 'commit -m charts', `tag ${targetRevision}`]) {
     await run(['env', 'GIT_CONFIG_GLOBAL=/dev/null', ...git, ...command.split(' ')])
+  }
 }
 
 /** Creates the minimum of what Argo CD's manifests contain, which its conda package lacks. */

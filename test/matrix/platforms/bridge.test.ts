@@ -56,8 +56,9 @@ const runIn = (namespace: string, script: string) => run(['ip', 'netns', 'exec',
 /** Creates the switch `dmz`, whose port for a host is `dmz-HOST`, and starts a server on each node. */
 async function createNetwork(): Promise<void> {
   await run(['ip', 'link', 'add', 'dmz', 'up', 'type', 'bridge', 'mcast_snooping', '0'])
-  for (const host of ['client', ...NODE_NAMES])
+  for (const host of ['client', ...NODE_NAMES]) {
     await run(`ip link add dmz-${host} up master dmz type veth peer name eth1 netns ${host}`.split(' '))
+  }
   await runIn(
     'client',
     `ip link set eth1 up; ip address add ${IPV4.router}/24 dev eth1; ip address add ${IPV6.router}/64 dev eth1 nodad

@@ -72,8 +72,9 @@ for (const { action, symptom } of [
       'error dataPathFailed Service default/denied-local',
       'warning dataPathFailed Service default/office-cluster',
     ])
-    for (const name of ['denied-cluster', 'denied-local', 'office-cluster'])
+    for (const name of ['denied-cluster', 'denied-local', 'office-cluster']) {
       assert.match(doctor.text, new RegExp(`[Tt]he NetworkPolicy ${name} `))
+    }
     assert.doesNotMatch(doctor.text, /[Cc]heck the Service's targetPort|kube-proxy runs/)
     const { services: rows } = await fixture.readStatus()
     for (const service of SERVICES) {
@@ -104,11 +105,12 @@ for (const action of ['reject', 'drop'] as const) {
   test(`doctor agrees with a client if the chart's own NetworkPolicies ${action}`, async () => {
     const { client } = fixture.cluster.server
     const { policies, controller } = renderChartPolicies()
-    for (const policy of TENANT_POLICIES)
+    for (const policy of TENANT_POLICIES) {
       await client.send(
         'DELETE',
         `/apis/networking.k8s.io/v1/namespaces/default/networkpolicies/${policy.metadata.name}`,
       )
+    }
     for (const policy of policies) await client.apply(policy)
     await enforcePolicies(policies, [controller, ...PODS], action)
     await assert.rejects(runIn('controller', `curl -s --noproxy '*' -m 2 ${PODS[0]?.ip}:8080`))

@@ -74,7 +74,7 @@ async function createOverlay(): Promise<void> {
     ip link set eth0 up; ip route add default via 10.244.3.1`,
   )
   const ends = { 'node-1': 'own=1 other=3 peer=12', 'node-2': 'own=3 other=1 peer=11' }
-  for (const [node, variables] of Object.entries(ends))
+  for (const [node, variables] of Object.entries(ends)) {
     await runIn(
       node,
       `${variables}
@@ -82,6 +82,7 @@ async function createOverlay(): Promise<void> {
       ip address add 10.244.$own.0/32 dev flannel.1
       ip route add 10.244.$other.0/24 via 10.244.$other.0 dev flannel.1 onlink`,
     )
+  }
   const script = join(import.meta.dirname, '../../framework/netns/backend-pods.ts')
   await startProcess('remote-pods', [process.execPath, script, JSON.stringify(remotePods)], 'ready')
 }

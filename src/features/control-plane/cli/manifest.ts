@@ -73,8 +73,9 @@ function selectImage(options: ManifestOptions): string {
 
 /** Rejects host ports that the daemon could never open, or that it would take from the API server. */
 function requireDistinctPorts(hostPorts: HostPorts, { ports }: ControlPlaneSettings): void {
-  if (hostPorts.bfd === hostPorts.memberlist)
+  if (hostPorts.bfd === hostPorts.memberlist) {
     throw createUsageError(`--bfd-port and --memberlist-port both use UDP port ${hostPorts.bfd}; change one of them`)
+  }
   const users = new Map(ports.map(({ targetPort }) => [targetPort, '--ports']))
   const listeners = [
     { flag: '--memberlist-port', port: hostPorts.memberlist },

@@ -34,17 +34,19 @@ type Report = ControlPlaneSummary & Readonly<{ findings: readonly Finding[]; unk
 /** Prints the state of the VIP and returns the exit status. Throws an OperationalError if `host` does not answer. */
 export async function runControlPlaneStatus(io: CommandIo, options: ControlPlaneStatusOptions): Promise<number> {
   const host = parseIp(options.host)
-  if (!host)
+  if (!host) {
     throw createUsageError(
       `--host: ${JSON.stringify(options.host.slice(0, MAX_QUOTED_CHARS))} is not an IP address; expected the address of a control-plane node`,
     )
+  }
   const first = await fetchControlPlaneStatus({ host, port: options.metricsPort })
-  if ('error' in first)
+  if ('error' in first) {
     throw new OperationalError(
       { code: 'noControlPlaneSpeaker' },
       `cannot read the control-plane speaker at ${first.endpoint}: ${first.error}. Run this command on a control-plane ` +
         'node, or give the address of one (not the VIP) with --host. On the node, "crictl ps -a" shows whether the Pod runs',
     )
+  }
   const observations = [first, ...(await fetchOtherNodes(first.status, options.metricsPort))]
   const report = buildReport(first.status.address, observations)
   const text = renderReport(report, io.getLayout())

@@ -35,8 +35,9 @@ function replay(history: readonly Period[]): BackendHealth {
       health.tick()
       if (answers.ready) health.record('ready', answers.ready)
       if (answers.live) health.record('live', answers.live)
-      if (answers.readyButForShutdown && health.needsShutdownProbe)
+      if (answers.readyButForShutdown && health.needsShutdownProbe) {
         health.record('readyButForShutdown', answers.readyButForShutdown)
+      }
     }
   }
   return health
@@ -88,8 +89,9 @@ const STATE_CASES: readonly Readonly<{ name: string; history: readonly Period[];
     expected: 'Alive',
   },
 ]
-for (const { name, history, expected } of STATE_CASES)
+for (const { name, history, expected } of STATE_CASES) {
   test(`BackendHealth is ${expected} if the server ${name}`, () => assert.equal(replay(history).state, expected))
+}
 
 const RESET_CASES: readonly Readonly<{ name: string; history: readonly Period[]; inFavorOf: readonly string[] }>[] = [
   { name: 'is ready', history: [ready(60_000)], inFavorOf: [] },

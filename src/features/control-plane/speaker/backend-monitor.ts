@@ -122,8 +122,9 @@ export class BackendMonitor {
   #updateBackend(address: string, backend: Backend): void {
     const { log, resetConnections } = this.#options
     const { state } = backend.health
-    if (state !== backend.loggedState)
+    if (state !== backend.loggedState) {
       log.info(`the API server at ${address} is ${state}`, { event: 'backendStateChanged', peer: address })
+    }
     backend.loggedState = state
     const replacement = address === this.#selected ? undefined : this.#backends.get(this.#selected ?? '')
     if (!replacement || !backend.health.shouldResetConnections(replacement.health.state)) backend.wasReset = false

@@ -94,8 +94,9 @@ export class Forwarder {
   }
 
   get agentError(): string | null {
-    if (this.#isAgentHung)
+    if (this.#isAgentHung) {
       return 'The nftables agent has not answered for several seconds. Restart the container "nftables-agent".'
+    }
     return 'reason' in this.#agent.state ? this.#agent.state.reason : null
   }
 

@@ -31,8 +31,9 @@ export async function readGossipKey(directory: string, vip: Ip): Promise<GossipK
   const secret = Buffer.from(content)
     .toString('latin1')
     .replaceAll(/^[\t\n\r ]+|[\t\n\r ]+$/g, '')
-  if (secret.length < MIN_CONTROL_PLANE_KEY_BYTES)
+  if (secret.length < MIN_CONTROL_PLANE_KEY_BYTES) {
     throw fail(`has ${secret.length} bytes, but needs at least ${MIN_CONTROL_PLANE_KEY_BYTES}`)
+  }
   const { mode, uid } = await stat(path).catch(rethrow)
   const isExposed = (mode & GROUP_AND_OTHERS_MODE) !== 0 || (uid !== 0 && uid !== process.geteuid?.())
   const warning = `Users other than root can access the memberlist key ${path}, and could take over the VIP with it. Run "chown root ${path}; chmod 600 ${path}".`

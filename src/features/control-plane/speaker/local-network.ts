@@ -92,8 +92,9 @@ function describeMissingNetwork(vip: Ip, links: readonly Link[]): string {
   const idle = links.find(
     (link) => link.addresses.length > 0 && listAttachedNetworks([link]).some((one) => isIpInCidrPrefix(one, vip)),
   )
-  if (idle)
+  if (idle) {
     return `The interface ${idle.name} is in the network of the VIP ${formatIp(vip)}, but is down or has no route to it. Check "ip link" and "ip route".`
+  }
   const networks = links.flatMap((link) =>
     listAttachedNetworks(link.addresses.length > 0 ? [link] : [])
       .filter(({ family }) => family === vip.family)

@@ -81,8 +81,9 @@ function findPortConflict(flags: ControlPlaneFlags, { ports }: ControlPlaneSetti
     ...ports.map((_, index) => ({ flag: 'proxy-port', port: flags['proxy-port'] + index })),
   ]
   for (const { flag, port } of listeners) {
-    if (port !== 0 && used.has(port))
+    if (port !== 0 && used.has(port)) {
       return `--${flag} and --${used.get(port)} both use port ${port}; change one of them`
+    }
     used.set(port, flag)
   }
   return null
@@ -157,11 +158,14 @@ function logChanges(daemon: DaemonContext, readStatus: () => ControlPlaneStatus,
   clock.after(LOG_INTERVAL_MS, () => {
     const status = readStatus()
     const { phase, problems, address } = status
-    for (const { code, message } of problems)
-      if (!before?.problems.some((one) => one.message === message))
+    for (const { code, message } of problems) {
+      if (!before?.problems.some((one) => one.message === message)) {
         log[phase === 'Blocked' ? 'error' : 'warn'](message, { code })
-    for (const { code } of before?.problems ?? [])
+      }
+    }
+    for (const { code } of before?.problems ?? []) {
       if (!problems.some((one) => one.code === code)) log.info(`the problem ${code} is resolved`, { code })
+    }
     if (phase !== before?.phase) log.info(`this node is ${phase} for the VIP ${address}`, { event: 'phaseChanged' })
     logChanges(daemon, readStatus, status)
   })

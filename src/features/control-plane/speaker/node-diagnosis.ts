@@ -80,16 +80,19 @@ function describeHolder(
   { holder, isLocal }: Extract<AddressUsage, { state: 'used' }>,
 ): string {
   const until = 'This node leaves it alone until it has been unused for 60 s.'
-  if (isLocal)
+  if (isLocal) {
     return `The VIP ${vip} is or was on the interface ${holder} of this node. ${until} Remove it from the interface. ${MIGRATE_HINT}`
-  if (holderPeer === null)
+  }
+  if (holderPeer === null) {
     return `Another host (MAC address ${holder}) answers for the VIP ${vip}. ${until} Set --address to an unused address. ${MIGRATE_HINT}`
+  }
   return `The node ${holderPeer} (MAC address ${holder}) answers for the VIP ${vip}, but is not in this node’s memberlist. ${until} Check that both have the same key, and that port ${memberlistPort}/TCP and UDP is open between them. ${MIGRATE_HINT}`
 }
 
 function describeLateConflict({ vip, interfaceWithVip, conflictingMac }: NodeObservations): string | null {
-  if (interfaceWithVip !== null)
+  if (interfaceWithVip !== null) {
     return `The VIP ${vip} is also on the interface ${interfaceWithVip} of this node. Stop keepalived or kube-vip, and remove the address with "ip address delete".`
+  }
   if (conflictingMac === null) return null
   return `Another host (MAC address ${conflictingMac}) also announces the VIP ${vip}, so clients may reach it instead. Remove the address from that host.`
 }

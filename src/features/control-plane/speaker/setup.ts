@@ -86,11 +86,12 @@ export async function acquireResources(
   listCandidates: () => readonly string[],
 ): Promise<AcquireResult> {
   const { flags, settings } = host
-  if (host.l2Disabled)
+  if (host.l2Disabled) {
     return fail(
       'layer2Disabled',
       'This node cannot answer ARP or NDP for the VIP. Give the container the capability NET_RAW.',
     )
+  }
   let key: GossipKey
   try {
     key = await readGossipKey(flags['key-dir'], settings.address)

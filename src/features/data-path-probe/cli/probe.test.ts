@@ -45,8 +45,9 @@ async function probeCluster(successor: string, owner: string[], services = ['sho
   installFakeLiveApi(cluster, {
     nodes: ['a', 'b'],
     respond({ node, query }) {
-      if (query?.['successors'])
+      if (query?.['successors']) {
         return { results: node === 'a' ? build('b', successor) : assert.fail('b owns nothing') }
+      }
       const outcome = node === 'b' ? owner.shift() : undefined
       if (outcome === 'busy') throw new LiveApiError({ code: 'relayFailed' }, 'b is busy')
       return { results: outcome ? build('a', outcome) : [] }

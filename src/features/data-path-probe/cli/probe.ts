@@ -150,8 +150,9 @@ export async function probeDataPaths({ nodes, request }: SpeakerProbeClient): Pr
         if (response) results.set(node, response.results)
         else errors.add(`the speaker on node ${node} sent an invalid response`)
         if (response?.l2Probe) l2Statuses.set(node, response.l2Probe.status)
-        if (response?.l2Probe?.isUnconfirmed)
+        if (response?.l2Probe?.isUnconfirmed) {
           errors.add(`the first ARP/NDP probes from ${node} failed (run it again to confirm that)`)
+        }
         omitted += response?.omitted ?? 0
       } catch (error) {
         if (!(error instanceof OperationalError)) throw error
@@ -162,8 +163,9 @@ export async function probeDataPaths({ nodes, request }: SpeakerProbeClient): Pr
   await Promise.all(Array.from({ length: MAX_CONCURRENT_REQUESTS }, work))
   const unconfirmed = [...results.values()].flat().filter(({ outcome }) => outcome === 'pending')
   const services = [...new Set(unconfirmed.map(({ service }) => service))].toSorted()
-  if (services.length > 0)
+  if (services.length > 0) {
     errors.add(`the first probes of ${formatList(services)} failed (run it again to confirm that)`)
+  }
   const unasked = nodes.length - MAX_SPEAKERS
   const leftOut = [
     ...(omitted > 0 ? [formatPluralizedCount(omitted, 'more data path')] : []),

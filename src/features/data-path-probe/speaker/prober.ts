@@ -134,9 +134,11 @@ export class DataPathProber {
       !this.#table.has(target) || (isFresh(target, startWallMs) && this.#hasState(target, 'settled', 'retrying'))
     while (this.#isRunning && !chosen.every(isDone) && clock.monotonicMs() - startMs < timeoutMs) {
       this.#addOnDemand(chosen.filter((target) => this.#hasState(target, 'inSeries', 'suspected')))
-      for (const target of chosen)
-        if (this.#hasState(target, 'suspected', 'recovering') && !this.#inFlight.has(target))
+      for (const target of chosen) {
+        if (this.#hasState(target, 'suspected', 'recovering') && !this.#inFlight.has(target)) {
           runInBackground('probing the data path', this.#probe(target))
+        }
+      }
       await sleep(clock, ON_DEMAND_POLL_INTERVAL_MS)
     }
     const results = chosen.flatMap((target) => this.#getOnDemandResult(target, startWallMs) ?? [])
@@ -152,8 +154,9 @@ export class DataPathProber {
 
   #getOnDemandResult(target: DataPathTarget, startWallMs: number): DataPathResult | null {
     if (!this.#table.has(target)) return null
-    if (this.#hasState(target, 'retrying', 'retryingInSeries', 'suspected'))
+    if (this.#hasState(target, 'retrying', 'retryingInSeries', 'suspected')) {
       return { ...target, outcome: 'pending', probedAtMs: 0 }
+    }
     return isFresh(target, startWallMs) ? target : null
   }
 
@@ -162,8 +165,9 @@ export class DataPathProber {
   }
 
   #addOnDemand(targets: readonly DataPathTarget[]): void {
-    for (const target of targets)
+    for (const target of targets) {
       if (!isSkipped(target) && !this.#inFlight.has(target)) this.#table.schedule.addOnDemand(target)
+    }
     this.#probeNext()
   }
 

@@ -87,8 +87,9 @@ test('DataPathReporter retracts the failure of a removed target, reports no reco
 
 test('DataPathReporter reports the recovery of a target that was replaced while it failed', () => {
   const { events, setOutcome } = createFixture()
-  for (const outcome of ['timeout', null, 'pending', 'timeout', null, 'pending', 'ok'] as const)
+  for (const outcome of ['timeout', null, 'pending', 'timeout', null, 'pending', 'ok'] as const) {
     setOutcome('shop/web', outcome)
+  }
   assert.deepEqual(
     events.map(({ reason }) => reason),
     ['dataPathFailed', 'dataPathRecovered'],

@@ -112,8 +112,9 @@ export class DataPathReporter {
     this.#publishedAtMs = clock.monotonicMs()
     this.#report = buildReport()
     this.#options.publish(this.#report)
-    for (const [key, atMs] of this.#lastEventMs)
+    for (const [key, atMs] of this.#lastEventMs) {
       if (this.#publishedAtMs - atMs >= DATA_PATH_EVENT_INTERVAL_MS) this.#lastEventMs.delete(key)
+    }
     for (const result of this.#report.results) this.#emitFailure(result)
     if (this.#report.nodes.length > 0) this.#schedule('refresh')
   }

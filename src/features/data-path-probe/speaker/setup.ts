@@ -219,8 +219,9 @@ function createSourceSelector({ speaker: { view, services }, probeSources }: Dat
 /** Hashes what decides where kube-proxy sends a connection. The order of the endpoints does not matter. */
 function computeRevision({ uid, service, endpoints }: CachedService): number {
   let revision = crc32(uid + service.externalTrafficPolicy) | 0
-  for (const { nodeName, canServe, isTerminating } of endpoints)
+  for (const { nodeName, canServe, isTerminating } of endpoints) {
     if (canServe) revision = (revision + crc32(`${nodeName}/${isTerminating}`)) | 0
+  }
   return revision
 }
 
@@ -266,8 +267,9 @@ export function registerDataPathMetrics(metrics: MetricRegistry, getReport: () =
     ])
     .setCollector(function* () {
       for (const { service, address, port, protocol, node, outcome } of getReport().results) {
-        if (isDataPathFailure(outcome))
+        if (isDataPathFailure(outcome)) {
           yield [{ service, ip: address, port: String(port), protocol, announcing_node: node, outcome }, 1]
+        }
       }
     })
 }

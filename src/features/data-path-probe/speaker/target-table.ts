@@ -169,8 +169,9 @@ export class DataPathTargetTable {
     const isKnown = isIdle && target.outcome === 'closed'
     if (!streak && !isKnown) this.#prioritizeRelated(path, otherPorts, monotonicMs)
     const neededCount = target.outcome === 'ok' ? ATTEMPTS_TO_CONFIRM : ATTEMPTS_TO_CONFIRM_NEW
-    if (count < neededCount && !isKnown && !isDataPathFailure(target.outcome))
+    if (count < neededCount && !isKnown && !isDataPathFailure(target.outcome)) {
       return this.schedule.addRetry(target, monotonicMs + RETRY_DELAY_MS)
+    }
     if (isIdle) return this.#recordInconclusive(target, 'closed', wallMs)
     this.schedule.addPeriodic(target, 'failed')
     if (count >= ATTEMPTS_TO_CONFIRM_FLAPPING) this.flaps.delete(target)

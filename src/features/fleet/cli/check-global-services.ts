@@ -41,8 +41,9 @@ export function* checkGlobalServices(subject: LintContext): Generator<Problem> {
     if (!object) continue
     const member = objectsByKey.get(buildObjectKey('Service', namespace, name)) ?? null
     const problem = member || !invalidKinds.has('Service') ? checkMemberService(service, member) : null
-    if (problem)
+    if (problem) {
       yield buildLintWarning(object, { field: 'metadata.name', ...problem, code: adoptFindingCode(problem.code) })
+    }
     if (address) yield* checkGlobalAddress(address, subject, shared).map((details) => buildLintWarning(object, details))
   }
 }

@@ -96,8 +96,9 @@ async function annotateAll(
 }
 
 function printDrainPreview({ io }: CommandContext, { name, copies }: DrainedCluster, dryRun: DryRunMode): number {
-  for (const { key, status } of copies)
+  for (const { key, status } of copies) {
     if (status?.serving.includes(name)) io.print(formatOutcomeLine('drain', key, status.message))
+  }
   io.print(`Cluster ${name} would be drained${formatDryRunSuffix(dryRun)}`)
   return EXIT_CODE.ok
 }

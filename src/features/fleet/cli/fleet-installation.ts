@@ -36,8 +36,9 @@ export async function readFleetInstallation(cluster: Cluster): Promise<FleetInst
       `namespace ${namespace} has no fleet controller with a cluster name; install it with the chart values fleet.enabled and fleet.cluster`,
     )
   }
-  if (!isValidClusterName(name))
+  if (!isValidClusterName(name)) {
     throw createInvalidValueError("METALLB_CLUSTER in the fleet controller's Deployment", 'one cluster name')
+  }
   const args = containers.flatMap((container) => container.args ?? [])
   return { name, cluster, namespace, args }
 }

@@ -84,8 +84,9 @@ async function planWrites(
   { server: servers = new Map(), force = false }: FleetJoinOptions,
 ): Promise<readonly SecretWrite[]> {
   for (const name of servers.keys()) {
-    if (!members.some((member) => member.name === name))
+    if (!members.some((member) => member.name === name)) {
       throw createUsageError(`--server names cluster ${name}, but the clusters are ${formatMemberNames(members)}`)
+    }
   }
   const secrets = new Map<string, KubeconfigSecret>()
   for (const member of members) {
@@ -144,8 +145,9 @@ async function findUnreadCluster({ clock }: CommandContext, members: readonly Fl
     if (!report) return `it is unknown what cluster ${reader.name} reads: ${problem}`
     for (const { name } of members) {
       const seen = report.clusters.find((cluster) => cluster.name === name)
-      if (!seen?.isReachable)
+      if (!seen?.isReachable) {
         return `cluster ${reader.name} does not read ${name}${seen?.problem ? `: ${seen.problem}` : ' yet'}`
+      }
     }
   }
   return ''

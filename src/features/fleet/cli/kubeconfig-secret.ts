@@ -42,13 +42,15 @@ const LOOPBACK_SERVER_PATTERN = /\/\/(?:127\.|localhost|\[::1\])/
 export async function buildReaderSecret(member: FleetInstallation, server: ServerOverride): Promise<KubeconfigSecret> {
   const { name, namespace } = member
   const secretName = `metallb-fleet-${name}`
-  if (secretName === READER_ACCOUNT)
+  if (secretName === READER_ACCOUNT) {
     throw createCommandError(`a cluster cannot be named ${name}, because the Secret ${secretName} has another purpose`)
+  }
   const nameServers = getFlagValues(member, '--dns-name-servers').flatMap((entry) =>
     entry.startsWith(`${name}=`) ? entry.slice(name.length + 1) : [],
   )
-  if (!nameServers.every((address) => parseIp(address)))
+  if (!nameServers.every((address) => parseIp(address))) {
     throw createInvalidValueError(`the DNS server address of cluster ${name}`, 'an IP address')
+  }
   const metadata = {
     name: secretName,
     labels: { [KUBECONFIG_SECRET_CLUSTER_LABEL]: name },
@@ -61,13 +63,15 @@ export async function buildReaderSecret(member: FleetInstallation, server: Serve
 
 async function readToken({ api }: Cluster, account: Account): Promise<string> {
   const secret = await getObject(api, SECRETS, account)
-  if (secret === null)
+  if (secret === null) {
     throw createCommandError(
       `the Secret ${account.namespace}/${account.name} does not exist; install the fleet controller again`,
     )
+  }
   const token = Buffer.from(secret.data?.['token'] ?? '', 'base64').toString()
-  if (token === '')
+  if (token === '') {
     throw createCommandError(`Kubernetes has not put a token into the Secret ${account.name} yet; try again`)
+  }
   if (TOKEN_PATTERN.test(token)) return token
   throw createInvalidValueError(`the token in the Secret ${account.name}`, 'only letters, digits, ".", "_" and "-"')
 }
@@ -79,10 +83,12 @@ function buildKubeconfig(
 ): Omit<KubeconfigSecret, 'metadata'> {
   const server = url ?? cluster.server
   const example = `${flagPrefix}https://ADDRESS:6443`
-  if (url === undefined && LOOPBACK_SERVER_PATTERN.test(server))
+  if (url === undefined && LOOPBACK_SERVER_PATTERN.test(server)) {
     throw createUsageError(`other clusters cannot reach ${server}, the address in your kubeconfig; pass ${example}`)
-  if (!SERVER_PATTERN.test(server) || !URL.canParse(server))
+  }
+  if (!SERVER_PATTERN.test(server) || !URL.canParse(server)) {
     throw createUsageError(`invalid API server URL ${quoteUserString(server)}; pass ${example}`)
+  }
   const authority = cluster.readCertificateAuthority()
   const config = {
     apiVersion: 'v1',

@@ -83,8 +83,9 @@ export class DnsZoneBuilder {
       }
       const hasAllRemoteNames = this.#addRemoteNames(found, { zone, config, owners })
       // A remote wildcard must not match hostnames of another cluster that were left out.
-      for (const hostname of hasAllRemoteNames ? [] : found.names.keys())
+      for (const hostname of hasAllRemoteNames ? [] : found.names.keys()) {
         if (hostname.startsWith('*.') && !owners.has(hostname)) found.servfailNames.add(hostname)
+      }
       zones.set(zone, buildZoneContent(zone, config, { ...found, isComplete: isEveryClusterRead && hasAllRemoteNames }))
     }
     return { ...hostnames, zones }
@@ -101,8 +102,9 @@ export class DnsZoneBuilder {
     for (const claim of this.#remote.values()) {
       isComplete &&= claim.source.isComplete
       for (const hostname of claim.source.hostnames) {
-        if (findEnclosingZone(hostname, config.zones) !== zone || owners.has(hostname) || servers.has(hostname))
+        if (findEnclosingZone(hostname, config.zones) !== zone || owners.has(hostname) || servers.has(hostname)) {
           continue
+        }
         const ancestors = listAncestorDomains(hostname, zone)
         // A remote cluster cannot take over a name of a local GlobalService, even one that only a local wildcard
         // covers.
@@ -111,8 +113,9 @@ export class DnsZoneBuilder {
         if (labels > MAX_REMOTE_HOSTNAME_DNS_LABELS) return false
         const records = getRecords(claim, hostname)
         // If remote copies of two GlobalServices claim the same hostname, there is no way to know which is right.
-        if (names.has(hostname) || records.length === 0 || shouldDefer(claim.source, config))
+        if (names.has(hostname) || records.length === 0 || shouldDefer(claim.source, config)) {
           servfailNames.add(hostname)
+        }
         if (!names.get(hostname)?.length) names.set(hostname, records)
       }
     }

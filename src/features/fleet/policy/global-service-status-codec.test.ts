@@ -131,11 +131,12 @@ test('parseGlobalServiceStatus never throws on arbitrary input', () => {
   })).any
   const property = fc.property(fc.dictionary(key, value), (status) => {
     const parsed = parseGlobalServiceStatus({ cluster: 'b', ...status })
-    if (parsed)
+    if (parsed) {
       assert.deepEqual(
         parseGlobalServiceStatus(serializeGlobalServiceStatus(parsed))?.report.cluster,
         parsed.report.cluster,
       )
+    }
   })
   fc.assert(property, { numRuns: 1000 })
 })

@@ -61,8 +61,9 @@ export function recordProbeResult(
   const downTimesMs = previous.downTimesMs.filter((fallMs) => nowMs - fallMs < FLAP_WINDOW_MS)
   const streak = reason === '' ? Math.max(previous.streak, 0) + 1 : Math.min(previous.streak, 0) - 1
   const requiredSuccesses = successThreshold * 2 ** Math.min(Math.max(downTimesMs.length - 1, 0), MAX_DOUBLINGS)
-  if (health !== 'up' && streak >= requiredSuccesses)
+  if (health !== 'up' && streak >= requiredSuccesses) {
     return { health: 'up', sinceMs: nowMs, reason, isUnresponsive, streak, downTimesMs }
+  }
   if (health !== 'down' && streak <= -failureThreshold) {
     const updatedDownTimesMs = health === 'up' ? [...downTimesMs, nowMs] : downTimesMs
     return { health: 'down', sinceMs: nowMs, reason, isUnresponsive, streak, downTimesMs: updatedDownTimesMs }

@@ -43,8 +43,9 @@ export function addBgpAdvertisements(translation: Translation, drafts: readonly 
 
 /** Groups the pools of a draft by the localPref that they get among the `drafts` of one peer. */
 function splitByLocalPref(translation: Translation, draft: AdvertisementDraft, drafts: readonly AdvertisementDraft[]) {
-  if (draft.pools.length === 0)
+  if (draft.pools.length === 0) {
     return [{ localPref: resolveLocalPref(translation, draft, drafts), ipAddressPools: undefined }]
+  }
   const groups = Map.groupBy(draft.pools, (pool) => {
     const candidates = drafts.filter(({ pools }) => pools.includes(pool))
     return resolveLocalPref(translation, draft, candidates)
@@ -60,8 +61,9 @@ function resolveLocalPref(
 ): number | undefined {
   // A Set also visits the entries that are added during the loop, so this finds indirect overlaps.
   const connected = new Set([draft])
-  for (const { labels } of connected)
+  for (const { labels } of connected) {
     for (const other of candidates) if (!areDisjoint(labels, other.labels)) connected.add(other)
+  }
   const highest = Math.max(...Array.from(connected, ({ localPref = 0 }) => localPref))
   const coversDraft = ({ localPref = 0, labels }: AdvertisementDraft): boolean =>
     localPref === highest && (labels.requirements.length === 0 || isDeepStrictEqual(labels, draft.labels))
@@ -80,8 +82,9 @@ function areDisjoint(a: Selector, b: Selector): boolean {
 function hasContradiction(first: Selector, second: Selector): boolean {
   return first.requirements.some(({ key, operator, values }) => {
     const others = second.requirements.filter((other) => other.key === key)
-    if (operator === 'DoesNotExist')
+    if (operator === 'DoesNotExist') {
       return others.some((other) => other.operator === 'In' || other.operator === 'Exists')
+    }
     const isRejected = (value: string): boolean =>
       others.some((other) => other.operator === (other.values.includes(value) ? 'NotIn' : 'In'))
     return operator === 'In' && values.every(isRejected)

@@ -65,11 +65,13 @@ export function translateCiliumBgp(translation: Translation): void {
     translation.dropUnread(spec)
   }
   translateClusterConfigs(translation)
-  for (const root of translation.list('CiliumBGPNodeConfigOverride'))
+  for (const root of translation.list('CiliumBGPNodeConfigOverride')) {
     translation.drop(root.get('spec'), PER_NODE_MESSAGE)
+  }
   for (const root of translation.list('Node')) {
-    for (const [key, field] of root.get('metadata', 'annotations').getEntries())
+    for (const [key, field] of root.get('metadata', 'annotations').getEntries()) {
       if (key.startsWith('cilium.io/bgp-virtual-router.')) translation.drop(field, PER_NODE_MESSAGE)
+    }
   }
 }
 
@@ -178,8 +180,9 @@ function readAdvertisements(
     translation.drop(spec, 'no peer of the input selects it, so it is left out')
     return []
   }
-  if (users.some(({ families }) => !families.every(isSelected)))
+  if (users.some(({ families }) => !families.every(isSelected))) {
     translation.drop(root.get('metadata', 'labels'), 'selected for only one address family, but now applies to both')
+  }
   const entries = spec.get('advertisements').getItems()
   const drafts = entries.flatMap((entry) => readAdvertisement(translation, entry, users) ?? [])
   translation.dropUnread(spec)
@@ -237,10 +240,12 @@ function translateInstancePeer(
 /** Returns why a peer that Cilium accepts cannot become a BGPPeer, or null if it can. */
 function explainUntranslatablePeer(router: SourceField, peer: SourceField): string | null {
   const address = peer.get('peerAddress')
-  if (!address.isSet && peer.get('autoDiscovery').isSet)
+  if (!address.isSet && peer.get('autoDiscovery').isSet) {
     return 'the peer is discovered automatically; write a BGPPeer with its address or interface'
-  if (address.getString().includes('%') || peer.get('peerInterface').isSet)
+  }
+  if (address.getString().includes('%') || peer.get('peerInterface').isSet) {
     return 'the peer is reached through a named interface; write a BGPPeer with spec.interface'
+  }
   if (router.get('localASN').isSet) return null
   return 'its instance has no localASN, so each node has its own; write a BGPPeer for each node'
 }
@@ -253,8 +258,9 @@ function addPeer(translation: Translation, session: Session): string {
   const { router, peer, address, config, timers, port, multihopTtl } = session
   const myASN = router.get('localASN').getInteger(1, MAX_UINT32)
   const peerASN = peer.get('peerASN').getInteger(0, MAX_UINT32, 0)
-  if (peerASN === 0)
+  if (peerASN === 0) {
     translation.review(peer.get('peerASN'), 'accepts any AS, and became dynamicASN: external; use internal for iBGP')
+  }
   const isMultihop = multihopTtl.getInteger(1, MAX_UINT8, 1) > 1 && peerASN !== myASN
   if (isMultihop) translation.review(multihopTtl, 'became ebgpMultiHop: true, which does not limit the number of hops')
   const restart = config.get('gracefulRestart')
@@ -305,11 +311,13 @@ function addBfdProfile(translation: Translation, bfd: SourceField): string | und
 function needsOtherFamily(translation: Translation, { address, config }: Session): boolean {
   const other = getOtherFamily(address.family)
   const families = config.get('families').getItems()
-  for (const family of families)
+  for (const family of families) {
     if (!isUnicastFamily(family)) translation.drop(family, 'only IPv4 and IPv6 unicast are supported')
+  }
   const names = new Set(families.filter(isUnicastFamily).map((family) => family.get('afi').getString()))
-  if (names.size === 1 && names.has(other))
+  if (names.size === 1 && names.has(other)) {
     translation.review(config.get('families'), `the session now also carries ${address.family} routes`)
+  }
   if (translation.pools.length === 0) return names.has(other)
   const hasAddresses = translation.pools.some(({ ranges }) => ranges.some(({ family }) => family === other))
   return hasAddresses && (families.length === 0 || names.has(other))
@@ -356,8 +364,9 @@ function readAdvertisement(
     ),
   )
   const types = entry.get('service', 'addresses')
-  if (!types.isSet)
+  if (!types.isSet) {
     translation.review(types, 'is not set, and LoadBalancerIP is assumed; Cilium may have advertised nothing')
+  }
   const selected = selectServices(translation, entry.get('selector'), { types, announcers })
   if (!selected) {
     entry.skip()

@@ -74,8 +74,9 @@ export function translateCiliumL2Policies(translation: Translation): void {
     const announcesLoadBalancerIps = spec.get('loadBalancerIPs').getBoolean()
     const announcesExternalIps = spec.get('externalIPs').getBoolean()
     if (announcesExternalIps) dropExternalIps(translation, spec.get('externalIPs'))
-    if (!announcesLoadBalancerIps)
+    if (!announcesLoadBalancerIps) {
       translation.review(spec.get('loadBalancerIPs'), 'is not true, so there is no L2Advertisement for this policy')
+    }
     const patterns = readStrings(spec.get('interfaces'))
     const isUnlimited = patterns.length === 0 || patterns.some((pattern) => MATCH_ALL_PATTERN.test(pattern))
     const interfaces = isUnlimited ? undefined : translateInterfaces(translation, spec.get('interfaces'))
@@ -97,8 +98,9 @@ export function translateCiliumL2Policies(translation: Translation): void {
 /** Names a setting that announces external IPs, unless the Services of the input show that it is unused. */
 export function dropExternalIps(translation: Translation, field: SourceField): void {
   const { services } = translation
-  if (services.length === 0 || services.some(({ service }) => service.externalIps.length > 0))
+  if (services.length === 0 || services.some(({ service }) => service.externalIps.length > 0)) {
     translation.drop(field, EXTERNAL_IPS_MESSAGE)
+  }
 }
 
 /** Returns the interface names that Cilium's regular expressions stand for, or undefined for all interfaces. */
@@ -113,8 +115,9 @@ function translateInterfaces(translation: Translation, field: SourceField): read
       )
       return undefined
     }
-    if (!isAnchored(pattern))
+    if (!isAnchored(pattern)) {
       translation.review(field, `${quoteUserString(pattern)} is taken as a whole name; Cilium also matched longer ones`)
+    }
     for (const name of literals) names.add(name)
   }
   return [...names]

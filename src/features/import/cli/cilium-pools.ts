@@ -42,14 +42,16 @@ function readPool(translation: Translation, root: SourceField): PoolDraft {
   const avoidBuggyIPs = skipsEnds && blocks.every((block) => /^[\d.]+\/24$/.test(block.get('cidr').getString()))
   const ranges = blocks.map((block): IpRange => {
     const [cidr, start, stop] = [block.get('cidr'), block.get('start'), block.get('stop')]
-    if (cidr.isSet && !start.isSet && !stop.isSet)
+    if (cidr.isSet && !start.isSet && !stop.isSet) {
       return readCidrRange(cidr, cidr.getString(), { skipsEnds: skipsEnds && !avoidBuggyIPs })
+    }
     if (cidr.isSet || !start.isSet) block.fail('expected either cidr, or start and an optional stop')
     return buildRange(block, start.getIp(), (stop.isSet ? stop : start).getIp())
   })
   const isDisabled = spec.get('disabled').getBoolean()
-  if (isDisabled)
+  if (isDisabled) {
     translation.review(spec.get('disabled'), 'became autoAssign: false; a Service can still request an address')
+  }
   const { autoAssign, ...selection } = translatePoolSelector(translation, spec.get('serviceSelector'))
   return {
     name: root.object.metadata.name,
@@ -137,8 +139,9 @@ function joinDualStackPools(translation: Translation): void {
     second.ranges = []
     translation.review(second.source, `joined with pool ${first.name}, because a dual-stack Service needs one pool`)
   }
-  if (listFamilies(translation.pools).size > 1 && translation.pools.every((pool) => listFamilies([pool]).size < 2))
+  if (listFamilies(translation.pools).size > 1 && translation.pools.every((pool) => listFamilies([pool]).size < 2)) {
     translation.reviewInput('no pool has both IPv4 and IPv6 addresses; join two before you add a dual-stack Service')
+  }
 }
 
 /** Returns a sort key: pools without a conflict come first, then older ones, and last those without a creation time. */

@@ -94,23 +94,27 @@ function noteSpeakerDifferences(translation: Translation, { workloads }: KubeVip
   const { tools } = translation
   // The addresses of kube-vip and k3s are on the nodes' interfaces.
   const answersPing = tools.has('kube-vip') || tools.has('k3s')
-  if (answersPing)
+  if (answersPing) {
     translation.reviewInput(
       'the addresses stop answering ping without speaker.ping=true, which needs a container with NET_ADMIN',
     )
+  }
   const rejectsUnusedPorts = workloads.some((one) => one.servesServices && one.isEnabled('bgp_enable'))
-  if (rejectsUnusedPorts)
+  if (rejectsUnusedPorts) {
     translation.reviewInput(
       'packets for unused ports loop between a node and its router without speaker.rejectUnusedPorts=true',
     )
-  if (workloads.some((one) => one.servesServices && one.isEnabled('vip_arp')))
+  }
+  if (workloads.some((one) => one.servesServices && one.isEnabled('vip_arp'))) {
     translation.reviewInput(
       'periodic gratuitous ARP stops; speaker.extraArgs={--gratuitous-arp-interval=3} restores it',
     )
-  if (translation.oldAnnouncements.some(({ protocol }) => protocol === 'layer2'))
+  }
+  if (translation.oldAnnouncements.some(({ protocol }) => protocol === 'layer2')) {
     translation.reviewInput(
       'an address now moves back to a recovered node; speaker.layer2.failback=manual prevents that',
     )
+  }
   return {
     ...(answersPing && { 'speaker.ping': true }),
     ...(rejectsUnusedPorts && { 'speaker.rejectUnusedPorts': true }),
@@ -125,14 +129,16 @@ function dropServiceSettings(translation: Translation): void {
       if (isCovered || key === INTERFACE_ANNOTATION || field.value === 'false') continue
       if (key === KUBE_VIP_IGNORE_ANNOTATION) translation.drop(field, 'only a loadBalancerClass exempts a Service')
       else if (KUBE_VIP_KEY_PATTERN.test(key)) translation.drop(field, describeKubeVipSetting(key))
-      else if (CILIUM_KEY_PATTERN.test(key))
+      else if (CILIUM_KEY_PATTERN.test(key)) {
         translation.drop(
           field,
           'only Cilium reads this annotation, so it no longer affects allocation and announcements',
         )
+      }
     }
-    for (const key of Object.keys(service.labels).filter((name) => name.startsWith('svccontroller.k3s.cattle.io/')))
+    for (const key of Object.keys(service.labels).filter((name) => name.startsWith('svccontroller.k3s.cattle.io/'))) {
       translation.drop(root.get('metadata', 'labels', key), 'choose the nodes with nodeSelectors of an advertisement')
+    }
   }
 }
 
@@ -142,21 +148,24 @@ function noteMissingInput(translation: Translation, services: number): void {
   const tainted = nodes
     .filter(({ spec }) => v.parse(NodeSpecFields, spec).taints.length > 0)
     .map(({ metadata }) => metadata.name)
-  if (tainted.length > 0)
+  if (tainted.length > 0) {
     translation.reviewInput(
       `the taints of ${formatList(tainted)} were not compared; speakers tolerate those of the control plane, and others only with speaker.tolerations`,
     )
+  }
   if (pools.length === 0 && !input.objects.some(({ kind }) => kind === 'IPAddressPool')) {
     const advice = tools.has('k3s')
       ? 'write an IPAddressPool with free addresses and an L2Advertisement, and add them to the input to see the new addresses'
       : "add the old load balancer's pools and Services"
     translation.reviewInput(`the input has no pool; ${advice}`)
   }
-  for (const name of input.serviceGenerators ?? [])
+  for (const name of input.serviceGenerators ?? []) {
     translation.reviewInput(
       `${name} may create a LoadBalancer Service, which was not compared and may be in no pool unless it is in the input; add the rendered Service, or import from the cluster`,
     )
+  }
   if (services === 0) translation.reviewInput('the input has no LoadBalancer Service, so no address was compared')
-  else if (nodes.length === 0)
+  else if (nodes.length === 0) {
     translation.reviewInput('the input has no Nodes, so each node selector is assumed to match one that may announce')
+  }
 }

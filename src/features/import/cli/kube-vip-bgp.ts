@@ -127,11 +127,13 @@ function parsePeer(translation: Translation, source: SourceField, text: string):
   const address = parseIp(bracketed ?? plain ?? '')
   const hasEndpoint = device === undefined ? address !== undefined && asnText !== '' : isInterfaceName(device)
   const isMultihop = parseGoBoolean(multihop)
-  if (!hasEndpoint || isMultihop === undefined)
+  if (!hasEndpoint || isMultihop === undefined) {
     source.fail('bgp_peers: expected ADDRESS:AS[:PASSWORD[:MULTIHOP[:PORT]]] for each peer, separated by commas')
+  }
   const [port = '', ...portOptions] = portText.split('/')
-  if ([...options, ...legacyOptions, ...portOptions].some(Boolean))
+  if ([...options, ...legacyOptions, ...portOptions].some(Boolean)) {
     translation.drop(source, 'bgp_peers: the MP-BGP and BFD options are not translated; for BFD, add a BFDProfile')
+  }
   return {
     source,
     endpoint: address ? { peerAddress: formatIp(address) } : { interface: device ?? '' },

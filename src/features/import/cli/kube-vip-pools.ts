@@ -62,8 +62,9 @@ function readPool(
   const field = data.get(`${type}-${scope}`)
   const isCidr = type === 'cidr'
   const preferred = isCidr ? undefined : [`cidr-${scope}`, 'cidr-global'].find((key) => data.get(key).isSet)
-  if (preferred)
+  if (preferred) {
     translation.review(field, `the cloud provider prefers ${preferred}, so this pool has autoAssign: false`)
+  }
   const ranges = readRanges(field, { isCidr, skipsEnds })
   return {
     name: `kube-vip-${scope}${preferred === `cidr-${scope}` ? '-range' : ''}`,
@@ -99,8 +100,9 @@ function addWithoutOverlap(translation: Translation, pool: PoolDraft): void {
       other.namespaces = other.namespaces && pool.namespaces && [...other.namespaces, ...pool.namespaces]
       return translation.review(pool.source, `has the same addresses as pool ${other.name}, which now serves both`)
     }
-    if (removeRanges(pool, other.ranges))
+    if (removeRanges(pool, other.ranges)) {
       translation.review(pool.source, `overlaps pool ${other.name}, which gets the common addresses`)
+    }
   }
   translation.pools.push(pool)
 }

@@ -129,11 +129,12 @@ export class KubeVipWorkload {
       const name = pod.get('nodeName').getString()
       const node = this.#translation.nodes.find(({ metadata }) => metadata.name === name)
       const hostname = node?.metadata.labels[HOSTNAME_LABEL]
-      if (!hostname)
+      if (!hostname) {
         this.#translation.review(
           pod,
           'the node of this static Pod is unknown and was not compared, so all nodes announce',
         )
+      }
       return [parseSelector({ matchLabels: hostname ? { [HOSTNAME_LABEL]: hostname } : {} }, pod)]
     }
     const labels = pod.get('nodeSelector').getEntries()
@@ -159,10 +160,12 @@ export class KubeVipWorkload {
         !this.#readNames.has(name) && this.has(name) && variable.get('value').value !== 'false' && !isUnused(name),
     )
     const internal = unread.map(([name]) => name).filter((name) => INTERNAL_VARIABLE_PATTERN.test(name))
-    if (internal.length > 0)
+    if (internal.length > 0) {
       this.#translation.drop(this.container.get('env'), `only kube-vip itself needs ${internal.join(', ')}`)
-    for (const [name, variable] of unread)
+    }
+    for (const [name, variable] of unread) {
       if (!internal.includes(name)) this.#translation.drop(variable, `${name}: ${describeKubeVipSetting(name)}`)
+    }
   }
 }
 

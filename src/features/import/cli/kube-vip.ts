@@ -47,8 +47,9 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
   const services = listKubeVipServices(translation, classes)
   const vips = workloads.flatMap(({ controlPlaneVip }) => controlPlaneVip ?? [])
   for (const pool of translation.pools) {
-    if (removeRanges(pool, vips.map(convertIpToRange)))
+    if (removeRanges(pool, vips.map(convertIpToRange))) {
       translation.review(pool.source, 'contains the VIP of the API server, which is left out of the pool')
+    }
   }
   const isPerClass = serving.some((workload) => workload.readClasses().length < classes.size)
   deriveStaticPools(translation, services, { vips, isPerClass })
@@ -76,8 +77,9 @@ function readClasses(translation: Translation, workloads: readonly KubeVipWorklo
   )
   const hasOtherTool = translation.tools.size > 1
   const ours = hasOtherTool ? new Set([...classes, NO_LB_CLASS]) : classes
-  if (!ours.has(NO_LB_CLASS) || [...ours].some((name) => name !== NO_LB_CLASS && name !== DEFAULT_CLASS))
+  if (!ours.has(NO_LB_CLASS) || [...ours].some((name) => name !== NO_LB_CLASS && name !== DEFAULT_CLASS)) {
     translation.classes = [...ours].toSorted()
+  }
   return classes
 }
 
@@ -112,8 +114,9 @@ export function translateKubeVipAnnouncements(translation: Translation, setup: K
   }
   translateKubeVipBgp(translation, bgp, { listPools, isIdle })
   for (const workload of serving) workload.dropUnreadVariables()
-  if (serving.length > 0 && arp.length === 0)
+  if (serving.length > 0 && arp.length === 0) {
     for (const field of setup.interfaces.values()) translation.drop(field, 'only an L2Advertisement has interfaces')
+  }
 }
 
 function matchPoolsToWorkloads(
@@ -196,13 +199,15 @@ function addL2Advertisements(
     const scopes = pool.autoAssign ? (pool.namespaces ?? [GLOBAL_SCOPE]) : []
     const future = scopes.map((namespace) => ({ namespace, annotations: {} }))
     const names = new Set([...current, ...future].map((service) => findInterface(setup, service, device)))
-    if (names.size > 1)
+    if (names.size > 1) {
       translation.reviewInput(`the Services of pool ${pool.name} use different interfaces, and now each uses all`)
+    }
     return names.has('') ? '' : [...names].toSorted().join() || device
   }
   for (const [scope, field] of setup.interfaces) {
-    if (scope !== GLOBAL_SCOPE && !translation.pools.some(({ namespaces }) => namespaces?.includes(scope)))
+    if (scope !== GLOBAL_SCOPE && !translation.pools.some(({ namespaces }) => namespaces?.includes(scope))) {
       translation.drop(field, 'interfaces are chosen per pool, and this namespace has no pool of its own')
+    }
   }
   const groups = pools.length > 0 ? Map.groupBy(pools, listInterfaces) : new Map([[device, []]])
   for (const [names, group] of groups) {
@@ -211,10 +216,11 @@ function addL2Advertisements(
       interfaces: names === '' ? undefined : names.split(','),
       nodeSelectors,
     })
-    if (names === '')
+    if (names === '') {
       translation.reviewInput(
         `kube-vip chose the interface itself, and L2Advertisement ${name} uses all interfaces; set its spec.interfaces, because that choice was not compared`,
       )
+    }
   }
 }
 

@@ -48,8 +48,9 @@ export function formatSelectors(...selectors: readonly Selector[]): readonly Lab
 function formatSelector({ requirements }: Selector): LabelSelector {
   const matchLabels = new Map<string, string>()
   const matchExpressions = removeDuplicates(requirements).flatMap(({ key, operator, values }) => {
-    if (operator !== 'In' || values.length !== 1 || matchLabels.has(key))
+    if (operator !== 'In' || values.length !== 1 || matchLabels.has(key)) {
       return { key, operator, ...(values.length > 0 && { values }) }
+    }
     matchLabels.set(key, values.join())
     return []
   })

@@ -139,8 +139,9 @@ function listSimulatedObjects(translation: Translation): readonly KubeObject[] {
   for (const object of existing) {
     const { kind, metadata, spec } = object
     const replacement = generated.find((one) => getObjectKey(one) === getObjectKey(object))
-    if (replacement && !isDeepStrictEqual(replacement.spec, spec))
+    if (replacement && !isDeepStrictEqual(replacement.spec, spec)) {
       translation.reviewInput(`${kind} ${metadata.name} exists with another spec, which the output replaces`)
+    }
   }
   const config = [...new Map([...existing, ...generated].map((object) => [getObjectKey(object), object])).values()]
   const secrets = config.flatMap(({ spec }) => {
@@ -185,8 +186,9 @@ function buildStandInNodes(config: readonly KubeObject[]): readonly KubeObject[]
   return [{}, ...config.flatMap(({ spec }) => v.parse(NodeSelection, spec).nodeSelectors)].map((selector, index) => {
     const { matchLabels, matchExpressions } = v.parse(Selector, selector)
     const labels = { ...matchLabels }
-    for (const { key, operator, values } of matchExpressions)
+    for (const { key, operator, values } of matchExpressions) {
       if (operator === 'In' || operator === 'Exists') labels[key] = values.slice(0, 1).join()
+    }
     return buildObject('v1', 'Node', { name: `node-${index + 1}`, labels })
   })
 }
@@ -256,35 +258,40 @@ function compareAddresses(
     return null
   }
   const from = before.addresses.map(formatIp)
-  if (from.length > 0 && !keepsAddresses(before, after))
+  if (from.length > 0 && !keepsAddresses(before, after)) {
     return {
       service: service.key,
       from,
       to: listLastingAddresses(after),
       reason: explainChange(translation, before, after),
     }
+  }
   if (after.error) {
     const outcome = from.length > 0 ? 'keeps its address, but with an error' : 'has no address, and would get none'
     translation.review(root, `${outcome}: ${after.error.message}`)
-  } else if (from.length === 0 && service.type === 'LoadBalancer')
+  } else if (from.length === 0 && service.type === 'LoadBalancer') {
     translation.review(root, 'has no address in the input, so it was not compared')
+  }
   if (from.length === 0) return null
   const added = after.ips.filter((address) => !from.includes(address))
   if (added.length > 0) translation.review(root, `would also get ${added.join(', ')}`)
   const old = translation.listOldProtocols(service, 'loadBalancer')
   const now = listProtocols(after, snapshot)
-  if (old.size === 0 && now.length === 0)
+  if (old.size === 0 && now.length === 0) {
     translation.review(root, 'keeps its address, but nothing in the input announces it; add an advertisement')
-  else if (translation.oldAnnouncements.length === 0)
+  } else if (translation.oldAnnouncements.length === 0) {
     translation.reviewInput('the input does not say where the old load balancer announces, so that was not compared')
+  }
   return null
 }
 
 function explainChange(translation: Translation, before: SourceService, after: SimulatedService): string {
-  if (before.tool === 'k3s' && (!after.error || after.error.code === 'noPools'))
+  if (before.tool === 'k3s' && (!after.error || after.error.code === 'noPools')) {
     return "k3s ServiceLB uses the nodes' own addresses; update DNS records and port forwards"
-  if (before.usesDhcp)
+  }
+  if (before.usesDhcp) {
     return 'DHCP is not supported; reserve the address on the DHCP server, add it to a pool and request it'
+  }
   const families = before.addresses.map(({ family }) => family)
   if (new Set(families).size < families.length) return 'a Service can have only one address of each family'
   const event = after.events.find(({ reason }) => reason === 'ClearAssignment')

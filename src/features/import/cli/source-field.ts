@@ -129,8 +129,9 @@ export class SourceField {
 
   /** Records all nested fields as read, because a note covers the whole field. */
   skip(): void {
-    for (let unread = this.listUnread(); unread.length > 0; unread = this.listUnread())
+    for (let unread = this.listUnread(); unread.length > 0; unread = this.listUnread()) {
       for (const { path } of unread) this.#source.readPaths.add(path)
+    }
   }
 
   /** Throws a usage error that quotes `text`, which must not be secret. */

@@ -39,12 +39,14 @@ export function readSourceServices(input: ImportInput): readonly SourceService[]
   const serviceLbKeys = new Set(input.objects.flatMap((object) => getServiceLbKey(object) ?? []))
   return input.objects.filter(isExposedService).map((object) => {
     const parsed = parseService(object, { fillDefaults: true })
-    if (!parsed.ok)
+    if (!parsed.ok) {
       throw createUsageError(parsed.problems.map((problem) => formatInputProblem(input.locate(problem))).join('; '))
+    }
     const { service } = parsed
     const root = SourceField.fromObject(object, input)
-    if (service.type !== 'LoadBalancer')
+    if (service.type !== 'LoadBalancer') {
       return { service, root, addresses: [], tool: null, usesDhcp: false, hasRequest: false }
+    }
     const requested = readRequestedAddresses(service, root, input)
     const held = root
       .get('status', 'loadBalancer', 'ingress')

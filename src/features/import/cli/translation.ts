@@ -79,10 +79,11 @@ export class Translation {
     const metadata = { name, namespace: this.input.namespace }
     const manifest = { apiVersion, kind, metadata, spec: JSON.parse(JSON.stringify(spec)) }
     this.#generated.set(`${kind}/${name}`, { manifest, source })
-    if (JSON.stringify(manifest.spec.nodeSelectors ?? []).includes(HOSTNAME_LABEL))
+    if (JSON.stringify(manifest.spec.nodeSelectors ?? []).includes(HOSTNAME_LABEL)) {
       this.reviewInput(
         `${kind} ${name} selects nodes by ${HOSTNAME_LABEL}; use a label that a replacement node has too`,
       )
+    }
     return name
   }
 

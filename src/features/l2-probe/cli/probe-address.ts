@@ -33,7 +33,8 @@ export async function main(endpoint: string, options: ProbeOptions): Promise<voi
 function parseEndpoint(endpoint: string): Readonly<{ ip: Ip; port: number }> {
   const [, address = '', port = ''] = /^(.+):(\d+)$/.exec(endpoint) ?? []
   const ip = parseIp(address)
-  if (ip?.family !== 'ipv4' || Number(port) < 1 || Number(port) > 65_535)
+  if (ip?.family !== 'ipv4' || Number(port) < 1 || Number(port) > 65_535) {
     throw createUsageError(`invalid endpoint ${endpoint}: expected an IPv4 address and port, such as 192.0.2.1:80`)
+  }
   return { ip, port: Number(port) }
 }

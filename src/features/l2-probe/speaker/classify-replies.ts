@@ -94,12 +94,15 @@ function explainMissingReply(
   { node, owner, link, interfaces, isOwnerSilent }: ProbeReplies,
   memberlist: ProberMemberlistView,
 ): string {
-  if (memberlist.getSpeakerState(owner) === 'metallb')
+  if (memberlist.getSpeakerState(owner) === 'metallb') {
     return `MetalLB's speaker runs on ${owner}, and may elect another node. Read its log, or finish the switch to metallb-ts.`
-  if (interfaces !== 'all' && !interfaces.includes(link))
+  }
+  if (interfaces !== 'all' && !interfaces.includes(link)) {
     return `It answers only on ${formatList(interfaces)}, but ${node} has the network of the address on ${link}. Correct spec.interfaces of the L2Advertisement.`
-  if (isOwnerSilent)
+  }
+  if (isOwnerSilent) {
     return `Check that the switch port of ${owner} carries this VLAN and is not isolated. Also check the uplink of any bridge in between.`
+  }
   return 'Check for ARP inspection or port security on the switch, and for a firewall on that node. On a Wi-Fi interface, run "ip link set INTERFACE promisc on".'
 }
 

@@ -236,8 +236,9 @@ export class L2Prober {
         const { dueMs } = this.#probeOrder
         // A finishing probe calls this method again, so set a timer only when none is running: a timer costs as much as
         // a probe.
-        if (this.#probesInFlight === 0 && Number.isFinite(dueMs))
+        if (this.#probesInFlight === 0 && Number.isFinite(dueMs)) {
           this.#schedule('probe', Math.ceil(dueMs - nowMs), () => this.#probeNext())
+        }
         return
       }
       const address = this.#targets.get(ip)
@@ -299,8 +300,9 @@ export class L2Prober {
   ): Promise<L2ProbeOutcome> {
     const { macResolver, listOtherHosts } = this.#options
     const isOwnerReachable = !isOwnerSilent && (await this.#isOwnerResponding(address, link))
-    if (!isOwnerReachable && !(await macResolver.isAnyResponding(listOtherHosts(address, link), link)))
+    if (!isOwnerReachable && !(await macResolver.isAnyResponding(listOtherHosts(address, link), link))) {
       return 'unverified'
+    }
     // This node's own link may have recovered just now. A reply can also be that of a proxy between isolated ports.
     const macs = await macResolver.probe(address.ip, link)
     if (macs.some((mac) => macResolver.findNode(mac) === address.owner)) return 'pending'
@@ -335,8 +337,9 @@ export class L2Prober {
       isNewlySkipped ||
       isResumed ||
       formatProxyArpWarning(macResolver.listProxies()) !== this.#lastReport.proxyArpMessage
-    )
+    ) {
       this.#scheduleReport()
+    }
   }
 
   #hasSkipped(): boolean {

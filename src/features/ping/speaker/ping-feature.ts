@@ -123,10 +123,11 @@ export class PingFeature implements NftablesFeature {
 
   #listProblems(): readonly string[] {
     const { unsupportedDataPlane } = this.#state
-    if (unsupportedDataPlane !== null)
+    if (unsupportedDataPlane !== null) {
       return [
         `This node answers no ping for Service addresses, because ${unsupportedDataPlane}. Set the Helm value speaker.ping=false.`,
       ]
+    }
     const problems: string[] = []
     const [ip] = this.#withoutTarget.values()
     if (ip) {
@@ -136,10 +137,11 @@ export class PingFeature implements NftablesFeature {
       )
     }
     const [service] = this.#options.agent.listOverQuota('ping')
-    if (service !== undefined)
+    if (service !== undefined) {
       problems.push(
         `Service ${service} answers no ping. Its namespace needs more than ${MAX_ENTRIES_PER_NAMESPACE} nftables entries for addresses and source ranges. Use fewer loadBalancerSourceRanges there, and then change those of this Service.`,
       )
+    }
     return problems
   }
 

@@ -133,8 +133,9 @@ export class ReturnPath implements NftablesFeature {
   }
 
   #explainDisabled(): string | null {
-    if (this.#unsupportedDataPlane !== null && this.#configured.size > 0)
+    if (this.#unsupportedDataPlane !== null && this.#configured.size > 0) {
       return `The field spec.gateways has no effect, because ${this.#unsupportedDataPlane}. Route the replies on the nodes instead.`
+    }
     const [service] = this.#options.agent.listOverQuota('returnPath')
     if (service === undefined) return null
     return `The replies of ${service} do not go to the gateway, because its namespace has too many addresses. Delete Services there, and then edit this one so that it is tried again.`
@@ -176,8 +177,9 @@ export class ReturnPath implements NftablesFeature {
     this.#reportResults()
     this.#timer?.cancel()
     if (this.#gateways.size > 0) this.#timer = clock.after(REFRESH_INTERVAL_MS, () => this.#refresh())
-    if (!isReconfigured && !isDeepStrictEqual(before, this.#describeAddressEntries()))
+    if (!isReconfigured && !isDeepStrictEqual(before, this.#describeAddressEntries())) {
       for (const listener of this.#replanListeners) listener()
+    }
     if (!this.#gateways.values().some(({ isPending }) => isPending)) this.#firstResults.resolve()
   }
 

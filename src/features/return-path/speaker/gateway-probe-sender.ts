@@ -66,9 +66,11 @@ export class GatewayProbeSender implements GatewayProbeTransport {
 
   readReplies(link: Link): readonly string[] {
     const macs = this.#macs.get(link.index) ?? new Set()
-    for (const { ip, mac } of this.#probe.readReplies(link))
-      if (macs.size < MAX_MACS_PER_PROBE && ip === this.#address && this.#isOtherHost(mac))
+    for (const { ip, mac } of this.#probe.readReplies(link)) {
+      if (macs.size < MAX_MACS_PER_PROBE && ip === this.#address && this.#isOtherHost(mac)) {
         this.#macs.set(link.index, macs.add(mac))
+      }
+    }
     return [...macs]
   }
 

@@ -40,17 +40,20 @@ export type HelmUpgrade = Readonly<{ release: string; chart: string; flags: read
 
 /** Throws a usage error if the arguments are incomplete, or would defeat the node-by-node replacement. */
 export function validateHelmUpgrade({ release, chart, flags }: HelmUpgrade): void {
-  if (!RELEASE_NAME.test(release))
+  if (!RELEASE_NAME.test(release)) {
     throw createUsageError(`${quoteUserString(release)} is not the name of a Helm release`)
+  }
   if (chart === '' || chart.startsWith('-')) throw createUsageError("name MetalLB's chart after the release")
-  if (!flags.some((flag) => /^(?:-f|--values)/.test(flag)))
+  if (!flags.some((flag) => /^(?:-f|--values)/.test(flag))) {
     throw createUsageError('the values for MetalLB are missing; name the file that you saved before the switch with -f')
+  }
   for (const [index, flag] of flags.entries()) {
     const files = FILE_FLAG.exec(flag)?.groups?.['value']
-    if (files !== undefined && STREAM.test(files || (flags[index + 1] ?? '')))
+    if (files !== undefined && STREAM.test(files || (flags[index + 1] ?? ''))) {
       throw createUsageError(
         'the values cannot come from stdin or a pipe, because Helm runs several times; save them in a file',
       )
+    }
     const reserved = RESERVED_FLAGS.find(({ pattern }) => pattern.test(flag))
     if (reserved) throw createUsageError(`leave out Helm's flag ${quoteUserString(flag)}: ${reserved.reason}`)
   }

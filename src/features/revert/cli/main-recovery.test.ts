@@ -31,8 +31,9 @@ for (const { name, owner, verdict, expected } of [
     for (const node of ['n1', 'n2']) report(`speaker-${node}`, `new-${node}`, { result: 'Valid' })
     report(name, owner, { result: 'Invalid', errorSummary: 'ours', conditions: [{ type: 'metallb.io/rbacDenied' }] })
     api.onWrite((write) => {
-      if (write.verb === 'delete' && write.name === name)
+      if (write.verb === 'delete' && write.name === name) {
         context.clock.after(500, () => report(name, owner, { result: verdict, errorSummary: 'theirs' }))
+      }
     })
     assert.equal(await cluster.run({ upgrade: null }), expected)
     assert.deepEqual(listReplacedNodes(cluster), expected === 0 ? ['n1', 'n2'] : [])
@@ -91,8 +92,9 @@ test('runRevert in native mode asks about the second node if the first is skippe
 test('runRevert in native mode does not ask about a node without BGP peers', async () => {
   const cluster = new FakeRevertCluster({ bgpMode: 'native' })
   cluster.api.delete(SERVICE_BGP_STATUSES, { namespace, name: 'n1' })
-  for (const peer of ['a', 'b', 'unused', 'down'])
+  for (const peer of ['a', 'b', 'unused', 'down']) {
     cluster.api.delete(BGP_SESSION_STATES, { namespace, name: `n1-${peer}` })
+  }
   assert.equal(await cluster.run(), 2)
   assert.deepEqual(listAskedNodes(cluster), ['n2'])
 })

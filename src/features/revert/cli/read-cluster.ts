@@ -80,11 +80,12 @@ export async function readPreflightObjects({ api, namespace }: Installation): Pr
 export async function readSpeakerDaemonSet({ api, namespace }: Installation): Promise<Json<V1DaemonSet>> {
   const daemonSets = await listObjects(api, DAEMON_SETS, { namespace })
   const vip = describeChartVip(daemonSets)
-  if (vip)
+  if (vip) {
     throw new OperationalError(
       { code: 'providesVip' },
       `${vip}. MetalLB has no such feature, so then set controlPlane.enabled=false`,
     )
+  }
   const found = daemonSets.filter((daemonSet) => findContainer(daemonSet, 'speaker') !== undefined)
   if (found[0] && found.length === 1) return found[0]
   const message = `expected one speaker DaemonSet in namespace ${namespace}, but found ${found.length}; check --metallb-namespace`

@@ -80,8 +80,9 @@ export function describeStoppedRevert(
   const outdatedNodes = speakers && listOutdatedNodes(speakers)
   if (pending) lines.push(`Node ${pending.node} is not verified, and its addresses may be unreachable.`)
   if (outdatedNodes?.length) lines.push(`The previous speaker still runs on ${formatList(outdatedNodes)}.`)
-  if (outdatedNodes?.length === 0 && release !== null)
+  if (outdatedNodes?.length === 0 && release !== null) {
     lines.push(`No previous speaker is left, but the release ${release} still needs its final upgrade.`)
+  }
   lines.push('To continue, fix the cause and run the same command again.')
   if (pending && !isRejected) {
     const { node, bgpSessions } = pending

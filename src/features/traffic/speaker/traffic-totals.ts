@@ -113,8 +113,9 @@ export class TrafficTotals {
     const release = { owner: `${service} release ${++this.#releaseCount}`, keys: credited }
     this.#releases.add(release)
     this.#options.setEntries(release.owner, credited)
-    if (this.#releases.size > MAX_PENDING_RELEASES)
+    if (this.#releases.size > MAX_PENDING_RELEASES) {
       for (const oldest of this.#releases.values().take(1)) this.#finishRelease(oldest)
+    }
   }
 
   #finishRelease(release: Release): void {

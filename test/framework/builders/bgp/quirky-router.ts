@@ -84,8 +84,9 @@ export function runQuirkyRouter(
   }
   const onData = (bytes: Uint8Array): void => {
     framer.push(bytes)
-    for (let next = framer.next(4096); next instanceof Uint8Array; next = framer.next(4096))
+    for (let next = framer.next(4096); next instanceof Uint8Array; next = framer.next(4096)) {
       onMessage(Buffer.from(next))
+    }
   }
   stream.listen({ onData, onEnd: () => stream.end(), onClose: () => {} })
   if (quirks.sendsOpenFirst) send(encodeOpen(quirks))
@@ -101,8 +102,9 @@ function encodeOpen({ asn, holdS, capabilities }: RouterQuirks): string {
  */
 function parseCapabilities(open: Buffer): string[] {
   const found: string[] = []
-  for (let at = HEADER_BYTES + 12; at < open.length; at += 2 + open.readUInt8(at + 1))
+  for (let at = HEADER_BYTES + 12; at < open.length; at += 2 + open.readUInt8(at + 1)) {
     found.push(open.toString('hex', at, at + 2 + open.readUInt8(at + 1)))
+  }
   return found
 }
 

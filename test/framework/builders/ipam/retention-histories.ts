@@ -128,8 +128,9 @@ class History {
         `${key} is pending although an address is free`,
       )
     }
-    for (const item of reservations)
+    for (const item of reservations) {
       this.#expect(this.#isMoveComplete(item), `the move to ${item.service} has not completed`)
+    }
   }
 
   /** Returns the other Services that have one of these addresses and may not share it with the Service `key`. */
@@ -153,15 +154,15 @@ class History {
     )
     if (action < 3) this.#delete(tenant)
     else if (action < 6 && !this.#services.has(tenant)) this.#apply(tenant, tenant === 'shop/d' ? binding : {})
-    else if (action < 9)
+    else if (action < 9) {
       this.#apply(
         greedy,
         this.#pick([{}, binding, withMetallbAnnotations({ loadBalancerIPs: named.join() }).annotations]),
       )
-    else if (action === 9) this.#delete(greedy)
-    else if (action === 10 && !this.#reservations.has('door'))
+    } else if (action === 9) this.#delete(greedy)
+    else if (action === 10 && !this.#reservations.has('door')) {
       this.#reserve(buildReservation('door', '', { pool: 'p', namespaces: ['shop'] }))
-    else if (action < 13) this.#move(tenant, this.#pick(TENANT_SERVICES))
+    } else if (action < 13) this.#move(tenant, this.#pick(TENANT_SERVICES))
     else if (action === 13) this.#nowMs += this.#randomInt(RETAIN_MS)
     else if (this.#leader) this.#crashLeader()
     if (!this.#leader && this.#randomInt(2) === 0) this.#startLeader()
@@ -183,8 +184,9 @@ class History {
     const move = { ...before, addresses, service: to, takeFrom: from }
     if (this.#mustReject(move)) return this.#runRejectedMove(move, known)
     // From now on, the reservation decides which Service gets these addresses.
-    for (const [key, retained] of this.#retained)
+    for (const [key, retained] of this.#retained) {
       if (intersects(retained.addresses, addresses)) this.#retained.delete(key)
+    }
     this.#reserve(move)
     this.#reconcile()
     this.#flushWrites(2)
@@ -270,8 +272,9 @@ class History {
     this.#trace.push(`delete ${key}`)
     const addresses = this.#getAddresses(key)
     const isSettled = !this.#leader?.writes.has(key) && (this.#leader || this.#isRecordStored(key, addresses))
-    if (addresses.length > 0 && isSettled && TENANT_SERVICES.includes(key) && !this.#isInReservation(key, addresses))
+    if (addresses.length > 0 && isSettled && TENANT_SERVICES.includes(key) && !this.#isInReservation(key, addresses)) {
       this.#retained.set(key, { addresses, untilMs: this.#nowMs + RETAIN_MS })
+    }
     if (!this.#services.delete(key) || !this.#leader) return
     this.#leader.writes.delete(key)
     this.#leader.entries.delete(key)
@@ -288,8 +291,9 @@ class History {
   /** Crashes the leader. Retention records that it has not written yet are lost. */
   #crashLeader(): void {
     this.#trace.push(`die before ${[...(this.#leader?.writes.keys() ?? [])].join()}`)
-    for (const [key, { addresses }] of this.#retained)
+    for (const [key, { addresses }] of this.#retained) {
       if (this.#leader?.writes.has(`note ${key}`) && !this.#isRecordStored(key, addresses)) this.#retained.delete(key)
+    }
     this.#leader = null
   }
 
@@ -325,14 +329,15 @@ class History {
       const { key, ingress } = decision.entry.service
       if (/^address(Retained|Reserved)$/.test(decision.result.error?.code ?? '')) this.#coverage.refused++
       const [previous = [], has = []] = [decision.service.ingress, ingress].map((all) => all.map(({ ip }) => ip))
-      if (has.join() !== previous.join())
+      if (has.join() !== previous.join()) {
         this.#checkDecision(
           key,
           has,
           has.filter((item) => !previous.includes(item)),
         )
+      }
       if (has.join() === this.#getAddresses(key).join()) writes.delete(key)
-      else
+      else {
         writes.set(key, () =>
           this.#services.set(key, {
             ...(this.#services.get(key) ?? buildService(key)),
@@ -340,6 +345,7 @@ class History {
             version: String(++this.#version),
           }),
         )
+      }
     }
     for (const key of allocator.retention.changed) {
       const record = allocator.table.reservations.getRecord(key)
@@ -376,8 +382,9 @@ class History {
       if (owner !== key) continue
       this.#coverage.returned++
       if (addresses.length > 1) this.#coverage.returnedBoth++
-      if (this.#services.keys().some((item) => intersects(this.#getAddresses(item), has)))
+      if (this.#services.keys().some((item) => intersects(this.#getAddresses(item), has))) {
         this.#coverage.returnedShared++
+      }
     }
     this.#retained.delete(key)
   }

@@ -210,8 +210,9 @@ class SimulationRun {
       const pods = this.#pods.filter(
         ({ on, isTerminating }) => !isTerminating && (this.#options.policy === 'Cluster' || on === holder),
       )
-      if (holder && holder.failure !== 'off' && pods.length > 0)
+      if (holder && holder.failure !== 'off' && pods.length > 0) {
         this.#connections.push({ flow, holder, pod: this.#pick(pods) })
+      }
     }
   }
 

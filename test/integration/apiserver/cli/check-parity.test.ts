@@ -86,8 +86,9 @@ async function findDifferences(
       await getServerError(one),
       await getCheckErrors(JSON.stringify(one.object), `${count++}.json`),
     ]
-    if (isDifferent({ cluster, offline }))
+    if (isDifferent({ cluster, offline })) {
       found.push(`${one.name} ${JSON.stringify(one.object)}: server ${cluster}; check ${offline}`)
+    }
   })
   return found
 }

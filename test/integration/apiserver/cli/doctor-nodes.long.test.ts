@@ -135,8 +135,9 @@ test('the speaker reports a missing interface and pools that are in the wrong ne
     buildPool('routed', '203.0.113.0/28'),
     buildMetallbObject('L2Advertisement', 'lan', { ipAddressPools: ['lan'], interfaces: ['eth0'] }),
   ])
-  for (const code of ['interfaceMissing', 'poolOutsideNetworks', 'poolInsideNetwork'])
+  for (const code of ['interfaceMissing', 'poolOutsideNetworks', 'poolInsideNetwork']) {
     await waitForNodeCondition('node-2', code, false)
+  }
 })
 
 test('the speaker reports a blocked BFD mesh port, and then a blocked memberlist port', async () => {

@@ -123,8 +123,9 @@ function runAsAdmin(command: string): void {
 }
 
 async function assertSuggestedFixWorks(code: string): Promise<void> {
-  for (const fix of new Set((await waitForFindings(code, true)).map((one) => getNestedString(one, 'fix'))))
+  for (const fix of new Set((await waitForFindings(code, true)).map((one) => getNestedString(one, 'fix')))) {
     runAsAdmin(fix)
+  }
   await waitForFindings(code, false)
 }
 

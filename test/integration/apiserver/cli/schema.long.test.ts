@@ -82,8 +82,9 @@ const PLURALS: Readonly<Record<string, string>> = { ity: 'ities', us: 'uses' }
 /** Validates an object offline, including its status, because what the components write must be valid too. */
 function validateOffline({ object }: SchemaCase): ValidationResult {
   const objectNamespace = getNestedField(object, 'metadata', 'namespace') ?? NAMESPACE
-  if (objectNamespace !== getExpectedNamespace(object))
+  if (objectNamespace !== getExpectedNamespace(object)) {
     return { error: `it is in namespace ${JSON.stringify(objectNamespace)}` }
+  }
   const written: KubeObject = JSON.parse(JSON.stringify(object))
   const structure = validateAgainstCrdSchema(written)
   const errors = structure.problems.filter(({ severity }) => severity === 'error')
@@ -174,10 +175,11 @@ test('the CEL rules of the CRDs reject exactly the objects that the equivalent o
     const serverOutcome = 'error' in serverResult ? serverResult.error : 'accepted'
     if (serverOutcome !== 'accepted') rejectedCount++
     const agreed = offlineResult === 'otherwise' || (serverOutcome === 'accepted') === (offlineResult === 'accepted')
-    if (!agreed)
+    if (!agreed) {
       mismatches.push(
         `${one.name} ${JSON.stringify(one.object['spec'])}: server: ${serverOutcome}; offline: ${offlineResult}`,
       )
+    }
   })
   assert.deepEqual(mismatches, [])
   assert.ok(rejectedCount > 30, `the server rejected only ${rejectedCount} objects`)

@@ -94,8 +94,9 @@ export function createExampleCluster(serviceCount = SERVICES.length): FakeComman
   for (const service of services) putService(context, service)
   putMove(context, { key: 'dns/pihole', node: 'node-1', agesS: [1900, 712] })
   putMove(context, { key: 'dns/pihole', node: 'node-3', agesS: [1154] })
-  for (const [index, { key, node }] of extra.entries())
+  for (const [index, { key, node }] of extra.entries()) {
     if (node) putMove(context, { key, node, agesS: [3000, 2000, 1000, 400 + index] })
+  }
   return context
 }
 
@@ -112,8 +113,9 @@ export function createPowerCutCluster(): FakeCommandContext {
     conditions: [{ type: `metallb.io/${code}`, status: 'True', message }],
     findings: [{ code, message, cause: 'NoResponse', peerNodes: ['node-3'] }],
   }
-  for (const node of ['node-1', 'node-2'])
+  for (const node of ['node-1', 'node-2']) {
     api.patch(resources.CONFIGURATION_STATES, { namespace: NAMESPACE, name: `speaker-${node}` }, { status })
+  }
   return context
 }
 

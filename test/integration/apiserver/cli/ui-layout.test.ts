@@ -69,7 +69,7 @@ test("the UI shows exactly one problem in the cluster of the README's screenshot
   assert.equal(await page.locator('#recent-moves').isVisible(), false)
 })
 
-for (const width of [390, 1440])
+for (const width of [390, 1440]) {
   test(`the UI shows a dead node and the moves from it without scrolling at ${width} pixels`, async (t) => {
     const page = await openPage(t, { services: 'power-cut', width })
     await page.screenshot({ path: join(DIRECTORY, `power-cut-${width}.png`) })
@@ -82,10 +82,11 @@ for (const width of [390, 1440])
     const box = await move.boundingBox()
     assert.ok(box && box.y + box.height < (HEIGHT_BY_WIDTH.get(width) ?? 0))
   })
+}
 
-for (const services of [5, 500])
-  for (const width of [390, 1280, 1920])
-    for (const colorScheme of ['light', 'dark'] as const)
+for (const services of [5, 500]) {
+  for (const width of [390, 1280, 1920]) {
+    for (const colorScheme of ['light', 'dark'] as const) {
       test(`the UI fits ${services} Services into ${width} pixels without clipped text or axe violations (${colorScheme})`, async (t) => {
         // The two schemes share their layout, so one shows the overview and the other a Service.
         const selected = services === 5 ? 'vpn/wireguard' : LONG_NAME
@@ -102,12 +103,16 @@ for (const services of [5, 500])
         await page.evaluate(AXE) // This runs through the debugger, to which the Content Security Policy does not apply.
         assert.deepEqual(await page.evaluate('axe.run().then(({ violations }) => violations)'), [])
       })
+    }
+  }
+}
 
 test('the UI shows the whole name of a dual-stack Service in the list and in the topology of a phone', async (t) => {
   const page = await openPage(t, { services: 500, hash: `#service/${LONG_NAME}`, width: 390 })
   await page.getByRole('searchbox').fill('alertmanager')
-  for (const selector of ['#service-list .name', '#map [aria-current] .note'])
+  for (const selector of ['#service-list .name', '#map [aria-current] .note']) {
     assert.equal(await page.locator(selector).innerText(), LONG_NAME)
+  }
   assert.deepEqual(await page.evaluate(FIND_CLIPPED), [])
 })
 

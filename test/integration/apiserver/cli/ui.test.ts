@@ -201,11 +201,12 @@ for (const viewport of VIEWPORTS) {
   test(`the UI has no horizontal overflow and no axe accessibility violations in the ${viewport.name} viewport`, async () => {
     const page = await openPage(`${uiUrl}#service/default/late`, viewport)
     await page.getByRole('heading', { name: 'Suggested fix' }).waitFor()
-    if (viewport.name === 'wall')
+    if (viewport.name === 'wall') {
       await page
         .getByRole('link', { name: /default\/api/ })
         .first()
         .click()
+    }
     await page.screenshot({
       path: join(SCREENSHOT_DIRECTORY, `${viewport.name}.png`),
       fullPage: viewport.name === 'phone',

@@ -217,11 +217,12 @@ test('kubectl metallb move changes nothing when denied, and moves a reserved add
     await createReadyService('fixed', { loadBalancerIP: '10.7.7.7' }),
   ]
   const held = await listAssignedAddresses(server)
-  for (const from of ['bound', 'plain'])
+  for (const from of ['bound', 'plain']) {
     assert.match(
       await runShell(`kubectl metallb move default/${from} default/fixed`),
       /^1 [^]*rejected the move: default\/fixed cannot .* remove that request\n.* nothing has moved\.\n$/,
     )
+  }
   assert.match(
     await runShell('kubectl metallb move default/plain default/nobody'),
     /^2 .*Service default\/nobody does not exist/,

@@ -124,8 +124,9 @@ test(`allocations stay consistent across ${KILL_COUNT} controller kills at rando
     await deleteLease()
     const addresses = await listAssignedAddresses(server)
     assertValidAllocations(addresses, POOL_SIZE, `kill ${kill}`)
-    for (const [name, ip] of known)
+    for (const [name, ip] of known) {
       assert.equal(addresses.get(name), ip, `kill ${kill}: the address of ${name} changed`)
+    }
     known = new Map([...addresses].filter(([name, ip]) => ip !== '' && present.has(name)))
   }
   const last = await startLeader(server.createKubeconfig('controller'))

@@ -72,8 +72,9 @@ after(async () => {
 })
 beforeEach(async () => {
   const { items } = await server.client.list(SERVICES_PATH)
-  for (const { metadata } of items)
+  for (const { metadata } of items) {
     if (metadata.name !== 'kubernetes') await server.client.delete(buildService(metadata.name))
+  }
   await sleep(QUIET_MS)
 })
 

@@ -301,8 +301,9 @@ function buildSharingService(name: string, ...numbers: readonly number[]) {
 
 test('a Service that claims a port of another Service on a shared address while no controller leads is moved, although it is older', async () => {
   const first = await runLeader()
-  for (const object of [buildSharingService('greedy', 81), buildSharingService('web', 80)])
+  for (const object of [buildSharingService('greedy', 81), buildSharingService('web', 80)]) {
     await server.client.apply(object)
+  }
   const shared = new Map([
     ['greedy', '192.0.2.1'],
     ['web', '192.0.2.1'],

@@ -84,8 +84,9 @@ export async function testWebhookDisclosure(
 
   for (const { disclosure, operation, object } of DISCLOSURE_CASES) {
     await t.test(`the webhooks do not disclose ${disclosure} to a Pod that calls them directly`, async () => {
-      for (const path of PATHS)
+      for (const path of PATHS) {
         assert.deepEqual(await callWebhookDirectly(path, operation, object), { uid: 'u', allowed: true }, path)
+      }
     })
   }
 

@@ -189,8 +189,9 @@ const hasNoTargets = (one: Manifest | undefined) => getNestedList(one, 'status',
  */
 async function removeHealthCheck(): Promise<void> {
   await applyAll(buildFailoverService('a', 'b'))
-  for (const { name, server } of clusters)
+  for (const { name, server } of clusters) {
     await waitForObject(server.client, { path: GLOBAL, name: 'demo' }, hasNoTargets, `${name} lists no probe targets`)
+  }
 }
 
 /** Waits until the Ready condition has this reason, and returns its message. */
@@ -447,8 +448,9 @@ test('the fleet controller reports an unusable kubeconfig until it is replaced, 
   await server.client.apply(good)
   await waitForStatusMessage('b', 'cluster a serves the traffic; cluster b is on standby')
   const logText = JSON.stringify(program.lines)
-  for (const token of ['expired-token', 'half-a-token', getCluster('a').server.getToken(READER)])
+  for (const token of ['expired-token', 'half-a-token', getCluster('a').server.getToken(READER)]) {
     assert.ok(!logText.includes(token))
+  }
 })
 
 const hasResult = (expected: string) => (one: Manifest | undefined) =>

@@ -79,8 +79,9 @@ test('the fleet ignores the stale status of a recovered API server that shows a 
 /** Shuts down or restores the BGP sessions of cluster a on both routers. */
 async function setSessionsOfA(state: 'up' | 'down'): Promise<void> {
   const lines = a.config.nodes.map(({ address }) => `${state === 'up' ? 'no ' : ''}neighbor ${address} shutdown`)
-  for (const { router, config } of fixture.routers)
+  for (const { router, config } of fixture.routers) {
     await router.runCommand(['configure terminal', `router bgp ${config.asn}`, ...lines].join('\n'))
+  }
 }
 
 const tryDrainA = () => a.kubectl(['metallb', 'fleet', 'drain', 'a']).catch(() => undefined)

@@ -77,8 +77,9 @@ export class FleetGuideCluster {
       ...installed,
     ])
     // `doctor` ignores a Deployment that no controller manager has seen.
-    for (const object of installed)
+    for (const object of installed) {
       if (object.kind === 'Deployment') await client.patchStatus(object, { observedGeneration: 1 })
+    }
     await createNode(client, 'node', { address: '127.0.0.1' })
     await this.setEndpoints(true)
     // Write the status in place of the controller, which does not run here.

@@ -144,8 +144,9 @@ test("one Prometheus monitors a fleet with the monitoring guide's federation", a
       'sum by (cluster) (metallb_bgp_session_up) == 4',
       'metallb_allocator_addresses_total{pool="own"} == 16',
       'metallb_allocator_addresses_in_use_total{pool="own"} == 2',
-    ])
+    ]) {
       assert.deepEqual(await waitForClusterLabels(expr, 2), ['a', 'b'])
+    }
   })
 
   for (const name of ['overview', 'routers']) {

@@ -66,13 +66,15 @@ test('clusters without a fleet controller announce their own addresses to shared
   await t.test(
     'both routers have BFD with every node, although the BFDProfile is applied after its BGPPeers',
     async () => {
-      for (const kind of ['BGPPeer', 'BFDProfile'])
+      for (const kind of ['BGPPeer', 'BFDProfile']) {
         await applyToAllClusters(clusters, (config) =>
           buildDemoObjects(config).filter((object) => object.kind === kind),
         )
+      }
       const nodes = new Set(clusters.flatMap(({ config }) => config.nodes.map(({ address }) => address)))
-      for (const router of routers)
+      for (const router of routers) {
         await eventually(async () => assert.deepEqual(new Set(await router.listBfdPeers()), nodes), TIMEOUT_MS)
+      }
     },
   )
 

@@ -104,8 +104,9 @@ test('the Service of the high-availability example', async (t) => {
     const table = await cluster.kubectlOrFail('-n', 'metallb-system', 'get', 'servicel2statuses')
     assert.match(table, /^NAME +ALLOCATED NODE +SERVICE NAME +SERVICE NAMESPACE\nl2-\w+ +node-1 +portal +default\n$/)
     assert.match(await readMemberlistDebug(), /192\.0\.2\.70 +default\/portal +node-1$/m)
-    for (const word of ['leader', 'announce', 'announcing', 'arp'])
+    for (const word of ['leader', 'announce', 'announcing', 'arp']) {
       await speaker.program.waitForLog((line) => JSON.stringify(line).includes(word))
+    }
   })
 
   await t.test('follows the node label that its L2Advertisement selects', async () => {

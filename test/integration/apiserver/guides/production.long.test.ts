@@ -94,6 +94,7 @@ test('the webhooks deny an overlapping pool and a second BGPPeer for a router, a
   ]
   const { status, stdout, stderr } = await cluster.apply(JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
   assert.deepEqual([status, stdout], [1, 'ipaddresspool.metallb.io/spare created\n'])
-  for (const word of ['staging', 'internal', 'poolOverlap', 'uplink', 'edge-a', 'peersShareAddress'])
+  for (const word of ['staging', 'internal', 'poolOverlap', 'uplink', 'edge-a', 'peersShareAddress']) {
     assert.ok(stderr.includes(word), stderr)
+  }
 })

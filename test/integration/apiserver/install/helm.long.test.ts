@@ -107,8 +107,9 @@ for (const { policy, value = 'speaker.connectionForwarding=auto', hasAgent } of 
     const [manifest = '', notes = ''] = runHelm(['--kubeconfig', server.kubeconfig, ...scope, ...install]).split(
       /^NOTES:$/m,
     )
-    for (const text of ['- name: nftables-agent', '- --connection-forwarding', '- --connection-retry'])
+    for (const text of ['- name: nftables-agent', '- --connection-forwarding', '- --connection-retry']) {
       assert.equal(manifest.includes(text), hasAgent, text)
+    }
     assert.equal(notes.includes(`(${policy.kind} budget)`), !hasAgent)
   })
 }

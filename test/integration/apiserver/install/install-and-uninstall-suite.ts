@@ -160,8 +160,9 @@ export function registerInstallAndUninstallTests(getServer: () => ApiServer): vo
     client.close()
     assert.match(getNestedString(response.body, 'message'), /guard-default-pool.* denied/)
   }
-  for (const { name, body } of STOLEN_TOKEN_CASES)
+  for (const { name, body } of STOLEN_TOKEN_CASES) {
     test(`the admission policy does not let the controller ${name}`, () => assertDeniedToController(body))
+  }
 
   test('a range that helm upgrade removes stays while it is in use, with a warning in log, Event and doctor', async () => {
     kubectl('patch ipaddresspool default --type=merge -p {"spec":{"avoidBuggyIPs":true}}')

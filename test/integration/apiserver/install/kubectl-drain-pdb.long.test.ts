@@ -69,10 +69,14 @@ async function runFakeKubelets(): Promise<void> {
   for (; !stopping.signal.aborted; await sleep(100)) {
     for (const pod of (await server.client.list('/api/v1/pods')).items) {
       const path = `/api/v1/namespaces/${pod.metadata.namespace}/pods/${pod.metadata.name}`
-      if (getNestedField(pod, 'metadata', 'deletionTimestamp'))
+      if (getNestedField(pod, 'metadata', 'deletionTimestamp')) {
         await server.client.send('DELETE', `${path}?gracePeriodSeconds=0`)
-      else if (getNestedString(pod, 'spec', 'nodeName') !== '' && getNestedString(pod, 'status', 'phase') === 'Pending')
+      } else if (
+        getNestedString(pod, 'spec', 'nodeName') !== '' &&
+        getNestedString(pod, 'status', 'phase') === 'Pending'
+      ) {
         await server.client.send('PATCH', `${path}/status`, { body: ready, type: 'application/merge-patch+json' })
+      }
     }
   }
 }

@@ -130,8 +130,9 @@ test('a kustomization of the manifests selects the debug images, and lets the co
   const directory = writeDebugKustomization(createScratchDirectory('debug'))
   const objects = parseObjectsByName(kubectl('kustomize', directory))
   const getPod = (name: string) => getNestedField(objects.get(name), 'spec', 'template', 'spec')
-  for (const name of ['Deployment controller', 'DaemonSet speaker'])
+  for (const name of ['Deployment controller', 'DaemonSet speaker']) {
     assert.match(String(getNestedField(getPod(name), 'containers', 0, 'image')), /-debug$/)
+  }
   assert.partialDeepStrictEqual(getNestedField(getPod('Deployment controller'), 'securityContext'), {
     runAsGroup: 65_534,
     sysctls: [{ name: 'net.ipv4.ping_group_range', value: '65534 65534' }],
@@ -169,8 +170,9 @@ test("the publicly reachable PowerDNS and HAProxy Pods have neither a service ac
     const body = { apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec }
     const pod = await server.client.request('POST', '/api/v1/namespaces/metallb-system/pods?dryRun=All', { body })
     const volumes = [getNestedField(pod, 'spec', 'volumes')].flat()
-    for (const secret of ['serviceAccountToken', 'fleet.pem'])
+    for (const secret of ['serviceAccountToken', 'fleet.pem']) {
       assert.equal(containsText(volumes, secret), name === 'fleet', name)
+    }
     // A volume without `items` would expose all keys of its Secret.
     assert.ok(volumes.every((volume) => containsText(volume, '"items"') || !containsText(volume, 'secretName')))
   }

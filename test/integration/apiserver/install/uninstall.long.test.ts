@@ -78,8 +78,9 @@ async function recordAddressLosses(work: () => Promise<void>): Promise<string[]>
       stopWatch.signal,
     )) {
       const previous = addresses.get(object.metadata.name)
-      if (type === 'MODIFIED' && getIngressIp(object) !== previous)
+      if (type === 'MODIFIED' && getIngressIp(object) !== previous) {
         losses.push(`${object.metadata.name}: ${previous} → ${getIngressIp(object)}`)
+      }
     }
   })()
   await work()

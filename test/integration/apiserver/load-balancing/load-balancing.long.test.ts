@@ -57,8 +57,9 @@ test("UDP to a balanced address goes to the announcer's own Pods, whatever its s
   await client.call('open', Array.from({ length: 20 }, () => udp).flat())
   t.after(() => client.call('open', []))
   const [pod] = workload.listReadyPods([await workload.findAnnouncer()])
-  for (const bytes of [1, 5000])
+  for (const bytes of [1, 5000]) {
     assert.deepEqual(await client.call('ask', '?'.repeat(bytes)), { pods: Array.from({ length: 40 }, () => pod) })
+  }
 })
 
 test('balanced connections survive a second link of the announcer on the same LAN', async (t) => {
@@ -71,8 +72,9 @@ test('balanced connections survive a second link of the announcer on the same LA
     await runIn(name, 'ip link set spare up')
     await workload.settle()
     const mac = /ether (\S+)/.exec(await runIn(name, 'ip link show eth0'))?.[1]
-    for (const ip of ips)
+    for (const ip of ips) {
       assert.equal(/lladdr (\S+)/.exec(await runIn(client.host, `ip neighbor show ${ip}`))?.[1], mac)
+    }
   })
 })
 

@@ -80,8 +80,9 @@ export class Workload {
       await cluster.api.patchStatus(service, { loadBalancer: { ingress: ips.map((ip) => ({ ip })) } })
     }
     // An earlier SYN would leave a conntrack entry without NAT, which fails later connections from its port for 2 minutes.
-    for (const ip of workload.services.flatMap(({ ips }) => ips))
+    for (const ip of workload.services.flatMap(({ ips }) => ips)) {
       await Promise.all(cluster.nodes.map((node) => node.waitForKubeProxy(ip)))
+    }
     return workload
   }
 
@@ -173,8 +174,9 @@ export class Workload {
       else await this.findAnnouncer()
       for (const target of service.targets) await this.#waitForPods(service.client, target, listPods(service))
     }
-    for (const node of this.#cluster.nodes)
+    for (const node of this.#cluster.nodes) {
       await waitUntil(async () => !(await node.isOnHold()), `the end of the hold on ${node.name}`, POLLING)
+    }
     await Promise.all(this.services.map(({ client }) => client.call('confirm')))
   }
 

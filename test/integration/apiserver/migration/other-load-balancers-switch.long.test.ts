@@ -167,7 +167,7 @@ test("a speaker answers ARP requests for a Service of Cilium's class", () =>
 for (const { name, annotation } of [
   { name: 'pinned', annotation: 'metallb.io/announce-without-endpoints' },
   { name: 'vip-copied', annotation: 'kube-vip.io/allow-reconcile-without-endpoints' },
-])
+]) {
   test(`${annotation} announces a Service without endpoints, and ends the alarm`, async () => {
     const waitForAlarm = (isExpected: boolean) => {
       let codes: readonly string[] = []
@@ -190,6 +190,7 @@ for (const { name, annotation } of [
     assert.match(explanation, /announced\sby\snode-.*even without a ready endpoint/s)
     assert.doesNotMatch(explanation, /No\sPod\sin\snamespace/)
   })
+}
 
 test("doctor's command removes Cilium's condition, and keeps ours", async () => {
   const [finding] = await waitForFindings('leftoverCondition', 1)
@@ -246,8 +247,9 @@ test("doctor's command turns off a Cilium that keeps overwriting the status of a
   const patch = { body, type: 'application/merge-patch+json' }
   const overwrite = async () => {
     const current = await client.get(path)
-    if (!['', '10.0.0.1'].includes(formatAddresses(current)))
+    if (!['', '10.0.0.1'].includes(formatAddresses(current))) {
       await client.request('PATCH', `${path}/status?fieldManager=cilium-operator-lb-ipam`, patch)
+    }
     return JSON.stringify(current).includes('OtherLoadBalancer') || undefined
   }
   await pollUntil(overwrite, () => 'the controller does not leave the Service to Cilium', TIMEOUT_MS)
@@ -264,11 +266,12 @@ for (const { manager, query, expected } of [
     query: 'deployment kube-vip-cloud-provider -o jsonpath={.spec.replicas}',
     expected: '0',
   },
-])
+]) {
   test(`the command that doctor suggests for ${manager} changes its workload`, async () => {
     await runAsAdmin(describeCompetingLoadBalancer(manager, false).fix)
     assert.equal(await runAsAdmin(`kubectl -n kube-system get ${query}`), expected)
   })
+}
 
 test("a Service with the nodes' addresses, as ServiceLB leaves it, moves into a pool", async () => {
   await waitForObject(client, { path: SERVICES_PATH, name: 'traefik' }, isInPool, 'traefik has a pool address')

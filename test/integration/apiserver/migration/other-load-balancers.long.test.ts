@@ -25,7 +25,7 @@ for (const { guide, objects, services, exitStatus } of [
   { guide: 'migrate-from-cilium.md', objects: CILIUM_CONFIGURATION, services: CILIUM_SERVICES, exitStatus: 0 },
   { guide: 'migrate-from-kube-vip.md', objects: KUBE_VIP_CONFIGURATION, services: KUBE_VIP_SERVICES, exitStatus: 0 },
   { guide: 'migrate-from-servicelb.md', objects: [], services: [SERVICELB_SERVICE], exitStatus: 1 },
-])
+]) {
   test(`${guide} shows what import reports`, () => {
     const items = [...NODES, ...objects, ...services.map(({ manifest, status }) => ({ ...manifest, status }))]
     const input = JSON.stringify({ apiVersion: 'v1', kind: 'List', items })
@@ -35,3 +35,4 @@ for (const { guide, objects, services, exitStatus } of [
     assert.ok(matchesShownOutput(shown, stderr.split('\n')), `import reports:\n${stderr}`)
     assert.equal(status, exitStatus)
   })
+}

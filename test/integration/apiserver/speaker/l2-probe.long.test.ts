@@ -28,8 +28,9 @@ let controller: MetallbProcess
 before(async () => {
   fixture = await MemberlistFixture.create()
   await fixture.fixNodeAddresses()
-  for (const [at, node] of NODE_NAMES.entries())
+  for (const [at, node] of NODE_NAMES.entries()) {
     await run(['ip', '-n', node, 'address', 'add', `192.0.2.25${at}/24`, 'dev', 'eth0'])
+  }
   controller = await startLeader(fixture.server.createKubeconfig('controller'))
   for (const node of NODE_NAMES) await fixture.startSpeaker(node)
 })

@@ -206,8 +206,9 @@ test('the speaker keeps the ServiceBGPStatus objects of other nodes, deletes its
   for (const object of [
     buildLeftoverStatus('bgp-theirs', 'node-9', 'web'),
     buildLeftoverStatus('bgp-orphan', NODE_NAME, 'gone'),
-  ])
+  ]) {
     await client.create(object)
+  }
   await waitForNoBgpStatus('gone')
   await client.delete({ ...first, apiVersion: 'metallb.io/v1beta1', kind: 'ServiceBGPStatus' })
   await waitForObjects(client, buildStatusPath('web'), {

@@ -77,8 +77,9 @@ export class StubBgpRouter {
   }
 
   #handleMessage(message: BgpMessage, send: (message: BgpMessage) => void): void {
-    if (message.type === 'open' && message.capabilities.length > 0 && !this.acceptsCapabilities)
+    if (message.type === 'open' && message.capabilities.length > 0 && !this.acceptsCapabilities) {
       return send(buildNotification(2, 4))
+    }
     if (message.type === 'open') {
       this.totalSessions++
       send({ type: 'open', asn: this.#asn, holdSeconds: 90, routerId: 0x0a00_0002, capabilities: [] })

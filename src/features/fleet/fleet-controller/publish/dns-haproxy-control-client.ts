@@ -48,8 +48,9 @@ export class DnsOrHaproxyControlClient {
     const [clientPem, ca] = await Promise.all([this.readKeyFile('fleet.pem'), this.readKeyFile('server.crt')])
     try {
       const files = clientPem + ca
-      if (this.#context?.files !== files)
+      if (this.#context?.files !== files) {
         this.#context = { files, secureContext: createSecureContext({ key: clientPem, cert: clientPem, ca }) }
+      }
     } catch (error) {
       this.#throwKeyError(error)
     }
@@ -78,8 +79,9 @@ export class DnsOrHaproxyControlClient {
  */
 export async function readControlPortResponse(stream: AsyncIterable<unknown>): Promise<string> {
   const response = await readStreamText(stream, MAX_RESPONSE_MIB * 2 ** 20)
-  if (response === null)
+  if (response === null) {
     throw new OperationalError({ code: 'tooLong' }, `its response is larger than ${MAX_RESPONSE_MIB} MiB`)
+  }
   return response
 }
 

@@ -82,16 +82,18 @@ export class HaproxySyncer implements DnsOrHaproxyPodSyncer {
    */
   #logResponse(problem: string, { command = '', response }: Readonly<{ command?: string; response: string }>): string {
     const failure = `${problem}; see the log of the fleet controller for the response`
-    if (failure !== this.failure)
+    if (failure !== this.failure) {
       this.#options.log.warn(`HAProxy responded with '${truncateResponse(response)}'`, { details: { command } })
+    }
     return failure
   }
 
   async #readBackends(): Promise<readonly HaproxyBackend[]> {
     const response = await this.#sendCommands('show servers state')
     const backends = parseHaproxyBackends(response)
-    if (!backends)
+    if (!backends) {
       throw new OperationalError({ code: 'noHaproxy' }, this.#logResponse('its state cannot be read', { response }))
+    }
     return backends
   }
 

@@ -106,15 +106,18 @@ export class PowerDnsClient {
   /** Sends a request to the PowerDNS zones API. Throws OperationalError unless the response is a success or 404. */
   async #request(method: Method, path: string, body?: object): Promise<ApiResponse> {
     const [, key] = /^\s*api-key\s*=\s*([!-~]+)\s*$/m.exec(await this.#port.readKeyFile('pdns.conf')) ?? []
-    if (key === undefined)
+    if (key === undefined) {
       throw createDnsError(
         "pdns.conf in the control keys has no 'api-key=…' line, which is required to authenticate to PowerDNS",
       )
+    }
     const response = await send({ method, agent: this.#agent, path, key, body })
-    if (response.status === 401)
+    if (response.status === 401) {
       throw createDnsError('PowerDNS rejected the API key; if the Secret has changed, restart the Pod')
-    if (response.status >= MIN_PROXY_ERROR_STATUS)
+    }
+    if (response.status >= MIN_PROXY_ERROR_STATUS) {
       throw createDnsError('PowerDNS is not responding: its control port cannot reach it')
+    }
     if (response.status >= 300 && response.status !== 404) {
       const reason = v.parse(ErrorBody, response.body).error.slice(0, MAX_REASON_LENGTH)
       if (reason !== this.#lastLoggedError) this.#log?.warn(`PowerDNS rejected a request: ${reason}`)

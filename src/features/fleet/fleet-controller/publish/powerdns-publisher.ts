@@ -100,11 +100,12 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
     )
     for (const zone of zones) {
       const reason = this.#syncers.persistentFailure
-      if (reason !== '')
+      if (reason !== '') {
         return {
           code: 'dnsUnreachable',
           message: `The fleet controller cannot update the records of ${zone}: ${reason}`,
         }
+      }
     }
     for (const zone of zones) {
       const reason = this.#delegations.getProblem(zone)
@@ -214,8 +215,9 @@ class DelegationChecker {
 
   #checkAllZones(): void {
     this.#timer = this.#options.clock.after(CHECK_INTERVAL_MS, () => this.#checkAllZones())
-    for (const zone of this.#options.config.zones)
+    for (const zone of this.#options.config.zones) {
       runInBackground(`looking up the name servers of ${zone}`, this.#checkZone(zone))
+    }
   }
 
   async #checkZone(zone: string): Promise<void> {

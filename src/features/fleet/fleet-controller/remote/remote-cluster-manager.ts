@@ -103,8 +103,9 @@ export class RemoteClusterManager {
       if (type === 'applied') this.#secrets.set(name, object)
       else this.#secrets.delete(name)
     }
-    for (const cluster of affected)
+    for (const cluster of affected) {
       if (isValidClusterName(cluster) && cluster !== this.#options.self) this.#reconcileCluster(cluster)
+    }
   }
 
   close(): void {

@@ -361,7 +361,7 @@ export class RemoteCluster {
       }
       const key = `${object.metadata.namespace}/${object.metadata.name}`
       if (type === 'deleted') this.#globalServices.delete(key)
-      else
+      else {
         this.#globalServices.set(
           key,
           parseRemoteGlobalService(
@@ -369,6 +369,7 @@ export class RemoteCluster {
             this.#globalServices.has(key) || this.#globalServices.size < MAX_STORED_SPECS,
           ),
         )
+      }
       this.#confirm(key)
       this.#notify(key)
     }
