@@ -23,8 +23,8 @@
 #define LOST_NS 1000000000ll
 
 static int fd;
-static uint8_t request[60] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2, 0, 0, 0, 0, 0xff, 8, 6, 0, 1, 8, 0, 6, 4, 0, 1,
-                              2,    0,    0,    0,    0,    0xff, 198, 51, 100, 9};
+static uint8_t request[60] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2, 0, 0, 0, 0, 0xff, 8,   6,  0,   1,
+                              8,    0,    6,    4,    0,    1,    2, 0, 0, 0, 0, 0xff, 198, 51, 100, 9};
 
 /* Reads the clock that the kernel uses for packet timestamps. */
 static int64_t now_ns(void) {
@@ -40,6 +40,7 @@ static void send_request(void) {
 /* Receives one frame. Returns its arrival time if it is the expected reply, otherwise 0. */
 static int64_t receive_reply(int flags) {
   uint8_t frame[128];
+
   union {
     struct cmsghdr header;
     char bytes[CMSG_SPACE(sizeof(struct timespec))];

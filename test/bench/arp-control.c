@@ -20,6 +20,7 @@
 
 /* Offsets in an Ethernet frame with an ARP packet (RFC 826). */
 enum { OPERATION = 21, SENDER_MAC = 22, SENDER_IP = 28, TARGET_MAC = 32, TARGET_IP = 38, FRAME_BYTES = 60 };
+
 static const uint8_t OWN_MAC[6] = {2, 0, 0, 0, 0, 0xfe};
 
 /* The filter keeps the requests for the other responders from waking this process while they are measured. */

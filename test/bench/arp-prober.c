@@ -51,6 +51,7 @@ static void print_claim(const uint8_t *frame, int64_t arrived_ns, int64_t offset
 /* Receives one frame. Returns 0 if none is queued. */
 static int receive_frame(int64_t offset) {
   uint8_t frame[128];
+
   union {
     struct cmsghdr header;
     char bytes[CMSG_SPACE(sizeof(struct timespec))];

@@ -17,7 +17,8 @@
 #include <unistd.h>
 
 #define BATCH_SIZE 50
-/* The Pod's own server accepts the new connections. This process is both ends of the connection whose packets it times. */
+/* The Pod's own server accepts the new connections. This process is both ends of the connection whose packets it times.
+ */
 #define SERVER_PORT "80"
 #define OWN_PORT "82"
 
@@ -98,13 +99,16 @@ static void measure_batch(const struct path *path, size_t first) {
   }
 }
 
-static int compare_longs(const void *a, const void *b) { return (*(long *)a > *(long *)b) - (*(long *)a < *(long *)b); }
+static int compare_longs(const void *a, const void *b) {
+  return (*(long *)a > *(long *)b) - (*(long *)a < *(long *)b);
+}
 
 int main(int count, char **arguments) {
   if (count != 6) return 2;
   alarm(120); /* A lost reply must not block the benchmark. */
   size_t batches = strtoul(arguments[1], NULL, 10), samples = batches * BATCH_SIZE;
-  struct path paths[] = {open_path(arguments[2], arguments[3], samples), open_path(arguments[4], arguments[5], samples)};
+  struct path paths[] = {open_path(arguments[2], arguments[3], samples),
+                         open_path(arguments[4], arguments[5], samples)};
   for (size_t batch = 0; batch < batches; batch++)
     for (int node = 0; node < 2; node++) measure_batch(&paths[node], batch * BATCH_SIZE);
   for (int node = 0; node < 2; node++)

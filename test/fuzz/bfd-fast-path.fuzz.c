@@ -81,8 +81,8 @@ static void open_session(uint32_t at) {
 
 static void configure(int32_t session, uint32_t number) {
   uint8_t bytes[BFD_MAX_BYTES] = {[0] = (uint8_t)random_below(3), [11] = (uint8_t)random_below(SESSIONS + 1)};
-  struct bfd_config config = {.generation = number, .packet = bytes, .expected = bytes,
-                              .detect_mult = 1 + random_below(3)};
+  struct bfd_config config = {
+      .generation = number, .packet = bytes, .expected = bytes, .detect_mult = 1 + random_below(3)};
   config.packet_len = random_below(3) ? 24 : random_below(BFD_MAX_BYTES + 2);
   config.expected_len = random_below(2) ? 24 : 0;
   config.interval_ns = random_below(50) * MILLISECOND_NS;
@@ -107,13 +107,20 @@ static void read_counters(int32_t session) {
 static void call_random_function(uint32_t number) {
   uint32_t at = random_below(SESSIONS);
   uint32_t what = random_below(100);
-  if (what < 1) open_socket(random_below(SOCKETS));
-  else if (what < 5) open_session(at);
-  else if (what < 30) configure(sessions[at], number);
-  else if (what < 40) read_counters(sessions[at]);
-  else if (what < 41) bfd_heartbeat(fast_path, random_below(3) * 500);
-  else if (what < 50) bfd_send(fast_path, sessions[at], (const uint8_t[24]){[11] = 1}, 24);
-  else consume_event();
+  if (what < 1)
+    open_socket(random_below(SOCKETS));
+  else if (what < 5)
+    open_session(at);
+  else if (what < 30)
+    configure(sessions[at], number);
+  else if (what < 40)
+    read_counters(sessions[at]);
+  else if (what < 41)
+    bfd_heartbeat(fast_path, random_below(3) * 500);
+  else if (what < 50)
+    bfd_send(fast_path, sessions[at], (const uint8_t[24]){[11] = 1}, 24);
+  else
+    consume_event();
   if (random_below(400) == 0) usleep(random_below(3000));
 }
 

@@ -29,11 +29,12 @@ static const char *const FAR[LINKS] = {"far0", "far1"};
 /*
  * Request templates for 10.0.0.0 and 2001:db8::, from 10.0.0.0 and fe80::9. The last address bytes are filled in later.
  */
-static const uint8_t ARP[42] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2, 0, 0, 0, 0, 9, 8, 6, 0, 1, 8, 0, 6, 4, 0, 1,
-                                2,    0,    0,    0,    0,    9,    10, [38] = 10};
-static const uint8_t NDP[86] = {0x33, 0x33, 0xff, 0, 0, 0, 2, 0, 0, 0, 0, 9, 0x86, 0xdd, 0x60, 0, 0, 0, 0, 32, 58, 255,
-                                0xfe, 0x80, [37] = 9, 0xff, 2, [49] = 1, 0xff, [54] = 135, [62] = 0x20, 1, 0x0d, 0xb8,
-                                [78] = 1, 1, 2, [85] = 9};
+static const uint8_t ARP[42] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2, 0, 0, 0, 0, 9, 8, 6,  0,
+                                1,    8,    0,    6,    4,    0,    1, 2, 0, 0, 0, 0, 9, 10, [38] = 10};
+static const uint8_t NDP[86] = {
+    0x33, 0x33,     0xff, 0,          0,           0, 2,    0,    0,        0,    0,    9,        0x86,
+    0xdd, 0x60,     0,    0,          0,           0, 32,   58,   255,      0xfe, 0x80, [37] = 9, 0xff,
+    2,    [49] = 1, 0xff, [54] = 135, [62] = 0x20, 1, 0x0d, 0xb8, [78] = 1, 1,    2,    [85] = 9};
 
 static struct fast_path *fast_path;
 static atomic_bool stopping;
@@ -41,7 +42,9 @@ static atomic_ulong reported;
 static atomic_ulong last_pause;
 static _Thread_local unsigned random_state;
 
-static uint32_t random_below(uint32_t limit) { return (uint32_t)rand_r(&random_state) % limit; }
+static uint32_t random_below(uint32_t limit) {
+  return (uint32_t)rand_r(&random_state) % limit;
+}
 
 static bool report(void *context, const struct fast_path_event *event) {
   (void)context;
@@ -150,14 +153,22 @@ static void call_random_function(const int32_t interfaces[LINKS]) {
   struct neighbor_interface interface = {.ifindex = interfaces[link_index],
                                          .mac = {2, 0, 0, 0, 1, (uint8_t)link_index}};
   uint32_t what = random_below(100);
-  if (what < 6) fast_path_attach(fast_path, protocol, &interface, &filter);
-  else if (what < 7) close(fast_path_detach(fast_path, protocol, interface.ifindex));
-  else if (what < 15) fast_path_set_filter(fast_path, protocol, interface.ifindex, &filter);
-  else if (what < 35) swap(protocol, interfaces);
-  else if (what < 45) fast_path_send(fast_path, protocol, interface.ifindex, frame, sizeof frame);
-  else if (what < 60) fast_path_confirm(fast_path, last_pause);
-  else if (what < 70) fast_path_heartbeat(fast_path, random_below(3) * 500);
-  else read_counters(protocol);
+  if (what < 6)
+    fast_path_attach(fast_path, protocol, &interface, &filter);
+  else if (what < 7)
+    close(fast_path_detach(fast_path, protocol, interface.ifindex));
+  else if (what < 15)
+    fast_path_set_filter(fast_path, protocol, interface.ifindex, &filter);
+  else if (what < 35)
+    swap(protocol, interfaces);
+  else if (what < 45)
+    fast_path_send(fast_path, protocol, interface.ifindex, frame, sizeof frame);
+  else if (what < 60)
+    fast_path_confirm(fast_path, last_pause);
+  else if (what < 70)
+    fast_path_heartbeat(fast_path, random_below(3) * 500);
+  else
+    read_counters(protocol);
   if (random_below(300) == 0) usleep(random_below(2000));
   if (random_below(5000) == 0) set_link_up(NEAR[link_index], random_below(3) != 0);
 }

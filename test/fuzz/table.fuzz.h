@@ -49,8 +49,7 @@ static bool read_input(struct input *input, const uint8_t *data, size_t size, co
   size_t frame_len = size - 2 - 2 * len;
   *input = (struct input){
       .table = {copy_exact(keys, len * key_bytes), key_bytes, copy_exact(firsts, 4 * len), copy_exact(counts, 4 * len),
-                len,
-                copy_exact(indexes, sizeof indexes), 3},
+                len, copy_exact(indexes, sizeof indexes), 3},
       .frame = {copy_exact(rest + 1, frame_len), frame_len, rest[0] & 1},
   };
   return true;

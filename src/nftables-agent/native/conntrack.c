@@ -58,9 +58,11 @@ bool conntrack_is_open(struct span attributes, const struct list *list) {
   return has_status(attributes, IPS_DST_NAT) && find_entry(attributes, list, ENTRY_PORT);
 }
 
-bool conntrack_has_stale_target(struct span attributes, const struct list *list, struct tuple *original, struct tuple *reply) {
+bool conntrack_has_stale_target(struct span attributes, const struct list *list, struct tuple *original,
+                                struct tuple *reply) {
   const struct list_entry *entry = find_entry(attributes, list, CONTROL_PLANE_PORT);
-  if (!entry || !parse_tuple(attributes, CTA_TUPLE_ORIG, original) || !parse_tuple(attributes, CTA_TUPLE_REPLY, reply)) return false;
+  if (!entry || !parse_tuple(attributes, CTA_TUPLE_ORIG, original) || !parse_tuple(attributes, CTA_TUPLE_REPLY, reply))
+    return false;
   return memcmp(reply->source, entry->desired.targets[0], sizeof reply->source) != 0 ||
          memcmp(reply->source_port, entry->desired.targets[1], sizeof reply->source_port) != 0;
 }

@@ -27,6 +27,7 @@ struct tuple {
  * Returns whether a conntrack entry is an open connection to a port in the control-plane table's `list` that was
  * not translated to the target that the port has now. If so, fills in its two directions.
  */
-bool conntrack_has_stale_target(struct span attributes, const struct list *list, struct tuple *original, struct tuple *reply);
+bool conntrack_has_stale_target(struct span attributes, const struct list *list, struct tuple *original,
+                                struct tuple *reply);
 
 #endif

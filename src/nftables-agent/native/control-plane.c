@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * The rules for the virtual IP (VIP) of the API server. `nft list table ip metallb_control_plane` on a node shows them in
- * nft syntax.
+ * The rules for the virtual IP (VIP) of the API server. `nft list table ip metallb_control_plane` on a node shows them
+ * in nft syntax.
  *
  * Every target is a port of this node: its own API server, or the control-plane speaker's proxy to another one. No
  * packet is forwarded, so the rules need no masquerading and work with a FORWARD policy of DROP.

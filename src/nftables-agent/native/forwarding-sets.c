@@ -15,11 +15,14 @@ static const struct entry_set ADDRESS_SETS[] = {
 };
 #define ADDRESS_SET_COUNT (sizeof ADDRESS_SETS / sizeof *ADDRESS_SETS)
 
-/* The user data of `nft` consists of attributes with one byte each for type and length. Our targets are little-endian. */
+/* The user data of `nft` consists of attributes with one byte each for type and length. Our targets are little-endian.
+ */
 #define ATTRIBUTE(type, ...) type, sizeof((uint8_t[]){__VA_ARGS__}), __VA_ARGS__
 #define NUMBER(type, value) ATTRIBUTE(type, (value) & 0xff, (value) >> 8, 0, 0)
 #define EXPRESSION(type, kind, ...) ATTRIBUTE(type, NUMBER(0, kind), ATTRIBUTE(1, __VA_ARGS__))
+
 enum { DATA_BYTE_ORDER = 1, KEY_TYPEOF = 3, DATA_TYPEOF = 4 };
+
 enum { NETWORK_ORDER = 2, KIND_PAYLOAD = 7, KIND_CONCATENATION = 13, KIND_NUMGEN = 23 };
 
 /*
@@ -57,7 +60,8 @@ void add_forwarding_sets(const struct family *family) {
   uint32_t with_port = CONCAT_TYPE(family->address_type, TYPE_PORT);
   add_set(SERVICES, with_port, length + PADDED_PORT_BYTES, 0);
   add_set(ANY_SOURCE, with_port, length + PADDED_PORT_BYTES, 0);
-  for (int target = 0; target < MAX_TARGETS; target++) add_address_map(family, ADDRESS_TARGETS[target], family->address_type, length);
+  for (int target = 0; target < MAX_TARGETS; target++)
+    add_address_map(family, ADDRESS_TARGETS[target], family->address_type, length);
   for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) add_set(ADDRESS_SETS[i].name, family->address_type, length, 0);
   for (int type = ENTRY_INGRESS; is_interface_type(type); type++)
     add_set(INTERFACES[type], CONCAT_TYPE(family->address_type, TYPE_INTERFACE_NAME), length + INTERFACE_NAME_BYTES, 0);

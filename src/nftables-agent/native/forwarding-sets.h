@@ -12,6 +12,7 @@
 
 /* The maps from an address and a bucket to a node. forwarding-search.c explains them. */
 enum { TO_FIRST, TO_NEXT, TO_OWNER };
+
 extern const char *const TARGETS[MAX_TARGETS];
 /* The same for bucket 0, with the address alone as the key. */
 extern const char *const ADDRESS_TARGETS[MAX_TARGETS];

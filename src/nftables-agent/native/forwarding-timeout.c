@@ -28,7 +28,9 @@ static uint32_t load_client(const struct family *family) {
   return load_fields_at((struct field[]){family->source, SOURCE_PORT}, 2, 0);
 }
 
-static void load_segment(const struct family *family) { load_meta_at(NFT_META_PRIORITY, load_client(family)); }
+static void load_segment(const struct family *family) {
+  load_meta_at(NFT_META_PRIORITY, load_client(family));
+}
 
 static void select_data_segments(const struct family *family) {
   /* Many healthy flows of a balanced address are forwarded, and must survive an outage of their replies. */
@@ -82,7 +84,8 @@ static void track_segments(const struct family *family, uint8_t returned_ttl) {
   store_byte(family->time_to_live, returned_ttl, family->checksum_offset);
 }
 
-/* No Pod can resume a masqueraded connection, and kube-proxy may have chosen one on a dead node, which sends no reset. */
+/* No Pod can resume a masqueraded connection, and kube-proxy may have chosen one on a dead node, which sends no reset.
+ */
 static void reset_masqueraded(const struct family *family, uint8_t returned_ttl) {
   begin_rule("forward");
   if_ttl(family, NFT_CMP_EQ, returned_ttl - 1);
@@ -98,7 +101,8 @@ static void reset_masqueraded(const struct family *family, uint8_t returned_ttl)
 void write_timeout_rules(const struct family *family, uint8_t returned_ttl) {
   uint32_t client_type = CONCAT_TYPE(family->address_type, TYPE_PORT);
   uint32_t client_bytes = family->source.length + PADDED_PORT_BYTES;
-  uint32_t segment_type = CONCAT_TYPE(client_type, TYPE_PRIORITY), segment_bytes = client_bytes + SEQUENCE_NUMBER.length;
+  uint32_t segment_type = CONCAT_TYPE(client_type, TYPE_PRIORITY),
+           segment_bytes = client_bytes + SEQUENCE_NUMBER.length;
   add_dynamic_set("sending", client_type, client_bytes, MAX_ELEMENTS, PAUSE_MS);
   add_dynamic_set("recent", segment_type, segment_bytes, MAX_ELEMENTS, TIMEOUT_MS);
   add_dynamic_set("seen", segment_type, segment_bytes, MAX_ELEMENTS, SEEN_MS);

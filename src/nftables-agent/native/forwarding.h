@@ -10,6 +10,7 @@
 
 /* Counters, in the order of the status report. */
 enum { FOUND, PASSED, LIMITED, BLOCKED, COUNTERS };
+
 extern const char *const COUNTER[COUNTERS];
 
 /* The second adds the maps and rules for balanced addresses. nft before 1.0.4 cannot load its own listing of those. */

@@ -12,7 +12,9 @@ bool is_zero(const uint8_t *bytes, size_t length) {
   return true;
 }
 
-static int compare(const void *a, const void *b) { return memcmp(a, b, sizeof(struct key)); }
+static int compare(const void *a, const void *b) {
+  return memcmp(a, b, sizeof(struct key));
+}
 
 static void mark_dirty(struct list *list, struct list_entry *entry) {
   if (entry->dirty) return;
@@ -88,9 +90,13 @@ static void reset_written(struct list_entry *entry, void *list) {
   mark_dirty(list, entry);
 }
 
-void list_reset_desired(struct list *list) { list_for_each(list, reset_desired, list); }
+void list_reset_desired(struct list *list) {
+  list_for_each(list, reset_desired, list);
+}
 
-void list_reset_written(struct list *list) { list_for_each(list, reset_written, list); }
+void list_reset_written(struct list *list) {
+  list_for_each(list, reset_written, list);
+}
 
 void list_clear(struct list *list) {
   tdestroy(list->tree, free);

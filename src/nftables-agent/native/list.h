@@ -23,16 +23,17 @@ enum { IPV4, IPV6, FAMILIES };
 
 struct key {
   uint8_t address[ADDRESS_BYTES];
-  uint8_t port[PORT_BYTES];     /* big-endian; 0 if the entry has no port */
-  uint8_t type;                 /* the meaning depends on the table */
+  uint8_t port[PORT_BYTES]; /* big-endian; 0 if the entry has no port */
+  uint8_t type; /* the meaning depends on the table */
   uint8_t match[ADDRESS_BYTES]; /* interface name, bucket in host byte order, or first address of a source range */
-  uint8_t prefix_bits;          /* prefix length of the source range */
+  uint8_t prefix_bits; /* prefix length of the source range */
 };
 
 struct value {
   bool listed;
-  bool in_extra_set[MAX_EXTRA_SETS];           /* membership in further sets that have the same key */
-  uint8_t targets[MAX_TARGETS][ADDRESS_BYTES]; /* values in maps, such as the next nodes of a bucket; all zeros if none */
+  bool in_extra_set[MAX_EXTRA_SETS]; /* membership in further sets that have the same key */
+  uint8_t targets[MAX_TARGETS]
+                 [ADDRESS_BYTES]; /* values in maps, such as the next nodes of a bucket; all zeros if none */
 };
 
 struct list_entry {
@@ -45,10 +46,10 @@ struct list_entry {
 
 /* The entries of one IP family. A zeroed struct is an empty list. */
 struct list {
-  void *tree;               /* tsearch(3) tree, which stays balanced for any keys */
+  void *tree; /* tsearch(3) tree, which stays balanced for any keys */
   struct list_entry *dirty; /* entries whose `desired` and `written` may differ */
   size_t count;
-  bool used;       /* the speaker has added at least one entry */
+  bool used; /* the speaker has added at least one entry */
   bool overflowed; /* an entry was dropped since the last `whole` record */
 };
 

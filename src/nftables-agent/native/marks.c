@@ -4,7 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* With their default settings, kube-proxy masquerades packets with 0x4000, and older kubelets drop those with 0x8000. */
+/* With their default settings, kube-proxy masquerades packets with 0x4000, and older kubelets drop those with 0x8000.
+ */
 #define KUBERNETES_MARK_BITS 0xc000
 #define MASK_BITS (SLOT_BITS + 2) /* with `option` and `flag` */
 

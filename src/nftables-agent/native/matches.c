@@ -21,8 +21,13 @@ static void if_protocol(uint8_t protocol) {
   if_byte(NFT_CMP_EQ, protocol);
 }
 
-void if_tcp(void) { if_protocol(IPPROTO_TCP); }
-void if_icmp(const struct family *family) { if_protocol(family->icmp_protocol); }
+void if_tcp(void) {
+  if_protocol(IPPROTO_TCP);
+}
+
+void if_icmp(const struct family *family) {
+  if_protocol(family->icmp_protocol);
+}
 
 void if_destination_in(const struct family *family, const char *set) {
   load_fields(&family->destination, 1);

@@ -6,6 +6,7 @@
 #include "family.h"
 
 extern const struct field SOURCE_PORT, PORT;
+
 /* The TCP flags. */
 enum { FIN = 1, SYN = 2, RST = 4, PSH = 8 };
 

@@ -18,7 +18,7 @@
 static struct {
   uint8_t bytes[FULL_BYTES + 4096];
   size_t length;
-  size_t message;  /* offset of the last message */
+  size_t message; /* offset of the last message */
   size_t nests[8]; /* offsets of the open nested attributes */
   size_t depth;
   uint8_t family;
@@ -110,9 +110,17 @@ void nft_bytes(int type, const void *bytes, size_t length) {
   append(bytes, length);
 }
 
-void nft_name(int type, const char *name) { nft_bytes(type, name, strlen(name) + 1); }
-void nft_u32(int type, uint32_t value) { nft_bytes(type, &(uint32_t){htobe32(value)}, sizeof value); }
-void nft_u64(int type, uint64_t value) { nft_bytes(type, &(uint64_t){htobe64(value)}, sizeof value); }
+void nft_name(int type, const char *name) {
+  nft_bytes(type, name, strlen(name) + 1);
+}
+
+void nft_u32(int type, uint32_t value) {
+  nft_bytes(type, &(uint32_t){htobe32(value)}, sizeof value);
+}
+
+void nft_u64(int type, uint64_t value) {
+  nft_bytes(type, &(uint64_t){htobe64(value)}, sizeof value);
+}
 
 void nft_data(int type, const void *bytes, size_t length) {
   nft_nest(type);
@@ -133,7 +141,9 @@ void nft_close(void) {
   memcpy(out.bytes + start, &length, sizeof length);
 }
 
-bool nft_is_full(void) { return out.length >= FULL_BYTES; }
+bool nft_is_full(void) {
+  return out.length >= FULL_BYTES;
+}
 
 int nft_next(struct span *attributes, struct span *value) {
   struct nlattr head;
@@ -194,7 +204,8 @@ static int get_socket(void) {
   if (*netlink >= 0) return *netlink;
   *netlink = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, out.is_rtnetlink ? NETLINK_ROUTE : NETLINK_NETFILTER);
   /* Without strict checking, the kernel ignores the filters of a dump request. */
-  if (*netlink >= 0 && out.is_rtnetlink) setsockopt(*netlink, SOL_NETLINK, NETLINK_GET_STRICT_CHK, &(int){1}, sizeof(int));
+  if (*netlink >= 0 && out.is_rtnetlink)
+    setsockopt(*netlink, SOL_NETLINK, NETLINK_GET_STRICT_CHK, &(int){1}, sizeof(int));
   return *netlink;
 }
 

@@ -46,7 +46,8 @@ static void add_sets(const struct family *family) {
     add_set(format_source_set(bits), CONCAT_TYPE(type, type), 2 * length, 0);
 }
 
-/* Enforces loadBalancerSourceRanges. Other requests are dropped, as kube-proxy drops the connections of their sources. */
+/* Enforces loadBalancerSourceRanges. Other requests are dropped, as kube-proxy drops the connections of their sources.
+ */
 static void check_source(const struct family *family) {
   uint32_t length = family->source.length;
   begin_rule("check_source");
@@ -70,7 +71,8 @@ static void check_source(const struct family *family) {
 /* Limits the rates of packets and bytes, for each client and in total. */
 static void limit_rates(const struct family *family, const struct settings *settings) {
   uint64_t packets = settings->pings_per_second;
-  const struct rate rates[] = {make_rate(NFT_LIMIT_PKTS, packets), make_rate(NFT_LIMIT_PKT_BYTES, packets * BYTES_PER_PACKET)};
+  const struct rate rates[] = {make_rate(NFT_LIMIT_PKTS, packets),
+                               make_rate(NFT_LIMIT_PKT_BYTES, packets * BYTES_PER_PACKET)};
   for (size_t i = 0; i < sizeof rates / sizeof *rates; i++) {
     const struct rate client_rate = make_rate(rates[i].unit, (rates[i].per_second + CLIENT_SHARES - 1) / CLIENT_SHARES);
     add_dynamic_set(CLIENT_SETS[i], TYPE_MARK, sizeof(uint32_t), /* size */ 4096, /* timeout_ms */ 60000);

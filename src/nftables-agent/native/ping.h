@@ -7,6 +7,7 @@
 
 /* Counters, in the order of the status report. */
 enum { PING_ACCEPTED, PING_DENIED, PING_LIMITED, PING_COUNTERS };
+
 extern const char *const PING_COUNTER[PING_COUNTERS];
 
 extern const struct ruleset PING_RULESET;

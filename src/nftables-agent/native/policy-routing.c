@@ -31,6 +31,7 @@
 
 /* The rules follow Cilium's rule for the local table (100), and precede the source routing of network plugins. */
 enum { PRIORITY_REQUEST = 105, PRIORITY_SAME_INTERFACE, PRIORITY_GATEWAY, PRIORITY_END, PRIORITY_CHANGED_SYSCTL };
+
 #define TABLE_OF_SLOT_0 747200
 #define MIN_CHECK_INTERVAL_MS 500
 
@@ -95,7 +96,8 @@ static bool ensure_rule(struct pass *pass, struct routing_rule rule) {
 static bool ensure_gateway_rules(struct pass *pass, const struct marks *marks, int slot, const char *interface) {
   uint32_t mark = get_gateway_mark(marks, slot), table = TABLE_OF_SLOT_0 + (uint32_t)slot;
   struct routing_rule request = {PRIORITY_REQUEST, FR_ACT_GOTO, mark | marks->option, marks->mask, PRIORITY_END, 0, ""};
-  struct routing_rule same_interface = {PRIORITY_SAME_INTERFACE, FR_ACT_TO_TBL, marks->flag, marks->mask, RT_TABLE_MAIN, 1, ""};
+  struct routing_rule same_interface = {
+      PRIORITY_SAME_INTERFACE, FR_ACT_TO_TBL, marks->flag, marks->mask, RT_TABLE_MAIN, 1, ""};
   struct routing_rule reverse_path = {PRIORITY_GATEWAY, FR_ACT_TO_TBL, marks->flag, marks->mask, table, 0, ""};
   struct routing_rule gateway = {PRIORITY_GATEWAY, FR_ACT_TO_TBL, mark, marks->mask & ~marks->option, table, 0, ""};
   return ensure_rule(pass, (struct routing_rule){.priority = PRIORITY_END, .action = FR_ACT_NOP}) &&
@@ -138,7 +140,8 @@ static void restore_src_valid_marks(struct pass *pass, struct state *state) {
   records->count = kept;
 }
 
-/* Prepares everything that the route of a gateway needs. Without its neighbor entry, the kernel would send ARP itself. */
+/* Prepares everything that the route of a gateway needs. Without its neighbor entry, the kernel would send ARP itself.
+ */
 static void prepare_gateway(struct pass *pass, struct state *state, const struct marks *marks, int slot) {
   const struct gateway *gateway = &state->desired.gateways[slot];
   struct link link;

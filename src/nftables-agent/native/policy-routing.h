@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-/* Reconciles the routing rules, routes, neighbor entries and `src_valid_mark` that the return path's packet marks need. */
+/* Reconciles the routing rules, routes, neighbor entries and `src_valid_mark` that the return path's packet marks need.
+ */
 #ifndef METALLB_POLICY_ROUTING_H
 #define METALLB_POLICY_ROUTING_H
 

@@ -21,6 +21,7 @@
 
 /* TCP_LISTEN and IPPROTO_TCP. The C library's headers for them conflict with the kernel's. */
 enum { STATE_LISTEN = 10, PROTOCOL_TCP = 6 };
+
 #define MAX_TUPLE_BYTES 256
 
 /* The conntrack dump occupies the socket and the buffers of nftables.c, so these requests have their own. */
@@ -56,7 +57,8 @@ static int destroy_socket(const struct reset *reset, const struct tuple *tuple) 
   memcpy(&request.id.idiag_sport, tuple->source_port, sizeof tuple->source_port);
   memcpy(&request.id.idiag_dport, tuple->destination_port, sizeof tuple->destination_port);
   struct span body = {(const uint8_t *)&request, sizeof request};
-  /* If the connection is gone, the kernel's lookup finds the listening socket, which must survive. The cookie prevents that. */
+  /* If the connection is gone, the kernel's lookup finds the listening socket, which must survive. The cookie prevents
+   * that. */
   struct inet_diag_msg found = {0};
   int error = exchange(reset->diag_socket, (struct nlmsghdr){.nlmsg_type = SOCK_DIAG_BY_FAMILY}, body, &found);
   if (error || found.idiag_state == STATE_LISTEN) return error;
@@ -69,11 +71,15 @@ static void delete_conntrack_entry(const struct reset *reset, struct span tuple)
     struct nfgenmsg general;
     struct nlattr attribute;
     uint8_t tuple[MAX_TUPLE_BYTES];
-  } body = {{.nfgen_family = reset->family->number}, {(uint16_t)(NLA_HDRLEN + tuple.length), CTA_TUPLE_ORIG | NLA_F_NESTED}, {0}};
+  } body = {{.nfgen_family = reset->family->number},
+            {(uint16_t)(NLA_HDRLEN + tuple.length), CTA_TUPLE_ORIG | NLA_F_NESTED},
+            {0}};
+
   if (tuple.length > sizeof body.tuple) return;
   memcpy(body.tuple, tuple.bytes, tuple.length);
   struct nlmsghdr head = {.nlmsg_type = NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_DELETE};
-  exchange(reset->conntrack_socket, head, (struct span){(const uint8_t *)&body, sizeof body.general + body.attribute.nla_len}, NULL);
+  exchange(reset->conntrack_socket, head,
+           (struct span){(const uint8_t *)&body, sizeof body.general + body.attribute.nla_len}, NULL);
 }
 
 static void close_socket(struct reset *reset, const struct tuple *tuple) {
@@ -87,7 +93,8 @@ static void reset_if_stale(struct span attributes, void *context) {
   struct tuple original, reply;
   if (!conntrack_has_stale_target(attributes, reset->list, &original, &reply)) return;
   close_socket(reset, &reply);
-  /* No reset reaches a client on this node if its server is elsewhere, or if keepalived had given it the VIP as its source. */
+  /* No reset reaches a client on this node if its server is elsewhere, or if keepalived had given it the VIP as its
+   * source. */
   close_socket(reset, &original);
   delete_conntrack_entry(reset, nft_find(attributes, CTA_TUPLE_ORIG));
 }

@@ -9,10 +9,13 @@
 #include <string.h>
 #include <sys/socket.h>
 
-_Static_assert(NFPROTO_IPV4 == AF_INET && NFPROTO_IPV6 == AF_INET6, "the number of a family is also its address family");
+_Static_assert(NFPROTO_IPV4 == AF_INET && NFPROTO_IPV6 == AF_INET6,
+               "the number of a family is also its address family");
 
 /* Unlike nf_tables, rtnetlink uses the host's byte order. */
-static void add_number(int type, uint32_t value) { nft_bytes(type, &value, sizeof value); }
+static void add_number(int type, uint32_t value) {
+  nft_bytes(type, &value, sizeof value);
+}
 
 static void read_value(struct span attributes, int type, void *value, size_t max_length) {
   struct span found = nft_find(attributes, type);
@@ -30,7 +33,8 @@ static bool has_our_protocol(struct span attributes, int type) {
   return protocol == ROUTING_PROTOCOL;
 }
 
-/* Copies the fixed header of a reply and returns the attributes after it. A truncated reply leaves the header zeroed. */
+/* Copies the fixed header of a reply and returns the attributes after it. A truncated reply leaves the header zeroed.
+ */
 static struct span split_reply(struct span reply, void *header, size_t length) {
   memset(header, 0, length);
   if (reply.length < length) return (struct span){0};
@@ -38,7 +42,9 @@ static struct span split_reply(struct span reply, void *header, size_t length) {
   return (struct span){reply.bytes + length, reply.length - length};
 }
 
-static void ignore_reply(struct span reply, void *context) { (void)reply, (void)context; }
+static void ignore_reply(struct span reply, void *context) {
+  (void)reply, (void)context;
+}
 
 /* A kernel without IPv6 or without policy routing has nothing to list, and neither has a table that does not exist. */
 static int request_dump(void (*on_reply)(struct span, void *), void *context) {
@@ -65,7 +71,8 @@ int read_link(const char *name, struct link *link) {
 
 /* This sets the sysctl net.ipv4.conf.NAME.src_valid_mark, which is read-only in the container's /proc/sys. */
 int write_src_valid_mark(const struct link *link, bool value) {
-  nft_begin_route_request(RTM_SETLINK, NLM_F_ACK, &(struct ifinfomsg){.ifi_index = (int)link->index}, sizeof(struct ifinfomsg));
+  nft_begin_route_request(RTM_SETLINK, NLM_F_ACK, &(struct ifinfomsg){.ifi_index = (int)link->index},
+                          sizeof(struct ifinfomsg));
   nft_nest(IFLA_AF_SPEC);
   nft_nest(AF_INET);
   nft_nest(IFLA_INET_CONF);
@@ -128,7 +135,8 @@ static void parse_route(struct span reply, void *context) {
 
 int read_default_route(const struct family *family, uint32_t table, struct next_hop *gateway) {
   *gateway = (struct next_hop){0};
-  nft_begin_route_request(RTM_GETROUTE, NLM_F_DUMP, &(struct rtmsg){.rtm_family = family->number}, sizeof(struct rtmsg));
+  nft_begin_route_request(RTM_GETROUTE, NLM_F_DUMP, &(struct rtmsg){.rtm_family = family->number},
+                          sizeof(struct rtmsg));
   add_number(RTA_TABLE, table); /* The kernel applies this filter, so a large main table costs nothing. */
   return request_dump(parse_route, &(struct route_query){family->number, table, gateway});
 }
@@ -163,7 +171,8 @@ static void parse_neighbor(struct span reply, void *context) {
 
 int list_neighbors(const struct family *family, struct neighbors *neighbors) {
   neighbors->count = 0;
-  nft_begin_route_request(RTM_GETNEIGH, NLM_F_DUMP, &(struct ndmsg){.ndm_family = family->number}, sizeof(struct ndmsg));
+  nft_begin_route_request(RTM_GETNEIGH, NLM_F_DUMP, &(struct ndmsg){.ndm_family = family->number},
+                          sizeof(struct ndmsg));
   return request_dump(parse_neighbor, &(struct neighbor_query){family->number, neighbors});
 }
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
  * Reads and changes routing rules, routes, neighbor entries and `src_valid_mark` through rtnetlink. Everything that it
- * adds has the protocol ROUTING_PROTOCOL, and it lists and deletes nothing else. Functions that return int return 0 or a
- * positive errno. The structs have no padding, so `memcmp` compares them.
+ * adds has the protocol ROUTING_PROTOCOL, and it lists and deletes nothing else. Functions that return int return 0 or
+ * a positive errno. The structs have no padding, so `memcmp` compares them.
  */
 #ifndef METALLB_RTNETLINK_H
 #define METALLB_RTNETLINK_H
@@ -17,8 +17,8 @@
 struct routing_rule {
   uint32_t priority, action; /* FR_ACT_* */
   uint32_t mark, mask;
-  uint32_t target;            /* the table, or the priority for FR_ACT_GOTO */
-  uint32_t skips_default;     /* 1 for `suppress_prefixlength 0` */
+  uint32_t target; /* the table, or the priority for FR_ACT_GOTO */
+  uint32_t skips_default; /* 1 for `suppress_prefixlength 0` */
   char interface[NAME_BYTES]; /* the input interface; empty for any */
 };
 

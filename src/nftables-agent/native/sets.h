@@ -9,7 +9,9 @@
 
 /* Data type numbers of `nft`. */
 enum { TYPE_IPV4 = 7, TYPE_IPV6 = 8, TYPE_PROTOCOL = 12, TYPE_PORT = 13, TYPE_MARK = 19, TYPE_PACKET = 31 };
+
 enum { TYPE_INTEGER = 4, TYPE_PRIORITY = 23, TYPE_INTERFACE_NAME = 41 };
+
 #define TYPE_BITS 6
 /* The type of a key that has the field `second` after the fields of `first`. */
 #define CONCAT_TYPE(first, second) ((first) << TYPE_BITS | (second))

@@ -19,7 +19,7 @@ struct table {
   const struct family *family;
   struct list *list;
   const struct settings *settings;
-  bool in_sync;         /* the kernel has our rules and the `written` state; if false, the next write resyncs */
+  bool in_sync; /* the kernel has our rules and the `written` state; if false, the next write resyncs */
   uint64_t fingerprint; /* hash of the table and its rules as last written */
   int64_t expires_at_ms;
   struct entry_set sets[MAX_ENTRY_SETS]; /* valid while `in_sync` */

@@ -128,8 +128,8 @@ static napi_value open_session(napi_env env, napi_callback_info info) {
   size_t source_len = 0;
   struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 9, arguments);
   if (!fast_path || !parse_address(env, arguments[2], &peer.to) ||
-      !addon_bytes(env, arguments[6], &source, &source_len) ||
-      !parse_device(env, arguments[7], origin.device) || !parse_auth_keys(env, arguments[8], &peer.auth))
+      !addon_bytes(env, arguments[6], &source, &source_len) || !parse_device(env, arguments[7], origin.device) ||
+      !parse_auth_keys(env, arguments[8], &peer.auth))
     return NULL;
   origin.has_source = source_len >= sizeof origin.source;
   if (origin.has_source) memcpy(origin.source, source, sizeof origin.source);

@@ -51,8 +51,10 @@ static void on_readable(uv_poll_t *poll, int status, int events) {
   struct watch *watch = poll->data;
   int has_changed = netlink_discard(watch->fd);
   /* Lost messages (ENOBUFS) surface as a socket error. They also indicate a change, but libuv has stopped polling. */
-  if (status < 0) uv_poll_start(poll, UV_READABLE, on_readable);
-  else if (!has_changed) return;
+  if (status < 0)
+    uv_poll_start(poll, UV_READABLE, on_readable);
+  else if (!has_changed)
+    return;
   napi_handle_scope scope = NULL;
   napi_value listener = NULL;
   napi_value self = NULL;

@@ -25,10 +25,14 @@ static napi_value change(napi_env env, napi_callback_info info, int (*call)(int,
 }
 
 /* multicastJoin(descriptor, group, ifindex): 0 | -errno */
-static napi_value join(napi_env env, napi_callback_info info) { return change(env, info, multicast_join); }
+static napi_value join(napi_env env, napi_callback_info info) {
+  return change(env, info, multicast_join);
+}
 
 /* multicastLeave(descriptor, group, ifindex): 0 | -errno */
-static napi_value leave(napi_env env, napi_callback_info info) { return change(env, info, multicast_leave); }
+static napi_value leave(napi_env env, napi_callback_info info) {
+  return change(env, info, multicast_leave);
+}
 
 /* multicastJoinAll(ifindex): descriptor | -errno */
 static napi_value join_all(napi_env env, napi_callback_info info) {

@@ -42,11 +42,11 @@ static void close_fast_path(void *fast_path) {
 }
 
 static const struct addon_fast_path_kind KIND = {.name = "l2-fast-path",
-                                              .events_queued = EVENTS_QUEUED,
-                                              .open = open_handle,
-                                              .heartbeat = heartbeat,
-                                              .close = close_fast_path,
-                                              .read = read_event};
+                                                 .events_queued = EVENTS_QUEUED,
+                                                 .open = open_handle,
+                                                 .heartbeat = heartbeat,
+                                                 .close = close_fast_path,
+                                                 .read = read_event};
 
 /* neighborOpen(pauseMs, listener): handle | -errno */
 static napi_value neighbor_open(napi_env env, napi_callback_info info) {
@@ -54,7 +54,8 @@ static napi_value neighbor_open(napi_env env, napi_callback_info info) {
 }
 
 /*
- * Parses a protocol number of src/os/native-responder-table-sync.ts. Returns false with an exception pending if it is invalid.
+ * Parses a protocol number of src/os/native-responder-table-sync.ts. Returns false with an exception pending if it is
+ * invalid.
  */
 static bool parse_protocol(napi_env env, napi_value value, enum fast_path_protocol *protocol) {
   int32_t number = addon_int32(env, value);

@@ -4,14 +4,18 @@
 #include <string.h>
 
 enum { ETH_DST = 0, ETH_SRC = 6, ETH_TYPE = 12 };
+
 enum { OPERATION = 20, SENDER_MAC = 22, SENDER_IP = 28, TARGET_MAC = 32, TARGET_IP = 38 };
+
 enum { REQUEST = 1, REPLY = 2 };
 
 static const uint8_t BROADCAST[MAC_BYTES] = {0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
 /* ARP over Ethernet for IPv4: the fields from the EtherType to the address lengths have only one valid value. */
 static const uint8_t FIXED[8] = {0x08, 0x06, 0x00, 0x01, 0x08, 0x00, 6, 4};
 
-static uint16_t read16(const uint8_t *at) { return (uint16_t)(at[0] << 8 | at[1]); }
+static uint16_t read16(const uint8_t *at) {
+  return (uint16_t)(at[0] << 8 | at[1]);
+}
 
 /* Trailing bytes are padding to Ethernet's minimum of 60 bytes. A VLAN tag appears as a different EtherType. */
 static bool is_well_formed(const struct neighbor_frame *frame) {

@@ -14,8 +14,11 @@
 
 /* Offsets in the IPv4 header (RFC 791), the UDP header (RFC 768) and our payload. */
 enum { AT_TOS = 1, AT_LENGTH = 2, AT_FRAGMENT = 6, AT_TTL = 8, AT_PROTOCOL = 9, AT_CHECKSUM = 10 };
+
 enum { AT_FROM = 12, AT_TO = 16 };
+
 enum { AT_UDP_TO = 2, AT_UDP_LENGTH = 4, AT_UDP_CHECKSUM = 6 };
+
 enum { AT_DISCRIMINATOR = 4, AT_NONCE_HIGH = 8, AT_NONCE_LOW = 12 };
 
 static uint16_t read16(const uint8_t *at) {
@@ -81,7 +84,8 @@ void bfd_write_echo_frame(uint8_t out[BFD_ECHO_FRAME_BYTES], const uint8_t ipv4[
 }
 
 bool bfd_read_echo_frame(const uint8_t *frame, size_t len, struct bfd_echo_frame *out) {
-  if (len < IP_HEADER || frame[0] >> 4 != 4 || frame[AT_PROTOCOL] != PROTOCOL_UDP || read16(frame + AT_FRAGMENT) & FRAGMENT)
+  if (len < IP_HEADER || frame[0] >> 4 != 4 || frame[AT_PROTOCOL] != PROTOCOL_UDP ||
+      read16(frame + AT_FRAGMENT) & FRAGMENT)
     return false;
   size_t header = (size_t)(frame[0] & 0x0f) * 4; /* in 32-bit words, after the version */
   size_t total = read16(frame + AT_LENGTH);

@@ -213,10 +213,10 @@ void bfd_send_echo(struct bfd_fast_path *fast_path, struct bfd_session *session,
   uint8_t bytes[BFD_ECHO_BYTES];
   uint64_t nonce = 0;
   bool has_nonce = getrandom(&nonce, sizeof nonce, GRND_NONBLOCK) == sizeof nonce && nonce != 0;
-  echo->send_at_ns = now_ns + bfd_jitter_interval_ns(echo->interval_ns, session->detect_mult,
-                                                     bfd_random(&fast_path->random));
+  echo->send_at_ns =
+      now_ns + bfd_jitter_interval_ns(echo->interval_ns, session->detect_mult, bfd_random(&fast_path->random));
   bfd_write_echo(bytes, session->peer.discriminator, nonce);
-  int error = !has_nonce                                ? -EAGAIN
+  int error = !has_nonce                         ? -EAGAIN
               : bfd_is_ipv4(session->peer.to.ip) ? send_ipv4(fast_path, session, bytes)
                                                  : send_ipv6(fast_path, session, bytes);
   fast_path->counts[error == 0 ? BFD_SENT : BFD_SEND_ERRORS]++;
@@ -252,7 +252,7 @@ static void handle_datagram(struct bfd_fast_path *fast_path, const struct bfd_so
   for (; session; session = session->next) {
     if (session->peer.socket != socket->owner || !may_echo(session)) continue;
     if (memcmp(session->peer.to.ip, arrival->from.ip, IPV6_BYTES) != 0 ||
-      memcmp(session->source, arrival->to, IPV6_BYTES) != 0)
+        memcmp(session->source, arrival->to, IPV6_BYTES) != 0)
       continue;
     if (bfd_matches_interface(&session->peer, arrival->ifindex)) break;
   }
@@ -270,8 +270,7 @@ static void handle_datagram(struct bfd_fast_path *fast_path, const struct bfd_so
 
 /* Handles a packet whose source equals its destination: our own returning echo packet, or one to loop back. */
 static void handle_frame(struct bfd_fast_path *fast_path, const struct bfd_socket *tap, const uint8_t *mac,
-                         uint8_t *bytes,
-                         const struct bfd_echo_frame *frame) {
+                         uint8_t *bytes, const struct bfd_echo_frame *frame) {
   if (memcmp(frame->from, frame->to, IPV4_BYTES) != 0) return;
   for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     if (session->ifindex != tap->ifindex || !may_echo(session) || !bfd_is_ipv4(session->peer.to.ip)) continue;
@@ -298,8 +297,8 @@ static bool serve_tap(struct bfd_fast_path *fast_path, const struct bfd_socket *
     struct sockaddr_ll source = {0};
     socklen_t source_len = sizeof source;
     struct bfd_echo_frame frame;
-    ssize_t len = recvfrom(tap->fd, bytes, sizeof bytes, MSG_DONTWAIT | MSG_TRUNC, (struct sockaddr *)&source,
-                           &source_len);
+    ssize_t len =
+        recvfrom(tap->fd, bytes, sizeof bytes, MSG_DONTWAIT | MSG_TRUNC, (struct sockaddr *)&source, &source_len);
     if (len < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) return true;
     if (len > (ssize_t)sizeof bytes) fast_path->counts[BFD_OVERSIZED]++;
     if (len < ETH_HLEN || len > (ssize_t)sizeof bytes || source.sll_pkttype != PACKET_HOST) continue;

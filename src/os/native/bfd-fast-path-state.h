@@ -32,16 +32,16 @@ struct bfd_socket {
   int fd;
   enum bfd_socket_kind kind;
   struct bfd_local local;
-  int32_t owner;    /* BFD_ECHO: the control socket whose sessions it serves; closed together */
+  int32_t owner; /* BFD_ECHO: the control socket whose sessions it serves; closed together */
   uint32_t ifindex; /* BFD_TAP only */
   struct bfd_socket *next;
 };
 
 /* The detection timer of RFC 5880 §6.8.4. */
 struct bfd_detect_timer {
-  uint64_t detect_ns;     /* detection time; 0 disables the timer */
-  uint64_t last_rx_ns;    /* time of the last packet, or of the last restart */
-  uint64_t gap_ns;        /* time between the last two of those */
+  uint64_t detect_ns; /* detection time; 0 disables the timer */
+  uint64_t last_rx_ns; /* time of the last packet, or of the last restart */
+  uint64_t gap_ns; /* time between the last two of those */
   uint64_t expires_at_ns; /* BFD_NEVER if disarmed */
 };
 
@@ -51,14 +51,14 @@ struct bfd_detect_timer {
 struct bfd_echo {
   uint32_t generation;
   uint64_t interval_ns; /* 0 disables echo */
-  uint64_t send_at_ns;  /* BFD_NEVER if not scheduled */
+  uint64_t send_at_ns; /* BFD_NEVER if not scheduled */
   struct bfd_detect_timer detect;
   uint64_t outstanding[BFD_MAX_OUTSTANDING_ECHOES]; /* nonces of the outstanding packets; 0 is a free slot */
   uint32_t sent;
   struct bfd_window looped;
-  uint8_t mac[MAC_BYTES];    /* source MAC of the last returned packet */
-  uint64_t mac_ns;           /* when `mac` was learned; 0 if never */
-  bool forwards;             /* whether the kernel loops back the peer's packets */
+  uint8_t mac[MAC_BYTES]; /* source MAC of the last returned packet */
+  uint64_t mac_ns; /* when `mac` was learned; 0 if never */
+  bool forwards; /* whether the kernel loops back the peer's packets */
   uint64_t forwards_read_ns; /* when `forwards` was last read */
 };
 
@@ -70,17 +70,17 @@ struct bfd_quota {
 struct bfd_session {
   int32_t id;
   struct bfd_peer peer;
-  int fd;             /* dedicated send socket, or -1 */
-  uint16_t port;      /* local port of `fd` */
+  int fd; /* dedicated send socket, or -1 */
+  uint16_t port; /* local port of `fd` */
   uint8_t source[IPV6_BYTES]; /* local address of `fd` */
-  uint32_t scope;     /* interface that packets must use; 0 for any */
-  uint32_t ifindex;   /* interface of the last received packet; 0 if none */
+  uint32_t scope; /* interface that packets must use; 0 for any */
+  uint32_t ifindex; /* interface of the last received packet; 0 if none */
   struct bfd_echo echo;
   uint64_t counts[BFD_SESSION_COUNTS];
   uint32_t generation;
   uint64_t interval_ns;
   uint32_t detect_mult;
-  uint64_t send_at_ns;  /* BFD_NEVER if not scheduled */
+  uint64_t send_at_ns; /* BFD_NEVER if not scheduled */
   uint64_t batch_at_ns; /* earliest time to send if the thread is awake anyway */
   struct bfd_detect_timer detect;
   struct bfd_quota quotas[2]; /* indexed by bfd_has_discriminator */
@@ -101,7 +101,7 @@ struct bfd_fast_path {
   bool stopping;
   int32_t last_id;
   uint64_t late_ns;
-  uint64_t alarm_ns;  /* expiry of the timer, or BFD_NEVER */
+  uint64_t alarm_ns; /* expiry of the timer, or BFD_NEVER */
   uint64_t paused_ms; /* pause time that is not reported yet */
   bool pause_pending; /* JavaScript has not processed the last pause */
   uint64_t random;
@@ -146,6 +146,7 @@ struct bfd_route {
   int ttl;
   uint8_t source[IPV6_BYTES];
 };
+
 int bfd_send_to(int fd, const struct bfd_route *route, const uint8_t *bytes, size_t len);
 
 /* Sends a packet of the session without blocking. Returns 0 or -errno. */

@@ -12,7 +12,7 @@
 #include "time-slice.h"
 
 #define MAX_EVENTS 16
-#define BATCH 64         /* packets per socket before the next socket is served */
+#define BATCH 64 /* packets per socket before the next socket is served */
 #define DRAIN_LIMIT 4096 /* exceeds a receive buffer, but keeps a flood from blocking the thread */
 #define MILLISECOND_NS 1000000ull
 #define SECOND_NS 1000000000ull
@@ -42,8 +42,8 @@ static void report_packet(struct bfd_fast_path *fast_path, struct bfd_session *s
   uint32_t *pending = quota ? &quota->pending : &fast_path->unknown_pending;
   uint64_t now = bfd_now_ns();
   bool allowed = *pending < (quota ? BFD_MAX_PENDING_PER_SESSION : BFD_MAX_PENDING_UNKNOWN) &&
-                (quota ? bfd_allow(&quota->reported, BFD_REPORTS_PER_SECOND, now)
-                       : bfd_allow_source(&fast_path->unknown_peers, &arrival->from, now));
+                 (quota ? bfd_allow(&quota->reported, BFD_REPORTS_PER_SECOND, now)
+                        : bfd_allow_source(&fast_path->unknown_peers, &arrival->from, now));
   if (!allowed || !fast_path->report(fast_path->context, &event)) {
     fast_path->counts[BFD_FLOOD]++;
     return;
@@ -70,8 +70,10 @@ static struct bfd_session *find_packet_session(const struct bfd_fast_path *fast_
   for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     if (session->peer.auth.is_enabled && session->peer.socket == arrival->socket) *drop_reason = BFD_AUTH_FAILED;
     if (!bfd_matches_peer(&session->peer, arrival)) continue;
-    if (!bfd_matches_interface(&session->peer, arrival->ifindex)) *drop_reason = BFD_INTERFACE;
-    else if (authenticate(&session->peer.auth, arrival)) return session;
+    if (!bfd_matches_interface(&session->peer, arrival->ifindex))
+      *drop_reason = BFD_INTERFACE;
+    else if (authenticate(&session->peer.auth, arrival))
+      return session;
   }
   return NULL;
 }

@@ -218,8 +218,8 @@ static void apply(struct bfd_fast_path *fast_path, struct bfd_session *session, 
   if (config->expected_len > 0) memcpy(session->expected, config->expected, config->expected_len);
   session->detect.detect_ns = config->detect_ns;
   bfd_restart_timer(&session->detect, now);
-  uint64_t next = now + bfd_jitter_interval_ns(config->interval_ns, config->detect_mult,
-                                               bfd_random(&fast_path->random));
+  uint64_t next =
+      now + bfd_jitter_interval_ns(config->interval_ns, config->detect_mult, bfd_random(&fast_path->random));
   session->batch_at_ns = BFD_NEVER;
   if (config->packet_len == 0 || config->interval_ns == 0)
     session->send_at_ns = BFD_NEVER;

@@ -14,11 +14,11 @@ enum bfd_event_kind { BFD_PACKET, BFD_DETECT_TIMEOUT, BFD_PAUSED, BFD_ECHO_TIMEO
 
 struct bfd_event {
   enum bfd_event_kind kind;
-  int32_t socket;      /* BFD_PACKET only */
-  int32_t session;     /* for BFD_PACKET, -1 if it matches no session */
+  int32_t socket; /* BFD_PACKET only */
+  int32_t session; /* for BFD_PACKET, -1 if it matches no session */
   uint32_t generation; /* timeouts: generation of the configuration in effect */
-  uint64_t paused_ms;  /* BFD_PAUSED only */
-  int32_t ttl;         /* received TTL, or -1; this and the fields below are for BFD_PACKET */
+  uint64_t paused_ms; /* BFD_PAUSED only */
+  int32_t ttl; /* received TTL, or -1; this and the fields below are for BFD_PACKET */
   struct bfd_address from;
   uint32_t len;
   uint8_t bytes[BFD_MAX_BYTES];
@@ -80,7 +80,7 @@ struct bfd_config {
   const uint8_t *expected; /* empty to report every packet */
   size_t expected_len;
   uint64_t detect_ns; /* 0 disables the detection timer */
-  bool send_now;      /* send before returning, instead of when the old or new interval ends */
+  bool send_now; /* send before returning, instead of when the old or new interval ends */
 };
 
 int bfd_configure(struct bfd_fast_path *fast_path, int32_t session, const struct bfd_config *config);
@@ -115,6 +115,7 @@ enum bfd_count {
   BFD_INTERFACE,
   BFD_COUNTS
 };
+
 void bfd_read(struct bfd_fast_path *fast_path, uint64_t counts[BFD_COUNTS]);
 
 /*
@@ -122,6 +123,7 @@ void bfd_read(struct bfd_fast_path *fast_path, uint64_t counts[BFD_COUNTS]);
  * packets looped back.
  */
 enum bfd_session_count { BFD_CONTROL_IN, BFD_CONTROL_OUT, BFD_ECHO_IN, BFD_ECHO_OUT, BFD_LOOPED, BFD_SESSION_COUNTS };
+
 void bfd_read_session(struct bfd_fast_path *fast_path, int32_t session, uint64_t counts[BFD_SESSION_COUNTS]);
 
 #endif

@@ -14,7 +14,7 @@
 #include "bfd-fast-path-state.h"
 
 #define NETWORK_CONTROL 0xc0 /* DSCP CS6 (network control) */
-#define FIRST_PORT 49152     /* RFC 5881 §4: range of source ports */
+#define FIRST_PORT 49152 /* RFC 5881 §4: range of source ports */
 #define PORTS 16384
 
 bool bfd_is_ipv4(const uint8_t ip[IPV6_BYTES]) {

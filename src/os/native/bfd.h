@@ -19,8 +19,8 @@
 #include "address.h"
 #include "bfd-auth.h"
 
-#define BFD_MAX_BYTES 256           /* bound of the protocol's Length field */
-#define BFD_REPORTS_PER_SECOND 100  /* per source, so that a flood cannot saturate JavaScript */
+#define BFD_MAX_BYTES 256 /* bound of the protocol's Length field */
+#define BFD_REPORTS_PER_SECOND 100 /* per source, so that a flood cannot saturate JavaScript */
 #define BFD_UNKNOWN_PER_SECOND 1000 /* total for all sources without a session */
 #define BFD_SLOT_BITS 8
 #define BFD_SLOTS (1 << BFD_SLOT_BITS)
@@ -37,7 +37,7 @@ struct bfd_address {
 struct bfd_peer {
   int32_t socket;
   struct bfd_address to;
-  int32_t remote_port;    /* source port of the peer; negative for any */
+  int32_t remote_port; /* source port of the peer; negative for any */
   uint32_t discriminator; /* local discriminator, which the peer echoes once it has learned it */
   int32_t min_ttl;
   uint32_t ifindex; /* interface on which its packets must arrive; 0 for any */

@@ -16,7 +16,9 @@ void heartbeat_init(struct heartbeat *heartbeat) {
   pthread_cond_init(&heartbeat->again, NULL);
 }
 
-void heartbeat_destroy(struct heartbeat *heartbeat) { pthread_cond_destroy(&heartbeat->again); }
+void heartbeat_destroy(struct heartbeat *heartbeat) {
+  pthread_cond_destroy(&heartbeat->again);
+}
 
 void heartbeat_reset(struct heartbeat *heartbeat, uint32_t within_ms) {
   heartbeat->last_ns = now_ns();

@@ -4,8 +4,11 @@
 #include <string.h>
 
 enum { ETH_DST = 0, ETH_SRC = 6, ETH_TYPE = 12, IP_VERSION = 14, IP_LENGTH = 18, NEXT_HEADER = 20, HOP_LIMIT = 21 };
+
 enum { IP_SRC = 22, IP_DST = 38, TYPE = 54, CODE = 55, CHECKSUM = 56, FLAGS = 58, TARGET = 62, OPTIONS = 78 };
+
 enum { ICMPV6 = 58, SOLICITATION = 135, ADVERTISEMENT = 136, SOURCE_ADDRESS = 1, TARGET_ADDRESS = 2 };
+
 enum { FLAG_SOLICITED = 0x40, FLAG_OVERRIDE = 0x20, MULTICAST = 0xff, OPTION_UNIT = 8, ON_LINK_HOP_LIMIT = 255 };
 
 static const uint8_t UNSPECIFIED[IPV6_BYTES] = {0};
@@ -18,7 +21,9 @@ static const uint8_t GROUP_MAC[3] = {0x33, 0x33, 0xff};
 /* EtherType, version 6 without class and flow, 32 bytes of ICMPv6, hop limit 255. */
 static const uint8_t HEADER[10] = {0x86, 0xdd, 0x60, 0, 0, 0, 0, NDP_REPLY_BYTES - TYPE, ICMPV6, ON_LINK_HOP_LIMIT};
 
-static uint16_t read16(const uint8_t *at) { return (uint16_t)(at[0] << 8 | at[1]); }
+static uint16_t read16(const uint8_t *at) {
+  return (uint16_t)(at[0] << 8 | at[1]);
+}
 
 /*
  * Returns the one's complement sum (RFC 1071) of an ICMPv6 message and its pseudo-header (RFC 8200 §8.1), which is
@@ -66,7 +71,9 @@ static long parse(const struct neighbor_frame *frame, const uint8_t **mac) {
   return read_options(bytes + OPTIONS, bytes + TYPE + length, wanted, mac);
 }
 
-static bool has_unspecified_source(const uint8_t *bytes) { return memcmp(bytes + IP_SRC, UNSPECIFIED, IPV6_BYTES) == 0; }
+static bool has_unspecified_source(const uint8_t *bytes) {
+  return memcmp(bytes + IP_SRC, UNSPECIFIED, IPV6_BYTES) == 0;
+}
 
 /* Returns whether the source is invalid: multicast, or unspecified with a link-layer address (RFC 4861 §7.1.1). */
 static bool has_invalid_source(const uint8_t *request, const uint8_t *mac) {

@@ -9,10 +9,10 @@
 #include "neighbor-fast-path.h"
 
 #define FAST_PATH_WAKE UINT64_MAX /* epoll tag of the eventfd; interfaces use fast_path_epoll_tag */
-#define FAST_PATH_REPLY_BYTES 86  /* size of the longest reply */
+#define FAST_PATH_REPLY_BYTES 86 /* size of the longest reply */
 
 #define FAST_PATH_QUEUED_REPLIES 512 /* requests that are answered after a pause; clients repeat the others */
-#define FAST_PATH_REQUESTERS 256     /* hosts that are remembered in passive mode; others wait for a free entry */
+#define FAST_PATH_REQUESTERS 256 /* hosts that are remembered in passive mode; others wait for a free entry */
 
 /* The operations and sizes that differ between ARP and NDP. */
 struct protocol_ops {
@@ -20,9 +20,9 @@ struct protocol_ops {
   size_t key_bytes;
   size_t reply_bytes;
   long (*build_reply)(const struct neighbor_table *, const struct neighbor_interface *, const struct neighbor_frame *,
-                 uint8_t *out);
+                      uint8_t *out);
   long (*find_conflict)(const struct neighbor_table *, const struct neighbor_interface *, const struct neighbor_frame *,
-                 const uint8_t **mac);
+                        const uint8_t **mac);
 };
 
 extern const struct protocol_ops PROTOCOL_OPS[FAST_PATH_PROTOCOLS];
@@ -63,12 +63,12 @@ struct fast_path {
   struct heartbeat heartbeat; /* watchdog of the JavaScript thread */
   bool stopping;
   bool suspended; /* a pause is not confirmed yet, so fast_path_send refuses */
-  bool replaced;  /* another host may have claimed an address while suspended, so nothing is answered either */
-  bool passive;   /* see fast_path_set_passive */
+  bool replaced; /* another host may have claimed an address while suspended, so nothing is answered either */
+  bool passive; /* see fast_path_set_passive */
   uint64_t pause_ns;
-  uint64_t pauses;      /* number of pauses to confirm so far, which also identifies the last one */
-  uint64_t paused_ms;   /* duration of the last pause */
-  uint64_t reported;    /* number of the last reported pause */
+  uint64_t pauses; /* number of pauses to confirm so far, which also identifies the last one */
+  uint64_t paused_ms; /* duration of the last pause */
+  uint64_t reported; /* number of the last reported pause */
   uint64_t last_run_ns; /* when the thread was last known to run */
   uint64_t conflicts_since_ns;
   unsigned conflicts;

@@ -15,12 +15,13 @@
 #include "time-slice.h"
 
 #define MAX_EVENTS 16
-#define BATCH 64                /* frames per interface before the next one is served */
-#define DRAIN_LIMIT 4096        /* exceeds a receive buffer, but keeps a flood from blocking the thread */
+#define BATCH 64 /* frames per interface before the next one is served */
+#define DRAIN_LIMIT 4096 /* exceeds a receive buffer, but keeps a flood from blocking the thread */
 #define CONFLICTS_PER_SECOND 10 /* limits how often a flood can wake JavaScript */
 #define SECOND_NS 1000000000ull
 #define REPEAT_WITHIN_NS 1500000000ull /* hosts repeat an unanswered request after 1 s (RFC 4861 §10) */
-#define REPEAT_AFTER_NS 150000000ull    /* a host that asks sooner, as while it flushes its cache, has not waited for a reply */
+#define REPEAT_AFTER_NS \
+  150000000ull /* a host that asks sooner, as while it flushes its cache, has not waited for a reply */
 #define FRAME_BYTES 1514 /* longer frames are truncated: malformed for NDP, lost padding for ARP */
 
 const struct protocol_ops PROTOCOL_OPS[FAST_PATH_PROTOCOLS] = {
@@ -94,7 +95,8 @@ static bool read_frame(struct fast_path *fast_path, struct interface *interface)
   struct sockaddr_ll from = {0};
   socklen_t from_len = sizeof from;
   ssize_t len = recvfrom(interface->fd, bytes, sizeof bytes, MSG_DONTWAIT, (struct sockaddr *)&from, &from_len);
-  if (len < 0 && errno == ENETDOWN) interface->went_down = true; /* cleared by the read; the kernel rebinds on link up */
+  if (len < 0 && errno == ENETDOWN)
+    interface->went_down = true; /* cleared by the read; the kernel rebinds on link up */
   if (len < 0) return errno == EINTR;
   struct neighbor_frame frame = {bytes, (size_t)len, from.sll_pkttype == PACKET_OTHERHOST};
   struct claims *claims = &fast_path->claims[interface->protocol];
@@ -156,8 +158,8 @@ bool fast_path_check_suspended(struct fast_path *fast_path) {
     resume(fast_path, gap);
   }
   if (fast_path->reported != fast_path->pauses) {
-    struct fast_path_event event = {.kind = FAST_PATH_SUSPENDED, .paused_ms = fast_path->paused_ms,
-                                    .pause = fast_path->pauses};
+    struct fast_path_event event = {
+        .kind = FAST_PATH_SUSPENDED, .paused_ms = fast_path->paused_ms, .pause = fast_path->pauses};
     if (fast_path->report(fast_path->context, &event)) fast_path->reported = fast_path->pauses;
   }
   return fast_path->suspended;

@@ -142,7 +142,9 @@ static void *copy_to(uint8_t **at, const void *from, size_t bytes) {
   return start;
 }
 
-size_t fast_path_key_bytes(enum fast_path_protocol protocol) { return PROTOCOL_OPS[protocol].key_bytes; }
+size_t fast_path_key_bytes(enum fast_path_protocol protocol) {
+  return PROTOCOL_OPS[protocol].key_bytes;
+}
 
 int fast_path_swap(struct fast_path *fast_path, enum fast_path_protocol protocol, const struct neighbor_table *table) {
   struct claims *claims = &fast_path->claims[protocol];
@@ -197,8 +199,7 @@ void fast_path_set_passive(struct fast_path *fast_path, bool passive) {
 }
 
 size_t fast_path_read(struct fast_path *fast_path, enum fast_path_protocol protocol, struct fast_path_count *counts,
-                      size_t len,
-                      uint64_t drops[NEIGHBOR_DROPS]) {
+                      size_t len, uint64_t drops[NEIGHBOR_DROPS]) {
   const struct claims *claims = &fast_path->claims[protocol];
   pthread_mutex_lock(&fast_path->lock);
   size_t total = claims->table.len;

@@ -20,8 +20,8 @@ enum fast_path_event_kind { FAST_PATH_SUSPENDED, FAST_PATH_CONFLICT, FAST_PATH_L
 
 struct fast_path_event {
   enum fast_path_event_kind kind;
-  uint64_t paused_ms;               /* SUSPENDED only */
-  uint64_t pause;                   /* SUSPENDED: number of the pause, for fast_path_confirm */
+  uint64_t paused_ms; /* SUSPENDED only */
+  uint64_t pause; /* SUSPENDED: number of the pause, for fast_path_confirm */
   uint8_t key[FAST_PATH_KEY_BYTES]; /* CONFLICT: the address */
   size_t key_bytes;
   int32_t ifindex; /* CONFLICT and LINK_DOWN */
@@ -53,8 +53,7 @@ void fast_path_close(struct fast_path *fast_path);
 
 /* Attaches an interface for one protocol. Each protocol has its own socket and filter. */
 int fast_path_attach(struct fast_path *fast_path, enum fast_path_protocol protocol,
-                     const struct neighbor_interface *interface,
-                     const packet_filter *filter);
+                     const struct neighbor_interface *interface, const packet_filter *filter);
 /* Detaches an interface and returns its socket for the caller to close, which takes the kernel about 10 ms. */
 int fast_path_detach(struct fast_path *fast_path, enum fast_path_protocol protocol, int32_t ifindex);
 int fast_path_set_filter(struct fast_path *fast_path, enum fast_path_protocol protocol, int32_t ifindex,
@@ -80,7 +79,6 @@ void fast_path_set_passive(struct fast_path *fast_path, bool passive);
 /* Copies the counters of the first `len` addresses, in the order of the table, and the protocol's drops. Returns the
  * number of addresses. */
 size_t fast_path_read(struct fast_path *fast_path, enum fast_path_protocol protocol, struct fast_path_count *counts,
-                      size_t len,
-                      uint64_t drops[NEIGHBOR_DROPS]);
+                      size_t len, uint64_t drops[NEIGHBOR_DROPS]);
 
 #endif

@@ -18,13 +18,13 @@
  * Drop reasons, in the order of their names in src/os/neighbor-fast-path.ts. They are returned negated, so 0 is unused.
  */
 enum neighbor_drop {
-  DROP_OPERATION = 1,    /* not a request */
-  DROP_DESTINATION,      /* addressed to another MAC address or solicited-node group */
-  DROP_NOT_ANNOUNCED,    /* not our address */
+  DROP_OPERATION = 1, /* not a request */
+  DROP_DESTINATION, /* addressed to another MAC address or solicited-node group */
+  DROP_NOT_ANNOUNCED, /* not our address */
   DROP_NOT_ON_INTERFACE, /* our address, but not on this interface */
-  DROP_MALFORMED,        /* wrong protocol for the EtherType, truncated, or VLAN-tagged */
-  DROP_SUSPENDED,        /* counted by the fast path, never returned by a parser */
-  DROP_HOP_LIMIT,        /* not 255: it may have crossed a router */
+  DROP_MALFORMED, /* wrong protocol for the EtherType, truncated, or VLAN-tagged */
+  DROP_SUSPENDED, /* counted by the fast path, never returned by a parser */
+  DROP_HOP_LIMIT, /* not 255: it may have crossed a router */
   DROP_CHECKSUM,
   DROP_OPTION, /* zero length, truncated, or not an Ethernet address */
   DROP_SOURCE, /* multicast source, or unspecified with a link-layer address */

@@ -10,11 +10,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define READ_BYTES 65536   /* the kernel fills datagrams of a dump up to 32 KiB */
+#define READ_BYTES 65536 /* the kernel fills datagrams of a dump up to 32 KiB */
 #define DISCARD_LIMIT 1024 /* remaining messages keep the socket readable */
-#define LOOPBACK 1         /* ifindex of lo in every network namespace */
-#define ADDRESS_LIMIT 64   /* a node may have thousands if kube-proxy adds Service addresses */
-#define MAX_ROUTES 20000   /* reading a full Internet table would block the event loop for seconds */
+#define LOOPBACK 1 /* ifindex of lo in every network namespace */
+#define ADDRESS_LIMIT 64 /* a node may have thousands if kube-proxy adds Service addresses */
+#define MAX_ROUTES 20000 /* reading a full Internet table would block the event loop for seconds */
 
 static int netlink_open(int protocol, int flags, uint32_t groups) {
   int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | flags, protocol);
@@ -37,6 +37,7 @@ static int request_links(int fd) {
       .mask = {.rta_len = RTA_LENGTH(sizeof(uint32_t)), .rta_type = IFLA_EXT_MASK},
       .skip = RTEXT_FILTER_SKIP_STATS,
   };
+
   return send(fd, &request, sizeof request, 0) == (ssize_t)sizeof request ? 0 : -errno;
 }
 
@@ -48,6 +49,7 @@ static int request_addresses(int fd) {
       .header = {.nlmsg_len = sizeof request, .nlmsg_type = RTM_GETADDR, .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
       .body = {.ifa_family = AF_UNSPEC},
   };
+
   return send(fd, &request, sizeof request, 0) == (ssize_t)sizeof request ? 0 : -errno;
 }
 
@@ -184,8 +186,8 @@ int netlink_discard(int fd) {
   for (int i = 0; i < DISCARD_LIMIT; i++) {
     ssize_t got = recv(fd, datagram, sizeof datagram, MSG_DONTWAIT);
     if (got < 0 && errno == EAGAIN) break;
-    int is_route = NLMSG_OK(message, got) && (message->nlmsg_type == RTM_NEWROUTE ||
-                                              message->nlmsg_type == RTM_DELROUTE);
+    int is_route =
+        NLMSG_OK(message, got) && (message->nlmsg_type == RTM_NEWROUTE || message->nlmsg_type == RTM_DELROUTE);
     /* A route that replaces another one may have replaced a direct route. */
     if (!is_route || is_direct_route(message) || (message->nlmsg_flags & NLM_F_REPLACE)) has_changed = 1;
   }

@@ -15,7 +15,8 @@ int netlink_dump_links(uint8_t **out, size_t *len);
 
 /*
  * Sends one NETLINK_ROUTE or NETLINK_SOCK_DIAG request and returns the replies like `netlink_dump_links`. A route dump
- * yields only default routes and unicast routes without a gateway. A dump fails with -E2BIG above 20,000 routes or rules.
+ * yields only default routes and unicast routes without a gateway. A dump fails with -E2BIG above 20,000 routes or
+ * rules.
  */
 int netlink_request(int protocol, const uint8_t *request, size_t request_len, uint8_t **out, size_t *len);
 

@@ -18,9 +18,9 @@ int packet_permitted(void);
 int packet_open(uint16_t ethertype, int32_t ifindex, const packet_filter *filter);
 
 /*
- * Opens a non-blocking packet socket for one EtherType on all interfaces. Its filter and its packets start at the network
- * header. With `bypasses_tc`, it sends after tc's egress hook and receives every EtherType before its ingress hook.
- * Returns the descriptor or -errno.
+ * Opens a non-blocking packet socket for one EtherType on all interfaces. Its filter and its packets start at the
+ * network header. With `bypasses_tc`, it sends after tc's egress hook and receives every EtherType before its ingress
+ * hook. Returns the descriptor or -errno.
  */
 int packet_open_datagram(uint16_t ethertype, bool bypasses_tc, const packet_filter *filter);
 

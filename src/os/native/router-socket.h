@@ -15,7 +15,7 @@
 int router_socket_open(uint32_t index, const uint8_t *name, size_t name_len);
 
 struct router_message {
-  uint8_t *bytes;  /* receives the message, starting at the ICMPv6 header */
+  uint8_t *bytes; /* receives the message, starting at the ICMPv6 header */
   size_t capacity; /* longer messages are truncated */
   size_t len;
   uint8_t from[IPV6_BYTES];

@@ -20,6 +20,7 @@ struct attributes {
   uint64_t deadline_ns;
   uint64_t period_ns;
 };
+
 _Static_assert(sizeof(struct attributes) == 48, "SCHED_ATTR_SIZE_VER0");
 
 void time_slice_shorten(void) {

@@ -23,7 +23,9 @@ static int bind_socket(int type) {
   exit(1);
 }
 
-static size_t limit_to_buffer(size_t bytes) { return bytes < sizeof zeros ? bytes : sizeof zeros; }
+static size_t limit_to_buffer(size_t bytes) {
+  return bytes < sizeof zeros ? bytes : sizeof zeros;
+}
 
 static void serve_datagrams(int server) {
   for (;;) {

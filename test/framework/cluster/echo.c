@@ -13,12 +13,15 @@
 #include <unistd.h>
 
 enum { MAX_SOCKETS = 1000, MAX_EVENTS = 64, LINGER_SECONDS = 5 };
+
 static volatile sig_atomic_t is_over, is_draining;
 static unsigned accept_seconds, drain_seconds;
 
 static void on_signal(int signal) {
-  if (signal == SIGTERM) alarm(accept_seconds);
-  else if (is_draining || drain_seconds == 0) is_over = 1;
+  if (signal == SIGTERM)
+    alarm(accept_seconds);
+  else if (is_draining || drain_seconds == 0)
+    is_over = 1;
   else {
     is_draining = 1;
     alarm(drain_seconds);
@@ -34,8 +37,10 @@ static void send_reply(int client, const char *node) {
   char request[256];
   struct sockaddr_in peer;
   socklen_t size = sizeof peer;
-  if (read(client, request, sizeof request) <= 0 || getpeername(client, (struct sockaddr *)&peer, &size)) close(client);
-  else dprintf(client, "%s %s\n", node, inet_ntoa(peer.sin_addr));
+  if (read(client, request, sizeof request) <= 0 || getpeername(client, (struct sockaddr *)&peer, &size))
+    close(client);
+  else
+    dprintf(client, "%s %s\n", node, inet_ntoa(peer.sin_addr));
 }
 
 int main(void) {
@@ -73,8 +78,10 @@ int main(void) {
   for (int client = poller + 1; client <= last; client++) send(client, "bye\n", 4, 0);
   // An exit with unread requests sends resets, which can overtake "bye". So the clients close first.
   for (int client = poller + 1, seconds = 0; client <= last && seconds < LINGER_SECONDS;) {
-    if (poll(&(struct pollfd){.fd = client, .events = POLLRDHUP}, 1, 1000) > 0) client++;
-    else seconds++;
+    if (poll(&(struct pollfd){.fd = client, .events = POLLRDHUP}, 1, 1000) > 0)
+      client++;
+    else
+      seconds++;
   }
   return 0;
 }

@@ -42,7 +42,8 @@ int main(void) {
   snprintf(page, sizeof page, "{\"pod\":\"%s\",\"node\":\"%s\"}\n", get_env("POD"), get_env("NODE"));
   int length = snprintf(answer, sizeof answer,
                         "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n"
-                        "Connection: close\r\n\r\n%s", strlen(page), page);
+                        "Connection: close\r\n\r\n%s",
+                        strlen(page), page);
   // Prefork, so that a client that stalls after a route change does not block the others. On a busy machine, healthy
   // clients can also take a second or two to send their request.
   for (int others = 31; others > 0 && fork() != 0; others--) continue;

@@ -54,7 +54,8 @@ struct packet {
 static size_t read_packet(FILE *file, struct packet *packet) {
   char line[2 * sizeof packet->bytes];
   packet->length = fgets(line, sizeof line, file) ? strlen(line) / 2 : 0;
-  for (size_t i = 0; i < packet->length; i++) packet->bytes[i] = strtol((char[]){line[2 * i], line[2 * i + 1], 0}, NULL, 16);
+  for (size_t i = 0; i < packet->length; i++)
+    packet->bytes[i] = strtol((char[]){line[2 * i], line[2 * i + 1], 0}, NULL, 16);
   return packet->length;
 }
 
@@ -66,8 +67,10 @@ static void send_packet(const struct packet *packet) {
   struct sockaddr_in6 to6 = {.sin6_family = AF_INET6};
   memcpy(&to4.sin_addr, packet->bytes + 16, 4);
   memcpy(&to6.sin6_addr, packet->bytes + 24, 16);
-  if (packet->bytes[0] >> 4 == 4) must(sendto(raw4, packet->bytes, packet->length, 0, (void *)&to4, sizeof to4), "sendto");
-  else must(sendto(raw6, packet->bytes, packet->length, 0, (void *)&to6, sizeof to6), "sendto");
+  if (packet->bytes[0] >> 4 == 4)
+    must(sendto(raw4, packet->bytes, packet->length, 0, (void *)&to4, sizeof to4), "sendto");
+  else
+    must(sendto(raw6, packet->bytes, packet->length, 0, (void *)&to6, sizeof to6), "sendto");
 }
 
 static void send_packets(void) {
@@ -88,7 +91,8 @@ static void flood(const char *path, double packets_per_second) {
   for (long sent = 0, start_ns = now_ns();; sent++) {
     while (sent > (now_ns() - start_ns) / 1e9 * packets_per_second) usleep(1000);
     struct packet *packet = &packets[sent % count];
-    /* A new sequence number, or it would be a retransmission. Its complement in the ACK number keeps the checksum valid. */
+    /* A new sequence number, or it would be a retransmission. Its complement in the ACK number keeps the checksum
+     * valid. */
     uint8_t *tcp = packet->bytes + (packet->bytes[0] >> 4 == 4 ? 20 : 40);
     memcpy(tcp + 6, &(uint16_t){sent / count}, 2);
     memcpy(tcp + 10, &(uint16_t){~(sent / count)}, 2);
@@ -96,7 +100,9 @@ static void flood(const char *path, double packets_per_second) {
   }
 }
 
-static int compare_longs(const void *a, const void *b) { return (*(long *)a > *(long *)b) - (*(long *)a < *(long *)b); }
+static int compare_longs(const void *a, const void *b) {
+  return (*(long *)a > *(long *)b) - (*(long *)a < *(long *)b);
+}
 
 /* Measures latency. Over veth pairs, all hosts process a packet within the sender's system call. */
 static void measure(struct sockaddr_in to, int count) {
@@ -127,6 +133,8 @@ int main(int count, char **arguments) {
   if (count == 4 && strcmp(arguments[1], "flood") == 0) flood(arguments[2], atof(arguments[3]));
   struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(80)};
   if (count < 4 || inet_pton(AF_INET, arguments[2], &to.sin_addr) != 1) return 2;
-  if (strcmp(arguments[1], "time") == 0) measure(to, atoi(arguments[3]));
-  else return 2;
+  if (strcmp(arguments[1], "time") == 0)
+    measure(to, atoi(arguments[3]));
+  else
+    return 2;
 }

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * tc programs that translate a Service's address as an eBPF data plane does. A packet that the node sends to the Service
- * goes straight to the Pod, and one that arrives from the Service is rewritten before the protocol handlers see it.
- * Define SERVICE and POD as IPv4 addresses in host byte order. The headers have no options.
+ * tc programs that translate a Service's address as an eBPF data plane does. A packet that the node sends to the
+ * Service goes straight to the Pod, and one that arrives from the Service is rewritten before the protocol handlers see
+ * it. Define SERVICE and POD as IPv4 addresses in host byte order. The headers have no options.
  */
 enum { ETHER_TYPE_AT = 12, IP_CHECKSUM_AT = 24, SOURCE_AT = 26, DESTINATION_AT = 30, TCP_CHECKSUM_AT = 50 };
+
 enum { TC_ACT_OK = 0, BPF_F_PSEUDO_HDR = 0x10 };
 
 /* The helpers of bpf-helpers(7), by number. */
@@ -25,6 +26,10 @@ static inline __attribute__((always_inline)) int translate(void *skb, unsigned a
   return TC_ACT_OK;
 }
 
-__attribute__((section("egress"))) int translate_destination(void *skb) { return translate(skb, DESTINATION_AT); }
+__attribute__((section("egress"))) int translate_destination(void *skb) {
+  return translate(skb, DESTINATION_AT);
+}
 
-__attribute__((section("ingress"))) int translate_source(void *skb) { return translate(skb, SOURCE_AT); }
+__attribute__((section("ingress"))) int translate_source(void *skb) {
+  return translate(skb, SOURCE_AT);
+}
