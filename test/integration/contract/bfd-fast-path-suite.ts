@@ -69,10 +69,9 @@ function connectAuthenticated({ near, far, addresses }: BfdFastPathFixture): Aut
   const received: BfdReceivedPacket[] = []
   near.listen({ onPacket: (arrival) => received.push(arrival), onDetectionTimeout: () => {}, onPaused: () => {} })
   const nearSocket = near.openSocket(addresses.near, { ttl: 255 })
-  const [farSocket, farther] = [
-    far.openSocket(addresses.far, { ttl: 255 }),
-    far.openSocket(addresses.farther, { ttl: 255 }),
-  ]
+  const farSocket = far.openSocket(addresses.far, { ttl: 255 })
+  const farther = far.openSocket(addresses.farther, { ttl: 255 })
+
   const peer = { to: addresses.near, remotePort: null, discriminator: 1, minTtl: 0 }
   const authenticated = far.openSession(farSocket, { ...peer, auth: { sendKey: FIRST_KEY, receiveKey: SECOND_KEY } })
   return { nearSocket, authenticated, plain: far.openSession(farther, peer), received }
