@@ -19,8 +19,8 @@ type ReviewSpec = Readonly<{
   kind: string
   apiVersions: readonly string[]
   /**
-   * Maximum number of JSON fields and array elements in the review. Each costs parse time and more memory than its
-   * text.
+   * Maximum number of JSON fields and array elements in the review. Each value takes time to parse, and takes more
+   * memory after parsing than as text.
    */
   maxValues: number
 }>
@@ -46,8 +46,8 @@ const OPERATIONS = ['CREATE', 'UPDATE', 'DELETE', 'CONNECT'] as const
  */
 const MAX_DEPTH = 200
 /**
- * Maximum length of an object name or namespace. The API server enforces it too; it is checked again because names are
- * copied into messages and logs.
+ * Maximum length of an object name or namespace. The API server enforces this limit too. The webhook checks it again
+ * because names are copied into messages and logs.
  */
 const MAX_NAME_LENGTH = 253
 
@@ -120,6 +120,7 @@ export function parseAdmissionReview(body: string): ReviewParseResult<AdmissionR
 export function parseConversionReview(body: string): ReviewParseResult<ConversionRequest> {
   const parsed = parseReview(body, CONVERSION)
   if (!parsed.ok) return parsed
+
   const { uid, desiredAPIVersion, objects } = parsed.request
   if (typeof desiredAPIVersion !== 'string') return parseFailure('request.desiredAPIVersion must be a string')
   if (!Array.isArray(objects) || objects.length > MAX_CONVERTED_OBJECTS) {
@@ -136,6 +137,7 @@ export function buildAdmissionResponse(uid: string, { denial, warnings }: Admiss
   const warningFields = warnings.length > 0 ? { warnings } : {}
   const envelope = { apiVersion: 'admission.k8s.io/v1', kind: ADMISSION.kind }
   if (denial === null) return { ...envelope, response: { uid, allowed: true, ...warningFields } }
+
   const { message, causes } = denial
   const status = { status: 'Failure', message, reason: 'Forbidden', code: 403, details: { causes } }
   return { ...envelope, response: { uid, allowed: false, status, ...warningFields } }
@@ -157,13 +159,16 @@ function parseReview(
 ): ParsedReview | Readonly<{ ok: false; message: string }> {
   const limitError = checkJsonLimits(body, maxValues)
   if (limitError !== null) return parseFailure(limitError)
+
   const review = tryParseJson(body)
   if (review === undefined) return parseFailure('the body is not JSON')
+
   const fields = isRecord(review) ? review : {}
   const apiVersion = apiVersions.find((known) => known === fields['apiVersion'])
   if (fields['kind'] !== kind || apiVersion === undefined) {
     return parseFailure(`expected kind ${kind} with apiVersion ${apiVersions.join(' or ')}`)
   }
+
   const { request } = fields
   if (!isRecord(request)) return parseFailure('the review has no request')
   const { uid } = request
@@ -180,6 +185,7 @@ function checkJsonLimits(body: string, maxValues: number): string | null {
   let depth = 0
   let values = 1
   let inString = false
+
   for (let at = 0; at < body.length; at++) {
     const character = body[at]
     if (character === '"') inString = !inString
@@ -192,6 +198,7 @@ function checkJsonLimits(body: string, maxValues: number): string | null {
     if (depth > MAX_DEPTH) return `the body is nested deeper than ${MAX_DEPTH} levels`
     if (values > maxValues) return `the review has more than ${maxValues} values: use several smaller objects`
   }
+
   return null
 }
 
@@ -202,10 +209,12 @@ function checkJsonLimits(body: string, maxValues: number): string | null {
 function parseObject(value: unknown, namespace: string): KubeObject | null | undefined {
   if (value === null) return null
   if (!isUnconvertedObject(value) || typeof value['kind'] !== 'string') return undefined
+
   const rawMetadata: UnstructuredObject = value.metadata
   const ref = getUnvalidatedRef(value)
   const names = { name: ref.name, namespace: ref.namespace || namespace }
   if (Math.max(names.name.length, names.namespace.length) > MAX_NAME_LENGTH) return undefined
+
   const metadata = {
     ...rawMetadata,
     ...names,
@@ -217,6 +226,7 @@ function parseObject(value: unknown, namespace: string): KubeObject | null | und
 
 function isUnconvertedObject(value: unknown): value is UnconvertedObject {
   if (!isRecord(value) || typeof value['apiVersion'] !== 'string' || !isRecord(value['metadata'])) return false
+
   const { annotations } = value['metadata']
   return (
     annotations === undefined ||

@@ -8,7 +8,7 @@ import type * as crd from '../model/resources.generated.ts'
  * is the type of its objects.
  */
 export type ApiResource<T = unknown> = Readonly<{
-  /** Never set: it only carries the type. */
+  /** This field is never set. It exists only so that TypeScript can infer `T` from a descriptor. */
   objectType?: T
   /** API group, or '' for the core group. */
   group: string
@@ -23,6 +23,7 @@ export type ApiResource<T = unknown> = Readonly<{
  * `apps/v1`.
  */
 export function defineResource<T>(apiVersion: string, plural: string, kind: string): ApiResource<T> {
+  // The version comes last, and the core group has no name before it.
   const [version = '', group = ''] = apiVersion.split('/').toReversed()
   return { group, version, plural, kind, namespaced: true }
 }

@@ -23,10 +23,13 @@ export type NonResourceAttributes = Readonly<{ verb: string; path: string }>
 export async function reviewToken(api: KubeApi, token: string, audience?: string): Promise<UserInfo | null> {
   const spec = { token, ...(audience !== undefined && { audiences: [audience] }) }
   const { status } = await createObject(api, TOKEN_REVIEWS, { object: { spec } })
+
   const { username, uid = '', groups = [], extra = {} } = status?.user ?? {}
   if (status?.authenticated !== true || username === undefined) return null
+
   // An authenticator that ignores audiences may accept the token, but then does not confirm the audience.
   if (audience !== undefined && !status.audiences?.includes(audience)) return null
+
   return { username, uid, groups, extra }
 }
 

@@ -8,9 +8,9 @@ import { ReloadingCredentials } from './credentials.ts'
 import { type CredentialSource, KubeTransport, type TransportOptions } from './transport.ts'
 
 /**
- * Timeout for establishing a connection, separate from the request timeout because a list or watch may take minutes.
- * The next attempt may reach another API server: one that lost power stays in the endpoints of the `kubernetes` Service
- * for up to 25 s.
+ * Timeout for establishing a connection. It is separate from the request timeout because a list or watch may take
+ * minutes. An API server that lost power stays in the endpoints of the `kubernetes` Service for up to 25 s, and the
+ * next attempt may reach another API server.
  */
 const CONNECT_TIMEOUT_MS = 3000
 /** Time after which an idle connection is closed, so that the server does not close it in the middle of a request. */
@@ -35,13 +35,16 @@ function createCredentialSource(config: KubeConfig): CredentialSource {
     config.server.protocol === 'https:'
       ? new HttpsAgent({ ...options, ...files.getTlsOptions() })
       : new HttpAgent(options)
+
   let current = { agent: createAgent(), tlsEpoch: files.tlsEpoch }
+
   return {
     get() {
       files.refresh(performance.now())
       const { authorization, tlsEpoch } = files
       // Running watches stay on the connections of the old agent.
       if (tlsEpoch !== current.tlsEpoch) current = { agent: createAgent(), tlsEpoch }
+
       const headers = authorization === null ? {} : { Authorization: authorization }
       // A user name and password in the server's URL are not sent.
       return { agent: current.agent, headers, auth: null }

@@ -47,7 +47,9 @@ export function loadInClusterConfig({ root = '/', env = process.env }: InCluster
       'Outside a cluster, specify a kubeconfig or a directory of manifests'
     throw new OperationalError<KubeConfigErrorDetails>({ code: 'noCluster' }, message)
   }
+
   const resolvePath = (name: string) => join(root, SERVICE_ACCOUNT_DIR, name)
+  // Read both files now, so that a missing service account is reported with its likely cause.
   for (const name of ['token', 'ca.crt']) {
     readDataOrFile(
       { file: resolvePath(name) },
@@ -76,6 +78,7 @@ type InClusterOptions = Readonly<{ root?: string; env?: Readonly<Record<string, 
  */
 export function readDataOrFile(source: DataOrFile, what: string): string {
   if ('text' in source) return source.text
+
   try {
     const text = readFileSync(source.file, 'utf8')
     if (text.trim() === '') throw new Error('it is empty')

@@ -73,6 +73,7 @@ const CERTIFICATE_ERROR_PATTERN = /CERT|SIGNATURE/
  */
 export function wrapConnectionError(request: KubeRequest, server: string, thrown: unknown): KubeError {
   if (thrown instanceof KubeError) return thrown
+
   const reason = MESSAGE_BY_ERRNO[getErrorCode(thrown)] ?? getErrorMessage(thrown)
   const kind = { code: 'unavailable', status: 0, retryAfterMs: null } as const
   return new KubeError(kind, `no response from ${server}: ${reason}`, request, thrown)
@@ -92,6 +93,7 @@ export function isCertificateError(thrown: unknown): boolean {
 export function parseRetryAfter(text: string | undefined, nowMs: number = Date.now()): number | null {
   if (text === undefined || text === '') return null
   if (/^\d{1,9}$/.test(text)) return Number(text) * 1000
+
   // Date.parse accepts almost anything: it parses "-1" as a date in 2001.
   const atMs = text.endsWith(' GMT') ? Date.parse(text) : Number.NaN
   return Number.isNaN(atMs) ? null : Math.max(0, atMs - nowMs)
