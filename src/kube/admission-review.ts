@@ -102,15 +102,20 @@ export type ReviewParseResult<T> = Readonly<{ ok: true; request: T }> | Readonly
 export function parseAdmissionReview(body: string): ReviewParseResult<AdmissionRequest> {
   const parsed = parseReview(body, ADMISSION)
   if (!parsed.ok) return parsed
-  const { uid, operation, object = null, oldObject = null, namespace } = parsed.request
-  const known = OPERATIONS.find((word) => word === operation)
-  if (known === undefined) return parseFailure('request.operation must be one of CREATE, UPDATE, DELETE or CONNECT')
-  const scope = typeof namespace === 'string' ? namespace : ''
-  const [after, before] = [parseObject(object, scope), parseObject(oldObject, scope)]
-  if (after === undefined) return parseFailure('request.object is not a Kubernetes object')
-  if (before === undefined) return parseFailure('request.oldObject is not a Kubernetes object')
-  if (known !== 'DELETE' && known !== 'CONNECT' && after === null) return parseFailure('request.object is missing')
-  return { ok: true, request: { uid, operation: known, object: after, oldObject: before } }
+
+  const { uid, object: rawObject = null, oldObject: rawOldObject = null, namespace } = parsed.request
+  const operation = OPERATIONS.find((known) => known === parsed.request['operation'])
+  if (operation === undefined) return parseFailure('request.operation must be one of CREATE, UPDATE, DELETE or CONNECT')
+
+  const defaultNamespace = typeof namespace === 'string' ? namespace : ''
+  const object = parseObject(rawObject, defaultNamespace)
+  const oldObject = parseObject(rawOldObject, defaultNamespace)
+  if (object === undefined) return parseFailure('request.object is not a Kubernetes object')
+  if (oldObject === undefined) return parseFailure('request.oldObject is not a Kubernetes object')
+
+  const requiresObject = operation !== 'DELETE' && operation !== 'CONNECT'
+  if (requiresObject && object === null) return parseFailure('request.object is missing')
+  return { ok: true, request: { uid, operation, object, oldObject } }
 }
 
 /**
@@ -126,10 +131,12 @@ export function parseConversionReview(body: string): ReviewParseResult<Conversio
   if (!Array.isArray(objects) || objects.length > MAX_CONVERTED_OBJECTS) {
     return parseFailure(`request.objects must be a list of at most ${MAX_CONVERTED_OBJECTS} objects`)
   }
-  const raw = objects.filter(isUnconvertedObject)
-  if (raw.length < objects.length) return parseFailure('request.objects must contain only Kubernetes objects')
+
+  const validObjects = objects.filter(isUnconvertedObject)
+  if (validObjects.length < objects.length) return parseFailure('request.objects must contain only Kubernetes objects')
+
   const { apiVersion } = parsed
-  return { ok: true, request: { uid, apiVersion, desiredApiVersion: desiredAPIVersion, objects: raw } }
+  return { ok: true, request: { uid, apiVersion, desiredApiVersion: desiredAPIVersion, objects: validObjects } }
 }
 
 /** Builds the AdmissionReview response for the request `uid`. A denial becomes a Status with code 403. */
@@ -172,9 +179,9 @@ function parseReview(
   const { request } = fields
   if (!isRecord(request)) return parseFailure('the review has no request')
   const { uid } = request
-  return typeof uid === 'string'
-    ? { ok: true, apiVersion, request: { ...request, uid } }
-    : parseFailure('request.uid must be a string')
+  if (typeof uid !== 'string') return parseFailure('request.uid must be a string')
+
+  return { ok: true, apiVersion, request: { ...request, uid } }
 }
 
 /**
@@ -188,13 +195,19 @@ function checkJsonLimits(body: string, maxValues: number): string | null {
 
   for (let at = 0; at < body.length; at++) {
     const character = body[at]
-    if (character === '"') inString = !inString
-    else if (inString) {
-      at += character === '\\' ? 1 : 0
-    } // An escaped character does not end the string.
-    else if (character === '[' || character === '{') depth++
-    else if (character === ']' || character === '}') depth--
-    else if (character === ',') values++
+    if (character === '"') {
+      inString = !inString
+    } else if (inString) {
+      // Skip the character after a backslash, because an escaped quote does not end the string.
+      if (character === '\\') at++
+    } else if (character === '[' || character === '{') {
+      depth++
+    } else if (character === ']' || character === '}') {
+      depth--
+    } else if (character === ',') {
+      values++
+    }
+
     if (depth > MAX_DEPTH) return `the body is nested deeper than ${MAX_DEPTH} levels`
     if (values > maxValues) return `the review has more than ${maxValues} values: use several smaller objects`
   }

@@ -49,6 +49,8 @@ function createCredentialSource(config: KubeConfig): CredentialSource {
       // A user name and password in the server's URL are not sent.
       return { agent: current.agent, headers, auth: null }
     },
-    reload: () => void files.reload(performance.now()),
+    reload() {
+      files.reload(performance.now())
+    },
   }
 }

@@ -56,11 +56,10 @@ export function loadInClusterConfig({ root = '/', env = process.env }: InCluster
       'the service account; does the Pod set automountServiceAccountToken: false?',
     )
   }
+
+  const urlHost = host.includes(':') ? `[${host}]` : host
   return {
-    server: parseServerUrl(
-      `https://${host.includes(':') ? `[${host}]` : host}:${port}`,
-      'KUBERNETES_SERVICE_HOST and _PORT',
-    ),
+    server: parseServerUrl(`https://${urlHost}:${port}`, 'KUBERNETES_SERVICE_HOST and _PORT'),
     ca: { file: resolvePath('ca.crt') },
     insecure: false,
     serverName: null,
@@ -84,10 +83,8 @@ export function readDataOrFile(source: DataOrFile, what: string): string {
     if (text.trim() === '') throw new Error('it is empty')
     return text
   } catch (thrown) {
-    throw createKubeConfigError(
-      `cannot read ${source.file}: ${MESSAGE_BY_ERRNO[getErrorCode(thrown)] ?? getErrorMessage(thrown)}; expected ${what}`,
-      thrown,
-    )
+    const reason = MESSAGE_BY_ERRNO[getErrorCode(thrown)] ?? getErrorMessage(thrown)
+    throw createKubeConfigError(`cannot read ${source.file}: ${reason}; expected ${what}`, thrown)
   }
 }
 

@@ -29,23 +29,31 @@ export function parseErrorResponse(
   { status, headers, body }: Readonly<{ status: number; headers: IncomingHttpHeaders; body: string }>,
 ): KubeError {
   const parsedBody: EntriesOf<V1Status> = asRecord(tryParseJson(body))
-  const { message: text, reason, details }: EntriesOf<V1Status> = parsedBody.kind === 'Status' ? parsedBody : {}
-  const message = (typeof text === 'string' && toExcerpt(text)) || toExcerpt(body) || 'no reason given'
-  const code =
-    reason === 'AlreadyExists'
-      ? 'alreadyExists'
-      : (CODE_BY_HTTP_STATUS[status] ?? (status >= 500 ? 'unavailable' : 'invalid'))
-  const { retryAfterSeconds: seconds }: EntriesOf<V1StatusDetails> = asRecord(details)
-  const retryAfterMs = parseRetryAfter(headers['retry-after']) ?? (typeof seconds === 'number' ? seconds * 1000 : 0)
+  const statusObject: EntriesOf<V1Status> = parsedBody.kind === 'Status' ? parsedBody : {}
+
+  const statusMessage = typeof statusObject.message === 'string' ? toExcerpt(statusObject.message) : ''
+  const message = statusMessage || toExcerpt(body) || 'no reason given'
+
+  const { retryAfterSeconds }: EntriesOf<V1StatusDetails> = asRecord(statusObject.details)
+  const delayInBodyMs = typeof retryAfterSeconds === 'number' ? retryAfterSeconds * 1000 : 0
+  const retryAfterMs = parseRetryAfter(headers['retry-after']) ?? delayInBodyMs
+
+  const code = classifyStatus(status, statusObject.reason)
   const kind = { code, status, retryAfterMs: retryAfterMs > 0 ? retryAfterMs : null }
   return new KubeError(kind, `${message} (status ${status})`, request)
 }
 
+/** Returns the error code for an HTTP status code and the `reason` of the Status object in the response. */
+function classifyStatus(httpStatus: number, reason: unknown): KubeErrorCode {
+  if (reason === 'AlreadyExists') return 'alreadyExists'
+  return CODE_BY_HTTP_STATUS[httpStatus] ?? (httpStatus >= 500 ? 'unavailable' : 'invalid')
+}
+
 /** Converts the Status object of a watch event of type ERROR into a KubeError. */
 export function parseWatchErrorEvent(request: KubeRequest, status: unknown): KubeError {
-  const { code: number }: EntriesOf<V1Status> = asRecord(status)
-  const code = typeof number === 'number' && number >= 400 ? number : 500
-  return parseErrorResponse(request, { status: code, headers: {}, body: JSON.stringify(status) ?? '' })
+  const { code }: EntriesOf<V1Status> = asRecord(status)
+  const httpStatus = typeof code === 'number' && code >= 400 ? code : 500
+  return parseErrorResponse(request, { status: httpStatus, headers: {}, body: JSON.stringify(status) ?? '' })
 }
 
 const MESSAGE_BY_ERRNO: Readonly<Record<string, string>> = {
