@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Applies the size limits of `lib/cached-field-size-limits.ts` to the fields of one Kubernetes object, and records which fields
- * exceed them.
+ * Applies the size limits of `lib/cached-field-size-limits.ts` to the fields of one Kubernetes object, and records
+ * which fields exceed them.
  */
 import { CACHED_FIELD_SIZE_LIMITS, type SizeLimitedField } from '../lib/cached-field-size-limits.ts'
 import { isRecord } from '../lib/unstructured.ts'
@@ -93,9 +93,11 @@ export class FieldSizeLimiter {
   ): readonly Item[] {
     const limit = CACHED_FIELD_SIZE_LIMITS[field]
     if (items.length <= limit.items && items.reduce((sum, item) => sum + measure(item), 0) <= limit.chars) return items
+
     const ranked = items
       .map((item, index) => ({ index, rank: isPreferred(item) ? 0 : 1, chars: measure(item) }))
       .toSorted((a, b) => a.rank - b.rank || a.chars - b.chars)
+
     const chosen = new Set<number>()
     let charsLeft: number = limit.chars
     for (const { index, chars } of ranked) {
@@ -103,6 +105,7 @@ export class FieldSizeLimiter {
       chosen.add(index)
       charsLeft -= chars
     }
+
     return items.filter((_, index) => chosen.has(index))
   }
 }

@@ -49,9 +49,9 @@ export interface KubeInformerSet extends ObjectSource {
 }
 
 /**
- * Creates informers for the given resources; no request is sent before `start`. `start` resolves when every resource
- * has been listed, and waits indefinitely while the API server is unavailable. So does `refresh`, which the initial
- * lists satisfy if it is called before `start`.
+ * Creates informers for the given resources. No request is sent before `start`, which resolves when every resource has
+ * been listed. Both `start` and `refresh` wait indefinitely while the API server is unavailable. A `refresh` that is
+ * called before `start` is satisfied by the initial lists.
  */
 export function createInformerSet(options: InformerSetOptions): KubeInformerSet {
   return new InformerSet(options)
@@ -69,6 +69,7 @@ class InformerSet implements KubeInformerSet {
   readonly #initialDelivery = Promise.withResolvers<void>()
   #connection: ApiConnectionState
   #listener: ObjectWatchListener | null = null
+  // The events that are collected until every resource has been listed, or null once they have been delivered.
   #initialEvents: ObjectWatchEvent[] | null = []
   #isOutageLogged = false
   #stopped = false
@@ -84,6 +85,7 @@ class InformerSet implements KubeInformerSet {
     }))
     const isKnown = (object: ObjectRef): boolean =>
       parts.some(({ watched, store }) => watched.resource.kind === object.kind && store.has(getObjectRefKey(object)))
+
     this.#options = options
     this.#connection = { up: false, sinceMs: clock.wallMs() }
     this.#reflectors = parts.map(
@@ -117,8 +119,10 @@ class InformerSet implements KubeInformerSet {
   async start(listener: ObjectWatchListener): Promise<void> {
     assert(!this.#listener, 'an informer set can be started only once')
     this.#listener = listener
+
     for (const reflector of this.#reflectors) runInBackground('watching the API server', reflector.run())
     await Promise.all(this.#reflectors.map(({ ready }) => ready))
+
     const events = this.#initialEvents ?? []
     this.#initialEvents = null
     if (!this.#stopped) listener.onEvents(events)
@@ -152,6 +156,7 @@ class InformerSet implements KubeInformerSet {
     const { truncated } = object.metadata
     const { log, clock } = this.#options
     if (!truncated || clock.monotonicMs() - this.#truncationLoggedMs < TRUNCATION_LOG_INTERVAL_MS) return
+
     this.#truncationLoggedMs = clock.monotonicMs()
     const message = `an object exceeds the size limits and was truncated: ${truncated.map(describeExceededFieldLimit).join('; ')}`
     log.warn(message, { code: 'objectTooLarge', object: getObjectKey(object) })
@@ -160,12 +165,15 @@ class InformerSet implements KubeInformerSet {
   #handleReflectorUp(index: number): void {
     this.#healthyReflectors.add(index)
     if (this.#connection.up) return
+
     const { log, clock } = this.#options
     const seconds = Math.round((clock.wallMs() - this.#connection.sinceMs) / 1000)
     // The first connection at startup is not worth logging.
     if (this.#isOutageLogged) log.info('the API server is reachable again', { details: { outageSeconds: seconds } })
+
     this.#isOutageLogged = false
     this.#connection = { up: true }
+
     for (const reflector of this.#reflectors) reflector.resetBackoff()
     for (const resolve of this.#waiting.splice(0)) resolve()
   }
@@ -173,12 +181,14 @@ class InformerSet implements KubeInformerSet {
   #handleReflectorDown(index: number, reason: string): void {
     this.#healthyReflectors.delete(index)
     if (this.#healthyReflectors.size > 0 || this.#stopped) return
+
     const before = this.#connection
     const { log, clock } = this.#options
     const sinceMs = before.up ? clock.wallMs() : before.sinceMs
     if (!this.#isOutageLogged) {
       log.warn('the API server is unreachable; continuing with the cached objects', { error: reason })
     }
+
     this.#isOutageLogged = true
     this.#connection = { up: false, sinceMs }
   }

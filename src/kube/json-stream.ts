@@ -60,6 +60,7 @@ export function parseJsonItem(bytes: Buffer): unknown {
 
 /** Extracts the elements of the top-level `items` array from a streamed list response. */
 export class JsonListScanner {
+  // Number of open brackets: 1 directly in the top-level object, and 2 directly in its `items` array.
   #depth = 0
   #inString = false
   #escaped = false
@@ -84,12 +85,15 @@ export class JsonListScanner {
    */
   feed(chunk: Buffer): Buffer[] {
     const items: Buffer[] = []
+    // Index of the first byte that has not been added to an item or to the envelope yet.
     let from = 0
+
     for (let at = 0; at < chunk.length; at++) {
       if (this.#inString) {
         at = this.#skipString(chunk, at)
         continue
       }
+
       const byte = chunk[at]
       if (byte === QUOTE) {
         this.#inString = true
@@ -106,6 +110,8 @@ export class JsonListScanner {
         from = at + 1
       }
     }
+
+    // The rest of the chunk belongs to an item that is still incomplete, or to the envelope.
     if (this.#inItems) this.#item.add(chunk.subarray(from))
     else this.#appendToEnvelope(chunk, from, chunk.length)
     return items
@@ -116,11 +122,13 @@ export class JsonListScanner {
     if (this.#depth > 0 || this.#inString) {
       throw new OperationalError<JsonStreamErrorDetails>({ code: 'cut' }, 'the list is truncated')
     }
+
     const envelope = parse(Buffer.from(this.#envelope, 'latin1').toString())
     const { items, metadata } = (envelope ?? {}) as Readonly<{ items?: unknown; metadata?: Json<V1ListMeta> }>
     // Go encodes a nil slice as null. A non-empty array at this point was not recognized as the items during scanning.
     const isList = items === null || (Array.isArray(items) && items.length === 0)
     if (!isList) throw createMalformedError('it is not a list of objects')
+
     const { resourceVersion, continue: token } = metadata ?? {}
     return {
       resourceVersion: typeof resourceVersion === 'string' ? resourceVersion : '',
@@ -143,9 +151,11 @@ export class JsonListScanner {
   #maybeEnterItems(chunk: Buffer, from: number, at: number): number {
     this.#appendToEnvelope(chunk, from, at)
     if (this.#envelope.length - this.#stringAt > MAX_KEY_LENGTH) return at
+
     const key = TRAILING_KEY_PATTERN.exec(this.#envelope.slice(this.#stringAt))?.[1]
     if (key === undefined || parse(key) !== 'items') return at
     if (this.#hadItems) throw createMalformedError('it has a duplicate "items" key')
+
     this.#hadItems = true
     this.#inItems = true
     this.#envelope += '['
@@ -153,8 +163,8 @@ export class JsonListScanner {
   }
 
   /**
-   * Handles the bracket that closes `items`. Trailing whitespace is not an item, except after a comma, where it is an
-   * invalid one.
+   * Handles the bracket that closes `items`, and appends the last item. Blank text before the bracket means an empty
+   * list if there was no comma. After a comma, blank text is appended as an item, so that JSON.parse rejects it.
    */
   #leaveItems(chunk: Buffer, { from, at }: { from: number; at: number }, items: Buffer[]): number {
     const last = this.#takeItem(chunk.subarray(from, at))
@@ -166,12 +176,14 @@ export class JsonListScanner {
   #increaseDepth(): void {
     this.#depth++
     if (this.#depth <= MAX_DEPTH) return
+
     if (!this.#inItems) throw createMalformedError(`it is nested more than ${MAX_DEPTH} levels deep`)
     this.#isDeep = true
   }
 
   #takeItem(last: Buffer): Buffer {
     const item = this.#item.take(last)
+
     if (!this.#isDeep) return item
     this.#isDeep = false
     return dropDeepLevels(item)
@@ -202,6 +214,7 @@ export class JsonLineScanner {
       if (!isBlank(line)) lines.push(dropDeepLevels(line))
       from = at + 1
     }
+
     this.#line.add(chunk.subarray(from))
     return lines
   }
@@ -227,8 +240,10 @@ class ChunkBuffer {
   /** Appends the last part, returns the complete object and resets the buffer. */
   take(last: Buffer): Buffer {
     if (this.#parts.length === 0 && last.length <= this.#maxBytes) return last
+
     this.add(last)
     const whole = Buffer.concat(this.#parts, this.#bytes)
+
     this.#parts = []
     this.#bytes = 0
     return whole
@@ -252,6 +267,7 @@ function findStringEnd(bytes: Buffer, from: number): number {
 function dropDeepLevels(text: Buffer): Buffer {
   // Most objects have too few brackets to exceed the limit, and a native search is faster than inspecting each byte.
   if (text.toString('latin1').replaceAll(/[^[{]+/g, '').length <= MAX_DEPTH) return text
+
   let shallow: Buffer | undefined
   let depth = 0
   let contentAt = 0
@@ -264,6 +280,7 @@ function dropDeepLevels(text: Buffer): Buffer {
       shallow = (shallow ?? Buffer.from(text)).fill(' ', contentAt, at)
     }
   }
+
   if (depth > 0) throw createMalformedError('it is not valid JSON')
   return shallow ?? text
 }

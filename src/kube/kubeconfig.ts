@@ -46,6 +46,7 @@ export async function parseKubeconfig(text: string, name: string): Promise<KubeC
   if (!isRecord(root)) {
     throw createKubeConfigError(`${name}: invalid kubeconfig; expected a map with contexts, clusters and users`)
   }
+
   const config = new KubeconfigResolver(name, [{ directory: '', root }]).resolve()
   const { ca, token, certificate } = config
   if ([ca, token, certificate?.certificate, certificate?.key].some((each) => each && 'file' in each)) {
@@ -53,6 +54,7 @@ export async function parseKubeconfig(text: string, name: string): Promise<KubeC
       `${name}: file references are not supported; embed the files with: kubectl config view --raw --flatten`,
     )
   }
+
   return config
 }
 
@@ -71,6 +73,7 @@ async function parseFile(path: string): Promise<unknown> {
   if (text.length > MAX_FILE_BYTES) {
     throw createKubeConfigError(`${path}: it is larger than 1 MiB; expected a kubeconfig`)
   }
+
   try {
     return await parse(text)
   } catch (thrown) {
@@ -81,6 +84,7 @@ async function parseFile(path: string): Promise<unknown> {
 
 async function parse(text: string): Promise<unknown> {
   if (/^\s*\{/.test(text)) return JSON.parse(text)
+
   // The YAML parser is loaded lazily, because most daemons need it only when started outside a cluster.
   const { parse: parseYaml } = await import('yaml')
   return parseYaml(text)
@@ -101,11 +105,13 @@ class KubeconfigResolver {
     if (contextName === '') {
       throw this.createError('it has no current-context; choose one by `kubectl config use-context`')
     }
+
     const context = this.getEntry('contexts', 'context', contextName)
     const cluster = this.getEntry('clusters', 'cluster', this.text(context, 'cluster', 'the context'))
     const userName = this.text(context, 'user', 'the context')
     const user = userName === '' ? {} : this.getEntry('users', 'user', userName)
     this.rejectUnsupported(cluster, user, userName)
+
     const server = this.text(cluster, 'server', 'the cluster')
     return {
       server: parseServerUrl(server, `${this.#path}, server of the cluster`),
@@ -138,6 +144,7 @@ class KubeconfigResolver {
       const fields: unknown = isRecord(named) ? named[inner] : undefined
       if (isRecord(fields)) return resolvePaths(fields, directory)
     }
+
     throw this.createError(
       `${list} has no entry "${name}" with a ${inner}; expected one, as the current context names it`,
     )
@@ -169,6 +176,7 @@ class KubeconfigResolver {
     const key = this.getDataOrFile(user, 'client-key')
     if (!certificate && !key) return null
     if (certificate && key) return { certificate, key }
+
     const missing = certificate ? 'client-key' : 'client-certificate'
     throw this.createError(`user "${name}" has no ${missing}; client-certificate and client-key must be set together`)
   }
@@ -181,9 +189,11 @@ class KubeconfigResolver {
           'use a token, a tokenFile or a client certificate',
       )
     }
+
     for (const [key, what] of UNSUPPORTED_USER_FIELDS) {
       if (user[key] !== undefined) throw this.createError(`user "${name}" uses ${what}, which is not supported`)
     }
+
     if (cluster['proxy-url'] !== undefined) {
       throw this.createError('its cluster has a proxy-url, which is not supported')
     }

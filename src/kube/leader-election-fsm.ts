@@ -91,7 +91,7 @@ export type LeaderElectionAction =
   | Readonly<{ type: 'release'; record: LeaseRecord }>
   | Readonly<{ type: 'lead' }>
   | Readonly<{ type: 'follow' }>
-  /** Replaces the timer, which must send a `due` event at this time. */
+  /** Replaces the timer, which must send a `timer` event at this time. */
   | Readonly<{ type: 'wake'; atMs: number }>
   | Readonly<{ type: 'stopped' }>
 
@@ -123,6 +123,7 @@ export function holdsLease({ role, renewDeadlineMs }: LeaderElectionState, atMs:
  */
 export function stepLeaderElection(state: LeaderElectionState, event: LeaderElectionEvent): Transition {
   if (state.role === 'stopped') return [state, []]
+
   const isExpired = state.role === 'leader' && event.atMs >= state.renewDeadlineMs
   const [after, actions] = isExpired ? chainEvent(stepDown(state), event) : handleEvent(state, event)
   return after.role === 'stopped'
@@ -174,11 +175,13 @@ function getRetryDelayMs({ role }: LeaderElectionState, followerDelayMs: number)
 function handleObserved(state: LeaderElectionState, record: LeaseRecord | null, atMs: number): Transition {
   // The response to an in-flight write is more authoritative.
   if (state.writing || !isNewerRecord(state.record, record)) return [state, []]
+
   const observed = { ...state, record }
   const isHeldBySelf = record?.holder === state.self.identity
   if (state.role === 'leader' && !isHeldBySelf) {
     return chainEvent(stepDown(observed), { type: 'observed', record, atMs })
   }
+
   // This replica may be the holder because of a request that appeared to fail. Another renewal then establishes the
   // renew deadline.
   const isFree = record === null || record.holder === '' || isHeldBySelf || isHeldByPreviousProcess(state.self, record)
@@ -202,6 +205,7 @@ function isNewerRecord(observed: LeaderElectionState['record'], record: LeaseRec
 function handleWritten(state: LeaderElectionState, { sentMs, atMs }: { sentMs: number; atMs: number }): Transition {
   const { retryPeriodMs, renewDeadlineMs } = state.timing
   const renewed = { ...state, attemptAtMs: sentMs + retryPeriodMs, renewDeadlineMs: sentMs + renewDeadlineMs }
+
   // A response that arrives after the renew deadline does not prove that the Lease is still held.
   if (atMs >= renewed.renewDeadlineMs) return stopIfRequested({ ...renewed, attemptAtMs: atMs }, [])
   const actions: LeaderElectionAction[] = state.role === 'leader' || state.stopping ? [] : [{ type: 'lead' }]
@@ -211,6 +215,7 @@ function handleWritten(state: LeaderElectionState, { sentMs, atMs }: { sentMs: n
 function tryAcquireOrRenew(state: LeaderElectionState, atMs: number): Transition {
   const { record, writing, stopping } = state
   if (writing || stopping || atMs < state.attemptAtMs) return [state, []]
+
   if (record === undefined) return [{ ...state, attemptAtMs: atMs + FOLLOWER_RETRY_MS }, [{ type: 'read' }]]
   return [
     { ...state, writing: true, attemptAtMs: Number.POSITIVE_INFINITY },
@@ -232,6 +237,7 @@ function stopIfRequested(state: LeaderElectionState, actions: readonly LeaderEle
  */
 function stop(state: LeaderElectionState): Transition {
   if (state.writing) return [state, []]
+
   const actions: LeaderElectionAction[] = []
   if (state.role === 'leader') actions.push({ type: 'follow' })
   if (state.record?.holder === state.self.identity) actions.push({ type: 'release', record: state.record })
