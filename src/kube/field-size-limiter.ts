@@ -43,10 +43,13 @@ export class FieldSizeLimiter {
    * can report it.
    */
   limitScalar(value: unknown, maxChars = MAX_SCALAR_CHARS): unknown {
-    if (typeof value !== 'string') return Array.isArray(value) ? [] : isRecord(value) ? {} : value
-    return this.interner.intern(
-      value.length <= maxChars ? value : copyStringToReleaseParent(`${value.slice(0, maxChars)}…`),
-    )
+    if (typeof value === 'string') {
+      const bounded = value.length <= maxChars ? value : copyStringToReleaseParent(`${value.slice(0, maxChars)}…`)
+      return this.interner.intern(bounded)
+    }
+    if (Array.isArray(value)) return []
+    if (isRecord(value)) return {}
+    return value
   }
 
   /**
@@ -59,10 +62,10 @@ export class FieldSizeLimiter {
     trim = (item: unknown) => this.limitScalar(item),
   ): unknown {
     if (!Array.isArray(value)) return this.limitScalar(value)
-    if (typeof limit === 'string') this.fits(limit, { items: value.length })
-    return value
-      .slice(0, typeof limit === 'string' ? CACHED_FIELD_SIZE_LIMITS[limit].items : limit)
-      .map((item) => trim(item))
+
+    const maxItems = typeof limit === 'string' ? CACHED_FIELD_SIZE_LIMITS[limit].items : limit
+    if (typeof limit === 'string' && value.length > maxItems) this.markTruncated(limit)
+    return value.slice(0, maxItems).map((item) => trim(item))
   }
 
   /** Returns the given keys of an object, each bounded as a scalar. */

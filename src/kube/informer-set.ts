@@ -78,7 +78,8 @@ class InformerSet implements KubeInformerSet {
 
   constructor(options: InformerSetOptions) {
     const { api, resources, versions, log, clock, random } = options
-    const [slicer, batcher] = [new TimeSlicer(), new WatchEventBatcher(clock)]
+    const slicer = new TimeSlicer()
+    const batcher = new WatchEventBatcher(clock)
     const parts = resources.map((watched) => ({
       watched,
       store: new ObjectVersionStore(versions, new ObjectTrimmer(watched.resource), watched.maxObjects),
@@ -113,7 +114,8 @@ class InformerSet implements KubeInformerSet {
   }
 
   waitForApiServer(): Promise<void> {
-    return this.#connection.up ? Promise.resolve() : new Promise((resolve) => this.#waiting.push(resolve))
+    if (this.#connection.up) return Promise.resolve()
+    return new Promise((resolve) => this.#waiting.push(resolve))
   }
 
   async start(listener: ObjectWatchListener): Promise<void> {
@@ -147,9 +149,16 @@ class InformerSet implements KubeInformerSet {
 
   #handleEvents(events: readonly ObjectWatchEvent[]): void {
     if (this.#stopped) return
-    for (const { type, object } of events) if (type === 'applied') this.#logTruncation(object)
-    if (this.#initialEvents) for (const event of events) this.#initialEvents.push(event)
-    else this.#listener?.onEvents(events)
+
+    for (const { type, object } of events) {
+      if (type === 'applied') this.#logTruncation(object)
+    }
+
+    if (this.#initialEvents) {
+      for (const event of events) this.#initialEvents.push(event)
+    } else {
+      this.#listener?.onEvents(events)
+    }
   }
 
   #logTruncation(object: KubeObject): void {
@@ -158,7 +167,8 @@ class InformerSet implements KubeInformerSet {
     if (!truncated || clock.monotonicMs() - this.#truncationLoggedMs < TRUNCATION_LOG_INTERVAL_MS) return
 
     this.#truncationLoggedMs = clock.monotonicMs()
-    const message = `an object exceeds the size limits and was truncated: ${truncated.map(describeExceededFieldLimit).join('; ')}`
+    const exceededLimits = truncated.map(describeExceededFieldLimit).join('; ')
+    const message = `an object exceeds the size limits and was truncated: ${exceededLimits}`
     log.warn(message, { code: 'objectTooLarge', object: getObjectKey(object) })
   }
 

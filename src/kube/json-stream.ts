@@ -273,11 +273,17 @@ function dropDeepLevels(text: Buffer): Buffer {
   let contentAt = 0
   for (let at = 0; at < text.length; at++) {
     const byte = text[at]
-    if (byte === QUOTE) at = findStringEnd(text, at + 1)
-    else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) {
-      if (depth++ === MAX_DEPTH) contentAt = at + 1
-    } else if ((byte === CLOSE_BRACE || byte === CLOSE_BRACKET) && --depth === MAX_DEPTH) {
-      shallow = (shallow ?? Buffer.from(text)).fill(' ', contentAt, at)
+    if (byte === QUOTE) {
+      at = findStringEnd(text, at + 1)
+    } else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) {
+      if (depth === MAX_DEPTH) contentAt = at + 1
+      depth++
+    } else if (byte === CLOSE_BRACE || byte === CLOSE_BRACKET) {
+      depth--
+      if (depth === MAX_DEPTH) {
+        shallow ??= Buffer.from(text)
+        shallow.fill(' ', contentAt, at)
+      }
     }
   }
 

@@ -29,11 +29,12 @@ const UNSUPPORTED_USER_FIELDS: readonly (readonly [string, string])[] = [
  */
 export async function readKubeconfig(path: string): Promise<KubeConfig> {
   const paths = path.split(delimiter)
-  const present = paths.filter((one) => existsSync(one))
-  return new KubeconfigResolver(
-    path,
-    await Promise.all((present.length > 0 ? present : paths.slice(0, 1)).map(readFile)),
-  ).resolve()
+  const existingPaths = paths.filter((candidate) => existsSync(candidate))
+
+  // If no file exists, the attempt to read the first one produces the error.
+  const pathsToRead = existingPaths.length > 0 ? existingPaths : paths.slice(0, 1)
+  const files = await Promise.all(pathsToRead.map(readFile))
+  return new KubeconfigResolver(path, files).resolve()
 }
 
 /**
@@ -49,7 +50,8 @@ export async function parseKubeconfig(text: string, name: string): Promise<KubeC
 
   const config = new KubeconfigResolver(name, [{ directory: '', root }]).resolve()
   const { ca, token, certificate } = config
-  if ([ca, token, certificate?.certificate, certificate?.key].some((each) => each && 'file' in each)) {
+  const credentials = [ca, token, certificate?.certificate, certificate?.key]
+  if (credentials.some((credential) => credential && 'file' in credential)) {
     throw createKubeConfigError(
       `${name}: file references are not supported; embed the files with: kubectl config view --raw --flatten`,
     )
@@ -77,7 +79,7 @@ async function parseFile(path: string): Promise<unknown> {
   try {
     return await parse(text)
   } catch (thrown) {
-    const [reason] = thrown instanceof Error ? thrown.message.split('\n') : ['']
+    const reason = thrown instanceof Error ? thrown.message.split('\n')[0] : ''
     throw createKubeConfigError(`${path}: ${reason}; expected a kubeconfig in YAML or JSON`, thrown)
   }
 }
@@ -138,9 +140,9 @@ class KubeconfigResolver {
   getEntry(list: string, inner: string, name: string): UnstructuredObject {
     for (const { directory, root } of this.#files) {
       const entries = root[list]
-      const named = (Array.isArray(entries) ? entries : []).find(
-        (entry: unknown) => isRecord(entry) && entry['name'] === name,
-      )
+      if (!Array.isArray(entries)) continue
+
+      const named: unknown = entries.find((entry: unknown) => isRecord(entry) && entry['name'] === name)
       const fields: unknown = isRecord(named) ? named[inner] : undefined
       if (isRecord(fields)) return resolvePaths(fields, directory)
     }
@@ -202,7 +204,8 @@ class KubeconfigResolver {
 
 function resolvePaths(fields: UnstructuredObject, directory: string): UnstructuredObject {
   const entries = Object.entries(fields).map(([key, value]) => {
-    return [key, PATH_FIELDS.has(key) && typeof value === 'string' && value !== '' ? resolve(directory, value) : value]
+    const isPath = PATH_FIELDS.has(key) && typeof value === 'string' && value !== ''
+    return [key, isPath ? resolve(directory, value) : value]
   })
   return Object.fromEntries(entries)
 }

@@ -126,9 +126,9 @@ export function stepLeaderElection(state: LeaderElectionState, event: LeaderElec
 
   const isExpired = state.role === 'leader' && event.atMs >= state.renewDeadlineMs
   const [after, actions] = isExpired ? chainEvent(stepDown(state), event) : handleEvent(state, event)
-  return after.role === 'stopped'
-    ? [after, actions]
-    : [after, [...actions, { type: 'wake', atMs: getNextWakeMs(after) }]]
+  if (after.role === 'stopped') return [after, actions]
+
+  return [after, [...actions, { type: 'wake', atMs: getNextWakeMs(after) }]]
 }
 
 /** Applies another event to the result of a transition and concatenates the actions. */
@@ -146,20 +146,14 @@ function handleEvent(state: LeaderElectionState, event: LeaderElectionEvent): Tr
     case 'writeConflict':
       return stopIfRequested({ ...state, writing: false, record: undefined }, [{ type: 'read' }])
     case 'failed': {
-      const delayMs = Math.max(
-        Math.min(event.retryAfterMs ?? 0, MAX_DURATION_MS),
-        getRetryDelayMs(state, FOLLOWER_RETRY_MS / 2),
-      )
+      const requestedDelayMs = Math.min(event.retryAfterMs ?? 0, MAX_DURATION_MS)
+      const delayMs = Math.max(requestedDelayMs, getRetryDelayMs(state, FOLLOWER_RETRY_MS / 2))
       return stopIfRequested({ ...state, writing: false, attemptAtMs: event.atMs + delayMs }, [])
     }
     case 'readFailed':
-      // A follower's watch loop reads the Lease again by itself, and sooner than this.
-      return [
-        state.record === undefined
-          ? { ...state, attemptAtMs: event.atMs + getRetryDelayMs(state, FOLLOWER_RETRY_MS) }
-          : state,
-        [],
-      ]
+      if (state.record !== undefined) return [state, []]
+      // A follower's watch loop reads the Lease again by itself, before this retry is due.
+      return [{ ...state, attemptAtMs: event.atMs + getRetryDelayMs(state, FOLLOWER_RETRY_MS) }, []]
     case 'timer':
       return tryAcquireOrRenew(state, event.atMs)
     case 'stop':
@@ -184,7 +178,8 @@ function handleObserved(state: LeaderElectionState, record: LeaseRecord | null, 
 
   // This replica may be the holder because of a request that appeared to fail. Another renewal then establishes the
   // renew deadline.
-  const isFree = record === null || record.holder === '' || isHeldBySelf || isHeldByPreviousProcess(state.self, record)
+  const isUnheld = record === null || record.holder === ''
+  const isFree = isUnheld || isHeldBySelf || isHeldByPreviousProcess(state.self, record)
   const attemptAtMs = isFree ? atMs : atMs + Math.min(record.durationMs, MAX_DURATION_MS)
   return tryAcquireOrRenew({ ...observed, attemptAtMs, heldUntilMs: attemptAtMs }, atMs)
 }
@@ -208,8 +203,11 @@ function handleWritten(state: LeaderElectionState, { sentMs, atMs }: { sentMs: n
 
   // A response that arrives after the renew deadline does not prove that the Lease is still held.
   if (atMs >= renewed.renewDeadlineMs) return stopIfRequested({ ...renewed, attemptAtMs: atMs }, [])
-  const actions: LeaderElectionAction[] = state.role === 'leader' || state.stopping ? [] : [{ type: 'lead' }]
-  return stopIfRequested(state.stopping ? renewed : { ...renewed, role: 'leader' }, actions)
+
+  if (state.stopping) return stop(renewed)
+
+  const actions: LeaderElectionAction[] = state.role === 'leader' ? [] : [{ type: 'lead' }]
+  return [{ ...renewed, role: 'leader' }, actions]
 }
 
 function tryAcquireOrRenew(state: LeaderElectionState, atMs: number): Transition {
