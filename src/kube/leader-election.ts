@@ -33,8 +33,8 @@ import { createObject, getRequiredObject, updateObject } from './objects.ts'
 import { parseWatchEvent } from './watch.ts'
 
 /**
- * Maximum random delay added to timers, so that replicas do not attempt to acquire the Lease simultaneously. It is less
- * for retry periods below 1 s.
+ * Maximum random delay added to timers, so that replicas do not attempt to acquire the Lease simultaneously. The delay
+ * is also limited to a fifth of the retry period.
  */
 const MAX_JITTER_MS = 200
 /** Duration of a released Lease, as in client-go. The API server rejects 0. */
@@ -100,8 +100,10 @@ export class LeaderElection {
    */
   async start(self: LeaseCandidate, listener: LeaderCallbacks): Promise<void> {
     if (this.#state.role === 'stopped') return
+
     this.#listener = listener
     this.#state = createLeaderElectionState(self, this.#options.timing)
+
     runInBackground('watch of the Lease', this.#runWatchLoop())
     await this.#leaderKnown.promise
   }
@@ -130,8 +132,8 @@ export class LeaderElection {
   }
 
   /**
-   * Stops renewing the Lease at once. If this replica holds it, releases it when `writesFinished` has resolved. A
-   * leader must not start further writes.
+   * Stops renewing the Lease at once. If this replica holds the Lease, the Lease is released when `writesFinished` has
+   * resolved. A leader must not start further writes.
    */
   async stop(writesFinished?: Promise<void>): Promise<void> {
     this.#writesFinished = writesFinished
@@ -143,6 +145,7 @@ export class LeaderElection {
     const [state, actions] = stepLeaderElection(this.#state, event)
     this.#state = state
     for (const action of actions) this.#execute(action)
+
     this.#reportHolder()
     const { role, record, writing } = state
     if (role !== 'follower' || (record && !writing)) this.#leaderKnown.resolve()
@@ -151,6 +154,7 @@ export class LeaderElection {
   #reportHolder(): void {
     const { record, self } = this.#state
     if (!record || record.holder === this.#reportedHolder) return // An unknown holder has probably not changed.
+
     this.#reportedHolder = record.holder
     if (this.#reportedHolder !== '' && this.#reportedHolder !== self.identity) {
       this.#listener?.onNewLeader?.(this.#reportedHolder)
@@ -185,6 +189,7 @@ export class LeaderElection {
     this.#timer?.cancel()
     this.#timer = null
     if (atMs === Number.POSITIVE_INFINITY) return
+
     const { clock, bootMs, random, timing } = this.#options
     const jitterMs = random() * Math.min(MAX_JITTER_MS, timing.retryPeriodMs / 5)
     const delayMs = atMs - bootMs()
@@ -217,6 +222,7 @@ export class LeaderElection {
     const sentMs = bootMs()
     const renews = current?.holder === identity
     const transitions = current ? Math.min(current.transitions + (renews ? 0 : 1), MAX_LEASE_TRANSITIONS) : 0
+
     try {
       const acquireTime =
         (renews && this.#state.role === 'leader' && current.acquireTime) ||
@@ -233,6 +239,7 @@ export class LeaderElection {
       if (hasKubeErrorCode(thrown, 'conflict', 'alreadyExists', 'notFound')) {
         return this.#apply({ type: 'writeConflict', atMs: bootMs() })
       }
+
       this.#handleError(thrown)
       const retryAfterMs = (thrown instanceof KubeError && thrown.kind.retryAfterMs) || 0
       this.#apply({ type: 'failed', atMs: bootMs(), retryAfterMs })
@@ -247,6 +254,7 @@ export class LeaderElection {
     } catch (thrown) {
       this.#handleError(thrown) // The other replicas then wait for the Lease to expire.
     }
+
     this.#stopped.resolve()
   }
 
@@ -263,6 +271,7 @@ export class LeaderElection {
         renewTime: formatApiMicroTime(this.#options.clock.wallMs()),
       },
     }
+
     return current
       ? updateObject(api, LEASES, { ...this.#requestOptions, name, object })
       : createObject(api, LEASES, { ...this.#requestOptions, object })
@@ -276,12 +285,14 @@ export class LeaderElection {
         await new Promise<void>((resolve) => (this.#resume = resolve))
         continue
       }
+
       try {
         const record = await this.#read()
         if (record !== undefined && this.#isFollowing) await this.#watch(record)
       } catch (thrown) {
         this.#handleError(thrown)
       }
+
       if (!this.#isFollowing) continue
       const pauseMs = (FOLLOWER_RETRY_MS / 2) * (1 + random())
       await new Promise<void>((resolve) => {
@@ -300,14 +311,17 @@ export class LeaderElection {
       timeoutSeconds: String(WATCH_TIMEOUT_SECONDS),
       ...(from ? { resourceVersion: from.resourceVersion } : {}),
     }
+
     const lines = new JsonLineScanner()
     const path = buildResourcePath(LEASES, { namespace })
     this.#watching = new AbortController()
     const { signal } = this.#watching
+
     for await (const chunk of api.stream({ method: 'GET', path, query, timeoutMs: WATCH_IDLE_TIMEOUT_MS, signal })) {
       for (const line of lines.feed(chunk)) {
         const { type, object } = parseWatchEvent(line)
         if (type === 'ERROR') return
+
         const seen = type === 'DELETED' ? null : parseLeaseRecord(object ?? {})
         this.#apply({ type: 'observed', record: seen, atMs: bootMs() })
       }
@@ -327,6 +341,7 @@ export class LeaderElection {
   #handleError(thrown: unknown): void {
     if (!(thrown instanceof OperationalError)) throw thrown
     if (hasKubeErrorCode(thrown, 'aborted')) return
+
     if (hasKubeErrorCode(thrown, 'unauthorized', 'forbidden', 'notFound', 'invalid')) this.#leaderKnown.resolve()
     this.#listener?.onError(thrown)
   }

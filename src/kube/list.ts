@@ -47,7 +47,7 @@ export async function listAllObjects<T>(options: ListOptions<T>): Promise<ListRe
 
 /**
  * Passes the first `limit` objects of a Kubernetes collection to `options.transform`, one at a time. Returns whether
- * that was the whole collection. Throws the same errors as `listAllObjects`.
+ * these objects were the whole collection. Throws the same errors as `listAllObjects`.
  */
 export async function listFirstPage<T>(options: ListOptions<T>, limit: number): Promise<boolean> {
   const { continueToken } = await streamPage({ ...options, query: { ...options.query, limit: String(limit) } }, '', [])
@@ -64,11 +64,13 @@ async function listPages<T>(options: ListOptions<T>): Promise<ListResult> {
   }
 }
 
+// Requests one page of a list and appends its transformed objects to `into`. Returns the list metadata.
 async function streamPage<T>(options: ListOptions<T>, token: string, into: KubeObject[]) {
   const { api, slicer, signal, resource } = options
   const path = buildResourcePath(resource, options)
   const query = { ...options.query, ...(token !== '' && { continue: token }) }
   const request: KubeRequest = { method: 'GET', path, query, timeoutMs: LIST_IDLE_TIMEOUT_MS, signal }
+
   const scanner = new JsonListScanner(api.maxObjectBytes)
   try {
     for await (const chunk of api.stream(request)) {
@@ -79,6 +81,7 @@ async function streamPage<T>(options: ListOptions<T>, token: string, into: KubeO
         if (slicer.isExhausted) await slicer.waitForNextSlice()
       }
     }
+
     const envelope = scanner.end()
     if (envelope.resourceVersion !== '') return envelope
     throw new OperationalError<JsonStreamErrorDetails>({ code: 'malformed' }, 'the list has no resourceVersion')
@@ -92,6 +95,7 @@ async function streamPage<T>(options: ListOptions<T>, token: string, into: KubeO
  */
 export function prefixErrorWithRequest(thrown: unknown, request: KubeRequest): unknown {
   if (!(thrown instanceof OperationalError) || !JSON_STREAM_ERROR_CODES.has(thrown.kind.code)) return thrown
+
   return new OperationalError(
     thrown.kind,
     `${formatMethodAndPath(request)}: cannot parse the response: ${thrown.message}`,

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The verbs of the Kubernetes API. Each throws KubeError. Results have the type of their resource, because the API
- * server has validated them, but their size is not bounded. Those of a remote cluster must be parsed as `unknown`.
+ * The verbs of the Kubernetes API. Each function throws KubeError. Results have the type of their resource, because the
+ * API server has validated them, but their size is not bounded. Results from a remote cluster must be parsed as
+ * `unknown`.
  */
 import type { V1APIGroupList, V1APIResourceList, V1DeleteOptions, V1ListMeta } from '@kubernetes/client-node'
 import type { Json } from '../lib/kube-json.ts'
@@ -70,6 +71,7 @@ export async function listObjects<T>(
     ...(fieldSelector && { fieldSelector }),
     limit: String(PAGE_SIZE),
   }
+
   const objects: T[] = []
   for await (const page of iterateListPages(api, resource, () => ({ ...options, namespace, query }))) {
     objects.push(...page)
@@ -77,7 +79,10 @@ export async function listObjects<T>(
   return objects
 }
 
-/** Creates an object, or with `name` and `subresource` a request such as a TokenRequest. Returns the response. */
+/**
+ * Creates an object and returns the response. With `name` and `subresource`, posts to that subresource instead, as a
+ * TokenRequest requires.
+ */
 export function createObject<T>(api: Api, resource: ApiResource<T>, { object, ...options }: RequestOptions & Content) {
   return send<T>(api, { ...buildRequest('POST', resource, options), body: addTypeMeta(resource, object) })
 }
@@ -126,7 +131,7 @@ export function streamPodLog(api: KubeApi, options: ObjectOptions): AsyncIterabl
   return api.stream(buildRequest('GET', PODS, { ...options, subresource: 'log' }))
 }
 
-/** Gets `request.path` from a Service through the API server's proxy. Its name is `SCHEME:SERVICE:PORT`. */
+/** Gets `request.path` from a Service through the API server's proxy. `name` has the form `SCHEME:SERVICE:PORT`. */
 export function getThroughServiceProxy(
   api: Api,
   { namespace, name }: Required<ObjectName>,

@@ -62,6 +62,7 @@ export class ObjectVersionStore implements ObjectStore {
       present.add(getObjectKey(object))
       yield null
     }
+
     for (const key of this.#deliveredVersions.keys()) yield present.has(key) ? null : this.#evict(key)
     for (const object of objects) yield this.#applyListed(object)
   }
