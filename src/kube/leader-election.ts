@@ -148,7 +148,8 @@ export class LeaderElection {
 
     this.#reportHolder()
     const { role, record, writing } = state
-    if (role !== 'follower' || (record && !writing)) this.#leaderKnown.resolve()
+    const isHolderKnown = Boolean(record) && !writing
+    if (role !== 'follower' || isHolderKnown) this.#leaderKnown.resolve()
   }
 
   #reportHolder(): void {
@@ -164,19 +165,25 @@ export class LeaderElection {
   #execute(action: LeaderElectionAction): void {
     switch (action.type) {
       case 'read':
-        return runInBackground('reading the Lease', this.#read())
+        runInBackground('reading the Lease', this.#read())
+        break
       case 'acquireOrRenew':
-        return runInBackground('acquiring or renewing the Lease', this.#acquireOrRenew(action.current))
+        runInBackground('acquiring or renewing the Lease', this.#acquireOrRenew(action.current))
+        break
       case 'release':
-        return runInBackground('releasing the Lease', this.#release(action.record))
+        runInBackground('releasing the Lease', this.#release(action.record))
+        break
       case 'lead':
         this.#watching.abort()
-        return this.#listener?.onStartedLeading()
+        this.#listener?.onStartedLeading()
+        break
       case 'follow':
         this.#resume()
-        return this.#listener?.onStoppedLeading()
+        this.#listener?.onStoppedLeading()
+        break
       case 'wake':
-        return this.#setTimer(action.atMs)
+        this.#setTimer(action.atMs)
+        break
       case 'stopped':
         this.#timer?.cancel()
         this.#watching.abort()
@@ -220,13 +227,14 @@ export class LeaderElection {
     const { bootMs, timing } = this.#options
     const { identity } = this.#state.self
     const sentMs = bootMs()
-    const renews = current?.holder === identity
-    const transitions = current ? Math.min(current.transitions + (renews ? 0 : 1), MAX_LEASE_TRANSITIONS) : 0
+
+    const isRenewal = current?.holder === identity
+    const addedTransitions = isRenewal ? 0 : 1
+    const transitions = current ? Math.min(current.transitions + addedTransitions, MAX_LEASE_TRANSITIONS) : 0
 
     try {
-      const acquireTime =
-        (renews && this.#state.role === 'leader' && current.acquireTime) ||
-        formatApiMicroTime(this.#options.clock.wallMs())
+      const keepsAcquireTime = isRenewal && this.#state.role === 'leader' && Boolean(current.acquireTime)
+      const acquireTime = keepsAcquireTime ? current.acquireTime : formatApiMicroTime(this.#options.clock.wallMs())
       const response = await this.#write(current, {
         holder: identity,
         durationMs: timing.leaseDurationMs,
@@ -237,11 +245,12 @@ export class LeaderElection {
     } catch (thrown) {
       // Another client has updated, created or deleted the Lease in the meantime.
       if (hasKubeErrorCode(thrown, 'conflict', 'alreadyExists', 'notFound')) {
-        return this.#apply({ type: 'writeConflict', atMs: bootMs() })
+        this.#apply({ type: 'writeConflict', atMs: bootMs() })
+        return
       }
 
       this.#handleError(thrown)
-      const retryAfterMs = (thrown instanceof KubeError && thrown.kind.retryAfterMs) || 0
+      const retryAfterMs = thrown instanceof KubeError ? (thrown.kind.retryAfterMs ?? 0) : 0
       this.#apply({ type: 'failed', atMs: bootMs(), retryAfterMs })
     }
   }
@@ -282,7 +291,9 @@ export class LeaderElection {
     const { clock, random } = this.#options
     while (this.#state.role !== 'stopped') {
       if (this.#state.role === 'leader') {
-        await new Promise<void>((resolve) => (this.#resume = resolve))
+        await new Promise<void>((resolve) => {
+          this.#resume = resolve
+        })
         continue
       }
 

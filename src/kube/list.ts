@@ -50,7 +50,8 @@ export async function listAllObjects<T>(options: ListOptions<T>): Promise<ListRe
  * these objects were the whole collection. Throws the same errors as `listAllObjects`.
  */
 export async function listFirstPage<T>(options: ListOptions<T>, limit: number): Promise<boolean> {
-  const { continueToken } = await streamPage({ ...options, query: { ...options.query, limit: String(limit) } }, '', [])
+  const query = { ...options.query, limit: String(limit) }
+  const { continueToken } = await streamPage({ ...options, query }, '', [])
   return continueToken === ''
 }
 
@@ -83,8 +84,10 @@ async function streamPage<T>(options: ListOptions<T>, token: string, into: KubeO
     }
 
     const envelope = scanner.end()
-    if (envelope.resourceVersion !== '') return envelope
-    throw new OperationalError<JsonStreamErrorDetails>({ code: 'malformed' }, 'the list has no resourceVersion')
+    if (envelope.resourceVersion === '') {
+      throw new OperationalError<JsonStreamErrorDetails>({ code: 'malformed' }, 'the list has no resourceVersion')
+    }
+    return envelope
   } catch (thrown) {
     throw prefixErrorWithRequest(thrown, request)
   }

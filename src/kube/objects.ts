@@ -143,13 +143,15 @@ export function getThroughServiceProxy(
 
 /** Returns the API groups that the server has, without the core group. */
 export async function discoverGroups(api: Api): Promise<Json<V1APIGroupList>['groups']> {
-  return (await send<Partial<Json<V1APIGroupList>> | null>(api, { method: 'GET', path: '/apis' }))?.groups ?? []
+  const list = await send<Partial<Json<V1APIGroupList>> | null>(api, { method: 'GET', path: '/apis' })
+  return list?.groups ?? []
 }
 
 /** Returns the resources of an `apiVersion`, such as `v1` or `apps/v1`. */
 export async function discoverResources(api: Api, apiVersion: string): Promise<Json<V1APIResourceList>['resources']> {
   const path = apiVersion === 'v1' ? '/api/v1' : `/apis/${apiVersion}`
-  return (await send<Partial<Json<V1APIResourceList>> | null>(api, { method: 'GET', path }))?.resources ?? []
+  const list = await send<Partial<Json<V1APIResourceList>> | null>(api, { method: 'GET', path })
+  return list?.resources ?? []
 }
 
 function buildRequest(method: KubeRequest['method'], resource: ApiResource, options: RequestOptions): KubeRequest {

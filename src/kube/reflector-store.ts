@@ -79,14 +79,14 @@ export class ObjectVersionStore implements ObjectStore {
     const key = getObjectKey(object)
     const version = object.metadata.resourceVersion ?? ''
     const delivered = this.#deliveredVersions.get(key)
-    if (
-      delivered === undefined
-        ? this.#deliveredVersions.size >= this.#maxObjects
-        : compareResourceVersions(version, delivered) <= 0
-    ) {
-      return null
-    }
-    if (!this.#versions.observe(key, version)) return null
+
+    const isNew = delivered === undefined
+    if (isNew && this.#deliveredVersions.size >= this.#maxObjects) return null
+    if (!isNew && compareResourceVersions(version, delivered) <= 0) return null
+
+    const isLatest = this.#versions.observe(key, version)
+    if (!isLatest) return null
+
     this.#deliveredVersions.set(key, version)
     return { type: 'applied', object }
   }
@@ -105,9 +105,10 @@ export class ObjectVersionStore implements ObjectStore {
    */
   #applyListed(object: KubeObject): ObjectWatchEvent | null {
     const key = getObjectKey(object)
-    if (compareResourceVersions(object.metadata.resourceVersion ?? '', this.#deliveredVersions.get(key) ?? '') < 0) {
-      this.#resetVersion(key)
-    }
+    const version = object.metadata.resourceVersion ?? ''
+    const delivered = this.#deliveredVersions.get(key) ?? ''
+    if (compareResourceVersions(version, delivered) < 0) this.#resetVersion(key)
+
     return this.apply(object)
   }
 
