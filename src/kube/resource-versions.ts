@@ -4,8 +4,8 @@ import { compareResourceVersions } from '../lib/kube-object.ts'
 
 /**
  * Tracks the latest resourceVersion of each watched object, as seen in a watch event or in the response to a local
- * write. The informers drop older events, because they would overwrite newer state and the newer event is about to
- * arrive.
+ * write. The informers drop an event with an older version, because that event would overwrite newer state. The event
+ * for the newer version is about to arrive.
  */
 export class ResourceVersionTracker {
   readonly #newest = new Map<string, string>()
@@ -17,6 +17,7 @@ export class ResourceVersionTracker {
   observe(key: string, resourceVersion: string): boolean {
     const newest = this.#newest.get(key)
     if (newest !== undefined && compareResourceVersions(resourceVersion, newest) < 0) return false
+
     this.#newest.set(key, resourceVersion)
     return true
   }

@@ -20,6 +20,7 @@ export function computeRetryDelayMs(failures: number, retryAfterMs: number | nul
   const baseMs =
     failures <= 1 ? 0 : computeBackoffMs(failures - 2, { initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS })
   const jitteredMs = applyJitter(baseMs, random)
+
   // Retry-After is a lower bound. The added jitter keeps clients from retrying at the same time.
   const requestedMs = Math.min(retryAfterMs ?? 0, MAX_RETRY_AFTER_MS) * (1 + random / 4)
   return Math.max(jitteredMs, requestedMs)

@@ -18,7 +18,10 @@ export type RequiredPermission = Readonly<{
   name: string
 }>
 
-/** Stands for one object whose name depends on the Helm release. A rule that is limited to any name satisfies it. */
+/**
+ * Stands for one object whose name depends on the Helm release. A rule with `resourceNames` grants the permission,
+ * whichever names the rule lists.
+ */
 export const ANY_NAME = '*'
 
 const GROUP = 'authorization.k8s.io'
@@ -41,17 +44,21 @@ export function formatRequiredPermission({ verb, resource, group, name, namespac
 
 /**
  * Returns the permissions that the client lacks. It sends one request for each namespace and one for the cluster
- * scope. If an authorizer cannot list its rules, as a webhook cannot, each permission without a rule takes another
- * request. Throws KubeError, also for a denied review: every authenticated user may send one, so a denial usually means
- * that the API server has not loaded its roles yet.
+ * scope. Some authorizers, such as webhooks, cannot list their rules. Each permission without a rule then takes another
+ * request.
+ *
+ * Throws KubeError, also if the review itself is denied. Every authenticated user may send a review, so a denial
+ * usually means that the API server has not loaded its roles yet.
  */
 export async function findMissingPermissions(
   api: Pick<KubeApi, 'request'>,
   required: readonly RequiredPermission[],
 ): Promise<readonly RequiredPermission[]> {
   const byNamespace = Map.groupBy(required, ({ namespace }) => namespace)
+
   // A review needs a namespace. The rules that apply in an unrelated one come from ClusterRoleBindings.
   const unrelated = byNamespace.has('kube-system') ? 'kube-public' : 'kube-system'
+
   const missing: RequiredPermission[] = []
   for (const [scope, permissions] of byNamespace) {
     const namespace = scope || unrelated
@@ -84,6 +91,7 @@ async function isAllowed(api: Pick<KubeApi, 'request'>, permission: RequiredPerm
   const [resource, subresource = ''] = permission.resource.split('/')
   const name = permission.name === ANY_NAME ? '' : permission.name
   const resourceAttributes = { ...permission, resource, subresource, name }
+
   const { status } = await createObject(api, ACCESS_REVIEWS, { object: { spec: { resourceAttributes } } })
   return status?.allowed === true
 }

@@ -118,6 +118,7 @@ export class KubeStatusWriter implements StatusAndEventSink {
     try {
       const resourceVersion = getResourceVersion(await this.#request(write))
       if (resourceVersion === '') return { type: 'written' }
+
       this.#options.versions.recordWrite(buildObjectKey(kind, namespace, name), resourceVersion)
       return { type: 'written', resourceVersion }
     } catch (thrown) {
@@ -141,11 +142,13 @@ export class KubeStatusWriter implements StatusAndEventSink {
     return write.object.kind === 'ConfigurationState' ? this.#applyWithSchemaFallback(write) : this.#patchStatus(write)
   }
 
+  // Creates or updates an address retention record. An empty status deletes the record.
   #writeRetentionRecord(write: StatusWrite): Promise<unknown> {
     const { object, status } = write
     const { kind, namespace, name } = object
     const path = buildStatusPath(write)
     if (Object.keys(status).length === 0) return this.#send(kind, { method: 'DELETE', path })
+
     const { group, version } = ADDRESS_RESERVATIONS
     return this.#send(kind, {
       method: 'PATCH',
@@ -162,6 +165,7 @@ export class KubeStatusWriter implements StatusAndEventSink {
       ...(resourceVersion === undefined ? {} : { resourceVersion }),
       ...(Object.keys(annotations).length === 0 ? {} : { annotations }),
     }
+
     return this.#send(object.kind, {
       method: 'PATCH',
       path: buildStatusPath(write),
@@ -180,6 +184,7 @@ export class KubeStatusWriter implements StatusAndEventSink {
     } catch (thrown) {
       // The API server reports this as an internal error, with no reason or cause that would identify it.
       if (!(thrown instanceof KubeError && thrown.message.includes('field not declared in schema'))) throw thrown
+
       const { result, errorSummary, conditions: written = [] } = write.status as ConfigurationStateStatus
       const outdated = {
         type: CRD_OUTDATED_CONDITION,
@@ -189,6 +194,7 @@ export class KubeStatusWriter implements StatusAndEventSink {
         // The current time would change the object with each write, and each change causes another write.
         lastTransitionTime: written[0]?.lastTransitionTime ?? '',
       }
+
       const conditions = [...written, outdated]
       return await this.#applyState({ ...write, status: { result, errorSummary, conditions } })
     }
@@ -212,11 +218,13 @@ export class KubeStatusWriter implements StatusAndEventSink {
         status: write.status,
       },
     }
+
     try {
       return await this.#send('ConfigurationState', apply)
     } catch (thrown) {
       if (!hasKubeErrorCode(thrown, 'notFound')) throw thrown
     }
+
     await this.#createState(write)
     return this.#send('ConfigurationState', apply)
   }
@@ -229,8 +237,10 @@ export class KubeStatusWriter implements StatusAndEventSink {
     }
     const owner = this.#options.getOwner()
     const metadata = { name, namespace, labels, ...(owner ? { ownerReferences: [owner] } : {}) }
+
     const path = buildResourcePath(CONFIGURATION_STATES, { namespace })
     const body = { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', metadata }
+
     try {
       await this.#send('ConfigurationState', { method: 'POST', path, body })
     } catch (thrown) {
@@ -244,12 +254,14 @@ export class KubeStatusWriter implements StatusAndEventSink {
     for (let leftMs = this.#getThrottleMs(kind); leftMs > 0; leftMs = this.#getThrottleMs(kind)) {
       await sleep(clock, leftMs)
     }
+
     if (!mayWrite()) {
       throw new OperationalError<NotLeaderErrorDetails>(
         { code: 'notLeading' },
         `${request.method} ${request.path}: no longer the leader`,
       )
     }
+
     const response = api.request(request)
     if (kind !== 'Event') this.#inFlight.add(response)
     try {
@@ -294,8 +306,8 @@ function buildStatusPatch({ object, status, ownedConditions }: StatusWrite): Rea
 }
 
 /**
- * Builds the status for a strategic merge patch. It merges conditions by type, so those of other controllers are
- * preserved without being sent.
+ * Builds the status for a strategic merge patch. Such a patch merges conditions by type, so the conditions of other
+ * controllers are preserved without being sent.
  */
 function mergeConditions(status: Json<V1ServiceStatus>, owned: readonly string[]): Readonly<Record<string, unknown>> {
   const conditions = owned.map(

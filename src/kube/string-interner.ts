@@ -18,6 +18,7 @@ export class StringInterner {
     if (typeof value !== 'string' || value.length > MAX_LENGTH) return value
     const existing = this.#interned.get(value)
     if (existing !== undefined) return existing
+
     if (this.#interned.size >= MAX_INTERNED_STRINGS) this.#interned.clear()
     this.#interned.set(value, value)
     return value

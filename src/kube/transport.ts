@@ -22,9 +22,9 @@ import { isCertificateError, parseErrorResponse, wrapConnectionError } from './e
 export type RequestCredentials = Omit<RequestOptions, 'headers'> & Readonly<{ headers: OutgoingHttpHeaders }>
 
 export interface CredentialSource {
-  /** Throws an OperationalError. It may wait for the user to log in, so it runs before the timeout starts. */
+  /** Throws an OperationalError. The call may wait for the user to log in, so it is made before the timeout starts. */
   get(): RequestCredentials | Promise<RequestCredentials>
-  /** Rereads the credentials, after the server has rejected ours or we have rejected its certificate. */
+  /** Rereads the credentials after the server has rejected them, or after the server's certificate failed to verify. */
   reload?(): void
 }
 
@@ -35,7 +35,7 @@ export type TransportOptions = Readonly<{
   userAgent: string
   /** Maximum size in bytes of a non-streaming response. */
   maxResponseBytes?: number
-  /** Without it, only the timeout of the request limits the time to connect. */
+  /** Timeout for establishing a connection. If it is not set, only the timeout of the request applies. */
   connectTimeoutMs?: number
   /** Called with the headers of each response. `sentAtMs` is the wall time of the request. */
   onResponse?(request: KubeRequest, response: IncomingMessage, sentAtMs: number): void
@@ -65,6 +65,7 @@ export class KubeTransport implements KubeApi {
     const { server, credentials, maxResponseBytes = MAX_RESPONSE_BYTES } = this.#options
     const current = await credentials.get()
     const deadline = new RequestDeadline(request, server.host)
+
     try {
       const { body } = await this.#open(request, current, deadline)
       return await readJsonResponse(request, body, maxResponseBytes)
@@ -79,12 +80,14 @@ export class KubeTransport implements KubeApi {
     const current = await this.#options.credentials.get()
     const deadline = new RequestDeadline(request, this.#options.server.host)
     let opened: IncomingMessage | null = null
+
     try {
       const { response, body } = await this.#open(request, current, deadline)
       opened = response
       response.socket?.setTimeout(0) // Otherwise the agent's idle timer would be restarted for every chunk.
       request.onOpen?.()
       deadline.resume()
+
       for await (const chunk of body) {
         deadline.pause()
         yield chunk
@@ -109,6 +112,7 @@ export class KubeTransport implements KubeApi {
     const { credentials, onResponse, parseError = parseErrorResponse } = this.#options
     const sentAtMs = Date.now()
     let response = await this.#send(request, used, deadline)
+
     if (response.statusCode === 401 && credentials.reload) {
       credentials.reload()
       // Compare with the token that was sent, because a concurrent request may already have reloaded it.
@@ -118,9 +122,11 @@ export class KubeTransport implements KubeApi {
         response = await this.#send(request, reloaded, deadline)
       }
     }
+
     onResponse?.(request, response, sentAtMs)
     const body = decompress(response)
     const { statusCode: status = 0, headers } = response
+
     if (status >= 200 && status < 300) return { response, body }
     throw parseError(request, { status, headers, body: (await readStreamText(body, MAX_ERROR_BODY_BYTES)) ?? '' })
   }
@@ -128,6 +134,7 @@ export class KubeTransport implements KubeApi {
   #send(request: KubeRequest, credentials: RequestCredentials, deadline: RequestDeadline): Promise<IncomingMessage> {
     if (this.#closed) throw createAbortError(request, 'the client is closed')
     const { server, userAgent, connectTimeoutMs } = this.#options
+
     const { method, query, contentType = JSON_CONTENT_TYPE } = request
     const body = request.body === undefined ? undefined : Buffer.from(JSON.stringify(request.body))
     const headers = {
@@ -139,6 +146,7 @@ export class KubeTransport implements KubeApi {
       ...request.headers,
       ...credentials.headers,
     }
+
     const suffix = query ? `?${new URLSearchParams(query).toString()}` : ''
     const path = server.pathname.replace(/\/$/, '') + request.path + suffix
     const sent = (server.protocol === 'https:' ? httpsRequest : httpRequest)(server, {
@@ -147,6 +155,7 @@ export class KubeTransport implements KubeApi {
       path,
       headers,
     })
+
     this.#agent = credentials.agent
     this.#inFlight.add(sent)
     deadline.attach(sent)
@@ -155,6 +164,7 @@ export class KubeTransport implements KubeApi {
       if (socket.connecting && connectTimeoutMs) deadline.limitConnectTime(socket, connectTimeoutMs)
     })
     sent.on('close', () => this.#inFlight.delete(sent))
+
     return new Promise<IncomingMessage>((resolve, reject) => {
       sent
         .on('response', resolve)
@@ -174,8 +184,10 @@ export class KubeTransport implements KubeApi {
     if (deadline.error) return deadline.error
     if (this.#closed) return createAbortError(request, 'the client is closed')
     if (thrown instanceof OperationalError) return thrown
+
     // These errors indicate a bug, unless Node.js has rejected a header or a proxy setting, which gives them a code.
     if ((thrown instanceof TypeError || thrown instanceof RangeError) && getErrorCode(thrown) === '') return thrown
+
     if (isCertificateError(thrown)) this.#options.credentials.reload?.()
     return wrapConnectionError(request, this.#options.server.host, thrown)
   }
