@@ -38,8 +38,10 @@ const ACCESS_REVIEWS = defineClusterResource<Json<V1SelfSubjectAccessReview>>(
 
 /** Formats a permission, such as `watch secrets named metallb-bgp-passwords in namespace metallb-system`. */
 export function formatRequiredPermission({ verb, resource, group, name, namespace }: RequiredPermission): string {
+  const qualifiedResource = group ? `${resource}.${group}` : resource
   const object = name === '' || name === ANY_NAME ? '' : ` named ${name}`
-  return `${verb} ${resource}${group && `.${group}`}${object} ${namespace ? `in namespace ${namespace}` : 'cluster-wide'}`
+  const scope = namespace ? `in namespace ${namespace}` : 'cluster-wide'
+  return `${verb} ${qualifiedResource}${object} ${scope}`
 }
 
 /**
@@ -65,7 +67,9 @@ export async function findMissingPermissions(
     const { status } = await createObject(api, RULES_REVIEWS, { object: { spec: { namespace } } })
     const rules = status?.resourceRules ?? []
     const isComplete = status?.incomplete !== true
-    for (const permission of permissions.filter((one) => !rules.some((rule) => isGrantedBy(rule, one)))) {
+
+    for (const permission of permissions) {
+      if (rules.some((rule) => isGrantedBy(rule, permission))) continue
       if (isComplete || !(await isAllowed(api, { ...permission, namespace }))) missing.push(permission)
     }
   }
@@ -75,11 +79,15 @@ export async function findMissingPermissions(
 /** Matches a rule as the RBAC authorizer does. */
 function isGrantedBy(rule: Json<V1ResourceRule>, { verb, group, resource, name }: RequiredPermission): boolean {
   const names = rule.resourceNames ?? []
+  const matchesName = names.length === 0 || name === ANY_NAME || names.includes(name)
+
+  // A rule for `*/status` covers the status subresource of every resource.
+  const wildcardResource = resource.replace(/^.*\//, '*/')
   return (
     matchesAny(rule.verbs, verb) &&
     matchesAny(rule.apiGroups, group) &&
-    matchesAny(rule.resources, resource, resource.replace(/^.*\//, '*/')) &&
-    (names.length === 0 || name === ANY_NAME || names.includes(name))
+    matchesAny(rule.resources, resource, wildcardResource) &&
+    matchesName
   )
 }
 

@@ -139,7 +139,8 @@ export class KubeStatusWriter implements StatusAndEventSink {
 
   #request(write: StatusWrite): Promise<unknown> {
     if (isAddressRetentionRecord(write.object)) return this.#writeRetentionRecord(write)
-    return write.object.kind === 'ConfigurationState' ? this.#applyWithSchemaFallback(write) : this.#patchStatus(write)
+    if (write.object.kind === 'ConfigurationState') return this.#applyWithSchemaFallback(write)
+    return this.#patchStatus(write)
   }
 
   // Creates or updates an address retention record. An empty status deletes the record.
@@ -251,8 +252,12 @@ export class KubeStatusWriter implements StatusAndEventSink {
   /** Sends a write request. Waits out any Retry-After for the kind first, and checks leadership last. */
   async #send(kind: string, request: KubeRequest): Promise<unknown> {
     const { api, clock, mayWrite } = this.#options
-    for (let leftMs = this.#getThrottleMs(kind); leftMs > 0; leftMs = this.#getThrottleMs(kind)) {
-      await sleep(clock, leftMs)
+
+    // Another response may extend the throttling during the wait.
+    let throttleMs = this.#getThrottleMs(kind)
+    while (throttleMs > 0) {
+      await sleep(clock, throttleMs)
+      throttleMs = this.#getThrottleMs(kind)
     }
 
     if (!mayWrite()) {
@@ -311,7 +316,7 @@ function buildStatusPatch({ object, status, ownedConditions }: StatusWrite): Rea
  */
 function mergeConditions(status: Json<V1ServiceStatus>, owned: readonly string[]): Readonly<Record<string, unknown>> {
   const conditions = owned.map(
-    (type) => status.conditions?.find((one) => one.type === type) ?? { type, $patch: 'delete' },
+    (type) => status.conditions?.find((condition) => condition.type === type) ?? { type, $patch: 'delete' },
   )
   return { ...('loadBalancer' in status && buildReplacingStatus(status)), conditions }
 }

@@ -128,7 +128,9 @@ export class KubeTransport implements KubeApi {
     const { statusCode: status = 0, headers } = response
 
     if (status >= 200 && status < 300) return { response, body }
-    throw parseError(request, { status, headers, body: (await readStreamText(body, MAX_ERROR_BODY_BYTES)) ?? '' })
+
+    const errorBody = await readStreamText(body, MAX_ERROR_BODY_BYTES)
+    throw parseError(request, { status, headers, body: errorBody ?? '' })
   }
 
   #send(request: KubeRequest, credentials: RequestCredentials, deadline: RequestDeadline): Promise<IncomingMessage> {
@@ -149,12 +151,8 @@ export class KubeTransport implements KubeApi {
 
     const suffix = query ? `?${new URLSearchParams(query).toString()}` : ''
     const path = server.pathname.replace(/\/$/, '') + request.path + suffix
-    const sent = (server.protocol === 'https:' ? httpsRequest : httpRequest)(server, {
-      ...credentials,
-      method,
-      path,
-      headers,
-    })
+    const sendRequest = server.protocol === 'https:' ? httpsRequest : httpRequest
+    const sent = sendRequest(server, { ...credentials, method, path, headers })
 
     this.#agent = credentials.agent
     this.#inFlight.add(sent)
@@ -175,7 +173,8 @@ export class KubeTransport implements KubeApi {
       // The server or a load balancer may close an idle connection just as it is reused. A watch is not repeated,
       // because its reflector must learn that the server may have restarted.
       const isStale = sent.reusedSocket && getErrorCode(error) === 'ECONNRESET'
-      if (!isStale || method !== 'GET' || query?.['watch'] || deadline.error) throw error
+      const isRepeatable = method === 'GET' && !query?.['watch']
+      if (!isStale || !isRepeatable || deadline.error) throw error
       return this.#send(request, credentials, deadline)
     })
   }
@@ -194,8 +193,10 @@ export class KubeTransport implements KubeApi {
 }
 
 function decompress(response: IncomingMessage): Readable {
-  // A failure destroys both streams, so the reader of the result sees it.
-  return response.headers['content-encoding'] === 'gzip' ? pipeline(response, createGunzip(), () => {}) : response
+  if (response.headers['content-encoding'] !== 'gzip') return response
+
+  // The callback can ignore a failure, because `pipeline` destroys both streams and the reader then gets the error.
+  return pipeline(response, createGunzip(), () => {})
 }
 
 /** Parses the body of a response, which is null if it is empty. Throws KubeError if it is too large or not JSON. */
@@ -204,11 +205,14 @@ export async function readJsonResponse(
   body: AsyncIterable<unknown>,
   maxBytes: number,
 ): Promise<unknown> {
+  const kind = { code: 'unavailable', status: 200, retryAfterMs: null } as const
   const text = await readStreamText(body, maxBytes)
-  const value = text ? tryParseJson(text) : null
-  if (text !== null && value !== undefined) return value
-  const reason = text === null ? `the response is larger than ${maxBytes / 2 ** 20} MiB` : 'the response is not JSON'
-  throw new KubeError({ code: 'unavailable', status: 200, retryAfterMs: null }, reason, request)
+  if (text === null) throw new KubeError(kind, `the response is larger than ${maxBytes / 2 ** 20} MiB`, request)
+  if (text === '') return null
+
+  const value = tryParseJson(text)
+  if (value === undefined) throw new KubeError(kind, 'the response is not JSON', request)
+  return value
 }
 
 /** Aborts an API request when it times out or is cancelled, and records the reason. */
@@ -237,7 +241,10 @@ class RequestDeadline {
   }
 
   attach(sent: ClientRequest): void {
-    this.#sent = sent.once('response', () => (this.#hasResponse = true))
+    this.#sent = sent
+    sent.once('response', () => {
+      this.#hasResponse = true
+    })
     if (this.#request.signal?.aborted) this.#onAbort()
   }
 
