@@ -89,8 +89,10 @@ export class WebhookServer {
     const handshake = { ALPNProtocols: ['http/1.1'], handshakeTimeout: HEADERS_TIMEOUT_MS }
     const contexts = { ...options.tls, ...options.identity, ...handshake }
     this.#server = createServer({ ...contexts, ...limits, connectionsCheckingInterval: 1000 })
+
     this.#limiter.attach(this.#server)
     options.prepare?.(this.#server)
+
     this.#server.on('request', (request, response) => {
       runInBackground('a webhook call', this.#serve(request, response))
     })
@@ -101,6 +103,7 @@ export class WebhookServer {
   async listen(): Promise<number> {
     const { port, host } = this.#options
     this.#server.listen({ port, ...(host !== undefined && { host }) })
+
     try {
       await once(this.#server, 'listening')
     } catch (thrown) {
@@ -110,6 +113,7 @@ export class WebhookServer {
         thrown,
       )
     }
+
     const address = this.#server.address()
     return typeof address === 'object' && address !== null ? address.port : port
   }
@@ -124,6 +128,7 @@ export class WebhookServer {
     const closed = once(this.#server, 'close')
     this.#server.close()
     this.#server.closeIdleConnections()
+
     const forceClose = setTimeout(() => this.#server.closeAllConnections(), SHUTDOWN_GRACE_MS)
     await closed
     clearTimeout(forceClose)
@@ -133,12 +138,14 @@ export class WebhookServer {
     const [path = ''] = (request.url ?? '').split('?', 1) // The API server appends its timeout as a query parameter.
     const route = this.#options.getRoute(path)
     if (request.method !== 'POST') return this.#fail(response, 405, 'method not allowed: expected POST')
+
     try {
       const body = await this.#readBody(request)
       if (body === 'gone') return
       if (body === 'tooLong') {
         return this.#fail(response, 413, `the request body exceeds ${MAX_WEBHOOK_BODY_BYTES} bytes`)
       }
+
       const result = await handleReview(route, body, this.#scheduler.forConnection(request.socket))
       if (!result.ok) return this.#fail(response, 400, result.message)
       response.writeHead(200, { 'Content-Type': 'application/json' }).end(result.request)
@@ -152,6 +159,7 @@ export class WebhookServer {
 
   async #readBody(request: IncomingMessage): Promise<Buffer | 'tooLong' | 'gone'> {
     if (Number(request.headers['content-length'] ?? 0) > MAX_WEBHOOK_BODY_BYTES) return 'tooLong'
+
     const chunks: Buffer[] = []
     let bytes = 0
     try {
@@ -192,8 +200,10 @@ async function handleReview(
       }
     })
   }
+
   const parsed = await compute(() => parseAdmissionReview(body.toString()))
   if (!parsed.ok) return parsed
+
   const decision = await route.decide(parsed.request, compute)
   return { ok: true, request: JSON.stringify(buildAdmissionResponse(parsed.request.uid, decision)) }
 }

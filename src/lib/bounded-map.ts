@@ -5,6 +5,7 @@ export function setEvictingOldest<K, V>(
   map: Map<K, V>,
   { key, value, maxSize }: Readonly<{ key: K; value: V; maxSize: number }>,
 ) {
+  // A Map keeps its keys in insertion order, so deleting the key first makes the entry the newest.
   map.delete(key)
   map.set(key, value)
   const [oldest] = map.size > maxSize ? map.keys() : []

@@ -9,6 +9,7 @@ import { getAsset, isSea } from 'node:sea'
  */
 export function readBundledFile(name: string, paths: readonly string[]): string | undefined {
   if (isSea()) return getAsset(name, 'utf8')
+
   const path = paths.find((candidate) => existsSync(candidate))
   return path === undefined ? undefined : readFileSync(path, 'utf8')
 }

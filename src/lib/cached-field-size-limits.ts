@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Limits on how much the daemons cache of objects that tenants can write. The API server accepts 1.5 MiB per object,
- * which would otherwise cost memory on every node. `kube/trim-cached-objects.ts` enforces the limits and lists each field that
- * exceeds one in `metadata.truncated`. Code that depends on such a field must treat it as unknown. docs/reference/limits.md
- * documents the limits for users.
+ * which would otherwise cost memory on every node. `kube/trim-cached-objects.ts` enforces the limits, and lists each
+ * field that exceeds its limit in `metadata.truncated`. Code that depends on such a field must treat it as unknown.
+ * docs/reference/limits.md documents the limits for users.
  */
 
 /**
@@ -29,7 +29,7 @@ export const CACHED_FIELD_SIZE_LIMITS = {
   spec: { items: 256, chars: 40_000 },
   /** Applies to GlobalServices. */
   status: { items: Infinity, chars: 131_072 },
-  /** Of a DNSEndpoint that we maintain: an A and an AAAA record for each of 100 hostnames. */
+  /** Applies to the DNSEndpoints that metallb-ts maintains. An A and an AAAA record for each of 100 hostnames fit. */
   'spec.endpoints': { items: 200, chars: 131_072 },
 } as const satisfies Record<string, CachedFieldSizeLimit>
 

@@ -4,11 +4,11 @@
 const CLEANUP_FINALIZERS: readonly string[] = [
   // The service controller of every cloud provider sets this one, including those of kube-vip, k3s and RKE2.
   'service.kubernetes.io/load-balancer-cleanup',
-  // ServiceLB set this one before it became a cloud provider. It removes it only while it is enabled.
+  // ServiceLB set this one before it became a cloud provider. Only an enabled ServiceLB removes the finalizer.
   'svccontroller.k3s.cattle.io/daemonset',
 ]
 
-/** One list for each combination, so that a cached Service pays only for a reference. */
+/** The cached Services share one list for each combination of finalizers, so each Service stores only a reference. */
 const SHARED_LISTS = new Map<string, readonly string[]>()
 
 /**
@@ -19,6 +19,7 @@ export function selectCleanupFinalizers(finalizers: unknown): readonly string[] 
   if (!Array.isArray(finalizers)) return undefined
   const found = CLEANUP_FINALIZERS.filter((name) => finalizers.includes(name))
   if (found.length === 0) return undefined
+
   const key = found.join()
   if (!SHARED_LISTS.has(key)) SHARED_LISTS.set(key, Object.freeze(found))
   return SHARED_LISTS.get(key)

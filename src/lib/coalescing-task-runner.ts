@@ -53,10 +53,12 @@ export class CoalescingTaskRunner {
   #runSlice(): void {
     this.#scheduled = false
     if (this.#closed) return
+
     if (!this.#running) {
       this.#triggered = false
       this.#running = this.#work()
     }
+
     const end = computeTimeSliceDeadline()
     while (performance.now() < end) {
       if (this.#running.next().done === true) {
@@ -64,6 +66,7 @@ export class CoalescingTaskRunner {
         break
       }
     }
+
     if (this.#running || this.#triggered) this.#schedule()
     else this.#resolveIdleWaiters()
   }

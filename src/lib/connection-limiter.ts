@@ -26,6 +26,7 @@ const IPV6_SOURCE_PREFIX_BITS = 64
  * IP address.
  */
 export function getClientRateLimitKey(address: string): string {
+  // An IPv6 address may end in a zone, as in `fe80::1%eth0`.
   const ip = parseIp(address.split('%', 1)[0] ?? '')
   if (ip === undefined) return ''
   return formatIp(ip.family === 'ipv4' ? ip : maskIp(ip, IPV6_SOURCE_PREFIX_BITS))
@@ -84,8 +85,10 @@ export class ConnectionLimiter<Key> {
   remove(key: Key): void {
     const connection = this.#connections.get(key)
     if (connection === undefined) return
+
     this.#used -= connection.size
     this.#connections.delete(key)
+
     const group = this.#getGroup(connection)
     group.used -= connection.size
     group.keys.delete(key)
@@ -96,11 +99,14 @@ export class ConnectionLimiter<Key> {
     this.remove(key)
     this.#used += connection.size
     this.#connections.set(key, connection)
+
     const group = this.#getGroup(connection)
     group.used += connection.size
     group.keys.add(key)
+    // Reinserting the group moves it to the end of the activity order.
     this.#groups.delete(getGroupKey(connection))
     this.#groups.set(getGroupKey(connection), group)
+
     const evicted: Key[] = []
     while (this.#used > this.limit) {
       const next = this.#findEvictionCandidate(protectedKey)

@@ -11,6 +11,7 @@ const MAX_EDIT_DISTANCE = 2
  */
 export function findClosestMatch(word: string, candidates: Iterable<string>): string | undefined {
   if (word.length > MAX_WORD_LENGTH) return undefined
+
   let best: string | undefined
   let bestDistance = Math.min(MAX_EDIT_DISTANCE, Math.floor(word.length / 3)) + 1
   for (const candidate of candidates) {
@@ -28,6 +29,7 @@ export function findClosestMatch(word: string, candidates: Iterable<string>): st
 function computeEditDistance(a: string, b: string): number {
   let beforePrevious: number[] = []
   let previous = Array.from({ length: b.length + 1 }, (_, column) => column)
+
   for (let row = 1; row <= a.length; row++) {
     const current = [row]
     for (let column = 1; column <= b.length; column++) {
@@ -36,8 +38,10 @@ function computeEditDistance(a: string, b: string): number {
       const swapped = isSwapped ? (beforePrevious[column - 2] ?? 0) + 1 : replaced
       current.push(Math.min(replaced, swapped, (previous[column] ?? 0) + 1, (current[column - 1] ?? 0) + 1))
     }
+
     beforePrevious = previous
     previous = current
   }
+
   return previous[b.length] ?? 0
 }
