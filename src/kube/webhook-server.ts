@@ -137,17 +137,24 @@ export class WebhookServer {
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path = ''] = (request.url ?? '').split('?', 1) // The API server appends its timeout as a query parameter.
     const route = this.#options.getRoute(path)
-    if (request.method !== 'POST') return this.#fail(response, 405, 'method not allowed: expected POST')
+    if (request.method !== 'POST') {
+      this.#fail(response, 405, 'method not allowed: expected POST')
+      return
+    }
 
     try {
       const body = await this.#readBody(request)
       if (body === 'gone') return
       if (body === 'tooLong') {
-        return this.#fail(response, 413, `the request body exceeds ${MAX_WEBHOOK_BODY_BYTES} bytes`)
+        this.#fail(response, 413, `the request body exceeds ${MAX_WEBHOOK_BODY_BYTES} bytes`)
+        return
       }
 
       const result = await handleReview(route, body, this.#scheduler.forConnection(request.socket))
-      if (!result.ok) return this.#fail(response, 400, result.message)
+      if (!result.ok) {
+        this.#fail(response, 400, result.message)
+        return
+      }
       response.writeHead(200, { 'Content-Type': 'application/json' }).end(result.request)
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
@@ -194,10 +201,9 @@ async function handleReview(
     return await compute(() => {
       const parsed = parseConversionReview(body.toString())
       if (!parsed.ok) return parsed
-      return {
-        ok: true,
-        request: JSON.stringify(buildConversionResponse(parsed.request, route.decide(parsed.request))),
-      }
+
+      const conversion = route.decide(parsed.request)
+      return { ok: true, request: JSON.stringify(buildConversionResponse(parsed.request, conversion)) }
     })
   }
 

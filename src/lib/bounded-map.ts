@@ -8,6 +8,8 @@ export function setEvictingOldest<K, V>(
   // A Map keeps its keys in insertion order, so deleting the key first makes the entry the newest.
   map.delete(key)
   map.set(key, value)
-  const [oldest] = map.size > maxSize ? map.keys() : []
+  if (map.size <= maxSize) return
+
+  const [oldest] = map.keys()
   if (oldest !== undefined) map.delete(oldest)
 }

@@ -39,7 +39,11 @@ export function getTimeSinceBootMs(): number {
 /** Resolves after the delay, or earlier if the signal aborts. */
 export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
-    if (signal?.aborted) return resolve()
+    if (signal?.aborted) {
+      resolve()
+      return
+    }
+
     const end = (): void => {
       timer.cancel()
       signal?.removeEventListener('abort', end)

@@ -61,7 +61,8 @@ export class CoalescingTaskRunner {
 
     const end = computeTimeSliceDeadline()
     while (performance.now() < end) {
-      if (this.#running.next().done === true) {
+      const { done } = this.#running.next()
+      if (done === true) {
         this.#running = null
         break
       }

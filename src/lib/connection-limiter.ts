@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+import { formatIp, parseIp } from '../net/ip.ts'
+import { maskIp } from '../net/prefix.ts'
+
 /**
  * A client connection that counts against a server's connection limit, with the attributes that determine its eviction
  * order.
  */
-import { formatIp, parseIp } from '../net/ip.ts'
-import { maskIp } from '../net/prefix.ts'
-
 export type TrackedConnection = Readonly<{
   /** The client of a connection, identified by its IPv4 address or IPv6 /64 (see `getClientRateLimitKey`). */
   source: string
@@ -122,15 +122,26 @@ export class ConnectionLimiter<Key> {
   }
 
   #findEvictionCandidate(protectedKey: Key | null): Key | undefined {
-    let next: SourceGroup<Key> | undefined
+    let worst: SourceGroup<Key> | undefined
     for (const group of this.#groups.values()) {
-      if (group.keys.size === 1 && protectedKey !== null && group.keys.has(protectedKey)) continue
-      const isLower = next === undefined || group.trustLevel < next.trustLevel
-      if (isLower || (group.trustLevel === next?.trustLevel && group.used > next.used)) next = group
+      const hasOnlyProtectedKey = group.keys.size === 1 && protectedKey !== null && group.keys.has(protectedKey)
+      if (hasOnlyProtectedKey) continue
+      if (worst === undefined || isEvictedBefore(group, worst)) worst = group
     }
-    for (const key of next?.keys ?? []) if (key !== protectedKey) return key
+    if (worst === undefined) return undefined
+
+    // The longest-idle connection comes first.
+    for (const key of worst.keys) {
+      if (key !== protectedKey) return key
+    }
     return undefined
   }
+}
+
+/** Reports whether group `a` is less trusted than group `b`, or is equally trusted and uses more of the budget. */
+function isEvictedBefore<Key>(a: SourceGroup<Key>, b: SourceGroup<Key>): boolean {
+  if (a.trustLevel !== b.trustLevel) return a.trustLevel < b.trustLevel
+  return a.used > b.used
 }
 
 function getGroupKey({ source, trustLevel }: TrackedConnection): string {

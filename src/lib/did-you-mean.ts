@@ -17,7 +17,10 @@ export function findClosestMatch(word: string, candidates: Iterable<string>): st
   for (const candidate of candidates) {
     if (Math.abs(candidate.length - word.length) >= bestDistance) continue
     const distance = computeEditDistance(word.toLowerCase(), candidate.toLowerCase())
-    if (distance < bestDistance) [best, bestDistance] = [candidate, distance]
+    if (distance < bestDistance) {
+      best = candidate
+      bestDistance = distance
+    }
   }
   return best
 }
@@ -33,10 +36,12 @@ function computeEditDistance(a: string, b: string): number {
   for (let row = 1; row <= a.length; row++) {
     const current = [row]
     for (let column = 1; column <= b.length; column++) {
+      const deleted = (previous[column] ?? 0) + 1
+      const inserted = (current[column - 1] ?? 0) + 1
       const replaced = (previous[column - 1] ?? 0) + (a[row - 1] === b[column - 1] ? 0 : 1)
       const isSwapped = row > 1 && a[row - 1] === b[column - 2] && a[row - 2] === b[column - 1]
       const swapped = isSwapped ? (beforePrevious[column - 2] ?? 0) + 1 : replaced
-      current.push(Math.min(replaced, swapped, (previous[column] ?? 0) + 1, (current[column - 1] ?? 0) + 1))
+      current.push(Math.min(replaced, swapped, deleted, inserted))
     }
 
     beforePrevious = previous

@@ -16,7 +16,8 @@ export class OperationalError<K extends { code: string }> extends Error {
 
 /** Returns the `code` of a system or Node.js error, such as `ENOENT`, or '' if there is none. */
 export function getErrorCode(thrown: unknown): string {
-  return thrown instanceof Error && 'code' in thrown && typeof thrown.code === 'string' ? thrown.code : ''
+  if (!(thrown instanceof Error) || !('code' in thrown)) return ''
+  return typeof thrown.code === 'string' ? thrown.code : ''
 }
 
 /** Returns the message of any thrown value, for logging. */
