@@ -109,20 +109,20 @@ class KubeconfigResolver {
     }
 
     const context = this.getEntry('contexts', 'context', contextName)
-    const cluster = this.getEntry('clusters', 'cluster', this.text(context, 'cluster', 'the context'))
-    const userName = this.text(context, 'user', 'the context')
+    const cluster = this.getEntry('clusters', 'cluster', this.getString(context, 'cluster', 'the context'))
+    const userName = this.getString(context, 'user', 'the context')
     const user = userName === '' ? {} : this.getEntry('users', 'user', userName)
     this.rejectUnsupported(cluster, user, userName)
 
-    const server = this.text(cluster, 'server', 'the cluster')
+    const server = this.getString(cluster, 'server', 'the cluster')
     return {
       server: parseServerUrl(server, `${this.#path}, server of the cluster`),
       ca: this.getDataOrFile(cluster, 'certificate-authority'),
       insecure: cluster['insecure-skip-tls-verify'] === true,
-      serverName: this.text(cluster, 'tls-server-name', 'the cluster') || null,
-      token: this.token(user),
-      certificate: this.certificate(user, userName),
-      namespace: this.text(context, 'namespace', 'the context') || 'default',
+      serverName: this.getString(cluster, 'tls-server-name', 'the cluster') || null,
+      token: this.getToken(user),
+      certificate: this.getCertificate(user, userName),
+      namespace: this.getString(context, 'namespace', 'the context') || 'default',
     }
   }
 
@@ -132,7 +132,7 @@ class KubeconfigResolver {
 
   /** Returns the first current-context among the files, or '' if there is none. */
   getCurrentContext(): string {
-    const names = this.#files.map(({ root }) => this.text(root, 'current-context', 'the current-context'))
+    const names = this.#files.map(({ root }) => this.getString(root, 'current-context', 'the current-context'))
     return names.find((name) => name !== '') ?? ''
   }
 
@@ -153,7 +153,7 @@ class KubeconfigResolver {
   }
 
   /** Returns a string field, or '' if it is missing. Throws if it has another type. */
-  text(fields: UnstructuredObject, key: string, where: string): string {
+  getString(fields: UnstructuredObject, key: string, where: string): string {
     const value = fields[key] ?? ''
     if (typeof value !== 'string') throw this.createError(`${key} of ${where} must be a string`)
     return value
@@ -161,19 +161,19 @@ class KubeconfigResolver {
 
   /** Returns the base64-decoded `<key>-data` field if it is set, and otherwise the file that `key` refers to. */
   getDataOrFile(fields: UnstructuredObject, key: string): DataOrFile | null {
-    const data = this.text(fields, `${key}-data`, 'its entry')
+    const data = this.getString(fields, `${key}-data`, 'its entry')
     if (data !== '') return { text: Buffer.from(data, 'base64').toString() }
-    return toFileSource(this.text(fields, key, 'its entry'))
+    return toFileSource(this.getString(fields, key, 'its entry'))
   }
 
-  token(user: UnstructuredObject): DataOrFile | null {
+  getToken(user: UnstructuredObject): DataOrFile | null {
     // As in kubectl, tokenFile takes precedence over token.
-    const file = toFileSource(this.text(user, 'tokenFile', 'the user'))
-    const text = this.text(user, 'token', 'the user')
+    const file = toFileSource(this.getString(user, 'tokenFile', 'the user'))
+    const text = this.getString(user, 'token', 'the user')
     return file ?? (text === '' ? null : { text })
   }
 
-  certificate(user: UnstructuredObject, name: string): KubeConfig['certificate'] {
+  getCertificate(user: UnstructuredObject, name: string): KubeConfig['certificate'] {
     const certificate = this.getDataOrFile(user, 'client-certificate')
     const key = this.getDataOrFile(user, 'client-key')
     if (!certificate && !key) return null

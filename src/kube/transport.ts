@@ -265,12 +265,12 @@ class RequestDeadline {
    */
   resume(): void {
     this.#idleSinceMs = performance.now()
-    this.#timer ??= setTimeout(this.#checkTimeout, this.#timeoutMs)
+    this.#timer ??= setTimeout(this.#onTimer, this.#timeoutMs)
   }
 
-  readonly #checkTimeout = (): void => {
+  readonly #onTimer = (): void => {
     const leftMs = Math.min(this.#timeoutMs, this.#idleSinceMs + this.#timeoutMs - performance.now())
-    if (leftMs > 0) this.#timer = setTimeout(this.#checkTimeout, Math.ceil(leftMs))
+    if (leftMs > 0) this.#timer = setTimeout(this.#onTimer, Math.ceil(leftMs))
     else if (this.#hasResponse) this.#timeOut(`no data received for ${this.#timeoutMs / 1000} s`)
     else this.#timeOut(`no response from ${this.#host} within ${this.#timeoutMs / 1000} s`)
   }
