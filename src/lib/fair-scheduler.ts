@@ -35,6 +35,7 @@ export class FairScheduler {
     const source = getClientRateLimitKey(socket.remoteAddress ?? '')
     return async (work) => {
       await this.#waitForSlot(source, socket)
+
       const startMs = performance.now()
       try {
         return work()
@@ -46,15 +47,18 @@ export class FairScheduler {
 
   async #waitForSlot(source: string, socket: Socket): Promise<void> {
     if (socket.destroyed) throw createClosedError()
+
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const task = { source, begin: resolve }
     const onClose = () => reject(createClosedError())
     socket.once('close', onClose)
     this.#queue.add(task)
+
     // A new source starts at the lowest recorded usage. Otherwise a client could gain priority by changing its address.
     const least = Math.min(...this.#usedMs.values())
     if (!this.#usedMs.has(source)) this.#usedMs.set(source, Number.isFinite(least) ? least : 0)
     this.#schedule()
+
     try {
       await promise
     } finally {
@@ -72,10 +76,12 @@ export class FairScheduler {
 
   #runNext(): void {
     this.#isScheduled = false
+
     const getUsedMs = ({ source }: QueuedTask) => this.#usedMs.get(source) ?? 0
     const [first] = [...this.#queue].toSorted((a, b) => getUsedMs(a) - getUsedMs(b))
     if (!first || this.#usedMs.size > MAX_TRACKED_SOURCES) this.#usedMs.clear()
     if (!first) return
+
     this.#queue.delete(first)
     first.begin()
     this.#schedule()

@@ -36,21 +36,24 @@ export function groupNamesByValue(
   const sorted = [...values].toSorted(([a], [b]) => (a < b ? -1 : 1))
   const groups = new Map<string, Readonly<{ value: UnstructuredObject; names: string[] }>>()
   let characters = 0
+
   for (const [name, value] of interleaveByTenant(sorted, ([key]) => key).slice(0, MAX_NAMES)) {
     const key = JSON.stringify(value)
     const group = groups.get(key)
     const size = name.length + NAME_OVERHEAD + (group ? 0 : key.length + namesField.length + 2 * NAME_OVERHEAD)
     if (characters + size > MAX_GROUPED_STATUS_LIST_CHARS || (!group && groups.size === MAX_GROUPS)) continue
+
     characters += size
     if (group) group.names.push(name)
     else groups.set(key, { value, names: [name] })
   }
+
   return Array.from(groups.values(), ({ value, names }) => ({ ...value, [namesField]: names.toSorted() }))
 }
 
 /**
- * Parses an untrusted status list in which object names are grouped by a shared value (see `groupNamesByValue`), and returns
- * the value of each name. Skips excess entries and entries for which `parse` returns null.
+ * Parses an untrusted status list in which object names are grouped by a shared value (see `groupNamesByValue`), and
+ * returns the value of each name. Skips excess entries and entries for which `parse` returns null.
  */
 export function parseNameGroups<Value>(
   groups: readonly unknown[],

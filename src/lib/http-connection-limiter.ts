@@ -10,7 +10,7 @@ import type { Socket } from 'node:net'
 import { ConnectionLimiter, getClientRateLimitKey, type TrackedConnection } from './connection-limiter.ts'
 
 export type HttpConnectionLimiterOptions = Readonly<{
-  /** Total budget for all connections, in the same unit as the base cost of one connection below. */
+  /** Total budget for all connections, in the same unit as `costPerConnection`. */
   limit: number
   costPerConnection: number
 }>
@@ -56,14 +56,16 @@ export class HttpConnectionLimiter {
   }
 
   #admit(socket: Socket): void {
-    // A Unix socket, which has its own access control, or an already closed connection.
+    // There is no remote address for a Unix socket, which has its own access control, or for a closed connection.
     if (socket.remoteAddress === undefined) return
+
     const key = formatRemoteKey(socket)
     this.#sockets.set(key, socket)
     socket.once('close', () => {
       this.#limiter.remove(key)
       this.#sockets.delete(key)
     })
+
     const tracked = {
       source: getClientRateLimitKey(socket.remoteAddress),
       size: this.#costPerConnection,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Issues a self-signed certificate in a short-lived child process. A daemon that loaded the X.509 library itself would
- * keep its memory until it exits (docs/dev/decisions/0007-own-certificates.md).
+ * Issues a self-signed certificate in a short-lived child process. If a daemon loaded the X.509 library itself, the
+ * library would stay in memory until the daemon exits (docs/dev/decisions/0007-own-certificates.md).
  */
 import { execFile } from 'node:child_process'
 import { extname, join } from 'node:path'
@@ -27,6 +27,7 @@ export async function issueCertificate(
 ): Promise<PemKeyPair> {
   const request: CertificateRequest = { subject, validity }
   const args = ['--max-semi-space-size=1', '--disable-sigusr1', ENTRY_POINT, JSON.stringify(request)]
+
   try {
     const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: TIMEOUT_MS })
     return JSON.parse(stdout)

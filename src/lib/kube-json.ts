@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The types of API objects as the local API server sends them, which has validated them against their schemas. */
+/** The types of API objects as the local API server sends them. That server has validated them against their schemas. */
 import type { V1ObjectMeta, V1Pod, V1PodCondition, V1PodStatus } from '@kubernetes/client-node'
 
 /**
@@ -39,13 +39,17 @@ export function isPodReady({ status }: Readonly<{ status?: Pick<Json<V1PodStatus
 const API_TIME_RESOLUTION_MS = 1000
 
 /**
- * Returns when the owner of a heartbeat field such as `renewTime` last wrote, in milliseconds since the epoch by the API
- * server's clock. `claimed` is the field's value, by the writer's clock. That supplies only the fraction of a second that
- * managedFields lack, or the whole time if they do not list the field. Returns NaN if `claimed` is no time.
+ * Returns when a heartbeat field such as `renewTime` was last written, in milliseconds since the epoch by the API
+ * server's clock. The time comes from managedFields, which record only whole seconds.
+ *
+ * `claimed` is the value of the field, by the writer's clock. It supplies the fraction of the second, or the whole time
+ * if managedFields do not list the field. Returns NaN if `claimed` is not a valid time.
  */
 export function readServerTimeMs(object: AnyObject | null, field: string, claimed: string | number = ''): number {
   const claimedMs = new Date(claimed).getTime()
   const owner = object?.metadata?.managedFields?.find((entry) => JSON.stringify(entry).includes(`"f:${field}"`))
   const writtenMs = Date.parse(owner?.time ?? '') || claimedMs
+
+  // Clamp the claimed time to the second that the API server recorded.
   return Math.min(Math.max(claimedMs, writtenMs), writtenMs + API_TIME_RESOLUTION_MS)
 }

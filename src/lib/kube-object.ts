@@ -16,12 +16,16 @@ export type ObjectMeta = Readonly<{
   creationTimestamp?: string
   /** Deletion time in RFC 3339 format. It is set while finalizers delay the deletion. */
   deletionTimestamp?: string
-  /** Of a Service, the finalizers of other load balancers (`cleanup-finalizers.ts`). It is absent if there are none. */
+  /**
+   * The finalizers that other load balancers have put on a Service (`cleanup-finalizers.ts`). The field is absent if
+   * there are none.
+   */
   finalizers?: readonly string[]
   uid?: string
   resourceVersion?: string
   /**
-   * Fields that exceeded their size limits and were truncated by `kube/trim-cached-objects.ts`. It is absent if there are none.
+   * Fields that exceeded their size limits and were truncated by `kube/trim-cached-objects.ts`. The list is absent if
+   * there are none.
    */
   truncated?: readonly SizeLimitedField[]
 }>
@@ -40,9 +44,9 @@ export type KubeObject = Readonly<{
   data?: unknown
   stringData?: unknown
   type?: unknown
-  /** Of an EndpointSlice. */
+  /** The section of an EndpointSlice. */
   endpoints?: unknown
-  /** Of a webhook configuration. */
+  /** The section of a webhook configuration. */
   webhooks?: unknown
   /** Marks the placeholder for a Secret that the controller has not copied for the speakers yet. */
   awaited?: unknown
@@ -147,14 +151,17 @@ export type EventWrite = Readonly<{
   object: ObjectRef
   type: 'Normal' | 'Warning'
   /**
-   * The error code or reason of a Kubernetes Event. `convertCodeToApiReason` converts it to the API's spelling when the Event
-   * is written.
+   * The error code or reason of a Kubernetes Event. `convertCodeToApiReason` converts it to the API's spelling when the
+   * Event is written.
    */
   reason: string
   message: string
   /** UID of the involved object. Without it, `kubectl describe` does not show the Event. */
   uid?: string
-  /** Annotations of the Event, for programs that read it. The message must depend on them: equal messages share one Event. */
+  /**
+   * Annotations for programs that read the Event. Different annotations require a different message, because equal
+   * messages share one Event.
+   */
   annotations?: Readonly<Record<string, string>>
 }>
 
@@ -182,8 +189,8 @@ export const ACKNOWLEDGED_WARNINGS_ANNOTATION = 'metallb.io/acknowledged-warning
 export const RESERVATION_KIND = 'AddressReservation'
 
 /**
- * Reports whether an AddressReservation is one that the controller owns to record the addresses that a Service has or
- * had. Writing its first status creates it, and writing an empty status deletes it.
+ * Reports whether an AddressReservation is a retention record, in which the controller records the addresses that a
+ * Service has or had. Writing the first status creates the record, and writing an empty status deletes it.
  */
 export function isAddressRetentionRecord({ kind, name }: Pick<ObjectRef, 'kind' | 'name'>): boolean {
   return kind === RESERVATION_KIND && name.startsWith('service.')
@@ -195,7 +202,10 @@ export function isAddressRetentionRecord({ kind, name }: Pick<ObjectRef, 'kind' 
  */
 export const MAX_EXTERNAL_IPS = 16
 
-/** The predecessor of a Service's spec.loadBalancerSourceRanges, with CIDRs separated by commas. kube-proxy ignores it. */
+/**
+ * The annotation that preceded a Service's spec.loadBalancerSourceRanges, with CIDRs separated by commas. kube-proxy
+ * ignores the annotation.
+ */
 export const SOURCE_RANGES_ANNOTATION = 'service.beta.kubernetes.io/load-balancer-source-ranges'
 
 /** The kubelet sets this annotation on the mirror Pod of a static Pod, and may create no Pod without it. */

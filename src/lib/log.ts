@@ -48,6 +48,7 @@ export function createLog(level: LogLevel, write: (line: string) => void = write
     (severity: LogSeverity): LogFunction =>
     (msg, fields) =>
       logger[severity]({ level: severity, msg, ...fields })
+
   return {
     debug: logger.isLevelEnabled('debug') ? createLogFunction('debug') : undefined,
     info: createLogFunction('info'),

@@ -61,6 +61,7 @@ export class MetricRegistry {
   *renderInBatches(): Generator<Promise<string>> {
     const pending: Promise<string>[] = []
     let pendingSeries = 0
+
     for (const metric of [...this.#registered.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
       for (const { text, seriesCount } of metric.formatBatches()) {
         pending.push(text)
@@ -70,6 +71,7 @@ export class MetricRegistry {
         pendingSeries = 0
       }
     }
+
     if (this.standard.getMetricsAsArray().length > 0) pending.push(this.standard.metrics())
     yield joinTexts(pending)
   }
@@ -110,6 +112,7 @@ function* formatInBatches(descriptor: MetricDescriptor, samples: Iterable<Metric
     batch = []
     isFirst = false
   }
+
   if (isFirst || batch.length > 0) yield formatBatch(descriptor, batch, isFirst)
 }
 
@@ -120,6 +123,7 @@ function formatBatch(descriptor: MetricDescriptor, samples: readonly MetricSampl
     for (const name of descriptor.labelNames) if (typeof labels[name] === 'string') present[name] = labels[name]
     metric.inc(present, value)
   }
+
   // The text format allows HELP and TYPE only once per metric.
   const text = formatMetric(metric).then((all) => (isFirst ? all : all.replace(/^# HELP .*\n# TYPE .*\n/, '')))
   return { text, seriesCount: samples.length }
@@ -138,6 +142,7 @@ async function formatHistogram({ name, help }: MetricDescriptor, { bounds, count
     total += count
     return { metricName: `${name}_bucket`, labels: { le: bounds[index] ?? '+Inf' }, value: total }
   })
+
   const values = [...buckets, { metricName: `${name}_sum`, value: sum }, { metricName: `${name}_count`, value: total }]
   const get = async () => ({ name, help, type: 'histogram', values })
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- a registry uses only the name and `get`

@@ -4,6 +4,7 @@
 export async function readStreamText(stream: AsyncIterable<unknown>, limitBytes: number): Promise<string | null> {
   const chunks: Buffer[] = []
   let bytes = 0
+
   for await (const chunk of stream) {
     if (!Buffer.isBuffer(chunk)) throw new TypeError('expected a stream without an encoding, which yields Buffers')
     bytes += chunk.length

@@ -8,7 +8,9 @@ export type SortedMap<V> = Node<V> | null
 type Node<V> = Readonly<{ key: bigint; value: V; size: number; left: SortedMap<V>; right: SortedMap<V> }>
 export type SortedMapEntry<V> = Readonly<{ key: bigint; value: V }>
 
+// A node is rebalanced when one subtree has more than DELTA times as many entries as the other.
 const DELTA = 3
+// A rotation is double if the inner grandchild has at least RATIO times as many entries as the outer one.
 const RATIO = 2
 
 /** Returns the number of entries in a sorted map. */
@@ -131,6 +133,7 @@ function rotateRight<V>(entry: SortedMapEntry<V>, left: Node<V>, right: SortedMa
 /** Joins the two subtrees of a removed node, replacing the node with its in-order successor. */
 function join<V>(left: SortedMap<V>, right: SortedMap<V>): SortedMap<V> {
   if (left === null) return right
+
   const successor = findMinEntry(right)
   return successor === null ? left : balance(successor, left, removeSortedMapEntry(right, successor.key))
 }

@@ -14,8 +14,8 @@ export function getTenantOfKey(key: string): string {
 }
 
 /**
- * A queue without duplicates that serves its tenants round-robin, and the items of one tenant first in, first out. The first
- * item of a tenant waits for at most one item of each other tenant, however many those have queued.
+ * A queue without duplicates. It serves its tenants round-robin, and the items of one tenant first in, first out. The
+ * first item of a tenant waits for at most one item of each other tenant, however many items the others have queued.
  */
 export class FairQueue<Item> {
   /** Queued items by tenant, in the order in which the tenants are served. No set is empty. */
@@ -62,6 +62,7 @@ export class FairQueue<Item> {
 export function interleaveByTenant<Item>(items: Iterable<Item>, getKey: (item: Item) => string): Item[] {
   const queue = new FairQueue<Item>()
   for (const item of items) queue.add(getTenantOfKey(getKey(item)), item)
+
   const ordered: Item[] = []
   for (let item = queue.take(); item !== undefined; item = queue.take()) ordered.push(item)
   return ordered
