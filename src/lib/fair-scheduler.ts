@@ -40,7 +40,8 @@ export class FairScheduler {
       try {
         return work()
       } finally {
-        this.#usedMs.set(source, (this.#usedMs.get(source) ?? 0) + performance.now() - startMs)
+        const usedMs = this.#usedMs.get(source) ?? 0
+        this.#usedMs.set(source, usedMs + performance.now() - startMs)
       }
     }
   }
@@ -55,8 +56,10 @@ export class FairScheduler {
     this.#queue.add(task)
 
     // A new source starts at the lowest recorded usage. Otherwise a client could gain priority by changing its address.
-    const least = Math.min(...this.#usedMs.values())
-    if (!this.#usedMs.has(source)) this.#usedMs.set(source, Number.isFinite(least) ? least : 0)
+    if (!this.#usedMs.has(source)) {
+      const lowestMs = this.#usedMs.size === 0 ? 0 : Math.min(...this.#usedMs.values())
+      this.#usedMs.set(source, lowestMs)
+    }
     this.#schedule()
 
     try {

@@ -40,8 +40,10 @@ export function groupNamesByValue(
   for (const [name, value] of interleaveByTenant(sorted, ([key]) => key).slice(0, MAX_NAMES)) {
     const key = JSON.stringify(value)
     const group = groups.get(key)
-    const size = name.length + NAME_OVERHEAD + (group ? 0 : key.length + namesField.length + 2 * NAME_OVERHEAD)
-    if (characters + size > MAX_GROUPED_STATUS_LIST_CHARS || (!group && groups.size === MAX_GROUPS)) continue
+    const groupChars = group ? 0 : key.length + namesField.length + 2 * NAME_OVERHEAD
+    const size = name.length + NAME_OVERHEAD + groupChars
+    if (characters + size > MAX_GROUPED_STATUS_LIST_CHARS) continue
+    if (!group && groups.size === MAX_GROUPS) continue
 
     characters += size
     if (group) group.names.push(name)
@@ -64,9 +66,9 @@ export function parseNameGroups<Value>(
   for (const group of groups.slice(0, MAX_GROUPS)) {
     const value = parse(group)
     if (value === null) continue
-    for (const name of parseObjectNameList(getNestedList(group, namesField), MAX_NAMES - values.size)) {
-      values.set(name, value)
-    }
+
+    const names = parseObjectNameList(getNestedList(group, namesField), MAX_NAMES - values.size)
+    for (const name of names) values.set(name, value)
   }
   return values
 }
@@ -76,12 +78,11 @@ export function parseNameGroups<Value>(
  * or an IP address.
  */
 export function parseObjectNameList(items: readonly unknown[], maxCount: number): readonly string[] {
-  return items
-    .slice(0, maxCount)
-    .filter(
-      (item): item is string =>
-        typeof item === 'string' && item.length <= MAX_NAME_LENGTH && /^[\w:][\w.:/-]*$/.test(item),
-    )
+  return items.slice(0, maxCount).filter(isObjectName)
+}
+
+function isObjectName(item: unknown): item is string {
+  return typeof item === 'string' && item.length <= MAX_NAME_LENGTH && /^[\w:][\w.:/-]*$/.test(item)
 }
 
 /** Truncates a status message to the length that the CRD allows, and replaces control characters with spaces. */

@@ -10,7 +10,8 @@ import { createSelfSignedCertificate } from './x509.ts'
 
 async function main(argument: string): Promise<void> {
   const { subject, validity }: CertificateRequest = JSON.parse(argument)
-  writeTerminalSafeOutput(JSON.stringify(await createSelfSignedCertificate(subject, validity)))
+  const keyPair = await createSelfSignedCertificate(subject, validity)
+  writeTerminalSafeOutput(JSON.stringify(keyPair))
 }
 
 runInBackground('issuing a certificate', main(process.argv[2] ?? ''))

@@ -72,9 +72,8 @@ export function getObjectKey({ kind, metadata }: KubeObject): string {
 
 /** Returns the entry of `status.conditions` with the given type, or an empty object if there is none. */
 export function findCondition(object: unknown, type: string): Readonly<Partial<Record<keyof V1Condition, unknown>>> {
-  return asRecord(
-    getNestedList(object, 'status', 'conditions').find((condition) => getNestedString(condition, 'type') === type),
-  )
+  const conditions = getNestedList(object, 'status', 'conditions')
+  return asRecord(conditions.find((condition) => getNestedString(condition, 'type') === type))
 }
 
 /**
@@ -83,7 +82,8 @@ export function findCondition(object: unknown, type: string): Readonly<Partial<R
  */
 export function compareResourceVersions(a: string, b: string): number {
   if (a.length !== b.length) return a.length - b.length
-  return a < b ? -1 : a > b ? 1 : 0
+  if (a === b) return 0
+  return a < b ? -1 : 1
 }
 
 /** Returns the kind, namespace and name of an object, for use in problems and status writes. */

@@ -8,6 +8,7 @@
  */
 import { AssertionError } from 'node:assert'
 import { Counter, Gauge, type Metric, Registry } from '@prometheus-io/client'
+import { compareStrings } from './compare.ts'
 import type { HistogramData, MetricDescriptor, MetricFamily, MetricSample } from './metric-types.ts'
 
 /** Content type of the Prometheus text exposition format. */
@@ -62,7 +63,8 @@ export class MetricRegistry {
     const pending: Promise<string>[] = []
     let pendingSeries = 0
 
-    for (const metric of [...this.#registered.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+    const metrics = [...this.#registered.values()].toSorted((a, b) => compareStrings(a.name, b.name))
+    for (const metric of metrics) {
       for (const { text, seriesCount } of metric.formatBatches()) {
         pending.push(text)
         pendingSeries += seriesCount
@@ -107,7 +109,9 @@ function* formatInBatches(descriptor: MetricDescriptor, samples: Iterable<Metric
   let batch: MetricSample[] = []
   let isFirst = true
   for (const sample of samples) {
-    if (batch.push(sample) < SERIES_PER_BATCH) continue
+    batch.push(sample)
+    if (batch.length < SERIES_PER_BATCH) continue
+
     yield formatBatch(descriptor, batch, isFirst)
     batch = []
     isFirst = false
@@ -120,7 +124,10 @@ function formatBatch(descriptor: MetricDescriptor, samples: readonly MetricSampl
   const metric = createEmptyMetric(descriptor)
   for (const [labels, value] of samples) {
     const present: Record<string, string> = {}
-    for (const name of descriptor.labelNames) if (typeof labels[name] === 'string') present[name] = labels[name]
+    for (const name of descriptor.labelNames) {
+      const label = labels[name]
+      if (typeof label === 'string') present[name] = label
+    }
     metric.inc(present, value)
   }
 
@@ -130,7 +137,8 @@ function formatBatch(descriptor: MetricDescriptor, samples: readonly MetricSampl
 }
 
 function createEmptyMetric({ type, name, help, labelNames }: MetricDescriptor): Counter<string> | Gauge<string> {
-  const metric = new (type === 'counter' ? Counter : Gauge)({ name, help, labelNames, registers: [] })
+  const configuration = { name, help, labelNames, registers: [] }
+  const metric = type === 'counter' ? new Counter(configuration) : new Gauge(configuration)
   metric.remove({}) // The library starts a metric without labels at 0, but an unknown value must have no series.
   return metric
 }

@@ -49,11 +49,14 @@ export function findMinEntry<V>(tree: SortedMap<V>): SortedMapEntry<V> | null {
 /** Returns the entry with the greatest key that is less than or equal to `key`, or null if there is none. */
 export function findFloorEntry<V>(tree: SortedMap<V>, key: bigint): SortedMapEntry<V> | null {
   let found: SortedMapEntry<V> | null = null
-  for (let current = tree; current !== null; ) {
+  let current = tree
+  while (current !== null) {
     if (current.key <= key) {
       found = current
       current = current.right
-    } else current = current.left
+    } else {
+      current = current.left
+    }
   }
   return found
 }
@@ -61,12 +64,15 @@ export function findFloorEntry<V>(tree: SortedMap<V>, key: bigint): SortedMapEnt
 /** Returns the entry at the zero-based `index` in key order, or null if the index is out of range. */
 export function getSortedMapEntryAt<V>(tree: SortedMap<V>, index: number): SortedMapEntry<V> | null {
   let skip = index
-  for (let current = tree; current !== null; ) {
-    const left = countSortedMapEntries(current.left)
-    if (skip === left) return current
-    if (skip < left) current = current.left
-    else {
-      skip -= left + 1
+  let current = tree
+  while (current !== null) {
+    const leftSize = countSortedMapEntries(current.left)
+    if (skip === leftSize) return current
+
+    if (skip < leftSize) {
+      current = current.left
+    } else {
+      skip -= leftSize + 1
       current = current.right
     }
   }
@@ -76,11 +82,14 @@ export function getSortedMapEntryAt<V>(tree: SortedMap<V>, index: number): Sorte
 /** Returns the number of keys in the map that are less than `key`. */
 export function countKeysBelow<V>(tree: SortedMap<V>, key: bigint): number {
   let rank = 0
-  for (let current = tree; current !== null; ) {
+  let current = tree
+  while (current !== null) {
     if (current.key < key) {
       rank += countSortedMapEntries(current.left) + 1
       current = current.right
-    } else current = current.left
+    } else {
+      current = current.left
+    }
   }
   return rank
 }
@@ -106,10 +115,11 @@ function createNode<V>({ key, value }: SortedMapEntry<V>, left: SortedMap<V>, ri
 
 /** Returns a balanced node after one insertion into or removal from one of its subtrees. */
 function balance<V>(entry: SortedMapEntry<V>, left: SortedMap<V>, right: SortedMap<V>): Node<V> {
-  const [l, r] = [countSortedMapEntries(left), countSortedMapEntries(right)]
-  if (l + r >= 2) {
-    if (right !== null && r > DELTA * l) return rotateLeft(entry, left, right)
-    if (left !== null && l > DELTA * r) return rotateRight(entry, left, right)
+  const leftSize = countSortedMapEntries(left)
+  const rightSize = countSortedMapEntries(right)
+  if (leftSize + rightSize >= 2) {
+    if (right !== null && rightSize > DELTA * leftSize) return rotateLeft(entry, left, right)
+    if (left !== null && leftSize > DELTA * rightSize) return rotateRight(entry, left, right)
   }
   return createNode(entry, left, right)
 }

@@ -32,7 +32,9 @@ export class FairQueue<Item> {
 
   /** Enqueues an item. An item that is already queued keeps its position. */
   add(tenant: string, item: Item): void {
-    this.#tenants.set(tenant, (this.#tenants.get(tenant) ?? new Set<Item>()).add(item))
+    const items = this.#tenants.get(tenant) ?? new Set<Item>()
+    items.add(item)
+    this.#tenants.set(tenant, items)
   }
 
   /** Removes an item and reports whether it was queued. */
@@ -47,12 +49,14 @@ export class FairQueue<Item> {
   take(mayRun?: (tenant: string) => boolean): Item | undefined {
     for (const [tenant, items] of this.#tenants) {
       if (mayRun?.(tenant) === false) continue
-      for (const item of items) {
-        items.delete(item)
-        this.#tenants.delete(tenant)
-        if (items.size > 0) this.#tenants.set(tenant, items)
-        return item
-      }
+
+      const [item] = items
+      if (item !== undefined) items.delete(item)
+
+      // Reinserting the tenant moves it to the end of the round-robin order.
+      this.#tenants.delete(tenant)
+      if (items.size > 0) this.#tenants.set(tenant, items)
+      return item
     }
     return undefined
   }
