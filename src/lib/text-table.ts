@@ -34,6 +34,7 @@ function alignColumns(rows: readonly TableRow[], measureWidth: (text: string) =>
   const widths = (rows[0] ?? []).map((_, index) =>
     measured.reduce((max, row) => Math.max(max, row[index]?.width ?? 0), 0),
   )
+
   return measured.map((row) => {
     const cells = row.map(({ text, width }, index) => text + ' '.repeat((widths[index] ?? width) - width))
     return cells.join('  ').trimEnd()

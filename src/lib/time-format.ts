@@ -15,6 +15,7 @@ export function formatTime(time: string | number): string {
 /** Formats a duration in a single unit, rounded down: `12 s`, `5 min`, `3 h` or `4 d`. A negative one is `0 s`. */
 export function formatApproximateDuration(ms: number): string {
   if (Number.isNaN(ms)) return 'an unknown time'
+
   const seconds = Math.max(0, Math.floor(ms / SECOND_MS))
   if (seconds < 2 * MINUTE_S) return `${seconds} s`
   if (seconds < 2 * HOUR_S) return `${Math.floor(seconds / MINUTE_S)} min`

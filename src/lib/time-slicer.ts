@@ -10,7 +10,7 @@ export class TimeSlicer {
   readonly #waiters: (() => void)[] = []
   #isSliceActive = false
 
-  /** Whether the time slice of the current event loop iteration is used up. */
+  /** Whether the time slice of the current event loop iteration is used up. The first read starts the slice. */
   get isExhausted(): boolean {
     if (!this.#isSliceActive) this.#beginSlice()
     return performance.now() >= this.#endMs
@@ -28,6 +28,7 @@ export class TimeSlicer {
       this.#isSliceActive = false
       const next = this.#waiters.shift()
       if (!next) return
+
       this.#beginSlice()
       next()
     })

@@ -4,8 +4,8 @@
  * while it is being processed is processed again. After an OperationalError, a key is retried with exponential backoff
  * and jitter.
  *
- * Tenants are served round-robin (see tenant-fair-share.ts), so that one namespace's backlog does not delay another. For that
- * to hold, `work` must not loop while its key keeps changing.
+ * Tenants are served round-robin (see tenant-fair-share.ts), so that one namespace's backlog does not delay another.
+ * For that to hold, `work` must not loop while its key keeps changing.
  */
 
 import { runInBackground } from './background-task.ts'
@@ -29,7 +29,7 @@ export type WorkQueueOptions = Readonly<{
   /** Maximum number of keys that are processed concurrently. */
   workers: number
   work(key: string): Promise<void> | void
-  /** Without it, nothing is retried, and an OperationalError ends the process like any other. */
+  /** Called before a retry is scheduled. If it is not set, nothing is retried and every error ends the process. */
   onError?(key: string, error: Error, retryMs: number): void
   clock: Clock
   /** Returns a random number in [0, 1), used for jitter. */
@@ -69,6 +69,7 @@ export class WorkQueue {
     const { clock } = this.#options
     const dueMs = clock.monotonicMs() + delayMs
     if (this.#closed || dueMs >= (this.#delayed.get(key)?.dueMs ?? Number.POSITIVE_INFINITY)) return
+
     this.#cancelDelay(key)
     const timer = clock.after(delayMs, () => {
       this.#delayed.delete(key)
@@ -126,6 +127,7 @@ export class WorkQueue {
 
   async #run(key: string): Promise<void> {
     this.#cancelDelay(key)
+
     try {
       await this.#options.work(key)
       this.#failures.delete(key)
@@ -133,10 +135,12 @@ export class WorkQueue {
       if (!(thrown instanceof OperationalError) || !this.#options.onError) throw thrown
       this.#scheduleRetry(key, thrown)
     }
+
     this.#processing.delete(key)
     if (this.#requeued.get(key)) this.#expedited.add(key)
     else if (this.#requeued.has(key)) this.#ready.add(getTenantOfKey(key), key)
     this.#requeued.delete(key)
+
     this.#startWorkers()
     this.#notifyIfIdle()
   }
@@ -148,8 +152,10 @@ export class WorkQueue {
   #scheduleRetry(key: string, error: Error): void {
     const failures = this.#failures.get(key) ?? 0
     this.#failures.set(key, failures + 1)
+
     const backoffMs = computeBackoffMs(failures, { initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS })
     const retryMs = applyJitter(backoffMs, this.#options.random())
+
     this.#options.onError?.(key, error, retryMs)
     this.addAfter(key, retryMs)
   }

@@ -30,6 +30,7 @@ export async function createSelfSignedCertificate(
     webcrypto.subtle.generateKey(RSA_2048, /* extractable */ true, ['sign', 'verify']),
     loadX509Library(),
   ])
+
   const { digitalSignature, keyEncipherment, keyCertSign } = x509.KeyUsageFlags
   const { clientAuth, serverAuth } = x509.ExtendedKeyUsage
   const isCritical = true
@@ -49,6 +50,7 @@ export async function createSelfSignedCertificate(
       await x509.AuthorityKeyIdentifierExtension.create(keys.publicKey),
     ],
   })
+
   const key = KeyObject.from(keys.privateKey).export({ type: 'pkcs1', format: 'pem' }).toString()
   // Callers concatenate PEM blocks, so each must end with a newline.
   return { cert: `${certificate.toString('pem').trimEnd()}\n`, key }

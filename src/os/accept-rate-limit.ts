@@ -57,12 +57,14 @@ export function limitAcceptRate(server: Server): void {
   const limiter = new AcceptRateLimiter()
   const throttle = createThrottler(server)
   let timer: NodeJS.Timeout | undefined
+
   const update = () => {
     clearTimeout(timer)
     const sources = limiter.listThrottledSources(performance.now())
     throttle(sources)
     if (sources.length > 0) timer = setTimeout(update, WINDOW_MS).unref()
   }
+
   server.on('connection', ({ remoteAddress }: Socket) => {
     if (
       remoteAddress !== undefined &&
@@ -71,6 +73,7 @@ export function limitAcceptRate(server: Server): void {
       update()
     }
   })
+
   server.once('close', () => {
     clearTimeout(timer)
     throttle([])
@@ -89,9 +92,11 @@ export class AcceptRateLimiter {
       this.#counts.clear()
       this.#windowMs = nowMs
     }
+
     const count = (this.#counts.get(source) ?? 0) + 1
     this.#counts.set(source, count)
     if (count < MAX_CONNECTIONS_PER_WINDOW) return false
+
     const isNew = !this.#untilMs.has(source)
     setEvictingOldest(this.#untilMs, {
       key: source,
@@ -101,7 +106,7 @@ export class AcceptRateLimiter {
     return isNew
   }
 
-  /** Returns the sources that are currently throttled. */
+  /** Forgets the sources whose throttling has expired, and returns the sources that are still throttled. */
   listThrottledSources(nowMs: number): readonly string[] {
     for (const [source, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(source)
     return [...this.#untilMs.keys()]
@@ -113,6 +118,7 @@ export class AcceptRateLimiter {
  * all connections pass.
  */
 function createThrottler(server: Server): (sources: readonly string[]) => void {
+  // The descriptor of the listener that never accepts its connections. It is negative while there is no such listener.
   let sink = -1
   return (sources) => {
     const native = loadNativeAddon()
@@ -139,6 +145,7 @@ export function buildAcceptThrottleBpfFilter(sources: readonly string[]): BpfIns
 function buildSourceFilter(source: string): readonly BpfInstruction[] {
   const ip = parseIp(source)
   if (ip === undefined) return []
+
   const word = (shift: bigint) => Number(BigInt.asUintN(32, ip.bits >> shift))
   // IPv4 has its source at byte 12 and its TTL at 8. IPv6 has the /64 of its source at 8 and its hop limit at 7.
   return ip.family === 'ipv4'
@@ -159,7 +166,7 @@ function matchWord(at: number, k: number): BpfCondition {
   return { load: [buildBpfStatement(BPF_LOAD_WORD, SKF_NET_OFF + at)], k }
 }
 
-/** Returns BPF instructions that run `decide` if all conditions match, and otherwise continue after it. */
+/** Returns BPF instructions that run `decide` if all conditions match, and otherwise skip those instructions. */
 function guardWithConditions(
   conditions: readonly BpfCondition[],
   decide: readonly BpfInstruction[],

@@ -93,6 +93,7 @@ class LinuxBfdFastPath implements BfdFastPath {
       encodeDevice(device),
       auth ? Uint8Array.of(...auth.sendKey, ...auth.receiveKey) : EMPTY,
     )
+
     if (result < 0) {
       const from = source ? ` from ${source.address}` : ''
       throw toNetworkError(
@@ -107,6 +108,7 @@ class LinuxBfdFastPath implements BfdFastPath {
   setSession(session: FastPathId, state: BfdFastPathSession, now: boolean): void {
     const generations = this.#generations.get(session)
     if (!generations) return
+
     generations.number = (generations.number + 1) % 2 ** 32
     const { intervalUs, detectMult, detectUs, packet, expected } = state
     const numbers = Float64Array.of(generations.number, intervalUs, detectMult, detectUs, now ? 1 : 0)
@@ -121,6 +123,7 @@ class LinuxBfdFastPath implements BfdFastPath {
   setEcho(session: FastPathId, echo: BfdEchoConfig | null): void {
     const generations = this.#generations.get(session)
     if (!generations) return
+
     generations.echo = (generations.echo + 1) % 2 ** 32
     const numbers = Float64Array.of(generations.echo, echo?.intervalUs ?? 0, echo?.detectUs ?? 0)
     const result = this.#native.bfdConfigureEcho(this.#handle, session, asByteView(numbers))
@@ -155,6 +158,7 @@ class LinuxBfdFastPath implements BfdFastPath {
 
   counters(): BfdFastPathCounters {
     if (this.#finalCounters) return this.#finalCounters
+
     const counts = new BigUint64Array(COUNTER_COUNT)
     this.#native.bfdRead(this.#handle, asByteView(counts))
     const [sent = 0, unsent = 0, accepted = 0, delivered = 0, authFailed = 0, ...dropped] = Array.from(counts, Number)

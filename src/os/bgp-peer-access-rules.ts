@@ -34,6 +34,7 @@ function parsePeerPrefix(text: string): { cidr: Cidr; scope: string | null } {
     if (!cidr) throw new OperationalError<TcpError>({ code: 'noAddress' }, `'${text}' is not an IP prefix`)
     return { cidr, scope: null }
   }
+
   const { ip, scope } = parseScopedAddress(text)
   return { cidr: { family: ip.family, first: ip.bits, prefixBits: ADDRESS_BITS[ip.family] }, scope }
 }
@@ -44,6 +45,7 @@ function parsePeerPrefix(text: string): { cidr: Cidr; scope: string | null } {
  */
 export function findPeerAccessRule(rules: PeerAccessRules, address: string): PeerAccessRule | null {
   const { ip, scope } = parseScopedAddress(address)
+
   let best: PeerAccessRule | null = null
   for (const rule of rules.values()) {
     if (best && rule.cidr.prefixBits < best.cidr.prefixBits) continue

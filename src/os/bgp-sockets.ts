@@ -8,8 +8,8 @@ import { dialTcp } from './bgp-tcp-dial.ts'
 import { listenForBgpPeers } from './bgp-tcp-listen.ts'
 
 /**
- * Returns the functions that dial and listen for BGP peers. They reject with the errors of `dialTcp` and `listenForBgpPeers`.
- * No socket is opened until one of them is called.
+ * Returns the functions that dial and listen for BGP peers. They reject with the errors of `dialTcp` and
+ * `listenForBgpPeers`. No socket is opened until one of them is called.
  */
 export function createBgpSocketFactory(): BgpSockets {
   return { dial: dialTcp, listen: listenForBgpPeers }

@@ -30,17 +30,18 @@ import { canonicalizeSocketAddress, getSocketEndpoints, TcpStream } from './tcp-
 export type TcpDialOptions = BgpDialOptions & Readonly<{ ttl?: number }>
 
 /**
- * Opens a TCP connection. Rejects with an OperationalError: either a network error, where `noAddress` means that `from`
- * is not a local address or `to` is invalid, or `noCapability`, `noLink`, `badPassword` or `noMd5`.
+ * Opens a TCP connection. Rejects with an OperationalError: either a network error, or `noCapability`, `noLink`,
+ * `badPassword` or `noMd5`. The network error `noAddress` means that `from` is not a local address or `to` is invalid.
  *
- * A TCP MD5 password mismatch appears as a `timeout`. With a password, so does a refused connection, because the peer's
- * reset is not signed.
+ * A TCP MD5 password mismatch appears as a `timeout`. If a password is set, a refused connection appears as a `timeout`
+ * too, because the peer's reset is not signed.
  */
 export async function dialTcp(dial: TcpDialOptions): Promise<TcpStream> {
   const { to, timeoutMs } = dial
   const action = `connect to ${formatSocketAddress(to)}`
   const host = formatDialHost(dial, action)
   const socket = openSocket(dial, action)
+
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
       const password = dial.md5 === undefined ? 'a password that only the router has' : 'another password'
@@ -48,10 +49,12 @@ export async function dialTcp(dial: TcpDialOptions): Promise<TcpStream> {
       reject(new OperationalError<TcpError>({ code: 'timeout' }, `cannot ${action}: ${reason}`))
       socket.destroy()
     }, timeoutMs)
+
     const fail = (error: Error) => {
       clearTimeout(timer)
       reject(toDialError(error, action))
     }
+
     socket.once('error', fail)
     socket.once('connect', () => {
       clearTimeout(timer)
@@ -63,13 +66,14 @@ export async function dialTcp(dial: TcpDialOptions): Promise<TcpStream> {
         reject(new OperationalError<TcpError>({ code: 'system' }, `cannot ${action}: connection reset by peer`))
       }
     })
+
     socket.connect({ host, port: to.port })
   })
 }
 
 /**
  * Returns the host to connect to. A link-local address must include its interface, because Node would otherwise choose
- * one. Throws an OperationalError with code `noAddress` if it is missing.
+ * one. Throws an OperationalError with code `noAddress` if the interface is missing.
  */
 function formatDialHost({ to, device }: TcpDialOptions, action: string): string {
   const { ip, scope } = parseScopedAddress(to.address)
@@ -85,6 +89,7 @@ function formatDialHost({ to, device }: TcpDialOptions, action: string): string 
 function openSocket(dial: TcpDialOptions, action: string): Socket {
   const { ip } = parseScopedAddress(dial.to.address)
   const fd = openTcpDescriptor(ip.family, action)
+
   try {
     setOptions(fd, dial, action)
     // `manualStart` is missing in Node's types. Without it, Node reads from the socket before it is connected.
@@ -108,11 +113,13 @@ function setOptions(
   const { ip } = parseScopedAddress(to.address)
   loadNativeAddon().tcpPrepare(fd, /* isListening */ false)
   if (device !== undefined) bindToDevice(fd, device, action)
+
   setTtlOptions(fd, { ttl, minTtl })
   if (md5 !== undefined) {
     const { family, bits } = ip
     setTcpMd5Key(fd, { family, first: bits, prefixBits: ADDRESS_BITS[family] }, encodeMd5Key(md5))
   }
+
   if (from === undefined) return
   const actionWithSource = `${action} from ${from}`
   if (parseScopedAddress(from).ip.family !== ip.family) {
