@@ -9,7 +9,10 @@ const DAY_S = 86_400
 /** Formats an RFC 3339 timestamp or milliseconds since the epoch as `2026-01-31 09:05:00 UTC`. */
 export function formatTime(time: string | number): string {
   const date = new Date(time)
-  return Number.isNaN(date.getTime()) ? 'an unknown time' : `${date.toISOString().slice(0, -5).replace('T', ' ')} UTC`
+  if (Number.isNaN(date.getTime())) return 'an unknown time'
+
+  const withoutFraction = date.toISOString().slice(0, -'.000Z'.length)
+  return `${withoutFraction.replace('T', ' ')} UTC`
 }
 
 /** Formats a duration in a single unit, rounded down: `12 s`, `5 min`, `3 h` or `4 d`. A negative one is `0 s`. */
@@ -19,7 +22,8 @@ export function formatApproximateDuration(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / SECOND_MS))
   if (seconds < 2 * MINUTE_S) return `${seconds} s`
   if (seconds < 2 * HOUR_S) return `${Math.floor(seconds / MINUTE_S)} min`
-  return seconds < 2 * DAY_S ? `${Math.floor(seconds / HOUR_S)} h` : `${Math.floor(seconds / DAY_S)} d`
+  if (seconds < 2 * DAY_S) return `${Math.floor(seconds / HOUR_S)} h`
+  return `${Math.floor(seconds / DAY_S)} d`
 }
 
 /** Formats the time from an RFC 3339 timestamp, or from milliseconds since the epoch, to `nowMs`, such as `5 min`. */
@@ -29,7 +33,7 @@ export function formatApproximateAge(time: string | number, nowMs: number): stri
 
 /** Formats milliseconds since the epoch as a Kubernetes Time: RFC 3339 in whole seconds. */
 export function formatApiTime(wallMs: number): string {
-  return `${new Date(wallMs).toISOString().slice(0, 19)}Z`
+  return `${new Date(wallMs).toISOString().slice(0, 'YYYY-MM-DDThh:mm:ss'.length)}Z`
 }
 
 /** Formats milliseconds since the epoch as a Kubernetes MicroTime, which requires six fractional digits. */

@@ -27,7 +27,12 @@ export function asRecord(value: unknown): UnstructuredObject {
 
 /** Returns the value at a key path in unvalidated JSON, or undefined if there is none. */
 export function getNestedField(value: unknown, ...path: readonly string[]): unknown {
-  return path.reduce<unknown>((at, key) => (isRecord(at) && Object.hasOwn(at, key) ? at[key] : undefined), value)
+  let current = value
+  for (const key of path) {
+    if (!isRecord(current) || !Object.hasOwn(current, key)) return undefined
+    current = current[key]
+  }
+  return current
 }
 
 /** Returns the string at a key path in unvalidated JSON, or '' if it is missing or has another type. */

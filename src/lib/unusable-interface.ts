@@ -64,5 +64,7 @@ export function describeUnusableInterfaces(interfaces: readonly UnusableInterfac
 function describeInterface({ name, reason, master, replacement }: UnusableInterface): string {
   if (name === '') return 'there is no Ethernet interface'
   if (reason !== 'port') return `${name} ${EXPLANATIONS[reason]}`
-  return `${name} is a port of ${master || 'another interface'}${replacement && `; name ${replacement} in spec.interfaces instead`}`
+
+  const advice = replacement ? `; name ${replacement} in spec.interfaces instead` : ''
+  return `${name} is a port of ${master || 'another interface'}${advice}`
 }

@@ -43,8 +43,8 @@ export class WorkQueue {
   /** Keys that are processed before all others. */
   readonly #expedited = new Set<string>()
   readonly #processing = new Set<string>()
-  /** Keys that were added again while being processed, mapped to whether they were expedited. */
-  readonly #requeued = new Map<string, boolean>()
+  /** Keys that were added again while being processed, mapped to the priority with which they will be queued. */
+  readonly #requeued = new Map<string, 'normal' | 'expedited'>()
   readonly #failures = new Map<string, number>()
   /** Timers of `addAfter` and of the retry backoff. Each key has at most one. */
   readonly #delayed = new Map<string, Readonly<{ dueMs: number; timer: Timer }>>()
@@ -56,8 +56,12 @@ export class WorkQueue {
   }
 
   add(key: string): void {
-    if (this.#processing.has(key)) this.#requeued.set(key, this.#requeued.get(key) ?? false)
-    else if (!this.#expedited.has(key)) this.#ready.add(getTenantOfKey(key), key)
+    if (this.#processing.has(key)) {
+      if (!this.#requeued.has(key)) this.#requeued.set(key, 'normal')
+    } else if (!this.#expedited.has(key)) {
+      this.#ready.add(getTenantOfKey(key), key)
+    }
+
     this.#startWorkers()
   }
 
@@ -68,7 +72,8 @@ export class WorkQueue {
   addAfter(key: string, delayMs: number): void {
     const { clock } = this.#options
     const dueMs = clock.monotonicMs() + delayMs
-    if (this.#closed || dueMs >= (this.#delayed.get(key)?.dueMs ?? Number.POSITIVE_INFINITY)) return
+    const pendingDueMs = this.#delayed.get(key)?.dueMs ?? Number.POSITIVE_INFINITY
+    if (this.#closed || dueMs >= pendingDueMs) return
 
     this.#cancelDelay(key)
     const timer = clock.after(delayMs, () => {
@@ -83,8 +88,13 @@ export class WorkQueue {
    * ignored.
    */
   expedite(key: string): void {
-    if (this.#requeued.has(key)) this.#requeued.set(key, true)
-    else if (this.#ready.delete(getTenantOfKey(key), key)) this.#expedited.add(key)
+    if (this.#requeued.has(key)) {
+      this.#requeued.set(key, 'expedited')
+      return
+    }
+
+    const wasQueued = this.#ready.delete(getTenantOfKey(key), key)
+    if (wasQueued) this.#expedited.add(key)
   }
 
   /** Returns the number of queued keys that belong to the same tenant as `key`. */
@@ -112,17 +122,27 @@ export class WorkQueue {
 
   #isIdle(): boolean {
     if (this.#processing.size > 0) return false
-    return this.#closed || (this.#ready.isEmpty && this.#expedited.size === 0 && this.#failures.size === 0)
+    if (this.#closed) return true
+    return this.#ready.isEmpty && this.#expedited.size === 0 && this.#failures.size === 0
   }
 
   #startWorkers(): void {
     while (!this.#closed && this.#processing.size < this.#options.workers) {
-      const [key = this.#ready.take()] = this.#expedited
+      const key = this.#dequeue()
       if (key === undefined) return
-      this.#expedited.delete(key)
+
       this.#processing.add(key)
       runInBackground(`${this.#options.name} of ${key}`, this.#run(key))
     }
+  }
+
+  /** Removes and returns the next key to process, or undefined if no key is queued. Expedited keys come first. */
+  #dequeue(): string | undefined {
+    const [expeditedKey] = this.#expedited
+    if (expeditedKey === undefined) return this.#ready.take()
+
+    this.#expedited.delete(expeditedKey)
+    return expeditedKey
   }
 
   async #run(key: string): Promise<void> {
@@ -137,8 +157,9 @@ export class WorkQueue {
     }
 
     this.#processing.delete(key)
-    if (this.#requeued.get(key)) this.#expedited.add(key)
-    else if (this.#requeued.has(key)) this.#ready.add(getTenantOfKey(key), key)
+    const priority = this.#requeued.get(key)
+    if (priority === 'expedited') this.#expedited.add(key)
+    if (priority === 'normal') this.#ready.add(getTenantOfKey(key), key)
     this.#requeued.delete(key)
 
     this.#startWorkers()
@@ -146,7 +167,8 @@ export class WorkQueue {
   }
 
   #notifyIfIdle(): void {
-    if (this.#isIdle()) for (const resolve of this.#idleWaiters.splice(0)) resolve()
+    if (!this.#isIdle()) return
+    for (const resolve of this.#idleWaiters.splice(0)) resolve()
   }
 
   #scheduleRetry(key: string, error: Error): void {

@@ -66,12 +66,9 @@ export function limitAcceptRate(server: Server): void {
   }
 
   server.on('connection', ({ remoteAddress }: Socket) => {
-    if (
-      remoteAddress !== undefined &&
-      limiter.recordConnection(getClientRateLimitKey(remoteAddress), performance.now())
-    ) {
-      update()
-    }
+    if (remoteAddress === undefined) return
+    const isNewlyThrottled = limiter.recordConnection(getClientRateLimitKey(remoteAddress), performance.now())
+    if (isNewlyThrottled) update()
   })
 
   server.once('close', () => {
@@ -108,7 +105,9 @@ export class AcceptRateLimiter {
 
   /** Forgets the sources whose throttling has expired, and returns the sources that are still throttled. */
   listThrottledSources(nowMs: number): readonly string[] {
-    for (const [source, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(source)
+    for (const [source, untilMs] of this.#untilMs) {
+      if (untilMs <= nowMs) this.#untilMs.delete(source)
+    }
     return [...this.#untilMs.keys()]
   }
 }
@@ -125,10 +124,13 @@ function createThrottler(server: Server): (sources: readonly string[]) => void {
     const fd = getSocketDescriptor(server)
     if (fd !== null && sources.length > 0) {
       if (sink < 0) sink = native.tcpOpenSink(fd)
-      if (sink < 0 || native.tcpSetAcceptFilter(fd, encodeBpfProgram(buildAcceptThrottleBpfFilter(sources))) === 0) {
-        return
-      }
+      if (sink < 0) return
+
+      const result = native.tcpSetAcceptFilter(fd, encodeBpfProgram(buildAcceptThrottleBpfFilter(sources)))
+      if (result === 0) return
     }
+
+    // There is nothing to throttle, or the filter could not be set.
     if (sink >= 0) native.tcpClose(sink)
     sink = -1
   }

@@ -32,6 +32,9 @@ const SESSION_COUNTER_COUNT = 5
 const MAX_INTERFACE_NAME_BYTES = 15
 const EMPTY = new Uint8Array(0)
 
+/** Generation numbers of a session's latest configuration, and the socket to which the session belongs. */
+type SessionGenerations = { readonly socket: FastPathId; control: number; echo: number }
+
 /**
  * Starts the native BFD thread. If the thread wakes more than `lateMs` late, that is treated as a process pause
  * (SIGSTOP, a suspended machine); 0 disables this. Throws an OperationalError with code `noAddon` or `system`.
@@ -46,17 +49,25 @@ class LinuxBfdFastPath implements BfdFastPath {
   /**
    * Generation numbers of each session's latest configuration. A timeout detected under an older generation is ignored.
    */
-  readonly #generations = new Map<FastPathId, { socket: FastPathId; number: number; echo: number }>()
+  readonly #generations = new Map<FastPathId, SessionGenerations>()
   #listener: BfdFastPathListener | undefined
   #finalCounters: BfdFastPathCounters | undefined
 
   constructor(lateMs: number) {
     const opened = this.#native.bfdOpen(lateMs, (kind, session, socket, value, from, bytes) => {
-      if (kind === EVENT_PACKET) this.#onPacket(session, socket, { ttl: value, from, bytes })
-      else if (kind === EVENT_ECHO_TIMEOUT) {
-        if (this.#generations.get(session)?.echo === value) this.#listener?.onEchoTimeout?.(session)
-      } else if (kind !== EVENT_DETECT_TIMEOUT) this.#listener?.onPaused(value)
-      else if (this.#generations.get(session)?.number === value) this.#listener?.onDetectionTimeout(session)
+      switch (kind) {
+        case EVENT_PACKET:
+          this.#onPacket(session, socket, { ttl: value, from, bytes })
+          break
+        case EVENT_DETECT_TIMEOUT:
+          if (this.#generations.get(session)?.control === value) this.#listener?.onDetectionTimeout(session)
+          break
+        case EVENT_ECHO_TIMEOUT:
+          if (this.#generations.get(session)?.echo === value) this.#listener?.onEchoTimeout?.(session)
+          break
+        default:
+          this.#listener?.onPaused(value)
+      }
     })
     if (typeof opened === 'number') throw createSystemError(opened, 'start the BFD fast path')
     this.#handle = opened
@@ -96,12 +107,11 @@ class LinuxBfdFastPath implements BfdFastPath {
 
     if (result < 0) {
       const from = source ? ` from ${source.address}` : ''
-      throw toNetworkError(
-        result,
-        `open a BFD session with ${to.address}${from}${device ? ` on interface ${device}` : ''}`,
-      )
+      const onDevice = device ? ` on interface ${device}` : ''
+      throw toNetworkError(result, `open a BFD session with ${to.address}${from}${onDevice}`)
     }
-    this.#generations.set(result, { socket, number: 0, echo: 0 })
+
+    this.#generations.set(result, { socket, control: 0, echo: 0 })
     return result
   }
 
@@ -109,9 +119,9 @@ class LinuxBfdFastPath implements BfdFastPath {
     const generations = this.#generations.get(session)
     if (!generations) return
 
-    generations.number = (generations.number + 1) % 2 ** 32
+    generations.control = (generations.control + 1) % 2 ** 32
     const { intervalUs, detectMult, detectUs, packet, expected } = state
-    const numbers = Float64Array.of(generations.number, intervalUs, detectMult, detectUs, now ? 1 : 0)
+    const numbers = Float64Array.of(generations.control, intervalUs, detectMult, detectUs, now ? 1 : 0)
     const result = this.#native.bfdConfigure(this.#handle, session, asByteView(numbers), packet, expected)
     if (result < 0) throw toNetworkError(result, 'change a BFD session')
   }
@@ -161,16 +171,11 @@ class LinuxBfdFastPath implements BfdFastPath {
 
     const counts = new BigUint64Array(COUNTER_COUNT)
     this.#native.bfdRead(this.#handle, asByteView(counts))
-    const [sent = 0, unsent = 0, accepted = 0, delivered = 0, authFailed = 0, ...dropped] = Array.from(counts, Number)
-    const [ttl = 0, flood = 0, oversized = 0, byInterface = 0] = dropped
-    return {
-      sent,
-      sendErrors: unsent,
-      accepted,
-      reported: delivered,
-      authFailed,
-      dropped: { ttl, flood, oversized, interface: byInterface },
-    }
+
+    const [sent = 0, sendErrors = 0, accepted = 0, reported = 0, authFailed = 0, ...drops] = Array.from(counts, Number)
+    const [ttl = 0, flood = 0, oversized = 0, byInterface = 0] = drops
+    const dropped = { ttl, flood, oversized, interface: byInterface }
+    return { sent, sendErrors, accepted, reported, authFailed, dropped }
   }
 
   close(): void {
@@ -184,12 +189,10 @@ class LinuxBfdFastPath implements BfdFastPath {
    * takes milliseconds.
    */
   #closeUnusedDescriptors(): void {
-    for (
-      let fd = this.#native.bfdTakeUnusedFd(this.#handle);
-      fd >= 0;
-      fd = this.#native.bfdTakeUnusedFd(this.#handle)
-    ) {
+    let fd = this.#native.bfdTakeUnusedFd(this.#handle)
+    while (fd >= 0) {
       close(fd, () => undefined)
+      fd = this.#native.bfdTakeUnusedFd(this.#handle)
     }
   }
 

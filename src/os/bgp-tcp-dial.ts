@@ -60,8 +60,9 @@ export async function dialTcp(dial: TcpDialOptions): Promise<TcpStream> {
       clearTimeout(timer)
       socket.off('error', fail)
       const endpoints = getSocketEndpoints(socket)
-      if (endpoints) resolve(new TcpStream(socket, { local: endpoints.local, remote: to }))
-      else {
+      if (endpoints) {
+        resolve(new TcpStream(socket, { local: endpoints.local, remote: to }))
+      } else {
         socket.destroy()
         reject(new OperationalError<TcpError>({ code: 'system' }, `cannot ${action}: connection reset by peer`))
       }
@@ -137,8 +138,9 @@ function setOptions(
  */
 function toDialError(error: Error, action: string): OperationalError<TcpError> {
   const networkError = toNetworkError(error, action)
-  const isMissing = networkError.kind.code === 'noAddress' || Reflect.get(error, 'code') === 'EINVAL'
-  if (!isMissing) return networkError
+  const hasNoSource = networkError.kind.code === 'noAddress' || Reflect.get(error, 'code') === 'EINVAL'
+  if (!hasNoSource) return networkError
+
   return new OperationalError(
     { code: 'unreachable' },
     `cannot ${action}: this machine has no address or interface for it`,
