@@ -59,10 +59,12 @@ export async function listenForBgpPeers(options: BgpTcpListenOptions): Promise<B
   const action = `listen on TCP ${formatSocketAddress(options.local)}`
   const { ip } = parseScopedAddress(options.local.address)
   const rules = parsePeerAccessRules(options.peers)
+
   const fd = openTcpDescriptor(ip.family, action)
   const server = createServer({ allowHalfOpen: true, noDelay: true })
   limitAcceptRate(server)
   const listener = new BgpTcpListener({ fd, server, options })
+
   try {
     loadNativeAddon().tcpPrepare(fd, /* isListening */ true)
     if (options.device !== undefined) bindToDevice(fd, options.device, action)
@@ -73,6 +75,7 @@ export async function listenForBgpPeers(options: BgpTcpListenOptions): Promise<B
     loadNativeAddon().tcpClose(fd)
     throw thrown
   }
+
   // From here on, the server owns the descriptor, even after an error.
   await startListening(server, { fd, backlog: BACKLOG }, action)
   server.on('error', (error) =>
@@ -121,8 +124,10 @@ export class BgpTcpListener implements BgpListenSocket {
   setRules(rules: PeerAccessRules): void {
     if (this.#isClosed) return // The descriptor number may have been reused by another socket.
     this.#rules = rules
+
     const installed = this.#keys
     const desired = collectMd5Keys(rules, getListeningFamilies(this.#options.local))
+
     // Remove old keys first to free socket memory for new ones. Connections that arrive meanwhile are checked when they
     // are accepted.
     for (const [name, { cidr }] of installed) {
@@ -130,6 +135,7 @@ export class BgpTcpListener implements BgpListenSocket {
       setTcpMd5Key(this.#fd, cidr, null)
       installed.delete(name)
     }
+
     for (const [name, entry] of desired) {
       const old = installed.get(name)
       if (old && Buffer.compare(old.key, entry.key) === 0) continue
@@ -158,6 +164,7 @@ export class BgpTcpListener implements BgpListenSocket {
     const rule = findPeerAccessRule(this.#rules, remote.address)
     const fd = getSocketDescriptor(socket)
     if (!rule || fd === null) return false
+
     try {
       return this.#applyRule(rule, fd, remote)
     } catch (thrown) {
@@ -178,8 +185,9 @@ export class BgpTcpListener implements BgpListenSocket {
       if (syn === null || syn.ttl < minTtl) return false
       setTtlOptions(fd, { ttl: hops.ttl, minTtl })
     }
+
     if (key === null) return true
-    // The kernel saves the SYN except during a SYN flood. Even then, it verifies the keys that are installed.
+    // The kernel saves the SYN except during a SYN flood. Even then, the kernel verifies the keys that are installed.
     if (syn === null ? !this.#keys.has(formatCidr(cidr)) : !syn.isSigned) return false
     const { family, bits } = parseScopedAddress(remote.address).ip
     setTcpMd5Key(fd, { family, first: bits, prefixBits: ADDRESS_BITS[family] }, key)
@@ -227,10 +235,12 @@ const OPTION_MD5_BYTES = 18
 export function parseSavedTcpSyn(bytes: Uint8Array): TcpSynSecurityInfo | null {
   const version = (bytes[0] ?? 0) >> 4
   if (version !== 4 && version !== 6) return null
+
   const { minBytes, ttlAt, protocolAt } = IP_HEADERS[version]
   const ipBytes = version === 4 ? ((bytes[0] ?? 0) & 0x0f) * WORD_BYTES : minBytes
   const ttl = bytes[ttlAt]
   if (ttl === undefined || ipBytes < minBytes || bytes[protocolAt] !== TCP) return null
+
   const tcp = bytes.subarray(ipBytes)
   const tcpBytes = ((tcp[TCP_HEADER.lengthAt] ?? 0) >> 4) * WORD_BYTES
   if (tcpBytes < TCP_HEADER.minBytes || tcp.length < tcpBytes) return null

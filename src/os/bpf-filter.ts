@@ -133,13 +133,17 @@ function buildLookup(values: readonly number[], after: number): BpfInstruction[]
     })
     return [...values.map(found), buildBpfStatement(BPF_JUMP, after + 1), buildBpfStatement(BPF_RETURN, WHOLE_FRAME)]
   }
+
   const middle = values.length >>> 1
   const upper = buildLookup(values.slice(middle), after)
   const lower = buildLookup(values.slice(0, middle), after + upper.length)
   const k = values[middle] ?? 0
+
   if (lower.length <= MAX_CONDITIONAL_JUMP) {
     return [{ code: BPF_JUMP_GREATER_OR_EQUAL, jt: lower.length, jf: 0, k }, ...lower, ...upper]
   }
+
+  // The upper half is out of reach for a conditional jump, so an unconditional jump leads there.
   const far = buildBpfStatement(BPF_JUMP, lower.length)
   return [{ code: BPF_JUMP_GREATER_OR_EQUAL, jt: 0, jf: 1, k }, far, ...lower, ...upper]
 }
@@ -191,6 +195,7 @@ export function buildNdpFilter(covered: BpfFilterPrefixSet): BpfInstruction[] {
     ...buildBpfValueInListCheck(ICMPV6),
     buildBpfStatement(BPF_LOAD_BYTE, ICMP_TYPE_OFFSET),
     ...buildBpfValueInListCheck(SOLICITATION, ADVERTISEMENT),
+    // Compute the same key as `toNdpFilterKey`: the XOR of the four words of the target address.
     buildBpfStatement(BPF_LOAD_WORD, NDP_TARGET_OFFSET),
     ...[4, 8, 12].flatMap((at) => [
       buildBpfStatement(BPF_TAX, 0),

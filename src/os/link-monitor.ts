@@ -72,6 +72,7 @@ class LinuxLinkMonitor implements LinkMonitor {
   #read(): Link[] {
     const dump = this.#native.linksDump()
     if (typeof dump === 'number') throw createSystemError(dump, 'list the network interfaces')
+
     const links = decodeLinks(dump, { hasVrrp: isVrrpRunning() })
     const routes = dumpDirectRoutes()
     return routes ? addOnLinkPrefixes(links, routes) : links
@@ -100,11 +101,13 @@ class LinuxLinkMonitor implements LinkMonitor {
     clearTimeout(this.#timer)
     this.#timer = undefined
     if (this.#closed) return
+
     const startedMs = performance.now()
     const links = this.#readOrRetry()
     const endedMs = performance.now()
     this.#notBeforeMs = endedMs + Math.max(MIN_READ_INTERVAL_MS, READ_BACKOFF_FACTOR * (endedMs - startedMs))
     if (!links || JSON.stringify(links) === JSON.stringify(this.#links)) return
+
     this.#links = links
     for (const listener of this.#listeners) listener()
   }

@@ -27,9 +27,9 @@ const RECEIVE_BUFFER_BYTES = 2 ** 20
 const MAX_UNSENT_BYTES = 256 * 1024
 
 /**
- * Returns the `Network` implementation that uses Linux sockets. The address determines the family; `::` receives IPv6
- * only, so that both wildcard addresses can be bound to the same port. Link-local source and destination addresses must
- * include their interface (`fe80::1%eth0`).
+ * Returns the SocketFactory that uses Linux sockets. The address determines the family. `::` receives IPv6 only, so
+ * that both wildcard addresses can be bound to the same port. Link-local source and destination addresses must include
+ * their interface (`fe80::1%eth0`).
  */
 export function createLinuxSocketFactory(): SocketFactory {
   return { bindDatagrams, listenStreams, connectStream: (to, { timeoutMs }) => dialTcp({ to, timeoutMs }) }
@@ -49,8 +49,10 @@ async function bindDatagrams(
     lookup: (address, _options, found) => found(null, address, family),
   })
   await bindSocket(socket, local)
+
   socket.on('error', (error) => onError(toNetworkError(error, `receive on UDP ${formatSocketAddress(local)}`)))
   socket.on('message', (bytes, { address, port }) => onReceived(bytes, { address, port }))
+
   const { address, port } = socket.address()
   return new UdpSocket(socket, { address, port })
 }
@@ -106,6 +108,7 @@ async function listenStreams(binding: BindOptions<(stream: ByteStream) => void>)
     if (endpoints === null) socket.destroy()
     else onReceived(new TcpStream(socket, endpoints))
   })
+
   limitAcceptRate(server)
   const listenOptions = {
     host: local.address,
@@ -115,6 +118,7 @@ async function listenStreams(binding: BindOptions<(stream: ByteStream) => void>)
   }
   await startListening(server, listenOptions, `listen on TCP ${formatSocketAddress(local)}`)
   server.on('error', (error) => onError(toNetworkError(error, `accept on TCP ${formatSocketAddress(local)}`)))
+
   const address = server.address()
   const port = address === null || typeof address === 'string' ? local.port : address.port
   return { local: { address: local.address, port }, close: () => void server.close() }

@@ -97,10 +97,12 @@ export class NativeResponderTableSyncer {
 
   swap(): void {
     const { keys, firsts, counts, indexes, numbers } = this.table.getArrays()
+
     // The filter accepts a new address before the table contains it. A request in between is treated as having arrived
     // before the claim.
     if (this.#isFilterStale) this.#updateFilters(numbers)
     this.#isFilterStale = false
+
     const arrays = [keys, asByteView(firsts), asByteView(counts), asByteView(indexes)] as const
     const result = this.#native.neighborSwap(this.#handle, this.#params.code, ...arrays)
     if (result < 0) throw createSystemError(result, `claim ${firsts.length} addresses`)
@@ -114,9 +116,11 @@ export class NativeResponderTableSyncer {
   read(): NeighborProtocolCounters {
     const { keys, firsts } = this.table.getArrays()
     const { code, keyBytes } = this.#params
+    // The addon writes two counters for each address: the requests and then the replies.
     const counts = new BigUint64Array(2 * firsts.length)
     const drops = new BigUint64Array(NATIVE_DROP_REASON_COUNT)
     this.#native.neighborRead(this.#handle, code, asByteView(counts), asByteView(drops))
+
     const addresses = Array.from(firsts, (_, i) => ({
       ip: formatIpFromWireBytes(keys.subarray(i * keyBytes, (i + 1) * keyBytes)),
       requests: Number(counts[2 * i]),
@@ -130,6 +134,7 @@ export class NativeResponderTableSyncer {
     const next = computeBpfFilterPrefixSet(numbers, MAX_FILTER_VALUES)
     if (areBpfFilterPrefixSetsEqual(this.#cover, next)) return
     this.#cover = next
+
     const { code } = this.#params
     for (const link of this.#links.values()) {
       const result = this.#attachFilterWithFallback((filter) =>
@@ -150,6 +155,7 @@ export class NativeResponderTableSyncer {
   #attachFilterWithFallback(attempt: (filter: Uint8Array) => number): number {
     const { numbers } = this.table.getArrays()
     const tryProgram = (program: readonly BpfInstruction[]) => attempt(encodeBpfProgram(program))
+
     let result = tryProgram(this.#params.filter(this.#cover))
     for (const limit of FALLBACK_FILTER_LIMITS) {
       if (result !== -ENOMEM) break
