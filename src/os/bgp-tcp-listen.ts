@@ -153,14 +153,16 @@ export class BgpTcpListener implements BgpListenSocket {
 
   #onConnection(socket: Socket): void {
     const endpoints = getSocketEndpoints(socket)
-    if (endpoints && this.#admits(socket, endpoints)) this.#options.onStream(new TcpStream(socket, endpoints))
-    else {
+    if (endpoints && this.#tryAdmit(socket, endpoints)) {
+      this.#options.onStream(new TcpStream(socket, endpoints))
+    } else {
       socket.on('error', () => undefined) // Errors on a rejected connection are irrelevant.
       socket.resetAndDestroy()
     }
   }
 
-  #admits(socket: Socket, { remote }: SocketEndpoints): boolean {
+  /** Applies the peer's access rule to an accepted connection. Returns false if the connection must be reset. */
+  #tryAdmit(socket: Socket, { remote }: SocketEndpoints): boolean {
     const rule = findPeerAccessRule(this.#rules, remote.address)
     const fd = getSocketDescriptor(socket)
     if (!rule || fd === null) return false
@@ -180,15 +182,17 @@ export class BgpTcpListener implements BgpListenSocket {
    */
   #applyRule({ cidr, key, minTtl }: PeerAccessRule, fd: number, remote: SocketAddress): boolean {
     const syn = readSavedSyn(fd)
-    const hops = getTtlSettings(this.#options)
-    if (minTtl > hops.minTtl) {
+    const listenerTtl = getTtlSettings(this.#options)
+    if (minTtl > listenerTtl.minTtl) {
       if (syn === null || syn.ttl < minTtl) return false
-      setTtlOptions(fd, { ttl: hops.ttl, minTtl })
+      setTtlOptions(fd, { ttl: listenerTtl.ttl, minTtl })
     }
 
     if (key === null) return true
     // The kernel saves the SYN except during a SYN flood. Even then, the kernel verifies the keys that are installed.
-    if (syn === null ? !this.#keys.has(formatCidr(cidr)) : !syn.isSigned) return false
+    const isAuthenticated = syn === null ? this.#keys.has(formatCidr(cidr)) : syn.isSigned
+    if (!isAuthenticated) return false
+
     const { family, bits } = parseScopedAddress(remote.address).ip
     setTcpMd5Key(fd, { family, first: bits, prefixBits: ADDRESS_BITS[family] }, key)
     return true
@@ -248,16 +252,20 @@ export function parseSavedTcpSyn(bytes: Uint8Array): TcpSynSecurityInfo | null {
 }
 
 function hasSignature(options: Uint8Array): boolean {
-  for (let at = 0; at < options.length; ) {
+  let at = 0
+  while (at < options.length) {
     const kind = options[at]
     if (kind === OPTION_END) return false
-    if (kind === OPTION_PADDING) at++
-    else {
-      const length = options[at + 1] ?? 0
-      if (length < 2) return false
-      if (kind === OPTION_MD5) return length === OPTION_MD5_BYTES
-      at += length
+    if (kind === OPTION_PADDING) {
+      at++
+      continue
     }
+
+    // The length includes the kind byte and the length byte.
+    const length = options[at + 1] ?? 0
+    if (length < 2) return false
+    if (kind === OPTION_MD5) return length === OPTION_MD5_BYTES
+    at += length
   }
   return false
 }

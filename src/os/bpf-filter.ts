@@ -52,6 +52,9 @@ const MAX_LINEAR_COMPARISONS = 16
 /** Maximum distance of a conditional jump, because jt and jf are single bytes. */
 const MAX_CONDITIONAL_JUMP = 255
 
+/** Size of struct sock_filter. */
+const INSTRUCTION_BYTES = 8
+
 export const EMPTY_BPF_FILTER_PREFIX_SET: BpfFilterPrefixSet = { prefixBits: 32, values: [] }
 
 /**
@@ -125,13 +128,17 @@ export function buildBpfAcceptIfPrefixMatches({ prefixBits, values }: BpfFilterP
  */
 function buildLookup(values: readonly number[], after: number): BpfInstruction[] {
   if (values.length <= MAX_LINEAR_COMPARISONS) {
-    const found = (value: number, i: number): BpfInstruction => ({
+    const jumpToAcceptIfEqual = (value: number, i: number): BpfInstruction => ({
       code: BPF_JUMP_EQUAL,
       jt: values.length - i,
       jf: 0,
       k: value,
     })
-    return [...values.map(found), buildBpfStatement(BPF_JUMP, after + 1), buildBpfStatement(BPF_RETURN, WHOLE_FRAME)]
+    return [
+      ...values.map(jumpToAcceptIfEqual),
+      buildBpfStatement(BPF_JUMP, after + 1),
+      buildBpfStatement(BPF_RETURN, WHOLE_FRAME),
+    ]
   }
 
   const middle = values.length >>> 1
@@ -217,12 +224,13 @@ export function buildBpfStatement(code: number, k: number): BpfInstruction {
  * `struct sock_filter { u16 code; u8 jt; u8 jf; u32 k; }`.
  */
 export function encodeBpfProgram(program: readonly BpfInstruction[]): Uint8Array {
-  const view = new DataView(new ArrayBuffer(program.length * 8))
-  for (const [i, { code, jt, jf, k }] of program.entries()) {
-    view.setUint16(8 * i, code, LITTLE_ENDIAN)
-    view.setUint8(8 * i + 2, jt)
-    view.setUint8(8 * i + 3, jf)
-    view.setUint32(8 * i + 4, k, LITTLE_ENDIAN)
+  const view = new DataView(new ArrayBuffer(program.length * INSTRUCTION_BYTES))
+  for (const [index, { code, jt, jf, k }] of program.entries()) {
+    const offset = index * INSTRUCTION_BYTES
+    view.setUint16(offset, code, LITTLE_ENDIAN)
+    view.setUint8(offset + 2, jt)
+    view.setUint8(offset + 3, jf)
+    view.setUint32(offset + 4, k, LITTLE_ENDIAN)
   }
   return new Uint8Array(view.buffer)
 }

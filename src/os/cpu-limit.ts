@@ -10,19 +10,33 @@ const CGROUP_ROOT = '/sys/fs/cgroup'
  * Returns null if there is no limit, or if the cgroup file system is not mounted. `read` returns '' for a missing file.
  */
 export function readCpuLimitMillicores(read: (path: string) => string = readOrEmpty): number | null {
-  const readV2 = (group: string) => read(join(CGROUP_ROOT, group, 'cpu.max')).split(' ')
-  const readV1 = (group: string) =>
-    ['cpu.cfs_quota_us', 'cpu.cfs_period_us'].map((file) => read(join(CGROUP_ROOT, 'cpu', group, file)))
-  const limits = read('/proc/self/cgroup')
-    .split('\n')
-    .flatMap((line) => {
-      const [, controllers, path = ''] = /^\d+:([^:]*):(.*)$/.exec(line) ?? []
-      if (controllers === '') return listAncestors(path).map(readV2)
-      return controllers?.split(',').includes('cpu') ? listAncestors(path).map(readV1) : []
-    })
-    .map(([quotaUs, periodUs]) => Math.round((1000 * Number(quotaUs)) / Number(periodUs)))
-    .filter((millicores) => millicores > 0) // Without a limit, the quota is `max` or -1.
+  const limits: number[] = []
+  for (const line of read('/proc/self/cgroup').split('\n')) {
+    // A line has the form `ID:CONTROLLERS:PATH`. The list of controllers is empty for cgroup v2.
+    const [, controllers, path = ''] = /^\d+:([^:]*):(.*)$/.exec(line) ?? []
+    const isV2 = controllers === ''
+    if (!isV2 && !controllers?.split(',').includes('cpu')) continue
+
+    for (const group of listAncestors(path)) {
+      const [quotaUs, periodUs] = isV2 ? readV2Bandwidth(read, group) : readV1Bandwidth(read, group)
+      const millicores = Math.round((1000 * Number(quotaUs)) / Number(periodUs))
+      // Without a limit, the quota is `max` or -1.
+      if (millicores > 0) limits.push(millicores)
+    }
+  }
+
   return limits.length === 0 ? null : Math.min(...limits)
+}
+
+/** Returns the CPU quota and period of a version 2 cgroup, as text in microseconds. */
+function readV2Bandwidth(read: (path: string) => string, group: string): readonly string[] {
+  return read(join(CGROUP_ROOT, group, 'cpu.max')).split(' ')
+}
+
+/** Returns the CPU quota and period of a version 1 cgroup, as text in microseconds. */
+function readV1Bandwidth(read: (path: string) => string, group: string): readonly string[] {
+  const directory = join(CGROUP_ROOT, 'cpu', group)
+  return [read(join(directory, 'cpu.cfs_quota_us')), read(join(directory, 'cpu.cfs_period_us'))]
 }
 
 /**

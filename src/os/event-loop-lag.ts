@@ -28,7 +28,7 @@ export function monitorEventLoop(boundsMs: readonly number[]): () => EventLoopSt
     // The maximum, the total, and one more count than there are bounds.
     const values = new Float64Array(boundsMs.length + 3)
     native.eventLoopRead(handle, asByteView(values))
-    const [longestMs = 0, totalMs = 0, ...counts] = values
-    return { maxMs: longestMs, totalMs, counts }
+    const [maxMs = 0, totalMs = 0, ...counts] = values
+    return { maxMs, totalMs, counts }
   }
 }

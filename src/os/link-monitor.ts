@@ -3,6 +3,7 @@
  * Monitors the network interfaces of this network namespace through netlink, and re-reads them whenever the kernel
  * reports a change. Needs no capability.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { OperationalError } from '../lib/errors.ts'
 import type { KernelRoute, Link, LinkMonitor, RouteQuery } from '../net/links.ts'
 import { createSystemError } from './errors.ts'
@@ -106,7 +107,8 @@ class LinuxLinkMonitor implements LinkMonitor {
     const links = this.#readOrRetry()
     const endedMs = performance.now()
     this.#notBeforeMs = endedMs + Math.max(MIN_READ_INTERVAL_MS, READ_BACKOFF_FACTOR * (endedMs - startedMs))
-    if (!links || JSON.stringify(links) === JSON.stringify(this.#links)) return
+
+    if (!links || isDeepStrictEqual(links, this.#links)) return
 
     this.#links = links
     for (const listener of this.#listeners) listener()

@@ -83,7 +83,9 @@ class UdpSocket implements DatagramSocket {
 
   send({ address, port }: SocketAddress, bytes: Uint8Array): void {
     // Node throws for port 0 and treats an empty address as localhost. Both values can come from received datagrams.
-    if (this.#closed || address === '' || port < 1 || port > 65_535 || !Number.isInteger(port)) return
+    const isValidPort = Number.isInteger(port) && port >= 1 && port <= 65_535
+    if (this.#closed || address === '' || !isValidPort) return
+
     if (this.#socket.getSendQueueSize() > MAX_UNSENT_BYTES) return
     this.#socket.send(bytes, port, address, ignoreSendError)
   }
@@ -121,7 +123,12 @@ async function listenStreams(binding: BindOptions<(stream: ByteStream) => void>)
 
   const address = server.address()
   const port = address === null || typeof address === 'string' ? local.port : address.port
-  return { local: { address: local.address, port }, close: () => void server.close() }
+  return {
+    local: { address: local.address, port },
+    close() {
+      server.close()
+    },
+  }
 }
 
 /** Listen options for an already bound descriptor, which Node's type definitions do not cover. */

@@ -154,9 +154,10 @@ export function loadNativeAddon(): NativeAddon {
  * output directory in a checkout. The CLI's bundle is in the subdirectory cli/.
  */
 function getAddonPath(): string {
-  return typeof __dirname === 'string'
-    ? join(__dirname, basename(__dirname) === 'cli' ? '..' : '.', 'metallb.node')
-    : join(import.meta.dirname, '../../build/native/metallb.node')
+  if (typeof __dirname !== 'string') return join(import.meta.dirname, '../../build/native/metallb.node')
+
+  const isCliBundle = basename(__dirname) === 'cli'
+  return join(__dirname, isCliBundle ? '..' : '.', 'metallb.node')
 }
 
 function load(path: string): NativeAddon {

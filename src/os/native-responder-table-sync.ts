@@ -92,7 +92,8 @@ export class NativeResponderTableSyncer {
 
   /** Sets the links on which an address is announced, or releases it with null. Takes effect with `swap`. */
   set(key: Uint8Array, links: LinkSelection | null): void {
-    this.#isFilterStale = this.table.set(key, links) || this.#isFilterStale
+    const haveKeysChanged = this.table.set(key, links)
+    if (haveKeysChanged) this.#isFilterStale = true
   }
 
   swap(): void {
