@@ -52,6 +52,7 @@ export class NativeResponderTable {
       if (exists) this.#remove(at)
       return exists
     }
+
     if (!exists) this.#insert(at, key)
     this.#firsts[at] = links === 'all' ? ALL_LINKS : this.#intern(links)
     this.#counts[at] = links === 'all' ? 0 : links.length
@@ -110,6 +111,7 @@ export class NativeResponderTable {
     const number = this.#toFilterKey(key)
     const numberAt = this.#findNumber(number)
     if (this.#length === this.#firsts.length) this.#grow()
+
     this.#move(at, at + 1)
     this.#numbers.copyWithin(numberAt + 1, numberAt, this.#length)
     this.#length++
@@ -147,6 +149,7 @@ export class NativeResponderTable {
     const key = links.join()
     const known = this.#offsetByLinkList.get(key)
     if (known !== undefined) return known
+
     const first = this.#indexes.length
     this.#indexes.push(...links)
     this.#offsetByLinkList.set(key, first)
@@ -157,6 +160,7 @@ export class NativeResponderTable {
     const before = this.#indexes
     this.#indexes = []
     this.#offsetByLinkList = new Map()
+
     for (let i = 0; i < this.#length; i++) {
       const first = this.#firsts[i] ?? ALL_LINKS
       if (first !== ALL_LINKS) this.#firsts[i] = this.#intern(before.slice(first, first + (this.#counts[i] ?? 0)))

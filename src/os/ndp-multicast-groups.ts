@@ -40,11 +40,13 @@ export class NdpMulticastGroups {
   attach(link: Link, claimed: Iterable<readonly [key: Uint8Array, reach: LinkSelection]>): void {
     const groups = new LinkGroups(this.#native, link.index)
     for (const [key, links] of claimed) if (includesLink(links, link.index)) groups.add(key)
+
     groups.processChanges(MAX_CHANGES_PER_TICK)
     if (groups.failure < 0) {
       groups.close()
       throw createSystemError(groups.failure, `join multicast groups on interface ${link.name}`)
     }
+
     this.#links.set(link.index, groups)
     this.#scheduleProcessing()
   }
@@ -60,7 +62,7 @@ export class NdpMulticastGroups {
     this.processChanges()
   }
 
-  /** Updates the links on which an address, given as 16 bytes, is announced. Takes effect with `work`. */
+  /** Updates the links on which an address, given as 16 bytes, is announced. Takes effect with `processChanges`. */
   change(key: Uint8Array, before: LinkSelection | null, after: LinkSelection | null): void {
     for (const [index, groups] of this.#links) {
       if (includesLink(after, index) && !includesLink(before, index)) groups.add(key)
@@ -81,6 +83,7 @@ export class NdpMulticastGroups {
 
   #scheduleProcessing(): void {
     if (this.#immediate || ![...this.#links.values()].some(({ hasPendingChanges }) => hasPendingChanges)) return
+
     this.#immediate = setImmediate(() => {
       this.#immediate = undefined
       this.processChanges()
@@ -97,6 +100,7 @@ export class NdpMulticastGroups {
   #retryLater(): void {
     const failed = [...this.#links.values()].filter(({ failure }) => failure < 0)
     if (failed.length === 0 || this.#retryTimer) return
+
     this.#retryTimer = setTimeout(() => {
       this.#retryTimer = undefined
       for (const groups of this.#links.values()) groups.retry()
@@ -112,13 +116,15 @@ function includesLink(links: LinkSelection | null, index: number): boolean {
 class LinkGroups {
   readonly #native: NativeAddon
   readonly #index: number
-  /** Number of claimed addresses in each group, and the socket that has joined it. */
+  /** Number of claimed addresses in each group. */
   readonly #counts = new Map<number, number>()
+  // The socket that has joined each group.
   readonly #socketByGroup = new Map<number, number>()
   /** Sockets that hold the memberships, newest first. The older ones are full. */
   #sockets: number[] = []
   /** The socket that receives all multicast groups. It is set only if joining individual groups failed. */
   #allMulticastSocket: number | undefined
+  // Groups that could not be joined, and that `retry` tries again.
   readonly #missing = new Set<number>()
   /** Groups to join or leave, depending on `#counts`. */
   readonly #changed = new Set<number>()
@@ -144,6 +150,7 @@ class LinkGroups {
       this.#counts.set(number, count - 1)
       return
     }
+
     this.#counts.delete(number)
     this.#changed.add(number)
   }
@@ -157,6 +164,7 @@ class LinkGroups {
     let done = 0
     for (const number of this.#changed) {
       if (done === limit) break
+
       done++
       this.#changed.delete(number)
       if (!this.#counts.has(number)) this.#leave(number)
@@ -196,10 +204,13 @@ class LinkGroups {
   #join(number: number): void {
     const group = toGroupAddress(number)
     let result = -ENOMEM
+
     for (const socket of this.#sockets) {
       result = this.#joinWithSocket(socket, group)
       if (result !== -ENOMEM) break
     }
+
+    // Every existing socket is full, or there is none yet.
     if (result === -ENOMEM) {
       const socket = this.#native.multicastOpen()
       if (socket >= 0) this.#sockets.unshift(socket)
@@ -209,6 +220,7 @@ class LinkGroups {
       this.#missing.delete(number)
       return
     }
+
     this.#missing.add(number)
     this.failure = result
   }
@@ -225,6 +237,7 @@ class LinkGroups {
    */
   #joinAllMulticast(): boolean {
     if (this.#allMulticastSocket !== undefined) return true
+
     const socket = this.#native.multicastJoinAll(this.#index)
     if (socket >= 0) this.#allMulticastSocket = socket
     return socket >= 0 || socket === -ENODEV // A deleted link needs no groups.

@@ -66,6 +66,7 @@ class LinuxNeighborFastPath implements NeighborFastPath {
   attach(protocol: NeighborProtocol, link: Link): void {
     this.#protocols[protocol].attach(link)
     if (protocol === 'arp') return
+
     try {
       this.#groups.attach(link, this.#protocols.ndp.table)
     } catch (error) {
@@ -90,6 +91,7 @@ class LinuxNeighborFastPath implements NeighborFastPath {
       protocol.set(key, links)
       changed.add(protocol)
     }
+
     // Update the tables first, because joining thousands of multicast groups takes the kernel a tenth of a second.
     for (const protocol of changed) protocol.swap()
     for (const groupChange of groupChanges) this.#groups.change(...groupChange)

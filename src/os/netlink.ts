@@ -79,6 +79,7 @@ export function decodeLinks(bytes: Uint8Array, { hasVrrp = false } = {}): Link[]
       if (link) links.push(link)
     } else if (type === NEWADDR) collectAddress(body, addressesByLink, hasVrrp)
   }
+
   return applyUplinkCarriers(links).map((link) => {
     const addresses = addressesByLink.get(link.index)
     if (!addresses) return link
@@ -95,8 +96,8 @@ type DecodedLink = Link & Readonly<{ kind: string; parent: number | null }>
 const GUEST_PORT_PATTERN = /^(?:tap|vnet|veth|fw)/
 
 /**
- * Takes the carrier from each bridge whose uplinks all have none, and from the VLANs and macvlans on it. For the
- * kernel, a bridge has a carrier as long as any port has one, even that of a guest.
+ * Clears `carrier` for each bridge whose uplinks all lack a carrier, and for the VLANs and macvlans on such a bridge.
+ * The kernel reports that a bridge has a carrier as long as any port has one, even the port of a guest.
  */
 function applyUplinkCarriers(links: readonly DecodedLink[]): Link[] {
   const uplinks = Map.groupBy(
@@ -129,10 +130,12 @@ export function encodeNetlinkRequest(
   header: Uint8Array,
   attributes: ReadonlyMap<number, Uint8Array> = new Map(),
 ): Uint8Array {
+  // The header of an attribute is written as one little-endian word: the length below the type.
   const parts = [...attributes].flatMap(([kind, value]) => [
     encodeUint32((kind << 16) | (ATTRIBUTE_HEADER_BYTES + value.length)),
     value,
   ])
+
   const message = Buffer.concat([new Uint8Array(HEADER_BYTES), header, ...parts])
   message.writeUInt32LE(message.length)
   message.writeUInt16LE(type, 4)
@@ -155,6 +158,7 @@ type Addresses = { linkLocal: LinkLocal | null; readonly others: LinkAddress[] }
 function collectAddress(bytes: Uint8Array, addressesByLink: Map<number, Addresses>, hasVrrp: boolean): void {
   const family = IP_FAMILIES_BY_AF_NUMBER.get(bytes[0])
   if (bytes.length < ADDR_BYTES || !family) return
+
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const attributes = decodeNetlinkAttributes(bytes.subarray(ADDR_BYTES))
   // With a peer (ip address add A peer B), IFA_ADDRESS is the peer's address and IFA_LOCAL the local one. Otherwise
@@ -164,15 +168,18 @@ function collectAddress(bytes: Uint8Array, addressesByLink: Map<number, Addresse
   // The header holds only the low eight flag bits, and kernels before 3.14 send only those.
   const flags = readUint32(attributes.get(ADDR_FLAGS)) ?? view.getUint8(2)
   if (!localIp || (flags & NOT_USABLE) !== 0) return
+
   const index = view.getUint32(4, LITTLE_ENDIAN)
   const addresses = addressesByLink.get(index) ?? { linkLocal: null, others: [] }
   addressesByLink.set(index, addresses)
+
   if (isLinkLocal(localIp)) {
     const createdCs = readUint32(attributes.get(ADDR_CACHE_INFO)?.subarray(CREATED_OFFSET, CREATED_OFFSET + 4)) ?? 0
     const candidate = { ip: localIp, skipsDad: (flags & NO_DAD) !== 0, createdCs }
     if (!addresses.linkLocal || isPreferred(candidate, addresses.linkLocal)) addresses.linkLocal = candidate
     return
   }
+
   const mayFloat = (flags & DEPRECATED) !== 0 || (hasVrrp && (flags & NO_LIFETIME) !== 0)
   addresses.others.push({
     address: formatIp(localIp),
@@ -192,8 +199,8 @@ function isPreferred(one: LinkLocal, other: LinkLocal): boolean {
 }
 
 /**
- * Returns the prefix length of the local address. The kernel reports that of the peer, whose prefix may not contain the
- * local address; the result is then a host prefix.
+ * Returns the prefix length of the local address. The kernel reports the prefix length of the peer. If the peer's
+ * prefix does not contain the local address, the result is that of a host prefix (32 or 128).
  */
 function getLocalPrefixBits({ localIp, peerIp }: Readonly<{ localIp: Ip; peerIp: Ip }>, bits: number): number {
   const width = ADDRESS_BITS[localIp.family]
@@ -215,6 +222,7 @@ export function readUint32(bytes: Uint8Array | undefined): number | null {
 
 function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
   if (bytes.length < INFO_BYTES) return undefined
+
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const flags = view.getUint32(8, LITTLE_ENDIAN)
   const attributes = decodeNetlinkAttributes(bytes.subarray(INFO_BYTES))
@@ -222,12 +230,14 @@ function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
   const address = attributes.get(ATTRIBUTE_ADDRESS)
   if (!name) return undefined
   const ethernet = view.getUint16(2, LITTLE_ENDIAN) === HARDWARE_ETHERNET && address?.length === 6
+
   const info = decodeNetlinkAttributes(attributes.get(ATTRIBUTE_LINK_INFO) ?? new Uint8Array())
   const [kind, masterKind] = [LINK_INFO_KIND, LINK_INFO_SLAVE_KIND].map((type) =>
     new TextDecoder().decode(info.get(type)).replace('\0', ''),
   )
   const bond = kind === 'bond' && info.get(LINK_INFO_DATA)
   const activeSlave = bond ? readUint32(decodeNetlinkAttributes(bond).get(BOND_ACTIVE_SLAVE)) : null
+
   return {
     kind: kind ?? '',
     parent: attributes.has(ATTRIBUTE_PARENT_NAMESPACE) ? null : readUint32(attributes.get(ATTRIBUTE_PARENT)),

@@ -51,13 +51,16 @@ type SocketEntry = OtherProcessTcpConnection & Readonly<{ inode: number }>
  */
 export function listOtherProcessTcpConnections(remotes: readonly Ip[]): readonly OtherProcessTcpConnection[] {
   if (remotes.length === 0) return []
+
   // An IPv6 socket may carry IPv4, so IPv6 sockets are always listed.
   const families: IpFamily[] = remotes.some(({ family }) => family === 'ipv4') ? ['ipv4', 'ipv6'] : ['ipv6']
   // A connection that no process has accepted yet has no inode, and carries no session.
   const sockets = families.flatMap((family) => dumpSockets(family, remotes)).filter(({ inode }) => inode !== 0)
   if (sockets.length === 0) return []
+
   const inodes = listProcessSocketInodes()
   const localSockets = sockets.filter(({ inode }) => inodes.has(inode))
+
   // If the peer runs on this node, its end of this process's connection is also listed and must be excluded.
   const isPeerOfLocalSocket = ({ local, remote }: SocketEntry) =>
     localSockets.some((one) => isSameEndpoint(one.local, remote) && isSameEndpoint(one.remote, local))
@@ -71,8 +74,10 @@ function dumpSockets(family: IpFamily, remotes: readonly Ip[]): readonly SocketE
   const header = Buffer.alloc(REQUEST_BYTES)
   header.set([ADDRESS_FAMILY_NUMBERS[family], IPPROTO_TCP, (1 << (INET_DIAG_TOS - 1)) | (1 << (INET_DIAG_TCLASS - 1))])
   header.writeUInt32LE(1 << TCP_ESTABLISHED, 4)
+
   const filter = new Map([[INET_DIAG_REQ_BYTECODE, encodeFilter(remotes)]])
   const request = encodeNetlinkRequest({ type: SOCK_DIAG_BY_FAMILY, isDump: true }, header, filter)
+
   const reply = loadNativeAddon().netlinkRequest(NETLINK_SOCK_DIAG, request)
   if (typeof reply === 'number') throw createListError(`sock_diag failed with ${getSystemErrorName(reply)}`)
   return [...splitNetlinkMessages(reply)].flatMap(({ body }) =>
@@ -105,6 +110,7 @@ function decodeSocket(body: Uint8Array, family: IpFamily): SocketEntry {
     const ip = decodeIpFromBytes(body.subarray(at, at + ADDRESS_BITS[family] / 8), family)
     return family === 'ipv6' ? unmapIpv4(ip) : ip
   }
+
   const remote = readAddress(AT.remoteIp)
   const attributes = decodeNetlinkAttributes(body.subarray(MESSAGE_BYTES))
   const [trafficClass = 0] = attributes.get(remote.family === 'ipv4' ? INET_DIAG_TOS : INET_DIAG_TCLASS) ?? []
