@@ -39,7 +39,9 @@ export class NdpMulticastGroups {
    */
   attach(link: Link, claimed: Iterable<readonly [key: Uint8Array, reach: LinkSelection]>): void {
     const groups = new LinkGroups(this.#native, link.index)
-    for (const [key, links] of claimed) if (includesLink(links, link.index)) groups.add(key)
+    for (const [key, links] of claimed) {
+      if (includesLink(links, link.index)) groups.add(key)
+    }
 
     groups.processChanges(MAX_CHANGES_PER_TICK)
     if (groups.failure < 0) {
@@ -65,8 +67,10 @@ export class NdpMulticastGroups {
   /** Updates the links on which an address, given as 16 bytes, is announced. Takes effect with `processChanges`. */
   change(key: Uint8Array, before: LinkSelection | null, after: LinkSelection | null): void {
     for (const [index, groups] of this.#links) {
-      if (includesLink(after, index) && !includesLink(before, index)) groups.add(key)
-      if (!includesLink(after, index) && includesLink(before, index)) groups.remove(key)
+      const wasAnnounced = includesLink(before, index)
+      const isAnnounced = includesLink(after, index)
+      if (isAnnounced && !wasAnnounced) groups.add(key)
+      if (wasAnnounced && !isAnnounced) groups.remove(key)
     }
   }
 
@@ -76,13 +80,19 @@ export class NdpMulticastGroups {
    */
   processChanges(): void {
     let remaining = MAX_CHANGES_PER_TICK
-    for (const groups of this.#links.values()) remaining -= groups.processChanges(remaining)
+    for (const groups of this.#links.values()) {
+      const processed = groups.processChanges(remaining)
+      remaining -= processed
+    }
+
     this.#scheduleProcessing()
     this.#retryLater()
   }
 
   #scheduleProcessing(): void {
-    if (this.#immediate || ![...this.#links.values()].some(({ hasPendingChanges }) => hasPendingChanges)) return
+    if (this.#immediate) return
+    const hasWork = [...this.#links.values()].some(({ hasPendingChanges }) => hasPendingChanges)
+    if (!hasWork) return
 
     this.#immediate = setImmediate(() => {
       this.#immediate = undefined
@@ -216,7 +226,10 @@ class LinkGroups {
       if (socket >= 0) this.#sockets.unshift(socket)
       result = socket < 0 ? socket : this.#joinWithSocket(socket, group)
     }
-    if (result === 0 || result === -ENODEV || this.#joinAllMulticast()) {
+
+    // A deleted link needs no groups.
+    const isSettled = result === 0 || result === -ENODEV || this.#joinAllMulticast()
+    if (isSettled) {
       this.#missing.delete(number)
       return
     }

@@ -109,7 +109,7 @@ class LinuxNeighborFastPath implements NeighborFastPath {
   }
 
   setPassive(isPassive: boolean): void {
-    this.#native.neighborSetPassive(this.#handle, Number(isPassive))
+    this.#native.neighborSetPassive(this.#handle, isPassive ? 1 : 0)
   }
 
   heartbeat(withinMs: number): void {

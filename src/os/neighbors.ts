@@ -52,12 +52,15 @@ export function listPermanentNeighbors(ip: Ip): ReadonlyMap<number, string> {
 export function listUnresolvedGateways(links: readonly Link[]) {
   return (['ipv4', 'ipv6'] as const).flatMap((family) => {
     const { gateway, link = '' } = lookUpDefaultRoute(family, links) ?? {}
-    const index = links.find(({ name }) => name === link)?.index
-    const entry = gateway && listEntries(gateway).find((one) => one.index === index && !one.isPermanent)
-    const ticks = readUint32(
-      entry?.attributes.get(NDA_CACHEINFO)?.subarray(CACHEINFO_UPDATED_OFFSET, CACHEINFO_UPDATED_OFFSET + 4),
-    )
-    return gateway && ticks !== null ? { gateway, link, attemptAgeMs: ticks * CLOCK_TICK_MS } : []
+    if (!gateway) return []
+
+    const linkIndex = links.find(({ name }) => name === link)?.index
+    const entry = listEntries(gateway).find(({ index, isPermanent }) => index === linkIndex && !isPermanent)
+    const cacheInfo = entry?.attributes.get(NDA_CACHEINFO)
+    const ticks = readUint32(cacheInfo?.subarray(CACHEINFO_UPDATED_OFFSET, CACHEINFO_UPDATED_OFFSET + 4))
+    if (ticks === null) return []
+
+    return { gateway, link, attemptAgeMs: ticks * CLOCK_TICK_MS }
   })
 }
 
@@ -67,11 +70,16 @@ function listEntries(ip: Ip) {
   header[0] = ADDRESS_FAMILY_NUMBERS[ip.family]
   const request = encodeNetlinkRequest({ type: RTM_GETNEIGH, isDump: true }, header)
   const reply = loadNativeAddon().netlinkRequest(NETLINK_ROUTE, request)
-  return [...(typeof reply === 'number' ? [] : splitNetlinkMessages(reply))].flatMap(({ body }) => {
+  if (typeof reply === 'number') return []
+
+  return [...splitNetlinkMessages(reply)].flatMap(({ body }) => {
     const index = readUint32(body.subarray(NDMSG_INDEX_OFFSET, NDMSG_STATE_OFFSET))
     const attributes = decodeNetlinkAttributes(body.subarray(NDMSG_BYTES))
     const address = readIpAttribute(attributes.get(NDA_DST), ip.family)
-    const isPermanent = ((readUint32(body.subarray(NDMSG_STATE_OFFSET, NDMSG_BYTES)) ?? 0) & NUD_PERMANENT) !== 0
-    return index && address && isSameIp(address, ip) ? { index, isPermanent, attributes } : []
+    if (!index || !address || !isSameIp(address, ip)) return []
+
+    // The state is the lower half of this word.
+    const state = readUint32(body.subarray(NDMSG_STATE_OFFSET, NDMSG_BYTES)) ?? 0
+    return { index, isPermanent: (state & NUD_PERMANENT) !== 0, attributes }
   })
 }

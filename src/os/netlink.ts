@@ -22,6 +22,11 @@ const HEADER_BYTES = 16
 const ATTRIBUTE_HEADER_BYTES = 4
 const INFO_BYTES = 16
 const ADDR_BYTES = 8
+/** Byte offsets of fields in nlmsghdr, ifinfomsg and ifaddrmsg. */
+const NLMSGHDR = { typeAt: 4, flagsAt: 6 } as const
+const IFINFOMSG = { hardwareTypeAt: 2, indexAt: 4, flagsAt: 8 } as const
+const IFADDRMSG = { prefixBitsAt: 1, flagsAt: 2, indexAt: 4 } as const
+const MAC_BYTES = 6
 const HARDWARE_ETHERNET = 1
 const ATTRIBUTE_ADDRESS = 1
 const ATTRIBUTE_NAME = 3
@@ -77,15 +82,23 @@ export function decodeLinks(bytes: Uint8Array, { hasVrrp = false } = {}): Link[]
     if (type === NEWLINK) {
       const link = decodeLink(body)
       if (link) links.push(link)
-    } else if (type === NEWADDR) collectAddress(body, addressesByLink, hasVrrp)
+    } else if (type === NEWADDR) {
+      collectAddress(body, addressesByLink, hasVrrp)
+    }
   }
 
   return applyUplinkCarriers(links).map((link) => {
     const addresses = addressesByLink.get(link.index)
     if (!addresses) return link
+
     const { linkLocal, others } = addresses
-    const floating = hasVrrp && linkLocal?.skipsDad && { linkLocalMayFloat: true }
-    return { ...link, linkLocal: linkLocal && formatIp(linkLocal.ip), ...floating, addresses: others }
+    const linkLocalMayFloat = hasVrrp && linkLocal?.skipsDad
+    return {
+      ...link,
+      linkLocal: linkLocal && formatIp(linkLocal.ip),
+      ...(linkLocalMayFloat && { linkLocalMayFloat }),
+      addresses: others,
+    }
   })
 }
 
@@ -100,26 +113,31 @@ const GUEST_PORT_PATTERN = /^(?:tap|vnet|veth|fw)/
  * The kernel reports that a bridge has a carrier as long as any port has one, even the port of a guest.
  */
 function applyUplinkCarriers(links: readonly DecodedLink[]): Link[] {
-  const uplinks = Map.groupBy(
-    links.filter(({ name }) => !GUEST_PORT_PATTERN.test(name)),
-    ({ master }) => master,
-  )
-  const bridges = new Map<number | null, readonly Link[] | undefined>(
-    links.flatMap(({ index, kind }) => (kind === 'bridge' ? [[index, uplinks.get(index)]] : [])),
-  )
+  const nonGuestLinks = links.filter(({ name }) => !GUEST_PORT_PATTERN.test(name))
+  const uplinksByMaster = Map.groupBy(nonGuestLinks, ({ master }) => master)
+  const uplinksByBridge = new Map<number | null, readonly Link[] | undefined>()
+  for (const { index, kind } of links) {
+    if (kind === 'bridge') uplinksByBridge.set(index, uplinksByMaster.get(index))
+  }
+
   return links.map(({ kind, parent, ...link }) => {
-    const ports = bridges.get(kind.endsWith('vlan') ? parent : link.index)
-    return ports ? { ...link, isBridged: true, carrier: link.carrier && ports.some(({ carrier }) => carrier) } : link
+    const bridgeIndex = kind.endsWith('vlan') ? parent : link.index
+    const uplinks = uplinksByBridge.get(bridgeIndex)
+    if (!uplinks) return link
+    return { ...link, isBridged: true, carrier: link.carrier && uplinks.some(({ carrier }) => carrier) }
   })
 }
 
 /** Yields the type and body of each netlink message. Skips a truncated final message. */
 export function* splitNetlinkMessages(bytes: Uint8Array): Generator<Readonly<{ type: number; body: Uint8Array }>> {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
+  let at = 0
+  while (at + HEADER_BYTES <= bytes.length) {
     const length = view.getUint32(at, LITTLE_ENDIAN)
     if (length < HEADER_BYTES || at + length > bytes.length) break
-    yield { type: view.getUint16(at + 4, LITTLE_ENDIAN), body: bytes.subarray(at + HEADER_BYTES, at + length) }
+
+    const type = view.getUint16(at + NLMSGHDR.typeAt, LITTLE_ENDIAN)
+    yield { type, body: bytes.subarray(at + HEADER_BYTES, at + length) }
     at += alignTo4Bytes(length)
   }
 }
@@ -138,8 +156,8 @@ export function encodeNetlinkRequest(
 
   const message = Buffer.concat([new Uint8Array(HEADER_BYTES), header, ...parts])
   message.writeUInt32LE(message.length)
-  message.writeUInt16LE(type, 4)
-  message.writeUInt16LE(isDump ? FLAG_REQUEST | FLAG_DUMP : FLAG_REQUEST, 6)
+  message.writeUInt16LE(type, NLMSGHDR.typeAt)
+  message.writeUInt16LE(isDump ? FLAG_REQUEST | FLAG_DUMP : FLAG_REQUEST, NLMSGHDR.flagsAt)
   return message
 }
 
@@ -163,13 +181,14 @@ function collectAddress(bytes: Uint8Array, addressesByLink: Map<number, Addresse
   const attributes = decodeNetlinkAttributes(bytes.subarray(ADDR_BYTES))
   // With a peer (ip address add A peer B), IFA_ADDRESS is the peer's address and IFA_LOCAL the local one. Otherwise
   // either may be missing.
-  const [address, local] = [ADDR_ADDRESS, ADDR_LOCAL].map((type) => readIpAttribute(attributes.get(type), family))
+  const address = readIpAttribute(attributes.get(ADDR_ADDRESS), family)
+  const local = readIpAttribute(attributes.get(ADDR_LOCAL), family)
   const localIp = local ?? address
   // The header holds only the low eight flag bits, and kernels before 3.14 send only those.
-  const flags = readUint32(attributes.get(ADDR_FLAGS)) ?? view.getUint8(2)
+  const flags = readUint32(attributes.get(ADDR_FLAGS)) ?? view.getUint8(IFADDRMSG.flagsAt)
   if (!localIp || (flags & NOT_USABLE) !== 0) return
 
-  const index = view.getUint32(4, LITTLE_ENDIAN)
+  const index = view.getUint32(IFADDRMSG.indexAt, LITTLE_ENDIAN)
   const addresses = addressesByLink.get(index) ?? { linkLocal: null, others: [] }
   addressesByLink.set(index, addresses)
 
@@ -180,10 +199,12 @@ function collectAddress(bytes: Uint8Array, addressesByLink: Map<number, Addresse
     return
   }
 
-  const mayFloat = (flags & DEPRECATED) !== 0 || (hasVrrp && (flags & NO_LIFETIME) !== 0)
+  const isDeprecated = (flags & DEPRECATED) !== 0
+  const isStatic = (flags & NO_LIFETIME) !== 0
+  const mayFloat = isDeprecated || (hasVrrp && isStatic)
   addresses.others.push({
     address: formatIp(localIp),
-    prefixBits: getLocalPrefixBits({ localIp, peerIp: address ?? localIp }, view.getUint8(1)),
+    prefixBits: getLocalPrefixBits({ localIp, peerIp: address ?? localIp }, view.getUint8(IFADDRMSG.prefixBitsAt)),
     ...(mayFloat && { mayFloat }),
   })
 }
@@ -193,9 +214,10 @@ function collectAddress(bytes: Uint8Array, addressesByLink: Map<number, Addresse
  * when it comes up, with duplicate address detection. A floating one, such as VRRP's fe80::1, is added later and skips
  * that check. The lower address breaks ties, so that the kernel's order does not matter.
  */
-function isPreferred(one: LinkLocal, other: LinkLocal): boolean {
-  if (one.skipsDad !== other.skipsDad) return other.skipsDad
-  return one.createdCs === other.createdCs ? one.ip.bits < other.ip.bits : one.createdCs < other.createdCs
+function isPreferred(candidate: LinkLocal, other: LinkLocal): boolean {
+  if (candidate.skipsDad !== other.skipsDad) return other.skipsDad
+  if (candidate.createdCs !== other.createdCs) return candidate.createdCs < other.createdCs
+  return candidate.ip.bits < other.ip.bits
 }
 
 /**
@@ -204,7 +226,8 @@ function isPreferred(one: LinkLocal, other: LinkLocal): boolean {
  */
 function getLocalPrefixBits({ localIp, peerIp }: Readonly<{ localIp: Ip; peerIp: Ip }>, bits: number): number {
   const width = ADDRESS_BITS[localIp.family]
-  return bits <= width && maskIp(localIp, bits).bits === maskIp(peerIp, bits).bits ? bits : width
+  const isInPeerPrefix = bits <= width && maskIp(localIp, bits).bits === maskIp(peerIp, bits).bits
+  return isInPeerPrefix ? bits : width
 }
 
 /** Reads an IP address from a netlink attribute. Returns null if the attribute is missing or has the wrong length. */
@@ -224,29 +247,29 @@ function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
   if (bytes.length < INFO_BYTES) return undefined
 
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const flags = view.getUint32(8, LITTLE_ENDIAN)
+  const flags = view.getUint32(IFINFOMSG.flagsAt, LITTLE_ENDIAN)
   const attributes = decodeNetlinkAttributes(bytes.subarray(INFO_BYTES))
   const name = attributes.get(ATTRIBUTE_NAME)
   const address = attributes.get(ATTRIBUTE_ADDRESS)
   if (!name) return undefined
-  const ethernet = view.getUint16(2, LITTLE_ENDIAN) === HARDWARE_ETHERNET && address?.length === 6
+  const hardwareType = view.getUint16(IFINFOMSG.hardwareTypeAt, LITTLE_ENDIAN)
+  const isEthernet = hardwareType === HARDWARE_ETHERNET && address?.length === MAC_BYTES
 
   const info = decodeNetlinkAttributes(attributes.get(ATTRIBUTE_LINK_INFO) ?? new Uint8Array())
-  const [kind, masterKind] = [LINK_INFO_KIND, LINK_INFO_SLAVE_KIND].map((type) =>
-    new TextDecoder().decode(info.get(type)).replace('\0', ''),
-  )
-  const bond = kind === 'bond' && info.get(LINK_INFO_DATA)
-  const activeSlave = bond ? readUint32(decodeNetlinkAttributes(bond).get(BOND_ACTIVE_SLAVE)) : null
+  const kind = decodeLinkKind(info.get(LINK_INFO_KIND))
+  const masterKind = decodeLinkKind(info.get(LINK_INFO_SLAVE_KIND))
+  const bondData = kind === 'bond' ? info.get(LINK_INFO_DATA) : undefined
+  const activeSlave = bondData ? readUint32(decodeNetlinkAttributes(bondData).get(BOND_ACTIVE_SLAVE)) : null
 
   return {
-    kind: kind ?? '',
+    kind,
     parent: attributes.has(ATTRIBUTE_PARENT_NAMESPACE) ? null : readUint32(attributes.get(ATTRIBUTE_PARENT)),
     ...(kind === 'vrf' && { isVrf: true }),
     ...(masterKind === 'vrf' && { isVrfMember: true }),
     ...(activeSlave !== null && { activeSlave }),
-    index: view.getInt32(4, LITTLE_ENDIAN),
+    index: view.getInt32(IFINFOMSG.indexAt, LITTLE_ENDIAN),
     name: new TextDecoder().decode(name).replace(/\0.*$/s, ''),
-    mac: ethernet ? formatMac(address) : null,
+    mac: isEthernet ? formatMac(address) : null,
     up: (flags & FLAG_UP) !== 0,
     carrier: (flags & FLAG_LOWER_UP) !== 0,
     broadcast: (flags & FLAG_BROADCAST) !== 0,
@@ -260,17 +283,23 @@ function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
   }
 }
 
+/** Decodes the NUL-terminated kind of a link, such as `bridge`. Returns '' if the attribute is missing. */
+function decodeLinkKind(bytes: Uint8Array | undefined): string {
+  return new TextDecoder().decode(bytes).replace('\0', '')
+}
+
 /** Decodes a sequence of netlink attributes into a map from type to value. */
 export function decodeNetlinkAttributes(bytes: Uint8Array): Map<number, Uint8Array> {
   const attributes = new Map<number, Uint8Array>()
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  for (let at = 0; at + ATTRIBUTE_HEADER_BYTES <= bytes.length; ) {
+
+  let at = 0
+  while (at + ATTRIBUTE_HEADER_BYTES <= bytes.length) {
     const length = view.getUint16(at, LITTLE_ENDIAN)
     if (length < ATTRIBUTE_HEADER_BYTES || at + length > bytes.length) break
-    attributes.set(
-      view.getUint16(at + 2, LITTLE_ENDIAN) & ATTRIBUTE_TYPE_MASK,
-      bytes.subarray(at + ATTRIBUTE_HEADER_BYTES, at + length),
-    )
+
+    const type = view.getUint16(at + 2, LITTLE_ENDIAN) & ATTRIBUTE_TYPE_MASK
+    attributes.set(type, bytes.subarray(at + ATTRIBUTE_HEADER_BYTES, at + length))
     at += alignTo4Bytes(length)
   }
   return attributes

@@ -23,10 +23,8 @@ const ERRNO_DESCRIPTIONS: Readonly<Record<string, readonly [NetworkErrorDetails[
  */
 export function toNetworkError(thrown: unknown, action: string): OperationalError<NetworkErrorDetails> {
   const name: unknown = Reflect.get(Object(thrown), 'code')
-  const [code, description] = (typeof name === 'string' && ERRNO_DESCRIPTIONS[name]) || [
-    'system',
-    getErrorMessage(thrown),
-  ]
+  const known = typeof name === 'string' ? ERRNO_DESCRIPTIONS[name] : undefined
+  const [code, description] = known ?? ['system', getErrorMessage(thrown)]
   return new OperationalError({ code }, `cannot ${action}: ${description}`, thrown)
 }
 

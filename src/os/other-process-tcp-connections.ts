@@ -39,6 +39,9 @@ const INET_DIAG_TOS = 5
 const INET_DIAG_TCLASS = 6
 const INET_DIAG_BC_JMP = 1
 const INET_DIAG_BC_D_COND = 8
+/** Sizes of a bytecode operation, and of a condition without its address (see `encodeFilter`). */
+const OPERATION_BYTES = 4
+const CONDITION_HEADER_BYTES = 12
 const ANY_PORT = -1
 
 type SocketEntry = OtherProcessTcpConnection & Readonly<{ inode: number }>
@@ -63,7 +66,7 @@ export function listOtherProcessTcpConnections(remotes: readonly Ip[]): readonly
 
   // If the peer runs on this node, its end of this process's connection is also listed and must be excluded.
   const isPeerOfLocalSocket = ({ local, remote }: SocketEntry) =>
-    localSockets.some((one) => isSameEndpoint(one.local, remote) && isSameEndpoint(one.remote, local))
+    localSockets.some((socket) => isSameEndpoint(socket.local, remote) && isSameEndpoint(socket.remote, local))
   return sockets.flatMap((socket) => {
     const { inode, ...connection } = socket
     return inodes.has(inode) || isPeerOfLocalSocket(socket) ? [] : connection
@@ -72,8 +75,10 @@ export function listOtherProcessTcpConnections(remotes: readonly Ip[]): readonly
 
 function dumpSockets(family: IpFamily, remotes: readonly Ip[]): readonly SocketEntry[] {
   const header = Buffer.alloc(REQUEST_BYTES)
-  header.set([ADDRESS_FAMILY_NUMBERS[family], IPPROTO_TCP, (1 << (INET_DIAG_TOS - 1)) | (1 << (INET_DIAG_TCLASS - 1))])
-  header.writeUInt32LE(1 << TCP_ESTABLISHED, 4)
+  const extensions = (1 << (INET_DIAG_TOS - 1)) | (1 << (INET_DIAG_TCLASS - 1))
+  const states = 1 << TCP_ESTABLISHED
+  header.set([ADDRESS_FAMILY_NUMBERS[family], IPPROTO_TCP, extensions])
+  header.writeUInt32LE(states, 4)
 
   const filter = new Map([[INET_DIAG_REQ_BYTECODE, encodeFilter(remotes)]])
   const request = encodeNetlinkRequest({ type: SOCK_DIAG_BY_FAMILY, isDump: true }, header, filter)
@@ -91,17 +96,30 @@ function dumpSockets(family: IpFamily, remotes: readonly Ip[]): readonly SocketE
  * end rejects. A condition continues with `u8 family · u8 prefix length · u16 – · i32 port · address`.
  */
 function encodeFilter(remotes: readonly Ip[]): Uint8Array {
-  return remotes.reduce((rest, ip) => {
-    const condition = Buffer.concat([new Uint8Array(12), encodeIpToBytes(ip)])
-    condition.set([INET_DIAG_BC_D_COND, condition.length])
-    condition.writeUInt16LE(condition.length + 4, 2)
-    condition.set([ADDRESS_FAMILY_NUMBERS[ip.family], ADDRESS_BITS[ip.family]], 4)
-    condition.writeInt32LE(ANY_PORT, 8)
-    if (rest.length === 0) return condition
-    const accept = Buffer.of(INET_DIAG_BC_JMP, 4, 0, 0)
-    accept.writeUInt16LE(rest.length + 4, 2)
-    return Buffer.concat([condition, accept, rest])
-  }, Buffer.alloc(0))
+  // The program is built from its end, because each jump needs the length of the code that follows it.
+  let program: Uint8Array = Buffer.alloc(0)
+  for (const ip of remotes) {
+    const condition = encodeRemoteCondition(ip)
+    program = program.length === 0 ? condition : Buffer.concat([condition, encodeJumpOver(program), program])
+  }
+  return program
+}
+
+/** Encodes a condition that continues with the next operation if the remote address is `ip`, and otherwise skips it. */
+function encodeRemoteCondition(ip: Ip): Uint8Array {
+  const condition = Buffer.concat([new Uint8Array(CONDITION_HEADER_BYTES), encodeIpToBytes(ip)])
+  condition.set([INET_DIAG_BC_D_COND, condition.length])
+  condition.writeUInt16LE(condition.length + OPERATION_BYTES, 2)
+  condition.set([ADDRESS_FAMILY_NUMBERS[ip.family], ADDRESS_BITS[ip.family]], OPERATION_BYTES)
+  condition.writeInt32LE(ANY_PORT, 8)
+  return condition
+}
+
+/** Encodes an operation that accepts the socket by jumping over the rest of the program. */
+function encodeJumpOver(rest: Uint8Array): Uint8Array {
+  const jump = Buffer.of(INET_DIAG_BC_JMP, OPERATION_BYTES, 0, 0)
+  jump.writeUInt16LE(rest.length + OPERATION_BYTES, 2)
+  return jump
 }
 
 function decodeSocket(body: Uint8Array, family: IpFamily): SocketEntry {
