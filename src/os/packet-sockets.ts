@@ -59,7 +59,8 @@ const INTERFACE_INDEX_OFFSET = 0xffff_f008
 
 /**
  * Like `openArpNdpProbeSocket`, but receives only replies for one address, so that a burst of gratuitous announcements
- * cannot displace them. It also ignores the link's VLAN interfaces, whose frames the kernel passes to both.
+ * cannot displace them. It also ignores frames for the link's VLAN interfaces, which the kernel passes to both the VLAN
+ * interface and the link.
  */
 export function openNeighborReplySocket(ip: Ip, link: Link): ArpNdpProbeSocket {
   const protocol = ip.family === 'ipv4' ? 'arp' : 'ndp'
@@ -97,8 +98,9 @@ export type TcpSynSocket = Readonly<{
 
 /**
  * Opens a packet socket that receives, on any interface, the TCP segments and ICMP errors that refer to a sequence
- * number whose upper 16 bits are `sequencePrefix`. With `bypassesTc`, this host's tc programs see neither what it sends
- * nor, before it does, what it receives. Throws an OperationalError with code `noCapability` or `system`.
+ * number whose upper 16 bits are `sequencePrefix`. With `bypassesTc`, sent packets skip this host's tc programs, and the
+ * socket gets received packets before those programs do. Throws an OperationalError with code `noCapability` or
+ * `system`.
  */
 export function openTcpSynSocket(family: IpFamily, sequencePrefix: number, bypassesTc: boolean): TcpSynSocket {
   const { etherType, protocolAt, icmp, acknowledgmentAt, quotedSequenceAt } = SYN_REPLY_LAYOUTS[family]
@@ -107,6 +109,7 @@ export function openTcpSynSocket(family: IpFamily, sequencePrefix: number, bypas
     ...buildBpfValueInListCheck(etherType),
     buildBpfStatement(BPF_LOAD_BYTE, protocolAt),
     ...buildBpfValueInListCheck(IPPROTO_TCP, icmp),
+    // Load the upper half of TCP's acknowledgment number, or of the sequence number that an ICMP error quotes.
     { code: BPF_JUMP_EQUAL, jt: 2, jf: 0, k: icmp },
     buildBpfStatement(BPF_LOAD_HALF, acknowledgmentAt),
     buildBpfStatement(BPF_JUMP, 1),
@@ -114,9 +117,11 @@ export function openTcpSynSocket(family: IpFamily, sequencePrefix: number, bypas
     ...buildBpfValueInListCheck(sequencePrefix),
     buildBpfStatement(BPF_RETURN, WHOLE_FRAME),
   ])
+
   const addon = loadNativeAddon()
   const descriptor = addon.packetOpenDatagram(etherType, Number(bypassesTc), filter)
   if (descriptor < 0) throw createSystemError(descriptor, 'open a packet socket')
+
   const buffer = new Uint8Array(MAX_FRAME_BYTES)
   const address = Buffer.alloc(SOCKADDR_LL.bytes)
   const macField = address.subarray(SOCKADDR_LL.macAt, SOCKADDR_LL.macAt + MAC_BYTES)
@@ -145,6 +150,7 @@ function openPacketSocket(link: Link, etherType: number, conditions: readonly Bp
   ])
   const descriptor = loadNativeAddon().packetOpen(etherType, link.index, filter)
   if (descriptor < 0) throw createSystemError(descriptor, `open a packet socket on interface ${link.name}`)
+
   const buffer = new Uint8Array(MAX_FRAME_BYTES)
   return {
     send(frame) {

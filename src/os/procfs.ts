@@ -12,7 +12,10 @@ const IPV6_ROUTES_PATH = '/proc/net/ipv6_route'
 const RESOLV_CONF_PATH = '/etc/resolv.conf'
 const ARP_TABLE_PATH = '/proc/net/arp'
 const RAW_SOCKETS = ['/proc/net/raw', '/proc/net/raw6']
-/** The table shows the IP protocol of a raw socket as its port: 112 is VRRP, and keepalived uses 51 with `auth_type AH`. */
+/**
+ * The table shows the IP protocol of a raw socket as its port, in hexadecimal. VRRP is 112 (0x70), and keepalived uses
+ * 51 (0x33) with `auth_type AH`.
+ */
 const VRRP_SOCKET = /:00(?:70|33)$/
 const RP_FILTER_STRICT = 1
 /** The values of `arp_ignore` with which the kernel replies for the addresses of all links. */
@@ -78,7 +81,7 @@ export function readIpv4DefaultGateways(): readonly string[] {
 
 /**
  * Parses the default gateways from the contents of /proc/net/route and /proc/net/ipv6_route. Other routes are ignored,
- * because CNI plugins add one per node. With `link`, so are the routes of other interfaces.
+ * because CNI plugins add one per node. If `link` is given, the routes of other interfaces are ignored too.
  */
 export function parseDefaultGateways(routes: string, routes6: string, link?: string): readonly string[] {
   const isOnLink = (row: readonly string[]) => link === undefined || row.includes(link)

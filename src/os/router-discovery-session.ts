@@ -50,7 +50,9 @@ export class RouterDiscoverySession {
   readonly #lastSeenMs = new Map<string, number>()
   readonly #startedMs: number
   #initialRemaining = INITIAL_MESSAGE_COUNT
+  // Time of the last advertisement.
   #advertisedMs = Number.NEGATIVE_INFINITY
+  // Times at which the next advertisement and the next solicitation are due.
   #advertiseMs: number
   #solicitMs: number
   #timer: Timer | undefined
@@ -82,6 +84,7 @@ export class RouterDiscoverySession {
     this.#timer?.cancel()
   }
 
+  // Records an advertisement. Returns whether the router was added to the discovered routers.
   #recordRouter(router: string, nowMs: number): boolean {
     const isNew = !this.#lastSeenMs.has(router)
     if (isNew && this.#lastSeenMs.size >= MAX_ROUTERS) {
@@ -89,6 +92,7 @@ export class RouterDiscoverySession {
       if (stale === undefined) return false
       this.#lastSeenMs.delete(stale)
     }
+
     this.#lastSeenMs.set(router, nowMs)
     if (isNew) this.#options.onChange()
     return isNew
@@ -101,11 +105,13 @@ export class RouterDiscoverySession {
   /** Sends the messages that are due and arms the timer for the next one. */
   #run(): void {
     this.#timer?.cancel()
+
     const { clock } = this.#options
     const nowMs = clock.monotonicMs()
     if (this.#advertiseMs <= nowMs) this.#advertise(nowMs)
     const hasNoRouter = this.#lastSeenMs.size === 0
     if (hasNoRouter && this.#solicitMs <= nowMs) this.#solicit(nowMs)
+
     const nextMs = hasNoRouter ? Math.min(this.#advertiseMs, this.#solicitMs) : this.#advertiseMs
     this.#timer = clock.after(Math.max(1, nextMs - nowMs), () => this.#run())
   }

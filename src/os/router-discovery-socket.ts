@@ -104,6 +104,7 @@ export class RouterDiscoverySocket {
       }
       this.#handlePacket(this.#buffer.subarray(0, length))
     }
+
     this.#backoffTimer = this.#options.clock.after(READ_BACKOFF_MS, () => this.#native.routersArm(this.#handle))
   }
 
@@ -111,6 +112,7 @@ export class RouterDiscoverySocket {
     const from = formatIp(decodeIpFromBytes(received, 'ipv6'))
     const hopLimit = received[ADDRESS_BYTES] ?? 0
     const message = decodeRouterMessage({ bytes: received.subarray(HEADER_BYTES), from, hopLimit })
+
     if ('malformed' in message || this.#options.isLocalAddress(from)) return
     if (message.isFromSpeaker && this.#options.isSpeaker) return
     this.#discovery.handleMessage(from, message)

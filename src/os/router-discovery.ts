@@ -16,8 +16,8 @@ export type RouterDiscoveryOptions = Readonly<{
   /** Returns a number in [0, 1). */
   random: () => number
   /**
-   * Called once when a link's socket fails to open. Opening is retried, and the callback is not repeated until it has
-   * succeeded.
+   * Called when a link's socket fails to open. Opening is retried, and the callback is not called again for that link
+   * until an attempt has succeeded.
    */
   onError(error: Error): void
   /** Whether to mark the sent messages as a speaker's, and to ignore those of other speakers. */
@@ -72,6 +72,7 @@ class LinuxRouterDiscovery implements RouterDiscovery {
     if (this.#isClosed) return
     this.#retry?.cancel()
     const links = new Map(this.#options.links.list().map((link) => [link.name, link]))
+
     for (const [name, socket] of this.#sockets) {
       const link = links.get(name)
       if (link && this.#watchedLinks.has(name) && isUsable(link) && socket.matchesLink(link)) continue
@@ -79,11 +80,13 @@ class LinuxRouterDiscovery implements RouterDiscovery {
       socket.close()
       this.#sockets.delete(name)
     }
+
     for (const name of this.#watchedLinks) {
       const link = links.get(name)
       if (!link || !isUsable(link)) this.#failing.delete(name)
       else if (!this.#sockets.has(name)) this.#open(link)
     }
+
     if (this.#failing.size > 0) this.#retry = this.#options.clock.after(RETRY_MS, () => this.#reconcile())
   }
 
@@ -109,6 +112,7 @@ class LinuxRouterDiscovery implements RouterDiscovery {
   /** Notifies the listeners in a microtask, once for all changes made until then. */
   #notify(): void {
     if (this.#isNotifyPending) return
+
     this.#isNotifyPending = true
     queueMicrotask(() => {
       this.#isNotifyPending = false
@@ -119,8 +123,8 @@ class LinuxRouterDiscovery implements RouterDiscovery {
 
 /**
  * Returns whether router discovery can run on a link. Its messages are multicast and need a link-local source address
- * (RFC 4861 §4.2). That must not be a floating address, because the router lifetime of 0 would make hosts delete their
- * default route through it (§6.3.4).
+ * (RFC 4861 §4.2). The source must not be a floating address, because the router lifetime of 0 would make hosts delete
+ * their default route through that address (§6.3.4).
  */
 function isUsable({ up, carrier, multicast, linkLocal, linkLocalMayFloat, mac }: Link): boolean {
   return up && carrier && multicast && linkLocal !== null && !linkLocalMayFloat && !hasVirtualMac({ mac })

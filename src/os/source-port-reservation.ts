@@ -21,6 +21,7 @@ export function reserveSourcePort(ip: Ip, port: number): () => void {
   // This socket does not allow sharing, so binding fails if any other socket has the port.
   const result = addon.tcpBind(bound, encodeIpToBytes(mapToIpv6(ip)), port, NO_SCOPE)
   const sink = result < 0 ? result : addon.tcpOpenSink(bound)
+
   addon.tcpClose(bound)
   if (sink < 0) throw createSystemError(sink, action)
   return () => addon.tcpClose(sink)

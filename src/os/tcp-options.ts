@@ -57,6 +57,7 @@ export function isIpv6Supported(): boolean {
 export function encodeMd5Key(password: string): Uint8Array {
   const key = new TextEncoder().encode(password)
   if (key.length > 0 && key.length <= MAX_MD5_KEY_BYTES) return key
+
   const reason =
     key.length === 0 ? 'it is empty' : `it has ${key.length} bytes, and TCP MD5 allows at most ${MAX_MD5_KEY_BYTES}`
   throw new OperationalError<TcpError>({ code: 'badPassword' }, `the password cannot be used: ${reason}`)
@@ -112,6 +113,7 @@ export function bindToAddress(fd: number, { address, port }: SocketAddress, acti
     new TextEncoder().encode(scope ?? ''),
   )
   if (result >= 0) return
+
   // The kernel returns EINVAL for a link-local address without an interface.
   if (result === -EINVAL && scope === null) {
     throw new OperationalError<TcpError>(
@@ -119,6 +121,7 @@ export function bindToAddress(fd: number, { address, port }: SocketAddress, acti
       `cannot ${action}: the link-local address ${address} needs an interface, as in fe80::1%eth0`,
     )
   }
+
   const code = getSystemErrorName(result)
   if (!ADDRESS_ERRORS.has(code)) throw createSystemError(result, action)
   throw toNetworkError(Object.assign(new Error(code), { code }), action)
