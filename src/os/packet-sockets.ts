@@ -119,7 +119,7 @@ export function openTcpSynSocket(family: IpFamily, sequencePrefix: number, bypas
   ])
 
   const addon = loadNativeAddon()
-  const descriptor = addon.packetOpenDatagram(etherType, Number(bypassesTc), filter)
+  const descriptor = addon.packetOpenDatagram(etherType, bypassesTc ? 1 : 0, filter)
   if (descriptor < 0) throw createSystemError(descriptor, 'open a packet socket')
 
   const buffer = new Uint8Array(MAX_FRAME_BYTES)

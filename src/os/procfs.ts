@@ -21,16 +21,19 @@ const RP_FILTER_STRICT = 1
 /** The values of `arp_ignore` with which the kernel replies for the addresses of all links. */
 const ARP_IGNORE_FOR_ANY_LINK = new Set([0, 3])
 const ZERO_ADDRESS_HEX = '00000000'
+/** Column indexes of /proc/net/route, /proc/net/ipv6_route and /proc/net/arp. Routes are in hexadecimal. */
+const IPV4_ROUTE_COLUMNS = { link: 0, destination: 1, gateway: 2, metric: 6, mask: 7 } as const
+const IPV6_ROUTE_COLUMNS = { prefixBits: 1, gateway: 4, link: 9 } as const
+const ARP_COLUMNS = { ip: 0, mac: 3 } as const
+
+type Row = readonly string[]
 
 /**
  * Returns whether a link uses strict reverse-path filtering, which drops packets whose sender is routed through another
  * link. The higher of the `all` and per-link `rp_filter` settings applies.
  */
 export function hasStrictRpFilter(link: string): boolean {
-  return (
-    Math.max(...['all', link].map((name) => Number(readOrEmpty(`${IPV4_CONF_DIR}/${name}/rp_filter`)))) ===
-    RP_FILTER_STRICT
-  )
+  return readEffectiveIpv4Sysctl(link, 'rp_filter') === RP_FILTER_STRICT
 }
 
 /**
@@ -38,9 +41,14 @@ export function hasStrictRpFilter(link: string): boolean {
  * kube-proxy's strictARP disables this by setting 1.
  */
 export function isArpAnsweredForOtherLinks(link: string): boolean {
-  return ARP_IGNORE_FOR_ANY_LINK.has(
-    Math.max(...['all', link].map((name) => Number(readOrEmpty(`${IPV4_CONF_DIR}/${name}/arp_ignore`)))),
-  )
+  return ARP_IGNORE_FOR_ANY_LINK.has(readEffectiveIpv4Sysctl(link, 'arp_ignore'))
+}
+
+/** Returns the higher of the `all` value and the link's value of an IPv4 sysctl. */
+function readEffectiveIpv4Sysctl(link: string, sysctl: string): number {
+  const forAll = Number(readOrEmpty(`${IPV4_CONF_DIR}/all/${sysctl}`))
+  const forLink = Number(readOrEmpty(`${IPV4_CONF_DIR}/${link}/${sysctl}`))
+  return Math.max(forAll, forLink)
 }
 
 /** Returns the interface of the IPv4 default route, or null if there is none. */
@@ -50,15 +58,21 @@ export function readDefaultRouteInterface(): string | null {
 
 /** Returns whether a route other than a default route leads through a gateway on this link. */
 export function hasSpecificGatewayRoute(link: string, family: IpFamily): boolean {
-  const routes =
-    family === 'ipv4'
-      ? parseRows(readOrEmpty(ROUTES_PATH)).map(([name, , gateway, , , , , mask]) => ({ name, gateway, mask }))
-      : parseRows(`no heading\n${readOrEmpty(IPV6_ROUTES_PATH)}`).map(([, mask, , , gateway, , , , , name]) => ({
-          name,
-          gateway,
-          mask,
-        }))
-  return routes.some(({ name, gateway = '', mask = '' }) => name === link && /[^0]/.test(gateway) && /[^0]/.test(mask))
+  if (family === 'ipv4') {
+    const columns = IPV4_ROUTE_COLUMNS
+    return parseRows(readOrEmpty(ROUTES_PATH)).some(
+      (row) => row[columns.link] === link && isNonZero(row[columns.gateway]) && isNonZero(row[columns.mask]),
+    )
+  }
+
+  const columns = IPV6_ROUTE_COLUMNS
+  return parseRowsWithoutHeading(readOrEmpty(IPV6_ROUTES_PATH)).some(
+    (row) => row[columns.link] === link && isNonZero(row[columns.gateway]) && isNonZero(row[columns.prefixBits]),
+  )
+}
+
+function isNonZero(hex = ''): boolean {
+  return /[^0]/.test(hex)
 }
 
 /** Returns the addresses of this node's default gateways and name servers. */
@@ -84,19 +98,22 @@ export function readIpv4DefaultGateways(): readonly string[] {
  * because CNI plugins add one per node. If `link` is given, the routes of other interfaces are ignored too.
  */
 export function parseDefaultGateways(routes: string, routes6: string, link?: string): readonly string[] {
-  const isOnLink = (row: readonly string[]) => link === undefined || row.includes(link)
-  const ipv4 = parseDefaultRoutes(routes)
-    .filter(isOnLink)
-    .map(([, , gateway = '']) => {
-      const bytes = Buffer.from(gateway, 'hex')
-      return decodeIpFromBytes(endianness() === 'LE' ? bytes.toReversed() : bytes, 'ipv4')
-    })
-  const ipv6 = parseRows(`no heading\n${routes6}`)
-    .filter(isOnLink)
-    .flatMap(([, prefixBits, , , gateway = '']) => {
-      return prefixBits === '00' ? decodeIpFromBytes(Buffer.from(gateway, 'hex'), 'ipv6') : []
-    })
-  return [...ipv4, ...ipv6].filter(({ bits }) => bits !== 0n).map(formatIp)
+  const isOnLink = (row: Row) => link === undefined || row.includes(link)
+
+  const ipv4Routes = parseDefaultRoutes(routes).filter(isOnLink)
+  const ipv4Gateways = ipv4Routes.map((row) => {
+    const bytes = Buffer.from(row[IPV4_ROUTE_COLUMNS.gateway] ?? '', 'hex')
+    return decodeIpFromBytes(endianness() === 'LE' ? bytes.toReversed() : bytes, 'ipv4')
+  })
+
+  const ipv6Routes = parseRowsWithoutHeading(routes6).filter(
+    (row) => isOnLink(row) && row[IPV6_ROUTE_COLUMNS.prefixBits] === '00',
+  )
+  const ipv6Gateways = ipv6Routes.map((row) =>
+    decodeIpFromBytes(Buffer.from(row[IPV6_ROUTE_COLUMNS.gateway] ?? '', 'hex'), 'ipv6'),
+  )
+
+  return [...ipv4Gateways, ...ipv6Gateways].filter(({ bits }) => bits !== 0n).map(formatIp)
 }
 
 /** Parses the name server addresses from the contents of resolv.conf(5). */
@@ -129,16 +146,14 @@ export function lookUpNeighborMac(ip: string): string | null {
  * null.
  */
 export function parseDefaultRouteInterface(routes: string): string | null {
-  const metricColumn = 6
-  return (
-    parseDefaultRoutes(routes).toSorted((a, b) => Number(a[metricColumn]) - Number(b[metricColumn]))[0]?.[0] ?? null
-  )
+  const getMetric = (row: Row) => Number(row[IPV4_ROUTE_COLUMNS.metric])
+  const [best] = parseDefaultRoutes(routes).toSorted((a, b) => getMetric(a) - getMetric(b))
+  return best?.[IPV4_ROUTE_COLUMNS.link] ?? null
 }
 
-function parseDefaultRoutes(routes: string): readonly (readonly string[])[] {
-  return parseRows(routes).filter(
-    ([, destination, , , , , , mask]) => destination === ZERO_ADDRESS_HEX && mask === ZERO_ADDRESS_HEX,
-  )
+function parseDefaultRoutes(routes: string): readonly Row[] {
+  const { destination, mask } = IPV4_ROUTE_COLUMNS
+  return parseRows(routes).filter((row) => row[destination] === ZERO_ADDRESS_HEX && row[mask] === ZERO_ADDRESS_HEX)
 }
 
 /**
@@ -146,15 +161,20 @@ function parseDefaultRoutes(routes: string): readonly (readonly string[])[] {
  * all zeros, are ignored.
  */
 export function findMacInArpTable(neighbors: string, ip: string): string | null {
-  const row = parseRows(neighbors).find(([address, , , mac]) => address === ip && mac !== '00:00:00:00:00:00')
-  return row?.[3] ?? null
+  const entry = parseRows(neighbors).find(
+    (row) => row[ARP_COLUMNS.ip] === ip && row[ARP_COLUMNS.mac] !== '00:00:00:00:00:00',
+  )
+  return entry?.[ARP_COLUMNS.mac] ?? null
 }
 
-function parseRows(table: string): readonly (readonly string[])[] {
-  return table
-    .split('\n')
-    .slice(1)
-    .map((line) => line.trim().split(/\s+/))
+/** Splits a table into rows and columns, and skips its heading. */
+function parseRows(table: string): readonly Row[] {
+  return parseRowsWithoutHeading(table).slice(1)
+}
+
+/** Splits a table that has no heading, such as /proc/net/ipv6_route, into rows and columns. */
+function parseRowsWithoutHeading(table: string): readonly Row[] {
+  return table.split('\n').map((line) => line.trim().split(/\s+/))
 }
 
 /** Reads a file, or returns '' if it is missing, as happens without IPv6 or for a link that was just deleted. */

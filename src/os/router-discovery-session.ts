@@ -59,7 +59,11 @@ export class RouterDiscoverySession {
 
   constructor(options: RouterDiscoverySessionOptions) {
     this.#options = options
-    this.#startedMs = this.#advertiseMs = this.#solicitMs = options.clock.monotonicMs()
+    const nowMs = options.clock.monotonicMs()
+    this.#startedMs = nowMs
+    this.#advertiseMs = nowMs
+    this.#solicitMs = nowMs
+
     this.#run()
   }
 
@@ -74,8 +78,14 @@ export class RouterDiscoverySession {
   /** Handles a validated router solicitation or advertisement from the given address. */
   handleMessage(from: string, message: RouterDiscoveryMessage): void {
     const nowMs = this.#options.clock.monotonicMs()
-    // A newly discovered router may not have received an advertisement from this node yet.
-    if (message.type === 'solicitation' || this.#recordRouter(from, nowMs)) this.#scheduleReply(nowMs)
+    if (message.type === 'solicitation') {
+      this.#scheduleReply(nowMs)
+    } else {
+      const isNewRouter = this.#recordRouter(from, nowMs)
+      // A newly discovered router may not have received an advertisement from this node yet.
+      if (isNewRouter) this.#scheduleReply(nowMs)
+    }
+
     this.#run()
   }
 
@@ -88,7 +98,7 @@ export class RouterDiscoverySession {
   #recordRouter(router: string, nowMs: number): boolean {
     const isNew = !this.#lastSeenMs.has(router)
     if (isNew && this.#lastSeenMs.size >= MAX_ROUTERS) {
-      const stale = this.neighbors.find((one) => nowMs - (this.#lastSeenMs.get(one) ?? 0) >= STALE_ROUTER_MS)
+      const stale = this.neighbors.find((known) => nowMs - (this.#lastSeenMs.get(known) ?? 0) >= STALE_ROUTER_MS)
       if (stale === undefined) return false
       this.#lastSeenMs.delete(stale)
     }

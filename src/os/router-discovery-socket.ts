@@ -82,16 +82,13 @@ export class RouterDiscoverySocket {
   #send(type: RouterDiscoveryMessage['type']): void {
     const { linkLocal, mac: linkLayer } = this.#link
     const from = encodeIpToBytes(parseIp(linkLocal ?? '') ?? IPV6_UNSPECIFIED)
+    const to = encodeIpToBytes(parseIp(DESTINATIONS[type]) ?? IPV6_UNSPECIFIED)
+
     const options = { linkLayer, ...(this.#options.isSpeaker && { isFromSpeaker: true as const }) }
     const message = encodeRouterMessage(
       type === 'advertisement' ? { type, lifetimeS: 0, ...options } : { type, ...options },
     )
-    this.#native.routersSend(
-      this.#handle,
-      from,
-      encodeIpToBytes(parseIp(DESTINATIONS[type]) ?? IPV6_UNSPECIFIED),
-      message,
-    )
+    this.#native.routersSend(this.#handle, from, to, message)
   }
 
   #read(): void {

@@ -75,7 +75,9 @@ class LinuxRouterDiscovery implements RouterDiscovery {
 
     for (const [name, socket] of this.#sockets) {
       const link = links.get(name)
-      if (link && this.#watchedLinks.has(name) && isUsable(link) && socket.matchesLink(link)) continue
+      const isWanted = link !== undefined && this.#watchedLinks.has(name) && isUsable(link)
+      if (isWanted && socket.matchesLink(link)) continue
+
       if (socket.neighbors.length > 0) this.#notify()
       socket.close()
       this.#sockets.delete(name)
@@ -116,7 +118,8 @@ class LinuxRouterDiscovery implements RouterDiscovery {
     this.#isNotifyPending = true
     queueMicrotask(() => {
       this.#isNotifyPending = false
-      if (!this.#isClosed) for (const listener of this.#listeners) listener()
+      if (this.#isClosed) return
+      for (const listener of this.#listeners) listener()
     })
   }
 }
@@ -127,5 +130,7 @@ class LinuxRouterDiscovery implements RouterDiscovery {
  * their default route through that address (§6.3.4).
  */
 function isUsable({ up, carrier, multicast, linkLocal, linkLocalMayFloat, mac }: Link): boolean {
-  return up && carrier && multicast && linkLocal !== null && !linkLocalMayFloat && !hasVirtualMac({ mac })
+  const canSendMulticast = up && carrier && multicast
+  const hasFixedLinkLocal = linkLocal !== null && !linkLocalMayFloat
+  return canSendMulticast && hasFixedLinkLocal && !hasVirtualMac({ mac })
 }
