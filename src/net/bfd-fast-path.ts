@@ -71,7 +71,8 @@ export type BfdFastPathPeer = Readonly<{
   /** Expected source port of the peer, or null to accept any. */
   remotePort: number | null
   /**
-   * Local discriminator. The peer echoes it in bytes 8 to 11 (Your Discriminator), which are 0 until it has learned it.
+   * Local discriminator. The peer echoes it in bytes 8 to 11 (Your Discriminator). Those bytes are 0 until the peer has
+   * learned the discriminator.
    */
   discriminator: number
   /** Minimum TTL of accepted packets: 255 for single-hop sessions (RFC 5881 §5), or 0 for no limit. */

@@ -18,7 +18,8 @@ export function hasEbpfDataPlane(links: readonly Link[]): boolean {
 
 /**
  * Returns a message fragment such as "kube-proxy is in IPVS mode (there is an interface kube-ipvs0)" if this node does
- * not translate Service addresses with conntrack, on which the rules of the nftables agent depend. Otherwise returns null.
+ * not translate Service addresses with conntrack, and null otherwise. The rules of the nftables agent depend on
+ * conntrack.
  */
 export function findUnsupportedDataPlane(links: readonly Link[]): string | null {
   const name = links.find((link) => UNSUPPORTED_DATA_PLANES.has(link.name))?.name

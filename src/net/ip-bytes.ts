@@ -23,6 +23,7 @@ export function encodeIpToBytes({ family, bits }: Ip): Uint8Array {
     view.setBigUint64(0, bits >> 64n)
     view.setBigUint64(8, BigInt.asUintN(64, bits))
   }
+
   return bytes
 }
 

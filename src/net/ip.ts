@@ -27,10 +27,12 @@ const ZERO_CHAR_CODE = 48
 /** Parses an IPv4 or IPv6 address without a zone. Returns undefined if the text is invalid. */
 export function parseIp(text: string): Ip | undefined {
   if (text.length > MAX_IP_CHARS) return undefined
+
   if (!text.includes(':')) {
     const value = parseIpv4(text)
     return value === undefined ? undefined : { family: 'ipv4', bits: BigInt(value) }
   }
+
   const bits = parseIpv6(text)
   if (bits === undefined) return undefined
   return bits >= IPV4_MAPPED_FIRST && bits <= IPV4_MAPPED_LAST
@@ -44,8 +46,10 @@ export function parseIp(text: string): Ip | undefined {
  */
 function parseIpv4(text: string): number | undefined {
   let value = 0
+  // The value of the current octet, or -1 before its first digit. A digit after the value 0 means a leading zero.
   let octet = -1
   let dots = 0
+
   for (let i = 0; i < text.length; i++) {
     const digit = text.charCodeAt(i) - ZERO_CHAR_CODE
     if (text[i] === '.' && octet >= 0) {
@@ -57,6 +61,7 @@ function parseIpv4(text: string): number | undefined {
       if (octet > 255) return undefined
     } else return undefined
   }
+
   return dots === 3 && octet >= 0 ? value * 256 + octet : undefined
 }
 
@@ -66,8 +71,10 @@ function parseIpv6(text: string): bigint | undefined {
   const head = parseGroups(halves[0] ?? '', { isLast: halves.length === 1 })
   const tail = halves.length === 2 ? parseGroups(halves[1] ?? '', { isLast: true }) : []
   if (!head || !tail) return undefined
+
   const missing = 8 - head.length - tail.length
   if (halves.length === 2 ? missing < 1 : missing !== 0) return undefined
+
   let bits = 0n
   for (const group of [...head, ...Array.from({ length: missing }, () => 0), ...tail]) {
     bits = (bits << 16n) | BigInt(group)
@@ -78,6 +85,7 @@ function parseIpv6(text: string): bigint | undefined {
 /** Parses colon-separated 16-bit groups of an IPv6 address. Only the last part of the address may be dotted decimal. */
 function parseGroups(text: string, { isLast }: Readonly<{ isLast: boolean }>): number[] | undefined {
   if (text === '') return []
+
   const groups: number[] = []
   const pieces = text.split(':')
   for (const [index, piece] of pieces.entries()) {
@@ -105,6 +113,7 @@ export function formatIp({ family, bits }: Ip): string {
     const value = Number(bits)
     return `${value >>> 24}.${(value >>> 16) & 255}.${(value >>> 8) & 255}.${value & 255}`
   }
+
   const groups = Array.from({ length: 8 }, (_, i) => Number((bits >> BigInt(112 - 16 * i)) & 0xffffn))
   const run = findLongestZeroRun(groups)
   const hex = groups.map((group) => group.toString(16))

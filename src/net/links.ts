@@ -83,8 +83,8 @@ export type DefaultNextHop = Readonly<{
   gateway: Ip | null
   metric: number
   /**
-   * Null for the main table. For another table, the source prefix (`from`) of each `ip rule` that selects it, with null
-   * for a rule that does not require one.
+   * The source prefix (`from`) of each `ip rule` that selects the route's table. An entry is null if its rule requires
+   * no source. The whole list is null for the main table.
    */
   ruleSources: readonly (Cidr | null)[] | null
 }>

@@ -73,9 +73,10 @@ export type NeighborAddressConflict = Readonly<{ ip: string; mac: string; index:
 export type NeighborFastPathListener = Readonly<{
   /**
    * Called after the process or its event loop stalled for `pausedMs`. The listener must check which addresses this
-   * node still owns and then call `confirm`. Until then `send` refuses. Requests are still answered, including those
-   * that were queued, unless another host has claimed one of the addresses. A further stall before `confirm` is
-   * reported only if it brought such a claim.
+   * node still owns and then call `confirm`. Until then, `send` sends nothing.
+   *
+   * Requests are still answered, including the queued ones, unless another host has claimed one of the addresses. A
+   * further stall before `confirm` is reported only if another host made such a claim during that stall.
    */
   onSuspended(pausedMs: number): void
   /** Called when another host claims an announced address. Calls are rate limited. */
@@ -107,9 +108,9 @@ export interface NeighborFastPath {
    */
   heartbeat(withinMs: number): void
   /**
-   * Turns passive mode on or off, in which any other host that has the address wins. `send` refuses, and a request is
-   * answered only if it is broadcast or multicast, and the same MAC address has sent such a request in the last 1.5 s.
-   * The first of them must be 150 ms old.
+   * Turns passive mode on or off. In passive mode, any other host that has the address wins, and `send` sends nothing.
+   * A request is answered only if it is broadcast or multicast, and the same MAC address has sent such a request in the
+   * last 1.5 s. The first of these requests must be at least 150 ms old.
    */
   setPassive(isPassive: boolean): void
   /** Returns the counters, with IPv4 addresses before IPv6 addresses and each in ascending order. */

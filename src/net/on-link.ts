@@ -25,6 +25,7 @@ export function findOnLinkInterface(ip: Ip, links: readonly Link[]): OnLinkMatch
     const candidates = addresses.filter(({ family }) => family === ip.family)
     const [first] = candidates
     if (!first) continue
+
     for (const prefix of listOnLinkPrefixes(link)) {
       if (!isIpInCidrPrefix(prefix, ip) || (best && prefix.prefixBits <= best.prefixBits)) continue
       best = {
@@ -33,6 +34,7 @@ export function findOnLinkInterface(ip: Ip, links: readonly Link[]): OnLinkMatch
         prefixBits: prefix.prefixBits,
       }
     }
+
     if (!best && candidates.some(({ bits }) => bits === ip.bits)) best = { link, localIp: ip, prefixBits: 0 }
   }
   return best && { link: best.link, localIp: best.localIp }

@@ -16,6 +16,7 @@ export function parseCidr(text: string): Cidr | undefined {
   const length = text.slice(slash + 1)
   if (!ip || !/^\d{1,3}$/.test(length)) return undefined
   if (ip.family === 'ipv4' && text.includes(':')) return undefined
+
   const prefixBits = Number(length)
   if (prefixBits > ADDRESS_BITS[ip.family]) return undefined
   return { family: ip.family, first: maskIp(ip, prefixBits).bits, prefixBits }
@@ -68,8 +69,8 @@ export function doRangesOverlap(a: IpRange, b: IpRange): boolean {
 }
 
 /**
- * Returns the parts of an IP range that no range in `excluded` covers. Those ranges must overlap it and be sorted by
- * their first address.
+ * Returns the parts of an IP range that no range in `excluded` covers. The excluded ranges must overlap the given range
+ * and be sorted by their first address.
  */
 export function subtractRanges({ family, first, last }: IpRange, excluded: readonly IpRange[]): readonly IpRange[] {
   const gaps: IpRange[] = []
@@ -78,6 +79,7 @@ export function subtractRanges({ family, first, last }: IpRange, excluded: reado
     if (range.first > next) gaps.push({ family, first: next, last: range.first - 1n })
     if (range.last >= next) next = range.last + 1n
   }
+
   return next > last ? gaps : [...gaps, { family, first: next, last }]
 }
 

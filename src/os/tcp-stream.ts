@@ -33,6 +33,7 @@ export class TcpStream implements ByteStream {
     this.#socket = socket
     this.local = local
     this.remote = remote
+
     socket.on('error', (error) => {
       this.#error ??= toNetworkError(error, `communicate with ${formatSocketAddress(remote)}`)
     })
@@ -49,10 +50,12 @@ export class TcpStream implements ByteStream {
       setImmediate(() => listener.onClose(this.#error))
       return
     }
+
     this.#socket.once('end', () => listener.onEnd())
     this.#socket.on('data', (bytes: Buffer) => {
       // Node may still have data after a listener has destroyed the stream.
       if (!this.#socket.destroyed) listener.onData(bytes)
+
       // libuv keeps reading as long as each read fills its buffer. Yield after a full read, so that one fast sender
       // cannot starve the event loop.
       if (bytes.length < READ_CHUNK_BYTES) return
@@ -93,6 +96,7 @@ export class TcpStream implements ByteStream {
   destroy(): void {
     const socket = this.#socket
     if (socket.destroyed) return
+
     // libuv cannot reset a socket while its shutdown is in progress. By then the kernel already has all bytes.
     const isEnding = socket.writableEnded && !socket.writableFinished && socket.writableLength === 0
     if (isEnding) socket.destroy()
