@@ -18,8 +18,9 @@ export function decodeIpFromBytes(bytes: Uint8Array, family: IpFamily): Ip {
 export function encodeIpToBytes({ family, bits }: Ip): Uint8Array {
   const bytes = new Uint8Array(ADDRESS_BITS[family] >> 3)
   const view = new DataView(bytes.buffer)
-  if (family === 'ipv4') view.setUint32(0, Number(bits))
-  else {
+  if (family === 'ipv4') {
+    view.setUint32(0, Number(bits))
+  } else {
     view.setBigUint64(0, bits >> 64n)
     view.setBigUint64(8, BigInt.asUintN(64, bits))
   }
@@ -34,5 +35,6 @@ export function mapToIpv6({ family, bits }: Ip): Ip {
 
 /** Converts an IPv4-mapped IPv6 address to IPv4. Any other address is returned unchanged. */
 export function unmapIpv4(ip: Ip): Ip {
-  return ip.bits >> 32n === 0xffffn ? { family: 'ipv4', bits: ip.bits - IPV4_MAPPED_PREFIX } : ip
+  const isIpv4Mapped = ip.bits >> 32n === 0xffffn
+  return isIpv4Mapped ? { family: 'ipv4', bits: ip.bits - IPV4_MAPPED_PREFIX } : ip
 }

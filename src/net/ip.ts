@@ -23,6 +23,8 @@ export function isSameIp(a: Ip, b: Ip): boolean {
 /** The length of ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255. */
 const MAX_IP_CHARS = 45
 const ZERO_CHAR_CODE = 48
+/** Number of 16-bit groups in an IPv6 address. */
+const IPV6_GROUPS = 8
 
 /** Parses an IPv4 or IPv6 address without a zone. Returns undefined if the text is invalid. */
 export function parseIp(text: string): Ip | undefined {
@@ -35,9 +37,8 @@ export function parseIp(text: string): Ip | undefined {
 
   const bits = parseIpv6(text)
   if (bits === undefined) return undefined
-  return bits >= IPV4_MAPPED_FIRST && bits <= IPV4_MAPPED_LAST
-    ? { family: 'ipv4', bits: bits - IPV4_MAPPED_FIRST }
-    : { family: 'ipv6', bits }
+  const isIpv4Mapped = bits >= IPV4_MAPPED_FIRST && bits <= IPV4_MAPPED_LAST
+  return isIpv4Mapped ? { family: 'ipv4', bits: bits - IPV4_MAPPED_FIRST } : { family: 'ipv6', bits }
 }
 
 /**
@@ -59,7 +60,9 @@ function parseIpv4(text: string): number | undefined {
     } else if (digit >= 0 && digit <= 9 && octet !== 0) {
       octet = octet < 0 ? digit : octet * 10 + digit
       if (octet > 255) return undefined
-    } else return undefined
+    } else {
+      return undefined
+    }
   }
 
   return dots === 3 && octet >= 0 ? value * 256 + octet : undefined
@@ -68,12 +71,16 @@ function parseIpv4(text: string): number | undefined {
 function parseIpv6(text: string): bigint | undefined {
   const halves = text.split('::')
   if (halves.length > 2) return undefined
-  const head = parseGroups(halves[0] ?? '', { isLast: halves.length === 1 })
-  const tail = halves.length === 2 ? parseGroups(halves[1] ?? '', { isLast: true }) : []
+
+  const isCompressed = halves.length === 2
+  const head = parseGroups(halves[0] ?? '', { isLast: !isCompressed })
+  const tail = isCompressed ? parseGroups(halves[1] ?? '', { isLast: true }) : []
   if (!head || !tail) return undefined
 
-  const missing = 8 - head.length - tail.length
-  if (halves.length === 2 ? missing < 1 : missing !== 0) return undefined
+  // `::` stands for at least one group of zeros.
+  const missing = IPV6_GROUPS - head.length - tail.length
+  const hasValidLength = isCompressed ? missing >= 1 : missing === 0
+  if (!hasValidLength) return undefined
 
   let bits = 0n
   for (const group of [...head, ...Array.from({ length: missing }, () => 0), ...tail]) {
@@ -93,8 +100,11 @@ function parseGroups(text: string, { isLast }: Readonly<{ isLast: boolean }>): n
       const value = parseIpv4(piece)
       if (value === undefined) return undefined
       groups.push(value >>> 16, value & 0xffff)
-    } else if (/^[0-9a-fA-F]{1,4}$/.test(piece)) groups.push(Number.parseInt(piece, 16))
-    else return undefined
+    } else if (/^[0-9a-fA-F]{1,4}$/.test(piece)) {
+      groups.push(Number.parseInt(piece, 16))
+    } else {
+      return undefined
+    }
   }
   return groups
 }
@@ -114,18 +124,21 @@ export function formatIp({ family, bits }: Ip): string {
     return `${value >>> 24}.${(value >>> 16) & 255}.${(value >>> 8) & 255}.${value & 255}`
   }
 
-  const groups = Array.from({ length: 8 }, (_, i) => Number((bits >> BigInt(112 - 16 * i)) & 0xffffn))
+  const groups = Array.from({ length: IPV6_GROUPS }, (_, i) => Number((bits >> BigInt(112 - 16 * i)) & 0xffffn))
   const run = findLongestZeroRun(groups)
   const hex = groups.map((group) => group.toString(16))
   if (run.length < 2) return hex.join(':')
-  return `${hex.slice(0, run.start).join(':')}::${hex.slice(run.start + run.length).join(':')}`
+
+  const head = hex.slice(0, run.start).join(':')
+  const tail = hex.slice(run.start + run.length).join(':')
+  return `${head}::${tail}`
 }
 
 function findLongestZeroRun(groups: readonly number[]): { start: number; length: number } {
   let best = { start: 0, length: 0 }
-  for (let start = 0; start < 8; start++) {
+  for (let start = 0; start < IPV6_GROUPS; start++) {
     let length = 0
-    while (start + length < 8 && groups[start + length] === 0) length++
+    while (start + length < IPV6_GROUPS && groups[start + length] === 0) length++
     if (length > best.length) best = { start, length }
     start += length
   }

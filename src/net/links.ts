@@ -128,11 +128,13 @@ export function hasVirtualMac({ mac }: Pick<Link, 'mac'>): boolean {
  * routes, excluding /32 and /128. To check whether an address is reachable without a gateway, use on-link.ts.
  */
 export function listAttachedNetworks(links: readonly Link[]): readonly Cidr[] {
-  const all = links
+  const prefixes = links
     .flatMap(({ addresses, onLinkPrefixes = [] }) => [...addresses.map(formatLinkAddress), ...onLinkPrefixes])
     .flatMap((text) => parseCidr(text) ?? [])
-  const networks = all.filter(({ family, prefixBits }) => prefixBits < ADDRESS_BITS[family])
-  return [...new Map(networks.map((network) => [formatCidr(network), network])).values()]
+  const networks = prefixes.filter(({ family, prefixBits }) => prefixBits < ADDRESS_BITS[family])
+
+  const distinct = new Map(networks.map((network) => [formatCidr(network), network]))
+  return [...distinct.values()]
 }
 
 /** Formats an interface address with its prefix length, such as `192.0.2.5/24`. */

@@ -27,12 +27,11 @@ export function findOnLinkInterface(ip: Ip, links: readonly Link[]): OnLinkMatch
     if (!first) continue
 
     for (const prefix of listOnLinkPrefixes(link)) {
-      if (!isIpInCidrPrefix(prefix, ip) || (best && prefix.prefixBits <= best.prefixBits)) continue
-      best = {
-        link,
-        localIp: candidates.find((candidate) => isIpInCidrPrefix(prefix, candidate)) ?? first,
-        prefixBits: prefix.prefixBits,
-      }
+      const isLongerMatch = isIpInCidrPrefix(prefix, ip) && (!best || prefix.prefixBits > best.prefixBits)
+      if (!isLongerMatch) continue
+
+      const localIp = candidates.find((candidate) => isIpInCidrPrefix(prefix, candidate)) ?? first
+      best = { link, localIp, prefixBits: prefix.prefixBits }
     }
 
     if (!best && candidates.some(({ bits }) => bits === ip.bits)) best = { link, localIp: ip, prefixBits: 0 }

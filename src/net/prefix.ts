@@ -93,8 +93,10 @@ export function findWidestPrefixLength({ family, first, last }: IpRange): number
   // The range always contains an aligned block of half this size, and may contain one of the full size.
   const hostBits = (last - first + 1n).toString(2).length - 1
   const size = 1n << BigInt(hostBits)
-  const start = ((first + size - 1n) / size) * size
-  return ADDRESS_BITS[family] - (start + size - 1n <= last ? hostBits : hostBits - 1)
+
+  const firstAligned = ((first + size - 1n) / size) * size
+  const fitsFullSize = firstAligned + size - 1n <= last
+  return ADDRESS_BITS[family] - (fitsFullSize ? hostBits : hostBits - 1)
 }
 
 /** Splits a prefix into the prefixes whose length is the next multiple of `stepBits`. An aligned prefix is kept. */
