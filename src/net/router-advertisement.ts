@@ -65,13 +65,17 @@ export function decodeRouterMessage({
   if (!type) return { malformed: bytes.length === 0 ? 'truncated' : 'type' }
   if (bytes.length < OPTIONS_OFFSET[type]) return { malformed: 'truncated' }
   if (bytes[1] !== 0) return { malformed: 'code' }
+
   const ip = parseIp(from)
   if (!ip || (type === 'advertisement' && !isLinkLocal(ip))) return { malformed: 'source' }
+
   const options = readOptions(bytes.subarray(OPTIONS_OFFSET[type]))
   if (options === null) return { malformed: 'option' }
+
   if (type === 'advertisement') {
     return { type, lifetimeS: 256 * (bytes[LIFETIME_OFFSET] ?? 0) + (bytes[LIFETIME_OFFSET + 1] ?? 0), ...options }
   }
+
   // A solicitation from the unspecified address must not carry a link-layer address (RFC 4861 §6.1.1).
   return ip.bits === 0n && options.linkLayer !== null ? { malformed: 'option' } : { type, ...options }
 }
@@ -84,6 +88,7 @@ export function encodeRouterMessage(message: RouterDiscoveryMessage): Uint8Array
   const mac = message.linkLayer === null ? null : parseMac(message.linkLayer)
   if (message.linkLayer !== null && !mac) throw new TypeError(`'${message.linkLayer}' is not a MAC address`)
   const options = [...(mac ? [SOURCE_LINK_LAYER, 1, ...mac] : []), ...(message.isFromSpeaker ? SPEAKER_OPTION : [])]
+
   const bytes = new Uint8Array(OPTIONS_OFFSET[message.type] + options.length)
   bytes[0] = ICMPV6_TYPES[message.type]
   if (message.type === 'advertisement') {
@@ -106,11 +111,14 @@ function readOptions(options: Uint8Array): Omit<RouterSolicitation, 'type'> | nu
   for (let at = 0; at < options.length; ) {
     const bytes = (options[at + 1] ?? 0) * OPTION_UNIT_BYTES
     if (bytes === 0 || at + bytes > options.length) return null
+
     if (options[at] === SOURCE_LINK_LAYER && bytes === OPTION_UNIT_BYTES) {
       linkLayer ??= formatMac(options.subarray(at + 2, at + OPTION_UNIT_BYTES))
     }
     isFromSpeaker ||= SPEAKER_OPTION.every((byte, index) => options[at + index] === byte)
+
     at += bytes
   }
+
   return { linkLayer, ...(isFromSpeaker && { isFromSpeaker }) }
 }
