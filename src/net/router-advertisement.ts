@@ -73,11 +73,13 @@ export function decodeRouterMessage({
   if (options === null) return { malformed: 'option' }
 
   if (type === 'advertisement') {
-    return { type, lifetimeS: 256 * (bytes[LIFETIME_OFFSET] ?? 0) + (bytes[LIFETIME_OFFSET + 1] ?? 0), ...options }
+    const lifetimeS = 256 * (bytes[LIFETIME_OFFSET] ?? 0) + (bytes[LIFETIME_OFFSET + 1] ?? 0)
+    return { type, lifetimeS, ...options }
   }
 
   // A solicitation from the unspecified address must not carry a link-layer address (RFC 4861 §6.1.1).
-  return ip.bits === 0n && options.linkLayer !== null ? { malformed: 'option' } : { type, ...options }
+  if (ip.bits === 0n && options.linkLayer !== null) return { malformed: 'option' }
+  return { type, ...options }
 }
 
 /**
@@ -87,7 +89,10 @@ export function decodeRouterMessage({
 export function encodeRouterMessage(message: RouterDiscoveryMessage): Uint8Array {
   const mac = message.linkLayer === null ? null : parseMac(message.linkLayer)
   if (message.linkLayer !== null && !mac) throw new TypeError(`'${message.linkLayer}' is not a MAC address`)
-  const options = [...(mac ? [SOURCE_LINK_LAYER, 1, ...mac] : []), ...(message.isFromSpeaker ? SPEAKER_OPTION : [])]
+
+  const linkLayerOption = mac ? [SOURCE_LINK_LAYER, 1, ...mac] : []
+  const speakerOption = message.isFromSpeaker ? SPEAKER_OPTION : []
+  const options = [...linkLayerOption, ...speakerOption]
 
   const bytes = new Uint8Array(OPTIONS_OFFSET[message.type] + options.length)
   bytes[0] = ICMPV6_TYPES[message.type]
@@ -108,7 +113,9 @@ function parseMessageType(byte: number | undefined): RouterDiscoveryMessage['typ
 function readOptions(options: Uint8Array): Omit<RouterSolicitation, 'type'> | null {
   let linkLayer: string | null = null
   let isFromSpeaker = false
-  for (let at = 0; at < options.length; ) {
+
+  let at = 0
+  while (at < options.length) {
     const bytes = (options[at + 1] ?? 0) * OPTION_UNIT_BYTES
     if (bytes === 0 || at + bytes > options.length) return null
 
