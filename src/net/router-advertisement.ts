@@ -122,7 +122,8 @@ function readOptions(options: Uint8Array): Omit<RouterSolicitation, 'type'> | nu
     if (options[at] === SOURCE_LINK_LAYER && bytes === OPTION_UNIT_BYTES) {
       linkLayer ??= formatMac(options.subarray(at + 2, at + OPTION_UNIT_BYTES))
     }
-    isFromSpeaker ||= SPEAKER_OPTION.every((byte, index) => options[at + index] === byte)
+    const option = options.subarray(at, at + bytes)
+    if (SPEAKER_OPTION.every((byte, index) => option[index] === byte)) isFromSpeaker = true
 
     at += bytes
   }

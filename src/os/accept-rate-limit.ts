@@ -60,7 +60,10 @@ export function limitAcceptRate(server: Server): void {
 
   const update = () => {
     clearTimeout(timer)
-    const sources = limiter.listThrottledSources(performance.now())
+    const nowMs = performance.now()
+    limiter.forgetExpiredSources(nowMs)
+
+    const sources = limiter.listThrottledSources(nowMs)
     throttle(sources)
     if (sources.length > 0) timer = setTimeout(update, WINDOW_MS).unref()
   }
@@ -103,12 +106,16 @@ export class AcceptRateLimiter {
     return isNew
   }
 
-  /** Forgets the sources whose throttling has expired, and returns the sources that are still throttled. */
-  listThrottledSources(nowMs: number): readonly string[] {
+  /** Forgets the sources whose throttling has expired, so that `recordConnection` can report them again. */
+  forgetExpiredSources(nowMs: number): void {
     for (const [source, untilMs] of this.#untilMs) {
       if (untilMs <= nowMs) this.#untilMs.delete(source)
     }
-    return [...this.#untilMs.keys()]
+  }
+
+  /** Returns the sources that are currently throttled. */
+  listThrottledSources(nowMs: number): readonly string[] {
+    return [...this.#untilMs].filter(([, untilMs]) => untilMs > nowMs).map(([source]) => source)
   }
 }
 

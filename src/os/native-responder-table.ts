@@ -72,7 +72,7 @@ export class NativeResponderTable {
     }
   }
 
-  /** Returns views of the current arrays, valid until the next change. */
+  /** Returns views of the current arrays, valid until the next change. Unused link lists may be removed first. */
   getArrays(): NativeResponderTableArrays {
     if (this.#indexes.length > COMPACTION_THRESHOLD) this.#compact()
     return {

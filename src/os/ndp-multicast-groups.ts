@@ -147,22 +147,22 @@ class LinkGroups {
   }
 
   add(key: Uint8Array): void {
-    const number = getGroupId(key)
-    const count = this.#counts.get(number) ?? 0
-    this.#counts.set(number, count + 1)
-    if (count === 0) this.#changed.add(number)
+    const groupId = getGroupId(key)
+    const count = this.#counts.get(groupId) ?? 0
+    this.#counts.set(groupId, count + 1)
+    if (count === 0) this.#changed.add(groupId)
   }
 
   remove(key: Uint8Array): void {
-    const number = getGroupId(key)
-    const count = this.#counts.get(number) ?? 0
+    const groupId = getGroupId(key)
+    const count = this.#counts.get(groupId) ?? 0
     if (count > 1) {
-      this.#counts.set(number, count - 1)
+      this.#counts.set(groupId, count - 1)
       return
     }
 
-    this.#counts.delete(number)
-    this.#changed.add(number)
+    this.#counts.delete(groupId)
+    this.#changed.add(groupId)
   }
 
   get hasPendingChanges(): boolean {
@@ -172,36 +172,36 @@ class LinkGroups {
   /** Joins or leaves up to `limit` groups and returns how many were processed. */
   processChanges(limit: number): number {
     let done = 0
-    for (const number of this.#changed) {
+    for (const groupId of this.#changed) {
       if (done === limit) break
 
       done++
-      this.#changed.delete(number)
-      if (!this.#counts.has(number)) this.#leave(number)
-      else if (!this.#socketByGroup.has(number)) this.#join(number)
+      this.#changed.delete(groupId)
+      if (!this.#counts.has(groupId)) this.#leave(groupId)
+      else if (!this.#socketByGroup.has(groupId)) this.#join(groupId)
     }
     return done
   }
 
-  #leave(number: number): void {
-    this.#missing.delete(number)
-    const socket = this.#socketByGroup.get(number)
+  #leave(groupId: number): void {
+    this.#missing.delete(groupId)
+    const socket = this.#socketByGroup.get(groupId)
     // The memberships of a deleted link are already gone.
-    if (socket !== undefined) this.#native.multicastLeave(socket, toGroupAddress(number), this.#index)
-    this.#socketByGroup.delete(number)
+    if (socket !== undefined) this.#native.multicastLeave(socket, toGroupAddress(groupId), this.#index)
+    this.#socketByGroup.delete(groupId)
   }
 
   renew(): void {
     this.close()
     this.#socketByGroup.clear()
     this.failure = 0
-    for (const number of this.#counts.keys()) this.#changed.add(number)
+    for (const groupId of this.#counts.keys()) this.#changed.add(groupId)
   }
 
   retry(): void {
     if (this.failure === 0) return
     this.failure = 0
-    for (const number of this.#missing) this.#join(number)
+    for (const groupId of this.#missing) this.#join(groupId)
   }
 
   close(): void {
@@ -211,8 +211,8 @@ class LinkGroups {
     this.#allMulticastSocket = undefined
   }
 
-  #join(number: number): void {
-    const group = toGroupAddress(number)
+  #join(groupId: number): void {
+    const group = toGroupAddress(groupId)
     let result = -ENOMEM
 
     for (const socket of this.#sockets) {
@@ -230,11 +230,11 @@ class LinkGroups {
     // A deleted link needs no groups.
     const isSettled = result === 0 || result === -ENODEV || this.#joinAllMulticast()
     if (isSettled) {
-      this.#missing.delete(number)
+      this.#missing.delete(groupId)
       return
     }
 
-    this.#missing.add(number)
+    this.#missing.add(groupId)
     this.failure = result
   }
 
@@ -258,11 +258,11 @@ class LinkGroups {
 }
 
 function getGroupId(key: Uint8Array): number {
-  return key.subarray(-ADDRESS_SUFFIX_BYTES).reduce((number, byte) => (number << 8) | byte, 0)
+  return key.subarray(-ADDRESS_SUFFIX_BYTES).reduce((groupId, byte) => (groupId << 8) | byte, 0)
 }
 
-function toGroupAddress(number: number): Uint8Array {
+function toGroupAddress(groupId: number): Uint8Array {
   const group = SOLICITED_NODE_PREFIX.slice()
-  group.set([number >>> 16, (number >>> 8) & 255, number & 255], group.length - ADDRESS_SUFFIX_BYTES)
+  group.set([groupId >>> 16, (groupId >>> 8) & 255, groupId & 255], group.length - ADDRESS_SUFFIX_BYTES)
   return group
 }

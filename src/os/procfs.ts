@@ -21,7 +21,7 @@ const RP_FILTER_STRICT = 1
 /** The values of `arp_ignore` with which the kernel replies for the addresses of all links. */
 const ARP_IGNORE_FOR_ANY_LINK = new Set([0, 3])
 const ZERO_ADDRESS_HEX = '00000000'
-/** Column indexes of /proc/net/route, /proc/net/ipv6_route and /proc/net/arp. Routes are in hexadecimal. */
+/** Column indexes of /proc/net/route, /proc/net/ipv6_route and /proc/net/arp. */
 const IPV4_ROUTE_COLUMNS = { link: 0, destination: 1, gateway: 2, metric: 6, mask: 7 } as const
 const IPV6_ROUTE_COLUMNS = { prefixBits: 1, gateway: 4, link: 9 } as const
 const ARP_COLUMNS = { ip: 0, mac: 3 } as const
