@@ -69,7 +69,7 @@ class InformerSet implements KubeInformerSet {
   readonly #initialDelivery = Promise.withResolvers<void>()
   #connection: ApiConnectionState
   #listener: ObjectWatchListener | null = null
-  // The events that are collected until every resource has been listed, or null once they have been delivered.
+  /** The events that are collected until every resource has been listed, or null once they have been delivered. */
   #initialEvents: ObjectWatchEvent[] | null = []
   #isOutageLogged = false
   #stopped = false

@@ -60,7 +60,7 @@ export function parseJsonItem(bytes: Buffer): unknown {
 
 /** Extracts the elements of the top-level `items` array from a streamed list response. */
 export class JsonListScanner {
-  // Number of open brackets: 1 directly in the top-level object, and 2 directly in its `items` array.
+  /** Number of open brackets: 1 directly in the top-level object, and 2 directly in its `items` array. */
   #depth = 0
   #inString = false
   #escaped = false

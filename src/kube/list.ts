@@ -65,7 +65,7 @@ async function listPages<T>(options: ListOptions<T>): Promise<ListResult> {
   }
 }
 
-// Requests one page of a list and appends its transformed objects to `into`. Returns the list metadata.
+/** Requests one page of a list and appends its transformed objects to `into`. Returns the list metadata. */
 async function streamPage<T>(options: ListOptions<T>, token: string, into: KubeObject[]) {
   const { api, slicer, signal, resource } = options
   const path = buildResourcePath(resource, options)

@@ -143,7 +143,7 @@ export class KubeStatusWriter implements StatusAndEventSink {
     return this.#patchStatus(write)
   }
 
-  // Creates or updates an address retention record. An empty status deletes the record.
+  /** Creates or updates an address retention record. An empty status deletes the record. */
   #writeRetentionRecord(write: StatusWrite): Promise<unknown> {
     const { object, status } = write
     const { kind, namespace, name } = object

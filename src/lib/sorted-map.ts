@@ -8,9 +8,9 @@ export type SortedMap<V> = Node<V> | null
 type Node<V> = Readonly<{ key: bigint; value: V; size: number; left: SortedMap<V>; right: SortedMap<V> }>
 export type SortedMapEntry<V> = Readonly<{ key: bigint; value: V }>
 
-// A node is rebalanced when one subtree has more than DELTA times as many entries as the other.
+/** A node is rebalanced when one subtree has more than DELTA times as many entries as the other. */
 const DELTA = 3
-// A rotation is double if the inner grandchild has at least RATIO times as many entries as the outer one.
+/** A rotation is double if the inner grandchild has at least RATIO times as many entries as the outer one. */
 const RATIO = 2
 
 /** Returns the number of entries in a sorted map. */

@@ -128,13 +128,13 @@ class LinkGroups {
   readonly #index: number
   /** Number of claimed addresses in each group. */
   readonly #counts = new Map<number, number>()
-  // The socket that has joined each group.
+  /** The socket that has joined each group. */
   readonly #socketByGroup = new Map<number, number>()
   /** Sockets that hold the memberships, newest first. The older ones are full. */
   #sockets: number[] = []
   /** The socket that receives all multicast groups. It is set only if joining individual groups failed. */
   #allMulticastSocket: number | undefined
-  // Groups that could not be joined, and that `retry` tries again.
+  /** Groups that could not be joined, and that `retry` tries again. */
   readonly #missing = new Set<number>()
   /** Groups to join or leave, depending on `#counts`. */
   readonly #changed = new Set<number>()

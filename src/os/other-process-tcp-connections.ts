@@ -105,7 +105,7 @@ function encodeFilter(remotes: readonly Ip[]): Uint8Array {
   return program
 }
 
-/** Encodes a condition that continues with the next operation if the remote address is `ip`, and otherwise skips it. */
+/** Encodes a condition that skips the next operation unless the socket's remote address is `ip`. */
 function encodeRemoteCondition(ip: Ip): Uint8Array {
   const condition = Buffer.concat([new Uint8Array(CONDITION_HEADER_BYTES), encodeIpToBytes(ip)])
   condition.set([INET_DIAG_BC_D_COND, condition.length])

@@ -50,9 +50,9 @@ export class RouterDiscoverySession {
   readonly #lastSeenMs = new Map<string, number>()
   readonly #startedMs: number
   #initialRemaining = INITIAL_MESSAGE_COUNT
-  // Time of the last advertisement.
+  /** Time of the last advertisement. */
   #advertisedMs = Number.NEGATIVE_INFINITY
-  // Times at which the next advertisement and the next solicitation are due.
+  /** Times at which the next advertisement and the next solicitation are due. */
   #advertiseMs: number
   #solicitMs: number
   #timer: Timer | undefined
@@ -94,7 +94,7 @@ export class RouterDiscoverySession {
     this.#timer?.cancel()
   }
 
-  // Records an advertisement. Returns whether the router was added to the discovered routers.
+  /** Records an advertisement. Returns whether the router was added to the discovered routers. */
   #recordRouter(router: string, nowMs: number): boolean {
     const isNew = !this.#lastSeenMs.has(router)
     if (isNew && this.#lastSeenMs.size >= MAX_ROUTERS) {
