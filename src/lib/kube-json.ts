@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The types of API objects as the local API server sends them. That server has validated them against their schemas. */
+/** The types of API objects as the local API server sends them. It has validated them against their schemas. */
 import type { V1ObjectMeta, V1Pod, V1PodCondition, V1PodStatus } from '@kubernetes/client-node'
 
 /**

@@ -43,7 +43,7 @@ export type NativeAddon = Readonly<{
   packetOpen(etherType: number, index: number, filter: Uint8Array): number
   /** Like `packetOpen`, but for all interfaces and without link-layer headers (SOCK_DGRAM). `bypassesTc` is 0 or 1. */
   packetOpenDatagram(etherType: number, bypassesTc: number, filter: Uint8Array): number
-  /** This function and the next wrap sendto(2) and recvfrom(2), and return the length. `address` is a struct sockaddr_ll. */
+  /** These two wrap sendto(2) and recvfrom(2), and return the length. `address` is a struct sockaddr_ll. */
   packetSendTo(descriptor: number, packet: Uint8Array, address: Uint8Array): number
   packetReceiveFrom(descriptor: number, packet: Uint8Array, address: Uint8Array): number
   /** Opens a socket for joining multicast groups. Returns a descriptor to close with `multicastClose`. */

@@ -98,8 +98,8 @@ export type TcpSynSocket = Readonly<{
 
 /**
  * Opens a packet socket that receives, on any interface, the TCP segments and ICMP errors that refer to a sequence
- * number whose upper 16 bits are `sequencePrefix`. With `bypassesTc`, sent packets skip this host's tc programs, and the
- * socket gets received packets before those programs do. Throws an OperationalError with code `noCapability` or
+ * number whose upper 16 bits are `sequencePrefix`. With `bypassesTc`, sent packets skip this host's tc programs, and
+ * the socket gets received packets before those programs do. Throws an OperationalError with code `noCapability` or
  * `system`.
  */
 export function openTcpSynSocket(family: IpFamily, sequencePrefix: number, bypassesTc: boolean): TcpSynSocket {
