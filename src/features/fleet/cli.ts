@@ -22,6 +22,7 @@ function defineFleetCommand(): Command {
     description: 'Manage several clusters that serve the same GlobalServices.',
     examples: [{ comment: 'Show which clusters serve each GlobalService', args: 'fleet status' }],
   })
+
   for (const command of [...defineFleetMembershipCommands(), ...defineFleetTrafficCommands()]) fleet.addCommand(command)
   return fleet
 }

@@ -7,6 +7,7 @@ export const FLEET: ControllerFeature<typeof CONTROL_SECRET_FLAGS> = {
   flags: CONTROL_SECRET_FLAGS,
   async load({ 'control-secret-name': name }) {
     if (name === '') return {}
+
     const { generateMtlsKeys } = await import('./lib/mtls-keys.ts')
     return { secret: { name, description: 'the control port Secret', generate: generateMtlsKeys } }
   },

@@ -29,21 +29,25 @@ import { parseGlobalServices } from './global-service-manifests.ts'
 export function* checkGlobalServices(subject: LintContext): Generator<Problem> {
   const { objects, draft, invalidKinds } = subject
   if (draft.model.pools.length === 0 || invalidKinds.has('IPAddressPool')) return
+
   const pools = listMetallbObjects(subject, 'IPAddressPool').filter(
     ({ metadata }) => metadata.annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true',
   )
   yield* pools.filter(isAutoAssign).map((pool) => buildLintWarning(pool, AUTO_ASSIGN_WARNING))
+
   const shared = new Set(pools.map(({ metadata }) => metadata.name))
   const objectsByKey = new Map(objects.map((object) => [getObjectKey(object), object]))
   for (const service of parseGlobalServices(objects).valid.values()) {
     const { namespace, name, address } = service
     const object = objectsByKey.get(buildObjectKey('GlobalService', namespace, name))
     if (!object) continue
+
     const member = objectsByKey.get(buildObjectKey('Service', namespace, name)) ?? null
     const problem = member || !invalidKinds.has('Service') ? checkMemberService(service, member) : null
     if (problem) {
       yield buildLintWarning(object, { field: 'metadata.name', ...problem, code: adoptFindingCode(problem.code) })
     }
+
     if (address) yield* checkGlobalAddress(address, subject, shared).map((details) => buildLintWarning(object, details))
   }
 }
@@ -67,10 +71,12 @@ function checkGlobalAddress(
   const field = 'spec.address'
   const text = formatIp(address)
   const pool = draft.model.poolIndex.find(address)
+
   if (!pool) {
     const message = `No IPAddressPool contains ${text}, so this cluster cannot announce it. Add the address to a pool.`
     return [{ field, code: 'addressInNoPool', message }]
   }
+
   const warnings: LintWarningDetails[] = []
   if (!shared.has(pool.name)) {
     const message = `IPAddressPool ${pool.name} contains ${text}, but is not marked as shared with other clusters. Set its annotation ${MULTI_CLUSTER_POOL_ANNOTATION} to "true".`
@@ -80,6 +86,7 @@ function checkGlobalAddress(
     const message = `${text} can be announced only with BGP, but no BGPAdvertisement selects its pool ${pool.name}. Add a BGPAdvertisement for that pool.`
     warnings.push({ field, code: 'sharedByClusters', message })
   }
+
   return warnings
 }
 

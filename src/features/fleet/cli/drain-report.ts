@@ -27,10 +27,12 @@ export function evaluateDrain(
   const servedBefore = new Map(before.map(({ key, status }) => [key, status?.serving.includes(cluster) ?? false]))
   return after.flatMap(({ key, status }): DrainOutcome[] => {
     if (!status) return []
+
     const { serving, message, isDrained, endpoints } = status
     if (servedBefore.has(key) && !isDrained) {
       return [{ key, outcome: 'unknown', message: `the fleet controller of ${cluster} has not confirmed the drain` }]
     }
+
     if (serving.includes(cluster)) return [{ key, outcome: 'remains', message }]
     if (serving.length === 0 && isDrained && endpoints > 0) return [{ key, outcome: 'outage', message }]
     return servedBefore.get(key) ? [{ key, outcome: serving.length > 0 ? 'moved' : 'outage', message }] : []

@@ -37,6 +37,7 @@ export async function runFleetDrain(
   const { io, clock } = context
   const drained = await readCluster(context, name)
   const { cluster, copies } = drained
+
   const signal = context.trapInterrupts()
   const advice = `To continue, run ${context.formatCommand('fleet', 'drain', name)}. To undo it, run ${context.formatCommand('fleet', 'undrain', name)}`
   await withErrorContext(
@@ -55,6 +56,7 @@ export async function runFleetDrain(
     }),
     (cause) => `${cause}. Cluster ${name} is marked as drained, but may still serve. ${advice}`,
   )
+
   for (const { outcome, key, message } of outcomes) io.print(formatOutcomeLine(outcome, key, message))
   if (outcomes.length === 0) io.print(`Cluster ${name} is drained. It was not serving any GlobalService`)
   if (waited.outcome !== 'done') io.warn(`Cluster ${name} remains marked as drained. ${advice}`)
@@ -72,6 +74,7 @@ export async function runFleetUndrain(
     annotateAll(drained, { value: '', dryRun }, context.trapInterrupts()),
     (cause) => `${cause}. Cluster ${name} may still be drained. Run the command again`,
   )
+
   context.io.print(`Cluster ${name} is no longer drained${formatDryRunSuffix(dryRun)}`)
   return EXIT_CODE.ok
 }

@@ -27,10 +27,13 @@ export async function readFleetInstallation(cluster: Cluster): Promise<FleetInst
   const labelSelector = 'app=metallb,component=fleet'
   const deployments = await listObjects(cluster.api, DEPLOYMENTS, { namespace, labelSelector })
   const containers = deployments.flatMap((one) => one.spec?.template?.spec?.containers ?? [])
+
+  // Several names are joined with a space, which makes the result an invalid cluster name.
   const name = containers
     .flatMap((container) => container.env ?? [])
     .flatMap((env) => (env.name === 'METALLB_CLUSTER' ? (env.value ?? '') : []))
     .join(' ')
+
   if (name === '') {
     throw createCommandError(
       `namespace ${namespace} has no fleet controller with a cluster name; install it with the chart values fleet.enabled and fleet.cluster`,
@@ -39,6 +42,7 @@ export async function readFleetInstallation(cluster: Cluster): Promise<FleetInst
   if (!isValidClusterName(name)) {
     throw createInvalidValueError("METALLB_CLUSTER in the fleet controller's Deployment", 'one cluster name')
   }
+
   const args = containers.flatMap((container) => container.args ?? [])
   return { name, cluster, namespace, args }
 }
@@ -48,11 +52,13 @@ export async function readMemberWithCredentials(cluster: Cluster): Promise<Membe
   const installation = await readFleetInstallation(cluster)
   const labelSelector = KUBECONFIG_SECRET_CLUSTER_LABEL
   const secrets = await listObjects(cluster.api, SECRETS, { namespace: installation.namespace, labelSelector })
+
   const credentials = secrets.map((secret) => ({
     name: readObjectName(secret, SECRETS.kind).name,
     cluster: secret.metadata?.labels?.[KUBECONFIG_SECRET_CLUSTER_LABEL] ?? '',
     kubeconfig: Buffer.from(secret.data?.['kubeconfig'] ?? '', 'base64').toString(),
   }))
+
   return { ...installation, credentials }
 }
 
@@ -65,6 +71,7 @@ export function assertAllClustersNamed(others: readonly MemberWithCredentials[],
   for (const { name, credentials } of others) {
     const missing = credentials.find(({ cluster }) => !named.has(cluster))
     if (!missing) continue
+
     throw createCommandError(
       `cluster ${name} also reads cluster ${quoteUserString(missing.cluster)}; add its context to --with, or skip it with --force`,
     )

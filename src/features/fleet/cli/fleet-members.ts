@@ -16,7 +16,7 @@ export function describeExpectedError(thrown: unknown): string {
   throw thrown
 }
 
-/** Awaits `work`. If that throws an OperationalError, throws one whose message is `explain` of its description. */
+/** Awaits `work`. Replaces an OperationalError with one whose message `explain` builds from the original description. */
 export async function withErrorContext<T>(work: Promise<T>, explain: (cause: string) => string): Promise<T> {
   try {
     return await work

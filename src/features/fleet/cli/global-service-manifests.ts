@@ -23,22 +23,26 @@ type ParsedGlobalServices = Readonly<{
 export function parseGlobalServices(objects: Iterable<KubeObject>): ParsedGlobalServices {
   const valid = new Map<string, GlobalService>()
   const problems: Problem[] = []
+
   for (const object of objects) {
     if (object.kind !== 'GlobalService') continue
     const parsed = parseGlobalService(object)
     if (parsed.ok) valid.set(`${parsed.service.namespace}/${parsed.service.name}`, parsed.service)
     else problems.push(...parsed.problems)
   }
+
   return { valid, problems }
 }
 
 /** Validates the GlobalServices among `objects`. Their Services get an annotation with the requested address. */
 export function evaluateGlobalServices(objects: readonly KubeObject[]): ManifestEffects {
   const { valid, problems } = parseGlobalServices(objects)
+
   const mutateService = (service: Service): Service => {
     const address = valid.get(service.key)?.address
     if (!address) return service
     return { ...service, annotations: { ...service.annotations, [FLEET_ADDRESS_ANNOTATION]: formatIp(address) } }
   }
+
   return { problems, mutateService }
 }

@@ -45,16 +45,19 @@ export async function runFleetJoin(context: CommandContext, name: string, option
   const { dryRun } = options
   const others = await connectMembers(context, options.with, readMemberWithCredentials)
   if (!options.force) assertAllClustersNamed(others, name)
+
   const subject = await readMemberWithCredentials(await context.connect())
   assertClusterName(subject.cluster, subject.name, name)
   const members = [...others, subject]
   assertDistinctNames(members)
+
   const writes = await planWrites(members, name, options)
 
   const signal = context.trapInterrupts()
   const advice = `Run the command again to finish, or undo it with ${context.formatCommand('fleet', 'leave', name, '--with', options.with.join(','))}`
   for (const write of writes) {
     if (signal.aborted) throw createCommandError(`interrupted before all Secrets were written. ${advice}`)
+
     const what = `secret/${write.secret.metadata.name}`
     const where = `in cluster ${write.reader.name}`
     await withErrorContext(writeSecret(write, dryRun), (cause) => `cannot write ${what} ${where}: ${cause}. ${advice}`)
@@ -69,10 +72,12 @@ export async function runFleetJoin(context: CommandContext, name: string, option
     problem = await findUnreadCluster(context, members)
     return problem === '' ? true : undefined
   })
+
   if (outcome === 'done') {
     io.print(`Cluster ${name} has joined. These clusters read each other: ${formatMemberNames(members)}`)
     return EXIT_CODE.ok
   }
+
   io.print(`The Secrets are in place, but ${problem}`)
   io.warn(advice)
   return outcome === 'timeout' ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
@@ -88,12 +93,14 @@ async function planWrites(
       throw createUsageError(`--server names cluster ${name}, but the clusters are ${formatMemberNames(members)}`)
     }
   }
+
   const secrets = new Map<string, KubeconfigSecret>()
   for (const member of members) {
     const server = { url: servers.get(member.name), flagPrefix: `--server ${member.name}=` }
     const explain = (cause: string) => `cluster ${member.name}: ${cause}`
     secrets.set(member.name, await withErrorContext(buildReaderSecret(member, server), explain))
   }
+
   const writes: SecretWrite[] = []
   for (const reader of members) {
     for (const [source, secret] of secrets) {
@@ -108,10 +115,14 @@ async function planWrites(
       writes.push({ reader, secret, exists: await checkReplaceable(reader, secret, source) })
     }
   }
+
   return writes
 }
 
-/** Returns whether the Secret exists. Throws if it is an unrelated one, whose name a compromised cluster may have chosen. */
+/**
+ * Returns whether the Secret exists. Throws if an unrelated Secret has that name, because a compromised cluster may
+ * have chosen its own name so that the unrelated Secret is overwritten.
+ */
 async function checkReplaceable(
   { name: reader, cluster, namespace }: MemberWithCredentials,
   { metadata: { name } }: KubeconfigSecret,
@@ -119,6 +130,7 @@ async function checkReplaceable(
 ): Promise<boolean> {
   const existing = await getObject(cluster.api, SECRETS, { namespace, name })
   if (existing === null) return false
+
   if (existing.metadata?.labels?.[KUBECONFIG_SECRET_CLUSTER_LABEL] === source) return true
   throw createCommandError(
     `the Secret ${namespace}/${name} in cluster ${reader} is not labeled as the credentials of cluster ${source}; delete it or rename the cluster`,
@@ -132,6 +144,7 @@ async function writeSecret({ reader, secret, exists }: SecretWrite, dryRun: DryR
   const data = { kubeconfig: Buffer.from(kubeconfig).toString('base64') }
   const object = { metadata: { ...metadata, namespace }, data }
   const query = buildWriteQuery(dryRun)
+
   if (exists) await patchObject(cluster.api, SECRETS, { namespace, name: metadata.name, patch: object, query })
   else await createObject(cluster.api, SECRETS, { namespace, query, object })
 }
@@ -143,6 +156,7 @@ async function findUnreadCluster({ clock }: CommandContext, members: readonly Fl
       return { report: null, problem: describeExpectedError(error) }
     })
     if (!report) return `it is unknown what cluster ${reader.name} reads: ${problem}`
+
     for (const { name } of members) {
       const seen = report.clusters.find((cluster) => cluster.name === name)
       if (!seen?.isReachable) {

@@ -45,17 +45,20 @@ export async function buildReaderSecret(member: FleetInstallation, server: Serve
   if (secretName === READER_ACCOUNT) {
     throw createCommandError(`a cluster cannot be named ${name}, because the Secret ${secretName} has another purpose`)
   }
+
   const nameServers = getFlagValues(member, '--dns-name-servers').flatMap((entry) =>
     entry.startsWith(`${name}=`) ? entry.slice(name.length + 1) : [],
   )
   if (!nameServers.every((address) => parseIp(address))) {
     throw createInvalidValueError(`the DNS server address of cluster ${name}`, 'an IP address')
   }
+
   const metadata = {
     name: secretName,
     labels: { [KUBECONFIG_SECRET_CLUSTER_LABEL]: name },
     annotations: { [NAME_SERVER_ANNOTATION]: nameServers.join(',') },
   }
+
   const account = { namespace, name: READER_ACCOUNT }
   const token = await readToken(member.cluster, account)
   return { metadata, ...buildKubeconfig(member, { ...account, token }, server) }
@@ -68,10 +71,12 @@ async function readToken({ api }: Cluster, account: Account): Promise<string> {
       `the Secret ${account.namespace}/${account.name} does not exist; install the fleet controller again`,
     )
   }
+
   const token = Buffer.from(secret.data?.['token'] ?? '', 'base64').toString()
   if (token === '') {
     throw createCommandError(`Kubernetes has not put a token into the Secret ${account.name} yet; try again`)
   }
+
   if (TOKEN_PATTERN.test(token)) return token
   throw createInvalidValueError(`the token in the Secret ${account.name}`, 'only letters, digits, ".", "_" and "-"')
 }
@@ -89,6 +94,7 @@ function buildKubeconfig(
   if (!SERVER_PATTERN.test(server) || !URL.canParse(server)) {
     throw createUsageError(`invalid API server URL ${quoteUserString(server)}; pass ${example}`)
   }
+
   const authority = cluster.readCertificateAuthority()
   const config = {
     apiVersion: 'v1',
