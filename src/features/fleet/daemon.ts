@@ -6,5 +6,8 @@ export const FLEET_CONTROLLER = defineCommand({
   name: 'fleet-controller',
   description: 'Decides which clusters announce a multi-cluster address. Replicas in each cluster elect a leader.',
   flags: FLEET_FLAGS,
-  run: async ({ values, warnings }) => await (await import('./fleet-controller/main.ts')).main(values, warnings),
+  run: async ({ values, warnings }) => {
+    const { main } = await import('./fleet-controller/main.ts')
+    return await main(values, warnings)
+  },
 })

@@ -17,7 +17,12 @@ export function appendNames(text: string, previous: readonly string[] = []): str
 
 /** Collects `CLUSTER=URL` pairs, keyed by cluster. The last URL of a cluster counts. */
 export function appendServer(text: string, previous?: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
-  const at = text.indexOf('=')
-  if (at < 0) throw new InvalidArgumentError('Expected a cluster and a URL, such as a=https://192.0.2.1:6443.')
-  return new Map(previous).set(parseClusterName(text.slice(0, at)), text.slice(at + 1))
+  const separatorIndex = text.indexOf('=')
+  if (separatorIndex < 0) {
+    throw new InvalidArgumentError('Expected a cluster and a URL, such as a=https://192.0.2.1:6443.')
+  }
+
+  const cluster = parseClusterName(text.slice(0, separatorIndex))
+  const url = text.slice(separatorIndex + 1)
+  return new Map(previous).set(cluster, url)
 }

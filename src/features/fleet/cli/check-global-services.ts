@@ -43,7 +43,9 @@ export function* checkGlobalServices(subject: LintContext): Generator<Problem> {
     if (!object) continue
 
     const member = objectsByKey.get(buildObjectKey('Service', namespace, name)) ?? null
-    const problem = member || !invalidKinds.has('Service') ? checkMemberService(service, member) : null
+    // The Service may seem to be missing only because its manifest is invalid.
+    const isMemberUnknown = !member && invalidKinds.has('Service')
+    const problem = isMemberUnknown ? null : checkMemberService(service, member)
     if (problem) {
       yield buildLintWarning(object, { field: 'metadata.name', ...problem, code: adoptFindingCode(problem.code) })
     }

@@ -35,7 +35,8 @@ export function evaluateDrain(
 
     if (serving.includes(cluster)) return [{ key, outcome: 'remains', message }]
     if (serving.length === 0 && isDrained && endpoints > 0) return [{ key, outcome: 'outage', message }]
-    return servedBefore.get(key) ? [{ key, outcome: serving.length > 0 ? 'moved' : 'outage', message }] : []
+    if (!servedBefore.get(key)) return []
+    return [{ key, outcome: serving.length > 0 ? 'moved' : 'outage', message }]
   })
 }
 

@@ -40,11 +40,8 @@ export async function runFleetDrain(
 
   const signal = context.trapInterrupts()
   const advice = `To continue, run ${context.formatCommand('fleet', 'drain', name)}. To undo it, run ${context.formatCommand('fleet', 'undrain', name)}`
-  await withErrorContext(
-    annotateAll(drained, { value: 'true', dryRun }, signal),
-    (cause) =>
-      `${cause}. ${dryRun === 'none' ? `Cluster ${name} may be partly drained. ${advice}` : 'Nothing was changed'}`,
-  )
+  const consequence = dryRun === 'none' ? `Cluster ${name} may be partly drained. ${advice}` : 'Nothing was changed'
+  await withErrorContext(annotateAll(drained, { value: 'true', dryRun }, signal), (cause) => `${cause}. ${consequence}`)
   if (dryRun !== 'none') return printDrainPreview(context, drained, dryRun)
 
   io.showProgress(`Waiting for other clusters to take over from ${name}`)

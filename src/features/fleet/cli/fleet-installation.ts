@@ -26,7 +26,7 @@ export async function readFleetInstallation(cluster: Cluster): Promise<FleetInst
   const namespace = await cluster.findMetallbNamespace()
   const labelSelector = 'app=metallb,component=fleet'
   const deployments = await listObjects(cluster.api, DEPLOYMENTS, { namespace, labelSelector })
-  const containers = deployments.flatMap((one) => one.spec?.template?.spec?.containers ?? [])
+  const containers = deployments.flatMap((deployment) => deployment.spec?.template?.spec?.containers ?? [])
 
   // Several names are joined with a space, which makes the result an invalid cluster name.
   const name = containers

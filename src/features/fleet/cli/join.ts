@@ -66,11 +66,11 @@ export async function runFleetJoin(context: CommandContext, name: string, option
   if (dryRun !== 'none') return EXIT_CODE.ok
 
   io.showProgress('Waiting for the clusters to read each other')
-  let problem = ''
+  let problem: string | null = null
   const poll = { clock: context.clock, timeoutMs: options.timeout, intervalMs: POLL_INTERVAL_MS, signal }
   const { outcome } = await pollUntil(poll, async () => {
     problem = await findUnreadCluster(context, members)
-    return problem === '' ? true : undefined
+    return problem === null ? true : undefined
   })
 
   if (outcome === 'done') {
@@ -78,7 +78,7 @@ export async function runFleetJoin(context: CommandContext, name: string, option
     return EXIT_CODE.ok
   }
 
-  io.print(`The Secrets are in place, but ${problem}`)
+  io.print(`The Secrets are in place, but ${problem ?? ''}`)
   io.warn(advice)
   return outcome === 'timeout' ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
 }
@@ -104,14 +104,20 @@ async function planWrites(
   const writes: SecretWrite[] = []
   for (const reader of members) {
     for (const [source, secret] of secrets) {
-      const stored = reader.credentials.filter(({ cluster }) => cluster === source)
+      if (source === reader.name) continue
+
       // The credentials that the other clusters have for each other are not renewed.
-      if (source === reader.name || (stored.length > 0 && reader.name !== subject && source !== subject)) continue
-      if (stored.length > 0 && !force && !stored.some(({ kubeconfig }) => kubeconfig.includes(`"${secret.server}"`))) {
+      const stored = reader.credentials.filter(({ cluster }) => cluster === source)
+      const involvesSubject = reader.name === subject || source === subject
+      if (stored.length > 0 && !involvesSubject) continue
+
+      const hasSameServer = stored.some(({ kubeconfig }) => kubeconfig.includes(`"${secret.server}"`))
+      if (stored.length > 0 && !hasSameServer && !force) {
         throw createCommandError(
           `cluster ${reader.name} already reads a cluster named ${source}, but not at ${secret.server}. Give each cluster its own name, or pass the address with --server ${source}=URL. If the address has changed, add --force`,
         )
       }
+
       writes.push({ reader, secret, exists: await checkReplaceable(reader, secret, source) })
     }
   }
@@ -149,8 +155,8 @@ async function writeSecret({ reader, secret, exists }: SecretWrite, dryRun: DryR
   else await createObject(cluster.api, SECRETS, { namespace, query, object })
 }
 
-/** Describes the first cluster that is not known to read all others. Returns '' if there is none. */
-async function findUnreadCluster({ clock }: CommandContext, members: readonly FleetMember[]): Promise<string> {
+/** Describes the first cluster that is not known to read all others. Returns null if there is none. */
+async function findUnreadCluster({ clock }: CommandContext, members: readonly FleetMember[]): Promise<string | null> {
   for (const reader of members) {
     const { report, problem } = await readFleetReport(reader.cluster, clock).catch((error: unknown) => {
       return { report: null, problem: describeExpectedError(error) }
@@ -159,10 +165,10 @@ async function findUnreadCluster({ clock }: CommandContext, members: readonly Fl
 
     for (const { name } of members) {
       const seen = report.clusters.find((cluster) => cluster.name === name)
-      if (!seen?.isReachable) {
-        return `cluster ${reader.name} does not read ${name}${seen?.problem ? `: ${seen.problem}` : ' yet'}`
-      }
+      if (seen?.isReachable) continue
+      const detail = seen?.problem ? `: ${seen.problem}` : ' yet'
+      return `cluster ${reader.name} does not read ${name}${detail}`
     }
   }
-  return ''
+  return null
 }
