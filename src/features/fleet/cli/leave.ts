@@ -19,7 +19,10 @@ import { assertClusterName, createCommandError, formatDryRunSuffix, listGlobalSe
 
 export type FleetLeaveOptions = Readonly<{ with: readonly string[]; force?: boolean; dryRun: DryRunMode }>
 
-/** Removes the cluster `name` from the fleet. With `--force` it is not contacted, because it may be lost or compromised. */
+/**
+ * Removes the cluster `name` from the fleet. With `--force`, that cluster is not contacted, because it may be lost or
+ * compromised.
+ */
 export async function runFleetLeave(
   context: CommandContext,
   name: string,
@@ -31,11 +34,13 @@ export async function runFleetLeave(
   if (!force) assertAllClustersNamed(others, name)
   const leaving = force ? [] : [await readLeavingCluster(context, name)]
   assertDistinctNames([...others, ...leaving])
+
   const deletions = [...others, ...leaving].flatMap((member) =>
     member.credentials
       .filter(({ cluster }) => cluster === name || leaving.includes(member))
       .map((secret) => ({ member, secretName: secret.name })),
   )
+
   if (deletions.length === 0) {
     io.print(
       `Nothing was changed, because none of these clusters reads a cluster named ${name}: ${formatMemberNames(others)}`,
@@ -54,6 +59,7 @@ export async function runFleetLeave(
     io.print(`secret/${secretName} deleted in cluster ${member.name}${formatDryRunSuffix(dryRun)}`)
   }
   if (dryRun !== 'none') return EXIT_CODE.ok
+
   io.print(`Cluster ${name} has left. These clusters no longer read it: ${formatMemberNames(others)}`)
   if (force) io.print(`Cluster ${name} still has their credentials. Rotate them if it may be compromised`)
   return EXIT_CODE.ok
@@ -65,17 +71,20 @@ async function readLeavingCluster(context: CommandContext, name: string): Promis
     (cause) => `${cause}. If cluster ${name} is lost, add --force`,
   )
   assertClusterName(member.cluster, member.name, name)
+
   const keys = (await listGlobalServices(member.cluster.api)).map(({ key }) => key)
   if (keys.length > 0) {
     throw createCommandError(
       `cluster ${name} would serve its GlobalServices without regard to the other clusters; delete them there first: ${formatList(keys)}`,
     )
   }
+
   if (getFlagValues(member, '--dns-zones').length > 0) {
     throw createCommandError(
       `the DNS server of cluster ${name} would answer NXDOMAIN for the hostnames of the other clusters; disable fleet.dns there first`,
     )
   }
+
   return member
 }
 

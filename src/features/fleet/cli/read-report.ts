@@ -22,6 +22,7 @@ export async function readFleetReport(cluster: Cluster, clock: Clock): Promise<F
   const namespace = await cluster.findMetallbNamespace()
   const leader = await readLeader(cluster, clock, FLEET_CONTROLLER_LEASE)
   if (!leader?.isActive) return { report: null, problem: await describeMissingLeader(cluster, FLEET_CONTROLLER_LEASE) }
+
   const configMap = await getObject(cluster.api, CONFIG_MAPS, { namespace, name: FLEET_REPORT_CONFIG_MAP })
   const report = parseFleetReport(configMap?.data)
   const where = `the ConfigMap ${namespace}/${FLEET_REPORT_CONFIG_MAP}`
@@ -29,6 +30,7 @@ export async function readFleetReport(cluster: Cluster, clock: Clock): Promise<F
     const advice = 'if this persists, check its version and its log'
     return { report: null, problem: `the leading fleet controller has not written ${where} yet; ${advice}` }
   }
+
   const nowMs = getClusterTimeMs(cluster, clock)
   const writtenMs = readServerTimeMs(configMap, 'updatedAt', report.updatedAtMs)
   if (nowMs - writtenMs <= MAX_REPORT_AGE_MS) return { report }

@@ -19,6 +19,7 @@ export async function runFleetSecret(
   const cluster = await context.connect()
   const installation = await readFleetInstallation(cluster)
   assertClusterName(cluster, installation.name, name)
+
   const server = { url: options.server, flagPrefix: '--server ' }
   const { metadata, kubeconfig } = await buildReaderSecret(installation, server)
   const manifest = {
@@ -27,6 +28,7 @@ export async function runFleetSecret(
     metadata: { ...metadata, namespace: installation.namespace },
     stringData: { kubeconfig },
   }
+
   context.io.write((await formatStructuredOutput(manifest, options.output)) ?? '')
   return EXIT_CODE.ok
 }
