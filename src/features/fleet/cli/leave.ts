@@ -32,12 +32,14 @@ export async function runFleetLeave(
   const { dryRun, force = false } = options
   const others = await connectMembers(context, options.with, readMemberWithCredentials)
   if (!force) assertAllClustersNamed(others, name)
-  const leaving = force ? [] : [await readLeavingCluster(context, name)]
-  assertDistinctNames([...others, ...leaving])
+  const leaving = force ? null : await readLeavingCluster(context, name)
+  const members = leaving ? [...others, leaving] : others
+  assertDistinctNames(members)
 
-  const deletions = [...others, ...leaving].flatMap((member) =>
+  // The leaving cluster loses all its credentials. The other clusters lose only those for the leaving cluster.
+  const deletions = members.flatMap((member) =>
     member.credentials
-      .filter(({ cluster }) => cluster === name || leaving.includes(member))
+      .filter(({ cluster }) => cluster === name || member === leaving)
       .map((secret) => ({ member, secretName: secret.name })),
   )
 
@@ -72,7 +74,8 @@ async function readLeavingCluster(context: CommandContext, name: string): Promis
   )
   assertClusterName(member.cluster, member.name, name)
 
-  const keys = (await listGlobalServices(member.cluster.api)).map(({ key }) => key)
+  const globalServices = await listGlobalServices(member.cluster.api)
+  const keys = globalServices.map(({ key }) => key)
   if (keys.length > 0) {
     throw createCommandError(
       `cluster ${name} would serve its GlobalServices without regard to the other clusters; delete them there first: ${formatList(keys)}`,

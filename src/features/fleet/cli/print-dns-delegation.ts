@@ -19,7 +19,9 @@ export async function runFleetDns(
   { output, runDir }: DiagnosticOptions & Readonly<{ runDir?: string | undefined }>,
 ): Promise<number> {
   const { cluster, dns } = runDir === undefined ? await readZones(context) : await queryLocalFleetController(runDir)
-  context.io.write((await formatStructuredOutput({ cluster, dns }, output)) ?? dns.map(renderZone).join('\n'))
+  const structured = await formatStructuredOutput({ cluster, dns }, output)
+  context.io.write(structured ?? dns.map(renderZone).join('\n'))
+
   if (dns.length > 0) return EXIT_CODE.ok
   context.io.warn(`cluster ${cluster} has no DNS server; enable fleet.dns in the Helm chart values`)
   return EXIT_CODE.problemsFound
