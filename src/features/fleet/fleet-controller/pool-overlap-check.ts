@@ -71,8 +71,10 @@ export class PoolOverlapChecker {
       this.#compared = compared
       this.#problems = findCrossClusterPoolProblems(all)
     }
+
     if (!isLeader()) return
     this.#log.report(this.#problems)
+
     const summary = formatConfigErrorSummary(this.#problems)
     const status = buildConfigurationStateStatus({
       type: CONDITION_TYPE,
@@ -81,6 +83,7 @@ export class PoolOverlapChecker {
       wallMs: clock.wallMs(),
     })
     if (!status) return
+
     this.#latestStatus = status
     writer.enqueueStatus({
       object: { kind: 'ConfigurationState', namespace, name: STATE_NAME },

@@ -47,6 +47,7 @@ export class StatusHeartbeat {
   }
 
   #schedule(key: string): void {
+    // Deleting the key first moves it to the end of the map.
     this.#writtenMs.delete(key)
     this.#writtenMs.set(key, this.#clock.monotonicMs())
     this.#job.triggerAfter(MIN_HEARTBEAT_GAP_MS)
