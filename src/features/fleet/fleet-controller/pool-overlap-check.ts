@@ -50,7 +50,8 @@ export class PoolOverlapChecker {
 
   /** Records the status of the ConfigurationState from a watch event. */
   setStoredStatus(status: UnstructuredObject | null): void {
-    this.#storedStatus = this.#latestStatus = status
+    this.#storedStatus = status
+    this.#latestStatus = status
   }
 
   /** Discards the queued status, which may never have been sent. Call it when this replica becomes the leader. */

@@ -55,9 +55,12 @@ export class StatusHeartbeat {
 
   #tick(): void {
     const [oldest] = this.#writtenMs
-    if (oldest) this.#job.triggerAfter(MIN_HEARTBEAT_GAP_MS)
-    if (!oldest || this.#clock.monotonicMs() - oldest[1] < HEARTBEAT_PERIOD_MS) return
-    const [key] = oldest
+    if (!oldest) return
+    this.#job.triggerAfter(MIN_HEARTBEAT_GAP_MS)
+
+    const [key, writtenMs] = oldest
+    if (this.#clock.monotonicMs() - writtenMs < HEARTBEAT_PERIOD_MS) return
+
     this.#schedule(key)
     this.#due.add(key)
     this.#onDue(key)
