@@ -23,12 +23,13 @@ export class StatusHeartbeat {
     this.#job = new Job({ name: 'the status heartbeat', run: () => this.#tick(), clock })
   }
 
-  /**
-   * Returns whether a status must be written for its heartbeat although it has not changed. The first call for a key
-   * starts its schedule.
-   */
-  isDue(key: string): boolean {
+  /** Starts the heartbeat schedule of a status, unless it has already started. */
+  track(key: string): void {
     if (!this.#writtenMs.has(key)) this.#schedule(key)
+  }
+
+  /** Returns whether a status must be written for its heartbeat although it has not changed. */
+  isDue(key: string): boolean {
     return this.#due.has(key)
   }
 
