@@ -23,7 +23,8 @@ import {
 
 /**
  * The health check of one member cluster of a GlobalService, with the few addresses at which the cluster can be probed.
- * One address of each IP family must pass, because DNS publishes both. After a failure, the next ones are tried.
+ * One address of each IP family must pass, because DNS publishes both families. After a failure, the next address of
+ * each family is tried.
  */
 export type ProbedMember = Readonly<{
   check: HealthCheckConfig
@@ -109,6 +110,7 @@ export class MemberHealthProber {
       this.#states.delete(key)
       this.#dequeue(state)
     }
+
     for (const [key, member] of members) if (member.probeAddresses.length > 0) this.#upsert(key, member)
     if (this.#states.size > 0) this.#job.triggerAfter(TICK_MS)
   }
@@ -131,6 +133,7 @@ export class MemberHealthProber {
       state.member = member
       return
     }
+
     const { clock } = this.#options
     this.#phase = (this.#phase + PHASE_STEP) % 1
     const dueMs = clock.monotonicMs() + this.#phase * Math.min(member.check.intervalMs, MAX_INITIAL_DELAY_MS)
@@ -176,9 +179,12 @@ export class MemberHealthProber {
     const { clock } = this.#options
     const { check, probeAddresses, tenant } = state.member
     const startMs = clock.monotonicMs()
+
     this.#inFlight[lane]++
     this.#reserved[lane].charge(tenant)
     state.isRunning = true
+
+    // One address of each IP family is probed. Only IPv6 addresses begin with a bracket.
     const families = Map.groupBy(probeAddresses, (address) => address.startsWith('['))
     const addresses = [...families.values()].flatMap((all) => all[state.failures % all.length] ?? [])
     this.#probeAll(addresses, check, (result) => {
@@ -225,6 +231,7 @@ function probeAddress(
 ): void {
   const endpoint = parseListenAddress(text)
   if (!endpoint?.address) return onEnd({ reason: `'${text}' is not an IP address with a port`, isUnresponsive: false })
+
   const { path, host: serverName } = config.type === 'tcp' ? NO_REQUEST : config
   const isHttps = config.type === 'https'
   sendHealthProbe(

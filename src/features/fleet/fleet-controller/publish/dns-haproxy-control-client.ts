@@ -54,6 +54,7 @@ export class DnsOrHaproxyControlClient {
     } catch (error) {
       this.#throwKeyError(error)
     }
+
     const endpoint = { host: this.#host, port: DNS_HAPROXY_POD_CONTROL_PORT, servername: DNS_HAPROXY_TLS_SERVER_NAME }
     const context = this.#context
     const socket = connect({

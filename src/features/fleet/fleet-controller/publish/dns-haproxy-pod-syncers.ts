@@ -63,24 +63,29 @@ export class DnsOrHaproxySyncerManager<F extends DnsOrHaproxyPodSyncer> {
   #poll(): void {
     const { servers, createSyncer, clock } = this.#options
     this.#timer = clock.after(POLL_INTERVAL_MS, () => this.#poll())
+
     const pods = servers.pods()
     const desired = new Map(pods?.map((pod) => [`${pod.name} (${pod.host})`, pod]))
+
     for (const [key, syncer] of this.#syncers) {
       if (desired.has(key)) continue
       syncer.close()
       this.#syncers.delete(key)
     }
+
     const results = [...desired].map(([key, { host, isReady }]) => {
       const syncer = this.#syncers.get(key) ?? createSyncer(new DnsOrHaproxyControlClient(host, servers.keyDirectory))
       this.#syncers.set(key, syncer)
       return { isReady, reason: syncer.failure && `Pod ${key}: ${syncer.failure}` }
     })
+
     this.#recordFailure(pods ? selectFailure(results) : '')
   }
 
   #recordFailure(reason: string): void {
     const nowMs = this.#options.clock.monotonicMs()
     this.#failingSinceMs = reason === '' ? null : (this.#failingSinceMs ?? nowMs)
+
     const isFailing = this.#failingSinceMs !== null && nowMs - this.#failingSinceMs >= FAILURE_GRACE_MS
     const wasFailing = this.persistentFailure !== ''
     this.persistentFailure = isFailing ? reason : ''
