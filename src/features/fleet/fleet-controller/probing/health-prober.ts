@@ -111,7 +111,9 @@ export class MemberHealthProber {
       this.#dequeue(state)
     }
 
-    for (const [key, member] of members) if (member.probeAddresses.length > 0) this.#upsert(key, member)
+    for (const [key, member] of members) {
+      if (member.probeAddresses.length > 0) this.#upsert(key, member)
+    }
     if (this.#states.size > 0) this.#job.triggerAfter(TICK_MS)
   }
 
@@ -137,8 +139,10 @@ export class MemberHealthProber {
     const { clock } = this.#options
     this.#phase = (this.#phase + PHASE_STEP) % 1
     const dueMs = clock.monotonicMs() + this.#phase * Math.min(member.check.intervalMs, MAX_INITIAL_DELAY_MS)
-    if (state) Object.assign(state, { member, dueMs })
-    else {
+    if (state) {
+      state.member = member
+      state.dueMs = dueMs
+    } else {
       const history = createHealthProbeHistory(clock.wallMs())
       this.#states.set(key, { key, member, history, dueMs, failures: 0, isRunning: false, isSlow: false })
     }
@@ -185,8 +189,10 @@ export class MemberHealthProber {
     state.isRunning = true
 
     // One address of each IP family is probed. Only IPv6 addresses begin with a bracket.
-    const families = Map.groupBy(probeAddresses, (address) => address.startsWith('['))
-    const addresses = [...families.values()].flatMap((all) => all[state.failures % all.length] ?? [])
+    const addressesByFamily = Map.groupBy(probeAddresses, (address) => address.startsWith('['))
+    const addresses = [...addressesByFamily.values()].flatMap(
+      (candidates) => candidates[state.failures % candidates.length] ?? [],
+    )
     this.#probeAll(addresses, check, (result) => {
       this.#inFlight[lane]--
       this.#reserved[lane].charge(tenant, -1)
@@ -204,9 +210,10 @@ export class MemberHealthProber {
     onEnd: (result: HealthProbeResult) => void,
   ): void {
     const start = this.#options.probe ?? probeAddress
-    start(first, check, (result) =>
-      result.reason === '' && rest.length > 0 ? this.#probeAll(rest, check, onEnd) : onEnd(result),
-    )
+    start(first, check, (result) => {
+      if (result.reason === '' && rest.length > 0) this.#probeAll(rest, check, onEnd)
+      else onEnd(result)
+    })
   }
 
   #recordResult(state: ProbeState, result: HealthProbeResult): void {
@@ -230,7 +237,10 @@ function probeAddress(
   onEnd: (result: HealthProbeResult) => void,
 ): void {
   const endpoint = parseListenAddress(text)
-  if (!endpoint?.address) return onEnd({ reason: `'${text}' is not an IP address with a port`, isUnresponsive: false })
+  if (!endpoint?.address) {
+    onEnd({ reason: `'${text}' is not an IP address with a port`, isUnresponsive: false })
+    return
+  }
 
   const { path, host: serverName } = config.type === 'tcp' ? NO_REQUEST : config
   const isHttps = config.type === 'https'

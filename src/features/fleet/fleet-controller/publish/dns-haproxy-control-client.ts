@@ -63,7 +63,10 @@ export class DnsOrHaproxyControlClient {
       session: context.session,
       rejectUnauthorized: true,
     })
-    return socket.on('session', (session) => (context.session = session)).setNoDelay()
+    socket.on('session', (session) => {
+      context.session = session
+    })
+    return socket.setNoDelay()
   }
 
   #throwKeyError(error: unknown): never {
