@@ -45,6 +45,7 @@ export class HaproxyPublisher implements TrafficTargetPublisher {
   publish(key: string, evaluation: HaproxyBackendTargets | null): void {
     const desired = evaluation && { members: evaluation.members, targets: evaluation.targets }
     if (isDeepStrictEqual(this.#desired.get(key) ?? null, desired)) return
+
     if (desired) this.#desired.set(key, desired)
     else this.#desired.delete(key)
     for (const haproxy of this.#syncers.all) haproxy.wake()
@@ -67,6 +68,7 @@ export class HaproxyPublisher implements TrafficTargetPublisher {
 
   #warnOrphanedBackends(backends: readonly HaproxyBackend[]): void {
     if (this.#desired.size === 0) return // The first reconcile may not have run yet.
+
     const orphaned = backends.filter(({ service }) => !this.#desired.has(service))
     for (const { name, service } of orphaned) {
       if (this.#orphanedBackends.has(name)) continue

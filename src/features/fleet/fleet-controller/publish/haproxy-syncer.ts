@@ -65,11 +65,14 @@ export class HaproxySyncer implements DnsOrHaproxyPodSyncer {
     const { buildCommands, log } = this.#options
     const commands = buildCommands(await this.#readBackends())
     if (commands.length === 0 || this.#isClosed) return ''
+
     log.debug?.('sending commands to HAProxy', { details: { commands } })
     let responses = ''
     for (let offset = 0; offset < commands.length; offset += MAX_COMMANDS_PER_LINE) {
       responses += await this.#sendCommands(commands.slice(offset, offset + MAX_COMMANDS_PER_LINE).join(';'))
     }
+
+    // A command that is still necessary after it was sent has been rejected.
     const rejected = buildCommands(await this.#readBackends()).find((command) => commands.includes(command))
     return rejected === undefined
       ? ''

@@ -42,6 +42,7 @@ export async function listDnsEndpoints(
   const hostnames = new Set(services.values().flatMap((service) => service.hostnames))
   const managed = new Map<string, DnsEndpointSummary>()
   const conflicting = new Map<string, DnsEndpointSummary>()
+
   const indexEndpoint = (object: unknown) => {
     const endpoint = parseDnsEndpoint(object)
     const { owner, name } = endpoint
@@ -51,12 +52,14 @@ export async function listDnsEndpoints(
       managed.set(owner, limitRecords(endpoint))
       return null
     }
+
     const foreign = { ...endpoint, owner: null }
     for (const hostname of indexUnmanagedDnsEndpoints([foreign]).keys()) {
       if (hostnames.has(hostname)) conflicting.set(copyStringToReleaseParent(hostname), { ...foreign, records: [] })
     }
     return null
   }
+
   await listAllObjects({
     api,
     slicer: new TimeSlicer(),

@@ -48,8 +48,8 @@ export class PowerDnsClient {
   readonly #agent = new Agent({ keepAlive: true })
 
   /**
-   * `log` receives the errors with which PowerDNS rejects requests. They may contain hostnames of any namespace, so
-   * thrown errors do not include them.
+   * `log` receives the messages with which PowerDNS rejects requests. These messages may contain hostnames of any
+   * namespace, so thrown errors do not include them.
    */
   constructor(port: DnsOrHaproxyControlClient, log?: Pick<Log, 'warn'>) {
     this.#port = port
@@ -111,6 +111,7 @@ export class PowerDnsClient {
         "pdns.conf in the control keys has no 'api-key=…' line, which is required to authenticate to PowerDNS",
       )
     }
+
     const response = await send({ method, agent: this.#agent, path, key, body })
     if (response.status === 401) {
       throw createDnsError('PowerDNS rejected the API key; if the Secret has changed, restart the Pod')
@@ -118,6 +119,7 @@ export class PowerDnsClient {
     if (response.status >= MIN_PROXY_ERROR_STATUS) {
       throw createDnsError('PowerDNS is not responding: its control port cannot reach it')
     }
+
     if (response.status >= 300 && response.status !== 404) {
       const reason = v.parse(ErrorBody, response.body).error.slice(0, MAX_REASON_LENGTH)
       if (reason !== this.#lastLoggedError) this.#log?.warn(`PowerDNS rejected a request: ${reason}`)
@@ -126,6 +128,7 @@ export class PowerDnsClient {
         `PowerDNS responded with status ${response.status}; see the log of the fleet controller for the reason`,
       )
     }
+
     return response
   }
 }

@@ -94,6 +94,7 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
   getProblem(key: string): GlobalServiceProblem | null {
     const hostnameProblem = this.#hostnames.problems.get(key)
     if (hostnameProblem) return hostnameProblem
+
     const names = this.#builder.listLocalHostnames(key)
     const zones = [...this.#hostnames.owners].flatMap(([zone, owners]) =>
       names.some((name) => owners.get(name) === key) ? zone : [],
@@ -107,6 +108,7 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
         }
       }
     }
+
     for (const zone of zones) {
       const reason = this.#delegations.getProblem(zone)
       if (reason !== '') return { code: 'zoneNotDelegated', message: `Clients cannot resolve ${zone}: ${reason}` }
@@ -127,6 +129,7 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
       clock,
       random,
     })
+
     for (const [zone, content] of this.#contents) syncer.set(zone, content)
     return syncer
   }
@@ -143,15 +146,18 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
     this.#isRebuildScheduled = false
     const { config, hasExternalDns, log, onChange } = this.#options
     const before = this.#hostnames.problems
+
     this.#isComplete = this.#options.isEveryClusterRead()
     this.#nameServers = config.nameServers
     const { owners, problems: found, zones } = this.#builder.build(config, this.#isComplete)
     const problems = new Map([...found].filter(([, { code }]) => !hasExternalDns || code !== 'hostnameInNoZone'))
     this.#hostnames = { owners, problems }
+
     for (const [zone, content] of zones) {
       this.#contents.set(zone, content)
       for (const syncer of this.#syncers.all) syncer.set(zone, content)
     }
+
     for (const key of new Set([...before.keys(), ...problems.keys()])) {
       const problem = problems.get(key)
       if (before.get(key)?.message === problem?.message) continue
@@ -224,6 +230,7 @@ class DelegationChecker {
     const { config, onChange } = this.#options
     const found = await this.#resolver.resolveNs(zone).catch((error: unknown) => getErrorCode(error))
     if (typeof found === 'string' && RESOLVER_FAILURE_CODES.has(found)) return
+
     const expected = new Set(config.nameServers.map((server) => formatNameServerHostname(server, zone)))
     const isDelegated = typeof found !== 'string' && found.some((name) => expected.has(name.toLowerCase()))
     const problem = isDelegated

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Syncs the zones of one PowerDNS Pod. It reads a zone once and then writes only differences. Every two seconds it
- * polls the serial number to detect that another client has changed the zone, or that the server has restarted without
- * it.
+ * Syncs the zones of one PowerDNS Pod. The syncer reads a zone once and then writes only differences. Every two seconds
+ * it polls the serial number, to detect that another client has changed the zone, or that the server has restarted and
+ * lost the zone.
  */
 
 import type { Clock, Timer } from '../../../../lib/clock.ts'
@@ -86,9 +86,11 @@ export class PowerDnsZoneSyncer implements DnsOrHaproxyPodSyncer {
     // During the reads, this syncer may have been closed, and another leader may have written the zone.
     const desired = this.#desired.get(zone)
     if (!desired) return
+
     const changes = current ? diffZoneRecords(current, desired) : []
     if (!current) await server.createZone(zone, [buildSoa(zone), ...applyZoneContent([], desired)])
     else if (changes.length > 0) await server.patchZone(zone, changes)
+
     const isUnchanged = cached !== null && changes.length === 0
     const serial = isUnchanged ? cached.serial : await server.getSerial(zone)
     this.#cached.set(zone, { sets: applyZoneContent(current ?? [], desired), serial })

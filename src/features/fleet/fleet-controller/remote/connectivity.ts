@@ -26,6 +26,7 @@ export class ClusterConnectivityTracker {
   update(remotes: RemoteClusterReader): void {
     const { names } = remotes
     for (const name of this.#states.keys()) if (!names.includes(name)) this.#states.delete(name)
+
     for (const name of names) {
       const problem = remotes.getProblem(name)
       const isReachable = remotes.get(name)?.isAlive ?? false
@@ -39,6 +40,7 @@ export class ClusterConnectivityTracker {
     const nowMs = this.#clock.wallMs()
     const sinceMs = previous?.isReachable === state.isReachable ? previous.sinceMs : nowMs
     this.#states.set(cluster, { ...state, sinceMs })
+
     if (previous?.code === state.code) return
     if (state.code !== '') this.#log.warn(state.problem, { code: state.code, details: { cluster } })
     else if (previous) {

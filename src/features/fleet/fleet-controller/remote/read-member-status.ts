@@ -76,9 +76,11 @@ function findMemberProblem(
 ): MemberProblem | null {
   const cluster = remotes.get(name)
   const copy = cluster?.getGlobalService(key)
+
   const accessProblem = remotes.getProblem(name) ?? checkClusterName(name, copy?.status?.report.cluster ?? name)
   if (!accessProblem && !cluster?.isAlive) return null // The connection has only just been created.
   if (!accessProblem && violation) return violation
+
   return checkRemoteMember(name, {
     accessProblem,
     reportedProblem: copy?.status?.problems.get(name) ?? null,

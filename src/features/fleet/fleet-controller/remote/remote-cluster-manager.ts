@@ -103,6 +103,7 @@ export class RemoteClusterManager {
       if (type === 'applied') this.#secrets.set(name, object)
       else this.#secrets.delete(name)
     }
+
     for (const cluster of affected) {
       if (isValidClusterName(cluster) && cluster !== this.#options.self) this.#reconcileCluster(cluster)
     }
@@ -123,6 +124,7 @@ export class RemoteClusterManager {
       this.#drop(cluster)
       return this.#options.onChange(ALL_GLOBAL_SERVICES)
     }
+
     const text = getNestedString(secret['data'], KUBECONFIG_KEY)
     const source = `${secret.metadata.name} ${text}`
     const connection = this.#connections.get(cluster) ?? {
@@ -136,6 +138,7 @@ export class RemoteClusterManager {
     connection.nameServer = secret.metadata.annotations[NAME_SERVER_ANNOTATION] ?? ''
     if (connection.source === source) return this.#options.onChange(ALL_GLOBAL_SERVICES)
     connection.source = source
+
     const kubeconfig = Buffer.from(text, 'base64').toString()
     runInBackground(
       'reading a kubeconfig',
