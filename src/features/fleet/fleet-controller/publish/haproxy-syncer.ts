@@ -74,9 +74,8 @@ export class HaproxySyncer implements DnsOrHaproxyPodSyncer {
 
     // A command that is still necessary after it was sent has been rejected.
     const rejected = buildCommands(await this.#readBackends()).find((command) => commands.includes(command))
-    return rejected === undefined
-      ? ''
-      : this.#logResponse('it rejected a command', { command: rejected, response: responses })
+    if (rejected === undefined) return ''
+    return this.#logResponse('it rejected a command', { command: rejected, response: responses })
   }
 
   /**

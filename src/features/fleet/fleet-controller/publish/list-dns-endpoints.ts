@@ -46,9 +46,11 @@ export async function listDnsEndpoints(
   const indexEndpoint = (object: unknown) => {
     const endpoint = parseDnsEndpoint(object)
     const { owner, name } = endpoint
+
     // Any tenant can set the fleet label, so it is trusted on only one DNSEndpoint per existing GlobalService. A
     // restarted list returns that object again.
-    if (owner !== null && services.has(owner) && (managed.get(owner)?.name ?? name) === name) {
+    const trustedName = owner !== null && services.has(owner) ? (managed.get(owner)?.name ?? name) : null
+    if (owner !== null && name === trustedName) {
       managed.set(owner, limitRecords(endpoint))
       return null
     }
@@ -73,7 +75,6 @@ export async function listDnsEndpoints(
 
 function limitRecords(endpoint: DnsEndpointSummary): DnsEndpointSummary {
   const size = { items: endpoint.records.length, chars: measureJsonChars(endpoint.records) }
-  return new FieldSizeLimiter(new StringInterner()).fits('spec.endpoints', size)
-    ? endpoint
-    : { ...endpoint, records: UNKNOWN_RECORDS }
+  const fits = new FieldSizeLimiter(new StringInterner()).fits('spec.endpoints', size)
+  return fits ? endpoint : { ...endpoint, records: UNKNOWN_RECORDS }
 }

@@ -105,7 +105,8 @@ export class PowerDnsClient {
 
   /** Sends a request to the PowerDNS zones API. Throws OperationalError unless the response is a success or 404. */
   async #request(method: Method, path: string, body?: object): Promise<ApiResponse> {
-    const [, key] = /^\s*api-key\s*=\s*([!-~]+)\s*$/m.exec(await this.#port.readKeyFile('pdns.conf')) ?? []
+    const config = await this.#port.readKeyFile('pdns.conf')
+    const key = /^\s*api-key\s*=\s*([!-~]+)\s*$/m.exec(config)?.[1]
     if (key === undefined) {
       throw createDnsError(
         "pdns.conf in the control keys has no 'api-key=…' line, which is required to authenticate to PowerDNS",

@@ -6,6 +6,7 @@ import { Resolver } from 'node:dns/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { runInBackground } from '../../../../lib/background-task.ts'
 import type { Clock, Timer } from '../../../../lib/clock.ts'
+import { getErrorCode } from '../../../../lib/errors.ts'
 import type { Log } from '../../../../lib/log.ts'
 import { DnsZoneBuilder } from '../../policy/dns-zone-builder.ts'
 import { buildSoaRecord, type DnsZoneContent } from '../../policy/dns-zone-records.ts'
@@ -51,6 +52,7 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
   #isRebuildScheduled = false
   /** Whether the initial GlobalServices have been received. */
   #hasSynced = false
+  /** Whether every remote cluster had been read when the zones were last built. */
   #isComplete = false
   /** The name servers that the zones currently list. */
   #nameServers: FleetDnsConfig['nameServers'] = []
@@ -63,7 +65,7 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
       createSyncer: (port) => this.#createSyncer(port),
       clock,
       onChange: () => {
-        for (const zone of config.zones) this.#reportZoneState(zone, 'dnsUnreachable', this.#syncers.persistentFailure)
+        for (const zone of config.zones) this.#reportZoneState(zone, 'dnsUnreachable', this.#getSyncFailure())
       },
     })
     this.#delegations = new DelegationChecker({
@@ -79,16 +81,19 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
    * iteration, or the hostnames of the remaining ones would be deleted temporarily.
    */
   publish(key: string, evaluation: GlobalServiceEvaluation | null): void {
-    if (this.#builder.setLocal(key, evaluation) || !this.#hasSynced) this.#schedule()
+    const hasChanged = this.#builder.setLocal(key, evaluation)
+    if (hasChanged || !this.#hasSynced) this.#scheduleRebuild()
   }
 
   publishRemote(key: string, remote: RemoteHostnames, evaluation: GlobalServiceEvaluation | null): void {
-    if (this.#builder.setRemote(key, remote, evaluation)) this.#schedule()
+    const hasChanged = this.#builder.setRemote(key, remote, evaluation)
+    if (hasChanged) this.#scheduleRebuild()
   }
 
   onSyncComplete(): void {
-    const hasServers = isDeepStrictEqual(this.#nameServers, this.#options.config.nameServers)
-    if (!this.#hasSynced || !hasServers || this.#isComplete !== this.#options.isEveryClusterRead()) this.#schedule()
+    const hasSameServers = isDeepStrictEqual(this.#nameServers, this.#options.config.nameServers)
+    const isUpToDate = this.#hasSynced && hasSameServers && this.#isComplete === this.#options.isEveryClusterRead()
+    if (!isUpToDate) this.#scheduleRebuild()
   }
 
   getProblem(key: string): GlobalServiceProblem | null {
@@ -99,19 +104,17 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
     const zones = [...this.#hostnames.owners].flatMap(([zone, owners]) =>
       names.some((name) => owners.get(name) === key) ? zone : [],
     )
-    for (const zone of zones) {
-      const reason = this.#syncers.persistentFailure
-      if (reason !== '') {
-        return {
-          code: 'dnsUnreachable',
-          message: `The fleet controller cannot update the records of ${zone}: ${reason}`,
-        }
-      }
+    if (zones.length === 0) return null
+
+    const syncFailure = this.#getSyncFailure()
+    if (syncFailure !== null) {
+      const message = `The fleet controller cannot update the records of ${zones[0]}: ${syncFailure}`
+      return { code: 'dnsUnreachable', message }
     }
 
     for (const zone of zones) {
       const reason = this.#delegations.getProblem(zone)
-      if (reason !== '') return { code: 'zoneNotDelegated', message: `Clients cannot resolve ${zone}: ${reason}` }
+      if (reason !== null) return { code: 'zoneNotDelegated', message: `Clients cannot resolve ${zone}: ${reason}` }
     }
     return null
   }
@@ -119,6 +122,11 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
   close(): void {
     this.#syncers.close()
     this.#delegations.close()
+  }
+
+  /** Returns why the PowerDNS Pods cannot be updated, or null if they can. */
+  #getSyncFailure(): string | null {
+    return this.#syncers.persistentFailure || null
   }
 
   #createSyncer(port: DnsOrHaproxyControlClient): PowerDnsZoneSyncer {
@@ -134,7 +142,7 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
     return syncer
   }
 
-  #schedule(): void {
+  #scheduleRebuild(): void {
     this.#hasSynced = true
     if (this.#isRebuildScheduled) return
     this.#isRebuildScheduled = true
@@ -170,9 +178,10 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
     return [...new Set(this.#hostnames.owners.get(zone)?.values())]
   }
 
-  #reportZoneState(zone: string, code: GlobalServiceProblemCode, reason: string): void {
+  /** Logs the problem of a zone, or its recovery if `reason` is null, and notifies the owners of its hostnames. */
+  #reportZoneState(zone: string, code: GlobalServiceProblemCode, reason: string | null): void {
     const { log, onChange } = this.#options
-    if (reason === '') log.info(`DNS zone ${zone} has recovered`, { details: { was: code } })
+    if (reason === null) log.info(`DNS zone ${zone} has recovered`, { details: { was: code } })
     else log.warn(`DNS zone ${zone}: ${reason}`, { code })
     for (const key of this.#listZoneOwners(zone)) onChange(key)
   }
@@ -187,6 +196,9 @@ type DelegationCheckerOptions = Readonly<{
   onChange(zone: string): void
 }>
 
+/** The name servers that a resolver has found for a zone, or the code of its error. */
+type NameServerLookup = Readonly<{ ok: true; names: readonly string[] } | { ok: false; errorCode: string }>
+
 /** Delay before the first delegation check, by which time the local name server has its zones and an address. */
 const INITIAL_DELAY_MS = 10_000
 const CHECK_INTERVAL_MS = 60_000
@@ -197,6 +209,7 @@ const RESOLVER_FAILURE_CODES: ReadonlySet<string> = new Set(['ETIMEOUT', 'ECONNR
 class DelegationChecker {
   readonly #options: DelegationCheckerOptions
   readonly #resolver = new Resolver({ timeout: 5000, tries: 2 })
+  /** The problem of each zone that is not delegated. */
   readonly #problems = new Map<string, string>()
   #timer: Timer
 
@@ -207,11 +220,11 @@ class DelegationChecker {
   }
 
   /**
-   * Returns why resolvers cannot find the zone's name servers, with the records to add. Returns '' if the delegation
+   * Returns why resolvers cannot find the zone's name servers, with the records to add. Returns null if the delegation
    * works or has not been checked.
    */
-  getProblem(zone: string): string {
-    return this.#problems.get(zone) ?? ''
+  getProblem(zone: string): string | null {
+    return this.#problems.get(zone) ?? null
   }
 
   close(): void {
@@ -228,26 +241,31 @@ class DelegationChecker {
 
   async #checkZone(zone: string): Promise<void> {
     const { config, onChange } = this.#options
-    const found = await this.#resolver.resolveNs(zone).catch((error: unknown) => getErrorCode(error))
-    if (typeof found === 'string' && RESOLVER_FAILURE_CODES.has(found)) return
+    const lookup = await this.#resolver.resolveNs(zone).then(
+      (names): NameServerLookup => ({ ok: true, names }),
+      (error: unknown): NameServerLookup => ({ ok: false, errorCode: getErrorCode(error) }),
+    )
+    if (!lookup.ok && RESOLVER_FAILURE_CODES.has(lookup.errorCode)) return
 
-    const expected = new Set(config.nameServers.map((server) => formatNameServerHostname(server, zone)))
-    const isDelegated = typeof found !== 'string' && found.some((name) => expected.has(name.toLowerCase()))
-    const problem = isDelegated
-      ? ''
-      : `${describeLookupResult(found)}. The parent zone needs: ${buildDelegationRecords(zone, config).join('; ')}`
+    const problem = findDelegationProblem(zone, lookup, config)
     if (this.getProblem(zone) === problem) return
-    this.#problems.set(zone, problem)
+
+    if (problem === null) this.#problems.delete(zone)
+    else this.#problems.set(zone, problem)
     onChange(zone)
   }
 }
 
-function getErrorCode(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : String(error)
+/** Returns null if the resolver has found one of the fleet's name servers, and otherwise what is wrong. */
+function findDelegationProblem(zone: string, lookup: NameServerLookup, config: FleetDnsConfig): string | null {
+  const expected = new Set(config.nameServers.map((server) => formatNameServerHostname(server, zone)))
+  const isDelegated = lookup.ok && lookup.names.some((name) => expected.has(name.toLowerCase()))
+  if (isDelegated) return null
+  return `${describeLookup(lookup)}. The parent zone needs: ${buildDelegationRecords(zone, config).join('; ')}`
 }
 
-function describeLookupResult(found: readonly string[] | string): string {
-  if (typeof found !== 'string') return `the resolver finds other name servers: ${found.join(', ')}`
-  if (found !== 'ESERVFAIL') return 'the resolver finds no name servers'
+function describeLookup(lookup: NameServerLookup): string {
+  if (lookup.ok) return `the resolver finds other name servers: ${lookup.names.join(', ')}`
+  if (lookup.errorCode !== 'ESERVFAIL') return 'the resolver finds no name servers'
   return 'the resolver reaches none of its name servers; they must be reachable at port 53 by UDP and TCP'
 }

@@ -104,7 +104,10 @@ export class PowerDnsZoneSyncer implements DnsOrHaproxyPodSyncer {
   async #takeVerifiedCache(zone: string): Promise<CachedZone | null> {
     const cached = this.#cached.get(zone) ?? null
     this.#cached.delete(zone)
-    if (!this.#unverifiedZones.delete(zone) || !cached) return cached
-    return (await this.#options.server.getSerial(zone)) === cached.serial ? cached : null
+    const needsVerification = this.#unverifiedZones.delete(zone)
+    if (!cached || !needsVerification) return cached
+
+    const serial = await this.#options.server.getSerial(zone)
+    return serial === cached.serial ? cached : null
   }
 }

@@ -25,7 +25,9 @@ export class ClusterConnectivityTracker {
   /** Updates the connectivity of all remote clusters and drops those that were removed. */
   update(remotes: RemoteClusterReader): void {
     const { names } = remotes
-    for (const name of this.#states.keys()) if (!names.includes(name)) this.#states.delete(name)
+    for (const name of this.#states.keys()) {
+      if (!names.includes(name)) this.#states.delete(name)
+    }
 
     for (const name of names) {
       const problem = remotes.getProblem(name)
@@ -42,8 +44,9 @@ export class ClusterConnectivityTracker {
     this.#states.set(cluster, { ...state, sinceMs })
 
     if (previous?.code === state.code) return
-    if (state.code !== '') this.#log.warn(state.problem, { code: state.code, details: { cluster } })
-    else if (previous) {
+    if (state.code !== '') {
+      this.#log.warn(state.problem, { code: state.code, details: { cluster } })
+    } else if (previous) {
       const outageSeconds = Math.round((nowMs - previous.sinceMs) / 1000)
       this.#log.info(`cluster ${cluster} can be read again`, { details: { cluster, outageSeconds } })
     }

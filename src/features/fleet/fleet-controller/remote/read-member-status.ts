@@ -20,15 +20,33 @@ type MemberQuery = Readonly<{
   shared: readonly Ip[]
 }>
 
+type RemoteSources = Readonly<{ remotes: RemoteClusterReader; allowlist: RemoteAddressAllowlist }>
+
+/** What is known about a GlobalService in one remote cluster. */
+type RemoteMember = Readonly<{
+  cluster: string
+  /** The last status that was read from the cluster, or null if there is none. */
+  status: MemberClusterStatus | null
+  /**
+   * Whether the status is current. A status stops being current when its cluster becomes unreachable. It is current
+   * again once the cluster is back and its fleet controller has rewritten the status.
+   */
+  isConfirmed: boolean
+  problem: MemberProblem | null
+  /** The last known probe addresses, which are kept while the cluster is unreachable. */
+  probeAddresses: readonly string[]
+  /** The last known Service addresses, which are kept while the cluster is unreachable. */
+  addresses: readonly Ip[]
+}>
+
+/** The fields of the remote members in the form that an evaluation takes. Each map is keyed by cluster. */
 export type RemoteMemberStatuses = Readonly<{
-  /** Statuses of the clusters that are alive and have confirmed them, keyed by cluster. */
+  /** The statuses that are current. */
   remoteStatuses: ReadonlyMap<string, MemberClusterStatus>
-  /** Last statuses of the clusters that are unreachable, or have not rewritten them since they were. */
+  /** The statuses that may be outdated. */
   unconfirmed: ReadonlyMap<string, MemberClusterStatus>
   problems: ReadonlyMap<string, MemberProblem>
-  /** Probe addresses of each cluster, including clusters that are no longer reachable. */
   probeAddresses: ReadonlyMap<string, readonly string[]>
-  /** Last known addresses, keyed by cluster. */
   addresses: ReadonlyMap<string, readonly Ip[]>
 }>
 
@@ -37,35 +55,50 @@ export type RemoteMemberStatuses = Readonly<{
  * the allowlist are removed.
  */
 export function readRemoteMemberStatuses(
-  { remotes, allowlist }: Readonly<{ remotes: RemoteClusterReader; allowlist: RemoteAddressAllowlist }>,
+  sources: RemoteSources,
   query: MemberQuery,
   clusters: readonly string[],
 ): RemoteMemberStatuses {
-  const remoteStatuses = new Map<string, MemberClusterStatus>()
-  const unconfirmed = new Map<string, MemberClusterStatus>()
-  const problems = new Map<string, MemberProblem>()
-  const probeAddresses = new Map<string, readonly string[]>()
-  const addresses = new Map<string, readonly Ip[]>()
-  for (const name of clusters) {
-    const cluster = remotes.get(name)
-    const copy = cluster?.getGlobalService(query.key)
-    const status = copy?.status?.report.cluster === name ? copy.status : null
-    // Once the GlobalService is deleted there, its address may have been assigned to another Service.
-    const lastKnown = cluster?.isAlive && !copy ? null : query
-    const reported = status
-      ? { probeAddresses: status.probeAt, addresses: status.addresses.get(name) ?? [] }
-      : { probeAddresses: lastKnown?.probeAddresses.get(name) ?? [], addresses: lastKnown?.addresses.get(name) ?? [] }
-    const allowed = filterAllowedAddresses({ cluster: name, shared: query.shared, ...reported }, allowlist)
-    probeAddresses.set(name, allowed.probeAddresses)
-    addresses.set(name, allowed.addresses)
-    if (status) {
-      const statuses = cluster?.isAlive && cluster.isStatusConfirmed(query.key) ? remoteStatuses : unconfirmed
-      statuses.set(name, status)
-    }
-    const problem = findMemberProblem(name, { ...query, violation: allowed.violation }, remotes)
-    if (problem) problems.set(name, problem)
+  const members = clusters.map((name) => readRemoteMember(sources, query, name))
+  return {
+    remoteStatuses: indexByCluster(members, ({ status, isConfirmed }) => (isConfirmed ? status : null)),
+    unconfirmed: indexByCluster(members, ({ status, isConfirmed }) => (isConfirmed ? null : status)),
+    problems: indexByCluster(members, ({ problem }) => problem),
+    probeAddresses: indexByCluster(members, ({ probeAddresses }) => probeAddresses),
+    addresses: indexByCluster(members, ({ addresses }) => addresses),
   }
-  return { remoteStatuses, unconfirmed, problems, probeAddresses, addresses }
+}
+
+/** Maps the cluster of each member to the selected value. Omits the members whose value is null. */
+function indexByCluster<Value>(
+  members: readonly RemoteMember[],
+  select: (member: RemoteMember) => Value | null,
+): ReadonlyMap<string, Value> {
+  const values = new Map<string, Value>()
+  for (const member of members) {
+    const value = select(member)
+    if (value !== null) values.set(member.cluster, value)
+  }
+  return values
+}
+
+function readRemoteMember({ remotes, allowlist }: RemoteSources, query: MemberQuery, name: string): RemoteMember {
+  const cluster = remotes.get(name)
+  const copy = cluster?.getGlobalService(query.key)
+  const status = copy?.status?.report.cluster === name ? copy.status : null
+  const isConfirmed = status !== null && cluster?.isAlive === true && cluster.isStatusConfirmed(query.key)
+
+  // Once the GlobalService is deleted in that cluster, its address may have been assigned to another Service.
+  const isDeleted = cluster?.isAlive && !copy
+  const lastKnown = isDeleted ? null : query
+  const reported = status
+    ? { probeAddresses: status.probeAt, addresses: status.addresses.get(name) ?? [] }
+    : { probeAddresses: lastKnown?.probeAddresses.get(name) ?? [], addresses: lastKnown?.addresses.get(name) ?? [] }
+  const allowed = filterAllowedAddresses({ cluster: name, shared: query.shared, ...reported }, allowlist)
+  const { probeAddresses, addresses, violation } = allowed
+
+  const problem = findMemberProblem(name, { ...query, violation }, remotes)
+  return { cluster: name, status, isConfirmed, problem, probeAddresses, addresses }
 }
 
 /** Returns the most important problem of a remote member. `violation` names an address that the allowlist rejects. */
@@ -97,9 +130,8 @@ export function listRemoteGlobalServiceCopies(
   return remotes.names.flatMap((name) => {
     const cluster = remotes.get(name)
     const copy = cluster?.getGlobalService(key)
-    return cluster && copy
-      ? { isAlive: cluster.isAlive, fingerprints: copy.fingerprints, storedObject: copy.storedObject }
-      : []
+    if (!cluster || !copy) return []
+    return { isAlive: cluster.isAlive, fingerprints: copy.fingerprints, storedObject: copy.storedObject }
   })
 }
 

@@ -5,6 +5,7 @@
  * others.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import { parseKubeconfig } from '../../../../kube/kubeconfig.ts'
 import { runInBackground } from '../../../../lib/background-task.ts'
 import { OperationalError } from '../../../../lib/errors.ts'
@@ -37,17 +38,29 @@ export type RemoteClusterReader = Pick<RemoteClusterManager, 'names' | 'hasSynce
     > | null
   }>
 
+/** The content of a Secret that a connection is made from. `encodedKubeconfig` is in base64. */
+type Credentials = Readonly<{ secretName: string; encodedKubeconfig: string }>
+
+/**
+ * - `pending`: the first kubeconfig is being parsed
+ * - `connected`: `current` was made from the last kubeconfig that was parsed; its cluster may still be unreachable
+ * - `reconnecting`: `next` replaces `current` as soon as `next` works or `current` fails
+ * - `invalidSecret`: the Secret is unusable; the connection from an earlier Secret, if any, stays in use
+ */
+type ConnectionState = Readonly<
+  | { phase: 'pending'; current: null }
+  | { phase: 'connected'; current: RemoteCluster }
+  | { phase: 'reconnecting'; current: RemoteCluster; next: RemoteCluster }
+  | { phase: 'invalidSecret'; current: RemoteCluster | null; problem: MemberProblem }
+>
+
 type ClusterConnection = {
-  /** Name and kubeconfig of the Secret that was used last. */
-  source: string
+  /** The credentials that were seen last. They may still be being parsed. */
+  credentials: Credentials
   /** The Secret's annotation with the addresses of the DNS server. */
-  nameServer?: string
-  /** Why the Secret is unusable, or null if it is usable. */
-  secretProblem: MemberProblem | null
-  current: RemoteCluster | null
-  /** A new connection that replaces `current` as soon as it works, or as soon as `current` fails. */
-  next: RemoteCluster | null
-  /** Whether the cluster has been read or found unreadable. */
+  nameServer: string
+  state: ConnectionState
+  /** Whether the cluster has been read or found unreadable at least once. A reconnect does not reset this. */
   hasSynced: boolean
 }
 
@@ -76,22 +89,27 @@ export class RemoteClusterManager {
     return this.#connections.values().every((connection) => connection.hasSynced)
   }
 
-  /** Returns the connection to a remote cluster, or null if there is none or its Secret is unusable. */
+  /** Returns the connection to a remote cluster, or null if the cluster has had no usable Secret. */
   get(name: string): RemoteCluster | null {
-    return this.#connections.get(name)?.current ?? null
+    return this.#connections.get(name)?.state.current ?? null
   }
 
   /** The `namespace/name` of every GlobalService in any remote cluster. */
   get services(): ReadonlySet<string> {
-    return new Set(this.#connections.values().flatMap(({ current }) => current?.services ?? []))
+    return new Set(this.#connections.values().flatMap(({ state }) => state.current?.services ?? []))
   }
 
   /** Returns why a remote cluster cannot be read, or null if it can or its state is not known yet. */
   getProblem(name: string): MemberProblem | null {
-    const connection = this.#connections.get(name)
-    if (connection) return connection.secretProblem ?? connection.next?.problem ?? connection.current?.problem ?? null
-    const message = `There is no Secret with the label ${KUBECONFIG_SECRET_CLUSTER_LABEL}: ${name} and a kubeconfig. Create it.`
-    return { code: 'clusterUnreachable', message }
+    const state = this.#connections.get(name)?.state
+    if (!state) {
+      const message = `There is no Secret with the label ${KUBECONFIG_SECRET_CLUSTER_LABEL}: ${name} and a kubeconfig. Create it.`
+      return { code: 'clusterUnreachable', message }
+    }
+
+    if (state.phase === 'invalidSecret') return state.problem
+    if (state.phase === 'reconnecting') return state.next.problem ?? state.current.problem
+    return state.current?.problem ?? null
   }
 
   /** Applies watch events of the Secrets that have the cluster label. */
@@ -122,71 +140,77 @@ export class RemoteClusterManager {
     const [secret] = secrets.toSorted((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1))
     if (!secret) {
       this.#drop(cluster)
-      return this.#options.onChange(ALL_GLOBAL_SERVICES)
+      this.#options.onChange(ALL_GLOBAL_SERVICES)
+      return
     }
 
-    const text = getNestedString(secret['data'], KUBECONFIG_KEY)
-    const source = `${secret.metadata.name} ${text}`
-    const connection = this.#connections.get(cluster) ?? {
-      source: '',
-      secretProblem: null,
-      current: null,
-      next: null,
-      hasSynced: false,
+    const nameServer = secret.metadata.annotations[NAME_SERVER_ANNOTATION] ?? ''
+    const credentials = {
+      secretName: secret.metadata.name,
+      encodedKubeconfig: getNestedString(secret['data'], KUBECONFIG_KEY),
     }
+    const existing = this.#connections.get(cluster)
+    if (existing && isDeepStrictEqual(existing.credentials, credentials)) {
+      existing.nameServer = nameServer
+      this.#options.onChange(ALL_GLOBAL_SERVICES)
+      return
+    }
+
+    const connection = existing ?? createPendingConnection(credentials)
+    connection.credentials = credentials
+    connection.nameServer = nameServer
     this.#connections.set(cluster, connection)
-    connection.nameServer = secret.metadata.annotations[NAME_SERVER_ANNOTATION] ?? ''
-    if (connection.source === source) return this.#options.onChange(ALL_GLOBAL_SERVICES)
-    connection.source = source
-
-    const kubeconfig = Buffer.from(text, 'base64').toString()
-    runInBackground(
-      'reading a kubeconfig',
-      this.#connect(cluster, connection, { name: secret.metadata.name, kubeconfig }),
-    )
+    runInBackground('reading a kubeconfig', this.#connect(cluster, connection))
   }
 
-  async #connect(
-    cluster: string,
-    connection: ClusterConnection,
-    secret: Readonly<{ name: string; kubeconfig: string }>,
-  ): Promise<void> {
-    const { source } = connection
-    const isCurrent = () => this.#connections.get(cluster) === connection && connection.source === source
-    let created: RemoteCluster | null = null
+  async #connect(cluster: string, connection: ClusterConnection): Promise<void> {
+    const { credentials } = connection
+    const kubeconfig = Buffer.from(credentials.encodedKubeconfig, 'base64').toString()
+    // The Secret may be changed or deleted while its kubeconfig is being parsed.
+    const isSuperseded = () =>
+      this.#connections.get(cluster) !== connection || !isDeepStrictEqual(connection.credentials, credentials)
+
     try {
-      const access = await parseKubeconfig(secret.kubeconfig, `Secret ${secret.name}`)
-      if (!isCurrent()) return
+      const access = await parseKubeconfig(kubeconfig, `Secret ${credentials.secretName}`)
+      if (isSuperseded()) return
+
       const namespace = access.namespace === DEFAULT_NAMESPACE ? this.#options.namespace : access.namespace
       const onChange = (service: string) => this.#onClusterChange(connection, service)
-      created = new RemoteCluster({ ...this.#options, name: cluster, access, namespace, onChange })
-      connection.secretProblem = null
+      const next = new RemoteCluster({ ...this.#options, name: cluster, access, namespace, onChange })
+
+      closeNext(connection.state)
+      const { current } = connection.state
+      connection.state = current ? { phase: 'reconnecting', current, next } : { phase: 'connected', current: next }
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
-      if (!isCurrent()) return
-      connection.secretProblem = { code: 'badKubeconfig', message: error.message }
+      if (isSuperseded()) return
+
+      closeNext(connection.state)
+      const problem: MemberProblem = { code: 'badKubeconfig', message: error.message }
+      connection.state = { phase: 'invalidSecret', current: connection.state.current, problem }
     }
-    connection.next?.close()
-    connection.next = created
+
     this.#onClusterChange(connection, ALL_GLOBAL_SERVICES)
   }
 
   #onClusterChange(connection: ClusterConnection, service: string): void {
-    if (connection.next && (connection.next.isAlive || !connection.current?.isAlive)) {
-      connection.current?.close()
-      connection.current = connection.next
-      connection.next = null
+    const { state } = connection
+    if (state.phase === 'reconnecting' && (state.next.isAlive || !state.current.isAlive)) {
+      state.current.close()
+      connection.state = { phase: 'connected', current: state.next }
     }
-    connection.hasSynced ||=
-      connection.secretProblem !== null || (connection.current !== null && isStateKnown(connection.current))
+
+    connection.hasSynced ||= isReachabilityKnown(connection.state)
     this.#options.onChange(service)
   }
 
   #drop(cluster: string): void {
     const connection = this.#connections.get(cluster)
+    if (!connection) return
+
     this.#connections.delete(cluster)
-    connection?.current?.close()
-    connection?.next?.close()
+    connection.state.current?.close()
+    closeNext(connection.state)
   }
 }
 
@@ -194,6 +218,17 @@ function getClusterName(secret: KubeObject | undefined): string {
   return secret?.metadata.labels[KUBECONFIG_SECRET_CLUSTER_LABEL] ?? ''
 }
 
-function isStateKnown(cluster: RemoteCluster): boolean {
-  return cluster.isAlive || cluster.problem !== null
+function createPendingConnection(credentials: Credentials): ClusterConnection {
+  return { credentials, nameServer: '', state: { phase: 'pending', current: null }, hasSynced: false }
+}
+
+/** Closes the connection that is waiting to replace the current one, if there is such a connection. */
+function closeNext(state: ConnectionState): void {
+  if (state.phase === 'reconnecting') state.next.close()
+}
+
+function isReachabilityKnown(state: ConnectionState): boolean {
+  if (state.phase === 'pending') return false
+  if (state.phase === 'invalidSecret') return true
+  return state.current.isAlive || state.current.problem !== null
 }
