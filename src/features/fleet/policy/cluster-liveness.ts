@@ -59,10 +59,10 @@ export function updateClusterLiveness(
   if (!result.ok) {
     const failures = previous.failures + 1
     const failed = { ...previous, failures, isDenied: result.isDenied, reason: result.reason }
-    // When the cluster returns, its status is stale until its fleet controller rewrites it, which happens after it
-    // renews the Lease.
+    // When the cluster returns, its status is stale. Its fleet controller rewrites the status after renewing the Lease.
     return failures > MAX_FAILURES ? { ...failed, renewTime: '', renewedMs: null, sinceMs: nowMs } : failed
   }
+
   const { renewTime, wallMs } = result
   const reached = { ...previous, failures: 0, isDenied: false, reason: '', hasResponded: true, renewTime }
   // The first renewTime observed may be old, so only a change proves that the controller is alive.
@@ -90,6 +90,7 @@ export function explainClusterNotAlive(
 ): MemberProblem | null {
   const { failures, isDenied, reason, hasResponded, renewTime, renewedMs, sinceMs } = liveness
   if (isClusterAlive(liveness, nowMs)) return null
+
   if (failures > MAX_FAILURES) {
     return isDenied
       ? {
@@ -98,6 +99,7 @@ export function explainClusterNotAlive(
         }
       : { code: 'clusterUnreachable', message: `Cluster ${cluster} cannot be reached: ${reason}` }
   }
+
   const isMissing = renewTime === ''
   if (!hasResponded || (!isMissing && nowMs - (renewedMs ?? sinceMs) < CLUSTER_LIVENESS_TIMEOUT_MS)) return null
   const lease = isMissing ? 'there is no Lease metallb-fleet' : 'its Lease metallb-fleet is not being renewed'

@@ -55,6 +55,7 @@ export class DnsZoneBuilder {
    */
   setRemote(key: string, remote: RemoteHostnames, evaluation: GlobalServiceEvaluation | null): boolean {
     if (remote.hostnames.length === 0 && remote.isComplete) return this.#remote.delete(key)
+
     const routing = extractRouting(evaluation)
     const ttlSeconds = Math.min(routing.ttlSeconds, MAX_REMOTE_TTL_SECONDS)
     const targets = routing.targets.some(({ isServing }) => isServing) ? routing.targets : []
@@ -72,6 +73,7 @@ export class DnsZoneBuilder {
     isEveryClusterRead: boolean,
   ): HostnameOwnership & Readonly<{ zones: ReadonlyMap<string, DnsZoneContent> }> {
     const hostnames = assignHostnames(new Map([...this.#local].map(([key, { source }]) => [key, source])), config)
+
     const zones = new Map<string, DnsZoneContent>()
     for (const [zone, owners] of hostnames.owners) {
       const found: ZoneNames = { names: new Map(), servfailNames: new Set() }
@@ -81,13 +83,16 @@ export class DnsZoneBuilder {
         found.names.set(hostname, getRecords(claim, hostname))
         if (shouldDefer(claim.source, config)) found.servfailNames.add(hostname)
       }
+
       const hasAllRemoteNames = this.#addRemoteNames(found, { zone, config, owners })
       // A remote wildcard must not match hostnames of another cluster that were left out.
       for (const hostname of hasAllRemoteNames ? [] : found.names.keys()) {
         if (hostname.startsWith('*.') && !owners.has(hostname)) found.servfailNames.add(hostname)
       }
+
       zones.set(zone, buildZoneContent(zone, config, { ...found, isComplete: isEveryClusterRead && hasAllRemoteNames }))
     }
+
     return { ...hostnames, zones }
   }
 
@@ -99,18 +104,21 @@ export class DnsZoneBuilder {
     const servers = new Set(config.nameServers.map((server) => formatNameServerHostname(server, zone)))
     let isComplete = true
     let labels = 0
+
     for (const claim of this.#remote.values()) {
       isComplete &&= claim.source.isComplete
       for (const hostname of claim.source.hostnames) {
         if (findEnclosingZone(hostname, config.zones) !== zone || owners.has(hostname) || servers.has(hostname)) {
           continue
         }
+
         const ancestors = listAncestorDomains(hostname, zone)
         // A remote cluster cannot take over a name of a local GlobalService, even one that only a local wildcard
         // covers.
         if (ancestors.some((ancestor) => owners.has(`*.${ancestor}`))) continue
         labels += ancestors.length
         if (labels > MAX_REMOTE_HOSTNAME_DNS_LABELS) return false
+
         const records = getRecords(claim, hostname)
         // If remote copies of two GlobalServices claim the same hostname, there is no way to know which is right.
         if (names.has(hostname) || records.length === 0 || shouldDefer(claim.source, config)) {
@@ -119,6 +127,7 @@ export class DnsZoneBuilder {
         if (!names.get(hostname)?.length) names.set(hostname, records)
       }
     }
+
     return isComplete
   }
 }
@@ -131,8 +140,8 @@ function extractRouting(evaluation: GlobalServiceEvaluation | null): HostnameRou
 }
 
 /**
- * Returns whether to respond with SERVFAIL, which makes resolvers try the next server. If no better informed cluster
- * has a DNS server, the local guess is better than no answer.
+ * Returns whether to respond with SERVFAIL, which makes resolvers try the next server. If none of the better-informed
+ * clusters has a DNS server, the local guess is better than no answer.
  */
 function shouldDefer({ betterInformed }: HostnameRouting, { nameServers }: FleetDnsConfig): boolean {
   return betterInformed.some((name) => nameServers.some(({ cluster }) => cluster === name))

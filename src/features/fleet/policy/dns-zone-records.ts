@@ -59,9 +59,11 @@ export function buildZoneContent(zone: string, config: FleetDnsConfig, input: Zo
     names.set(`*.${zone}`, [])
     servfailNames.add(`*.${zone}`)
   }
+
   const sets = [...buildNameServerRecords(zone, config)]
   const origins = expandWildcards(zone, names)
   for (const server of config.nameServers) origins.delete(formatNameServerHostname(server, zone))
+
   // A resolver with QNAME minimisation (RFC 9156) queries the ancestors of a name first, and may give up on SERVFAIL.
   let parents: ReadonlySet<string> | undefined
   const isParentOfAnswer = (name: string) => {
@@ -70,6 +72,7 @@ export function buildZoneContent(zone: string, config: FleetDnsConfig, input: Zo
     )
     return parents.has(name)
   }
+
   const [preservedNames, placeholders] = [new Set<string>(), new Array<DnsRecordSet>()]
   for (const [name, origin] of origins) {
     const records = names.get(origin) ?? []
@@ -80,6 +83,7 @@ export function buildZoneContent(zone: string, config: FleetDnsConfig, input: Zo
       if (name !== zone && !isParentOfAnswer(name)) placeholders.push(buildServfailSet(name))
     }
   }
+
   // A GlobalService may use the zone apex, so its LUA records must be merged with the LUA record for the name servers.
   return {
     sets: [...Map.groupBy(sets, formatRecordSetKey).values()].flatMap(mergeRecordSets),
@@ -104,6 +108,7 @@ export function listAncestorDomains(name: string, zone: string): readonly string
 function expandWildcards(zone: string, names: ReadonlyMap<string, unknown>): Map<string, string> {
   const origins = new Map(names.keys().map((name) => [name, name]))
   if (!names.keys().some((name) => name.startsWith('*.'))) return origins
+
   for (const hostname of names.keys()) {
     let wildcard: string | undefined
     for (const name of [hostname, ...listAncestorDomains(hostname, zone)].toReversed()) {
@@ -163,6 +168,7 @@ function buildNameServerRecords(zone: string, { nameServers }: FleetDnsConfig): 
       return { name, type, ttlSeconds, contents: ips.map(formatIp) }
     }),
   )
+
   // A character string in a record is limited to 255 characters, so the script is split into parts.
   const script = [`${FORCE_TCP_SCRIPT}{`, ...[...hosts.keys()].map((name) => `'${name}',`), '}']
   const servers = { name: `${zone}.`, type: 'LUA', ttlSeconds, contents: [`NS "${script.join('" "')}"`] }
@@ -182,14 +188,17 @@ export function buildHostnameRecords(
     type,
     weighted: [...sumWeightsByAddress(family, targets)],
   }))
+
   const plain = choices.flatMap(({ type, weighted: [first, ...others] }) =>
     first && others.length === 0 ? { name, type, ttlSeconds, contents: [first[0]] } : [],
   )
+
   const scripts = choices.flatMap(({ type, weighted }) => {
     const pairs = weighted.map(([address, weight]) => `{${weight},'${address}'}`)
     // The script is split explicitly, because PowerDNS would split a long string anywhere and insert a space.
     return pairs.length > 1 ? `${type} "pickwrandom({${pairs.join('," "')}})"` : []
   })
+
   return scripts.length === 0 ? plain : [...plain, { name, type: 'LUA', ttlSeconds, contents: scripts }]
 }
 

@@ -68,14 +68,11 @@ const MAX_RANGES_PER_POOL = 200
  * size in memory.
  */
 const MAX_OBJECT_BYTES = 2 * 2 ** 20
-/**
- * Maximum size in bytes of a list with all its pages, or of a watch, which is then restarted. The limit for pools is
- * lower because their ranges need more memory.
- */
+/** Maximum size in bytes of a list with all its pages, or of a watch. A watch that reaches the limit is restarted. */
 const [MAX_LIST_BYTES, MAX_POOL_LIST_BYTES] = [64 * 2 ** 20, 16 * 2 ** 20]
 /**
- * Maximum number of remote GlobalServices whose hostnames are also served locally, and maximum length of their specs as
- * JSON. The others are served only by the clusters that have them.
+ * Maximum number of remote GlobalServices whose hostnames are also served locally. The other hostnames are served only
+ * by the clusters that have them.
  */
 const [MAX_STORED_SPECS, MAX_SPEC_LENGTH] = [1000, 2048]
 /** Minimum number of bytes charged per list page, because a hostile server could send empty pages without end. */
@@ -152,6 +149,7 @@ export class RemoteCluster {
     this.#options = options
     this.#staleSinceMs = clock.monotonicMs()
     this.#liveness = createClusterLiveness(this.#staleSinceMs)
+
     const api = createKubeClient(access, { userAgent: `metallb-fleet/${VERSION}`, maxResponseBytes: MAX_OBJECT_BYTES })
     this.#api = api
     this.#source = createInformerSet({
@@ -170,6 +168,7 @@ export class RemoteCluster {
       clock,
       random: Math.random,
     })
+
     runInBackground(`watching the Lease of the cluster ${name}`, this.#pollLease())
   }
 
@@ -179,10 +178,12 @@ export class RemoteCluster {
     const nowMs = clock.monotonicMs()
     const problem = explainClusterNotAlive(name, this.#liveness, nowMs)
     if (problem || this.#isFresh) return problem
+
     const { isDenied, reason } = this.#lastReadError
     // An API server that has just started denies access for a few seconds.
     const isInGracePeriod = nowMs - this.#staleSinceMs < CLUSTER_LIVENESS_TIMEOUT_MS && !(isDenied && !this.#hasSynced)
     if (isInGracePeriod) return null
+
     const objects = 'GlobalServices and IPAddressPools'
     return isDenied
       ? {
@@ -255,16 +256,19 @@ export class RemoteCluster {
       const startMs = clock.monotonicMs()
       const result = await this.#readLease()
       if (signal.aborted) return
+
       const wasResponding = this.isResponding
       this.#liveness = updateClusterLiveness(this.#liveness, result, clock.monotonicMs())
       if (result.ok && !this.#isFresh && (await this.#checkListAccess()) && !this.#isWatching) {
         this.#isWatching = true
         runInBackground('reading a cluster', this.#startInformers())
       }
+
       // Retry every second: an API server that has just started denies access at first, and a reflector would back off
       // for several seconds.
       const needsRelist = !wasResponding || !this.#isFresh
       if (result.ok && this.#hasSynced && needsRelist) runInBackground('reading a cluster again', this.#refresh())
+
       this.#notifyIfChanged()
       await sleep(clock, Math.max(0, startMs + INTERVAL_MS - clock.monotonicMs()), signal)
     }
@@ -283,6 +287,7 @@ export class RemoteCluster {
     const { path, query } = request
     const maxBytes = path.endsWith(GLOBAL_SERVICES.plural) ? MAX_LIST_BYTES : MAX_POOL_LIST_BYTES
     let bytes = MIN_PAGE_BYTES + ((query?.['continue'] && this.#bytes.get(path)) || 0)
+
     for await (const chunk of this.#api.stream(request)) {
       bytes += chunk.length
       this.#bytes.set(path, bytes)
@@ -338,6 +343,7 @@ export class RemoteCluster {
   #notifyIfChanged(): void {
     const state = `${this.isAlive} ${this.isResponding} ${this.problem?.code} ${this.#leaderSince}`
     if (state === this.#state) return
+
     this.#state = state
     for (const key of this.#globalServices.keys()) this.#confirm(key)
     this.#notify(ALL_GLOBAL_SERVICES)
@@ -359,6 +365,7 @@ export class RemoteCluster {
         this.#applyPool(object, type === 'deleted')
         continue
       }
+
       const key = `${object.metadata.namespace}/${object.metadata.name}`
       if (type === 'deleted') this.#globalServices.delete(key)
       else {
@@ -370,6 +377,7 @@ export class RemoteCluster {
           ),
         )
       }
+
       this.#confirm(key)
       this.#notify(key)
     }
@@ -380,9 +388,11 @@ export class RemoteCluster {
     const before = this.#pools.get(name)
     if (isDeleted) this.#pools.delete(name)
     else this.#pools.set(name, object)
+
     // The status of a pool changes with each allocation, so status-only updates are ignored.
     if (!isDeleted && isDeepStrictEqual(extractComparedFields(before), extractComparedFields(object))) return
     this.#notify(ALL_GLOBAL_SERVICES)
+
     if (isDeleted || v.parse(PoolSpec, object.spec).addresses.length < MAX_RANGES_PER_POOL) return
     const message = `pool ${name} of cluster ${this.#options.name} has more than ${MAX_RANGES_PER_POOL - 1} ranges; the rest are not checked for overlaps with the local pools`
     this.#options.log.warn(message, { details: { cluster: this.#options.name } })
@@ -397,16 +407,18 @@ const DENIAL_CODES: ReadonlySet<KubeErrorCode> = new Set(['unauthorized', 'forbi
 
 /**
  * Trims a remote GlobalService or IPAddressPool to fields of bounded size before it is cached. A GlobalService keeps
- * its spec fingerprints, and its spec only if that has hostnames and is small. Returns null if the object's name is too
- * long.
+ * its spec fingerprints. It keeps its spec only if the spec has hostnames and is small. Returns null if the object's
+ * name is too long.
  */
 export function trimRemoteObject(object: KubeObject): KubeObject | null {
   const { apiVersion, kind, metadata, spec, status } = object
   const { namespace, name, resourceVersion = '', annotations } = metadata
   if (`${namespace}${name}${resourceVersion}`.length > MAX_KEY_LENGTH) return null
+
   const shared =
     annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true' ? { [MULTI_CLUSTER_POOL_ANNOTATION]: 'true' } : {}
   const trimmed = { apiVersion, kind, metadata: { namespace, name, resourceVersion, labels: {}, annotations: shared } }
+
   if (kind === GLOBAL_SERVICES.kind) {
     const hasNames = v.parse(SpecHostnames, spec).hostnames.length > 0 && JSON.stringify(spec).length <= MAX_SPEC_LENGTH
     return {
@@ -440,6 +452,7 @@ export function parseRemoteGlobalService(object: KubeObject, keepsSpec: boolean)
 function trimStatus(status: unknown): unknown {
   const parsed = parseGlobalServiceStatus(status)
   if (!parsed) return null
+
   const { report, addresses, problems } = parsed
   const isAboutItself = ([name]: readonly [string, unknown]) => name === report.cluster
   const observedHealth = new Map(
@@ -449,6 +462,7 @@ function trimStatus(status: unknown): unknown {
     addresses: new Map([...addresses].filter(isAboutItself)),
     problems: new Map([...problems].filter(isAboutItself)),
   }
+
   const since = v.parse(LeaderStatus, status).leaderSince
   const brief = serializeGlobalServiceStatus({ ...parsed, ...selfReported, report: { ...report, observedHealth } })
   return { ...brief, leaderSince: since.length <= MAX_TIMESTAMP_LENGTH ? since : '' }
