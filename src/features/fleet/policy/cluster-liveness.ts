@@ -92,16 +92,18 @@ export function explainClusterNotAlive(
   if (isClusterAlive(liveness, nowMs)) return null
 
   if (failures > MAX_FAILURES) {
-    return isDenied
-      ? {
-          code: 'credentialsRefused',
-          message: `Cluster ${cluster} rejected the credentials: ${reason}. Renew them with "kubectl metallb fleet join".`,
-        }
-      : { code: 'clusterUnreachable', message: `Cluster ${cluster} cannot be reached: ${reason}` }
+    if (isDenied) {
+      const message = `Cluster ${cluster} rejected the credentials: ${reason}. Renew them with "kubectl metallb fleet join".`
+      return { code: 'credentialsRefused', message }
+    }
+    return { code: 'clusterUnreachable', message: `Cluster ${cluster} cannot be reached: ${reason}` }
   }
 
+  if (!hasResponded) return null
   const isMissing = renewTime === ''
-  if (!hasResponded || (!isMissing && nowMs - (renewedMs ?? sinceMs) < CLUSTER_LIVENESS_TIMEOUT_MS)) return null
+  const isRenewalOverdue = nowMs - (renewedMs ?? sinceMs) >= CLUSTER_LIVENESS_TIMEOUT_MS
+  if (!isMissing && !isRenewalOverdue) return null
+
   const lease = isMissing ? 'there is no Lease metallb-fleet' : 'its Lease metallb-fleet is not being renewed'
   return { code: 'clusterUnreachable', message: `The fleet controller of cluster ${cluster} is not running: ${lease}.` }
 }

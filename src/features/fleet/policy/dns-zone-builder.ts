@@ -85,9 +85,11 @@ export class DnsZoneBuilder {
       }
 
       const hasAllRemoteNames = this.#addRemoteNames(found, { zone, config, owners })
-      // A remote wildcard must not match hostnames of another cluster that were left out.
-      for (const hostname of hasAllRemoteNames ? [] : found.names.keys()) {
-        if (hostname.startsWith('*.') && !owners.has(hostname)) found.servfailNames.add(hostname)
+      if (!hasAllRemoteNames) {
+        // A remote wildcard must not match hostnames of another cluster that were left out.
+        for (const hostname of found.names.keys()) {
+          if (hostname.startsWith('*.') && !owners.has(hostname)) found.servfailNames.add(hostname)
+        }
       }
 
       zones.set(zone, buildZoneContent(zone, config, { ...found, isComplete: isEveryClusterRead && hasAllRemoteNames }))

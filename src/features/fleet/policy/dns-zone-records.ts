@@ -54,7 +54,8 @@ type ZoneInput = Readonly<{
  * SERVFAIL records.
  */
 export function buildZoneContent(zone: string, config: FleetDnsConfig, input: ZoneInput): DnsZoneContent {
-  const [names, servfailNames] = [new Map(input.names), new Set(input.servfailNames)]
+  const names = new Map(input.names)
+  const servfailNames = new Set(input.servfailNames)
   if (!input.isComplete && !names.has(`*.${zone}`)) {
     names.set(`*.${zone}`, [])
     servfailNames.add(`*.${zone}`)
@@ -68,17 +69,20 @@ export function buildZoneContent(zone: string, config: FleetDnsConfig, input: Zo
   let parents: ReadonlySet<string> | undefined
   const isParentOfAnswer = (name: string) => {
     parents ??= new Set(
-      [...names.keys()].flatMap((one) => (servfailNames.has(one) ? [] : listAncestorDomains(one, zone))),
+      [...names.keys()].flatMap((hostname) => (servfailNames.has(hostname) ? [] : listAncestorDomains(hostname, zone))),
     )
     return parents.has(name)
   }
 
-  const [preservedNames, placeholders] = [new Set<string>(), new Array<DnsRecordSet>()]
+  const preservedNames = new Set<string>()
+  const placeholders: DnsRecordSet[] = []
   for (const [name, origin] of origins) {
     const records = names.get(origin) ?? []
-    if (servfailNames.has(origin) && !isParentOfAnswer(name)) sets.push(buildServfailSet(name))
-    else if (records.length > 0) sets.push(...(name === origin ? records : renameSets(records, name)))
-    else if (!servfailNames.has(origin)) {
+    if (servfailNames.has(origin) && !isParentOfAnswer(name)) {
+      sets.push(buildServfailSet(name))
+    } else if (records.length > 0) {
+      sets.push(...(name === origin ? records : renameSets(records, name)))
+    } else if (!servfailNames.has(origin)) {
       preservedNames.add(`${name}.`)
       if (name !== zone && !isParentOfAnswer(name)) placeholders.push(buildServfailSet(name))
     }
@@ -95,7 +99,11 @@ export function buildZoneContent(zone: string, config: FleetDnsConfig, input: Zo
 /** Returns the ancestor domains of a DNS name up to and including its zone, closest first. */
 export function listAncestorDomains(name: string, zone: string): readonly string[] {
   const ancestors: string[] = []
-  for (let at = name; at.length > zone.length; ancestors.push(at)) at = at.slice(at.indexOf('.') + 1)
+  let domain = name
+  while (domain.length > zone.length) {
+    domain = domain.slice(domain.indexOf('.') + 1)
+    ancestors.push(domain)
+  }
   return ancestors
 }
 
@@ -189,9 +197,10 @@ export function buildHostnameRecords(
     weighted: [...sumWeightsByAddress(family, targets)],
   }))
 
-  const plain = choices.flatMap(({ type, weighted: [first, ...others] }) =>
-    first && others.length === 0 ? { name, type, ttlSeconds, contents: [first[0]] } : [],
-  )
+  const plain = choices.flatMap(({ type, weighted }) => {
+    if (weighted.length !== 1) return []
+    return { name, type, ttlSeconds, contents: weighted.map(([address]) => address) }
+  })
 
   const scripts = choices.flatMap(({ type, weighted }) => {
     const pairs = weighted.map(([address, weight]) => `{${weight},'${address}'}`)
@@ -209,8 +218,10 @@ export function buildHostnameRecords(
 function sumWeightsByAddress(family: Ip['family'], targets: readonly TrafficTarget[]): ReadonlyMap<string, number> {
   const weights = new Map<string, number>()
   for (const { ips, weight, isServing } of targets) {
-    const ip = isServing ? ips.find((one) => one.family === family) : undefined
-    if (ip) weights.set(formatIp(ip), (weights.get(formatIp(ip)) ?? 0) + weight)
+    const ip = isServing ? ips.find((candidate) => candidate.family === family) : undefined
+    if (!ip) continue
+    const address = formatIp(ip)
+    weights.set(address, (weights.get(address) ?? 0) + weight)
   }
   return weights
 }
@@ -256,7 +267,7 @@ function isPreserved(
   if (!preservedNames.has(name)) return type === 'SOA'
   // An earlier SERVFAIL record must be removed when its name becomes the parent of another name.
   const isServfail = contents.every((content) => content.endsWith(SERVFAIL_SCRIPT))
-  return !isServfail || (placeholders ?? []).some((one) => one.name === name)
+  return !isServfail || (placeholders ?? []).some((placeholder) => placeholder.name === name)
 }
 
 function isSameRecordSet(old: DnsRecordSet | undefined, set: DnsRecordSet): boolean {

@@ -69,12 +69,16 @@ const MAX_RANGES_PER_POOL = 200
  */
 const MAX_OBJECT_BYTES = 2 * 2 ** 20
 /** Maximum size in bytes of a list with all its pages, or of a watch. A watch that reaches the limit is restarted. */
-const [MAX_LIST_BYTES, MAX_POOL_LIST_BYTES] = [64 * 2 ** 20, 16 * 2 ** 20]
+const MAX_LIST_BYTES = 64 * 2 ** 20
+/** The same limit for pools. It is lower because their ranges need more memory. */
+const MAX_POOL_LIST_BYTES = 16 * 2 ** 20
 /**
  * Maximum number of remote GlobalServices whose hostnames are also served locally. The other hostnames are served only
  * by the clusters that have them.
  */
-const [MAX_STORED_SPECS, MAX_SPEC_LENGTH] = [1000, 2048]
+const MAX_STORED_SPECS = 1000
+/** Maximum length as JSON of a remote spec whose hostnames are also served locally. */
+const MAX_SPEC_LENGTH = 2048
 /** Minimum number of bytes charged per list page, because a hostile server could send empty pages without end. */
 const MIN_PAGE_BYTES = 2 ** 14
 /** Maximum combined length of a remote object's namespace, name and resourceVersion. */
@@ -103,6 +107,14 @@ export type RemoteClusterOptions = Readonly<{
   log: Log
   /** Called with the `namespace/name` of a GlobalService that has changed, or with ALL_GLOBAL_SERVICES. */
   onChange(service: string): void
+}>
+
+/** The properties of a remote cluster on which all GlobalServices depend. */
+type NotifiedState = Readonly<{
+  isAlive: boolean
+  isResponding: boolean
+  problemCode: MemberProblem['code'] | undefined
+  leaderSince: string
 }>
 
 const LeaderLease = lenientObject({
@@ -141,7 +153,8 @@ export class RemoteCluster {
   #lastReadError = { isDenied: false, reason: 'the list request has not completed' }
   /** Bytes received in the last list or watch, keyed by request path. */
   readonly #bytes = new Map<string, number>()
-  #state = ''
+  /** The state at the last notification, or null before the first one. */
+  #notifiedState: NotifiedState | null = null
 
   /** Throws OperationalError if the credentials are unusable. */
   constructor(options: RemoteClusterOptions) {
@@ -181,16 +194,16 @@ export class RemoteCluster {
 
     const { isDenied, reason } = this.#lastReadError
     // An API server that has just started denies access for a few seconds.
-    const isInGracePeriod = nowMs - this.#staleSinceMs < CLUSTER_LIVENESS_TIMEOUT_MS && !(isDenied && !this.#hasSynced)
+    const isDeniedFromStart = isDenied && !this.#hasSynced
+    const isInGracePeriod = nowMs - this.#staleSinceMs < CLUSTER_LIVENESS_TIMEOUT_MS && !isDeniedFromStart
     if (isInGracePeriod) return null
 
     const objects = 'GlobalServices and IPAddressPools'
-    return isDenied
-      ? {
-          code: 'credentialsRefused',
-          message: `Cluster ${name} denied access to its ${objects}: ${reason}. Restore its RBAC objects from the chart or the manifests.`,
-        }
-      : { code: 'clusterUnreachable', message: `The ${objects} of cluster ${name} cannot be read: ${reason}` }
+    if (isDenied) {
+      const message = `Cluster ${name} denied access to its ${objects}: ${reason}. Restore its RBAC objects from the chart or the manifests.`
+      return { code: 'credentialsRefused', message }
+    }
+    return { code: 'clusterUnreachable', message: `The ${objects} of cluster ${name} cannot be read: ${reason}` }
   }
 
   /** Whether the cluster's API server responds. */
@@ -259,9 +272,12 @@ export class RemoteCluster {
 
       const wasResponding = this.isResponding
       this.#liveness = updateClusterLiveness(this.#liveness, result, clock.monotonicMs())
-      if (result.ok && !this.#isFresh && (await this.#checkListAccess()) && !this.#isWatching) {
-        this.#isWatching = true
-        runInBackground('reading a cluster', this.#startInformers())
+      if (result.ok && !this.#isFresh) {
+        const canList = await this.#probeListAccess()
+        if (canList && !this.#isWatching) {
+          this.#isWatching = true
+          runInBackground('reading a cluster', this.#startInformers())
+        }
       }
 
       // Retry every second: an API server that has just started denies access at first, and a reflector would back off
@@ -286,7 +302,8 @@ export class RemoteCluster {
   async *#stream(request: KubeRequest): AsyncGenerator<Buffer> {
     const { path, query } = request
     const maxBytes = path.endsWith(GLOBAL_SERVICES.plural) ? MAX_LIST_BYTES : MAX_POOL_LIST_BYTES
-    let bytes = MIN_PAGE_BYTES + ((query?.['continue'] && this.#bytes.get(path)) || 0)
+    const bytesOfEarlierPages = query?.['continue'] ? (this.#bytes.get(path) ?? 0) : 0
+    let bytes = MIN_PAGE_BYTES + bytesOfEarlierPages
 
     for await (const chunk of this.#api.stream(request)) {
       bytes += chunk.length
@@ -303,7 +320,7 @@ export class RemoteCluster {
    * Returns whether the cluster's GlobalServices and pools can be listed, and records the error if not. It runs before
    * the informers start, to avoid repeated errors, and while the cache is stale, to find the cause.
    */
-  async #checkListAccess(): Promise<boolean> {
+  async #probeListAccess(): Promise<boolean> {
     const { signal } = this.#closing
     const { namespace } = this.#options
     const options = { query: { limit: '1' }, timeoutMs: TIMEOUT_MS, signal }
@@ -341,10 +358,15 @@ export class RemoteCluster {
   }
 
   #notifyIfChanged(): void {
-    const state = `${this.isAlive} ${this.isResponding} ${this.problem?.code} ${this.#leaderSince}`
-    if (state === this.#state) return
+    const state: NotifiedState = {
+      isAlive: this.isAlive,
+      isResponding: this.isResponding,
+      problemCode: this.problem?.code,
+      leaderSince: this.#leaderSince,
+    }
+    if (isDeepStrictEqual(state, this.#notifiedState)) return
 
-    this.#state = state
+    this.#notifiedState = state
     for (const key of this.#globalServices.keys()) this.#confirm(key)
     this.#notify(ALL_GLOBAL_SERVICES)
   }
@@ -367,15 +389,11 @@ export class RemoteCluster {
       }
 
       const key = `${object.metadata.namespace}/${object.metadata.name}`
-      if (type === 'deleted') this.#globalServices.delete(key)
-      else {
-        this.#globalServices.set(
-          key,
-          parseRemoteGlobalService(
-            object,
-            this.#globalServices.has(key) || this.#globalServices.size < MAX_STORED_SPECS,
-          ),
-        )
+      if (type === 'deleted') {
+        this.#globalServices.delete(key)
+      } else {
+        const keepsSpec = this.#globalServices.has(key) || this.#globalServices.size < MAX_STORED_SPECS
+        this.#globalServices.set(key, parseRemoteGlobalService(object, keepsSpec))
       }
 
       this.#confirm(key)
