@@ -49,27 +49,30 @@ export function checkHostnameAnnotations(
   const { namespace, name, annotations } = service.metadata
   const readHostnames = (key: string) =>
     (annotations[key] ?? '').split(',').flatMap((text) => normalizeHostname(text) || [])
+
   const activeKey = `${prefix}hostname`
   const duplicate = readHostnames(activeKey).find((hostname) => hostnames.includes(hostname))
   if (duplicate !== undefined) {
     const message = `Annotation ${activeKey} of Service ${namespace}/${name} also lists the hostname ${duplicate}, so ExternalDNS in each cluster publishes different addresses for it. Remove the annotation.`
     return { code: 'duplicateDnsRecord', message }
   }
+
   for (const key of ANNOTATION_PREFIXES.map((each) => `${each}hostname`)) {
     const ignored = key === activeKey ? undefined : readHostnames(key).find((hostname) => !hostnames.includes(hostname))
     if (ignored === undefined) continue
     const message = `ExternalDNS reads the annotation ${activeKey} and ignores ${key} of Service ${namespace}/${name}, so the hostname ${ignored} is not published. Add it to spec.hostnames, and remove the annotation.`
     return { code: 'hostnameIgnored', message }
   }
+
   return null
 }
 
-/** Indexes the DNSEndpoints that the fleet controller does not manage by hostname. */
+/** Indexes by hostname the DNSEndpoints that the fleet controller does not manage. */
 export function indexUnmanagedDnsEndpoints(
   endpoints: readonly DnsEndpointSummary[],
 ): ReadonlyMap<string, DnsEndpointSummary> {
   const foreignEndpoints = endpoints.filter(({ owner }) => owner === null)
-  // A tenant can write 500,000 records, for which a schema would block the event loop.
+  // The records are read without a schema. A tenant can write 500,000, whose validation would block the event loop.
   return new Map(
     foreignEndpoints.flatMap((foreign) =>
       foreign.records.map((record) => [normalizeHostname(getNestedString(record, 'dnsName')), foreign] as const),
@@ -85,6 +88,7 @@ export function checkDnsEndpointConflict(
   const duplicate = hostnames.find((hostname) => foreignEndpoints.has(hostname))
   const foreign = duplicate === undefined ? undefined : foreignEndpoints.get(duplicate)
   if (!foreign) return null
+
   const other = describeObjectForTenant(key, 'DNSEndpoint', `${foreign.namespace}/${foreign.name}`)
   const message = `${other} has the same hostname ${duplicate}, which may therefore resolve to the addresses of both. Remove the hostname from one of them.`
   return { code: 'duplicateDnsRecord', message }

@@ -43,14 +43,17 @@ export function parseHaproxyBackends(response: string): readonly HaproxyBackend[
     ?.slice(2)
     .split(' ')
   if (!columns?.includes('srv_admin_state')) return null
+
   const backends = new Map<string, HaproxyBackend & { slots: ServerSlot[] }>()
   for (const line of lines) {
     const values = line.split(' ')
     if (line.startsWith('#') || values.length !== columns.length) continue
+
     const readColumn = (column: string) => values[columns.indexOf(column)] ?? ''
     const name = readColumn('be_name')
     const backend = backends.get(name) ?? parseBackendName(name)
     if (!backend) continue
+
     backends.set(name, backend)
     backend.slots.push({
       server: readColumn('srv_name'),
@@ -60,6 +63,7 @@ export function parseHaproxyBackends(response: string): readonly HaproxyBackend[
       isEnabled: (Number(readColumn('srv_admin_state')) & MAINT_OR_DRAIN_MASK) === 0,
     })
   }
+
   return [...backends.values()]
 }
 
@@ -82,6 +86,7 @@ export function buildHaproxyCommands(
 ): readonly string[] {
   const desired = assignServerSlots(members, targets)
   if (desired.size === 0) return []
+
   const enableCommands = slots.flatMap((slot) => {
     const target = desired.get(slot.server)
     return target ? buildSlotCommands(slot, { ...target, port: targetPort }) : []
@@ -91,6 +96,7 @@ export function buildHaproxyCommands(
     desired.has(server) ? 'kept' : 'obsolete',
   )
   const disableCommands = obsolete.map(({ server }) => `${server} state maint`)
+
   const changes = kept.length > 0 ? [...disableCommands, ...enableCommands] : [...enableCommands, ...disableCommands]
   return changes.map((change) => `set server ${name}/${change}`)
 }
