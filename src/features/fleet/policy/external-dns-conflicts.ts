@@ -57,8 +57,10 @@ export function checkHostnameAnnotations(
     return { code: 'duplicateDnsRecord', message }
   }
 
-  for (const key of ANNOTATION_PREFIXES.map((each) => `${each}hostname`)) {
-    const ignored = key === activeKey ? undefined : readHostnames(key).find((hostname) => !hostnames.includes(hostname))
+  for (const knownPrefix of ANNOTATION_PREFIXES) {
+    const key = `${knownPrefix}hostname`
+    if (key === activeKey) continue
+    const ignored = readHostnames(key).find((hostname) => !hostnames.includes(hostname))
     if (ignored === undefined) continue
     const message = `ExternalDNS reads the annotation ${activeKey} and ignores ${key} of Service ${namespace}/${name}, so the hostname ${ignored} is not published. Add it to spec.hostnames, and remove the annotation.`
     return { code: 'hostnameIgnored', message }

@@ -38,10 +38,8 @@ const MAX_SERVER_WEIGHT = 256
  */
 export function parseHaproxyBackends(response: string): readonly HaproxyBackend[] | null {
   const lines = response.split('\n')
-  const columns = lines
-    .find((line) => line.startsWith('# '))
-    ?.slice(2)
-    .split(' ')
+  const header = lines.find((line) => line.startsWith('# '))
+  const columns = header?.slice('# '.length).split(' ')
   if (!columns?.includes('srv_admin_state')) return null
 
   const backends = new Map<string, HaproxyBackend & { slots: ServerSlot[] }>()
@@ -68,9 +66,11 @@ export function parseHaproxyBackends(response: string): readonly HaproxyBackend[
 }
 
 function parseBackendName(name: string): (HaproxyBackend & { slots: ServerSlot[] }) | null {
-  const [, listenPort = '', namespace = '', service = '', target = listenPort] =
-    /^(\d+):([^:]+):([^:]+)(?::(\d+))?$/.exec(name) ?? []
-  return service === '' ? null : { name, service: `${namespace}/${service}`, targetPort: Number(target), slots: [] }
+  const match = /^(\d+):([^:]+):([^:]+)(?::(\d+))?$/.exec(name)
+  if (!match) return null
+
+  const [, listenPort, namespace, service, servicePort] = match
+  return { name, service: `${namespace}/${service}`, targetPort: Number(servicePort ?? listenPort), slots: [] }
 }
 
 /**
@@ -91,13 +91,13 @@ export function buildHaproxyCommands(
     const target = desired.get(slot.server)
     return target ? buildSlotCommands(slot, { ...target, port: targetPort }) : []
   })
+
   const enabled = slots.filter(({ isEnabled }) => isEnabled)
-  const { kept = [], obsolete = [] } = Object.groupBy(enabled, ({ server }) =>
-    desired.has(server) ? 'kept' : 'obsolete',
-  )
+  const obsolete = enabled.filter(({ server }) => !desired.has(server))
   const disableCommands = obsolete.map(({ server }) => `${server} state maint`)
 
-  const changes = kept.length > 0 ? [...disableCommands, ...enableCommands] : [...enableCommands, ...disableCommands]
+  const keepsEnabledServer = obsolete.length < enabled.length
+  const changes = keepsEnabledServer ? [...disableCommands, ...enableCommands] : [...enableCommands, ...disableCommands]
   return changes.map((change) => `set server ${name}/${change}`)
 }
 
@@ -111,15 +111,20 @@ function assignServerSlots(
   const maxWeight = Math.max(...targets.map(({ weight }) => weight))
   const scaleWeight = (weight: number) =>
     maxWeight > MAX_SERVER_WEIGHT ? Math.ceil((weight * MAX_SERVER_WEIGHT) / maxWeight) : weight
+
+  const servers = new Map<string, DesiredServer>()
+  const assign = (slot: string, { ips: [ip] }: TrafficTarget, weight: number) => {
+    if (ip) servers.set(slot, { ip: formatIp(ip), weight })
+  }
+
   const active = targets.filter(({ isServing }) => isServing)
+  for (const target of active)
+    assign(`active${members.indexOf(target.cluster) + 1}`, target, scaleWeight(target.weight))
+
   const backups = targets.filter(({ isServing }) => !isServing)
-  const found = [
-    ...active.map(
-      (target) => [`active${members.indexOf(target.cluster) + 1}`, target.ips[0], scaleWeight(target.weight)] as const,
-    ),
-    ...backups.map((target, index) => [`backup${index + 1}`, target.ips[0], 1] as const),
-  ]
-  return new Map(found.flatMap(([server, ip, weight]) => (ip ? [[server, { ip: formatIp(ip), weight }]] : [])))
+  for (const [index, target] of backups.entries()) assign(`backup${index + 1}`, target, 1)
+
+  return servers
 }
 
 function buildSlotCommands(
@@ -128,11 +133,12 @@ function buildSlotCommands(
 ): readonly string[] {
   const { server, isEnabled } = current
   const isMoved = current.ip !== ip || current.port !== port
-  return [
-    ...(isMoved ? [`${server} addr ${ip} port ${port}`] : []),
-    // HAProxy's health check results refer to the cluster that occupied this slot before.
-    ...(isMoved && isEnabled ? [`${server} health up`] : []),
-    ...(current.weight === weight ? [] : [`${server} weight ${weight}`]),
-    ...(isEnabled ? [] : [`${server} state ready`]),
-  ]
+
+  const commands: string[] = []
+  if (isMoved) commands.push(`${server} addr ${ip} port ${port}`)
+  // HAProxy's health check results refer to the cluster that occupied this slot before.
+  if (isMoved && isEnabled) commands.push(`${server} health up`)
+  if (current.weight !== weight) commands.push(`${server} weight ${weight}`)
+  if (!isEnabled) commands.push(`${server} state ready`)
+  return commands
 }
