@@ -23,7 +23,7 @@ type MemberQuery = Readonly<{
 type RemoteSources = Readonly<{ remotes: RemoteClusterReader; allowlist: RemoteAddressAllowlist }>
 
 /** What is known about a GlobalService in one remote cluster. */
-type RemoteMember = Readonly<{
+type KnownMember = Readonly<{
   cluster: string
   /** The last status that was read from the cluster, or null if there is none. */
   status: MemberClusterStatus | null
@@ -71,8 +71,8 @@ export function readRemoteMemberStatuses(
 
 /** Maps the cluster of each member to the selected value. Omits the members whose value is null. */
 function indexByCluster<Value>(
-  members: readonly RemoteMember[],
-  select: (member: RemoteMember) => Value | null,
+  members: readonly KnownMember[],
+  select: (member: KnownMember) => Value | null,
 ): ReadonlyMap<string, Value> {
   const values = new Map<string, Value>()
   for (const member of members) {
@@ -82,7 +82,7 @@ function indexByCluster<Value>(
   return values
 }
 
-function readRemoteMember({ remotes, allowlist }: RemoteSources, query: MemberQuery, name: string): RemoteMember {
+function readRemoteMember({ remotes, allowlist }: RemoteSources, query: MemberQuery, name: string): KnownMember {
   const cluster = remotes.get(name)
   const copy = cluster?.getGlobalService(query.key)
   const status = copy?.status?.report.cluster === name ? copy.status : null
