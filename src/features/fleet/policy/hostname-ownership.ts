@@ -22,6 +22,7 @@ export function assignHostnames(claims: ReadonlyMap<string, HostnameClaim>, conf
   const servers = new Set(
     config.zones.flatMap((zone) => config.nameServers.map((server) => formatNameServerHostname(server, zone))),
   )
+
   for (const [key, { hostnames }] of [...claims].toSorted(compareByAge)) {
     for (const hostname of hostnames) {
       const names = owners.get(findEnclosingZone(hostname, config.zones) ?? '')
@@ -32,6 +33,7 @@ export function assignHostnames(claims: ReadonlyMap<string, HostnameClaim>, conf
       if (!problem) names?.set(hostname, key)
     }
   }
+
   return { owners, problems }
 }
 

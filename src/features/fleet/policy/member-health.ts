@@ -61,6 +61,7 @@ export function recordProbeResult(
   const downTimesMs = previous.downTimesMs.filter((fallMs) => nowMs - fallMs < FLAP_WINDOW_MS)
   const streak = reason === '' ? Math.max(previous.streak, 0) + 1 : Math.min(previous.streak, 0) - 1
   const requiredSuccesses = successThreshold * 2 ** Math.min(Math.max(downTimesMs.length - 1, 0), MAX_DOUBLINGS)
+
   if (health !== 'up' && streak >= requiredSuccesses) {
     return { health: 'up', sinceMs: nowMs, reason, isUnresponsive, streak, downTimesMs }
   }
@@ -68,6 +69,7 @@ export function recordProbeResult(
     const updatedDownTimesMs = health === 'up' ? [...downTimesMs, nowMs] : downTimesMs
     return { health: 'down', sinceMs: nowMs, reason, isUnresponsive, streak, downTimesMs: updatedDownTimesMs }
   }
+
   // A member that responds again after being unresponsive has not necessarily failed. Its health is unknown until it
   // reaches the success threshold.
   const isReturning = health === 'down' && previous.isUnresponsive && reason === ''
@@ -107,6 +109,7 @@ export function observeMemberHealth({
 }: HealthObservationInput): ObservedHealth {
   const isRefuted = isLocal && previous?.health === 'up' && probeHistory?.reason !== ''
   if (probeHistory?.health === 'unknown' && previous && !isRefuted) return previous
+
   const { health: rawHealth, reason } = probeHistory ?? deriveHealthFromReport(report)
   const isConfirmed = rawHealth === 'up' && report !== undefined
   const health = probeHistory?.isUnresponsive && !isLocal && !isConfirmed ? 'unknown' : rawHealth

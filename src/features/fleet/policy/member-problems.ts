@@ -90,6 +90,7 @@ export function checkLocalMember(
     const message = `This cluster has no Service ${name}. Create it, or leave the cluster out of spec.clusters.`
     return { code: 'memberMissing', message }
   }
+
   if (!hasRequiredAddress(member, service)) return buildAddressProblem(service, member)
   if (endpoints === 0) return findPortProblem(service, member)
   if (member.notAnnouncedReason !== null) {
@@ -98,8 +99,10 @@ export function checkLocalMember(
       message: `No node of this cluster announces ${name}: ${member.notAnnouncedReason}`,
     }
   }
+
   const portProblem = findPortProblem(service, member)
   if (portProblem) return portProblem
+
   if (!service.address || !service.healthCheck || member.probeAt.length > 0) return null
   const message = `The other clusters cannot probe Service ${name}. It has no node port for the health check, or no endpoint on a node with an address of its IP family. Do not set allocateLoadBalancerNodePorts: false.`
   return { code: 'noProbeTarget', message }
@@ -130,6 +133,7 @@ export function checkDuplicateMemberAddress(
   addresses: ReadonlyMap<string, readonly Ip[]>,
 ): MemberProblem | null {
   if (address) return null
+
   const localIps = new Set((addresses.get(self) ?? []).map(formatIp))
   for (const [cluster, ips] of addresses) {
     const ip = cluster === self ? undefined : ips.map(formatIp).find((text) => localIps.has(text))
@@ -166,6 +170,7 @@ export function checkRemoteMember(
   if (differences === null) {
     return { code: 'notApplied', message: `Cluster ${cluster} does not have this GlobalService. Apply it there, too.` }
   }
+
   // A persistent but less severe problem must not hide `specMismatch`.
   const isReportedWorse =
     reportedProblem &&
@@ -175,6 +180,7 @@ export function checkRemoteMember(
     const message = `Cluster ${cluster} has a different ${formatList(differences)} in this GlobalService. Apply the same spec to all clusters.`
     return { code: 'specMismatch', message }
   }
+
   if (Math.abs(clockSkewMs) <= MAX_CLOCK_SKEW_MS) return null
   // The skew is rounded to minutes, because each change of the message causes a write that all clusters read.
   const minutes = Math.round(Math.abs(clockSkewMs) / MAX_CLOCK_SKEW_MS)

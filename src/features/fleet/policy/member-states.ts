@@ -44,7 +44,7 @@ export function listMemberStates({ candidates, reports }: GlobalServiceEvaluatio
   )
 }
 
-/** Returns the derived fields of each entry in `status.members`. It and `probeAddresses` are keyed by cluster. */
+/** Returns the derived fields of each entry in `status.members`. The result and `probeAddresses` are keyed by cluster. */
 export function serializeMemberStates(
   evaluation: GlobalServiceEvaluation,
   probeAddresses: ReadonlyMap<string, readonly string[]>,
@@ -69,7 +69,7 @@ export function parseMemberState(member: unknown): MemberState {
   return { impairment: impairment === undefined ? 'unknown' : impairment, announces, endpoints }
 }
 
-/** Returns what the status of a GlobalService remembers of each member, which may be unreadable after a restart. */
+/** Returns what the status of a GlobalService stores about each member. After a restart, a member may be unreadable. */
 export function parseStoredMembers(status: unknown): readonly v.InferOutput<typeof StoredMember>[] {
   return parseOrNull(StoredMembers, status)?.members ?? []
 }

@@ -34,6 +34,7 @@ export function findCrossClusterPoolProblems(clusters: readonly ClusterPools[]):
   const ranges = clusters.flatMap(({ pools }, cluster) => parsePoolRanges(pools, cluster))
   const overlaps = new Map<PoolRange, PoolRange[]>()
   const furthest = new Map<string, PoolRange>()
+
   for (const entry of ranges.toSorted(compareByRange)) {
     for (const other of furthest.values()) {
       if (!isConflict(entry, other)) continue
@@ -42,10 +43,12 @@ export function findCrossClusterPoolProblems(clusters: readonly ClusterPools[]):
       if (found) found.push(earlier)
       else overlaps.set(later, [earlier])
     }
+
     const key = `${entry.cluster} ${entry.range.family} ${entry.shared}`
     const known = furthest.get(key)
     if (!known || known.range.last < entry.range.last) furthest.set(key, entry)
   }
+
   return [...overlaps].flatMap(([entry, others]) =>
     entry.cluster === clusters.length - 1 ? buildOverlapProblem(entry, others, clusters) : [],
   )

@@ -41,6 +41,7 @@ export function rangeContainsIp({ family, first, last }: IpRange, ip: Ip): boole
 export function extractLocalNetworks(object: KubeObject): readonly ProtectedNetwork[] {
   const { kind, metadata, spec, status } = object
   const { name } = metadata
+
   if (kind === 'Node') {
     const pods = v
       .parse(NodeSpecFields, spec)
@@ -54,11 +55,13 @@ export function extractLocalNetworks(object: KubeObject): readonly ProtectedNetw
       })),
     ]
   }
+
   if (kind === 'ServiceCIDR') {
     return v
       .parse(ServiceCidrSpecFields, spec)
       .cidrs.flatMap((text) => parseNetwork(String(text), 'in the local Service CIDR'))
   }
+
   const { pool } = parsePool(object, new Map(), new ProblemCollector('').forObject(toObjectRef(object)))
   return pool.blocks.map(({ range }) => ({ range, description: `in the local pool ${name}`, isPool: true }))
 }
