@@ -29,8 +29,8 @@ export function assignHostnames(claims: ReadonlyMap<string, HostnameClaim>, conf
       const problem = names
         ? checkHostnameConflict(hostname, { key, owner: names.get(hostname) }, servers)
         : buildNoZoneProblem(hostname, config.zones)
-      if (problem && !problems.has(key)) problems.set(key, problem)
       if (!problem) names?.set(hostname, key)
+      else if (!problems.has(key)) problems.set(key, problem)
     }
   }
 

@@ -60,7 +60,8 @@ export function recordProbeResult(
   const { health } = previous
   const downTimesMs = previous.downTimesMs.filter((fallMs) => nowMs - fallMs < FLAP_WINDOW_MS)
   const streak = reason === '' ? Math.max(previous.streak, 0) + 1 : Math.min(previous.streak, 0) - 1
-  const requiredSuccesses = successThreshold * 2 ** Math.min(Math.max(downTimesMs.length - 1, 0), MAX_DOUBLINGS)
+  const doublings = Math.min(Math.max(downTimesMs.length - 1, 0), MAX_DOUBLINGS)
+  const requiredSuccesses = successThreshold * 2 ** doublings
 
   if (health !== 'up' && streak >= requiredSuccesses) {
     return { health: 'up', sinceMs: nowMs, reason, isUnresponsive, streak, downTimesMs }
@@ -112,7 +113,8 @@ export function observeMemberHealth({
 
   const { health: rawHealth, reason } = probeHistory ?? deriveHealthFromReport(report)
   const isConfirmed = rawHealth === 'up' && report !== undefined
-  const health = probeHistory?.isUnresponsive && !isLocal && !isConfirmed ? 'unknown' : rawHealth
+  const mayBePartitioned = probeHistory?.isUnresponsive && !isLocal && !isConfirmed
+  const health = mayBePartitioned ? 'unknown' : rawHealth
   const sinceMs = previous?.health === health ? previous.sinceMs : nowMs
   return { health, sinceMs, reason }
 }

@@ -136,7 +136,8 @@ export function checkDuplicateMemberAddress(
 
   const localIps = new Set((addresses.get(self) ?? []).map(formatIp))
   for (const [cluster, ips] of addresses) {
-    const ip = cluster === self ? undefined : ips.map(formatIp).find((text) => localIps.has(text))
+    if (cluster === self) continue
+    const ip = ips.map(formatIp).find((text) => localIps.has(text))
     if (ip === undefined) continue
     const message = `Cluster ${cluster} has the same address ${ip}. Set spec.address if the clusters share it, or give this Service a different address with the annotation metallb.io/address-pool.`
     return { code: 'duplicateMemberAddress', message }

@@ -49,23 +49,22 @@ export function serializeMemberStates(
   evaluation: GlobalServiceEvaluation,
   probeAddresses: ReadonlyMap<string, readonly string[]>,
 ): ReadonlyMap<string, MemberEntry> {
-  return new Map(
-    [...listMemberStates(evaluation)].map(([cluster, { impairment, announces, endpoints }]) => [
-      cluster,
-      {
-        state: formatState(impairment),
-        drained: evaluation.decision?.lastReports?.get(cluster)?.isDrained ?? false,
-        probeAt: probeAddresses.get(cluster) ?? [],
-        ...(endpoints !== null && ({ announces, endpoints } satisfies MemberEntry)),
-      } satisfies MemberEntry,
-    ]),
-  )
+  const entries = new Map<string, MemberEntry>()
+  for (const [cluster, { impairment, announces, endpoints }] of listMemberStates(evaluation)) {
+    entries.set(cluster, {
+      state: formatState(impairment),
+      drained: evaluation.decision?.lastReports?.get(cluster)?.isDrained ?? false,
+      probeAt: probeAddresses.get(cluster) ?? [],
+      ...(endpoints !== null && ({ announces, endpoints } satisfies MemberEntry)),
+    })
+  }
+  return entries
 }
 
 /** Parses an entry of `status.members`. A missing or unrecognized `state` counts as unknown. */
 export function parseMemberState(member: unknown): MemberState {
   const { state, announces = false, endpoints = null } = parseOrNull(StateFields, member) ?? {}
-  const impairment = MEMBER_IMPAIRMENTS.find((one) => formatState(one) === state)
+  const impairment = MEMBER_IMPAIRMENTS.find((candidate) => formatState(candidate) === state)
   return { impairment: impairment === undefined ? 'unknown' : impairment, announces, endpoints }
 }
 

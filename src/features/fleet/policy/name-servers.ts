@@ -38,8 +38,8 @@ export function mergeFlagAndRemoteNameServers(
 ): readonly NameServer[] {
   const joined = [...advertised].flatMap(([cluster, text]) => {
     if (configured.some((server) => server.cluster === cluster)) return []
-    const all = text.split(',', ADDRESS_RECORD_TYPES.length).flatMap((one) => parseIp(one) ?? [])
-    const ips = ADDRESS_RECORD_TYPES.flatMap(([family]) => all.find((ip) => ip.family === family) ?? [])
+    const parsed = text.split(',', ADDRESS_RECORD_TYPES.length).flatMap((address) => parseIp(address) ?? [])
+    const ips = ADDRESS_RECORD_TYPES.flatMap(([family]) => parsed.find((ip) => ip.family === family) ?? [])
     const allowed = ips.filter((ip) => isAllowed(cluster, ip))
     return allowed.length === 0 ? [] : { cluster, ips: allowed }
   })
@@ -90,8 +90,9 @@ function formatZoneFileLine(name: string, type: string, value: string): string {
  * first.
  */
 export function formatCoreDnsForwardBlock(zone: string, { nameServers }: FleetDnsConfig, self: string): string {
-  const localFirst = nameServers.toSorted((a, b) => Number(b.cluster === self) - Number(a.cluster === self))
-  const ips = localFirst.flatMap((server) => server.ips.map(formatIp))
+  const local = nameServers.filter(({ cluster }) => cluster === self)
+  const remote = nameServers.filter(({ cluster }) => cluster !== self)
+  const ips = [...local, ...remote].flatMap((server) => server.ips.map(formatIp))
   return `${zone}:53 {
     errors
     forward . ${ips.join(' ')} {

@@ -72,7 +72,8 @@ function isConflict(entry: PoolRange, earlier: PoolRange): boolean {
 
 function compareByRange({ range: a }: PoolRange, { range: b }: PoolRange): number {
   if (a.family !== b.family) return a.family === 'ipv4' ? -1 : 1
-  return a.first === b.first ? 0 : a.first < b.first ? -1 : 1
+  if (a.first === b.first) return 0
+  return a.first < b.first ? -1 : 1
 }
 
 function buildOverlapProblem(

@@ -43,23 +43,22 @@ export function extractLocalNetworks(object: KubeObject): readonly ProtectedNetw
   const { name } = metadata
 
   if (kind === 'Node') {
-    const pods = v
-      .parse(NodeSpecFields, spec)
-      .podCIDRs.flatMap((text) => parseNetwork(String(text), `in the Pod network of local Node ${name}`))
-    const addresses = v.parse(NodeStatusFields, status).addresses.flatMap((one) => parseIp(one.address) ?? [])
-    return [
-      ...pods,
-      ...addresses.map((ip) => ({
-        range: convertCidrToRange(toHostCidr(ip)),
-        description: `an address of local Node ${name}`,
-      })),
-    ]
+    const { podCIDRs } = v.parse(NodeSpecFields, spec)
+    const podNetworks = podCIDRs.flatMap((text) =>
+      parseNetwork(String(text), `in the Pod network of local Node ${name}`),
+    )
+
+    const ips = v.parse(NodeStatusFields, status).addresses.flatMap(({ address }) => parseIp(address) ?? [])
+    const hostNetworks = ips.map((ip) => ({
+      range: convertCidrToRange(toHostCidr(ip)),
+      description: `an address of local Node ${name}`,
+    }))
+    return [...podNetworks, ...hostNetworks]
   }
 
   if (kind === 'ServiceCIDR') {
-    return v
-      .parse(ServiceCidrSpecFields, spec)
-      .cidrs.flatMap((text) => parseNetwork(String(text), 'in the local Service CIDR'))
+    const { cidrs } = v.parse(ServiceCidrSpecFields, spec)
+    return cidrs.flatMap((text) => parseNetwork(String(text), 'in the local Service CIDR'))
   }
 
   const { pool } = parsePool(object, new Map(), new ProblemCollector('').forObject(toObjectRef(object)))
