@@ -50,6 +50,7 @@ export function filterAllowedAddresses(
   const { services, nodes, findProtectedNetworks } = allowlist
   const serviceRanges = listClusterRanges(services, cluster)
   const nodeRanges = listClusterRanges(nodes, cluster)
+
   const mayServe = (ip: Ip) =>
     serviceRanges.length > 0 ? isWithinRanges(serviceRanges, ip, allowlist) : findProtectedNetworks(ip).length === 0
   // A shared address is in a local pool. Sharing exempts no other protected network, such as cluster IPs or a metadata
@@ -61,6 +62,7 @@ export function filterAllowedAddresses(
     const ip = parseProbeAddressIp(probeAddress)
     return ip !== undefined && (mayServe(ip) || isWithinRanges(nodeRanges, ip, allowlist))
   }
+
   const address = addresses.find((ip) => !isAllowedAddress(ip))
   const ip = address ?? parseProbeAddressIp(probeAddresses.find((probeAddress) => !isAllowedProbeAddress(probeAddress)))
   const chartValue = `fleet.${address ? 'clusterNetworks' : 'clusterNodeNetworks'}.${cluster}`
@@ -75,7 +77,10 @@ function listClusterRanges(networks: readonly ClusterNetwork[], cluster: string)
   return networks.flatMap(({ name, value }) => (name === cluster ? convertCidrToRange(value) : []))
 }
 
-/** An allowed network does not cover narrower protected ones: allowing 10.0.0.0/8 is not meant to include the local Pods. */
+/**
+ * Returns whether one of the allowed ranges contains the address. An allowed range does not cover narrower protected
+ * networks: allowing 10.0.0.0/8 is not meant to include the local Pods.
+ */
 function isWithinRanges(
   ranges: readonly IpRange[],
   ip: Ip,

@@ -27,6 +27,7 @@ const MAX_SPEC_LENGTH = 40_000
 export function computeSpecFingerprints(object: KubeObject): SpecFingerprints {
   const parsed = JSON.stringify(object.spec ?? {}).length <= MAX_SPEC_LENGTH ? parseGlobalService(object) : null
   if (!parsed?.ok) return { spec: computeFingerprint(object.spec) }
+
   const { namespace: _namespace, name: _name, createdMs: _createdMs, weights, ...fields } = parsed.service
   const clusters = fields.clusters?.map((cluster) => [cluster, weights.get(cluster) ?? 1])
   // A parsed field is named after its spec field, optionally with a unit suffix.

@@ -34,12 +34,14 @@ const UNKNOWN_PENALTY = MEMBER_IMPAIRMENTS.indexOf('unknown')
  */
 export function selectTrafficTargets({ service, candidates, addresses }: TrafficTargetInput): readonly TrafficTarget[] {
   const getWeight = (cluster: string) => (service.policy === 'weighted' ? (service.weights.get(cluster) ?? 1) : 1)
+
   const known = candidates.flatMap(({ name: cluster, impairment, rank }) => {
     const ips = addresses.get(cluster) ?? []
     const weight = getWeight(cluster)
     const priority = service.policy === 'failover' ? (rank ?? Number.POSITIVE_INFINITY) : Number(weight === 0)
     return ips.length === 0 ? [] : { cluster, ips, penalty: MEMBER_IMPAIRMENTS.indexOf(impairment), priority, weight }
   })
+
   const sorted = known.toSorted(
     (a, b) => a.penalty - b.penalty || (a.priority < b.priority ? -1 : Number(a.priority > b.priority)),
   )

@@ -42,6 +42,7 @@ export class UnreachableHaproxyBackendTracker {
     const isUnknown =
       evaluation?.candidates.find(({ name }) => name === evaluation.targets[0]?.cluster)?.impairment === 'unknown'
     if (isUnknown === this.#unknown.has(key) && (evaluation !== null) === this.#evaluated.has(key)) return []
+
     if (evaluation) this.#evaluated.add(key)
     else this.#evaluated.delete(key)
     if (isUnknown) this.#unknown.add(key)
@@ -51,14 +52,16 @@ export class UnreachableHaproxyBackendTracker {
 
   /**
    * Returns why the balancer exposed by this GlobalService should receive no clients, or '' if it is healthy or the
-   * GlobalService does not expose a balancer.
+   * GlobalService does not expose a balancer. Also registers the balancer, so that `update` returns it from now on.
    */
   checkBalancer(key: string, { metadata }: KubeObject): string {
     const services = metadata.annotations[BACKEND_GLOBAL_SERVICES_ANNOTATION]?.split(',')
     if (services) this.#balancers.add(key)
+
     const mayRead = (service: string) => metadata.namespace === this.#namespace || isInSameNamespace(key, service)
     const missing = services?.find((service) => service !== '' && mayRead(service) && !this.#existsLocally(service))
     if (missing !== undefined) return `its balancer leads to ${missing}, which does not exist in this cluster`
+
     const unreachable = services?.find((service) => service !== key && mayRead(service) && this.#unknown.has(service))
     return unreachable === undefined ? '' : `its balancer reaches no cluster that serves ${unreachable}`
   }
