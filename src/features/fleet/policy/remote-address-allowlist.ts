@@ -56,20 +56,21 @@ export function filterAllowedAddresses(
   // A shared address is in a local pool. Sharing exempts no other protected network, such as cluster IPs or a metadata
   // server.
   const isShared = (ip: Ip) =>
-    shared.some((one) => isSameIp(one, ip)) && findProtectedNetworks(ip).every(({ isPool }) => isPool)
+    shared.some((sharedIp) => isSameIp(sharedIp, ip)) && findProtectedNetworks(ip).every(({ isPool }) => isPool)
   const isAllowedAddress = (ip: Ip) => mayServe(ip) || isShared(ip)
   const isAllowedProbeAddress = (probeAddress: string) => {
     const ip = parseProbeAddressIp(probeAddress)
     return ip !== undefined && (mayServe(ip) || isWithinRanges(nodeRanges, ip, allowlist))
   }
 
-  const address = addresses.find((ip) => !isAllowedAddress(ip))
-  const ip = address ?? parseProbeAddressIp(probeAddresses.find((probeAddress) => !isAllowedProbeAddress(probeAddress)))
-  const chartValue = `fleet.${address ? 'clusterNetworks' : 'clusterNodeNetworks'}.${cluster}`
+  const rejectedAddress = addresses.find((ip) => !isAllowedAddress(ip))
+  const rejectedIp =
+    rejectedAddress ?? parseProbeAddressIp(probeAddresses.find((probeAddress) => !isAllowedProbeAddress(probeAddress)))
+  const chartValue = `fleet.${rejectedAddress ? 'clusterNetworks' : 'clusterNodeNetworks'}.${cluster}`
   return {
     probeAddresses: probeAddresses.filter(isAllowedProbeAddress),
     addresses: addresses.filter(isAllowedAddress),
-    violation: ip ? buildViolation({ cluster, ip, chartValue }, allowlist) : null,
+    violation: rejectedIp ? buildViolation({ cluster, ip: rejectedIp, chartValue }, allowlist) : null,
   }
 }
 
@@ -87,9 +88,9 @@ function isWithinRanges(
   { findProtectedNetworks }: RemoteAddressAllowlist,
 ): boolean {
   return ranges.some(
-    (one) =>
-      rangeContainsIp(one, ip) &&
-      findProtectedNetworks(ip).every(({ range }) => getRangeSize(one) <= getRangeSize(range)),
+    (allowed) =>
+      rangeContainsIp(allowed, ip) &&
+      findProtectedNetworks(ip).every(({ range }) => getRangeSize(allowed) <= getRangeSize(range)),
   )
 }
 

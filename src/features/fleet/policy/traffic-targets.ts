@@ -25,6 +25,9 @@ export type TrafficTargetInput = Readonly<{
   addresses: ReadonlyMap<string, readonly Ip[]>
 }>
 
+/** A target with its sort keys, for both of which lower is better. `penalty` is the index of its impairment. */
+type RankedTarget = Omit<TrafficTarget, 'isServing'> & Readonly<{ penalty: number; priority: number }>
+
 const UNKNOWN_PENALTY = MEMBER_IMPAIRMENTS.indexOf('unknown')
 
 /**
@@ -33,22 +36,29 @@ const UNKNOWN_PENALTY = MEMBER_IMPAIRMENTS.indexOf('unknown')
  * cluster is known to serve, all clusters of unknown health do.
  */
 export function selectTrafficTargets({ service, candidates, addresses }: TrafficTargetInput): readonly TrafficTarget[] {
-  const getWeight = (cluster: string) => (service.policy === 'weighted' ? (service.weights.get(cluster) ?? 1) : 1)
-
-  const known = candidates.flatMap(({ name: cluster, impairment, rank }) => {
+  const known = candidates.flatMap(({ name: cluster, impairment, rank }): RankedTarget[] => {
     const ips = addresses.get(cluster) ?? []
-    const weight = getWeight(cluster)
-    const priority = service.policy === 'failover' ? (rank ?? Number.POSITIVE_INFINITY) : Number(weight === 0)
-    return ips.length === 0 ? [] : { cluster, ips, penalty: MEMBER_IMPAIRMENTS.indexOf(impairment), priority, weight }
+    if (ips.length === 0) return []
+
+    const weight = service.policy === 'weighted' ? (service.weights.get(cluster) ?? 1) : 1
+    const priorityByWeight = weight === 0 ? 1 : 0
+    const priority = service.policy === 'failover' ? (rank ?? Number.POSITIVE_INFINITY) : priorityByWeight
+    return [{ cluster, ips, penalty: MEMBER_IMPAIRMENTS.indexOf(impairment), priority, weight }]
   })
 
-  const sorted = known.toSorted(
-    (a, b) => a.penalty - b.penalty || (a.priority < b.priority ? -1 : Number(a.priority > b.priority)),
-  )
+  const sorted = known.toSorted(compareTargets)
   const [best] = sorted
+  const servesOnlyBest = service.policy === 'failover' && best?.penalty !== UNKNOWN_PENALTY
   return sorted.map(({ cluster, ips, penalty, priority, weight }, index) => {
     const isTiedWithBest = penalty === best?.penalty && priority === best.priority
-    const isServing = service.policy === 'failover' && best?.penalty !== UNKNOWN_PENALTY ? index === 0 : isTiedWithBest
+    const isServing = servesOnlyBest ? index === 0 : isTiedWithBest
     return { cluster, ips, weight: Math.max(weight, 1), isServing }
   })
+}
+
+function compareTargets(a: RankedTarget, b: RankedTarget): number {
+  if (a.penalty !== b.penalty) return a.penalty - b.penalty
+  // Priorities may be infinite, so they cannot be subtracted.
+  if (a.priority === b.priority) return 0
+  return a.priority < b.priority ? -1 : 1
 }

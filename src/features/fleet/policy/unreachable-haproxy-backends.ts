@@ -39,9 +39,11 @@ export class UnreachableHaproxyBackendTracker {
    */
   update(key: string, evaluation: Pick<GlobalServiceEvaluation, 'candidates' | 'targets'> | null): readonly string[] {
     if (!evaluation) this.#balancers.delete(key)
-    const isUnknown =
-      evaluation?.candidates.find(({ name }) => name === evaluation.targets[0]?.cluster)?.impairment === 'unknown'
-    if (isUnknown === this.#unknown.has(key) && (evaluation !== null) === this.#evaluated.has(key)) return []
+
+    const bestTarget = evaluation?.candidates.find(({ name }) => name === evaluation.targets[0]?.cluster)
+    const isUnknown = bestTarget?.impairment === 'unknown'
+    const isEvaluated = evaluation !== null
+    if (isUnknown === this.#unknown.has(key) && isEvaluated === this.#evaluated.has(key)) return []
 
     if (evaluation) this.#evaluated.add(key)
     else this.#evaluated.delete(key)
