@@ -118,8 +118,9 @@ function assignServerSlots(
   }
 
   const active = targets.filter(({ isServing }) => isServing)
-  for (const target of active)
+  for (const target of active) {
     assign(`active${members.indexOf(target.cluster) + 1}`, target, scaleWeight(target.weight))
+  }
 
   const backups = targets.filter(({ isServing }) => !isServing)
   for (const [index, target] of backups.entries()) assign(`backup${index + 1}`, target, 1)
