@@ -49,7 +49,8 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
   readonly #delegations: DelegationChecker
   readonly #builder = new DnsZoneBuilder()
   #hostnames: HostnameOwnership = { owners: new Map(), problems: new Map() }
-  #isRebuildScheduled = false
+  /** The timer of the scheduled rebuild of the zones, or null if none is scheduled. */
+  #rebuildTimer: Timer | null = null
   /** Whether the initial GlobalServices have been received. */
   #hasSynced = false
   /** Whether every remote cluster had been read when the zones were last built. */
@@ -120,6 +121,7 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
   }
 
   close(): void {
+    this.#rebuildTimer?.cancel()
     this.#syncers.close()
     this.#delegations.close()
   }
@@ -144,14 +146,12 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
 
   #scheduleRebuild(): void {
     this.#hasSynced = true
-    if (this.#isRebuildScheduled) return
-    this.#isRebuildScheduled = true
     // Batch all changes of this event loop iteration into one write.
-    this.#options.clock.after(0, () => this.#rebuildZones())
+    this.#rebuildTimer ??= this.#options.clock.after(0, () => this.#rebuildZones())
   }
 
   #rebuildZones(): void {
-    this.#isRebuildScheduled = false
+    this.#rebuildTimer = null
     const { config, hasExternalDns, log, onChange } = this.#options
     const before = this.#hostnames.problems
 
