@@ -18,10 +18,11 @@ type AddressChangeOptions = Readonly<{
 }>
 
 /**
- * Resolves when the memberlist's address `bound` has been replaced: no link has it, and a link with a carrier has an
- * address of its family that is new, or that was on the same link. An address that is merely missing may return, and a
- * restarted speaker could not bind it. An address that the link had from the start therefore counts only once the Node
- * no longer lists `bound`.
+ * Resolves when the memberlist's address `bound` has been replaced: no link has `bound` any more, and a link with a
+ * carrier has a successor. A successor is an address of the same family that is new, or that was on the same link.
+ *
+ * An address that is merely missing may return, and a restarted speaker could not bind it. An address that the link had
+ * from the start therefore counts as a successor only once the Node no longer lists `bound`.
  */
 export function waitForAddressChange(
   bound: string,

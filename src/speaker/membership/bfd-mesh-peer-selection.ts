@@ -42,6 +42,7 @@ const positionCache = new Map<string, number>()
 function computeHashPosition(name: string): number {
   const cached = positionCache.get(name)
   if (cached !== undefined) return cached
+
   const value = hash('sha256', name, 'buffer').readUIntBE(0, 6)
   setEvictingOldest(positionCache, { key: name, value, maxSize: MAX_MEMBERS })
   return value

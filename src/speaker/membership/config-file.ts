@@ -41,6 +41,7 @@ export function parseMemberlistConfigFile(text: string): MemberlistFileParseResu
   const parsed = parseJson(text)
   if (!parsed.ok) return parsed
   if (!isRecord(parsed.value)) return { ok: false, error: 'is not a JSON object' }
+
   const reader = new SettingsReader(parsed.value)
   const gossip: GossipConfig = {
     tcpTimeoutMs: reader.readDuration('TCPTimeout', 'refused'),
@@ -63,6 +64,7 @@ export function parseMemberlistConfigFile(text: string): MemberlistFileParseResu
     udpBufferSize: reader.readInteger('UDPBufferSize', MAX_UDP_BYTES),
     queueCheckIntervalMs: reader.readDuration('QueueCheckInterval', 'off'),
   }
+
   return reader.finish(gossip)
 }
 
@@ -92,6 +94,7 @@ class SettingsReader {
   readDuration(name: string, zero: 'off' | 'refused'): number {
     const value = this.#consume(name)
     const ms = typeof value === 'string' ? parseMemberlistDuration(value, zero) : undefined
+
     if (value === undefined) this.#missingDurations.push(name)
     else if (ms === undefined) this.#addError(name, value, describeValidDuration(zero))
     return ms ?? 0
