@@ -29,33 +29,44 @@ export function waitForAddressChange(
   { links, isListed, clock, log }: AddressChangeOptions,
 ): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
+  const initialAddresses = new Set(links.list().flatMap(listAddresses))
+  // The addresses of the other links when `bound` was last seen. `bound` may never be on a link, like 127.0.0.2.
+  let unrelatedAddresses: ReadonlySet<string> | undefined
+  let exitTimer: Timer | undefined
+  let recheckTimer: Timer | undefined
+
   const hasBound = (link: Link) => listAddresses(link).includes(bound)
-  // The addresses of the other links when `bound` was last seen. It may never be on a link, like 127.0.0.2.
-  let unrelated: ReadonlySet<string> | undefined
-  const initial = new Set(links.list().flatMap(listAddresses))
-  let timer: Timer | undefined
-  let recheck: Timer | undefined
+
+  const isSuccessor = ({ address, mayFloat }: Link['addresses'][number]) => {
+    if (mayFloat || LINK_LOCAL.test(address)) return false
+    if (!unrelatedAddresses || unrelatedAddresses.has(address)) return false
+
+    const isSameFamily = address.includes(':') === bound.includes(':')
+    return isSameFamily && !(initialAddresses.has(address) && isListed())
+  }
+
   const check = () => {
-    const all = links.list()
-    const isBound = all.some(hasBound)
-    if (isBound) unrelated = new Set(all.filter((link) => !hasBound(link)).flatMap(listAddresses))
-    const successor = all
-      .flatMap(({ carrier, addresses }) => (carrier ? addresses : []))
-      .filter(({ address, mayFloat }) => !mayFloat && !LINK_LOCAL.test(address) && unrelated?.has(address) === false)
-      .find(({ address }) => address.includes(':') === bound.includes(':') && !(initial.has(address) && isListed()))
-    recheck?.cancel()
-    if (unrelated && !successor && !isBound) recheck = clock.after(SETTLE_MS, check) // The Node may change.
+    const allLinks = links.list()
+    const isBound = allLinks.some(hasBound)
+    if (isBound) unrelatedAddresses = new Set(allLinks.filter((link) => !hasBound(link)).flatMap(listAddresses))
+    const successor = allLinks.flatMap(({ carrier, addresses }) => (carrier ? addresses : [])).find(isSuccessor)
+
+    // The Node may stop listing `bound` without any change of the links.
+    recheckTimer?.cancel()
+    if (unrelatedAddresses && !successor && !isBound) recheckTimer = clock.after(SETTLE_MS, check)
+
     if (successor && !isBound) {
-      timer ??= clock.after(SETTLE_MS, () => {
+      exitTimer ??= clock.after(SETTLE_MS, () => {
         const change = `from ${bound} to ${successor.address}`
         log.warn(`the address of this node has changed ${change}; exiting, so that the kubelet restarts this container`)
         resolve()
       })
     } else {
-      timer?.cancel()
-      timer = undefined
+      exitTimer?.cancel()
+      exitTimer = undefined
     }
   }
+
   links.onChange(check)
   check()
   return promise

@@ -21,18 +21,25 @@ export const BFD_MESH_PEERS_PER_HASH_RING_SIDE = 3
  */
 export function selectBfdMeshPeers(self: string, members: readonly string[]): string[] {
   const names = [...new Set(members).add(self)]
-  const unsorted = new Float64Array(names.map(computeHashPosition))
-  const hashRing = unsorted.toSorted()
+  const positions = new Float64Array(names.map(computeHashPosition))
+  const hashRing = positions.toSorted()
   const selfIndex = hashRing.indexOf(computeHashPosition(self))
-  const getNameAtOffset = (step: number) =>
-    names[unsorted.indexOf(hashRing.at((selfIndex + step) % hashRing.length) ?? 0)] ?? ''
+
+  const getNameAtOffset = (offset: number) => {
+    const position = hashRing.at((selfIndex + offset) % hashRing.length) ?? 0
+    return names[positions.indexOf(position)] ?? ''
+  }
+
   if (hashRing.length <= MAX_FULL_MESH_MEMBERS) return listOffsets(hashRing.length - 1).map(getNameAtOffset)
-  const steps = listOffsets(BFD_MESH_PEERS_PER_HASH_RING_SIDE)
-  return [...steps, ...steps.map((step) => step - BFD_MESH_PEERS_PER_HASH_RING_SIDE - 1)].map(getNameAtOffset)
+
+  const successorOffsets = listOffsets(BFD_MESH_PEERS_PER_HASH_RING_SIDE)
+  const predecessorOffsets = successorOffsets.map((offset) => -offset).toReversed()
+  return [...successorOffsets, ...predecessorOffsets].map(getNameAtOffset)
 }
 
+/** Returns the numbers from 1 to `last`. */
 function listOffsets(last: number): number[] {
-  return Array.from({ length: last }, (_, at) => at + 1)
+  return Array.from({ length: last }, (_, index) => index + 1)
 }
 
 /** Hash ring positions by name. They are cached because each change of one member triggers a pass over all members. */

@@ -25,7 +25,9 @@ const MAX_UDP_BYTES = 65_535
 export function parseMemberlistDuration(text: string, zero: 'off' | 'refused'): number | undefined {
   const ms = parseDuration(text)
   if (ms === undefined || ms > MAX_DURATION_MS) return undefined
-  return ms >= 1 || (ms === 0 && zero === 'off') ? ms : undefined
+
+  const isDisabled = ms === 0 && zero === 'off'
+  return ms >= 1 || isDisabled ? ms : undefined
 }
 
 /** Describes the valid memberlist durations, for use in error messages. */
@@ -102,9 +104,15 @@ class SettingsReader {
 
   readInteger(name: string, max = MAX_INTEGER): number {
     const value = this.#consume(name)
-    if (value === undefined) this.#missing.push(name)
-    else if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= max) return value
-    else this.#addError(name, value, `a whole number from 0 to ${max}`)
+    if (value === undefined) {
+      this.#missing.push(name)
+      return 0
+    }
+
+    const isInteger = typeof value === 'number' && Number.isInteger(value)
+    if (isInteger && value >= 0 && value <= max) return value
+
+    this.#addError(name, value, `a whole number from 0 to ${max}`)
     return 0
   }
 
@@ -117,17 +125,21 @@ class SettingsReader {
 
   /** Returns the parse result. Call it after reading all settings, because any remaining key is reported as unknown. */
   finish(gossip: GossipConfig): MemberlistFileParseResult {
-    const { length } = this.#missingDurations
-    const missingMessage = `lacks ${this.#missingDurations.join(', ')}, a duration such as "10s"${length > 1 ? ' each' : ''}`
-    const errors = [...(length > 0 ? [missingMessage] : []), ...this.#errors]
+    const errors: string[] = []
+    if (this.#missingDurations.length > 0) {
+      const suffix = this.#missingDurations.length > 1 ? ' each' : ''
+      errors.push(`lacks ${this.#missingDurations.join(', ')}, a duration such as "10s"${suffix}`)
+    }
+    errors.push(...this.#errors)
     if (errors.length > 0) return { ok: false, error: errors.join('; ') }
-    const unknown = [...this.#unread.values()].map(({ name }) => formatValue(name))
-    const warnings = [
-      ...(this.#missing.length > 0
-        ? [`lacks ${this.#missing.join(', ')}: using 0 or false, not the memberlist default`]
-        : []),
-      ...(unknown.length > 0 ? [`has unknown keys: ${unknown.join(', ')}`] : []),
-    ]
+
+    const warnings: string[] = []
+    if (this.#missing.length > 0) {
+      warnings.push(`lacks ${this.#missing.join(', ')}: using 0 or false, not the memberlist default`)
+    }
+    const unknownKeys = [...this.#unread.values()].map(({ name }) => formatValue(name))
+    if (unknownKeys.length > 0) warnings.push(`has unknown keys: ${unknownKeys.join(', ')}`)
+
     return { ok: true, gossip, warnings }
   }
 
