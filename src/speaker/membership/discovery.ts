@@ -46,7 +46,7 @@ export type PodDiscoveryOptions = SpeakerDiscoveryOptions &
 /** The node name and addresses of a Pod or Node. Nothing else is cached, because there may be a thousand of them. */
 type NodeAddresses = Readonly<{ node: string; addresses: readonly Ip[] }>
 
-/** Interval between Pod lists, as in MetalLB. A speaker that starts in between finds this one by itself. */
+/** Interval between Pod lists, as in MetalLB. A speaker that starts in between discovers this speaker by itself. */
 const RELIST_INTERVAL_MS = 5 * 60_000
 /** Delay before listing again after a failure. Callers may retry quickly, and the API server may be overloaded. */
 const RETRY_DELAY_MS = 10_000
@@ -82,6 +82,7 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
     const { clock, nodes, port, local } = this.#options
     if (clock.monotonicMs() >= this.#nextListMs) this.#refreshing ??= this.#refresh()
     if (this.#refreshing) await awaitWithTimeout(clock, LIST_WAIT_MS, this.#refreshing)
+
     // The Nodes may have been unknown when the Pods were listed.
     this.#pods &&= omitNodeAddresses(this.#pods, nodes())
     return selectPeerAddresses(
@@ -129,6 +130,7 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
     const { code } = error.kind
     if (code === this.#lastErrorCode || code === ('aborted' satisfies KubeErrorCode)) return
     this.#lastErrorCode = code
+
     const fallback = this.#pods ? 'using the previously listed Pods' : 'falling back to the Node addresses'
     const hint = hasKubeErrorCode(error, 'forbidden') ? ' (missing RBAC permission to list pods)' : ''
     this.#options.log.warn(`cannot list speaker Pods${hint}; ${fallback}`, { error: error.message })
@@ -144,6 +146,7 @@ const Pod = lenientObject({
 function parsePodAddresses(pod: unknown): NodeAddresses[] {
   const { spec, status } = v.parse(Pod, pod)
   if (['Failed', 'Succeeded'].includes(status.phase)) return []
+
   const texts = [status.podIP, ...status.podIPs.map(({ ip }) => ip)]
   return [{ node: spec.nodeName, addresses: texts.flatMap((text) => parseIp(text) ?? []) }]
 }
@@ -187,11 +190,13 @@ function selectPeerAddresses(
   local: SpeakerDiscoveryOptions['local'],
 ): readonly DiscoveredSpeaker[] {
   const family = local.address.includes(':') ? 'ipv6' : 'ipv4'
+
   const others = new Map<string, string>()
   for (const { node, addresses } of entries) {
     const ip = node === local.node ? undefined : addresses.find((one) => one.family === family)
     if (ip) others.set(formatIp(ip), node)
   }
+
   others.delete(local.address)
   return [...others].map(([address, node]) => ({ address, port, node }))
 }

@@ -75,6 +75,7 @@ export class MembershipEventLog {
   logRefutation(from: string): void {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#lastRefutationMs < REFUTATION_LOG_INTERVAL_MS) return
+
     this.#lastRefutationMs = nowMs
     this.#log.warn(`the speaker of node ${from} declared this speaker dead`, { event: 'deathRefuted', node: from })
   }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The watchdog for the event loop. The native threads that reply to ARP/NDP and send BFD keep running when JavaScript
- * hangs, which would prevent a failover. So they stop unless they receive regular heartbeats from the event loop.
+ * hangs, which would prevent a failover. These threads therefore stop unless they receive regular heartbeats from the
+ * event loop.
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
 import type { SpeakerList } from './speaker-list.ts'
@@ -23,12 +24,14 @@ export function startEventLoopWatchdog(
 ): Timer {
   const cores = (cpuLimitMillicores ?? Infinity) / 1000
   const timeoutMs = Math.max(MIN_TIMEOUT_MS, Math.round(MIN_CPU_TIME_MS / cores))
+
   let timer: Timer | undefined
   const tick = (): void => {
     timer?.cancel()
     sendHeartbeat(speakerList.isAlone ? 0 : timeoutMs)
     timer = clock.after(HEARTBEAT_INTERVAL_MS, tick)
   }
+
   tick()
   speakerList.onChange(tick)
   return { cancel: () => timer?.cancel() }

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The part of the memberlist metadata that other nodes need to forward connections to this one.
+ * The part of the memberlist metadata that other nodes need to forward connections to this node.
  *
- *   u8 flags: 1 strict, 2 agent missing · for each address: u8 length (4 or 16, plus 128 in `filteredAddresses`) · its bytes
+ *   u8 flags: 1 = strict reverse-path filter, 2 = nftables agent missing
+ *   for each address:
+ *     u8 length: 4 or 16, plus 128 if the address belongs to `filteredAddresses`
+ *     the bytes of the address
  */
 import type { Ip } from '../../net/ip.ts'
 import { decodeIpFromBytes, encodeIpToBytes } from '../../net/ip-bytes.ts'
@@ -12,9 +15,9 @@ export type ForwardingMetadata = Readonly<{
   addresses: readonly Ip[]
   /** Whether the interface with the node's IPv4 InternalIP uses strict reverse-path filtering. */
   isStrict: boolean
-  /** The node's addresses on interfaces that have a strict filter but not the default route. Absent if there are none. */
+  /** The node's addresses on interfaces with a strict filter but without the default route. Absent if there are none. */
   filteredAddresses?: readonly Ip[]
-  /** Set if no nftables agent writes the node's rules. It may still have earlier ones. */
+  /** Set if no nftables agent writes the node's rules. The node may still have rules that were written earlier. */
   isAgentMissing?: boolean
 }>
 

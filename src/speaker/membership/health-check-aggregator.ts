@@ -63,8 +63,10 @@ export class HealthCheckAggregator {
   #updateMember(name: string, states: HealthCheckResults): void {
     const before = this.#resultsByMember.get(name) ?? NO_RESULTS
     if (states === before) return
+
     if (states.size > 0) this.#resultsByMember.set(name, states)
     else this.#resultsByMember.delete(name)
+
     for (const check of new Set([...before.keys(), ...states.keys()])) {
       if (before.get(check) !== states.get(check)) this.#recordResult(check, name, states.get(check))
     }
@@ -79,6 +81,7 @@ export class HealthCheckAggregator {
     }
     if (results.passing.size + results.failing.size > 0) this.#membersByCheck.set(check, results)
     else this.#membersByCheck.delete(check)
+
     if (joinSortedNames(this.get(check)) !== before) this.#changed.add(check)
   }
 }

@@ -38,6 +38,7 @@ export function encodeHealthCheckResults(states: HealthCheckResults): readonly n
 export function decodeHealthCheckResults(bytes: Uint8Array): HealthCheckResults {
   const states = new Map<HealthCheckKey, HealthCheckResult>()
   let id = 0
+
   for (const number of readVarints(bytes)) {
     id += number >> 1
     if (id >> 1 > 0xffff) break

@@ -9,9 +9,9 @@
  *      ▼   │                                 ▼   │
  *   joinBlocked                          nameConflict
  *
- * In both lower phases another machine uses this node's name, so the speaker stays out of the memberlist and retries
- * after a backoff. They differ in what the planner gets: no view before the first join, and afterwards a view without
- * this node, which makes it withdraw its addresses.
+ * In `joinBlocked` and `nameConflict`, another machine uses this node's name, so the speaker stays out of the
+ * memberlist and retries after a backoff. The two phases differ in what the planner gets. In `joinBlocked` it gets no
+ * view. In `nameConflict` it gets a view without this node, which makes the speaker withdraw its addresses.
  *
  * Shutdown can begin in any phase. It keeps the phase, which decides whether a leave message may be sent.
  */
@@ -46,6 +46,7 @@ export function advanceJoinState(state: JoinState, event: JoinEvent): JoinTransi
     state: { ...state, phase },
     effect,
   })
+
   switch (event.type) {
     case 'attemptEnded':
       if (!event.isNameTaken) return enter(hasJoined(state) ? 'joined' : 'joining')

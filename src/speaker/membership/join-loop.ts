@@ -60,10 +60,12 @@ export class MemberlistJoinLoop {
   async run(): Promise<void> {
     this.#timer?.cancel()
     const { discovery, clock, log, gossip, onDiscovered } = this.#options
+
     const peers = await discovery.listPeers()
     if (this.#stopped) return
     this.#discovered = peers
     onDiscovered(peers)
+
     const contacted = new Set<SocketAddress>()
     const joins: Promise<number>[] = []
     for (
@@ -77,20 +79,23 @@ export class MemberlistJoinLoop {
       await awaitWithTimeout(clock, BATCH_WAIT_MS, join)
       if (this.#stopped) return
     }
+
     const joinedCount = (await Promise.all(joins)).reduce((sum, count) => sum + count, 0)
     if (this.#stopped) return
+
     const isComplete = joinedCount === contacted.size
     if (!isComplete) {
       log.debug?.(`${joinedCount} of ${contacted.size} speakers answered`)
       this.#failures++
       this.#warnIfKeyMismatch()
     } else [this.#failures, this.#hasKeyMismatch] = [0, false]
+
     const delayMs = isComplete ? JOIN_INTERVAL_MS : (BACKOFF_MS[this.#failures - 1] ?? JOIN_INTERVAL_MS)
     this.#timer?.cancel() // A concurrent round may have finished in the meantime.
     this.#timer = clock.after(delayMs, () => runInBackground('joining peer speakers', this.run()))
   }
 
-  /** Returns the addresses of the discovered speakers that are no members, not even at a newer address. */
+  /** Returns the addresses of the discovered speakers that are not members, neither at that address nor a newer one. */
   listMissing(): readonly string[] {
     const members = this.#options.gossip.members().filter(({ name }) => name !== this.#options.node)
     // A leaving speaker keeps replying to ARP/NDP until its peers have taken over.
@@ -113,6 +118,7 @@ export class MemberlistJoinLoop {
     if (recent.length >= MAX_TRIGGERED_ROUNDS || nowMs - (recent[0] ?? -Infinity) < MIN_TRIGGERED_ROUND_GAP_MS) {
       return false
     }
+
     this.#triggeredMs = [nowMs, ...recent]
     return true
   }
@@ -140,6 +146,7 @@ export class MemberlistJoinLoop {
       members.flatMap((member) => (isLiveMember(member) ? [`${member.address} ${member.port}`] : [])),
     )
     const missing = peers.filter((peer) => !contacted.has(peer) && !joined.has(`${peer.address} ${peer.port}`))
+
     // Each node starts at a different peer, to spread the load.
     const localAddress = members.find(({ name }) => name === this.#options.node)?.address ?? ''
     const start = Math.max(
@@ -158,6 +165,7 @@ export class MemberlistJoinLoop {
     const before = this.#unreadableCount
     this.#unreadableCount = notDecrypted + notEncrypted + wrongLabel
     if (this.#hasKeyMismatch || this.#unreadableCount === before) return
+
     this.#hasKeyMismatch = true
     const fields = { event: 'memberlistKeyMismatch', details: { notDecrypted, notEncrypted, wrongLabel } }
     this.#options.log.warn(
