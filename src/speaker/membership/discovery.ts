@@ -71,8 +71,8 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
   #pods: readonly NodeAddresses[] | null = null
   #nextListMs = Number.NEGATIVE_INFINITY
   #refreshing: Promise<void> | null = null
-  /** Code of the last error, so that each error is logged once. It is '' after a success. */
-  #lastErrorCode = ''
+  /** Code of the last error, so that each error is logged once. It is null after a success. */
+  #lastErrorCode: string | null = null
 
   constructor(options: PodDiscoveryOptions) {
     this.#options = options
@@ -84,12 +84,10 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
     if (this.#refreshing) await awaitWithTimeout(clock, LIST_WAIT_MS, this.#refreshing)
 
     // The Nodes may have been unknown when the Pods were listed.
-    this.#pods &&= omitNodeAddresses(this.#pods, nodes())
-    return selectPeerAddresses(
-      this.#pods ? addNodeAddresses(this.#pods, nodes()) : listNodeAddresses(nodes()),
-      port,
-      local,
-    )
+    if (this.#pods) this.#pods = omitNodeAddresses(this.#pods, nodes())
+
+    const candidates = this.#pods ? addNodeAddresses(this.#pods, nodes()) : listNodeAddresses(nodes())
+    return selectPeerAddresses(candidates, port, local)
   }
 
   async #refresh(): Promise<void> {
@@ -97,8 +95,8 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
     try {
       this.#pods = await this.#listPods()
       this.#nextListMs = clock.monotonicMs() + RELIST_INTERVAL_MS
-      if (this.#lastErrorCode !== '') log.info('speaker Pods can be listed again', {})
-      this.#lastErrorCode = ''
+      if (this.#lastErrorCode !== null) log.info('speaker Pods can be listed again', {})
+      this.#lastErrorCode = null
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
       this.#nextListMs = clock.monotonicMs() + RETRY_DELAY_MS
@@ -157,15 +155,19 @@ function listNodeAddresses(nodes: KnownNodes): NodeAddresses[] {
   return Array.from(nodes, ({ name, addresses }) => ({ node: name, addresses }))
 }
 
+function indexAddressesByNode(nodes: KnownNodes): ReadonlyMap<string, readonly Ip[]> {
+  return new Map(Array.from(nodes, ({ name, addresses }) => [name, addresses]))
+}
+
 /**
  * Removes each address of a Pod that `addNodeAddresses` would supply anyway. The Pod then follows its Node to a new
  * address before the Pods are listed again.
  */
 function omitNodeAddresses(pods: readonly NodeAddresses[], nodes: KnownNodes): readonly NodeAddresses[] {
-  const known = new Map(Array.from(nodes, ({ name, addresses }) => [name, addresses]))
+  const addressesByNode = indexAddressesByNode(nodes)
   return pods.map(({ node, addresses }) => {
-    const [first] = known.get(node) ?? []
-    return { node, addresses: addresses.filter((ip) => !first || !isSameIp(ip, first)) }
+    const nodeIp = addressesByNode.get(node)?.[0]
+    return { node, addresses: addresses.filter((ip) => !nodeIp || !isSameIp(ip, nodeIp)) }
   })
 }
 
@@ -174,10 +176,10 @@ function omitNodeAddresses(pods: readonly NodeAddresses[], nodes: KnownNodes): r
  * address yet, or none of the local IP family. The Pods of deleted Nodes are dropped.
  */
 function addNodeAddresses(pods: readonly NodeAddresses[], nodes: KnownNodes): readonly NodeAddresses[] {
-  const known = new Map(Array.from(nodes, ({ name, addresses }) => [name, addresses]))
+  const addressesByNode = indexAddressesByNode(nodes)
   return pods
-    .filter(({ node }) => known.size === 0 || known.has(node))
-    .map(({ node, addresses }) => ({ node, addresses: [...addresses, ...(known.get(node) ?? [])] }))
+    .filter(({ node }) => addressesByNode.size === 0 || addressesByNode.has(node))
+    .map(({ node, addresses }) => ({ node, addresses: [...addresses, ...(addressesByNode.get(node) ?? [])] }))
 }
 
 /**
@@ -191,12 +193,13 @@ function selectPeerAddresses(
 ): readonly DiscoveredSpeaker[] {
   const family = local.address.includes(':') ? 'ipv6' : 'ipv4'
 
-  const others = new Map<string, string>()
+  const nodeByAddress = new Map<string, string>()
   for (const { node, addresses } of entries) {
-    const ip = node === local.node ? undefined : addresses.find((one) => one.family === family)
-    if (ip) others.set(formatIp(ip), node)
+    if (node === local.node) continue
+    const ip = addresses.find((address) => address.family === family)
+    if (ip) nodeByAddress.set(formatIp(ip), node)
   }
+  nodeByAddress.delete(local.address)
 
-  others.delete(local.address)
-  return [...others].map(([address, node]) => ({ address, port, node }))
+  return [...nodeByAddress].map(([address, node]) => ({ address, port, node }))
 }

@@ -28,11 +28,16 @@ export class MembershipEventLog {
    */
   logMemberUpdate({ name, state, meta }: MemberView): void {
     const { version, instanceId } = decodeSpeakerMetadata(meta) ?? {}
-    const wasPresent = this.#present.has(name)
-    const isSameInstance = wasPresent && this.#present.get(name) === instanceId
-    if (state === 'alive') this.#present.set(name, instanceId)
-    else if (state !== 'suspect') this.#present.delete(name)
-    const isChange = state === 'alive' ? !isSameInstance : state !== 'suspect' && wasPresent
+
+    let isChange = false
+    if (state === 'alive') {
+      isChange = !this.#present.has(name) || this.#present.get(name) !== instanceId
+      this.#present.set(name, instanceId)
+    } else if (state !== 'suspect') {
+      isChange = this.#present.has(name)
+      this.#present.delete(name)
+    }
+
     const write = isChange && this.#hasJoined ? this.#log.info : this.#log.debug
     write?.(`the speaker of node ${name} is ${state === 'left' ? 'gone' : state}`, {
       event: 'member',
@@ -60,10 +65,10 @@ export class MembershipEventLog {
    */
   logIndirectReachability({ name: node, reachableVia }: MemberView): void {
     if (!reachableVia || reachableVia.way === 'tcp') return
-    const [event, path] =
-      reachableVia.way === 'relay'
-        ? ['speakerIndirectOnly', `through ${reachableVia.by}`]
-        : ['gossipPortBlocked', 'over BFD']
+
+    const isRelayed = reachableVia.way === 'relay'
+    const event = isRelayed ? 'speakerIndirectOnly' : 'gossipPortBlocked'
+    const path = isRelayed ? `through ${reachableVia.by}` : 'over BFD'
     const message = `the speaker of node ${node} is reachable only ${path}; open the memberlist port (TCP and UDP) between the nodes`
     this.#log.warn(message, { event, node })
   }

@@ -48,14 +48,19 @@ function encodeAddresses(addresses: readonly Ip[], flag: number): number[][] {
 export function decodeForwardingMetadata(bytes: Uint8Array): ForwardingMetadata {
   const addresses: Ip[] = []
   const filteredAddresses: Ip[] = []
-  for (let offset = 1; offset < Math.min(bytes.length, MAX_FORWARDING_METADATA_BYTES); ) {
-    const header = bytes[offset++] ?? 0
+
+  let offset = 1 // The flags come first.
+  while (offset < Math.min(bytes.length, MAX_FORWARDING_METADATA_BYTES)) {
+    const header = bytes[offset] ?? 0
+    offset++
     const length = header & ~FILTERED_FLAG
     if ((length !== 4 && length !== 16) || offset + length > bytes.length) break
+
     const list = header & FILTERED_FLAG ? filteredAddresses : addresses
     list.push(decodeIpFromBytes(bytes.subarray(offset, offset + length), length === 4 ? 'ipv4' : 'ipv6'))
     offset += length
   }
+
   const [flags = 0] = bytes
   return {
     addresses,

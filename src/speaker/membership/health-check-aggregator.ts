@@ -27,14 +27,24 @@ export class HealthCheckAggregator {
     members: ReadonlyMap<string, HealthCheckResults>,
     { startingMember, noBgpSession }: Readonly<{ startingMember: string | null; noBgpSession: ReadonlySet<string> }>,
   ): void {
-    for (const name of this.#resultsByMember.keys()) if (!members.has(name)) this.#updateMember(name, NO_RESULTS)
+    for (const name of this.#resultsByMember.keys()) {
+      if (!members.has(name)) this.#updateMember(name, NO_RESULTS)
+    }
     for (const [name, states] of members) this.#updateMember(name, states)
-    const isSame = this.#noBgpSession.symmetricDifference(noBgpSession).size === 0
+
+    const haveBgpSessionsChanged = this.#noBgpSession.symmetricDifference(noBgpSession).size > 0
     this.#noBgpSession = noBgpSession
-    for (const check of isSame ? [] : this.#membersByCheck.keys()) if (this.get(check)?.size) this.#changed.add(check)
-    if (startingMember === this.#startingMember) return
-    this.#startingMember = startingMember
-    for (const check of this.#membersByCheck.keys()) this.#changed.add(check)
+    if (haveBgpSessionsChanged) {
+      for (const check of this.#membersByCheck.keys()) {
+        const failingMembers = this.get(check)
+        if (failingMembers && failingMembers.size > 0) this.#changed.add(check)
+      }
+    }
+
+    if (startingMember !== this.#startingMember) {
+      this.#startingMember = startingMember
+      for (const check of this.#membersByCheck.keys()) this.#changed.add(check)
+    }
   }
 
   /** Returns whether at least one member passes the health check. */
@@ -49,8 +59,11 @@ export class HealthCheckAggregator {
   get(check: HealthCheckKey): ReadonlySet<string> | undefined {
     const { passing, failing } = this.#membersByCheck.get(check) ?? {}
     if (!passing || !failing || passing.size === 0) return undefined
+
+    // A starting member counts as failing until it passes the check.
     const startingMember = this.#startingMember
-    return startingMember === null || passing.has(startingMember) ? failing : new Set([...failing, startingMember])
+    if (startingMember === null || passing.has(startingMember)) return failing
+    return new Set([...failing, startingMember])
   }
 
   /** Returns and clears the health checks whose effect may have changed since the last call. */
@@ -74,15 +87,17 @@ export class HealthCheckAggregator {
 
   #recordResult(check: HealthCheckKey, name: string, state: string | undefined): void {
     const results = this.#membersByCheck.get(check) ?? { passing: new Set(), failing: new Set() }
-    const before = joinSortedNames(this.get(check))
-    for (const [kind, names] of Object.entries(results)) {
-      if (kind === state) names.add(name)
-      else names.delete(name)
-    }
+    const failingBefore = joinSortedNames(this.get(check))
+
+    if (state === 'passing') results.passing.add(name)
+    else results.passing.delete(name)
+    if (state === 'failing') results.failing.add(name)
+    else results.failing.delete(name)
+
     if (results.passing.size + results.failing.size > 0) this.#membersByCheck.set(check, results)
     else this.#membersByCheck.delete(check)
 
-    if (joinSortedNames(this.get(check)) !== before) this.#changed.add(check)
+    if (joinSortedNames(this.get(check)) !== failingBefore) this.#changed.add(check)
   }
 }
 

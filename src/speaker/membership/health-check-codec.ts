@@ -17,19 +17,19 @@ export type HealthCheckResults = ReadonlyMap<HealthCheckKey, HealthCheckResult>
 
 /** Maximum length of one encoded value in bytes. */
 const MAX_VARINT_BYTES = 3
+const MAX_PORT = 65_535
 
 /** Encodes the passing and failing health checks as delta-coded varints. Pending checks are omitted. */
 export function encodeHealthCheckResults(states: HealthCheckResults): readonly number[] {
   const checks = [...states].flatMap(([check, state]) =>
-    state === 'pending' ? [] : { number: toHealthCheckId(check), state },
+    state === 'pending' ? [] : { id: toHealthCheckId(check), state },
   )
+
   const bytes: number[] = []
-  let previous = 0
-  for (const { number, state } of checks.toSorted((a, b) => a.number - b.number)) {
-    let rest = 2 * (number - previous) + (state === 'failing' ? 1 : 0)
-    for (; rest > 0x7f; rest >>= 7) bytes.push((rest & 0x7f) | 0x80)
-    bytes.push(rest)
-    previous = number
+  let previousId = 0
+  for (const { id, state } of checks.toSorted((a, b) => a.id - b.id)) {
+    appendVarint(bytes, 2 * (id - previousId) + (state === 'failing' ? 1 : 0))
+    previousId = id
   }
   return bytes
 }
@@ -39,11 +39,13 @@ export function decodeHealthCheckResults(bytes: Uint8Array): HealthCheckResults 
   const states = new Map<HealthCheckKey, HealthCheckResult>()
   let id = 0
 
-  for (const number of readVarints(bytes)) {
-    id += number >> 1
-    if (id >> 1 > 0xffff) break
-    const key = formatHealthCheckKey({ port: id >> 1, path: id % 2 === 0 ? '/' : '/healthz' })
-    states.set(key, number % 2 === 0 ? 'passing' : 'failing')
+  for (const value of readVarints(bytes)) {
+    id += value >> 1
+    const port = id >> 1
+    if (port > MAX_PORT) break
+
+    const key = formatHealthCheckKey({ port, path: id % 2 === 0 ? '/' : '/healthz' })
+    states.set(key, value % 2 === 0 ? 'passing' : 'failing')
   }
   return states
 }
@@ -56,25 +58,43 @@ export function selectHealthChecksThatFit(
   checks: Iterable<HealthCheckKey>,
   maxBytes: number,
 ): readonly HealthCheckKey[] {
+  // Each check takes at least one byte.
   let fitting = Iterator.from(checks).take(Math.max(maxBytes, 0)).toArray()
   while (fitting.length > 0) {
-    const excess = encodeHealthCheckResults(new Map(fitting.map((check) => [check, 'failing']))).length - maxBytes
-    if (excess <= 0) break
-    fitting = fitting.slice(0, -Math.ceil(excess / MAX_VARINT_BYTES))
+    const allFailing: HealthCheckResults = new Map(fitting.map((check) => [check, 'failing']))
+    const excessBytes = encodeHealthCheckResults(allFailing).length - maxBytes
+    if (excessBytes <= 0) break
+
+    fitting = fitting.slice(0, -Math.ceil(excessBytes / MAX_VARINT_BYTES))
   }
   return fitting
 }
 
+function appendVarint(bytes: number[], value: number): void {
+  let rest = value
+  while (rest > 0x7f) {
+    bytes.push((rest & 0x7f) | 0x80)
+    rest >>= 7
+  }
+  bytes.push(rest)
+}
+
+/** Yields the values of consecutive varints. Stops at a varint that is longer than `MAX_VARINT_BYTES`. */
 function* readVarints(bytes: Uint8Array): Generator<number> {
-  let number = 0
+  let value = 0
   let bits = 0
   for (const byte of bytes) {
-    number |= (byte & 0x7f) << bits
+    value |= (byte & 0x7f) << bits
     bits += 7
-    if (byte <= 0x7f) {
-      yield number
-      ;[number, bits] = [0, 0]
-    } else if (bits === 7 * MAX_VARINT_BYTES) return
+
+    const isLastByte = byte <= 0x7f
+    if (isLastByte) {
+      yield value
+      value = 0
+      bits = 0
+    } else if (bits === 7 * MAX_VARINT_BYTES) {
+      return
+    }
   }
 }
 

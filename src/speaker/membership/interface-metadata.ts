@@ -18,8 +18,11 @@ export type L2AdvertisementScope = Readonly<{ interfaceNames: ReadonlySet<string
 
 /** Returns the interface names and pools that the L2Advertisements of a configuration refer to. */
 export function buildL2AdvertisementScope({ l2ByPool, pools }: ConfigModel): L2AdvertisementScope {
-  const named = new Set([...l2ByPool.values()].flat().flatMap(({ interfaces }) => interfaces))
-  return { interfaceNames: named, pools: pools.filter(({ name }) => (l2ByPool.get(name) ?? []).length > 0) }
+  const advertisements = [...l2ByPool.values()].flat()
+  return {
+    interfaceNames: new Set(advertisements.flatMap(({ interfaces }) => interfaces)),
+    pools: pools.filter(({ name }) => (l2ByPool.get(name) ?? []).length > 0),
+  }
 }
 
 /**
@@ -33,26 +36,31 @@ export function buildLinkMetadata(
   responder: Pick<L2Responder, 'findUnusable'>,
 ): Pick<SpeakerMetadata, 'missingInterfaces' | 'noCarrierInterfaces' | 'networks' | 'macs'> {
   const links = [...local.values()]
-  // Clients in a network can reach the node only if it replies to that network's protocol (ARP or NDP) on the link.
-  const networks = listAttachedNetworks(
-    links.filter(isUsableWithCarrier).map((link) => {
-      const canReply = (address: string) =>
-        responder.findUnusable(getNeighborProtocol(address), [link.name]).length === 0
-      const addresses = link.addresses.filter(({ address }) => canReply(address))
-      return { ...link, addresses, onLinkPrefixes: link.onLinkPrefixes?.filter(canReply) ?? [] }
-    }),
-  )
+  const noCarrierNames = new Set(links.flatMap(({ name, carrier }) => (carrier ? [] : [name])))
+
+  const usableLinks = links.filter(isUsableWithCarrier).map((link) => omitUnanswerableNetworks(link, responder))
+  const networks = listAttachedNetworks(usableLinks)
+
+  // The end of each list may not fit into the metadata, so the important entries come first. Most replies are sent
+  // from links that have an address.
   const hasPool = (network: Cidr) => pools.some((pool) => doesPoolOverlapNetwork(pool, network))
+  const linksWithAddress = links.filter(({ addresses }) => addresses.length > 0)
   return {
     missingInterfaces: interfaceNames.difference(local),
-    noCarrierInterfaces: interfaceNames.intersection(
-      new Set(links.flatMap(({ name, carrier }) => (carrier ? [] : [name]))),
-    ),
-    // The end of each list may not fit into the metadata, so the important entries come first. Most replies are sent
-    // from links that have an address.
+    noCarrierInterfaces: interfaceNames.intersection(noCarrierNames),
     networks: [...new Set([...networks.filter(hasPool), ...networks])],
-    macs: [...new Set([links.filter(({ addresses }) => addresses.length > 0), links].flatMap(listMacs))],
+    macs: [...new Set([...listMacs(linksWithAddress), ...listMacs(links)])],
   }
+}
+
+/**
+ * Returns the link without the addresses and prefixes for whose protocol (ARP or NDP) the node cannot reply on it.
+ * Clients in these networks cannot reach the node.
+ */
+function omitUnanswerableNetworks(link: Link, responder: Pick<L2Responder, 'findUnusable'>): Link {
+  const canReply = (address: string) => responder.findUnusable(getNeighborProtocol(address), [link.name]).length === 0
+  const addresses = link.addresses.filter(({ address }) => canReply(address))
+  return { ...link, addresses, onLinkPrefixes: link.onLinkPrefixes?.filter(canReply) ?? [] }
 }
 
 function listMacs(links: readonly Link[]): readonly string[] {

@@ -68,27 +68,30 @@ export class MemberlistJoinLoop {
 
     const contacted = new Set<SocketAddress>()
     const joins: Promise<number>[] = []
-    for (
-      let batch = this.#selectBatch(peers, contacted);
-      batch.length > 0;
-      batch = this.#selectBatch(peers, contacted)
-    ) {
+    let batch = this.#selectBatch(peers, contacted)
+    while (batch.length > 0) {
       for (const peer of batch) contacted.add(peer)
       const join = gossip.join(batch)
       joins.push(join)
       await awaitWithTimeout(clock, BATCH_WAIT_MS, join)
       if (this.#stopped) return
+
+      batch = this.#selectBatch(peers, contacted)
     }
 
-    const joinedCount = (await Promise.all(joins)).reduce((sum, count) => sum + count, 0)
+    const joinedCounts = await Promise.all(joins)
     if (this.#stopped) return
 
+    const joinedCount = joinedCounts.reduce((sum, count) => sum + count, 0)
     const isComplete = joinedCount === contacted.size
-    if (!isComplete) {
+    if (isComplete) {
+      this.#failures = 0
+      this.#hasKeyMismatch = false
+    } else {
       log.debug?.(`${joinedCount} of ${contacted.size} speakers answered`)
       this.#failures++
       this.#warnIfKeyMismatch()
-    } else [this.#failures, this.#hasKeyMismatch] = [0, false]
+    }
 
     const delayMs = isComplete ? JOIN_INTERVAL_MS : (BACKOFF_MS[this.#failures - 1] ?? JOIN_INTERVAL_MS)
     this.#timer?.cancel() // A concurrent round may have finished in the meantime.
@@ -100,10 +103,11 @@ export class MemberlistJoinLoop {
     const members = this.#options.gossip.members().filter(({ name }) => name !== this.#options.node)
     // A leaving speaker keeps replying to ARP/NDP until its peers have taken over.
     const known = members.filter((member) => isLiveMember(member) || member.state === 'left')
-    const present = new Set(known.map(({ address }) => address))
-    const names = new Set(known.map(({ name }) => name))
+
+    const knownAddresses = new Set(known.map(({ address }) => address))
+    const knownNames = new Set(known.map(({ name }) => name))
     return this.#discovered.flatMap(({ address, node = '' }) =>
-      present.has(address) || names.has(node) ? [] : address,
+      knownAddresses.has(address) || knownNames.has(node) ? [] : address,
     )
   }
 
@@ -115,9 +119,8 @@ export class MemberlistJoinLoop {
   allowTriggeredRound(): boolean {
     const nowMs = this.#options.clock.monotonicMs()
     const recent = this.#triggeredMs.filter((atMs) => nowMs - atMs < JOIN_INTERVAL_MS)
-    if (recent.length >= MAX_TRIGGERED_ROUNDS || nowMs - (recent[0] ?? -Infinity) < MIN_TRIGGERED_ROUND_GAP_MS) {
-      return false
-    }
+    const sinceLastMs = nowMs - (recent[0] ?? -Infinity)
+    if (recent.length >= MAX_TRIGGERED_ROUNDS || sinceLastMs < MIN_TRIGGERED_ROUND_GAP_MS) return false
 
     this.#triggeredMs = [nowMs, ...recent]
     return true
@@ -142,18 +145,15 @@ export class MemberlistJoinLoop {
    */
   #selectBatch(peers: readonly SocketAddress[], contacted: ReadonlySet<SocketAddress>): SocketAddress[] {
     const members = this.#options.gossip.members()
-    const joined = new Set(
-      members.flatMap((member) => (isLiveMember(member) ? [`${member.address} ${member.port}`] : [])),
-    )
+    const joined = new Set(members.filter(isLiveMember).map(({ address, port }) => `${address} ${port}`))
     const missing = peers.filter((peer) => !contacted.has(peer) && !joined.has(`${peer.address} ${peer.port}`))
 
     // Each node starts at a different peer, to spread the load.
     const localAddress = members.find(({ name }) => name === this.#options.node)?.address ?? ''
-    const start = Math.max(
-      0,
-      missing.findIndex(({ address }) => address > localAddress),
-    )
-    return [...missing.slice(start), ...missing.slice(0, start)].slice(0, JOIN_BATCH_SIZE)
+    const nextIndex = missing.findIndex(({ address }) => address > localAddress)
+    const start = nextIndex === -1 ? 0 : nextIndex
+    const rotated = [...missing.slice(start), ...missing.slice(0, start)]
+    return rotated.slice(0, JOIN_BATCH_SIZE)
   }
 
   /**
