@@ -32,7 +32,7 @@ export type MemberRow = Readonly<v.InferOutput<typeof Member>>
 const AddressLeader = lenientObject({ ip: RawText, service: RawText, leader: v.optional(v.nullable(RawText), null) })
 export type AddressLeaderRow = Readonly<v.InferOutput<typeof AddressLeader>>
 
-/** Response of the speaker's `members` admin API endpoint. Every value is valid. */
+/** Response of the speaker's `members` admin API endpoint. Parsing never fails, because each field has a fallback. */
 const MembersSchema = lenientObject({
   /** Whether the memberlist is enabled. If it is not, `members` lists the Nodes with state `-`. */
   memberlistEnabled: Flag,
@@ -57,6 +57,7 @@ export async function printMembers(
   if (response === undefined) {
     throw new OperationalError({ code: 'refused' }, 'the response of the speaker is not valid JSON')
   }
+
   write(formatMemberTables(response))
 }
 
@@ -69,6 +70,7 @@ function writeToStdout(text: string): void {
 /** Formats a `members` response as tables. Fields that a speaker of another version does not send are left empty. */
 export function formatMemberTables(json: unknown): string {
   const response = v.parse(MembersSchema, json)
+
   const members = response.members.map(formatMemberRow)
   const leaders = response.leaders
     .toSorted(compareByAddress)

@@ -25,6 +25,7 @@ export function buildMembersResponse(
     const members = [...view.members()].toSorted().map((name) => ({ name, ...emptyFields }))
     return { memberlistEnabled: false, settings: null, members, leaders }
   }
+
   const { speakerList, config } = membership
   const members = speakerList.members().map((member): MemberRow => {
     const { name, address, port, state, incarnation } = member
@@ -33,6 +34,7 @@ export function buildMembersResponse(
     const bfd = name === view.node || !metadata ? '' : formatBfdState(speakerList.getBfdState(name))
     return { name, address, port, state, incarnation, speaker, bfd }
   })
+
   const byName = members.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   return {
     memberlistEnabled: true,

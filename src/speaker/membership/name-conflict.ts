@@ -51,6 +51,7 @@ export class NameConflictDetector {
    */
   handleReport(other: DuplicateNameNode): void {
     if (this.#check) return
+
     this.#check = this.#verify(other)
     runInBackground('checking for a node name conflict', this.#check)
   }
@@ -74,6 +75,7 @@ export class NameConflictDetector {
       onConflict()
       return true
     }
+
     const isStaleReport = !isAlive && !this.#replace(other)
     clock.after(isStaleReport ? STALE_RECHECK_DELAY_MS : RECHECK_DELAY_MS, () => {
       this.#check = null
@@ -83,8 +85,8 @@ export class NameConflictDetector {
   }
 
   /**
-   * Joins the conflicting nodes, which may not know this one, and resyncs. Members that still confuse the two report
-   * the conflict again.
+   * Joins the conflicting nodes, which may not know this node, and resyncs. Members that still confuse the two nodes
+   * report the conflict again.
    */
   async #republish(conflictingNodes: readonly SocketAddress[]): Promise<void> {
     const { getGossip } = this.#options
@@ -99,6 +101,7 @@ export class NameConflictDetector {
   #replace(other: DuplicateNameNode): boolean {
     const nowMs = this.#options.clock.monotonicMs()
     if (nowMs - this.#lastReplacedMs < RATE_LIMIT_INTERVAL_MS) return false
+
     this.#lastReplacedMs = nowMs
     this.#options.getGossip().reclaimName(other)
     return true
@@ -108,6 +111,7 @@ export class NameConflictDetector {
     const { node, getSelf, clock, log } = this.#options
     const nowMs = clock.monotonicMs()
     if (nowMs - this.#lastLoggedMs < RATE_LIMIT_INTERVAL_MS) return
+
     this.#lastLoggedMs = nowMs
     const message =
       `node name "${node}" is already in use by the machine at ${address}: the speaker at ` +

@@ -20,6 +20,7 @@ export class NodeCache {
   update(nodes: ReadonlyMap<string, Node>): boolean {
     const changedNames = new Set(this.#byName.keys()).symmetricDifference(nodes)
     const before = this.#addresses
+
     this.#byName = nodes
     this.#addresses = new Set([...nodes.values()].flatMap(({ addresses }) => addresses.map(formatIp)))
     return changedNames.size > 0 || !this.#addresses.isSubsetOf(before)
