@@ -71,17 +71,14 @@ function writeToStdout(text: string): void {
 export function formatMemberTables(json: unknown): string {
   const response = v.parse(MembersSchema, json)
 
-  const members = response.members.map(formatMemberRow)
+  const members = response.members.map(formatMemberRow).toSorted(compareByName)
   const leaders = response.leaders
     .toSorted(compareByAddress)
     .map(({ ip, service, leader }) => [ip, service, leader || '<none>'])
+
   return [
     formatSettingsSection(response),
-    formatTableSection(
-      'MEMBERS',
-      ['NAME', 'ADDRESS', 'STATE', 'INCARNATION', 'BFD', 'SPEAKER'],
-      members.toSorted(compareByName),
-    ),
+    formatTableSection('MEMBERS', ['NAME', 'ADDRESS', 'STATE', 'INCARNATION', 'BFD', 'SPEAKER'], members),
     formatTableSection('LEADERS', ['ADDRESS', 'SERVICE', 'LEADER'], leaders),
   ].join('')
 }
@@ -89,11 +86,9 @@ export function formatMemberTables(json: unknown): string {
 function formatSettingsSection({ memberlistEnabled, settings }: MembersResponse): string {
   if (!memberlistEnabled) return 'The memberlist is disabled: all nodes are assumed to run a speaker.\n\n'
   if (!settings) return ''
-  return formatTableSection(
-    'SETTINGS',
-    ['NAME', 'VALUE'],
-    Object.entries(settings).map(([name, value]) => [name, String(value)]),
-  )
+
+  const rows = Object.entries(settings).map(([name, value]) => [name, String(value)])
+  return formatTableSection('SETTINGS', ['NAME', 'VALUE'], rows)
 }
 
 function formatMemberRow({ name, address, port, state, incarnation, bfd, speaker }: MemberRow): TableRow {
@@ -112,7 +107,9 @@ function compareByName([a = '']: TableRow, [b = '']: TableRow): number {
 }
 
 function compareByAddress(a: AddressLeaderRow, b: AddressLeaderRow): number {
-  const [first, second] = [parseIp(a.ip), parseIp(b.ip)]
+  const first = parseIp(a.ip)
+  const second = parseIp(b.ip)
   if (!first || !second) return first ? -1 : 1
+
   return compareIp(first, second) || (a.service < b.service ? -1 : 1)
 }

@@ -76,7 +76,8 @@ export class NameConflictDetector {
       return true
     }
 
-    const isStaleReport = !isAlive && !this.#replace(other)
+    const hasReplaced = !isAlive && this.#replace(other)
+    const isStaleReport = !isAlive && !hasReplaced
     clock.after(isStaleReport ? STALE_RECHECK_DELAY_MS : RECHECK_DELAY_MS, () => {
       this.#check = null
       runInBackground('republishing the address of this node', this.#republish(isAlive ? [other] : []))
