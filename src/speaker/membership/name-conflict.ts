@@ -76,9 +76,13 @@ export class NameConflictDetector {
       return true
     }
 
-    const hasReplaced = !isAlive && this.#replace(other)
-    const isStaleReport = !isAlive && !hasReplaced
-    clock.after(isStaleReport ? STALE_RECHECK_DELAY_MS : RECHECK_DELAY_MS, () => {
+    let recheckDelayMs = RECHECK_DELAY_MS
+    if (!isAlive) {
+      const hasReplaced = this.#replace(other)
+      if (!hasReplaced) recheckDelayMs = STALE_RECHECK_DELAY_MS
+    }
+
+    clock.after(recheckDelayMs, () => {
       this.#check = null
       runInBackground('republishing the address of this node', this.#republish(isAlive ? [other] : []))
     })
