@@ -49,11 +49,13 @@ export class PossiblyPartitionedMemberTracker {
    */
   listMeshPeers(self: string, live: ReadonlyMap<string, Readonly<{ address: string }>>): MeshPeer[] {
     if (this.#members.size === 0) return []
+
     const usedAddresses = new Set(Array.from(live.values(), ({ address }) => address))
     for (const [name, { address }] of [...this.#members].toSorted(([, a], [, b]) => b.sinceMs - a.sinceMs)) {
       if (usedAddresses.has(address)) this.#members.delete(name)
       usedAddresses.add(address)
     }
+
     const names = selectBfdMeshPeers(self, [...live.keys(), ...this.#members.keys()])
     return names.flatMap((name) => this.#members.get(name)?.meshPeer ?? [])
   }
