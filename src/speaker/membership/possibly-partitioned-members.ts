@@ -27,14 +27,13 @@ export class PossiblyPartitionedMemberTracker {
    * BFD.
    */
   update({ name, address, port, state, sinceMs }: MemberView, meshPeer: MeshPeer | null): void {
-    if (state !== 'dead' || !meshPeer) this.#members.delete(name)
-    else {
-      setEvictingOldest(this.#members, {
-        key: name,
-        value: { address, port, meshPeer, sinceMs },
-        maxSize: MAX_LOST_MEMBERS,
-      })
+    if (state !== 'dead' || !meshPeer) {
+      this.#members.delete(name)
+      return
     }
+
+    const value = { address, port, meshPeer, sinceMs }
+    setEvictingOldest(this.#members, { key: name, value, maxSize: MAX_LOST_MEMBERS })
   }
 
   /** Returns the memberlist address of a lost member, or undefined if the member is not lost. */
@@ -51,7 +50,8 @@ export class PossiblyPartitionedMemberTracker {
     if (this.#members.size === 0) return []
 
     const usedAddresses = new Set(Array.from(live.values(), ({ address }) => address))
-    for (const [name, { address }] of [...this.#members].toSorted(([, a], [, b]) => b.sinceMs - a.sinceMs)) {
+    const newestFirst = [...this.#members].toSorted(([, a], [, b]) => b.sinceMs - a.sinceMs)
+    for (const [name, { address }] of newestFirst) {
       if (usedAddresses.has(address)) this.#members.delete(name)
       usedAddresses.add(address)
     }
@@ -63,7 +63,9 @@ export class PossiblyPartitionedMemberTracker {
   /** Forgets the lost members whose address is not among the discovered speaker addresses. */
   retainAddresses(peers: readonly SocketAddress[]): void {
     const known = new Set(peers.map(({ address }) => address))
-    for (const [name, { address }] of this.#members) if (!known.has(address)) this.#members.delete(name)
+    for (const [name, { address }] of this.#members) {
+      if (!known.has(address)) this.#members.delete(name)
+    }
   }
 }
 
