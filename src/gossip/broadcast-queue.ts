@@ -34,6 +34,7 @@ export class BroadcastQueue {
 
   enqueue(memberName: string, bytes: Uint8Array): void {
     this.drop(memberName)
+
     const entry = { memberName, bytes, transmits: 0, stale: false }
     this.#byName.set(memberName, entry)
     this.#insert(entry)
@@ -42,6 +43,7 @@ export class BroadcastQueue {
   drop(memberName: string): void {
     const entry = this.#byName.get(memberName)
     if (!entry) return
+
     entry.stale = true
     this.#byName.delete(memberName)
   }
@@ -56,6 +58,7 @@ export class BroadcastQueue {
   ): Uint8Array[] {
     const batch: QueuedBroadcast[] = []
     let free = budget.budgetBytes - budget.overheadBytes
+
     for (let tier = 0; tier < this.#tiers.length && free > 0; tier++) {
       const entries = this.#tiers[tier] ?? []
       let misses = 0
@@ -72,6 +75,7 @@ export class BroadcastQueue {
         free -= entry.bytes.length + budget.overheadBytes
       }
     }
+
     for (const entry of batch.toReversed()) this.#recordTransmit(entry, limit)
     return batch.map(({ bytes }) => bytes)
   }

@@ -43,10 +43,12 @@ export function decodeGossipMessage(bytes: Uint8Array): GossipMessage | Malforme
   if (code === undefined) return { malformed: 'truncated' }
   if (code === MESSAGE_TYPE_CODES.user) return { type: 'user', bytes: new Uint8Array(bytes.subarray(1)) }
   if (code === MESSAGE_TYPE_CODES.pushPull) return decodePushPull(bytes)
+
   const read = READERS.get(code)
   if (read === undefined) return { malformed: 'unknownType' }
   const unpacked = decodeMsgpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
+
   const fields = new MessageFieldReader(unpacked.fields)
   const message = read(fields)
   return fields.failed ? { malformed: 'wrongField' } : message
@@ -108,10 +110,12 @@ type PushPullHeader = Readonly<{ nodeCount: number; userStateBytes: number; join
 export function decodePushPullHeader(bytes: Uint8Array): PushPullHeader | MalformedGossip {
   const unpacked = decodeMsgpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
+
   const fields = new MessageFieldReader(unpacked.fields)
   const nodeCount = fields.unsigned('Nodes')
   const userStateBytes = fields.unsigned('UserStateLen')
   const join = fields.boolean('Join')
+
   if (fields.failed) return { malformed: 'wrongField' }
   if (nodeCount > MAX_PUSH_PULL_MEMBER_STATES) return { malformed: 'tooLarge' }
   return { nodeCount, userStateBytes, join, end: unpacked.end }
@@ -124,6 +128,7 @@ export function decodePushPullHeader(bytes: Uint8Array): PushPullHeader | Malfor
 export function decodeUserMessageHeader(bytes: Uint8Array): { userBytes: number; end: number } | MalformedGossip {
   const unpacked = decodeMsgpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
+
   const fields = new MessageFieldReader(unpacked.fields)
   const userBytes = fields.unsigned('UserMsgLen')
   return fields.failed ? { malformed: 'wrongField' } : { userBytes, end: unpacked.end }
@@ -136,6 +141,7 @@ export function decodeUserMessageHeader(bytes: Uint8Array): { userBytes: number;
 function decodePushPull(bytes: Uint8Array): PushPullMessage | MalformedGossip {
   const header = decodePushPullHeader(bytes)
   if ('malformed' in header) return header
+
   const nodes: PushPullMemberState[] = []
   let at = header.end
   for (let left = header.nodeCount; left > 0; left--) {
@@ -145,6 +151,7 @@ function decodePushPull(bytes: Uint8Array): PushPullMessage | MalformedGossip {
     if (node !== null) nodes.push(node)
     at = unpacked.end
   }
+
   if (header.userStateBytes > bytes.length - at) return { malformed: 'truncated' }
   const userState = header.userStateBytes === 0 ? EMPTY : new Uint8Array(bytes.subarray(at, at + header.userStateBytes))
   return { type: 'pushPull', nodes, userState, join: header.join }
@@ -159,6 +166,7 @@ function readRemoteState(fields: MessageFieldReader): PushPullMemberState | null
 /** Encodes one memberlist message with its type byte. Numbers and addresses must fit their fields. */
 export function encodeGossipMessage(message: GossipMessage): Uint8Array {
   const packer = new MsgpackWriter().byte(MESSAGE_TYPE_CODES[message.type])
+
   switch (message.type) {
     case 'ping':
       return writePing(packer, message).finish()
@@ -261,6 +269,7 @@ class MessageFieldReader {
   unsigned(name: string, max = 0xffff_ffff): number {
     const value = this.#fields.get(name) ?? this.#getDefault(name, 0)
     if (typeof value === 'number' && value >= 0 && value <= max) return value
+
     this.failed = true
     return 0
   }
@@ -289,6 +298,7 @@ class MessageFieldReader {
     } catch {
       // The bytes are not valid UTF-8.
     }
+
     this.failed = true
     return ''
   }
