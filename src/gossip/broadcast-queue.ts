@@ -12,6 +12,8 @@ type QueuedBroadcast = { readonly memberName: string; readonly bytes: Uint8Array
  * tried.
  */
 const MAX_SKIPPED_MESSAGES = 32
+/** A tier is compacted when it is this many entries longer than twice the number of queued messages. */
+const COMPACTION_SLACK = 16
 
 /** Returns how many times a broadcast is transmitted: `retransmitMult × ⌈log10(members + 1)⌉`. */
 export function computeRetransmitLimit(retransmitMult: number, members: number): number {
@@ -57,22 +59,25 @@ export class BroadcastQueue {
     limit: number,
   ): Uint8Array[] {
     const batch: QueuedBroadcast[] = []
-    let free = budget.budgetBytes - budget.overheadBytes
+    let freeBytes = budget.budgetBytes - budget.overheadBytes
 
-    for (let tier = 0; tier < this.#tiers.length && free > 0; tier++) {
+    for (let tier = 0; tier < this.#tiers.length && freeBytes > 0; tier++) {
       const entries = this.#tiers[tier] ?? []
-      let misses = 0
-      for (let at = entries.length - 1; at >= 0 && free > 0 && misses < MAX_SKIPPED_MESSAGES; at--) {
-        const entry = entries[at]
+      let skipped = 0
+      for (let index = entries.length - 1; index >= 0 && freeBytes > 0 && skipped < MAX_SKIPPED_MESSAGES; index--) {
+        const entry = entries[index]
         if (!entry) continue
-        if (!entry.stale && (entry.bytes.length > free || batch.length >= budget.maxMessages)) {
-          misses++
-          continue
+
+        const fits = entry.bytes.length <= freeBytes && batch.length < budget.maxMessages
+        if (entry.stale) {
+          entries.splice(index, 1)
+        } else if (fits) {
+          entries.splice(index, 1)
+          batch.push(entry)
+          freeBytes -= entry.bytes.length + budget.overheadBytes
+        } else {
+          skipped++
         }
-        entries.splice(at, 1)
-        if (entry.stale) continue
-        batch.push(entry)
-        free -= entry.bytes.length + budget.overheadBytes
       }
     }
 
@@ -87,10 +92,11 @@ export class BroadcastQueue {
   }
 
   #insert(entry: QueuedBroadcast): void {
-    const entries = (this.#tiers[entry.transmits] ??= [])
+    const entries = this.#tiers[entry.transmits] ?? []
     entries.push(entry)
+
     // Compact the tier, because superseded updates would accumulate while nothing is sent.
-    if (entries.length <= 2 * this.#byName.size + 16) return
-    this.#tiers[entry.transmits] = entries.filter(({ stale }) => !stale)
+    const needsCompaction = entries.length > 2 * this.#byName.size + COMPACTION_SLACK
+    this.#tiers[entry.transmits] = needsCompaction ? entries.filter(({ stale }) => !stale) : entries
   }
 }

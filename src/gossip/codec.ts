@@ -57,12 +57,12 @@ export function decodeGossipMessage(bytes: Uint8Array): GossipMessage | Malforme
 const READERS = new Map<number, (fields: MessageFieldReader) => GossipMessage>([
   [MESSAGE_TYPE_CODES.ping, readPing],
   [MESSAGE_TYPE_CODES.indirectPing, readIndirectPing],
-  [MESSAGE_TYPE_CODES.ack, (f) => ({ type: 'ack', sequence: f.unsigned('SeqNo'), payload: f.raw('Payload') })],
-  [MESSAGE_TYPE_CODES.nack, (f) => ({ type: 'nack', sequence: f.unsigned('SeqNo') })],
-  [MESSAGE_TYPE_CODES.suspect, (f) => ({ type: 'suspect', ...readSuspectOrDead(f) })],
-  [MESSAGE_TYPE_CODES.alive, (f) => ({ type: 'alive', node: f.text('Node'), ...readMember(f) })],
-  [MESSAGE_TYPE_CODES.dead, (f) => ({ type: 'dead', ...readSuspectOrDead(f) })],
-  [MESSAGE_TYPE_CODES.error, (f) => ({ type: 'error', message: f.text('Error') })],
+  [MESSAGE_TYPE_CODES.ack, readAck],
+  [MESSAGE_TYPE_CODES.nack, (fields) => ({ type: 'nack', sequence: fields.unsigned('SeqNo') })],
+  [MESSAGE_TYPE_CODES.suspect, (fields) => ({ type: 'suspect', ...readSuspectOrDead(fields) })],
+  [MESSAGE_TYPE_CODES.alive, (fields) => ({ type: 'alive', node: fields.text('Node'), ...readMember(fields) })],
+  [MESSAGE_TYPE_CODES.dead, (fields) => ({ type: 'dead', ...readSuspectOrDead(fields) })],
+  [MESSAGE_TYPE_CODES.error, (fields) => ({ type: 'error', message: fields.text('Error') })],
 ])
 
 function readSource(fields: MessageFieldReader): Pick<PingMessage, 'sourceAddress' | 'sourcePort' | 'sourceNode'> {
@@ -87,6 +87,10 @@ function readIndirectPing(fields: MessageFieldReader): IndirectPingMessage {
     nack: fields.boolean('Nack'),
     ...readSource(fields),
   }
+}
+
+function readAck(fields: MessageFieldReader): GossipMessage {
+  return { type: 'ack', sequence: fields.unsigned('SeqNo'), payload: fields.raw('Payload') }
 }
 
 function readSuspectOrDead(fields: MessageFieldReader): Omit<SuspectMessage, 'type'> {
@@ -143,17 +147,19 @@ function decodePushPull(bytes: Uint8Array): PushPullMessage | MalformedGossip {
   if ('malformed' in header) return header
 
   const nodes: PushPullMemberState[] = []
-  let at = header.end
-  for (let left = header.nodeCount; left > 0; left--) {
-    const unpacked = decodeMsgpackMap(bytes, at)
+  let offset = header.end
+  for (let index = 0; index < header.nodeCount; index++) {
+    const unpacked = decodeMsgpackMap(bytes, offset)
     if (typeof unpacked === 'string') return { malformed: unpacked }
+
     const node = readRemoteState(new MessageFieldReader(unpacked.fields))
     if (node !== null) nodes.push(node)
-    at = unpacked.end
+    offset = unpacked.end
   }
 
-  if (header.userStateBytes > bytes.length - at) return { malformed: 'truncated' }
-  const userState = header.userStateBytes === 0 ? EMPTY : new Uint8Array(bytes.subarray(at, at + header.userStateBytes))
+  const end = offset + header.userStateBytes
+  if (end > bytes.length) return { malformed: 'truncated' }
+  const userState = header.userStateBytes === 0 ? EMPTY : new Uint8Array(bytes.subarray(offset, end))
   return { type: 'pushPull', nodes, userState, join: header.join }
 }
 
@@ -165,87 +171,119 @@ function readRemoteState(fields: MessageFieldReader): PushPullMemberState | null
 
 /** Encodes one memberlist message with its type byte. Numbers and addresses must fit their fields. */
 export function encodeGossipMessage(message: GossipMessage): Uint8Array {
-  const packer = new MsgpackWriter().byte(MESSAGE_TYPE_CODES[message.type])
+  const writer = new MsgpackWriter().byte(MESSAGE_TYPE_CODES[message.type])
 
   switch (message.type) {
     case 'ping':
-      return writePing(packer, message).finish()
+      writePing(writer, message)
+      break
     case 'indirectPing':
-      return writeIndirectPing(packer, message).finish()
+      writeIndirectPing(writer, message)
+      break
     case 'ack':
-      packer.map(2).text('Payload').rawOrNil(message.payload)
-      return packer.text('SeqNo').unsigned(message.sequence).finish()
+      writer.map(2)
+      writer.text('Payload').rawOrNil(message.payload)
+      writer.text('SeqNo').unsigned(message.sequence)
+      break
     case 'nack':
-      return packer.map(1).text('SeqNo').unsigned(message.sequence).finish()
+      writer.map(1)
+      writer.text('SeqNo').unsigned(message.sequence)
+      break
     case 'suspect':
     case 'dead':
-      return writeSuspectOrDead(packer, message).finish()
+      writeSuspectOrDead(writer, message)
+      break
     case 'alive':
-      return writeAlive(packer, message).finish()
+      writeAlive(writer, message)
+      break
     case 'user':
-      return packer.bytes(message.bytes).finish()
+      writer.bytes(message.bytes)
+      break
     case 'pushPull':
-      return writePushPull(packer, message).finish()
+      writePushPull(writer, message)
+      break
     case 'error':
-      return writeError(packer, message).finish()
+      writeError(writer, message)
+      break
+    default:
+      message satisfies never
   }
+
+  return writer.finish()
 }
 
 /** Returns the number of non-empty source fields. Empty fields are omitted, as with Go's `omitempty`. */
 function countSourceFields(message: PingMessage | IndirectPingMessage): number {
-  return Number(message.sourceAddress.length > 0) + Number(message.sourceNode !== '') + Number(message.sourcePort > 0)
+  let count = 0
+  if (message.sourceAddress.length > 0) count++
+  if (message.sourceNode !== '') count++
+  if (message.sourcePort > 0) count++
+  return count
 }
 
-function writeSource(packer: MsgpackWriter, message: PingMessage | IndirectPingMessage): MsgpackWriter {
-  if (message.sourceAddress.length > 0) packer.text('SourceAddr').raw(message.sourceAddress)
-  if (message.sourceNode !== '') packer.text('SourceNode').text(message.sourceNode)
-  if (message.sourcePort > 0) packer.text('SourcePort').unsigned(message.sourcePort)
-  return packer
+function writeSource(writer: MsgpackWriter, message: PingMessage | IndirectPingMessage): void {
+  if (message.sourceAddress.length > 0) writer.text('SourceAddr').raw(message.sourceAddress)
+  if (message.sourceNode !== '') writer.text('SourceNode').text(message.sourceNode)
+  if (message.sourcePort > 0) writer.text('SourcePort').unsigned(message.sourcePort)
 }
 
-function writePing(packer: MsgpackWriter, message: PingMessage): MsgpackWriter {
-  packer
-    .map(2 + countSourceFields(message))
-    .text('Node')
-    .text(message.node)
-  return writeSource(packer.text('SeqNo').unsigned(message.sequence), message)
+function writePing(writer: MsgpackWriter, message: PingMessage): void {
+  writer.map(2 + countSourceFields(message))
+  writer.text('Node').text(message.node)
+  writer.text('SeqNo').unsigned(message.sequence)
+  writeSource(writer, message)
 }
 
-function writeIndirectPing(packer: MsgpackWriter, message: IndirectPingMessage): MsgpackWriter {
-  packer
-    .map(5 + countSourceFields(message))
-    .text('Nack')
-    .boolean(message.nack)
-    .text('Node')
-    .text(message.node)
-  packer.text('Port').unsigned(message.port).text('SeqNo').unsigned(message.sequence)
-  return writeSource(packer, message).text('Target').rawOrNil(message.target)
+function writeIndirectPing(writer: MsgpackWriter, message: IndirectPingMessage): void {
+  writer.map(5 + countSourceFields(message))
+  writer.text('Nack').boolean(message.nack)
+  writer.text('Node').text(message.node)
+  writer.text('Port').unsigned(message.port)
+  writer.text('SeqNo').unsigned(message.sequence)
+  writeSource(writer, message)
+  writer.text('Target').rawOrNil(message.target)
 }
 
-function writeSuspectOrDead(packer: MsgpackWriter, message: SuspectMessage | DeadMessage): MsgpackWriter {
-  packer.map(3).text('From').text(message.from).text('Incarnation').unsigned(message.incarnation)
-  return packer.text('Node').text(message.node)
+function writeSuspectOrDead(writer: MsgpackWriter, message: SuspectMessage | DeadMessage): void {
+  writer.map(3)
+  writer.text('From').text(message.from)
+  writer.text('Incarnation').unsigned(message.incarnation)
+  writer.text('Node').text(message.node)
 }
 
-function writeAlive(packer: MsgpackWriter, message: AliveMessage): MsgpackWriter {
-  packer.map(6).text('Addr').rawOrNil(message.address).text('Incarnation').unsigned(message.incarnation)
-  packer.text('Meta').rawOrNil(message.meta).text('Node').text(message.node)
-  return packer.text('Port').unsigned(message.port).text('Vsn').rawOrNil(message.versions)
+function writeAlive(writer: MsgpackWriter, message: AliveMessage): void {
+  writer.map(6)
+  writer.text('Addr').rawOrNil(message.address)
+  writer.text('Incarnation').unsigned(message.incarnation)
+  writer.text('Meta').rawOrNil(message.meta)
+  writer.text('Node').text(message.node)
+  writer.text('Port').unsigned(message.port)
+  writer.text('Vsn').rawOrNil(message.versions)
 }
 
-function writePushPull(packer: MsgpackWriter, message: PushPullMessage): MsgpackWriter {
-  packer.map(3).text('Join').boolean(message.join).text('Nodes').signed(message.nodes.length)
-  packer.text('UserStateLen').signed(message.userState.length)
+function writePushPull(writer: MsgpackWriter, message: PushPullMessage): void {
+  writer.map(3)
+  writer.text('Join').boolean(message.join)
+  writer.text('Nodes').signed(message.nodes.length)
+  writer.text('UserStateLen').signed(message.userState.length)
+
   for (const node of message.nodes) {
-    packer.map(7).text('Addr').rawOrNil(node.address).text('Incarnation').unsigned(node.incarnation)
-    packer.text('Meta').rawOrNil(node.meta).text('Name').text(node.name).text('Port').unsigned(node.port)
-    packer.text('State').signed(STATES.indexOf(node.state)).text('Vsn').rawOrNil(node.versions)
+    writer.map(7)
+    writer.text('Addr').rawOrNil(node.address)
+    writer.text('Incarnation').unsigned(node.incarnation)
+    writer.text('Meta').rawOrNil(node.meta)
+    writer.text('Name').text(node.name)
+    writer.text('Port').unsigned(node.port)
+    writer.text('State').signed(STATES.indexOf(node.state))
+    writer.text('Vsn').rawOrNil(node.versions)
   }
-  return packer.bytes(message.userState)
+
+  writer.bytes(message.userState)
 }
 
-function writeError(packer: MsgpackWriter, message: ErrorResponse): MsgpackWriter {
-  return packer.map(1).text('Error').text(message.message)
+function writeError(writer: MsgpackWriter, message: ErrorResponse): void {
+  writer.map(1)
+  writer.text('Error').text(message.message)
 }
 
 /** Default value of a missing byte field. */
@@ -286,8 +324,9 @@ class MessageFieldReader {
 
   raw(name: string): Uint8Array {
     const value = this.#fields.get(name) ?? this.#getDefault(name, EMPTY)
-    if (!(value instanceof Uint8Array)) this.failed = true
-    else if (value.length > 0) return new Uint8Array(value)
+    if (value instanceof Uint8Array) return value.length > 0 ? new Uint8Array(value) : EMPTY
+
+    this.failed = true
     return EMPTY
   }
 
@@ -317,6 +356,7 @@ class MessageFieldReader {
 
   /** Returns `empty` for a missing or nil field, and undefined for a value of a msgpack type that no message uses. */
   #getDefault<T>(name: string, empty: T): T | undefined {
-    return this.#fields.get(name) === undefined && this.#fields.has(name) ? undefined : empty
+    const hasUnusedType = this.#fields.get(name) === undefined && this.#fields.has(name)
+    return hasUnusedType ? undefined : empty
   }
 }
