@@ -43,8 +43,8 @@ export class PossiblyPartitionedMemberTracker {
 
   /**
    * Returns the lost members with which `self` should keep a BFD session in addition to the live ones. Of several
-   * members at one address, only the most recent is kept, because a crashed machine is often replaced under another
-   * name.
+   * members at one address, only the most recent is kept and the others are forgotten, because a crashed machine is
+   * often replaced under another name.
    */
   listMeshPeers(self: string, live: ReadonlyMap<string, Readonly<{ address: string }>>): MeshPeer[] {
     if (this.#members.size === 0) return []
