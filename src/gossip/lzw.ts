@@ -59,6 +59,7 @@ function findExtension(code: number, byte: number): number {
 
 /** Compresses `bytes` with LZW. The result may be longer than the input. */
 export function compressLzw(bytes: Uint8Array): Uint8Array {
+  // There is at most one code per byte. The rest is room for the clear codes and the end code.
   const codes = new CodeWriter(bytes.length + Math.ceil(bytes.length / 1024) + 4)
   let newest = END
   const resetTable = (): void => {
@@ -66,6 +67,7 @@ export function compressLzw(bytes: Uint8Array): Uint8Array {
     newest = END
     firstChild.fill(0)
   }
+
   /**
    * Adds a table entry and stores its code in `newest`. Returns false if the table was full and has been cleared
    * instead.
@@ -78,8 +80,10 @@ export function compressLzw(bytes: Uint8Array): Uint8Array {
     resetTable()
     return false
   }
+
   resetTable()
   codes.put(CLEAR)
+
   let code = bytes[0]
   for (let at = 1; at < bytes.length; at++) {
     const byte = bytes[at] ?? 0
@@ -94,6 +98,7 @@ export function compressLzw(bytes: Uint8Array): Uint8Array {
     }
     code = entry || byte
   }
+
   if (code !== undefined) {
     codes.put(code)
     addEntry()
@@ -117,6 +122,7 @@ class BoundedBuffer {
   ensureCapacity(count: number): boolean {
     const needed = this.length + count
     if (needed > this.#maxBytes) return false
+
     if (needed > this.bytes.length) {
       const grown = new Uint8Array(Math.min(this.#maxBytes, Math.max(needed, this.bytes.length * 2)))
       grown.set(this.bytes.subarray(0, this.length))
@@ -139,15 +145,18 @@ export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array |
   let next = END
   /** Offset at which the output of the previous code starts, or -1 if the next code adds no entry. */
   let lastStart = -1
+
   for (;;) {
     for (; bitCount < width; bitCount += 8) {
       const byte = bytes[at++]
       if (byte === undefined) return { malformed: 'badCompression' }
       bits |= byte << bitCount
     }
+
     const code = bits & ((1 << width) - 1)
     bits >>>= width
     bitCount -= width
+
     if (code === END) return out.bytes.subarray(0, out.length)
     if (code === CLEAR) {
       width = MIN_WIDTH
@@ -155,15 +164,18 @@ export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array |
       lastStart = -1
       continue
     }
+
     // An entry is the previous code's string plus the first byte of this one. They are adjacent in the output.
     if (lastStart >= 0) {
       entryStart[next] = lastStart
       entryLength[next] = out.length - lastStart + 1
     }
+
     if (code > next) return { malformed: 'badCompression' }
     const start = out.length
     const malformed = expand(code, out)
     if (malformed !== null) return malformed
+
     lastStart = start
     next++
     if (next === 1 << width) {
@@ -184,6 +196,7 @@ function expand(code: number, out: BoundedBuffer): MalformedGossip | null {
     out.bytes[out.length++] = code
     return null
   }
+
   const from = entryStart[code] ?? 0
   const last = from + length - 1
   if (last < out.length) out.bytes.copyWithin(out.length, from, last + 1)
@@ -191,6 +204,7 @@ function expand(code: number, out: BoundedBuffer): MalformedGossip | null {
     out.bytes.copyWithin(out.length, from, last)
     out.bytes[out.length + length - 1] = out.bytes[from] ?? 0
   }
+
   out.length += length
   return null
 }

@@ -54,6 +54,7 @@ export class MemberTable {
    */
   add(member: Member, random: RandomSource): boolean {
     if (this.#order.length >= MAX_MEMBERS || this.#byName.has(member.name)) return false
+
     this.#byName.set(member.name, member)
     const at = Math.floor(random() * this.#order.length)
     const moved = this.#order[at]
@@ -66,6 +67,7 @@ export class MemberTable {
   pickRandom(count: number, random: RandomSource, filter: (member: Member) => boolean): Member[] {
     const picked = new Set<Member>()
     const { length } = this.#order
+
     // A few random draws suffice in a large table. Fall back to a full scan if the table is small or few members match.
     const draws = length > 4 * count ? 3 * count : 0
     for (let draw = 0; draw < draws && picked.size < count; draw++) {
@@ -73,6 +75,7 @@ export class MemberTable {
       if (member && member !== this.self && filter(member)) picked.add(member)
     }
     if (picked.size >= count) return [...picked]
+
     const others = this.#order.filter((member) => member !== this.self && filter(member) && !picked.has(member))
     while (picked.size < count && others.length > 0) {
       const [member] = others.splice(Math.floor(random() * others.length), 1)

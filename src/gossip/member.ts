@@ -26,7 +26,7 @@ export type Member = {
 
 /**
  * The path over which a member is known to be alive although it does not ack direct UDP pings. `tcp`: it acks TCP
- * pings. `relay`: it acks only indirect pings sent through the member `by`. `watch`: only its BFD session is up, so no
+ * pings. `relay`: it acks only indirect pings sent through the member `by`. `bfd`: only its BFD session is up, so no
  * gossip reaches it.
  */
 export type IndirectReachabilityPath = Readonly<{ way: 'tcp' | 'bfd' }> | Readonly<{ way: 'relay'; by: string }>
@@ -128,6 +128,7 @@ export function getMaxProtocolVersion({ versions }: Pick<Member, 'versions'>): n
 export function areVersionsCompatible(remote: Uint8Array, local: Uint8Array): boolean {
   if (remote.length === 0) return true
   if (remote.length < 6) return false
+
   const [low = 0, high = 0, current = 0, delegateLow = 0, delegateHigh = 0, delegateCurrent = 0] = remote
   const [
     localLow = 0,
