@@ -26,7 +26,7 @@ const entryLength = new Uint32Array(TABLE_SIZE)
 /** Packs LZW codes into bytes. A code needs at most two bytes. */
 class CodeWriter {
   readonly #bytes: Uint8Array
-  #at = 0
+  #length = 0
   #bits = 0
   #bitCount = 0
   width = MIN_WIDTH
@@ -38,15 +38,22 @@ class CodeWriter {
   put(code: number): void {
     this.#bits |= code << this.#bitCount
     this.#bitCount += this.width
-    for (; this.#bitCount >= 8; this.#bitCount -= 8) {
-      this.#bytes[this.#at++] = this.#bits
+
+    while (this.#bitCount >= 8) {
+      this.#writeLowestByte()
       this.#bits >>>= 8
+      this.#bitCount -= 8
     }
   }
 
   finish(): Uint8Array {
-    if (this.#bitCount > 0) this.#bytes[this.#at++] = this.#bits
-    return this.#bytes.slice(0, this.#at)
+    if (this.#bitCount > 0) this.#writeLowestByte()
+    return this.#bytes.slice(0, this.#length)
+  }
+
+  #writeLowestByte(): void {
+    this.#bytes[this.#length] = this.#bits
+    this.#length++
   }
 }
 
@@ -76,6 +83,7 @@ export function compressLzw(bytes: Uint8Array): Uint8Array {
     newest++
     if (newest === 1 << codes.width) codes.width++
     if (newest < TABLE_SIZE - 1) return true
+
     codes.put(CLEAR)
     resetTable()
     return false
@@ -84,22 +92,27 @@ export function compressLzw(bytes: Uint8Array): Uint8Array {
   resetTable()
   codes.put(CLEAR)
 
-  let code = bytes[0]
-  for (let at = 1; at < bytes.length; at++) {
-    const byte = bytes[at] ?? 0
-    const entry = findExtension(code ?? 0, byte)
-    if (entry === 0) {
-      codes.put(code ?? 0)
-      if (addEntry()) {
-        nextSibling[newest] = firstChild[code ?? 0] ?? 0
-        firstChild[code ?? 0] = newest
-        lastByte[newest] = byte
-      }
+  // `code` stands for the longest string in the table that matches the input since the last code was written.
+  let code = bytes[0] ?? 0
+  for (let offset = 1; offset < bytes.length; offset++) {
+    const byte = bytes[offset] ?? 0
+    const extension = findExtension(code, byte)
+    if (extension !== 0) {
+      code = extension
+      continue
     }
-    code = entry || byte
+
+    codes.put(code)
+    const isAdded = addEntry()
+    if (isAdded) {
+      nextSibling[newest] = firstChild[code] ?? 0
+      firstChild[code] = newest
+      lastByte[newest] = byte
+    }
+    code = byte
   }
 
-  if (code !== undefined) {
+  if (bytes.length > 0) {
     codes.put(code)
     addEntry()
   }
@@ -138,19 +151,21 @@ class BoundedBuffer {
  */
 export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array | MalformedGossip {
   const out = new BoundedBuffer(maxBytes)
-  let at = 0
+  let offset = 0
   let bits = 0
   let bitCount = 0
   let width = MIN_WIDTH
-  let next = END
+  let nextEntry = END
   /** Offset at which the output of the previous code starts, or -1 if the next code adds no entry. */
   let lastStart = -1
 
   for (;;) {
-    for (; bitCount < width; bitCount += 8) {
-      const byte = bytes[at++]
+    while (bitCount < width) {
+      const byte = bytes[offset]
       if (byte === undefined) return { malformed: 'badCompression' }
+      offset++
       bits |= byte << bitCount
+      bitCount += 8
     }
 
     const code = bits & ((1 << width) - 1)
@@ -160,28 +175,30 @@ export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array |
     if (code === END) return out.bytes.subarray(0, out.length)
     if (code === CLEAR) {
       width = MIN_WIDTH
-      next = END
+      nextEntry = END
       lastStart = -1
       continue
     }
 
     // An entry is the previous code's string plus the first byte of this one. They are adjacent in the output.
     if (lastStart >= 0) {
-      entryStart[next] = lastStart
-      entryLength[next] = out.length - lastStart + 1
+      entryStart[nextEntry] = lastStart
+      entryLength[nextEntry] = out.length - lastStart + 1
     }
 
-    if (code > next) return { malformed: 'badCompression' }
+    if (code > nextEntry) return { malformed: 'badCompression' }
     const start = out.length
     const malformed = expand(code, out)
     if (malformed !== null) return malformed
 
     lastStart = start
-    next++
-    if (next === 1 << width) {
-      if (width < MAX_WIDTH) width++
-      else {
-        next--
+    nextEntry++
+    if (nextEntry === 1 << width) {
+      if (width < MAX_WIDTH) {
+        width++
+      } else {
+        // The table is full, and stays as it is until a clear code arrives.
+        nextEntry--
         lastStart = -1
       }
     }
@@ -192,15 +209,19 @@ export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array |
 function expand(code: number, out: BoundedBuffer): MalformedGossip | null {
   const length = code < CLEAR ? 1 : (entryLength[code] ?? 0)
   if (!out.ensureCapacity(length)) return { malformed: 'tooLarge' }
+
   if (code < CLEAR) {
-    out.bytes[out.length++] = code
+    out.bytes[out.length] = code
+    out.length++
     return null
   }
 
   const from = entryStart[code] ?? 0
   const last = from + length - 1
-  if (last < out.length) out.bytes.copyWithin(out.length, from, last + 1)
-  else {
+  if (last < out.length) {
+    out.bytes.copyWithin(out.length, from, last + 1)
+  } else {
+    // The last byte has not been written yet. It equals the string's first byte.
     out.bytes.copyWithin(out.length, from, last)
     out.bytes[out.length + length - 1] = out.bytes[from] ?? 0
   }

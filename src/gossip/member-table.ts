@@ -56,10 +56,10 @@ export class MemberTable {
     if (this.#order.length >= MAX_MEMBERS || this.#byName.has(member.name)) return false
 
     this.#byName.set(member.name, member)
-    const at = Math.floor(random() * this.#order.length)
-    const moved = this.#order[at]
-    this.#order[at] = member
-    if (moved) this.#order.push(moved)
+    const index = Math.floor(random() * this.#order.length)
+    const displaced = this.#order[index]
+    this.#order[index] = member
+    if (displaced) this.#order.push(displaced)
     return true
   }
 
@@ -91,7 +91,8 @@ export class MemberTable {
   nextToProbe(reapBeforeMs: number, random: RandomSource): Member | null {
     for (let visited = 0; visited <= this.#order.length; visited++) {
       if (this.#next >= this.#order.length) this.#startRound(reapBeforeMs, random)
-      const member = this.#order[this.#next++]
+      const member = this.#order[this.#next]
+      this.#next++
       if (member && member !== this.self && !isDeadOrLeft(member)) return member
     }
     return null
@@ -101,12 +102,11 @@ export class MemberTable {
     const isExpired = (member: Member): boolean =>
       member !== this.self && isDeadOrLeft(member) && member.sinceMs < reapBeforeMs
     const kept = this.#order.filter((member) => !isExpired(member))
-    for (const member of this.#order) if (isExpired(member)) this.#reap(member)
-    for (let last = kept.length - 1; last > 0; last--) {
-      const other = Math.floor(random() * (last + 1))
-      const [a, b] = [kept[last], kept[other]]
-      if (a && b) [kept[last], kept[other]] = [b, a]
+    for (const member of this.#order) {
+      if (isExpired(member)) this.#reap(member)
     }
+
+    shuffle(kept, random)
     this.#order.splice(0, this.#order.length, ...kept)
     this.#next = 0
   }
@@ -119,6 +119,19 @@ export class MemberTable {
   }
 }
 
+/** Shuffles the members in place (Fisher–Yates). */
+function shuffle(members: Member[], random: RandomSource): void {
+  for (let last = members.length - 1; last > 0; last--) {
+    const other = Math.floor(random() * (last + 1))
+    const lastMember = members[last]
+    const otherMember = members[other]
+    if (lastMember && otherMember) {
+      members[last] = otherMember
+      members[other] = lastMember
+    }
+  }
+}
+
 /** Cluster size above which the push/pull interval is scaled up. */
 const PUSH_PULL_SCALE_THRESHOLD = 32
 
@@ -128,5 +141,7 @@ const PUSH_PULL_SCALE_THRESHOLD = 32
  */
 export function scalePushPullIntervalMs(intervalMs: number, members: number): number {
   if (members <= PUSH_PULL_SCALE_THRESHOLD) return intervalMs
-  return intervalMs * (Math.ceil(Math.log2(members) - Math.log2(PUSH_PULL_SCALE_THRESHOLD)) + 1)
+
+  const doublings = Math.ceil(Math.log2(members) - Math.log2(PUSH_PULL_SCALE_THRESHOLD))
+  return intervalMs * (doublings + 1)
 }

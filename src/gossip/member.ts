@@ -55,8 +55,13 @@ const addressTextCache = new WeakMap<Uint8Array, string>()
 
 export function toMemberView(member: Member): MemberView {
   const { name, port, meta, state, incarnation, sinceMs, lastAckMs, reachableVia } = member
+
   let address = addressTextCache.get(member.address)
-  if (address === undefined) addressTextCache.set(member.address, (address = formatMemberAddress(member.address)))
+  if (address === undefined) {
+    address = formatMemberAddress(member.address)
+    addressTextCache.set(member.address, address)
+  }
+
   return { name, address, port, meta, state, incarnation, sinceMs, lastAckMs, reachableVia }
 }
 
@@ -107,8 +112,12 @@ export function parseMemberAddress(text: string): Uint8Array | undefined {
 export function isUnicastAddress(bytes: Uint8Array): boolean {
   const text = formatMemberAddress(bytes)
   if (text === '' || UNSPECIFIED_ADDRESS.test(text)) return false
-  const first = text.includes(':') ? bytes[0] : Number(text.split('.')[0])
-  return text.includes(':') ? first !== 0xff : (first ?? 0) > 0 && (first ?? 0) < 224
+
+  if (text.includes(':')) return bytes[0] !== 0xff // ff00::/8 is multicast.
+
+  // Multicast, reserved and broadcast addresses start at 224.0.0.0.
+  const firstOctet = Number(text.split('.')[0])
+  return firstOctet > 0 && firstOctet < 224
 }
 
 export function isDeadOrLeft({ state }: Pick<Member, 'state'>): boolean {
@@ -129,25 +138,32 @@ export function areVersionsCompatible(remote: Uint8Array, local: Uint8Array): bo
   if (remote.length === 0) return true
   if (remote.length < 6) return false
 
-  const [low = 0, high = 0, current = 0, delegateLow = 0, delegateHigh = 0, delegateCurrent = 0] = remote
-  const [
-    localLow = 0,
-    localHigh = 0,
-    localCurrent = 0,
-    localDelegateLow = 0,
-    localDelegateHigh = 0,
-    localDelegateCurrent = 0,
-  ] = local
-  if (low === 0 || high === 0 || low > high) return false
-  const protocol = isInRange(current, localLow, localHigh) && isInRange(localCurrent, low, high)
-  const delegate =
-    isInRange(delegateCurrent, localDelegateLow, localDelegateHigh) &&
-    isInRange(localDelegateCurrent, delegateLow, delegateHigh)
-  return protocol && delegate
+  const protocol = readVersionRange(remote, PROTOCOL_VERSIONS_OFFSET)
+  if (protocol.min === 0 || protocol.max === 0 || protocol.min > protocol.max) return false
+
+  const delegate = readVersionRange(remote, DELEGATE_VERSIONS_OFFSET)
+  return (
+    supportEachOther(protocol, readVersionRange(local, PROTOCOL_VERSIONS_OFFSET)) &&
+    supportEachOther(delegate, readVersionRange(local, DELEGATE_VERSIONS_OFFSET))
+  )
 }
 
-function isInRange(value: number, from: number, to: number): boolean {
-  return value >= from && value <= to
+/** The versions that a member supports, and the version that it uses. */
+type VersionRange = Readonly<{ min: number; max: number; current: number }>
+
+const PROTOCOL_VERSIONS_OFFSET = 0
+const DELEGATE_VERSIONS_OFFSET = 3
+
+function readVersionRange(versions: Uint8Array, offset: number): VersionRange {
+  return { min: versions[offset] ?? 0, max: versions[offset + 1] ?? 0, current: versions[offset + 2] ?? 0 }
+}
+
+function supportEachOther(a: VersionRange, b: VersionRange): boolean {
+  return isInRange(a.current, b) && isInRange(b.current, a)
+}
+
+function isInRange(version: number, { min, max }: VersionRange): boolean {
+  return version >= min && version <= max
 }
 
 export function areBytesEqual(a: Uint8Array, b: Uint8Array): boolean {
