@@ -108,11 +108,13 @@ export class MsgpackScanner {
     while (this.#remaining > 0) {
       const found = this.#header.read(bytes, this.at)
       if (found !== 'read') return found
+
       this.at = this.#header.bodyAt + this.#header.bodyBytes
       this.#remaining += this.#header.children - 1
       // Each value has at least one byte.
       if (this.at + this.#remaining > this.#limit) return 'tooLarge'
     }
+
     return this.at > bytes.length ? 'more' : 'done'
   }
 }
@@ -129,17 +131,20 @@ export function decodeMsgpackMap(bytes: Uint8Array, at: number): DecodedMsgpackM
   if (status === 'more') return 'truncated'
   const isMap = (header.tag >= 0x80 && header.tag < 0x90) || (header.tag >= 0xde && header.tag <= 0xdf)
   if (status === 'bad' || !isMap || header.children > 2 * MAX_FIELDS) return 'notMsgpack'
+
   const fields = new Map<string, MsgpackScalar>()
   let end = header.bodyAt
   for (let left = header.children / 2; left > 0; left--) {
     const name = readScalar(bytes, end, header)
     if (typeof name === 'string') return name
     if (!(name.value instanceof Uint8Array)) return 'notMsgpack'
+
     const field = readScalar(bytes, name.end, header)
     if (typeof field === 'string') return field
     fields.set(Buffer.from(name.value.buffer, name.value.byteOffset, name.value.length).toString('latin1'), field.value)
     end = field.end
   }
+
   return { fields, end }
 }
 
@@ -152,6 +157,7 @@ function readScalar(
   const status = scanner.advance(bytes)
   if (status === 'bad') return 'notMsgpack'
   if (status !== 'done') return 'truncated'
+
   header.read(bytes, at)
   return { value: header.children > 0 ? undefined : header.decodeScalar(bytes), end: scanner.at }
 }
@@ -163,6 +169,7 @@ export class MsgpackWriter {
 
   #ensureCapacity(count: number): void {
     if (this.#length + count <= this.#bytes.length) return
+
     const grown = Buffer.allocUnsafeSlow(Math.max(this.#length + count, this.#bytes.length * 2))
     this.#bytes.copy(grown, 0, 0, this.#length)
     this.#bytes = grown

@@ -36,13 +36,16 @@ export class GossipTimers {
   arm(name: TimerName, atMs: number, fire: (nowMs: number) => void): void {
     if (this.#isClosed) return
     this.cancel(name)
+
     const armedMs = this.#clock.monotonicMs()
     const dueMs = Math.max(atMs, armedMs)
+
     const timer = this.#clock.after(dueMs - armedMs, () => {
       this.#armed.delete(name)
       const nowMs = this.#clock.monotonicMs()
       const lastMs = this.#lastMs
       this.#lastMs = nowMs
+
       // Several timers are late after one pause. Only the first reports it, because it moves `#lastMs` past the pause.
       if (nowMs - Math.max(dueMs, lastMs) > this.#lateMs) this.#onPause(nowMs - lastMs, nowMs)
       fire(nowMs)

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Measures packet loss from the failure detector's direct pings. A ping counts as lost if the member acked the same probe
- * through a relay or over TCP, but never directly. A member that is stalled acks late, and one that is down acks on no
- * path, so neither counts.
+ * Measures packet loss from the failure detector's direct pings. A ping counts as lost if the member acked the same
+ * probe through a relay or over TCP, but never directly. A member that is stalled acks late, and a member that is down
+ * acks on no path, so neither case counts as loss.
  */
 import { setEvictingOldest } from '../lib/bounded-map.ts'
 
@@ -13,7 +13,7 @@ type Ping = { readonly name: string; readonly sentMs: number; result?: keyof Pin
 
 /** With the default settings, these are the pings of the last minute. */
 const MAX_PINGS = 60
-/** Ends the results of a member that has nobody left to ping. */
+/** Age at which a result expires. Otherwise a member that has nobody left to ping would keep its results forever. */
 const MAX_AGE_MS = 120_000
 
 export class PingLossTracker {
