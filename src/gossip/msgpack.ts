@@ -21,8 +21,34 @@ export type MsgpackScalar = number | boolean | null | Uint8Array | undefined
 /** Maximum number of fields in a map, to prevent memory exhaustion. The largest real message has eight. */
 const MAX_FIELDS = 64
 
-/** Sizes in bytes, indexed by tag minus 0xc0: of the length or count that follows the tag, and of a fixed-size body. */
+/** The tags that the code refers to. A "fix" tag has its count or length in the lowest bits. */
+const FIXMAP = 0x80
+const FIXARRAY = 0x90
+const FIXRAW = 0xa0
+const NIL = 0xc0
+const UNUSED = 0xc1
+const FALSE = 0xc2
+const TRUE = 0xc3
+const BIN_8 = 0xc4
+const BIN_32 = 0xc6
+const UINT_8 = 0xcc
+const UINT_16 = 0xcd
+const UINT_32 = 0xce
+const INT_8 = 0xd0
+const INT_16 = 0xd1
+const INT_32 = 0xd2
+const INT_64 = 0xd3
+const STR_8 = 0xd9
+const RAW_16 = 0xda
+const RAW_32 = 0xdb
+const ARRAY_16 = 0xdc
+const MAP_16 = 0xde
+const MAP_32 = 0xdf
+const NEGATIVE_FIXINT = 0xe0
+
+/** Size in bytes of the length or count that follows a tag, indexed by the tag minus `NIL`. */
 const LENGTH_BYTES = [0, 0, 0, 0, 1, 2, 4, 1, 2, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 4, 2, 4, 2, 4]
+/** Size in bytes of the fixed part of a value's body, indexed in the same way. */
 const FIXED_BYTES = [0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 4, 8, 1, 2, 4, 8, 1, 2, 4, 8, 2, 3, 5, 9, 17, 0, 0, 0, 0, 0, 0, 0]
 
 /** Reads a big-endian integer. The result is exact up to 2⁵³ and rounded above that. */
@@ -31,6 +57,18 @@ function readInteger(bytes: Uint8Array, at: number, form: { byteCount: number; s
   let value = form.signed && first >= 0x80 ? -1 : 0
   for (let index = 0; index < form.byteCount; index++) value = value * 256 + (bytes[at + index] ?? 0)
   return value
+}
+
+function isRawTag(tag: number): boolean {
+  const isFixraw = tag >= FIXRAW && tag < NIL
+  const isBin = tag >= BIN_8 && tag <= BIN_32
+  const isText = tag >= STR_8 && tag <= RAW_32
+  return isFixraw || isBin || isText
+}
+
+function isMapTag(tag: number): boolean {
+  const isFixmap = tag >= FIXMAP && tag < FIXARRAY
+  return isFixmap || tag === MAP_16 || tag === MAP_32
 }
 
 /** The parsed header of a msgpack value: the position of its body and the number of nested values. */
@@ -47,41 +85,44 @@ class ValueHeader {
   read(bytes: Uint8Array, at: number): 'read' | 'more' | 'bad' {
     const tag = bytes[at]
     if (tag === undefined) return 'more'
+
     this.tag = tag
     this.bodyAt = at + 1
     this.bodyBytes = 0
     this.children = 0
-    if (tag === 0xc1) return 'bad'
-    if (tag < 0x80 || tag >= 0xe0) return 'read'
-    if (tag < 0x90) this.children = 2 * (tag & 0x0f)
-    else if (tag < 0xa0) this.children = tag & 0x0f
-    else if (tag < 0xc0) this.bodyBytes = tag & 0x1f
-    else return this.#readLong(bytes, at)
+
+    if (tag === UNUSED) return 'bad'
+    if (tag < FIXMAP || tag >= NEGATIVE_FIXINT) return 'read' // The tag itself is the number.
+    if (tag >= NIL) return this.#readLong(bytes, at)
+
+    if (tag < FIXARRAY) this.children = 2 * (tag - FIXMAP)
+    else if (tag < FIXRAW) this.children = tag - FIXARRAY
+    else this.bodyBytes = tag - FIXRAW
     return 'read'
   }
 
   #readLong(bytes: Uint8Array, at: number): 'read' | 'more' {
-    const lengthBytes = LENGTH_BYTES[this.tag - 0xc0] ?? 0
+    const lengthBytes = LENGTH_BYTES[this.tag - NIL] ?? 0
     if (at + 1 + lengthBytes > bytes.length) return 'more'
     const length = readInteger(bytes, at + 1, { byteCount: lengthBytes, signed: false })
     this.bodyAt += lengthBytes
-    if (this.tag >= 0xde) this.children = 2 * length
-    else if (this.tag >= 0xdc) this.children = length
-    else this.bodyBytes = length + (FIXED_BYTES[this.tag - 0xc0] ?? 0)
+
+    if (this.tag >= MAP_16) this.children = 2 * length
+    else if (this.tag >= ARRAY_16) this.children = length
+    else this.bodyBytes = length + (FIXED_BYTES[this.tag - NIL] ?? 0)
     return 'read'
   }
 
   /** Decodes the value as a scalar. A raw value shares memory with `bytes`. */
   decodeScalar(bytes: Uint8Array): MsgpackScalar {
     const { tag, bodyAt, bodyBytes } = this
-    if (tag < 0x80) return tag
-    if (tag >= 0xe0) return tag - 256
-    if (tag === 0xc0) return null
-    if (tag === 0xc2 || tag === 0xc3) return tag === 0xc3
-    const raw = (tag >= 0xa0 && tag < 0xc0) || (tag >= 0xc4 && tag <= 0xc6) || (tag >= 0xd9 && tag <= 0xdb)
-    if (raw) return bytes.subarray(bodyAt, bodyAt + bodyBytes)
-    if (tag < 0xcc || tag > 0xd3) return undefined
-    return readInteger(bytes, bodyAt, { byteCount: bodyBytes, signed: tag >= 0xd0 })
+    if (tag < FIXMAP) return tag
+    if (tag >= NEGATIVE_FIXINT) return tag - 256
+    if (tag === NIL) return null
+    if (tag === FALSE || tag === TRUE) return tag === TRUE
+    if (isRawTag(tag)) return bytes.subarray(bodyAt, bodyAt + bodyBytes)
+    if (tag < UINT_8 || tag > INT_64) return undefined
+    return readInteger(bytes, bodyAt, { byteCount: bodyBytes, signed: tag >= INT_8 })
   }
 }
 
@@ -129,8 +170,7 @@ export function decodeMsgpackMap(bytes: Uint8Array, at: number): DecodedMsgpackM
   const header = new ValueHeader()
   const status = header.read(bytes, at)
   if (status === 'more') return 'truncated'
-  const isMap = (header.tag >= 0x80 && header.tag < 0x90) || (header.tag >= 0xde && header.tag <= 0xdf)
-  if (status === 'bad' || !isMap || header.children > 2 * MAX_FIELDS) return 'notMsgpack'
+  if (status === 'bad' || !isMapTag(header.tag) || header.children > 2 * MAX_FIELDS) return 'notMsgpack'
 
   const fields = new Map<string, MsgpackScalar>()
   let end = header.bodyAt
@@ -141,7 +181,9 @@ export function decodeMsgpackMap(bytes: Uint8Array, at: number): DecodedMsgpackM
 
     const field = readScalar(bytes, name.end, header)
     if (typeof field === 'string') return field
-    fields.set(Buffer.from(name.value.buffer, name.value.byteOffset, name.value.length).toString('latin1'), field.value)
+
+    const nameText = Buffer.from(name.value.buffer, name.value.byteOffset, name.value.length).toString('latin1')
+    fields.set(nameText, field.value)
     end = field.end
   }
 
@@ -197,24 +239,26 @@ export class MsgpackWriter {
   }
 
   map(fieldCount: number): this {
-    return this.byte(0x80 | fieldCount)
+    return this.byte(FIXMAP | fieldCount)
   }
 
   /** Writes an integer from 0 to 2³² − 1 as Go encodes an unsigned field. */
   unsigned(value: number): this {
     if (value < 0x80) return this.byte(value)
-    if (value < 0x100) return this.#put(0xcc, value, 1)
-    return value < 0x1_0000 ? this.#put(0xcd, value, 2) : this.#put(0xce, value, 4)
+    if (value < 0x100) return this.#put(UINT_8, value, 1)
+    if (value < 0x1_0000) return this.#put(UINT_16, value, 2)
+    return this.#put(UINT_32, value, 4)
   }
 
   /** Writes an integer from 0 to 2³¹ − 1 as Go encodes a signed field: with signed tags, but never int 8. */
   signed(value: number): this {
     if (value < 0x80) return this.byte(value)
-    return value < 0x8000 ? this.#put(0xd1, value, 2) : this.#put(0xd2, value, 4)
+    if (value < 0x8000) return this.#put(INT_16, value, 2)
+    return this.#put(INT_32, value, 4)
   }
 
   boolean(value: boolean): this {
-    return this.byte(value ? 0xc3 : 0xc2)
+    return this.byte(value ? TRUE : FALSE)
   }
 
   text(value: string): this {
@@ -222,15 +266,15 @@ export class MsgpackWriter {
   }
 
   raw(value: Uint8Array): this {
-    if (value.length < 32) this.byte(0xa0 | value.length)
-    else if (value.length < 0x1_0000) this.#put(0xda, value.length, 2)
-    else this.#put(0xdb, value.length, 4)
+    if (value.length < 32) this.byte(FIXRAW | value.length)
+    else if (value.length < 0x1_0000) this.#put(RAW_16, value.length, 2)
+    else this.#put(RAW_32, value.length, 4)
     return this.bytes(value)
   }
 
   /** Writes a raw value, or nil if it is empty, as Go encodes a nil slice. */
   rawOrNil(value: Uint8Array): this {
-    return value.length === 0 ? this.byte(0xc0) : this.raw(value)
+    return value.length === 0 ? this.byte(NIL) : this.raw(value)
   }
 
   /** Returns all written bytes. */

@@ -32,15 +32,19 @@ export class PingLossTracker {
 
   /** Forgets the unanswered pings to a member that has changed, because it may have been restarting. */
   discardPending(name: string): void {
-    for (const [sequence, ping] of this.#pings) if (ping.name === name && !ping.result) this.#pings.delete(sequence)
+    for (const [sequence, ping] of this.#pings) {
+      if (ping.name === name && !ping.result) this.#pings.delete(sequence)
+    }
   }
 
   /** Returns the results by member name. */
   count(nowMs: number): ReadonlyMap<string, PingCounts> {
     const counts = new Map<string, PingCounts>()
     for (const { name, sentMs, result } of this.#pings.values()) {
+      if (!result || nowMs - sentMs >= MAX_AGE_MS) continue
+
       const sum = counts.get(name) ?? { acked: 0, lost: 0 }
-      if (result && nowMs - sentMs < MAX_AGE_MS) counts.set(name, { ...sum, [result]: sum[result] + 1 })
+      counts.set(name, { ...sum, [result]: sum[result] + 1 })
     }
     return counts
   }
