@@ -53,6 +53,7 @@ export class SwimProbeRunner {
   constructor(deps: ProbeRunnerDeps, config: SwimProbeConfig) {
     this.#deps = deps
     this.#config = config
+
     const { members, membership, awareness, random, clock } = deps
     const table = { members, awareness, random, findMostUrgentSuspect: () => membership.findMostUrgentSuspect() }
     this.#detector = new SwimFailureDetector(table, config, clock.monotonicMs())
@@ -89,6 +90,7 @@ export class SwimProbeRunner {
 
   #handlePing(ping: PingMessage, from: SocketAddress): void {
     if (ping.node !== '' && ping.node !== this.#deps.members.self.name) return
+
     const ack = { type: 'ack', sequence: ping.sequence, payload: new Uint8Array(0) } as const
     const to = getReplyAddress(ping) ?? from
     const member = this.#findMemberAtAddress(ping.sourceNode, to)
@@ -104,9 +106,11 @@ export class SwimProbeRunner {
   #handleIndirectPing(request: IndirectPingMessage, from: SocketAddress): void {
     const to = { address: request.target, port: request.port }
     if (!isUnicastAddress(to.address) || to.port === 0) return
+
     const sequence = this.#detector.nextSequence()
     const relay = { to: getReplyAddress(request) ?? from, sequence: request.sequence, wantsNack: request.nack }
     if (!this.#relays.add(sequence, relay, this.#deps.clock.monotonicMs())) return
+
     this.#send(request.node, toSocketAddress(to), this.#buildPing(request.node, sequence))
     this.#armRelays()
   }
@@ -118,6 +122,7 @@ export class SwimProbeRunner {
 
   #handleAck(sequence: number, from: SocketAddress): void {
     this.loss.recordAck(sequence, (name) => this.#findMemberAtAddress(name, from) !== undefined)
+
     const helper = this.#detector.helpers.find(({ name }) => this.#findMemberAtAddress(name, from))
     const ackedName = this.#detector.ack(sequence)
     if (ackedName !== undefined) {
@@ -133,9 +138,11 @@ export class SwimProbeRunner {
   #recordAck(name: string, reachableVia: IndirectReachabilityPath | undefined): void {
     const { membership, members, clock, timers, applyEffects } = this.#deps
     membership.recordAck(name)
+
     const member = members.get(name)
     if (!member) return
     member.lastAckMs = clock.monotonicMs()
+
     if (reachableVia?.way !== 'relay') {
       this.#directPathChecks.remove(name)
       const effects = membership.setReachableVia(member, reachableVia)
@@ -158,6 +165,7 @@ export class SwimProbeRunner {
         sender.sendToAddress(toSocketAddress(member), this.#buildPing(member.name, check.sequence))
       } else runInBackground('gossip TCP ping', this.#finishDirectPathCheck(member, check))
     }
+
     if (this.#directPathChecks.size > 0) {
       timers.arm('directPathChecks', nowMs + this.#config.probeTimeoutMs / 2, this.#runDirectPathChecks)
     }
@@ -172,6 +180,7 @@ export class SwimProbeRunner {
     const { disableTcpPings, probeTimeoutMs } = this.#config
     const ping = this.#buildPing(member.name, check.sequence)
     const byTcp = !disableTcpPings && (await transport.ping(toSocketAddress(member), ping, probeTimeoutMs))
+
     if (this.#directPathChecks.ack(check.sequence) === undefined || isDeadOrLeft(member)) return
     applyEffects(membership.setReachableVia(member, byTcp ? { way: 'tcp' } : { way: 'relay', by: check.by }))
   }
@@ -198,6 +207,7 @@ export class SwimProbeRunner {
       this.abandon(nowMs)
       return this.#deps.timers.arm('probe', nowMs + this.#config.probeIntervalMs, this.#probe)
     }
+
     for (const action of this.#detector.advance(nowMs)) this.#execute(action, nowMs)
     this.#armProbe()
   }
@@ -226,6 +236,7 @@ export class SwimProbeRunner {
 
   async #pingStream({ to, ping, withinMs }: Extract<SwimProbeAction, { type: 'pingStream' }>): Promise<void> {
     if (!(await this.#deps.transport.ping(toSocketAddress(to), ping, withinMs))) return
+
     this.#detector.tcpAck(ping.sequence)
     this.loss.recordAck(ping.sequence, () => false)
   }
@@ -237,6 +248,7 @@ export class SwimProbeRunner {
   #armRelays(): void {
     const atMs = this.#relays.nextMs()
     if (atMs === undefined || this.#deps.timers.isArmed('relays')) return
+
     this.#deps.timers.arm('relays', atMs, (nowMs) => {
       for (const relay of this.#relays.expire(nowMs)) this.#replyToRequester(relay, 'nack')
       this.#armRelays()
@@ -283,6 +295,7 @@ export class IndirectPingTable {
    */
   add(localSequence: number, relay: IndirectPingRequest, nowMs: number): boolean {
     if (this.#waiting.size >= MAX_PENDING_INDIRECT_PINGS) return false
+
     const [nackAtMs, endMs] = [nowMs + this.#timeoutMs * NACK_TIMEOUT_FRACTION, nowMs + this.#timeoutMs]
     this.#waiting.set(localSequence, { ...relay, nackAtMs, endMs, isNacked: !relay.wantsNack })
     return true

@@ -45,6 +45,7 @@ export class GossipStreamLimiter {
     const trustLevel = isOutgoing ? TRUST_AUTHENTICATED : isKnown ? TRUST_KNOWN_HOST : TRUST_NONE
     // Each cluster host is accounted for separately, even if all their addresses share a prefix.
     const source = isKnown ? address : getClientRateLimitKey(address)
+
     this.#limiter.limit = Math.max(MIN_BUDGET_BYTES, MAX_FULL_SIZE_MESSAGES * getMaxMessageBytes())
     this.#evict(this.#limiter.admit(stream, { source, size: IDLE_STREAM_COST_BYTES, trustLevel }))
   }

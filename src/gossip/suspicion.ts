@@ -15,11 +15,13 @@ type SuspicionConfig = Readonly<{ suspicionMult: number; suspicionMaxTimeoutMult
 /** Returns the suspicion timeouts for a cluster of `members` members, including the local member and the suspect. */
 export function computeSuspicionTimeouts(config: SuspicionConfig, members: number): SuspicionTimeouts {
   const { suspicionMult, suspicionMaxTimeoutMult, probeIntervalMs } = config
+
   // Expect two confirmations fewer than the multiplier, because other members need two intervals to probe the suspect
   // themselves.
   const confirmations = suspicionMult - 2
   const scale = Math.max(1, Math.log10(Math.max(1, members)))
   const minMs = (suspicionMult * Math.floor(scale * 1000) * probeIntervalMs) / 1000
+
   // If too few members could confirm, the minimum timeout applies immediately.
   const expectedConfirmations = members - 2 < confirmations ? 0 : Math.max(0, confirmations)
   return { expectedConfirmations, minMs, maxMs: suspicionMaxTimeoutMult * minMs }
@@ -33,7 +35,7 @@ const GRACE_PERIOD_MS = 3000
 
 export class SuspicionTimer {
   #times: SuspicionTimeouts
-  /** The members that suspect this one. The first of them is not a confirmation. */
+  /** The members that suspect this member. The first of them is not a confirmation. */
   readonly #suspectedBy: Set<string>
   /**
    * Whether the suspect has acked a probe since it was suspected. If so, it is reachable and only its refutation is
@@ -84,6 +86,7 @@ export class SuspicionTimer {
   get deadlineMs(): number {
     const { expectedConfirmations, minMs, maxMs } = this.#times
     if (expectedConfirmations < 1) return this.#startMs + minMs
+
     const fraction = Math.log(this.confirmations + 1) / Math.log(expectedConfirmations + 1)
     return this.#startMs + Math.max(minMs, Math.floor(maxMs - fraction * (maxMs - minMs)))
   }

@@ -49,6 +49,7 @@ export function encodeGossipStream(
 ): Uint8Array {
   let bytes = message[0] === MESSAGE_TYPE_CODES.user ? addUserHeader(message) : message
   if (envelope.compress) bytes = wrapCompressed(bytes)
+
   if (envelope.key && envelope.verifyOutgoing) {
     const header = Buffer.alloc(FRAME_HEADER_BYTES)
     header[0] = MESSAGE_TYPE_CODES.encrypt
@@ -56,6 +57,7 @@ export function encodeGossipStream(
     const additional = Buffer.concat([header, Buffer.from(envelope.label)])
     bytes = Buffer.concat([header, encrypt(bytes, { key: envelope.key, additional }, options)])
   }
+
   return envelope.label === '' || options.isResponse ? bytes : Buffer.concat([encodeLabelHeader(envelope.label), bytes])
 }
 
@@ -89,6 +91,7 @@ class MessageEndScanner {
 
   constructor(limit: number) {
     this.#limit = limit
+    // The first map is one value, which starts after the type byte.
     this.#scanner = new MsgpackScanner(1, 1, limit)
   }
 
@@ -100,11 +103,13 @@ class MessageEndScanner {
     const status = this.#scanner.advance(bytes)
     if (status === 'more') return null
     if (status !== 'done') return { malformed: status === 'bad' ? 'notMsgpack' : 'tooLarge' }
+
     if (this.#stage === 'head') {
       this.#stage = 'nodes'
       const malformed = this.#readHeader(bytes)
       return malformed ?? this.findEnd(bytes)
     }
+
     const end = this.#scanner.at + this.#restBytes
     if (end > this.#limit) return { malformed: 'tooLarge' }
     return end > bytes.length ? null : end
@@ -123,6 +128,7 @@ class MessageEndScanner {
       if ('malformed' in header) return header
       this.#restBytes = header.userBytes
     }
+
     this.#scanner = new MsgpackScanner(this.#scanner.at, nodeCount, this.#limit)
     return null
   }
@@ -157,9 +163,11 @@ export class GossipStreamReader {
    */
   push(bytes: Uint8Array): GossipMessage | MalformedGossip | null {
     if (this.#done) return null
+
     this.#append(bytes)
     const result = this.#read() ?? (this.#overflowed ? { malformed: 'tooLarge' } : null)
     if (result === null) return null
+
     this.#done = true
     this.#buffer = new Uint8Array(0)
     this.#endScanner = null
@@ -171,12 +179,14 @@ export class GossipStreamReader {
     const freeBytes = capacity - this.#length
     this.#overflowed ||= bytes.length > freeBytes
     const accepted = bytes.length > freeBytes ? bytes.subarray(0, freeBytes) : bytes
+
     const needed = this.#length + accepted.length
     if (needed > this.#buffer.length) {
       const grown = new Uint8Array(Math.min(capacity, Math.max(needed, INITIAL_BUFFER_BYTES, this.#buffer.length * 2)))
       grown.set(this.#buffer.subarray(0, this.#length))
       this.#buffer = grown
     }
+
     this.#buffer.set(accepted, this.#length)
     this.#length = needed
   }
@@ -186,15 +196,18 @@ export class GossipStreamReader {
       const malformed = this.#readLabel()
       if (malformed || !this.#labelRead) return malformed
     }
+
     const bytes = this.#buffer.subarray(0, this.#length)
     const code = bytes[0]
     if (code === undefined) return null
+
     const { key, verifyIncoming } = this.#envelope
     if (code === MESSAGE_TYPE_CODES.encrypt) {
       return key ? this.#readEncrypted(bytes, key) : { malformed: 'notDecrypted' }
     }
     if (key && verifyIncoming) return { malformed: 'notEncrypted' }
     if (!isStreamMessageType(code) && code !== MESSAGE_TYPE_CODES.compress) return { malformed: 'unknownType' }
+
     this.#endScanner ??= new MessageEndScanner(this.#maxBytes)
     const end = this.#endScanner.findEnd(bytes)
     if (end === null || typeof end === 'object') return end
@@ -209,10 +222,12 @@ export class GossipStreamReader {
       this.#labelRead = true
       return null
     }
+
     const available = Math.min(this.#length, expected.length)
     const prefix = this.#buffer.subarray(0, available)
     if (Buffer.compare(prefix, expected.subarray(0, available)) !== 0) return { malformed: 'wrongLabel' }
     if (available < expected.length) return null
+
     this.#labelRead = true
     this.#buffer.copyWithin(0, available, this.#length)
     this.#length -= available
@@ -224,6 +239,7 @@ export class GossipStreamReader {
     const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1)
     if (length > this.#maxBytes) return { malformed: 'tooLarge' }
     if (bytes.length < FRAME_HEADER_BYTES + length) return null
+
     const header = bytes.subarray(0, FRAME_HEADER_BYTES)
     const additional = Buffer.concat([header, Buffer.from(this.#envelope.label)])
     const plain = decrypt(bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length), { key, additional })
@@ -233,6 +249,7 @@ export class GossipStreamReader {
   /** Decodes a complete message, decompressing it if necessary. */
   #decode(bytes: Uint8Array): GossipMessage | MalformedGossip {
     if (bytes[0] !== MESSAGE_TYPE_CODES.compress) return decodeStreamMessage(bytes)
+
     const inner = unwrapCompressed(bytes, this.#maxBytes)
     return inner instanceof Uint8Array ? decodeStreamMessage(inner) : inner
   }
@@ -247,6 +264,7 @@ function decodeStreamMessage(bytes: Uint8Array): GossipMessage | MalformedGossip
   if (code === undefined) return { malformed: 'truncated' }
   if (!isStreamMessageType(code)) return { malformed: 'unknownType' }
   if (code !== MESSAGE_TYPE_CODES.user) return decodeGossipMessage(bytes)
+
   const header = decodeUserMessageHeader(bytes)
   if ('malformed' in header) return header
   if (header.userBytes > bytes.length - header.end) return { malformed: 'truncated' }
