@@ -55,8 +55,9 @@ export class SwimProbeRunner {
     this.#config = config
 
     const { members, membership, awareness, random, clock } = deps
-    const table = { members, awareness, random, findMostUrgentSuspect: () => membership.findMostUrgentSuspect() }
-    this.#detector = new SwimFailureDetector(table, config, clock.monotonicMs())
+    const findMostUrgentSuspect = () => membership.findMostUrgentSuspect()
+    const detectorDeps = { members, awareness, random, findMostUrgentSuspect }
+    this.#detector = new SwimFailureDetector(detectorDeps, config, clock.monotonicMs())
     this.#relays = new IndirectPingTable(config.probeTimeoutMs)
   }
 
@@ -78,13 +79,17 @@ export class SwimProbeRunner {
   handleMessage(message: PingMessage | IndirectPingMessage | AckMessage | NackMessage, from: SocketAddress): void {
     switch (message.type) {
       case 'ping':
-        return this.#handlePing(message, from)
+        this.#handlePing(message, from)
+        break
       case 'indirectPing':
-        return this.#handleIndirectPing(message, from)
+        this.#handleIndirectPing(message, from)
+        break
       case 'ack':
-        return this.#handleAck(message.sequence, from)
+        this.#handleAck(message.sequence, from)
+        break
       case 'nack':
-        return this.#detector.nack(message.sequence)
+        this.#detector.nack(message.sequence)
+        break
     }
   }
 
@@ -94,7 +99,11 @@ export class SwimProbeRunner {
     const ack = { type: 'ack', sequence: ping.sequence, payload: new Uint8Array(0) } as const
     const to = getReplyAddress(ping) ?? from
     const member = this.#findMemberAtAddress(ping.sourceNode, to)
-    if (!member || !isDeadOrLeft(member)) return this.#send(ping.sourceNode, to, ack)
+    if (!member || !isDeadOrLeft(member)) {
+      this.#send(ping.sourceNode, to, ack)
+      return
+    }
+
     // The sender is alive but recorded here as dead or left. It is no longer probed, so without this dead message it
     // would learn of its state only at the next push/pull. It may also refute a leave, because an attacker may have
     // replayed the leave of a previous process.
@@ -109,7 +118,8 @@ export class SwimProbeRunner {
 
     const sequence = this.#detector.nextSequence()
     const relay = { to: getReplyAddress(request) ?? from, sequence: request.sequence, wantsNack: request.nack }
-    if (!this.#relays.add(sequence, relay, this.#deps.clock.monotonicMs())) return
+    const isAdded = this.#relays.add(sequence, relay, this.#deps.clock.monotonicMs())
+    if (!isAdded) return
 
     this.#send(request.node, toSocketAddress(to), this.#buildPing(request.node, sequence))
     this.#armRelays()
@@ -120,6 +130,7 @@ export class SwimProbeRunner {
     return { type: 'ping', sequence, node, sourceAddress: address, sourcePort: port, sourceNode: name }
   }
 
+  /** Handles an ack, which may answer the current probe, a direct path check or a ping relayed for another member. */
   #handleAck(sequence: number, from: SocketAddress): void {
     this.loss.recordAck(sequence, (name) => this.#findMemberAtAddress(name, from) !== undefined)
 
@@ -127,10 +138,16 @@ export class SwimProbeRunner {
     const ackedName = this.#detector.ack(sequence)
     if (ackedName !== undefined) {
       this.#recordAck(ackedName, helper && { way: 'relay', by: helper.name })
-      return this.#armProbe()
+      this.#armProbe()
+      return
     }
+
     const checkedName = this.#directPathChecks.ack(sequence)
-    if (checkedName !== undefined) return this.#recordAck(checkedName, undefined)
+    if (checkedName !== undefined) {
+      this.#recordAck(checkedName, undefined)
+      return
+    }
+
     const relay = this.#relays.ack(sequence)
     if (relay) this.#replyToRequester(relay, 'ack')
   }
@@ -159,11 +176,14 @@ export class SwimProbeRunner {
     const { members, sender, timers } = this.#deps
     for (const check of this.#directPathChecks.takeRound()) {
       const member = members.get(check.name)
-      // Do not piggyback updates: each has a limited number of transmissions, and this path probably loses them.
-      if (!member) this.#directPathChecks.remove(check.name)
-      else if (check.pingsLeft > 0) {
+      if (!member) {
+        this.#directPathChecks.remove(check.name)
+      } else if (check.pingsLeft > 0) {
+        // Do not piggyback updates: each has a limited number of transmissions, and this path probably loses them.
         sender.sendToAddress(toSocketAddress(member), this.#buildPing(member.name, check.sequence))
-      } else runInBackground('gossip TCP ping', this.#finishDirectPathCheck(member, check))
+      } else {
+        runInBackground('gossip TCP ping', this.#finishDirectPathCheck(member, check))
+      }
     }
 
     if (this.#directPathChecks.size > 0) {
@@ -179,10 +199,14 @@ export class SwimProbeRunner {
     const { transport, membership, applyEffects } = this.#deps
     const { disableTcpPings, probeTimeoutMs } = this.#config
     const ping = this.#buildPing(member.name, check.sequence)
-    const byTcp = !disableTcpPings && (await transport.ping(toSocketAddress(member), ping, probeTimeoutMs))
+    const isAckedOverTcp = !disableTcpPings && (await transport.ping(toSocketAddress(member), ping, probeTimeoutMs))
 
-    if (this.#directPathChecks.ack(check.sequence) === undefined || isDeadOrLeft(member)) return
-    applyEffects(membership.setReachableVia(member, byTcp ? { way: 'tcp' } : { way: 'relay', by: check.by }))
+    // The check may have ended during the TCP ping.
+    const wasRunning = this.#directPathChecks.ack(check.sequence) !== undefined
+    if (!wasRunning || isDeadOrLeft(member)) return
+
+    const path: IndirectReachabilityPath = isAckedOverTcp ? { way: 'tcp' } : { way: 'relay', by: check.by }
+    applyEffects(membership.setReachableVia(member, path))
   }
 
   #replyToRequester({ to, sequence }: IndirectPingRequest, type: 'ack' | 'nack'): void {
@@ -205,7 +229,8 @@ export class SwimProbeRunner {
   readonly #probe = (nowMs: number): void => {
     if (this.#deps.isSuspended()) {
       this.abandon(nowMs)
-      return this.#deps.timers.arm('probe', nowMs + this.#config.probeIntervalMs, this.#probe)
+      this.#deps.timers.arm('probe', nowMs + this.#config.probeIntervalMs, this.#probe)
+      return
     }
 
     for (const action of this.#detector.advance(nowMs)) this.#execute(action, nowMs)
@@ -213,29 +238,34 @@ export class SwimProbeRunner {
   }
 
   #execute(action: SwimProbeAction, nowMs: number): void {
+    const { sender, membership } = this.#deps
+
     switch (action.type) {
       case 'ping':
         this.loss.recordPing(action.ping.sequence, action.to.name, nowMs)
-        return this.#deps.sender.sendToMember(
-          action.to,
-          ...(action.suspectMessage ? [action.ping, action.suspectMessage] : [action.ping]),
-        )
+        if (action.suspectMessage) sender.sendToMember(action.to, action.ping, action.suspectMessage)
+        else sender.sendToMember(action.to, action.ping)
+        break
       case 'indirectPing':
-        for (const to of action.helpers) {
-          this.#deps.sender.sendToMember(to, { ...action.request, nack: supportsNacks(to) })
+        for (const helper of action.helpers) {
+          sender.sendToMember(helper, { ...action.request, nack: supportsNacks(helper) })
         }
-        return
+        break
       case 'pingStream':
-        return runInBackground('gossip TCP ping', this.#pingStream(action))
+        runInBackground('gossip TCP ping', this.#pingStream(action))
+        break
       case 'tcpAck':
-        return this.#recordAck(action.name, { way: 'tcp' })
+        this.#recordAck(action.name, { way: 'tcp' })
+        break
       case 'suspect':
-        this.#deps.applyEffects(this.#deps.membership.suspectMember(action.name, action.incarnation, nowMs))
+        this.#deps.applyEffects(membership.suspectMember(action.name, action.incarnation, nowMs))
+        break
     }
   }
 
   async #pingStream({ to, ping, withinMs }: Extract<SwimProbeAction, { type: 'pingStream' }>): Promise<void> {
-    if (!(await this.#deps.transport.ping(toSocketAddress(to), ping, withinMs))) return
+    const isAcked = await this.#deps.transport.ping(toSocketAddress(to), ping, withinMs)
+    if (!isAcked) return
 
     this.#detector.tcpAck(ping.sequence)
     this.loss.recordAck(ping.sequence, () => false)
@@ -296,7 +326,8 @@ export class IndirectPingTable {
   add(localSequence: number, relay: IndirectPingRequest, nowMs: number): boolean {
     if (this.#waiting.size >= MAX_PENDING_INDIRECT_PINGS) return false
 
-    const [nackAtMs, endMs] = [nowMs + this.#timeoutMs * NACK_TIMEOUT_FRACTION, nowMs + this.#timeoutMs]
+    const nackAtMs = nowMs + this.#timeoutMs * NACK_TIMEOUT_FRACTION
+    const endMs = nowMs + this.#timeoutMs
     this.#waiting.set(localSequence, { ...relay, nackAtMs, endMs, isNacked: !relay.wantsNack })
     return true
   }

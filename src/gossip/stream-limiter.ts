@@ -41,10 +41,13 @@ export class GossipStreamLimiter {
   admit(stream: ByteStream, isOutgoing: boolean): void {
     const { hosts, getMaxMessageBytes } = this.#options
     const { address } = stream.remote
-    const isKnown = isOutgoing || hosts().has(address)
-    const trustLevel = isOutgoing ? TRUST_AUTHENTICATED : isKnown ? TRUST_KNOWN_HOST : TRUST_NONE
+
+    let trustLevel = TRUST_NONE
+    if (isOutgoing) trustLevel = TRUST_AUTHENTICATED
+    else if (hosts().has(address)) trustLevel = TRUST_KNOWN_HOST
+
     // Each cluster host is accounted for separately, even if all their addresses share a prefix.
-    const source = isKnown ? address : getClientRateLimitKey(address)
+    const source = trustLevel === TRUST_NONE ? getClientRateLimitKey(address) : address
 
     this.#limiter.limit = Math.max(MIN_BUDGET_BYTES, MAX_FULL_SIZE_MESSAGES * getMaxMessageBytes())
     this.#evict(this.#limiter.admit(stream, { source, size: IDLE_STREAM_COST_BYTES, trustLevel }))

@@ -58,7 +58,8 @@ export function encodeGossipStream(
     bytes = Buffer.concat([header, encrypt(bytes, { key: envelope.key, additional }, options)])
   }
 
-  return envelope.label === '' || options.isResponse ? bytes : Buffer.concat([encodeLabelHeader(envelope.label), bytes])
+  if (envelope.label === '' || options.isResponse) return bytes
+  return Buffer.concat([encodeLabelHeader(envelope.label), bytes])
 }
 
 /**
@@ -66,19 +67,17 @@ export function encodeGossipStream(
  * enough for one full push/pull.
  */
 export function computeMaxStreamBytes(members: number): number {
-  return Math.min(
-    MAX_GOSSIP_STREAM_BYTES,
-    Math.max(MIN_STREAM_LIMIT_BYTES, members * MAX_MEMBER_ENTRY_BYTES * HEADROOM_FACTOR),
-  )
+  const pushPullBytes = members * MAX_MEMBER_ENTRY_BYTES * HEADROOM_FACTOR
+  return Math.min(MAX_GOSSIP_STREAM_BYTES, Math.max(MIN_STREAM_LIMIT_BYTES, pushPullBytes))
 }
 
 function addUserHeader(message: Uint8Array): Uint8Array {
-  const packer = new MsgpackWriter()
-    .byte(MESSAGE_TYPE_CODES.user)
-    .map(1)
-    .text('UserMsgLen')
-    .signed(message.length - 1)
-  return packer.bytes(message.subarray(1)).finish()
+  const payload = message.subarray(1)
+
+  const writer = new MsgpackWriter().byte(MESSAGE_TYPE_CODES.user)
+  writer.map(1)
+  writer.text('UserMsgLen').signed(payload.length)
+  return writer.bytes(payload).finish()
 }
 
 /** Incrementally finds the end of an unencrypted message while its bytes arrive, without rescanning earlier bytes. */
@@ -165,7 +164,8 @@ export class GossipStreamReader {
     if (this.#done) return null
 
     this.#append(bytes)
-    const result = this.#read() ?? (this.#overflowed ? { malformed: 'tooLarge' } : null)
+    let result = this.#read()
+    if (result === null && this.#overflowed) result = { malformed: 'tooLarge' }
     if (result === null) return null
 
     this.#done = true
@@ -177,8 +177,9 @@ export class GossipStreamReader {
   #append(bytes: Uint8Array): void {
     const capacity = this.#maxBytes + encodeLabelHeader(this.#envelope.label).length + FRAME_HEADER_BYTES
     const freeBytes = capacity - this.#length
-    this.#overflowed ||= bytes.length > freeBytes
-    const accepted = bytes.length > freeBytes ? bytes.subarray(0, freeBytes) : bytes
+    const overflows = bytes.length > freeBytes
+    if (overflows) this.#overflowed = true
+    const accepted = overflows ? bytes.subarray(0, freeBytes) : bytes
 
     const needed = this.#length + accepted.length
     if (needed > this.#buffer.length) {
@@ -194,7 +195,8 @@ export class GossipStreamReader {
   #read(): GossipMessage | MalformedGossip | null {
     if (!this.#labelRead) {
       const malformed = this.#readLabel()
-      if (malformed || !this.#labelRead) return malformed
+      if (malformed) return malformed
+      if (!this.#labelRead) return null // The label is still incomplete.
     }
 
     const bytes = this.#buffer.subarray(0, this.#length)
@@ -210,8 +212,7 @@ export class GossipStreamReader {
 
     this.#endScanner ??= new MessageEndScanner(this.#maxBytes)
     const end = this.#endScanner.findEnd(bytes)
-    if (end === null || typeof end === 'object') return end
-    return this.#decode(bytes.subarray(0, end))
+    return typeof end === 'number' ? this.#decode(bytes.subarray(0, end)) : end
   }
 
   /** Checks and removes the label header. Reports a mismatch even before the whole label has arrived. */
