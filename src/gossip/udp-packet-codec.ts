@@ -58,6 +58,7 @@ const STREAM_CODES: ReadonlySet<number> = new Set([MESSAGE_TYPE_CODES.pushPull, 
 /** Encodes the header that carries the cluster's memberlist label. Returns no bytes for an empty label. */
 export function encodeLabelHeader(label: string): Uint8Array {
   if (label === '') return new Uint8Array(0)
+
   const bytes = Buffer.from(label)
   assert(bytes.length <= MAX_LABEL_BYTES, `a memberlist label must have at most ${MAX_LABEL_BYTES} bytes`)
   return Buffer.concat([Uint8Array.of(MESSAGE_TYPE_CODES.label, bytes.length), bytes])
@@ -77,10 +78,12 @@ export function encodeGossipPacket(
     const compressed = wrapCompressed(bytes)
     if (compressed.length < bytes.length) bytes = compressed
   }
+
   if (options.crc) bytes = addChecksum(bytes)
   if (envelope.key && envelope.verifyOutgoing) {
     bytes = encrypt(bytes, { key: envelope.key, additional: Buffer.from(envelope.label) }, options)
   }
+
   return envelope.label === '' ? bytes : Buffer.concat([encodeLabelHeader(envelope.label), bytes])
 }
 
@@ -89,12 +92,14 @@ function encodeCompound(messages: readonly Uint8Array[]): Uint8Array {
     messages.length > 0 && messages.length <= MAX_COMPOUND_MESSAGES,
     `cannot encode ${messages.length} messages in one packet; expected 1 to 255`,
   )
+
   const header = Buffer.alloc(COMPOUND_HEADER_BYTES + COMPOUND_PART_OVERHEAD_BYTES * messages.length)
   header[0] = MESSAGE_TYPE_CODES.compound
   header[1] = messages.length
   for (const [index, message] of messages.entries()) {
     header.writeUInt16BE(message.length, COMPOUND_HEADER_BYTES + COMPOUND_PART_OVERHEAD_BYTES * index)
   }
+
   return Buffer.concat([header, ...messages])
 }
 
@@ -108,6 +113,7 @@ export function wrapCompressed(bytes: Uint8Array): Uint8Array {
 export function unwrapCompressed(bytes: Uint8Array, maxBytes: number): Uint8Array | MalformedGossip {
   const unpacked = decodeMsgpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
+
   const body = unpacked.fields.get('Buf')
   if ((unpacked.fields.get('Algo') ?? LZW_ALGORITHM) !== LZW_ALGORITHM) return { malformed: 'badCompression' }
   return body instanceof Uint8Array ? decompressLzw(body, maxBytes) : { malformed: 'wrongField' }
@@ -132,10 +138,13 @@ export function decodeGossipPacket(
 ): readonly GossipMessage[] | MalformedGossip {
   const unlabelled = stripLabel(bytes, envelope.label)
   if (!(unlabelled instanceof Uint8Array)) return unlabelled
+
   const plain = decryptPacket(unlabelled, envelope)
   if (!(plain instanceof Uint8Array)) return plain
+
   const checked = stripChecksum(plain)
   if (!(checked instanceof Uint8Array)) return checked
+
   const decoder = new PacketDecoder(onDrop)
   const malformed = decoder.decode(checked, MAX_NESTING_DEPTH)
   return malformed ?? decoder.messages
@@ -144,8 +153,10 @@ export function decodeGossipPacket(
 function stripLabel(bytes: Uint8Array, label: string): Uint8Array | MalformedGossip {
   if (bytes.length === 0) return { malformed: 'truncated' }
   if (bytes[0] !== MESSAGE_TYPE_CODES.label) return label === '' ? bytes : { malformed: 'wrongLabel' }
+
   const length = bytes[1]
   if (length === undefined || bytes.length < LABEL_HEADER_BYTES + length) return { malformed: 'truncated' }
+
   const header = bytes.subarray(0, LABEL_HEADER_BYTES + length)
   if (label === '' || Buffer.compare(header, encodeLabelHeader(label)) !== 0) return { malformed: 'wrongLabel' }
   return bytes.subarray(header.length)
@@ -157,9 +168,11 @@ function stripLabel(bytes: Uint8Array, label: string): Uint8Array | MalformedGos
  */
 function decryptPacket(bytes: Uint8Array, envelope: GossipWireConfig): Uint8Array | MalformedGossip {
   if (!envelope.key) return bytes
+
   const plain = decrypt(bytes, { key: envelope.key, additional: Buffer.from(envelope.label) })
   if (plain) return plain
   if (!envelope.verifyIncoming) return bytes
+
   const version = bytes[0]
   return { malformed: version === 0 || version === 1 ? 'notDecrypted' : 'notEncrypted' }
 }
@@ -167,6 +180,7 @@ function decryptPacket(bytes: Uint8Array, envelope: GossipWireConfig): Uint8Arra
 function stripChecksum(bytes: Uint8Array): Uint8Array | MalformedGossip {
   if (bytes[0] !== MESSAGE_TYPE_CODES.crc) return bytes
   if (bytes.length < CRC_HEADER_BYTES) return { malformed: 'truncated' }
+
   const rest = bytes.subarray(CRC_HEADER_BYTES)
   const expected = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1)
   return crc32(rest) === expected ? rest : { malformed: 'badChecksum' }
@@ -194,6 +208,7 @@ class PacketDecoder {
         ? this.#decodeCompound(bytes, depthLeft)
         : this.#decodeCompressed(bytes, depthLeft)
     }
+
     if (code !== undefined && STREAM_CODES.has(code)) return { malformed: 'unknownType' }
     const message = decodeGossipMessage(bytes)
     if ('malformed' in message) return message
@@ -204,6 +219,7 @@ class PacketDecoder {
   #decodeCompressed(bytes: Uint8Array, depthLeft: number): MalformedGossip | null {
     const inner = unwrapCompressed(bytes, this.#bytesLeft)
     if (!(inner instanceof Uint8Array)) return inner
+
     this.#bytesLeft -= inner.length
     return this.decode(inner, depthLeft - 1)
   }
@@ -211,8 +227,10 @@ class PacketDecoder {
   #decodeCompound(bytes: Uint8Array, depthLeft: number): MalformedGossip | null {
     const count = bytes[1]
     if (count === undefined) return { malformed: 'truncated' }
+
     let at = COMPOUND_HEADER_BYTES + COMPOUND_PART_OVERHEAD_BYTES * count
     if (bytes.length < at) return { malformed: 'truncated' }
+
     const view = new DataView(bytes.buffer, bytes.byteOffset)
     for (let index = 0; index < count; index++) {
       const length = view.getUint16(COMPOUND_HEADER_BYTES + COMPOUND_PART_OVERHEAD_BYTES * index)
@@ -227,8 +245,8 @@ class PacketDecoder {
 
 /**
  * Returns the number of bytes available for messages in a packet of at most `limitBytes`, where each message costs an
- * extra `COMPOUND_PART_OVERHEAD_BYTES`. The budget is valid for every receiver, so it is smaller than memberlist's by the
- * 5 checksum bytes. Compression never enlarges a packet.
+ * extra `COMPOUND_PART_OVERHEAD_BYTES`. The budget is valid for every receiver, so it is smaller than memberlist's by
+ * the 5 checksum bytes. Compression never enlarges a packet.
  */
 export function computePayloadBudget(envelope: GossipWireConfig, limitBytes: number): number {
   const encryption = envelope.key && envelope.verifyOutgoing ? ENCRYPTION_OVERHEAD_BYTES : 0

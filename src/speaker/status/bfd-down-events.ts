@@ -21,10 +21,12 @@ export class BfdDownEventRecorder {
   update(sessions: Iterable<SessionState>): void {
     const down = [...sessions].filter(({ bgpStatus, bfdStatus }) => bgpStatus === 'Established' && bfdStatus === 'down')
     const peers = new Set(down.map(({ bgpPeer }) => bgpPeer))
+
     for (const peer of new Set(this.#timers.keys()).difference(peers)) {
       this.#timers.get(peer)?.cancel()
       this.#timers.delete(peer)
     }
+
     for (const peer of peers.difference(this.#timers)) {
       const timer = this.#options.clock.after(BFD_DOWN_GRACE_MS, () => this.#emit(peer))
       this.#timers.set(peer, timer)

@@ -50,17 +50,19 @@ export class BgpAnnouncementReporter {
 
   onServicePlanned({ key, uid, bgp }: PlannedService): void {
     const status = buildBgpStatusContent(bgp)
+
     const before = this.#services.get(key)
     if (bgp?.announce && status) {
       if (!BGP_STATUS_KIND.same(status, { peers: this.#sharedPeers })) this.#sharedPeers = status.peers
       this.#services.set(key, { uid, prefixes: listPrefixes(bgp.routes), peers: this.#sharedPeers })
     } else {
       this.#services.delete(key)
-      // While the Service exists, its status object may remain until new routes are sent, and no second start is
-      // signalled, so keep it pending.
+      // While the Service exists, it stays in `#unsent`: its status object may remain until new routes are sent, in
+      // which case no second start of the announcement is signalled.
       if (!bgp) this.#unsent.delete(key)
     }
     this.#options.setStatus(key, status)
+
     const now = this.#services.get(key)
     if (before && now && (!isDeepStrictEqual(before.prefixes, now.prefixes) || this.#unsent.has(key))) {
       this.onAnnouncementStart(key)
@@ -77,11 +79,13 @@ export class BgpAnnouncementReporter {
     const { node, reportsBgp } = this.#options
     const routed = this.#services.get(key)
     if (!routed || !reportsBgp(key)) return
+
     const peers = routed.peers.filter((peer) => this.#sessions.has(peer))
     if (peers.length === 0) {
       this.#unsent.add(key)
       return this.onRemoteSessionsChange()
     }
+
     this.#unsent.delete(key)
     const detail = `: routes are sent to ${formatList(peers)}`
     this.#options.event(buildNodeAssignedEvent(key, routed.uid, { node, protocol: 'bgp', detail }))
@@ -115,11 +119,13 @@ export class BgpAnnouncementReporter {
   #reportRemoteSenders(): void {
     this.#timer = undefined
     const { reportsBgp, otherSender } = this.#options
+
     for (const key of this.#unsent) {
       const routed = this.#services.get(key)
       if (!routed || !reportsBgp(key)) continue
       const sender = otherSender(key)
       if (sender === null) continue
+
       this.#unsent.delete(key)
       this.#options.event(buildNodeAssignedEvent(key, routed.uid, { node: sender, protocol: 'bgp' }))
     }

@@ -110,6 +110,7 @@ export class BgpSessionEventRecorder {
     peerState.failingSinceMs =
       current.cause === undefined ? null : (peerState.failingSinceMs ?? this.#options.clock.monotonicMs())
     if (current.state === 'up') peerState.causes.clear()
+
     this.#peers.set(peer, peerState)
     this.#emitDueEvents()
   }
@@ -150,6 +151,7 @@ export class BgpSessionEventRecorder {
     const { clock } = this.#options
     this.#timer?.cancel()
     this.#timer = undefined
+
     const atMs = Math.min(...[...this.#peers.values()].map(getDueMs))
     if (atMs === Number.POSITIVE_INFINITY) return
     this.#timer = clock.after(Math.max(0, atMs - clock.monotonicMs()), () => this.#emitDueEvents())

@@ -32,12 +32,14 @@ export type SessionStateClientOptions = Readonly<{
 export function createSessionStateClient(options: SessionStateClientOptions): SessionStateClient {
   const { api, namespace, versions, owner, rateLimiter } = options
   const { kind } = BGP_SESSION_STATES
+
   const create = async (name: string, { node, peer, vrf }: BgpSessionStatus) => {
     const pod = owner()
     const labels = { [STATUS_OBJECT_NODE_LABEL]: node, [PEER_LABEL]: peer, 'metallb.io/vrf': vrf }
     const metadata = { name, namespace, labels, ...(pod ? { ownerReferences: [pod] } : {}) }
     await createObject(api, BGP_SESSION_STATES, { namespace, object: { metadata } })
   }
+
   const patch = async (name: string, status: BgpSessionStatus) => {
     // A merge patch keeps omitted fields and removes fields that are null.
     const body = { status: { omittedCapabilities: null, ...status } }
@@ -49,6 +51,7 @@ export function createSessionStateClient(options: SessionStateClientOptions): Se
     })
     versions.recordWrite(buildObjectKey(kind, namespace, name), metadata?.resourceVersion ?? '')
   }
+
   return {
     async write(name, state) {
       if (await checkObjectExists(patch(name, state))) return

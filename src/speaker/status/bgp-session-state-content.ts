@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Computes the content of the BGPSessionState objects, one per node and BGPPeer. Fields and values match frr-k8s's kind
- * of the same name; `bgpPeer`, `peerLocation`, `addressFamilies`, `message` and the timers are extensions. Performs no I/O;
- * bgp-session-state-reconciler.ts writes the objects.
+ * of the same name; `bgpPeer`, `peerLocation`, `addressFamilies`, `message` and the timers are extensions. Performs no
+ * I/O; bgp-session-state-reconciler.ts writes the objects.
  */
 
 import { createHash } from 'node:crypto'
@@ -41,6 +41,7 @@ const MAX_NAME_PREFIX_LENGTH = 240
 export function buildSessionStates(stats: BgpPeerStats): ReadonlyMap<string, BgpSessionStatus> {
   const { node, peers, configured, isLocal, bfd, conflicts } = stats
   const bfdSessions = new Map([...bfd()].flatMap((session) => session.names.map((name) => [name, session])))
+
   const states = new Map<string, BgpSessionStatus>()
   for (const view of selectRepresentativeSessions(peers())) {
     const peer = configured(view.name)
@@ -63,6 +64,7 @@ export function buildSessionStates(stats: BgpPeerStats): ReadonlyMap<string, Bgp
     }
     states.set(buildObjectName(state), state)
   }
+
   return states
 }
 
@@ -96,9 +98,11 @@ export function parseBgpSessionStateStatus(status: BGPSessionStateStatus): BgpSe
  */
 function readTimers({ session }: BgpPeerStatus): typeof NO_TIMERS {
   if (session.state !== 'Established' || session.holdMs === null) return NO_TIMERS
+
   const [localCapability, remoteCapability] = [session.sent, session.received].map((open) =>
     open?.capabilities.find((capability) => capability.type === 'gracefulRestart'),
   )
+
   // RFC 4724 §4.2: a router with the capability retains the routes of the families listed in the local capability.
   const restartSeconds =
     remoteCapability && localCapability && localCapability.families.length > 0 ? localCapability.restartSeconds : 0
@@ -120,6 +124,7 @@ function getBgpStatus({ session, dialBlocker }: BgpPeerStatus): string {
 function getStatusMessage(view: BgpPeerStatus, stats: BgpPeerStats): string {
   const { session, dialBlocker } = view
   if (session.state === 'Established') return describeSessionLimits(view, stats)
+
   const { reason = '', afterNotification } = session.lastError ?? {}
   return dialBlocker?.message ?? (afterNotification ? `${reason}; before that, ${afterNotification}` : reason)
 }
@@ -178,6 +183,7 @@ export const MAX_SESSION_STATE_WRITES_PER_MINUTE = 4
 export function getNextSessionStateWriteMs({ desired, written, sinceMs, writtenMs }: SessionStateWriteInput): number {
   if (isSameSessionState(desired, written)) return Number.POSITIVE_INFINITY
   if (written && endsProblem(desired, written)) return sinceMs
+
   const limitMs = (writtenMs.at(-MAX_SESSION_STATE_WRITES_PER_MINUTE) ?? Number.NEGATIVE_INFINITY) + MINUTE_MS
   return Math.max(sinceMs + getDebounceMs(desired, written), limitMs)
 }
@@ -193,6 +199,7 @@ function endsProblem(desired: BgpSessionStatus | null, written: BgpSessionStatus
 
 function getDebounceMs(desired: BgpSessionStatus | null, written: BgpSessionStatus | null): number {
   if (desired === null || desired.bgpStatus === 'Established') return 0
+
   const isOnlyReason =
     written !== null && written.message !== '' && isSameSessionState({ ...desired, message: written.message }, written)
   return isOnlyReason ? REASON_DEBOUNCE_MS : DOWN_DEBOUNCE_MS

@@ -53,6 +53,7 @@ export class SessionStateReconciler {
   constructor(options: SessionStateReconcilerOptions) {
     const { clock, log } = options
     this.#options = options
+
     this.#syncJob = new Job({ name: 'reading the BGP session states', run: () => this.requestSync(), clock })
     this.#queue = new WorkQueue({
       name: 'BGPSessionState',
@@ -74,10 +75,12 @@ export class SessionStateReconciler {
    */
   onEvent({ type, object }: ObjectWatchEvent): boolean {
     if (object.kind !== 'BGPSessionState') return false
+
     const entry = this.#getOrAddEntry(object.metadata.name)
     const observed = type === 'applied' ? parseBgpSessionStateStatus(object.status ?? {}) : null
     // Ignore the creation event, which arrives after the status was written.
     if (type === 'deleted' || observed || !entry.written) entry.written = observed
+
     this.#enqueueDue()
     return true
   }
@@ -91,13 +94,16 @@ export class SessionStateReconciler {
   /** Rereads the session states and schedules the necessary writes. Must be called when a session may have changed. */
   requestSync(): void {
     if (!this.#isStarted) return
+
     const states = this.#options.read()
     for (const name of states.keys()) this.#getOrAddEntry(name)
+
     for (const [name, entry] of this.#entries) {
       const wasInSync = isSameSessionState(entry.desired, entry.written)
       entry.desired = states.get(name) ?? null
       if (wasInSync) entry.sinceMs = this.#options.clock.monotonicMs()
     }
+
     this.#enqueueDue()
   }
 
@@ -111,6 +117,7 @@ export class SessionStateReconciler {
   #getOrAddEntry(name: string): Entry {
     const existing = this.#entries.get(name)
     if (existing) return existing
+
     const entry = { desired: null, written: null, sinceMs: this.#options.clock.monotonicMs(), writtenMs: [] }
     this.#entries.set(name, entry)
     return entry
@@ -119,6 +126,7 @@ export class SessionStateReconciler {
   /** Enqueues the writes that are due, and schedules a sync for the remaining ones. */
   #enqueueDue(): void {
     if (!this.#isStarted) return
+
     const nowMs = this.#options.clock.monotonicMs()
     for (const [name, entry] of this.#entries) {
       const atMs = getNextSessionStateWriteMs(entry)
@@ -132,9 +140,11 @@ export class SessionStateReconciler {
     const { api, clock, log, rateLimiter } = this.#options
     const entry = this.#entries.get(name)
     if (!entry || getNextSessionStateWriteMs(entry) > clock.monotonicMs()) return
+
     await rateLimiter.waitForSlot()
     const { desired } = entry // Read after the wait, to write the latest state.
     if (isSameSessionState(desired, entry.written)) return
+
     let writes = 1
     try {
       await (desired ? api.write(name, desired) : api.delete(name))
@@ -152,6 +162,7 @@ export class SessionStateReconciler {
       entry.written = code === 'invalid' ? desired : null
       if (code === 'notFound') writes = MAX_SESSION_STATE_WRITES_PER_MINUTE
     }
+
     const writeTimes = Array.from({ length: writes }, () => clock.monotonicMs())
     entry.writtenMs = [...entry.writtenMs, ...writeTimes].slice(-MAX_SESSION_STATE_WRITES_PER_MINUTE)
     this.#enqueueDue()

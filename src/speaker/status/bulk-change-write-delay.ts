@@ -30,6 +30,7 @@ export class BulkChangeStatusWriteDelay {
       this.#windowStartMs = nowMs
       this.#plansInWindow = 0
     }
+
     this.#plansInWindow++
     if (this.#plansInWindow >= MIN_BULK_PLANS) this.#bulkPlanMs = nowMs
   }

@@ -44,6 +44,7 @@ export class ClusterRateLimiter {
     const { waitUntilReachable, waitUntilIdle } = this.#options
     await waitUntilReachable?.()
     if (waitUntilIdle) await awaitWithTimeout(this.#clock, MAX_IDLE_WAIT_MS, waitUntilIdle())
+
     this.#queue = this.#queue.then(() => this.#takeSlot(afterMs))
     await this.#queue
   }
@@ -55,11 +56,13 @@ export class ClusterRateLimiter {
     let position = 0
     for (const name of nodes) if (name < node) position++
     const roundMs = Math.max(1, nodes.size) * slotMs
+
     const nowMs = this.#clock.monotonicMs()
     // Half a slot ensures that the last slot is not reused.
     const earliestMs = Math.max(nowMs + afterMs, this.#lastMs + slotMs / 2)
     const inRoundMs = (this.#clock.wallMs() - nowMs + earliestMs - position * slotMs) % roundMs
     this.#lastMs = inRoundMs === 0 ? earliestMs : earliestMs + roundMs - inRoundMs
+
     if (this.#lastMs > nowMs) await sleep(this.#clock, this.#lastMs - nowMs)
   }
 }
