@@ -105,8 +105,11 @@ function encodeCompound(messages: readonly Uint8Array[]): Uint8Array {
 
 /** Wraps encoded bytes in an LZW-compressed memberlist message, for use in packets and streams. */
 export function wrapCompressed(bytes: Uint8Array): Uint8Array {
-  const packer = new MsgpackWriter().byte(MESSAGE_TYPE_CODES.compress).map(2).text('Algo').unsigned(LZW_ALGORITHM)
-  return packer.text('Buf').raw(compressLzw(bytes)).finish()
+  const writer = new MsgpackWriter().byte(MESSAGE_TYPE_CODES.compress)
+  writer.map(2)
+  writer.text('Algo').unsigned(LZW_ALGORITHM)
+  writer.text('Buf').raw(compressLzw(bytes))
+  return writer.finish()
 }
 
 /** Decompresses a compressed memberlist message, which starts at its type byte, to at most `maxBytes`. */
@@ -114,8 +117,10 @@ export function unwrapCompressed(bytes: Uint8Array, maxBytes: number): Uint8Arra
   const unpacked = decodeMsgpackMap(bytes, 1)
   if (typeof unpacked === 'string') return { malformed: unpacked }
 
+  const algorithm = unpacked.fields.get('Algo') ?? LZW_ALGORITHM
+  if (algorithm !== LZW_ALGORITHM) return { malformed: 'badCompression' }
+
   const body = unpacked.fields.get('Buf')
-  if ((unpacked.fields.get('Algo') ?? LZW_ALGORITHM) !== LZW_ALGORITHM) return { malformed: 'badCompression' }
   return body instanceof Uint8Array ? decompressLzw(body, maxBytes) : { malformed: 'wrongField' }
 }
 
@@ -228,16 +233,21 @@ class PacketDecoder {
     const count = bytes[1]
     if (count === undefined) return { malformed: 'truncated' }
 
-    let at = COMPOUND_HEADER_BYTES + COMPOUND_PART_OVERHEAD_BYTES * count
-    if (bytes.length < at) return { malformed: 'truncated' }
+    let offset = COMPOUND_HEADER_BYTES + COMPOUND_PART_OVERHEAD_BYTES * count
+    if (bytes.length < offset) return { malformed: 'truncated' }
 
     const view = new DataView(bytes.buffer, bytes.byteOffset)
     for (let index = 0; index < count; index++) {
       const length = view.getUint16(COMPOUND_HEADER_BYTES + COMPOUND_PART_OVERHEAD_BYTES * index)
-      const part = bytes.subarray(at, at + length)
-      const malformed = part.length < length ? 'truncated' : this.decode(part, depthLeft - 1)?.malformed
-      if (malformed !== undefined) this.#onDrop(malformed)
-      at += length
+      const part = bytes.subarray(offset, offset + length)
+      offset += length
+      if (part.length < length) {
+        this.#onDrop('truncated')
+        continue
+      }
+
+      const error = this.decode(part, depthLeft - 1)
+      if (error) this.#onDrop(error.malformed)
     }
     return null
   }

@@ -64,9 +64,10 @@ export class BgpAnnouncementReporter {
     this.#options.setStatus(key, status)
 
     const now = this.#services.get(key)
-    if (before && now && (!isDeepStrictEqual(before.prefixes, now.prefixes) || this.#unsent.has(key))) {
-      this.onAnnouncementStart(key)
-    }
+    if (!before || !now) return
+
+    const havePrefixesChanged = !isDeepStrictEqual(before.prefixes, now.prefixes)
+    if (havePrefixesChanged || this.#unsent.has(key)) this.onAnnouncementStart(key)
   }
 
   /** The number of Services whose routes this node should send. */
@@ -83,7 +84,8 @@ export class BgpAnnouncementReporter {
     const peers = routed.peers.filter((peer) => this.#sessions.has(peer))
     if (peers.length === 0) {
       this.#unsent.add(key)
-      return this.onRemoteSessionsChange()
+      this.onRemoteSessionsChange()
+      return
     }
 
     this.#unsent.delete(key)
@@ -109,7 +111,11 @@ export class BgpAnnouncementReporter {
 
   /** Records that a session with the BGPPeer came up or went down. */
   onSessionChange(peer: string, isUp: boolean): void {
-    if (!isUp) return void this.#sessions.delete(peer)
+    if (!isUp) {
+      this.#sessions.delete(peer)
+      return
+    }
+
     this.#sessions.add(peer)
     for (const key of this.#unsent) {
       if (this.#services.get(key)?.peers.includes(peer)) this.onAnnouncementStart(key)

@@ -92,23 +92,15 @@ export class BgpSessionEventRecorder {
   }
 
   #setState(peer: string, current: PendingEvent): void {
-    const never = Number.NEGATIVE_INFINITY
     const uid = this.#options.getPeerUid?.(peer)
     const before = this.#peers.get(peer)
-    const isSame = uid === undefined || before?.uid === undefined || before.uid === uid
-    const fresh = {
-      uid,
-      current,
-      reportedState: null,
-      causes: new Set<string>(),
-      failingSinceMs: null,
-      lastReportedMs: { up: never, down: never },
-    }
-    const peerState: PeerEventState = (isSame && before) || fresh
+    const isRecreated = uid !== undefined && before?.uid !== undefined && before.uid !== uid
+    const peerState = before && !isRecreated ? before : createPeerEventState(uid, current)
+
     peerState.uid = uid ?? peerState.uid
     peerState.current = current
-    peerState.failingSinceMs =
-      current.cause === undefined ? null : (peerState.failingSinceMs ?? this.#options.clock.monotonicMs())
+    if (current.cause === undefined) peerState.failingSinceMs = null
+    else peerState.failingSinceMs ??= this.#options.clock.monotonicMs()
     if (current.state === 'up') peerState.causes.clear()
 
     this.#peers.set(peer, peerState)
@@ -116,34 +108,37 @@ export class BgpSessionEventRecorder {
   }
 
   #emitDueEvents(): void {
-    const { clock, event, namespace, getPeerUid } = this.#options
+    const { clock, getPeerUid } = this.#options
     const nowMs = clock.monotonicMs()
+
     for (const [name, peerState] of this.#peers) {
-      const { current, lastReportedMs, causes } = peerState
-      const isQuiet =
-        getDueMs(peerState) === Number.POSITIVE_INFINITY &&
-        Math.max(lastReportedMs.up, lastReportedMs.down) + MIN_BGP_SESSION_EVENT_INTERVAL_MS <= nowMs
-      // The BGPPeer was deleted.
-      if (isQuiet && current.state === 'down' && getPeerUid?.(name) === undefined) this.#peers.delete(name)
-      if (getDueMs(peerState) > nowMs) continue
-      const { state, cause, warning, fromMs: _, ...eventFields } = current
-      lastReportedMs[state] = nowMs
-      peerState.reportedState = state
-      peerState.warning = warning
-      if (cause !== undefined) causes.add(cause)
-      const uid = getPeerUid?.(name)
-      const about = { object: { kind: 'BGPPeer', namespace, name }, ...(uid === undefined ? {} : { uid }) }
-      event({ ...about, ...eventFields })
-      if (warning) {
-        event({
-          ...about,
-          type: 'Warning',
-          reason: 'BGPSessionLimited',
-          message: `${eventFields.message}, but ${warning}`,
-        })
-      }
+      // A BGPPeer without a UID was deleted.
+      const isDownAndQuiet = peerState.current.state === 'down' && isQuiet(peerState, nowMs)
+      if (isDownAndQuiet && getPeerUid?.(name) === undefined) this.#peers.delete(name)
+
+      if (getDueMs(peerState) <= nowMs) this.#emit(name, peerState, nowMs)
     }
+
     this.#scheduleNext()
+  }
+
+  /** Emits the Events for a peer's current state, and records that state as reported. */
+  #emit(name: string, peerState: PeerEventState, nowMs: number): void {
+    const { event, namespace, getPeerUid } = this.#options
+    const { state, cause, warning, fromMs: _, ...eventFields } = peerState.current
+
+    peerState.lastReportedMs[state] = nowMs
+    peerState.reportedState = state
+    peerState.warning = warning
+    if (cause !== undefined) peerState.causes.add(cause)
+
+    const uid = getPeerUid?.(name)
+    const about = { object: { kind: 'BGPPeer', namespace, name }, ...(uid === undefined ? {} : { uid }) }
+    event({ ...about, ...eventFields })
+    if (warning) {
+      const message = `${eventFields.message}, but ${warning}`
+      event({ ...about, type: 'Warning', reason: 'BGPSessionLimited', message })
+    }
   }
 
   /** Sets a single timer for the earliest due Event of any peer. */
@@ -158,11 +153,30 @@ export class BgpSessionEventRecorder {
   }
 }
 
+function createPeerEventState(uid: string | undefined, current: PendingEvent): PeerEventState {
+  return {
+    uid,
+    current,
+    reportedState: null,
+    causes: new Set(),
+    failingSinceMs: null,
+    lastReportedMs: { up: Number.NEGATIVE_INFINITY, down: Number.NEGATIVE_INFINITY },
+  }
+}
+
+/** Returns whether the peer has no Event to report, and its rate limit has expired. */
+function isQuiet(peerState: PeerEventState, nowMs: number): boolean {
+  if (getDueMs(peerState) !== Number.POSITIVE_INFINITY) return false
+
+  const { up, down } = peerState.lastReportedMs
+  return Math.max(up, down) + MIN_BGP_SESSION_EVENT_INTERVAL_MS <= nowMs
+}
+
 /** Returns the monotonic time at which the peer's next Event is due, or infinity if its state has been reported. */
 function getDueMs({ current, reportedState, warning, causes, lastReportedMs }: PeerEventState): number {
   const { state, cause, fromMs = Number.NEGATIVE_INFINITY } = current
   const isReported = cause === undefined ? state === reportedState && current.warning === warning : causes.has(cause)
-  return isReported
-    ? Number.POSITIVE_INFINITY
-    : Math.max(lastReportedMs[state] + MIN_BGP_SESSION_EVENT_INTERVAL_MS, fromMs)
+  if (isReported) return Number.POSITIVE_INFINITY
+
+  return Math.max(lastReportedMs[state] + MIN_BGP_SESSION_EVENT_INTERVAL_MS, fromMs)
 }

@@ -54,7 +54,9 @@ export function createSessionStateClient(options: SessionStateClientOptions): Se
 
   return {
     async write(name, state) {
-      if (await checkObjectExists(patch(name, state))) return
+      const isPatched = await checkObjectExists(patch(name, state))
+      if (isPatched) return
+
       await rateLimiter.waitForSlot()
       await create(name, state)
       await rateLimiter.waitForSlot()

@@ -6,6 +6,7 @@
  */
 
 import { createHash } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
 import { toCapabilityIds } from '../../bgp/capability-fallback.ts'
 import type { BgpPeerStatus } from '../../bgp/peer-config.ts'
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
@@ -46,7 +47,8 @@ export function buildSessionStates(stats: BgpPeerStats): ReadonlyMap<string, Bgp
   for (const view of selectRepresentativeSessions(peers())) {
     const peer = configured(view.name)
     if (!peer) continue // The BGPPeer was deleted and its connection is closing.
-    const isUp = bfdSessions.get(view.name)?.state === 'Up'
+
+    const bfdStatus = bfdSessions.get(view.name)?.state === 'Up' ? 'up' : 'down'
     const omittedCapabilities =
       view.session.state === 'Established' ? toCapabilityIds(view.session.omittedCapabilities) : []
     const state = {
@@ -54,7 +56,7 @@ export function buildSessionStates(stats: BgpPeerStats): ReadonlyMap<string, Bgp
       peer: formatPeerLabel(peer),
       vrf: peer.vrf ?? '',
       bgpStatus: getBgpStatus(view),
-      bfdStatus: peer.bfdProfile === null ? 'N/A' : isUp ? 'up' : 'down',
+      bfdStatus: peer.bfdProfile === null ? 'N/A' : bfdStatus,
       bgpPeer: getBgpPeerNameOfSession(view.name),
       peerLocation: isLocal?.(view.name) ? 'Local' : '',
       addressFamilies: view.session.state === 'Established' ? view.session.families.join() : '',
@@ -70,24 +72,21 @@ export function buildSessionStates(stats: BgpPeerStats): ReadonlyMap<string, Bgp
 
 /** Parses the status of an existing BGPSessionState. Returns null if it has none. */
 export function parseBgpSessionStateStatus(status: BGPSessionStateStatus): BgpSessionStatus | null {
-  const texts = FIELDS.map((field) => [field, status[field] ?? ''] as const)
-  const state = {
-    node: '',
-    peer: '',
-    vrf: '',
-    bgpStatus: '',
-    bfdStatus: '',
-    bgpPeer: '',
-    peerLocation: '',
-    addressFamilies: '',
-    message: '',
-  }
-  if (texts.every(([, text]) => text === '')) return null
+  if (FIELDS.every((field) => (status[field] ?? '') === '')) return null
+
   const { omittedCapabilities = [] } = status
   return {
-    ...state,
-    ...NO_TIMERS,
-    ...Object.fromEntries(texts),
+    node: status.node ?? '',
+    peer: status.peer ?? '',
+    vrf: status.vrf ?? '',
+    bgpStatus: status.bgpStatus ?? '',
+    bfdStatus: status.bfdStatus ?? '',
+    bgpPeer: status.bgpPeer ?? '',
+    peerLocation: status.peerLocation ?? '',
+    addressFamilies: status.addressFamilies ?? '',
+    message: status.message ?? '',
+    holdTime: status.holdTime ?? '',
+    gracefulRestartTime: status.gracefulRestartTime ?? '',
     ...(omittedCapabilities.length > 0 && { omittedCapabilities }),
   }
 }
@@ -125,8 +124,10 @@ function getStatusMessage(view: BgpPeerStatus, stats: BgpPeerStats): string {
   const { session, dialBlocker } = view
   if (session.state === 'Established') return describeSessionLimits(view, stats)
 
+  if (dialBlocker) return dialBlocker.message
+
   const { reason = '', afterNotification } = session.lastError ?? {}
-  return dialBlocker?.message ?? (afterNotification ? `${reason}; before that, ${afterNotification}` : reason)
+  return afterNotification ? `${reason}; before that, ${afterNotification}` : reason
 }
 
 /** Formats a BGPPeer's address or interface for the label metallb.io/peer and the field `peer`. */
@@ -140,7 +141,10 @@ export function formatPeerLabel({ address, interface: link }: Pick<Peer, 'addres
  */
 function formatLabelAddress(ip: Ip): string {
   if (ip.family === 'ipv4') return formatIp(ip)
-  return (ip.bits.toString(16).padStart(32, '0').match(/.{4}/g) ?? []).join('-')
+
+  const hexDigits = ip.bits.toString(16).padStart(32, '0')
+  const groups = hexDigits.match(/.{4}/g) ?? []
+  return groups.join('-')
 }
 
 /**
@@ -189,12 +193,13 @@ export function getNextSessionStateWriteMs({ desired, written, sinceMs, writtenM
 }
 
 function endsProblem(desired: BgpSessionStatus | null, written: BgpSessionStatus): boolean {
-  if (desired?.bgpStatus !== 'Established') return desired === null
-  return (
-    written.bgpStatus !== 'Established' ||
-    (written.bfdStatus === 'down' && desired.bfdStatus !== 'down') ||
-    (written.message !== '' && desired.message === '')
-  )
+  if (desired === null) return true
+  if (desired.bgpStatus !== 'Established') return false
+
+  const hasBgpRecovered = written.bgpStatus !== 'Established'
+  const hasBfdRecovered = written.bfdStatus === 'down' && desired.bfdStatus !== 'down'
+  const isMessageCleared = written.message !== '' && desired.message === ''
+  return hasBgpRecovered || hasBfdRecovered || isMessageCleared
 }
 
 function getDebounceMs(desired: BgpSessionStatus | null, written: BgpSessionStatus | null): number {
@@ -207,7 +212,7 @@ function getDebounceMs(desired: BgpSessionStatus | null, written: BgpSessionStat
 
 export function isSameSessionState(a: BgpSessionStatus | null, b: BgpSessionStatus | null): boolean {
   if (a === null || b === null) return a === b
-  return (
-    FIELDS.every((field) => a[field] === b[field]) && a.omittedCapabilities?.join() === b.omittedCapabilities?.join()
-  )
+
+  const hasSameFields = FIELDS.every((field) => a[field] === b[field])
+  return hasSameFields && isDeepStrictEqual(a.omittedCapabilities, b.omittedCapabilities)
 }

@@ -147,20 +147,27 @@ export class SessionStateReconciler {
 
     let writes = 1
     try {
-      await (desired ? api.write(name, desired) : api.delete(name))
+      if (desired) await api.write(name, desired)
+      else await api.delete(name)
       entry.written = desired
     } catch (thrown) {
-      const code: KubeErrorCode | null = thrown instanceof OperationalError ? thrown.kind.code : null
-      if (!(thrown instanceof OperationalError) || (code !== 'invalid' && code !== 'notFound')) throw thrown
+      if (!(thrown instanceof OperationalError)) throw thrown
+
+      const code: KubeErrorCode = thrown.kind.code
       if (code === 'invalid') {
         log.warn('the API server refuses a BGPSessionState', {
           object: `BGPSessionState/${name}`,
           error: thrown.message,
         })
+        // A name that is too long for a label stays invalid, so the write is not repeated.
+        entry.written = desired
+      } else if (code === 'notFound') {
+        // The missing CRD may still be installed. Using up the rate limit delays the next attempt by a minute.
+        entry.written = null
+        writes = MAX_SESSION_STATE_WRITES_PER_MINUTE
+      } else {
+        throw thrown
       }
-      // A name that is too long for a label stays invalid, but a missing CRD may be installed within the next minute.
-      entry.written = code === 'invalid' ? desired : null
-      if (code === 'notFound') writes = MAX_SESSION_STATE_WRITES_PER_MINUTE
     }
 
     const writeTimes = Array.from({ length: writes }, () => clock.monotonicMs())

@@ -52,16 +52,20 @@ export class ClusterRateLimiter {
   async #takeSlot(afterMs: number): Promise<void> {
     const { node, liveSpeakers, perSecond } = this.#options
     const slotMs = 1000 / (perSecond?.() ?? MAX_SPEAKER_WRITES_PER_SECOND)
+
     const nodes = liveSpeakers()
-    let position = 0
-    for (const name of nodes) if (name < node) position++
     const roundMs = Math.max(1, nodes.size) * slotMs
+    let position = 0
+    for (const name of nodes) {
+      if (name < node) position++
+    }
 
     const nowMs = this.#clock.monotonicMs()
     // Half a slot ensures that the last slot is not reused.
     const earliestMs = Math.max(nowMs + afterMs, this.#lastMs + slotMs / 2)
-    const inRoundMs = (this.#clock.wallMs() - nowMs + earliestMs - position * slotMs) % roundMs
-    this.#lastMs = inRoundMs === 0 ? earliestMs : earliestMs + roundMs - inRoundMs
+    const earliestWallMs = this.#clock.wallMs() - nowMs + earliestMs
+    const sinceSlotMs = (earliestWallMs - position * slotMs) % roundMs
+    this.#lastMs = sinceSlotMs === 0 ? earliestMs : earliestMs + roundMs - sinceSlotMs
 
     if (this.#lastMs > nowMs) await sleep(this.#clock, this.#lastMs - nowMs)
   }
