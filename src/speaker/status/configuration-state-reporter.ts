@@ -62,6 +62,7 @@ export class ConfigurationStateReporter {
    */
   onEvent({ type, object }: ObjectWatchEvent): boolean {
     if (object.kind !== 'ConfigurationState' || object.metadata.name !== this.#name) return false
+
     this.#current = type === 'applied' ? (object.status ?? {}) : null
     this.#sync()
     return true
@@ -71,13 +72,15 @@ export class ConfigurationStateReporter {
   setProblems(problems: readonly Problem[]): void {
     const summary = formatConfigErrorSummary(problems)
     if (summary === this.#summary) return
+
     this.#summary = summary
     this.#sync()
   }
 
-  /** Replaces the access problems. They are written even before `start`, because they may be what prevents it. */
+  /** Replaces the access problems. They are written even before `start`, because they may be why it is never called. */
   setAccessProblems(problems: readonly AccessProblem[]): void {
     if (problems === this.#accessProblems) return
+
     this.#accessProblems = problems
     this.#sync({ isUrgent: true })
   }
@@ -99,6 +102,7 @@ export class ConfigurationStateReporter {
   /** Sets the networks that this speaker reports and the external hosts found in them. */
   setNetworkInfo(networkInfo: NodeNetworkInfo): void {
     if (isDeepStrictEqual(networkInfo, this.#networkInfo)) return
+
     // The controller delays allocations from a new pool until it reads that the pool has been probed.
     const isAwaited = networkInfo.probedPools.some((id) => !this.#networkInfo.probedPools.includes(id))
     this.#networkInfo = networkInfo
@@ -132,6 +136,7 @@ export class ConfigurationStateReporter {
 
   #buildCordonConditions() {
     if (!this.#node || !this.#isStarted) return []
+
     this.#wasCordoned ??=
       this.#current?.conditions?.some(({ type }) => type === CORDONED_DURING_DRAIN_CONDITION) ?? false
     return this.#wasCordoned ? [buildCordonedDuringDrainCondition(this.#node.cordoned)] : []
@@ -140,10 +145,12 @@ export class ConfigurationStateReporter {
   #sync({ isUrgent = false } = {}): void {
     const { clock, namespace, node, write } = this.#options
     if ((!this.#isStarted || this.#summary === null) && this.#accessProblems.length === 0) return
+
     const isDrained = this.#drained !== null
     const drained = createFinding('nodeDrained', this.#drained?.message ?? '')
     const findings = [...this.#findings.values()].flat()
     const { externalHosts, ...lists } = this.#networkInfo
+
     const status = buildConfigurationStateStatus({
       type: 'configReconcilerValid',
       summary: this.#summary ?? '',
@@ -160,6 +167,7 @@ export class ConfigurationStateReporter {
       wallMs: clock.wallMs(),
     })
     if (!status) return
+
     this.#current = status
     write(
       { object: { kind: 'ConfigurationState', namespace, name: this.#name }, status, annotations: {} },

@@ -12,7 +12,7 @@ type RateLimit = Pick<ClusterRateLimiter, 'waitForSlot'>
  */
 export class ConfigurationStateWriter {
   readonly #writer: StatusWriteQueue
-  /** The number of writes so far, and the sequence number of the last urgent write (0 once it has been sent). */
+  /** The number of writes so far. */
   #count = 0
   #urgentNumber = 0
   /** Releases the request that waits for the rate limit. There is at most one. */
@@ -24,16 +24,20 @@ export class ConfigurationStateWriter {
       if (this.#urgentNumber > 0) return
       await Promise.race([rateLimit.waitForSlot(), new Promise<void>((resolve) => (this.#release = resolve))])
     }
+
     this.#writer = createWriter({ waitForSlot })
   }
 
-  /** Replaces the pending status. If `isUrgent`, the rate limit is lifted until this status or a later one is written. */
+  /**
+   * Replaces the pending status. If `isUrgent`, the rate limit is lifted until this status or a later one is written.
+   */
   write(write: StatusWrite, isUrgent: boolean): void {
     const number = ++this.#count
     if (isUrgent) {
       this.#urgentNumber = number
       this.#release()
     }
+
     this.#writer.enqueueStatus(write, () => {
       if (number >= this.#urgentNumber) this.#urgentNumber = 0
     })

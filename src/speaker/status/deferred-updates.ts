@@ -64,14 +64,17 @@ export class DeferredStatusUpdates<Value> {
   async #drain(): Promise<void> {
     const { clock, waitUntilIdle, apply } = this.#options
     await awaitWithTimeout(clock, MAX_WAIT_MS, waitUntilIdle())
+
     for (;;) {
       for (const [service, value] of this.#pending.entries().take(BATCH_SIZE)) {
         this.#pending.delete(service)
         apply(service, value)
       }
+
       if (this.#pending.size === 0) break
       await sleep(clock, BATCH_INTERVAL_MS)
     }
+
     this.#draining = null
   }
 }

@@ -59,6 +59,7 @@ export class DrainStatusTracker {
       this.#fingerprint = ''
       return wasReported ? { result: null } : null
     }
+
     const annotation = cluster.model.nodes.get(this.#node)?.drain ?? ''
     const fingerprint = [
       annotation,
@@ -66,11 +67,13 @@ export class DrainStatusTracker {
     ].join()
     if (fingerprint === this.#fingerprint) return null // Skip listing the Services unless a decision has changed.
     this.#fingerprint = fingerprint
+
     const remaining = this.#formatRemaining()
     const drained = `node ${this.#node} is drained${annotation === '' ? '' : ` (${annotation})`}`
     const message = `${drained}${remaining === '' ? ' and announces nothing' : `, but still announces ${remaining}`}`
     const [previous, result] = [this.#result, { status: this.#buildStatus(annotation), message }]
     if (isDeepStrictEqual(result, previous)) return null
+
     this.#result = result
     if (message !== previous?.message) this.#log.info(message, { event: 'nodeDrained', code: 'nodeLeaving' })
     return { result }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Reports the Services that this node announces on Layer 2, through ServiceL2Status and Events. `announceFailed` means
- * that it would announce if it, or any other node, had the interfaces that the advertisements name.
+ * that this node would announce the Service if it, or any other node, had the interfaces that the advertisements name.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { AddressClaim } from '../../l2/claimed-address-table.ts'
@@ -35,7 +35,7 @@ export class L2AnnouncementReporter {
   readonly #options: L2AnnouncementReporterOptions
   /** Services that this node should announce. */
   readonly #services = new Map<string, Announcement>()
-  /** Keys of those whose advertisements name interfaces. */
+  /** Keys of the announced Services whose advertisements name interfaces. */
   readonly #restricted = new Set<string>()
   /** The last `announceFailed` message for each Service that no node can announce. */
   readonly #failureMessages = new Map<string, string>()
@@ -48,12 +48,15 @@ export class L2AnnouncementReporter {
     const lastFailure = this.#failureMessages.get(key)
     this.#failureMessages.delete(key)
     this.#restricted.delete(key)
+
     if (l2?.announce) {
       if (l2.claims.some(({ interfaces }) => interfaces !== 'all')) this.#restricted.add(key)
       return this.#reportClaims(key, uid, l2.claims)
     }
+
     this.#services.delete(key)
     this.#options.setStatus(key, null)
+
     if (l2?.reason !== 'announceFailed') return
     this.#failureMessages.set(key, l2.message)
     if (l2.message !== lastFailure) this.#emitAnnounceFailed(key, uid, l2.message)
@@ -79,7 +82,9 @@ export class L2AnnouncementReporter {
     const unanswerableIps = listIps(claims.filter((claim) => this.#hasNoLocalInterface(claim)))
     this.#services.set(key, { uid, claims, unanswerableIps })
     this.#options.setStatus(key, this.#buildL2Status(claims))
+
     if (before && !isDeepStrictEqual(listIps(before.claims), listIps(claims))) this.onAnnouncementStart(key)
+
     if (isDeepStrictEqual(before?.unanswerableIps, unanswerableIps)) return
     for (const ip of unanswerableIps) {
       const named = claims.flatMap((claim) => (claim.ip === ip && claim.interfaces !== 'all' ? claim.interfaces : []))

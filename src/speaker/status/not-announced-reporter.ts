@@ -77,6 +77,7 @@ export class NotAnnouncedReporter {
     for (const [service, dueMs] of this.#planned.entries().take(BATCH_SIZE)) {
       this.#checkService(service, Math.min(dueMs, nowMs))
     }
+
     for (const [service, { entry, sinceMs }] of this.#unconfirmed) {
       if (nowMs - sinceMs < NOT_ANNOUNCED_REPORT_DELAY_MS) break
       if (this.#planned.has(service)) continue
@@ -84,11 +85,13 @@ export class NotAnnouncedReporter {
       this.#published.set(service, entry)
       this.#hasChanged = true
     }
+
     if (this.#hasChanged && nowMs >= this.#nextPublishMs) {
       this.#hasChanged = false
       this.#nextPublishMs = nowMs + DEBOUNCE_MS + this.#published.size * DELAY_PER_ENTRY_MS
       this.#options.publish(this.#published)
     }
+
     if (this.#planned.size > 0) this.#job.triggerAfter(BATCH_INTERVAL_MS)
     else if (this.#unconfirmed.size > 0 || this.#hasChanged) this.#job.triggerAfter(DEBOUNCE_MS)
   }
@@ -97,6 +100,7 @@ export class NotAnnouncedReporter {
     this.#planned.delete(service)
     const entry = this.#options.explainNotAnnounced(service)
     if (entry !== null && isDeepStrictEqual(entry, this.#unconfirmed.get(service)?.entry)) return
+
     this.#unconfirmed.delete(service)
     if (entry === null) this.#hasChanged = this.#published.delete(service) || this.#hasChanged
     else if (!isDeepStrictEqual(entry, this.#published.get(service))) {

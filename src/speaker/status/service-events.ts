@@ -11,7 +11,10 @@ export function buildServiceEvent(key: string, uid: string, content: EventConten
   return { object: { kind: 'Service', namespace, name }, ...content, ...(uid === '' ? {} : { uid }) }
 }
 
-/** Builds MetalLB's `nodeAssigned` Event. We emit it when an announcement starts, and MetalLB on every reconcile. */
+/**
+ * Builds MetalLB's `nodeAssigned` Event. This speaker emits it when an announcement starts, whereas MetalLB emits it on
+ * every reconcile.
+ */
 export function buildNodeAssignedEvent(
   key: string,
   uid: string,

@@ -41,6 +41,7 @@ export function createServiceStatusClient<Content>(
       }
       const pod = owner()
       const metadata = { generateName, namespace, labels, ...(pod ? { ownerReferences: [pod] } : {}) }
+
       const created = await createObject(api, resource, { namespace, object: { metadata, spec: {} } })
       return created.metadata?.name ?? ''
     },
@@ -61,6 +62,7 @@ export function createServiceStatusClient<Content>(
         labelSelector: `${STATUS_OBJECT_NODE_LABEL}!=${node}${serviceSelector}`,
         limit: String(PAGE_SIZE),
       }
+
       const objects: KubeObject[] = []
       for await (const page of iterateListPages(api, resource, () => ({ namespace, query }))) {
         objects.push(...page.map((item) => toMetadataOnly(item, resource)))

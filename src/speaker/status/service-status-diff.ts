@@ -39,6 +39,7 @@ export function diffServiceStatus<Content>(
 ): readonly ServiceStatusAction<Content>[] {
   const local = known.filter((status) => status.node === node).toSorted(compareCompleteFirst)
   if (content === null) return local.map(toDeleteAction)
+
   const [kept, ...duplicates] = local
   const others = known.filter((status) => status.node !== node)
   const steps: ServiceStatusAction<Content>[] = []
@@ -64,6 +65,7 @@ export function parseL2OrBgpStatusObject<Content>(
     labels[STATUS_OBJECT_SERVICE_NAMESPACE_LABEL],
   ]
   if (!node || !service || !namespace) return null
+
   const fields = asRecord(object['status'])
   const status = Object.hasOwn(fields, 'node') ? statusKind.read(fields) : null
   return { service: `${namespace}/${service}`, status: { name, node, status } }
