@@ -114,7 +114,9 @@ export class ConfigurationStateReporter {
    * this status.
    */
   setDrainResult(result: DrainResult | null): void {
-    this.#isUndrained = result === null && (this.#isUndrained || this.#drained !== null)
+    if (result !== null) this.#isUndrained = false
+    else if (this.#drained !== null) this.#isUndrained = true
+
     this.#drained = result
     this.#sync()
   }
@@ -123,7 +125,12 @@ export class ConfigurationStateReporter {
   setNode({ drain, cordoned }: Pick<Node, 'drain' | 'cordoned'>): void {
     const before = this.#node
     if (before?.drain === drain && before.cordoned === cordoned) return
-    if (drain === null || cordoned || (before && before.drain !== drain)) this.#wasCordoned = drain !== null && cordoned
+
+    const isNewDrain = before !== null && before.drain !== drain
+    if (drain === null) this.#wasCordoned = false
+    else if (cordoned) this.#wasCordoned = true
+    else if (isNewDrain) this.#wasCordoned = false
+
     this.#node = { drain, cordoned }
     this.#sync()
   }
@@ -144,34 +151,30 @@ export class ConfigurationStateReporter {
 
   #sync({ isUrgent = false } = {}): void {
     const { clock, namespace, node, write } = this.#options
-    if ((!this.#isStarted || this.#summary === null) && this.#accessProblems.length === 0) return
+    const isReady = this.#isStarted && this.#summary !== null
+    if (!isReady && this.#accessProblems.length === 0) return
 
-    const isDrained = this.#drained !== null
-    const drained = createFinding('nodeDrained', this.#drained?.message ?? '')
     const findings = [...this.#findings.values()].flat()
-    const { externalHosts, ...lists } = this.#networkInfo
+    if (this.#drained) findings.push(createFinding('nodeDrained', this.#drained.message))
+
+    const otherConditions = this.#buildCordonConditions()
+    const topicFields = Object.fromEntries([...this.#fields.values()].flatMap((fields) => Object.entries(fields)))
+    const { externalHosts, ...networkLists } = this.#networkInfo
 
     const status = buildConfigurationStateStatus({
       type: 'configReconcilerValid',
       summary: this.#summary ?? '',
       access: { component: 'speaker', node, problems: this.#accessProblems },
-      findings: isDrained ? [...findings, drained] : findings,
-      otherConditions: [...this.#buildCordonConditions(), ...(this.#isUndrained ? [UNDRAINED_CONDITION] : [])],
-      fields: {
-        ...Object.fromEntries([...this.#fields.values()].flatMap((fields) => Object.entries(fields))),
-        ...lists,
-        externalHosts,
-        drain: this.#drained?.status,
-      },
+      findings,
+      otherConditions: this.#isUndrained ? [...otherConditions, UNDRAINED_CONDITION] : otherConditions,
+      fields: { ...topicFields, ...networkLists, externalHosts, drain: this.#drained?.status },
       currentStatus: this.#current,
       wallMs: clock.wallMs(),
     })
     if (!status) return
 
     this.#current = status
-    write(
-      { object: { kind: 'ConfigurationState', namespace, name: this.#name }, status, annotations: {} },
-      isUrgent || isDrained,
-    )
+    const object = { kind: 'ConfigurationState', namespace, name: this.#name } as const
+    write({ object, status, annotations: {} }, isUrgent || this.#drained !== null)
   }
 }

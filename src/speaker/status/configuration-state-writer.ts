@@ -14,6 +14,7 @@ export class ConfigurationStateWriter {
   readonly #writer: StatusWriteQueue
   /** The number of writes so far. */
   #count = 0
+  /** The sequence number of the last urgent write, or 0 once it has been sent. */
   #urgentNumber = 0
   /** Releases the request that waits for the rate limit. There is at most one. */
   #release: () => void = () => {}
@@ -22,7 +23,12 @@ export class ConfigurationStateWriter {
   constructor(rateLimit: RateLimit, createWriter: (rateLimit: RateLimit) => StatusWriteQueue) {
     const waitForSlot = async () => {
       if (this.#urgentNumber > 0) return
-      await Promise.race([rateLimit.waitForSlot(), new Promise<void>((resolve) => (this.#release = resolve))])
+
+      const slot = rateLimit.waitForSlot()
+      const released = new Promise<void>((resolve) => {
+        this.#release = resolve
+      })
+      await Promise.race([slot, released])
     }
 
     this.#writer = createWriter({ waitForSlot })
@@ -32,14 +38,15 @@ export class ConfigurationStateWriter {
    * Replaces the pending status. If `isUrgent`, the rate limit is lifted until this status or a later one is written.
    */
   write(write: StatusWrite, isUrgent: boolean): void {
-    const number = ++this.#count
+    this.#count++
+    const sequenceNumber = this.#count
     if (isUrgent) {
-      this.#urgentNumber = number
+      this.#urgentNumber = sequenceNumber
       this.#release()
     }
 
     this.#writer.enqueueStatus(write, () => {
-      if (number >= this.#urgentNumber) this.#urgentNumber = 0
+      if (sequenceNumber >= this.#urgentNumber) this.#urgentNumber = 0
     })
   }
 

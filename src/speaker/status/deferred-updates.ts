@@ -43,11 +43,16 @@ export class DeferredStatusUpdates<Value> {
 
   /** Replaces the pending value of the Service (`namespace/name`). */
   set(service: string, value: Value): void {
-    if (!this.#isDeferring) return this.#options.apply(service, value)
+    if (!this.#isDeferring) {
+      this.#options.apply(service, value)
+      return
+    }
+
     this.#pending.set(service, value)
-    if (this.#draining) return
-    this.#draining = this.#drain()
-    runInBackground('applying status updates', this.#draining)
+    if (!this.#draining) {
+      this.#draining = this.#drain()
+      runInBackground('applying status updates', this.#draining)
+    }
   }
 
   /** Resolves when no update is pending. */

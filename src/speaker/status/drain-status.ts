@@ -61,17 +61,14 @@ export class DrainStatusTracker {
     }
 
     const annotation = cluster.model.nodes.get(this.#node)?.drain ?? ''
-    const fingerprint = [
-      annotation,
-      ...ANNOUNCE_PROTOCOLS.map((protocol) => this.#decisions[protocol].changeCount),
-    ].join()
+    const changeCounts = ANNOUNCE_PROTOCOLS.map((protocol) => this.#decisions[protocol].changeCount)
+    const fingerprint = [annotation, ...changeCounts].join()
     if (fingerprint === this.#fingerprint) return null // Skip listing the Services unless a decision has changed.
     this.#fingerprint = fingerprint
 
-    const remaining = this.#formatRemaining()
-    const drained = `node ${this.#node} is drained${annotation === '' ? '' : ` (${annotation})`}`
-    const message = `${drained}${remaining === '' ? ' and announces nothing' : `, but still announces ${remaining}`}`
-    const [previous, result] = [this.#result, { status: this.#buildStatus(annotation), message }]
+    const message = this.#formatMessage(annotation)
+    const result = { status: this.#buildStatus(annotation), message }
+    const previous = this.#result
     if (isDeepStrictEqual(result, previous)) return null
 
     this.#result = result
@@ -80,7 +77,8 @@ export class DrainStatusTracker {
   }
 
   #buildStatus(annotation: string): DrainStatus {
-    const [layer2, bgp] = [this.#listAnnounced(['layer2']), this.#listAnnounced(['bgp'])]
+    const layer2 = this.#listAnnounced(['layer2'])
+    const bgp = this.#listAnnounced(['bgp'])
     return {
       id: annotation.slice(0, MAX_ID_LENGTH),
       remaining: layer2.length + bgp.length,
@@ -90,20 +88,29 @@ export class DrainStatusTracker {
     }
   }
 
+  #formatMessage(annotation: string): string {
+    const annotationNote = annotation === '' ? '' : ` (${annotation})`
+    const drained = `node ${this.#node} is drained${annotationNote}`
+
+    const remaining = this.#formatRemaining()
+    return remaining === '' ? `${drained} and announces nothing` : `${drained}, but still announces ${remaining}`
+  }
+
   /** Describes the Services that the node still announces and why. Returns '' if there are none. */
   #formatRemaining(): string {
-    const [layer2, lastResortProtocols] = this.#hasMemberlist
-      ? [[], ANNOUNCE_PROTOCOLS]
-      : [this.#listAnnounced(['layer2']), ['bgp'] as const]
-    const undrained =
-      layer2.length > 0 ? [`${formatList(layer2)}, because Layer 2 cannot be drained without a memberlist`] : []
-    const withoutSuccessor = this.#listAnnounced(lastResortProtocols)
-    return [
-      ...undrained,
-      ...(withoutSuccessor.length > 0
-        ? [`Services that no other node can take over: ${formatList(withoutSuccessor)}`]
-        : []),
-    ].join(', and ')
+    const parts: string[] = []
+
+    const undrained = this.#hasMemberlist ? [] : this.#listAnnounced(['layer2'])
+    if (undrained.length > 0) {
+      parts.push(`${formatList(undrained)}, because Layer 2 cannot be drained without a memberlist`)
+    }
+
+    const withoutSuccessor = this.#listAnnounced(this.#hasMemberlist ? ANNOUNCE_PROTOCOLS : ['bgp'])
+    if (withoutSuccessor.length > 0) {
+      parts.push(`Services that no other node can take over: ${formatList(withoutSuccessor)}`)
+    }
+
+    return parts.join(', and ')
   }
 
   #listAnnounced(protocols: readonly AnnounceProtocol[]): readonly string[] {

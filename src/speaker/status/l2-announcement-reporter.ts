@@ -51,7 +51,8 @@ export class L2AnnouncementReporter {
 
     if (l2?.announce) {
       if (l2.claims.some(({ interfaces }) => interfaces !== 'all')) this.#restricted.add(key)
-      return this.#reportClaims(key, uid, l2.claims)
+      this.#reportClaims(key, uid, l2.claims)
+      return
     }
 
     this.#services.delete(key)

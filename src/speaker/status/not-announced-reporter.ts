@@ -102,8 +102,10 @@ export class NotAnnouncedReporter {
     if (entry !== null && isDeepStrictEqual(entry, this.#unconfirmed.get(service)?.entry)) return
 
     this.#unconfirmed.delete(service)
-    if (entry === null) this.#hasChanged = this.#published.delete(service) || this.#hasChanged
-    else if (!isDeepStrictEqual(entry, this.#published.get(service))) {
+    if (entry === null) {
+      const wasPublished = this.#published.delete(service)
+      if (wasPublished) this.#hasChanged = true
+    } else if (!isDeepStrictEqual(entry, this.#published.get(service))) {
       this.#unconfirmed.set(service, { entry: this.#interner.intern(entry), sinceMs })
     }
   }

@@ -53,15 +53,13 @@ export function createServiceStatusClient<Content>(
       await ignoreNotFound(deleteObject(api, resource, { namespace, name }))
     },
     async listOtherNodes(service) {
-      const [serviceNamespace = '', serviceName = ''] = service?.split('/') ?? []
-      const serviceSelector =
-        service === null
-          ? ''
-          : `,${STATUS_OBJECT_SERVICE_NAME_LABEL}=${serviceName},${STATUS_OBJECT_SERVICE_NAMESPACE_LABEL}=${serviceNamespace}`
-      const query = {
-        labelSelector: `${STATUS_OBJECT_NODE_LABEL}!=${node}${serviceSelector}`,
-        limit: String(PAGE_SIZE),
+      const selectors = [`${STATUS_OBJECT_NODE_LABEL}!=${node}`]
+      if (service !== null) {
+        const [serviceNamespace = '', serviceName = ''] = service.split('/')
+        selectors.push(`${STATUS_OBJECT_SERVICE_NAME_LABEL}=${serviceName}`)
+        selectors.push(`${STATUS_OBJECT_SERVICE_NAMESPACE_LABEL}=${serviceNamespace}`)
       }
+      const query = { labelSelector: selectors.join(','), limit: String(PAGE_SIZE) }
 
       const objects: KubeObject[] = []
       for await (const page of iterateListPages(api, resource, () => ({ namespace, query }))) {

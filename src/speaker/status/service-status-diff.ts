@@ -41,13 +41,15 @@ export function diffServiceStatus<Content>(
   if (content === null) return local.map(toDeleteAction)
 
   const [kept, ...duplicates] = local
-  const others = known.filter((status) => status.node !== node)
-  const steps: ServiceStatusAction<Content>[] = []
-  if (!kept) steps.push({ type: 'create' })
-  else if (kept.status === null || !statusKind.same(kept.status, content)) {
-    steps.push({ type: 'write', name: kept.name, content })
+  const actions: ServiceStatusAction<Content>[] = []
+  if (!kept) {
+    actions.push({ type: 'create' })
+  } else if (kept.status === null || !statusKind.same(kept.status, content)) {
+    actions.push({ type: 'write', name: kept.name, content })
   }
-  return [...steps, ...[...duplicates, ...others].map(toDeleteAction)]
+
+  const others = known.filter((status) => status.node !== node)
+  return [...actions, ...duplicates.map(toDeleteAction), ...others.map(toDeleteAction)]
 }
 
 /**
@@ -59,11 +61,9 @@ export function parseL2OrBgpStatusObject<Content>(
   object: KubeObject,
 ): Readonly<{ service: string; status: ServiceStatusObject<Content> }> | null {
   const { name, labels } = object.metadata
-  const [node, service, namespace] = [
-    labels[STATUS_OBJECT_NODE_LABEL],
-    labels[STATUS_OBJECT_SERVICE_NAME_LABEL],
-    labels[STATUS_OBJECT_SERVICE_NAMESPACE_LABEL],
-  ]
+  const node = labels[STATUS_OBJECT_NODE_LABEL]
+  const service = labels[STATUS_OBJECT_SERVICE_NAME_LABEL]
+  const namespace = labels[STATUS_OBJECT_SERVICE_NAMESPACE_LABEL]
   if (!node || !service || !namespace) return null
 
   const fields = asRecord(object['status'])
@@ -87,5 +87,7 @@ function toDeleteAction({ name }: ServiceStatusObject<unknown>): ServiceStatusAc
 
 /** Orders objects with a status first and then by name, so that every reconcile keeps the same object. */
 function compareCompleteFirst(a: ServiceStatusObject<unknown>, b: ServiceStatusObject<unknown>): number {
-  return Number(b.status !== null) - Number(a.status !== null) || (a.name < b.name ? -1 : 1)
+  if (a.status !== null && b.status === null) return -1
+  if (a.status === null && b.status !== null) return 1
+  return a.name < b.name ? -1 : 1
 }

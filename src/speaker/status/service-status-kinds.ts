@@ -58,8 +58,10 @@ export const L2_STATUS_KIND: ServiceStatusKind<L2StatusContent> = {
   read: ({ interfaces }: EntriesOf<ServiceL2StatusStatus>) => ({
     interfaces: Array.isArray(interfaces) ? v.parse(Interfaces, interfaces).map(({ name }) => name) : null,
   }),
-  same: ({ interfaces: a }, { interfaces: b }) =>
-    a === null || b === null ? a === b : new Set(a).symmetricDifference(new Set(b)).size === 0,
+  same: ({ interfaces: a }, { interfaces: b }) => {
+    if (a === null || b === null) return a === b
+    return new Set(a).symmetricDifference(new Set(b)).size === 0
+  },
 }
 
 /** The content of a ServiceBGPStatus: the sorted names of the BGPPeers. */
@@ -73,7 +75,7 @@ export const BGP_STATUS_KIND: ServiceStatusKind<BgpStatusContent> = {
   isOnePerService: false,
   fields: ({ peers }) => ({ peers }),
   read: ({ peers }: EntriesOf<ServiceBGPStatusStatus>) => ({ peers: v.parse(PeerNames, peers) }),
-  same: ({ peers: a }, { peers: b }) => a.length === b.length && a.every((peer, at) => peer === b[at]),
+  same: ({ peers: a }, { peers: b }) => a.length === b.length && a.every((peer, index) => peer === b[index]),
 }
 
 /**
