@@ -7,8 +7,9 @@
  * all of them. For a kind with only one object per Service, the node lists other nodes' objects when it starts
  * announcing: with one request for all Services taken over at that time, or one per Service if there are few.
  *
- * It lists them again when it stops announcing, and deletes those that are older than its own was. Their node may have
- * announced all along, and then writes its object and its Event again, so that the newest ones name the real owner.
+ * The node lists them again when it stops announcing, and deletes the objects that are older than its own object was.
+ * The node of such an object may have announced all along. That node then writes its object and its Event again, so
+ * that the newest object and the newest Event name the real owner.
  */
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -74,7 +75,10 @@ export class ServiceStatusReconciler<Answer> {
   readonly #queue: WorkQueue
   /** Services for which the objects of other nodes still have to be listed, with the earliest monotonic time for it. */
   readonly #pendingLookups = new Map<string, number>()
-  /** The resourceVersion of this node's last write by Service key, until the lookup after it has stopped announcing. */
+  /**
+   * The resourceVersion of this node's last write by Service key. An entry is kept until the lookup that follows the
+   * end of the announcement.
+   */
   readonly #writtenVersions = new Map<string, string>()
   readonly #lookupQueue: WorkQueue
   readonly #interner: LastValueInterner<Answer>
@@ -85,6 +89,7 @@ export class ServiceStatusReconciler<Answer> {
     const { clock, statusKind } = options
     this.#options = options
     this.#interner = new LastValueInterner(statusKind)
+
     const common = { onError: (_: string, error: Error) => this.#logRetry(error), clock, random: Math.random }
     const { kind } = statusKind.resource
     this.#queue = new WorkQueue({ ...common, name: kind, workers: WORKERS, work: (service) => this.#sync(service) })
@@ -130,6 +135,7 @@ export class ServiceStatusReconciler<Answer> {
       }
       this.#desired.set(service, this.#interner.intern(content))
     }
+
     if (this.#isStarted) this.#queue.add(service)
   }
 
@@ -155,6 +161,7 @@ export class ServiceStatusReconciler<Answer> {
     const { clock, statusKind, log } = this.#options
     const nowMs = clock.monotonicMs()
     if (nowMs - this.#lastErrorLogMs < ERROR_LOG_INTERVAL_MS) return
+
     this.#lastErrorLogMs = nowMs
     log.warn(`${statusKind.resource.kind} objects cannot be written, will be retried`, { error: error.message })
   }
@@ -175,18 +182,24 @@ export class ServiceStatusReconciler<Answer> {
       await rateLimiter.waitForSlot()
       for (const object of await api.listOtherNodes(service)) await this.#handleRemoteObject(object)
     }
+
     for (const service of services) {
       if (!this.#isInGracePeriod(service)) this.#pendingLookups.delete(service)
       if (!this.#desired.has(service) && !this.has(service)) this.#writtenVersions.delete(service)
     }
+
     if (this.#pendingLookups.size > 0) this.#lookupQueue.addAfter('all', LOOKUP_DEBOUNCE_MS)
   }
 
-  /** Has another node's object deleted if this node announces the Service, or has stopped and was the last to write. */
+  /**
+   * Gets another node's object deleted if this node announces the Service, or if this node has stopped announcing it
+   * and was the last to write.
+   */
   async #handleRemoteObject(object: KubeObject): Promise<void> {
     const { statusKind, node, api, rateLimiter } = this.#options
     const parsed = parseL2OrBgpStatusObject(statusKind, object)
     if (!parsed || parsed.status.node === node || this.#isInGracePeriod(parsed.service)) return
+
     const { service, status } = parsed
     if (this.#desired.has(service)) {
       this.#upsert(service, status)
@@ -206,6 +219,7 @@ export class ServiceStatusReconciler<Answer> {
       await rateLimiter.waitForSlot()
       const action = this.#getNextAction(service) // Recompute, because the state may have changed during the wait.
       if (!action) break
+
       try {
         await this.#applyAction(service, action)
       } catch (thrown) {
@@ -214,6 +228,7 @@ export class ServiceStatusReconciler<Answer> {
         return
       }
     }
+
     if (!this.#desired.has(service) && this.#writtenVersions.has(service)) this.#scheduleLookup(service)
   }
 
@@ -243,22 +258,26 @@ export class ServiceStatusReconciler<Answer> {
   #recordObject(object: KubeObject, present: boolean): void {
     const parsed = parseL2OrBgpStatusObject(this.#options.statusKind, object)
     if (!parsed) return this.#recordUnlabeled(object.metadata.name, present)
+
     const { service, status } = parsed
     if (present && status.node !== this.#options.node) return
     if (present && this.#options.statusKind.isOnePerService) {
       this.#writtenVersions.set(service, object.metadata.resourceVersion ?? '')
     }
+
     const before = this.#known.get(service)?.find(({ name }) => name === status.name)
     // Ignore the creation event, which can arrive after the status was written.
     if (present && before?.status && !status.status) return
+
     if (present) this.#upsert(service, { ...status, status: status.status && this.#interner.intern(status.status) })
     else this.#forget(service, status.name)
     if (this.#isStarted) this.#queue.add(service)
   }
 
-  /** Handles an object without labels, as the watch event for a deletion may deliver. */
+  /** Handles an object without labels. The watch event for a deletion may deliver such an object. */
   #recordUnlabeled(name: string, present: boolean): void {
     if (present) return
+
     for (const [service, statuses] of this.#known) {
       if (!statuses.some((status) => status.name === name)) continue
       this.#forget(service, name)

@@ -50,9 +50,11 @@ export function createReporter(
 ): Startable & Pick<SpeakerContext, 'status'> {
   const { node, speaker, membership, links, nftables } = components
   const { signal } = deps.stopping
+
   const reporter = createStatusReporter(components, deps)
   deps.health.onFindings((findings) => reporter.state.setFindings(findings, 'checkpoint'))
   const check = startNodeCheck(components, reporter, deps.daemon)
+
   startLinkHealthChecks({
     node,
     listPools: () => speaker.view.configuration.model?.pools ?? [],
@@ -65,20 +67,25 @@ export function createReporter(
   const freeAddressScan = createFreeAddressScanner(components, (networkInfo) =>
     reporter.state.setNetworkInfo(networkInfo),
   )
+
   // This cannot wait for `start`, which is not called until the informers have synced.
   startAccessChecks(components, reporter, deps)
+
   let nftablesTimer: Timer | undefined
   const start = async () => {
     await deps.fresh
     await speaker.restoreLastGoodConfig() // The speaker may have started without the API server.
     await speaker.waitUntilIdle()
+
     const owner = await deps.getOwner()
     if (owner) deps.onOwner(owner)
     if (signal.aborted) return
+
     freeAddressScan.start()
     nftablesTimer = nftables?.report(reporter.state)
     await reporter.start(owner)
   }
+
   const stop = async () => {
     deps.stopping.abort()
     check.close()
@@ -86,6 +93,7 @@ export function createReporter(
     freeAddressScan.close()
     await reporter.stop()
   }
+
   return { start, stop, status: reporter }
 }
 
@@ -98,6 +106,7 @@ function startAccessChecks(
   const podName = flags['pod-name']
   const event = new AccessEventWriter({ api, namespace, log, clock, node, podName, component: 'speaker' })
   let last: readonly AccessProblem[] = []
+
   const hooks = {
     async report(problems: readonly AccessProblem[]) {
       // The permission that was removed or restored may be the one to read the Pod.
@@ -110,6 +119,7 @@ function startAccessChecks(
     countDaemons: () => Math.max(view.members().size, view.configuration.model?.nodes.size ?? 0),
     listDeletedKinds: () => source.listDeletedKinds(),
   }
+
   runInBackground('checking the access to the API server', access.run(hooks, stopping.signal))
 }
 
@@ -119,6 +129,7 @@ function createStatusReporter(
 ): SpeakerStatusReporter {
   const { speaker, membership, bgpAnnouncer, conflicts, links, excludeInterfaces } = components
   const { view } = speaker
+
   const reporter = new SpeakerStatusReporter({
     api,
     namespace,
@@ -136,6 +147,7 @@ function createStatusReporter(
     peers: bgpAnnouncer.stats,
     getPeerUid: (name) => speaker.getUid({ kind: 'BGPPeer', namespace, name }),
   })
+
   membership?.onEvent((event) => reporter.event(event))
   membership?.onChange(() => {
     reporter.onMembersChange()
@@ -143,11 +155,13 @@ function createStatusReporter(
       checkGossipPort(flags['node-name'], membership.config.bind.port, membership.speakerList.listLivePeers()),
     )
   })
+
   conflicts.onEvent((event) => reporter.event(event))
   membership?.onFindings((findings) => reporter.state.setFindings(findings, 'health'))
   membership?.failback?.onFindings((findings) => reporter.state.setFindings(findings, 'failback'))
   membership?.lastResort.onFindings((findings) => reporter.state.setFindings(findings, 'lastResort'))
   bgpAnnouncer.onStatsChange(() => reporter.onSessionsChange())
+
   return reporter
 }
 
@@ -160,11 +174,13 @@ function startNodeCheck(
   { portConflicts }: DaemonContext,
 ): NodeCheckRunner {
   const { speaker, membership, bgpAnnouncer, links } = components
+
   const check = new NodeCheckRunner({
     clock,
     runChecks: () => collectNodeFindings(components, portConflicts()),
     report: (findings) => reporter.state.setFindings(findings),
   })
+
   speaker.observe(reporter.observer)
   speaker.observe({ onConfigProblems: () => check.trigger() })
   components.conflicts.onNote(() => check.trigger())
@@ -172,6 +188,7 @@ function startNodeCheck(
     reporter.onSessionEvent(sessionEvent)
     if (sessionEvent.type !== 'failed') check.trigger()
   })
+
   links.onChange(() => check.trigger())
   membership?.onChange(() => check.trigger())
   membership?.speakerList.onBfdSessionExpired(() => check.trigger())

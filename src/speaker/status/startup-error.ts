@@ -18,6 +18,7 @@ export async function reportStartupError(
   const owner = await fetchOwnPodOwnerReference(options, new AbortController().signal) // Closing the API client aborts the request.
   const common = { api, versions: new ResourceVersionTracker(), mayWrite: () => true, clock }
   const sink = createStatusWriter({ ...common, component: 'speaker', nodeName: node, getOwner: () => owner })
+
   const wallMs = clock.wallMs()
   const status = buildConfigurationStateStatus({
     type: 'configReconcilerValid',
@@ -25,6 +26,7 @@ export async function reportStartupError(
     currentStatus: null,
     wallMs,
   })
+
   const object = { kind: 'ConfigurationState', namespace, name: `speaker-${node}` }
   if (status) new StatusWriteQueue(sink, log, clock).enqueueStatus({ object, status, annotations: {} })
 }

@@ -3,8 +3,8 @@
  * Limits the number of per-node status objects in the cluster. While the total is small, every node writes one for each
  * Service that it announces. Above the limit, only one node writes for each Service.
  *
- * Nodes need not agree. Each compares its number of Services with its share of `MAX_PER_NODE_BGP_STATUSES`, so that the nodes that
- * write for all their Services together stay below the limit.
+ * Nodes need not agree. Each node compares its number of Services with its share of `MAX_PER_NODE_BGP_STATUSES`, so
+ * that the nodes that write for all their Services together stay below the limit.
  */
 
 import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
@@ -70,6 +70,7 @@ export class StatusObjectCountLimiter<Answer> {
     const services = this.#options.countServices?.() ?? this.#contents.size
     const isSampling = services * this.#options.liveSpeakers().size > limit
     if (isSampling === this.#isSampling) return false
+
     this.#isSampling = isSampling
     for (const each of this.#contents.keys()) this.#decide(each)
     return true
@@ -84,6 +85,7 @@ export class StatusObjectCountLimiter<Answer> {
     const shouldWrite = content !== null && (!this.#isSampling || this.#options.isReporter(service))
     const exists = this.#published.has(service) && this.#options.isWritten(service)
     const isRetained = content !== null && !shouldWrite && exists
+
     if (isRetained) this.#retain(service)
     else this.#release(service)
     if (shouldWrite || isRetained) this.#published.add(service)
@@ -93,6 +95,7 @@ export class StatusObjectCountLimiter<Answer> {
 
   #retain(service: string): void {
     if (this.#retained.has(service)) return
+
     const end = () => {
       this.#published.delete(service)
       this.#decide(service)

@@ -117,6 +117,7 @@ export class SpeakerStatusReporter {
     this.#options = options
     this.#holdOff = new BulkChangeStatusWriteDelay(clock)
     const waitUntilIdle = () => options.waitUntilPlanned().then(() => this.#holdOff.wait())
+
     this.#bgpUpdates = new DeferredStatusUpdates({
       clock,
       waitUntilIdle,
@@ -128,11 +129,13 @@ export class SpeakerStatusReporter {
       waitUntilReachable,
       waitUntilIdle: () => waitUntilIdle().then(() => this.#bgpUpdates.flushed()),
     })
+
     this.#writer = this.#createWriter(withRateLimit(api, this.#rateLimiter))
     this.#urgentWriter = this.#createWriter(api)
     this.#stateWriter = new ConfigurationStateWriter(this.#rateLimiter, (rateLimit) =>
       this.#createWriter(withRateLimit(api, rateLimit)),
     )
+
     this.#l2Statuses = this.#createServiceStatusReconciler(L2_STATUS_KIND, (service) =>
       this.#l2Announcements.onAnnouncementStart(service),
     )
@@ -141,12 +144,14 @@ export class SpeakerStatusReporter {
     )
     this.#sessionStates = this.#createSessionStateReconciler()
     this.#sampler = this.#createSampler()
+
     this.state = new ConfigurationStateReporter({
       clock,
       namespace,
       node,
       write: (write, isUrgent) => this.#stateWriter.write(write, isUrgent),
     })
+
     const peerEventOptions = {
       clock,
       namespace,
@@ -156,6 +161,7 @@ export class SpeakerStatusReporter {
     }
     this.#sessions = new BgpSessionEventRecorder(peerEventOptions)
     this.#bfdEvents = new BfdDownEventRecorder(peerEventOptions)
+
     const interfaces = createInterfaceGetters(options)
     this.#notAnnounced = this.#createNotAnnouncedReporter(interfaces)
     this.#l2Announcements = new L2AnnouncementReporter({
@@ -166,6 +172,7 @@ export class SpeakerStatusReporter {
     })
     this.#bgpAnnouncements = this.#createBgpAnnouncementReporter()
     options.links.onChange(() => this.#l2Announcements.onInterfacesChange())
+
     this.observer = this.#createObserver()
     this.#informers = createStatusInformers(options, this.#versions)
   }
@@ -182,6 +189,7 @@ export class SpeakerStatusReporter {
       },
       onProblems: () => {},
     })
+
     this.#l2Statuses.start()
     this.#bgpStatuses.start()
     this.#bgpUpdates.start()
@@ -201,8 +209,10 @@ export class SpeakerStatusReporter {
       ({ message }) => !this.#gossipFindings.some((previous) => previous.message === message),
     )
     if (added.length === 0 && findings.length === this.#gossipFindings.length) return
+
     this.#gossipFindings = findings
     this.state.setFindings(findings, 'memberlist')
+
     for (const { code: reason, message } of added) {
       this.event(buildNodeEvent(this.#options.node, { type: 'Warning', reason, message }))
     }
@@ -218,6 +228,7 @@ export class SpeakerStatusReporter {
    */
   onSessionEvent(event: BgpSessionEvent): void {
     if (event.type === 'conflictsChanged') return
+
     this.#bgpAnnouncements.onSessionChange(event.peer, event.type === 'up')
     if (event.type === 'up') this.#sessions.up(event.peer, event.warning)
     else if (event.type !== 'renamed') this.#sessions[event.type](event.peer, event.reason)
@@ -337,6 +348,7 @@ export class SpeakerStatusReporter {
       onDrainChanged: (result) => {
         this.state.setDrainResult(result)
         if (!result) return
+
         const event = { type: 'Normal', reason: 'nodeDrained', message: result.message } as const
         this.#urgentWriter.enqueueEvent(buildNodeEvent(this.#options.node, event))
       },
