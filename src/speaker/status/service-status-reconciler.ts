@@ -124,7 +124,9 @@ export class ServiceStatusReconciler<Answer> {
   set(service: string, content: Answer | null): void {
     if (content === null) {
       // This is the common case for most Services on most nodes.
-      if (!this.#desired.delete(service) && !this.#known.has(service)) return
+      const wasDesired = this.#desired.delete(service)
+      if (!wasDesired && !this.#known.has(service)) return
+
       for (const { name, node } of this.#known.get(service) ?? []) {
         // Another node's object is not watched, so it may be stale.
         if (node !== this.#options.node) this.#forget(service, name)
@@ -178,9 +180,13 @@ export class ServiceStatusReconciler<Answer> {
   async #lookUpOtherNodes(): Promise<void> {
     const { api, rateLimiter } = this.#options
     const services = [...this.#pendingLookups.keys()].filter((service) => !this.#isInGracePeriod(service))
-    for (const service of services.length > MAX_INDIVIDUAL_LOOKUPS ? [null] : services) {
+
+    // The lookup `null` lists the objects of all Services.
+    const lookups = services.length > MAX_INDIVIDUAL_LOOKUPS ? [null] : services
+    for (const service of lookups) {
       await rateLimiter.waitForSlot()
-      for (const object of await api.listOtherNodes(service)) await this.#handleRemoteObject(object)
+      const objects = await api.listOtherNodes(service)
+      for (const object of objects) await this.#handleRemoteObject(object)
     }
 
     for (const service of services) {
@@ -204,9 +210,12 @@ export class ServiceStatusReconciler<Answer> {
     if (this.#desired.has(service)) {
       this.#upsert(service, status)
       if (this.#isStarted) this.#queue.add(service)
-    } else if (
-      compareResourceVersions(object.metadata.resourceVersion ?? '', this.#writtenVersions.get(service) ?? '') < 0
-    ) {
+      return
+    }
+
+    const writtenVersion = this.#writtenVersions.get(service) ?? ''
+    const isOlder = compareResourceVersions(object.metadata.resourceVersion ?? '', writtenVersion) < 0
+    if (isOlder) {
       await rateLimiter.waitForSlot()
       await api.delete(status.name)
     }
@@ -215,7 +224,11 @@ export class ServiceStatusReconciler<Answer> {
   async #sync(service: string): Promise<void> {
     const { statusKind, log, rateLimiter } = this.#options
     for (let steps = 0; this.#getNextAction(service); steps++) {
-      if (steps === MAX_ACTIONS_PER_SYNC) return this.#queue.add(service)
+      if (steps === MAX_ACTIONS_PER_SYNC) {
+        this.#queue.add(service)
+        return
+      }
+
       await rateLimiter.waitForSlot()
       const action = this.#getNextAction(service) // Recompute, because the state may have changed during the wait.
       if (!action) break
@@ -240,37 +253,57 @@ export class ServiceStatusReconciler<Answer> {
 
   async #applyAction(service: string, action: ServiceStatusAction<Answer>): Promise<void> {
     const { api, node } = this.#options
+
     switch (action.type) {
-      case 'create':
-        this.#upsert(service, { name: await api.create(service), node, status: null })
-        return this.#options.onBegin(service)
-      case 'write':
-        if (!(await api.write(service, action.name, action.content))) return this.#forget(service, action.name)
+      case 'create': {
+        const name = await api.create(service)
+        this.#upsert(service, { name, node, status: null })
+        this.#options.onBegin(service)
+        break
+      }
+      case 'write': {
+        const exists = await api.write(service, action.name, action.content)
+        if (!exists) {
+          this.#forget(service, action.name)
+          break
+        }
+
         // The watch may have reported the object's deletion before this response arrived.
-        if (!this.#known.get(service)?.some(({ name }) => name === action.name)) return
-        return this.#upsert(service, { name: action.name, node, status: action.content })
+        const isStillKnown = this.#known.get(service)?.some(({ name }) => name === action.name)
+        if (isStillKnown) this.#upsert(service, { name: action.name, node, status: action.content })
+        break
+      }
       case 'delete':
         await api.delete(action.name)
-        return this.#forget(service, action.name)
+        this.#forget(service, action.name)
+        break
     }
   }
 
   #recordObject(object: KubeObject, present: boolean): void {
     const parsed = parseL2OrBgpStatusObject(this.#options.statusKind, object)
-    if (!parsed) return this.#recordUnlabeled(object.metadata.name, present)
-
-    const { service, status } = parsed
-    if (present && status.node !== this.#options.node) return
-    if (present && this.#options.statusKind.isOnePerService) {
-      this.#writtenVersions.set(service, object.metadata.resourceVersion ?? '')
+    if (!parsed) {
+      this.#recordUnlabeled(object.metadata.name, present)
+      return
     }
 
-    const before = this.#known.get(service)?.find(({ name }) => name === status.name)
-    // Ignore the creation event, which can arrive after the status was written.
-    if (present && before?.status && !status.status) return
+    const { service, status: observed } = parsed
+    if (present) {
+      if (observed.node !== this.#options.node) return
+      if (this.#options.statusKind.isOnePerService) {
+        this.#writtenVersions.set(service, object.metadata.resourceVersion ?? '')
+      }
 
-    if (present) this.#upsert(service, { ...status, status: status.status && this.#interner.intern(status.status) })
-    else this.#forget(service, status.name)
+      // Ignore the creation event, which can arrive after the status was written.
+      const before = this.#known.get(service)?.find(({ name }) => name === observed.name)
+      if (before?.status && !observed.status) return
+
+      const status = observed.status && this.#interner.intern(observed.status)
+      this.#upsert(service, { ...observed, status })
+    } else {
+      this.#forget(service, observed.name)
+    }
+
     if (this.#isStarted) this.#queue.add(service)
   }
 

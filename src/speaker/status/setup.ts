@@ -105,14 +105,16 @@ function startAccessChecks(
 ): void {
   const podName = flags['pod-name']
   const event = new AccessEventWriter({ api, namespace, log, clock, node, podName, component: 'speaker' })
-  let last: readonly AccessProblem[] = []
+  let lastProblems: readonly AccessProblem[] = []
 
   const hooks = {
     async report(problems: readonly AccessProblem[]) {
+      const hasChanged = !isDeepStrictEqual(problems, lastProblems)
+      lastProblems = problems
+
       // The permission that was removed or restored may be the one to read the Pod.
-      const hasChanged = !isDeepStrictEqual(problems, last)
-      last = problems
-      reporter.setAccessProblems(problems, hasChanged ? await getOwner() : null)
+      const owner = hasChanged ? await getOwner() : null
+      reporter.setAccessProblems(problems, owner)
       await event.update(problems)
     },
     // The Nodes count too, because the memberlist shrinks during a partition.
@@ -151,9 +153,8 @@ function createStatusReporter(
   membership?.onEvent((event) => reporter.event(event))
   membership?.onChange(() => {
     reporter.onMembersChange()
-    reporter.setGossipFindings(
-      checkGossipPort(flags['node-name'], membership.config.bind.port, membership.speakerList.listLivePeers()),
-    )
+    const peers = membership.speakerList.listLivePeers()
+    reporter.setGossipFindings(checkGossipPort(flags['node-name'], membership.config.bind.port, peers))
   })
 
   conflicts.onEvent((event) => reporter.event(event))

@@ -15,7 +15,9 @@ export async function reportStartupError(
   options: SelfPodOptions & Readonly<{ node: string }>,
 ): Promise<void> {
   const { api, namespace, node, clock, log } = options
-  const owner = await fetchOwnPodOwnerReference(options, new AbortController().signal) // Closing the API client aborts the request.
+
+  const { signal } = new AbortController() // Closing the API client aborts the request.
+  const owner = await fetchOwnPodOwnerReference(options, signal)
   const common = { api, versions: new ResourceVersionTracker(), mayWrite: () => true, clock }
   const sink = createStatusWriter({ ...common, component: 'speaker', nodeName: node, getOwner: () => owner })
 

@@ -57,7 +57,10 @@ export class StatusObjectCountLimiter<Answer> {
   set(service: string, content: Answer | null): void {
     if (content === null) this.#contents.delete(service)
     else this.#contents.set(service, this.#interner.intern(content))
-    if (!this.updateMode() || content === null) this.#decide(service)
+
+    // A change of the mode re-evaluates the announced Services, but not a Service that was just removed.
+    const hasModeChanged = this.updateMode()
+    if (!hasModeChanged || content === null) this.#decide(service)
   }
 
   /**
@@ -72,7 +75,7 @@ export class StatusObjectCountLimiter<Answer> {
     if (isSampling === this.#isSampling) return false
 
     this.#isSampling = isSampling
-    for (const each of this.#contents.keys()) this.#decide(each)
+    for (const service of this.#contents.keys()) this.#decide(service)
     return true
   }
 
@@ -88,9 +91,11 @@ export class StatusObjectCountLimiter<Answer> {
 
     if (isRetained) this.#retain(service)
     else this.#release(service)
-    if (shouldWrite || isRetained) this.#published.add(service)
+
+    const isPublished = shouldWrite || isRetained
+    if (isPublished) this.#published.add(service)
     else this.#published.delete(service)
-    this.#options.publish(service, shouldWrite || isRetained ? content : null)
+    this.#options.publish(service, isPublished ? content : null)
   }
 
   #retain(service: string): void {

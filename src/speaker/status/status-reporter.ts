@@ -180,10 +180,12 @@ export class SpeakerStatusReporter {
   /** Lists the existing status objects and starts reconciling them. `owner` is the speaker's Pod. */
   async start(owner: OwnerReference | null): Promise<void> {
     this.#owner = owner
+
+    const reconcilers = [this.#l2Statuses, this.#bgpStatuses, this.#sessionStates]
     await this.#informers.start({
       onEvents: (events) => {
         for (const event of events) {
-          const isHandled = [this.#l2Statuses, this.#bgpStatuses, this.#sessionStates].some((one) => one.onEvent(event))
+          const isHandled = reconcilers.some((reconciler) => reconciler.onEvent(event))
           if (!isHandled) this.state.onEvent(event)
         }
       },
@@ -387,10 +389,10 @@ type InterfaceGetters = Pick<L2AnnouncementReporterOptions, 'localInterfaces' | 
 
 function createInterfaceGetters(options: SpeakerStatusReporterOptions): InterfaceGetters {
   return {
-    localInterfaces: memoizeByLinks(
-      options,
-      (links) => new Set(getNames(links.values().filter((link) => supportsArp(link) || supportsNdp(link)))),
-    ),
+    localInterfaces: memoizeByLinks(options, (links) => {
+      const usableLinks = links.values().filter((link) => supportsArp(link) || supportsNdp(link))
+      return new Set(getNames(usableLinks))
+    }),
     answeringInterfaces: memoizeByLinks(options, (links) => getNames(links.values().filter(supportsArp)).toSorted()),
   }
 }
