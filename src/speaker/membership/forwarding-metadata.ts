@@ -15,7 +15,7 @@ export type ForwardingMetadata = Readonly<{
   addresses: readonly Ip[]
   /** Whether the interface with the node's IPv4 InternalIP uses strict reverse-path filtering. */
   isStrict: boolean
-  /** The node's addresses on interfaces with a strict filter but without the default route. Absent if there are none. */
+  /** The node's addresses on interfaces with a strict filter but no default route. Absent if there are none. */
   filteredAddresses?: readonly Ip[]
   /** Set if no nftables agent writes the node's rules. The node may still have rules that were written earlier. */
   isAgentMissing?: boolean
