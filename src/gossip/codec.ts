@@ -205,8 +205,6 @@ export function encodeGossipMessage(message: GossipMessage): Uint8Array {
     case 'error':
       writeError(writer, message)
       break
-    default:
-      message satisfies never
   }
 
   return writer.finish()
