@@ -37,8 +37,8 @@ export class AllocationCounters {
   }
 
   /**
-   * Updates the counters with the result of reconciling one Service. `service` is the state before that, including its
-   * previous addresses.
+   * Updates the counters with the result of reconciling one Service. `service` is the Service before the reconcile,
+   * with its previous addresses.
    */
   recordResult(service: Service, { allocation, error }: ConvergeResult, table: Pick<AllocationTable, 'pool'>): void {
     const before = new Set(service.ingress.map(({ ip }) => ip))
@@ -46,10 +46,12 @@ export class AllocationCounters {
     if (allocation && addedCount > 0) {
       this.#allocated.set(allocation.pool, (this.#allocated.get(allocation.pool) ?? 0) + addedCount)
     }
+
     const ongoing = this.#ongoingFailures.get(service.key)
     const requestedPool = getAnnotation(service, 'address-pool') ?? ''
     const pool = table.pool(requestedPool) ? requestedPool : '' // An arbitrary pool name must not create a time series.
     if (error && ongoing?.reason === error.code && ongoing.pool === pool) return
+
     this.onServiceRemoved(service.key)
     if (error) this.#ongoingFailures.set(service.key, { pool, reason: error.code, sinceMs: this.#clock.monotonicMs() })
   }
@@ -58,6 +60,7 @@ export class AllocationCounters {
   onServiceRemoved(key: string): void {
     const failure = this.#ongoingFailures.get(key)
     if (!failure) return
+
     this.#ongoingFailures.delete(key)
     const cause = formatCauseKey(failure)
     this.#endedFailureCounts.set(cause, (this.#endedFailureCounts.get(cause) ?? 0) + this.#countOccurrences(failure))
@@ -82,6 +85,7 @@ export class AllocationCounters {
       const cause = formatCauseKey(failure)
       counts.set(cause, (counts.get(cause) ?? 0) + this.#countOccurrences(failure))
     }
+
     return { get: (cause) => counts.get(formatCauseKey(cause)) ?? 0 }
   }
 

@@ -33,9 +33,11 @@ export class ControlPlaneIndex {
 
   constructor(options: Options) {
     const { controlPlaneAddress: text = '', log } = options
+
     const ip = parseIp(text)
     this.#options = options
     this.#configured = ip ? [formatIp(ip)] : []
+
     // A typo must not keep the controller from allocating.
     if (!ip && text !== '') {
       log.error(
@@ -46,24 +48,28 @@ export class ControlPlaneIndex {
 
   onEvent({ type, object }: ObjectWatchEvent): void {
     if (object.kind !== 'Pod') return
+
     const key = getObjectKey(object)
     const before = this.#pods.get(key)
     const pod = type === 'applied' ? parseControlPlanePod(object, this.#options.namespace) : null
     if (pod) this.#pods.set(key, pod)
     else this.#pods.delete(key)
+
     if (before && before.address !== pod?.address) this.#retain(before.address)
     this.#model = undefined
   }
 
-  /** Returns the VIPs. It is the same array until something changes. */
+  /** Returns the VIPs. The same array is returned until a VIP changes. */
   list(model: Nodes): readonly ControlPlaneVip[] {
     if (model === this.#model) return this.#vips
+
     this.#model = model
     // A compromised worker can create mirror Pods. They must neither displace the real ones nor evict a Service.
     const isTrusted = ({ isMirror, node }: ControlPlanePod) => !isMirror || isControlPlaneNode(model?.nodes.get(node))
     const pods = [...this.#pods.values()].toSorted(
       (a, b) => Number(isTrusted(b)) - Number(isTrusted(a)) || compareStrings(a.node, b.node),
     )
+
     const addresses = new Set([...this.#configured, ...pods.map(({ address }) => address), ...this.#retained.keys()])
     const vips = [...addresses].slice(0, MAX_CONTROL_PLANE_VIPS).map((address) => {
       const own = pods.filter((pod) => pod.address === address)
@@ -71,6 +77,7 @@ export class ControlPlaneIndex {
       const isServing = own.some((pod) => pod.isReady && isTrusted(pod))
       return { address, isServing, pods: [...byNode.values()].slice(0, MAX_CONTROL_PLANE_NODES) }
     })
+
     if (!isDeepStrictEqual(vips, this.#vips)) this.#vips = vips
     return this.#vips
   }
@@ -81,6 +88,7 @@ export class ControlPlaneIndex {
 
   #retain(address: string): void {
     if (!this.#retained.has(address) && this.#retained.size >= MAX_CONTROL_PLANE_VIPS) return
+
     this.#retained.get(address)?.cancel()
     const timer = this.#options.clock.after(VIP_RETENTION_MS, () => {
       this.#retained.delete(address)

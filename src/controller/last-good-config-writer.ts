@@ -66,6 +66,7 @@ export class LastGoodConfigWriter {
   async load(): Promise<string | null> {
     const { clock, log } = this.#options
     const { signal } = this.#closing
+
     for (let failures = 1; !signal.aborted; failures++) {
       try {
         return await readLastGoodConfigMap(this.#options)
@@ -82,6 +83,7 @@ export class LastGoodConfigWriter {
   /** Schedules a write of the given valid configuration if it has changed. */
   save(config: LastGoodConfig): void {
     if (config === this.#config) return
+
     this.#config = config
     this.#options.onChange?.(config)
     this.#job.trigger()
@@ -106,6 +108,7 @@ export class LastGoodConfigWriter {
   async #write(): Promise<boolean> {
     const text = this.#config && serializeLastGoodConfig(this.#config)
     if (text === null || !this.#options.mayWrite()) return false
+
     this.#publisher.stored ??= await this.#readStored()
     return this.#publisher.publish(text)
   }
