@@ -41,8 +41,8 @@ export class AllocationCounters {
    * with its previous addresses.
    */
   recordResult(service: Service, { allocation, error }: ConvergeResult, table: Pick<AllocationTable, 'pool'>): void {
-    const before = new Set(service.ingress.map(({ ip }) => ip))
-    const addedCount = allocation?.ips.filter((ip) => !before.has(ip)).length ?? 0
+    const previousIps = new Set(service.ingress.map(({ ip }) => ip))
+    const addedCount = allocation?.ips.filter((ip) => !previousIps.has(ip)).length ?? 0
     if (allocation && addedCount > 0) {
       this.#allocated.set(allocation.pool, (this.#allocated.get(allocation.pool) ?? 0) + addedCount)
     }

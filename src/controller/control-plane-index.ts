@@ -64,17 +64,18 @@ export class ControlPlaneIndex {
     if (model === this.#model) return this.#vips
 
     this.#model = model
-    // A compromised worker can create mirror Pods. They must neither displace the real ones nor evict a Service.
+
+    // A compromised worker can create mirror Pods. Such Pods must neither displace the real ones nor evict a Service.
     const isTrusted = ({ isMirror, node }: ControlPlanePod) => !isMirror || isControlPlaneNode(model?.nodes.get(node))
-    const pods = [...this.#pods.values()].toSorted(
-      (a, b) => Number(isTrusted(b)) - Number(isTrusted(a)) || compareStrings(a.node, b.node),
-    )
+    const podsByNodeName = [...this.#pods.values()].toSorted((a, b) => compareStrings(a.node, b.node))
+    const pods = [...podsByNodeName.filter(isTrusted), ...podsByNodeName.filter((pod) => !isTrusted(pod))]
 
     const addresses = new Set([...this.#configured, ...pods.map(({ address }) => address), ...this.#retained.keys()])
     const vips = [...addresses].slice(0, MAX_CONTROL_PLANE_VIPS).map((address) => {
-      const own = pods.filter((pod) => pod.address === address)
-      const byNode = new Map(own.flatMap((pod) => (pod.node === '' ? [] : [[pod.node, pod]])))
-      const isServing = own.some((pod) => pod.isReady && isTrusted(pod))
+      const vipPods = pods.filter((pod) => pod.address === address)
+      const scheduledPods = vipPods.filter((pod) => pod.node !== '')
+      const byNode = new Map(scheduledPods.map((pod) => [pod.node, pod]))
+      const isServing = vipPods.some((pod) => pod.isReady && isTrusted(pod))
       return { address, isServing, pods: [...byNode.values()].slice(0, MAX_CONTROL_PLANE_NODES) }
     })
 

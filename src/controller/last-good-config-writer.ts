@@ -73,7 +73,9 @@ export class LastGoodConfigWriter {
       } catch (error) {
         if (!(error instanceof OperationalError)) throw error
         log.warn('the last valid configuration cannot be read', { error: error.message })
-        if (!(error instanceof KubeError) || PERMANENT_ERROR_CODES.has(error.kind.code)) return null
+
+        const isTransient = error instanceof KubeError && !PERMANENT_ERROR_CODES.has(error.kind.code)
+        if (!isTransient) return null
         await sleep(clock, computeRetryDelayMs(failures + 1, error.kind.retryAfterMs, Math.random()), signal)
       }
     }
