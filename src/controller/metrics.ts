@@ -60,12 +60,15 @@ export function registerServiceMetrics(
     .gauge('metallb_services_unannounced', 'Services whose address no node announces, by reason.', ['reason'])
     .setCollector(function* () {
       if (!view.isLeader()) return
+
       const counts = new Map<string, number>()
       for (const { condition, reason } of listUnhealthyServices(view)) {
         if (condition === 'Announced') counts.set(reason, (counts.get(reason) ?? 0) + 1)
       }
+
       for (const reason of UNHEALTHY_REASONS) yield [{ reason }, counts.get(reason) ?? 0]
     })
+
   metrics
     .gauge(
       'metallb_service_unhealthy',
@@ -119,9 +122,11 @@ export function registerAllocatorMetrics(
       .gauge(name, help, ['pool'])
       .setCollector(() => getPoolCounters().map((pool) => [{ pool: pool.name }, Number(stat(pool))]))
   }
+
   metrics
     .counter('metallb_allocator_addresses_allocated_total', 'Number of addresses allocated to Services.', ['pool'])
     .setCollector(() => getPoolCounters().map(({ name }) => [{ pool: name }, allocations.getAllocatedCount(name)]))
+
   metrics
     .counter(
       'metallb_allocator_allocation_failures_total',

@@ -51,6 +51,7 @@ export class NewPoolProbeWaiter {
   update(model: ConfigModel | null): ReadonlySet<string> {
     if (model !== this.#model) this.#configure(model)
     if (this.#timers.size === 0) return new Set()
+
     const speakers = this.#options
       .listProbeProgress()
       .filter(({ node }) => model?.nodes.get(node)?.isUnreachable === false)
@@ -67,10 +68,12 @@ export class NewPoolProbeWaiter {
     this.#model = model
     this.#candidates = new Map(model ? listCandidates(model).map((one) => [one.pool.name, one]) : [])
     if (isFirst) return
+
     for (const [name, { id, isAdvertised }] of this.#candidates) {
       const previous = before.get(name)
       const isNew = previous?.id !== id || (isAdvertised && !previous.isAdvertised)
       if (!isNew || this.#timers.has(name)) continue
+
       const expire = () => {
         this.#timers.delete(name)
         this.#options.onTimeout()
@@ -95,10 +98,12 @@ function listCandidates({ pools, l2ByPool, bgpByPool }: ConfigModel): readonly C
 /** Returns whether the pool is in a probed network in which no speaker has finished probing it yet. */
 function isProbeExpected(candidate: Candidate | undefined, speakers: readonly NewPoolProbeProgress[]): boolean {
   if (!candidate) return false
+
   const pending = new Set(speakers.flatMap(({ probedNetworks }) => probedNetworks))
   for (const { probedNetworks, probedPools } of speakers) {
     if (probedPools.includes(candidate.id)) for (const prefix of probedNetworks) pending.delete(prefix)
   }
+
   return pending.values().some((prefix) => {
     const network = parseCidr(prefix)
     return network !== undefined && doesPoolOverlapNetwork(candidate.pool, network)

@@ -44,8 +44,8 @@ const WRITE_INTERVAL_MS = 1000
 
 /**
  * Publishes a ConfigMap with the addresses that speakers may announce for Services of other load balancer classes
- * (model/pool/other-class-address-allowlist.ts). An address is approved if its pool lists the class and it is not reserved or retained
- * for another Service. Every replica tracks the objects; only the leader writes.
+ * (model/pool/other-class-address-allowlist.ts). An address is approved if its pool lists the class and the address is
+ * not reserved or retained for another Service. Every replica tracks the objects; only the leader writes.
  */
 export class OtherClassAddressApprover {
   readonly #options: OtherClassAddressApproverOptions
@@ -85,6 +85,7 @@ export class OtherClassAddressApprover {
   apply(event: ObjectWatchEvent): void {
     const { type, object } = event
     if (object.metadata.namespace !== this.#options.namespace) return
+
     if (isApprovedAddressesConfigMap(object)) {
       this.#stored = type === 'applied' ? object : null
       this.#isStale = true
@@ -100,9 +101,11 @@ export class OtherClassAddressApprover {
    */
   setService(key: string, service: ForeignService | undefined): void {
     const before = [this.#classes.get(key), ...this.#addresses.get(key)].join()
+
     if (service) this.#classes.set(key, service.loadBalancerClass ?? NO_LB_CLASS)
     else this.#classes.delete(key)
     this.#addresses.set(key, service ? getStatusAddresses(service) : [])
+
     this.#isStale ||= before !== [this.#classes.get(key), ...this.#addresses.get(key)].join()
   }
 
@@ -125,6 +128,7 @@ export class OtherClassAddressApprover {
    */
   publish(): void {
     if (this.#isLeading && !this.#isStale) return
+
     this.#isLeading = true
     this.#isStale = false
     this.#job.trigger()
@@ -161,6 +165,7 @@ export class OtherClassAddressApprover {
         return isListed && this.#reservations.isAllowed(service, address) ? [approval] : []
       }),
     )
+
     const selected = new Set<string>()
     const counts = new Map<string, number>()
     for (const approval of valid.toSorted((a, b) => Number(stored.has(b)) - Number(stored.has(a)))) {
@@ -170,6 +175,7 @@ export class OtherClassAddressApprover {
       counts.set(namespace, count + 1)
       selected.add(approval)
     }
+
     const omitted = valid.find((approval) => !selected.has(approval))
     if (omitted !== undefined && !this.#wasTruncated) {
       this.#options.log.warn(
@@ -184,8 +190,10 @@ export class OtherClassAddressApprover {
     const object = this.#stored
     const isNeeded = object !== null || this.#pools?.pools.some(({ announceClasses }) => announceClasses.length > 0)
     if (!this.#isLeading || !isNeeded) return false
+
     this.#publisher.stored = object && parseApprovedAddresses(object)
     const approvals = this.#selectApprovals(this.#publisher.stored ?? new Set())
+
     try {
       // The resourceVersion precondition prevents a former leader from overwriting a newer list.
       const hasWritten = await this.#publisher.publish(approvals, object?.metadata.resourceVersion)

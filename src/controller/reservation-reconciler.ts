@@ -79,8 +79,10 @@ export class ReservationReconciler {
     this.#writer = new StatusWriteQueue(sink, log, clock)
     this.#termStartMs = clock.wallMs()
     this.#clockOffsetMs = this.#termStartMs - clock.monotonicMs()
+
     allocator.retention.onRelease = (service, ips, reason) =>
       log.info(`${ips.join(' and ')} is no longer retained for ${service}: ${reason}`, { service, ips })
+
     for (const [name, { reservation }] of reservationStore.reservations) allocator.reservations.set(name, reservation)
     this.#load([...reservationStore.retentionRecords.values()].filter((record) => record !== null))
     for (const service of reservationStore.retentionRecords.keys()) allocator.retention.changed.add(service)
@@ -90,20 +92,24 @@ export class ReservationReconciler {
   onChange(change: ReservationChange): void {
     const { reservationStore, services } = this.#options
     const { retention, reservations, table } = this.#allocator
+
     if ('reservation' in change) {
       reservations.set(change.reservation, reservationStore.reservations.get(change.reservation)?.reservation ?? null)
       return
     }
+
     const { service, type } = change
     const record = reservationStore.retentionRecords.get(service)
     if (type === 'deleted' && !this.#deleting.delete(service)) {
       retention.release(service, 'its AddressReservation was deleted')
       if (services.get(service)) this.#allocator.requeue(service)
     }
+
     // A record older than this term was unreadable when the term began, or was restored from a backup.
     if (type === 'created' && record && record.sinceMs < this.#termStartMs && !table.reservations.getRecord(service)) {
       this.#load([record])
     }
+
     retention.changed.add(service)
   }
 
@@ -120,11 +126,13 @@ export class ReservationReconciler {
     const [wallMs, monotonicMs] = [clock.wallMs(), clock.monotonicMs()]
     const jumpMs = wallMs - monotonicMs - this.#clockOffsetMs
     this.#clockOffsetMs += jumpMs
+
     if (Math.abs(jumpMs) >= MIN_CLOCK_JUMP_MS) {
       log.warn('the system clock jumped; retained addresses will not expire early because of it', {
         details: { jumpSeconds: Math.round(jumpMs / 1000) },
       })
     }
+
     this.#allocator.retention.advance(wallMs, monotonicMs)
   }
 
@@ -136,11 +144,13 @@ export class ReservationReconciler {
       this.#writeRetentionRecord(service)
       yield
     }
+
     for (const name of reservations.changed) {
       reservations.changed.delete(name)
       this.#writeReservationStatus(name)
       yield
     }
+
     this.#scheduleExpiryCheck()
     this.#scheduleRetry()
   }
@@ -166,6 +176,7 @@ export class ReservationReconciler {
         { services: services.slice(0, MAX_LOGGED_SERVICES) },
       )
     }
+
     for (const { service } of stored) if (this.#options.services.get(service)) this.#allocator.requeue(service)
   }
 
@@ -173,12 +184,14 @@ export class ReservationReconciler {
     const { reservationStore, namespace } = this.#options
     const [name, record] = [getRetentionRecordName(service), this.#allocator.table.reservations.getRecord(service)]
     const stored = reservationStore.retentionRecords.get(service)
+
     this.#unstored.delete(service)
     if (!record && stored === undefined) {
       // If a write is in flight, its watch event triggers this function again.
       this.#pending.delete(name)
       return this.#writer.forget({ kind: RESERVATION_KIND, namespace, name })
     }
+
     const status = record ? buildRetentionStatus(record) : {}
     if (isDeepStrictEqual(status, this.#pending.get(name) ?? (stored && buildRetentionStatus(stored)))) return
     if (!record) this.#deleting.add(service)
@@ -189,13 +202,16 @@ export class ReservationReconciler {
     const { reservationStore, services, clock, log, namespace } = this.#options
     const [state, stored] = [this.#allocator.reservations.getStatus(name), reservationStore.reservations.get(name)]
     if (!state || !stored) return
+
     const history = this.#allocator.reservations.buildHistory(name, (key) => services.get(key)?.current.ips ?? [])
     const desired = { ...state, ...history }
     const current = this.#pending.get(name) ?? stored.status
     if (Object.entries(desired).every(([field, value]) => isDeepStrictEqual(current[field], value))) return
+
     const before: Partial<Record<keyof AddressReservationStatus, unknown>> = current
     const since = before.service === state.service ? before.since : undefined
     this.#send(name, { ...desired, since: since ?? new Date(clock.wallMs()).toISOString() })
+
     if (state.message === '' || state.message === before.message) return
     const { uid } = stored
     const { message } = state
@@ -211,12 +227,15 @@ export class ReservationReconciler {
     const { reservationStore, namespace } = this.#options
     const object = { kind: RESERVATION_KIND, namespace, name }
     this.#pending.set(name, status)
+
     this.#writer.enqueueStatus({ object, status, annotations: {} }, (outcome) => {
       if (this.#pending.get(name) === status) this.#pending.delete(name)
+      // A write to a manifest directory has no resourceVersion.
       if (outcome.type === 'written' && outcome.resourceVersion === undefined) {
         reservationStore.onStatusWritten(name, status)
         if (!isAddressRetentionRecord(object)) this.onChange({ reservation: name })
       }
+
       if (outcome.type === 'written') this.#requeue(this.#unstored)
       else if (outcome.type === 'gone' && isAddressRetentionRecord(object) && 'state' in status) {
         this.#onCrdMissing(parseRetentionRecordName(name))
@@ -228,6 +247,7 @@ export class ReservationReconciler {
     const { log, trigger } = this.#options
     this.#unstored.add(service)
     if (!this.#retry) trigger()
+
     if (this.#hasLoggedMissingCrd) return
     this.#hasLoggedMissingCrd = true
     log.warn('retained addresses will be lost on restart: apply the CRD addressreservations.ipam.metallb.io')
@@ -254,9 +274,11 @@ export class ReservationReconciler {
     const { clock, trigger } = this.#options
     const { nextExpiryMs } = this.#allocator.retention
     if (nextExpiryMs === this.#timerDeadlineMs) return
+
     this.#timer?.cancel()
     this.#timerDeadlineMs = nextExpiryMs
     if (nextExpiryMs === Number.POSITIVE_INFINITY) return
+
     const { min, max } = EXPIRY_CHECK_INTERVAL_MS
     const delayMs = Math.min(Math.max(nextExpiryMs - clock.monotonicMs(), min), max)
     this.#timer = clock.after(delayMs, () => {
