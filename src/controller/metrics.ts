@@ -76,7 +76,8 @@ export function registerServiceMetrics(
       ['service', 'condition', 'reason'],
     )
     .setCollector(function* () {
-      if (view.isLeader()) for (const labels of listUnhealthyServices(view)) yield [labels, 1]
+      if (!view.isLeader()) return
+      for (const labels of listUnhealthyServices(view)) yield [labels, 1]
     })
 }
 
@@ -136,7 +137,10 @@ export function registerAllocatorMetrics(
     .setCollector(function* () {
       const failures = allocations.getFailureCounts()
       const pools = getPoolCounters()
-      for (const pool of pools.length === 0 ? [] : ['', ...pools.map(({ name }) => name)]) {
+      if (pools.length === 0) return
+
+      // The empty name stands for the Services that request no pool or an unknown one.
+      for (const pool of ['', ...pools.map(({ name }) => name)]) {
         for (const reason of ALLOCATION_ERROR_CODES) yield [{ pool, reason }, failures.get({ pool, reason })]
       }
     })

@@ -64,13 +64,16 @@ export class NewPoolProbeWaiter {
   }
 
   #configure(model: ConfigModel | null): void {
-    const [isFirst, before] = [this.#model === undefined, this.#candidates]
+    const isFirst = this.#model === undefined
+    const previousCandidates = this.#candidates
+
+    const candidates = model ? listCandidates(model) : []
     this.#model = model
-    this.#candidates = new Map(model ? listCandidates(model).map((one) => [one.pool.name, one]) : [])
+    this.#candidates = new Map(candidates.map((candidate) => [candidate.pool.name, candidate]))
     if (isFirst) return
 
     for (const [name, { id, isAdvertised }] of this.#candidates) {
-      const previous = before.get(name)
+      const previous = previousCandidates.get(name)
       const isNew = previous?.id !== id || (isAdvertised && !previous.isAdvertised)
       if (!isNew || this.#timers.has(name)) continue
 
@@ -101,7 +104,8 @@ function isProbeExpected(candidate: Candidate | undefined, speakers: readonly Ne
 
   const pending = new Set(speakers.flatMap(({ probedNetworks }) => probedNetworks))
   for (const { probedNetworks, probedPools } of speakers) {
-    if (probedPools.includes(candidate.id)) for (const prefix of probedNetworks) pending.delete(prefix)
+    if (!probedPools.includes(candidate.id)) continue
+    for (const prefix of probedNetworks) pending.delete(prefix)
   }
 
   return pending.values().some((prefix) => {

@@ -91,7 +91,8 @@ export class OtherClassAddressApprover {
       this.#isStale = true
     } else if (object.kind === RESERVATION_KIND) {
       const changed = this.#reservations.apply(event)
-      this.#isStale ||= changed.some((address) => this.#addresses.findFirstService(address, '') !== undefined)
+      const affectsService = (address: string) => this.#addresses.findFirstService(address, '') !== undefined
+      this.#isStale ||= changed.some(affectsService)
     }
   }
 
@@ -100,13 +101,14 @@ export class OtherClassAddressApprover {
    * controller handles.
    */
   setService(key: string, service: ForeignService | undefined): void {
-    const before = [this.#classes.get(key), ...this.#addresses.get(key)].join()
+    const before = [this.#classes.get(key), ...this.#addresses.get(key)]
 
     if (service) this.#classes.set(key, service.loadBalancerClass ?? NO_LB_CLASS)
     else this.#classes.delete(key)
     this.#addresses.set(key, service ? getStatusAddresses(service) : [])
 
-    this.#isStale ||= before !== [this.#classes.get(key), ...this.#addresses.get(key)].join()
+    const after = [this.#classes.get(key), ...this.#addresses.get(key)]
+    this.#isStale ||= !isDeepStrictEqual(before, after)
   }
 
   /** Sets the address pools in use and marks the approval list as stale. */
@@ -149,26 +151,36 @@ export class OtherClassAddressApprover {
     return (ip && this.#pools?.poolIndex.find(ip)?.announceClasses) ?? null
   }
 
+  /** Returns the approvals that are valid, regardless of the limits. `stored` holds the published approvals. */
+  #listValidApprovals(stored: ReadonlySet<string>): readonly string[] {
+    const valid: string[] = []
+    for (const [service, className] of this.#classes) {
+      for (const address of this.#addresses.get(service)) {
+        const approval = formatApprovedAddressEntry(service, address)
+        const vip = this.#vips.find((candidate) => candidate.address === address)
+        if (vip && isDeniedAsVip({ ...vip, kind: 'controlPlane' }, stored.has(approval))) continue
+
+        // Speakers may still have a pool that this controller lacks, for example while the CRDs are being restored. They
+        // check the pool themselves, so a stored approval is kept, but none is added.
+        const isListed = this.#findClasses(address)?.includes(className) ?? stored.has(approval)
+        if (isListed && this.#reservations.isAllowed(service, address)) valid.push(approval)
+      }
+    }
+    return valid
+  }
+
   /**
    * Returns the valid approvals, truncated to the per-namespace and total limits. Already published approvals take
    * precedence, so that a full list never withdraws an address.
    */
   #selectApprovals(stored: ReadonlySet<string>): ReadonlySet<string> {
-    const valid = [...this.#classes].flatMap(([service, className]) =>
-      this.#addresses.get(service).flatMap((address) => {
-        const approval = formatApprovedAddressEntry(service, address)
-        const vip = this.#vips.find((one) => one.address === address)
-        if (vip && isDeniedAsVip({ ...vip, kind: 'controlPlane' }, stored.has(approval))) return []
-        // Speakers may still have a pool that this controller lacks, for example while the CRDs are being restored. They
-        // check the pool themselves, so a stored approval is kept, but none is added.
-        const isListed = this.#findClasses(address)?.includes(className) ?? stored.has(approval)
-        return isListed && this.#reservations.isAllowed(service, address) ? [approval] : []
-      }),
-    )
+    const valid = this.#listValidApprovals(stored)
+    const published = valid.filter((approval) => stored.has(approval))
+    const unpublished = valid.filter((approval) => !stored.has(approval))
 
     const selected = new Set<string>()
     const counts = new Map<string, number>()
-    for (const approval of valid.toSorted((a, b) => Number(stored.has(b)) - Number(stored.has(a)))) {
+    for (const approval of [...published, ...unpublished]) {
       const namespace = getNamespaceOfServiceKey(approval)
       const count = counts.get(namespace) ?? 0
       if (count >= MAX_APPROVED_ADDRESSES_PER_NAMESPACE || selected.size >= MAX_APPROVED_ADDRESSES) continue

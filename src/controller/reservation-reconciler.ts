@@ -100,13 +100,17 @@ export class ReservationReconciler {
 
     const { service, type } = change
     const record = reservationStore.retentionRecords.get(service)
-    if (type === 'deleted' && !this.#deleting.delete(service)) {
-      retention.release(service, 'its AddressReservation was deleted')
-      if (services.get(service)) this.#allocator.requeue(service)
+    if (type === 'deleted') {
+      const wasDeletedByThisLeader = this.#deleting.delete(service)
+      if (!wasDeletedByThisLeader) {
+        retention.release(service, 'its AddressReservation was deleted')
+        if (services.get(service)) this.#allocator.requeue(service)
+      }
     }
 
     // A record older than this term was unreadable when the term began, or was restored from a backup.
-    if (type === 'created' && record && record.sinceMs < this.#termStartMs && !table.reservations.getRecord(service)) {
+    const isOlderThanTerm = record && record.sinceMs < this.#termStartMs
+    if (type === 'created' && isOlderThanTerm && !table.reservations.getRecord(service)) {
       this.#load([record])
     }
 
@@ -123,7 +127,9 @@ export class ReservationReconciler {
   /** Passes the current time to the allocator and logs clock jumps. Call this before any other allocator update. */
   advanceClock(): void {
     const { clock, log } = this.#options
-    const [wallMs, monotonicMs] = [clock.wallMs(), clock.monotonicMs()]
+    const wallMs = clock.wallMs()
+    const monotonicMs = clock.monotonicMs()
+
     const jumpMs = wallMs - monotonicMs - this.#clockOffsetMs
     this.#clockOffsetMs += jumpMs
 
@@ -177,36 +183,44 @@ export class ReservationReconciler {
       )
     }
 
-    for (const { service } of stored) if (this.#options.services.get(service)) this.#allocator.requeue(service)
+    for (const { service } of stored) {
+      if (this.#options.services.get(service)) this.#allocator.requeue(service)
+    }
   }
 
   #writeRetentionRecord(service: string): void {
     const { reservationStore, namespace } = this.#options
-    const [name, record] = [getRetentionRecordName(service), this.#allocator.table.reservations.getRecord(service)]
+    const name = getRetentionRecordName(service)
+    const record = this.#allocator.table.reservations.getRecord(service)
     const stored = reservationStore.retentionRecords.get(service)
 
     this.#unstored.delete(service)
     if (!record && stored === undefined) {
       // If a write is in flight, its watch event triggers this function again.
       this.#pending.delete(name)
-      return this.#writer.forget({ kind: RESERVATION_KIND, namespace, name })
+      this.#writer.forget({ kind: RESERVATION_KIND, namespace, name })
+      return
     }
 
     const status = record ? buildRetentionStatus(record) : {}
-    if (isDeepStrictEqual(status, this.#pending.get(name) ?? (stored && buildRetentionStatus(stored)))) return
+    const current = this.#pending.get(name) ?? (stored && buildRetentionStatus(stored))
+    if (isDeepStrictEqual(status, current)) return
+
     if (!record) this.#deleting.add(service)
     this.#send(name, status)
   }
 
   #writeReservationStatus(name: string): void {
     const { reservationStore, services, clock, log, namespace } = this.#options
-    const [state, stored] = [this.#allocator.reservations.getStatus(name), reservationStore.reservations.get(name)]
+    const state = this.#allocator.reservations.getStatus(name)
+    const stored = reservationStore.reservations.get(name)
     if (!state || !stored) return
 
     const history = this.#allocator.reservations.buildHistory(name, (key) => services.get(key)?.current.ips ?? [])
     const desired = { ...state, ...history }
     const current = this.#pending.get(name) ?? stored.status
-    if (Object.entries(desired).every(([field, value]) => isDeepStrictEqual(current[field], value))) return
+    const isUpToDate = Object.entries(desired).every(([field, value]) => isDeepStrictEqual(current[field], value))
+    if (isUpToDate) return
 
     const before: Partial<Record<keyof AddressReservationStatus, unknown>> = current
     const since = before.service === state.service ? before.since : undefined
