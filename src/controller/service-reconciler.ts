@@ -90,9 +90,11 @@ export class ServiceReconciler {
     const { services, statuses, sink, log, clock, namespace, installation, findWriter } = options
     this.#options = options
     this.#log = new ServiceEventLogger(log, clock)
+
     this.#allocator = new Allocator(services, (service) => this.#shouldDefer(service))
     for (const { service } of services.foreign.values()) this.#allocator.onForeignService(service)
     this.#reservationReconciler = new ReservationReconciler(this.#allocator, options)
+
     const { table } = this.#allocator
     const requeue = (key: string) => this.requeue(key)
     const requeueAll = (keys: Iterable<string>) => {
@@ -102,6 +104,7 @@ export class ServiceReconciler {
       ? new MissingPoolGracePeriod({ table, installation, clock, log, requeue: requeueAll })
       : null
     this.#poolChangeGrace = installation ? new PoolChangeGracePeriod({ table, clock, requeue }) : null
+
     this.#writer = new StatusWriteQueue(sink, log, clock)
     this.#statusWriter = new ServiceStatusWriter({
       services,
@@ -111,9 +114,11 @@ export class ServiceReconciler {
       requeue,
       onWritten: (key) => this.#reservationReconciler.onServiceWritten(key),
     })
+
     const common = { statuses, writer: this.#writer, clock, namespace }
     const listDesired = () => [...buildPoolStatuses(table, statuses), ...options.listPeerStatuses()]
     this.#counterWriter = new PoolAndPeerStatusWriter({ ...common, listDesired })
+
     const recordEvent = this.#writer.enqueueEvent.bind(this.#writer)
     this.#configErrorEvents = new ConfigErrorEventRecorder({ clock, recordEvent, getUid: options.getUid })
     const writeCondition = (key: string, condition: ServiceCondition) => this.#writeYieldedCondition(key, condition)
@@ -133,6 +138,7 @@ export class ServiceReconciler {
     if (type === 'changed') this.#allocator.onServiceChanged(key)
     this.#allocator.reservations.onServiceStored(key)
     if (type === 'gone') this.#onServiceRemoved(key, object)
+
     const foreign = this.#options.services.foreign.get(key)
     if (foreign) this.#allocator.onForeignService(foreign.service)
     else if (type === 'foreign') this.#allocator.onServiceDeleted(key)
@@ -165,11 +171,13 @@ export class ServiceReconciler {
   setAnnouncedCondition(key: string, condition: ServiceCondition): void {
     const entry = this.#options.services.get(key)
     if (!entry) return
+
     const { status, reason, message } = condition
-    // The watch event of an earlier write can arrive while this condition is pending, which causes it to be set a
+    // The watch event of an earlier write can arrive while this condition is pending. The same condition is then set a
     // second time.
     const isRepeated = entry.pendingAnnounced?.reason === reason && entry.pendingAnnounced.message === message
     entry.pendingAnnounced = condition
+
     if (status === 'False' && !isRepeated) {
       const event = createWarningEvent('notAnnounced', `${message} (${reason})`)
       this.#recordEvent(entry, isIntentionallyNotAnnounced(reason) ? { ...event, type: 'Normal' } : event, {
@@ -191,6 +199,7 @@ export class ServiceReconciler {
    */
   configure(model: Pick<ConfigModel, 'pools' | 'pendingPools'>, error: string): void {
     if (!this.#allocator.configure(model, error)) return
+
     this.#missingPoolGrace?.onPoolsChanged()
     const { services, log } = this.#options
     log.info('configuration in use', { details: { pools: model.pools.length, services: services.size } })
@@ -227,12 +236,15 @@ export class ServiceReconciler {
   *reconcile(): Generator<void> {
     this.#reservationReconciler.advanceClock()
     yield* this.#applyAll(this.#allocator.reconcile())
+
     if (!this.#isClosed) yield* this.#reservationReconciler.write()
+
     for (const notice of this.#allocator.reportConflicts()) {
       if (this.#isClosed) break
       if (notice) this.#warn(notice)
       yield
     }
+
     if (!this.#isClosed) this.#missingPoolGrace?.onPassComplete()
     this.#counterWriter.trigger()
   }
@@ -274,11 +286,13 @@ export class ServiceReconciler {
 
   #apply({ entry, service, result, newEvents, isFirst }: AllocationDecision<CachedService>): void {
     this.#options.allocations.recordResult(service, result, this.#allocator.table)
+
     if (!result.allocation) entry.pendingAnnounced = null
     const isChanged = this.#statusWriter.sync(
       entry,
       buildDesiredStatus(result, entry.pendingAnnounced ?? entry.current.announced),
     )
+
     // If the status already matches, the previous leader has recorded the events. Warnings are still logged, because
     // this replica has a separate log.
     const isAlreadyRecorded = isFirst && !isChanged
@@ -286,6 +300,7 @@ export class ServiceReconciler {
     if (!isAlreadyRecorded && !newEvents.some(({ reason }) => reason === CLEAR_ASSIGNMENT)) {
       this.#log.logRelease(service.key, released)
     }
+
     for (const event of newEvents) {
       const logFields = event.reason === CLEAR_ASSIGNMENT ? released : toLogFields(result)
       if (!isAlreadyRecorded) this.#recordEvent(entry, event, logFields)
@@ -317,6 +332,7 @@ export class ServiceReconciler {
   #writeYieldedCondition(key: string, condition: ServiceCondition): void {
     const entry = this.#options.services.get(key)
     if (!entry) return
+
     this.#statusWriter.write(entry, {
       ips: entry.current.ips,
       pool: null,

@@ -2,7 +2,7 @@
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
 import { type Ip, parseIp } from '../../net/ip.ts'
 
-/** An address with its user, such as `Service shop/web`. `pool` is the pool that allocated it to a Service, if any did. */
+/** An address with its user, such as `Service shop/web`. `pool` is set if a pool allocated the address to a Service. */
 export type AddressInUse = Readonly<{ ip: Ip; user: string; pool: string | null }>
 
 /** Lists the addresses that Services have or are about to get, and those that are reserved or retained. */
@@ -17,21 +17,26 @@ export function listAddressesInUse({
       if (ip) found.push({ ip, user, pool })
     }
   }
+
   for (const { service, current, pending } of services.values()) {
     add(new Set([...current.ips, ...(pending?.ips ?? [])]), `Service ${service.key}`, current.pool)
   }
+
   // Speakers announce the Services of other classes only while their addresses are in a pool.
   for (const [key, { service }] of services.foreign) {
     const addresses = service.ingress.map(({ ip }) => ip)
     add(addresses, `Service ${key}`)
   }
+
   for (const [name, { reservation }] of reservationStore.reservations) {
     add(reservation.addresses, `AddressReservation ${name}`)
   }
+
   for (const [key, record] of reservationStore.retentionRecords) {
     // A record stays InUse for a moment after its Service is deleted, and only then becomes Retained.
     const willBeRetained = record?.state === 'InUse' && record.retainMs > 0 && !services.get(key)
     if (record?.state === 'Retained' || willBeRetained) add(record.addresses, `the retention for Service ${key}`)
   }
+
   return found
 }

@@ -50,6 +50,7 @@ export type DefaultPoolPlan = Readonly<{ write: DefaultPoolWrite | null; warning
 export function planDefaultPool(input: DefaultPoolInput): DefaultPoolPlan {
   const invalid = input.addresses.map(parseAddressBlock).find((block) => 'code' in block)
   if (invalid) return refuse(`${endSentence(invalid.message)} Correct the value`)
+
   const desired = parseValidBlocks(input.addresses)
   const pool = findDefaultObject(input.configuration, IP_ADDRESS_POOLS)
   if (pool && !isManagedByController(pool)) {
@@ -57,6 +58,7 @@ export function planDefaultPool(input: DefaultPoolInput): DefaultPoolPlan {
       `IPAddressPool default was not created from it. Empty the value, or let the controller manage that pool with the label ${MANAGED_BY.key}=${MANAGED_BY.value}`,
     )
   }
+
   const stranded = findAddressOfLostPool(input, desired)
   if (stranded) {
     return refuse(
@@ -69,6 +71,7 @@ export function planDefaultPool(input: DefaultPoolInput): DefaultPoolPlan {
   const addresses = [...desired, ...kept].map(({ text }) => text)
   const warnings = kept.map(describeKeptRange)
   if (pool && addresses.join() === current.join()) return planAdvertisement(input, warnings)
+
   const error = findBlockingError(input, pool, [...desired, ...kept])
   if (error !== undefined) return refuse(error)
   return { write: buildWrite(IP_ADDRESS_POOLS, pool, { addresses }), warnings }
@@ -106,14 +109,17 @@ function planAdvertisement({ configuration }: DefaultPoolInput, warnings: readon
     if (!model || !isKnown || model.l2ByPool.has(DEFAULT_POOL_NAME) || model.bgpByPool.has(DEFAULT_POOL_NAME)) {
       return { write: null, warnings }
     }
+
     const reason =
       'L2Advertisement default was not created from it and does not select pool default. Add the pool to its spec.ipAddressPools, or rename it'
     return { write: null, warnings: [buildNotAppliedWarning(reason), ...warnings] }
   }
+
   const spec = v.parse(L2AdvertisementSpecFields, advertisement?.spec)
   const pools = spec.ipAddressPools.filter((name) => typeof name === 'string')
   const selectsAllPools = pools.length === 0 && spec.ipAddressPoolSelectors.length === 0
   if (advertisement && (selectsAllPools || pools.includes(DEFAULT_POOL_NAME))) return { write: null, warnings }
+
   return {
     write: buildWrite(L2_ADVERTISEMENTS, advertisement, { ipAddressPools: [...pools, DEFAULT_POOL_NAME] }),
     warnings,
@@ -142,6 +148,7 @@ function findRangesToKeep(
     obsolete.push(...subtractBlocks(block, [...desired, ...obsolete]))
   }
   if (obsolete.length === 0) return []
+
   // A pool that replaces this one (metallb.io/replaces) keeps the addresses in its own ranges valid.
   const others = configuration.model?.pools.flatMap(({ name, blocks }) => (name === DEFAULT_POOL_NAME ? [] : blocks))
   const all = listAddressesInUse()
@@ -186,9 +193,11 @@ function findBlockingError(
   const { problems, staleParts } = configuration.previewMerge([
     { apiVersion: `${group}/${version}`, kind, metadata, ...pool, spec },
   ])
+
   const known = new Set(configuration.problems.map(formatProblem))
   const added = problems.find((problem) => problem.severity === 'error' && !known.has(formatProblem(problem)))
   if (added) return added.message
+
   const removesRange = parseValidBlocks(readAddresses(pool)).some((old) => subtractBlocks(old, blocks).length > 0)
   if (!removesRange || !staleParts.some(({ part }) => part === 'pools')) return undefined
   return `no range is removed until the pools are valid again: ${formatStaleConfigCause('pools', problems)}`

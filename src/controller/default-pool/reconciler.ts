@@ -42,17 +42,20 @@ export type DefaultPoolOptions = Readonly<{
  * after a pool change (guards/pool-change-grace-period.ts), so a range is restored before a Service loses its address.
  */
 const CHECK_INTERVAL_MS = 1000
-/** Delay after a write, in which the informer usually delivers it. A plan from an older cache fails with a conflict. */
+/**
+ * Delay after a write, during which the informer usually delivers the written object. A write that is planned from an
+ * older cache fails with a conflict.
+ */
 const AFTER_WRITE_DELAY_MS = 100
-/** Time for which the entries before an update are remembered, in case an allocation from them was under way. */
+/** Time for which the pool's entries before an update are remembered, in case an allocation from them was under way. */
 const PREVIOUS_ADDRESSES_TTL_MS = 3000
 /** Time for which writes may fail unreported, because the webhooks may still be starting during the installation. */
 const FAILURE_GRACE_MS = 15_000
 const SLOW_RETRY_INTERVAL_MS = 10_000
-/** The API server waits 10 s for an unreachable webhook before it ignores it. */
+/** Timeout of a write. It allows for the 10 s that the API server waits before it ignores an unreachable webhook. */
 const WRITE_TIMEOUT_MS = 30_000
 
-/** Reconciles the two objects until `signal` aborts. Call it when this controller has become the leader. */
+/** Reconciles the default pool and its L2Advertisement until `signal` aborts. Call it at the start of a leadership term. */
 export async function reconcileDefaultPool(options: DefaultPoolOptions, signal: AbortSignal): Promise<void> {
   const reconciler = new DefaultPoolReconciler(options)
   while (!signal.aborted) await sleep(options.clock, await reconciler.reconcile(signal), signal)
@@ -75,6 +78,7 @@ class DefaultPoolReconciler {
   async reconcile(signal: AbortSignal): Promise<number> {
     const { addresses, view, clock, mayWrite } = this.#options
     if (!mayWrite()) return CHECK_INTERVAL_MS
+
     const { write, warnings } = planDefaultPool({
       addresses,
       configuration: view.configuration,
@@ -83,6 +87,7 @@ class DefaultPoolReconciler {
     })
     const error = write && (await this.#write(write, signal))
     if (signal.aborted) return 0
+
     this.#failingSinceMs = error ? (this.#failingSinceMs ?? clock.monotonicMs()) : null
     if (error && clock.monotonicMs() - (this.#failingSinceMs ?? 0) >= FAILURE_GRACE_MS) {
       const reason = `${write.resource.kind} ${DEFAULT_POOL_NAME} cannot be written: ${error.reason}`
@@ -101,6 +106,7 @@ class DefaultPoolReconciler {
     const { resource, spec, resourceVersion } = write
     const object = `${resource.kind}/${namespace}/${DEFAULT_POOL_NAME}`
     const before = readAddresses(findDefaultObject(view.configuration, resource))
+
     try {
       await writeObject(api, write, { namespace, timeoutMs: WRITE_TIMEOUT_MS, signal })
       log.info(`${resourceVersion === null ? 'created' : 'updated'} from --addresses`, { object, details: spec })
@@ -137,12 +143,14 @@ class DefaultPoolReconciler {
     }
     this.#logged = new Set(warnings.map(({ key }) => key))
     this.#recorded = this.#recorded.intersection(this.#logged)
+
     for (const { key, code, message } of warnings.filter((one) => !this.#recorded.has(one.key))) {
       const uid = findDefaultObject(view.configuration, IP_ADDRESS_POOLS)?.metadata.uid
       const event =
         code === 'defaultPoolRangeInUse'
           ? createWarningEvent('defaultPoolRangeInUse', message)
           : createWarningEvent('defaultPoolNotApplied', message)
+
       try {
         await writeEvent({ object, ...event, ...(uid !== undefined && { uid }) })
         this.#recorded.add(key)
@@ -165,6 +173,7 @@ function writeObject(
   if (resourceVersion !== null) {
     return patchObject(api, resource, { ...options, name, patch: { metadata: { resourceVersion }, spec } })
   }
+
   const metadata = { namespace: options.namespace, name, labels: { [MANAGED_BY.key]: MANAGED_BY.value } }
   return createObject(api, resource, { ...options, object: { metadata, spec } })
 }

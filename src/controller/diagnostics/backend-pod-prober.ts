@@ -44,15 +44,15 @@ const LISTEN_GRACE_MS = 20_000
 const MAX_LISTS = 4
 const LIST_TIMEOUT_MS = 5000
 /**
- * Maximum length of a cached string. It is that of the longest valid label key, which exceeds any valid name, address
- * or label value.
+ * Maximum length of a cached string. It equals the length of the longest valid label key, which exceeds any valid name,
+ * address or label value.
  */
 const MAX_TEXT_CHARS = 317
 const CONNECT_TIMEOUT_MS = 300
 const QUERY_TIMEOUT_MS = 1500
 /**
- * Results are cached because the CLI may poll constantly. An entry is refreshed after the first duration and evicted after
- * the second.
+ * Results are cached because the CLI may poll constantly. An entry is refreshed after REFRESH_AFTER_MS, and evicted
+ * after CACHE_TTL_MS.
  */
 const REFRESH_AFTER_MS = 5000
 const CACHE_TTL_MS = 15_000
@@ -70,34 +70,41 @@ export function createBackendPodProber(api: KubeApi, clock: Clock): BackendPodPr
   const pending = new Map<string, Promise<void>>()
   const slots = new ListSlots()
   const slicer = new TimeSlicer()
+
   const getCached = (service: KubeObject, maxAgeMs: number) => {
     const entry = cache.get(formatServiceKey(service))
     const isValid = entry?.version === service.metadata.resourceVersion
     return entry && isValid && clock.monotonicMs() - entry.atMs < maxAgeMs ? entry : undefined
   }
+
   const fetchBackends = async (service: KubeObject) => {
     const { resourceVersion: version } = service.metadata
     const found = await slots.run(() => readPods(service, { api, clock, slicer }))
     if (!found) return
+
     const udpPorts = checkUdpTargetPorts(listUdpTargets(service), found.pods)
     const ports = await probePodTargetPorts(service.spec, found.pods, clock.wallMs())
     const backends = { ...found, ports, ...(udpPorts.length > 0 && { udpPorts }) }
     cache.set(formatServiceKey(service), { version, atMs: clock.monotonicMs(), backends })
   }
+
   const refresh = (service: KubeObject) => {
     const id = `${formatServiceKey(service)}/${service.metadata.resourceVersion}`
     const running = pending.get(id) ?? fetchBackends(service).finally(() => pending.delete(id))
     pending.set(id, running)
     return running
   }
+
   return async (all) => {
     const services = all.slice(0, MAX_POD_CHECKED_SERVICES_PER_QUERY)
     for (const [key, { atMs }] of cache) if (clock.monotonicMs() - atMs >= CACHE_TTL_MS) cache.delete(key)
+
     await awaitWithTimeout(
       clock,
       QUERY_TIMEOUT_MS,
       Promise.all(services.filter((service) => !getCached(service, REFRESH_AFTER_MS)).map(refresh)),
     )
+
     return new Map(
       services.flatMap((service) => {
         const entry = getCached(service, CACHE_TTL_MS)
@@ -115,8 +122,10 @@ class ListSlots {
   /** Calls `list` as soon as a slot is free. Returns null immediately if too many requests are queued. */
   async run<Result>(list: () => Promise<Result>): Promise<Result | null> {
     if (this.#waiting.length >= MAX_POD_CHECKED_SERVICES_PER_QUERY) return null
+
     if (this.#running < MAX_LISTS) this.#running++
     else await new Promise<void>((resolve) => this.#waiting.push(resolve))
+
     try {
       return await list()
     } finally {
@@ -148,11 +157,13 @@ async function readPods(
       .join(),
     fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
   }
+
   const pods: PodSummary[] = []
   const onPod = (pod: Json<V1Pod>) => {
     if (pods.length < MAX_PODS) pods.push(truncatePodStrings(parsePodSummary(pod)))
     return null
   }
+
   const source = { api, slicer, resource: PODS, namespace: metadata.namespace }
   const timeout = new AbortController()
   const timer = clock.after(LIST_TIMEOUT_MS, () => timeout.abort())
@@ -210,6 +221,7 @@ export async function probePodTargetPorts(
 ): Promise<readonly TargetPortProbe[]> {
   const ready = pods.filter(({ isReady, address }) => isReady && isIP(address) !== 0).slice(0, MAX_PODS)
   const ports = v.parse(ServiceSpecFields, spec).ports.filter(({ protocol }) => protocol === 'TCP')
+
   return ready.length === 0
     ? []
     : await Promise.all(ports.slice(0, MAX_PORTS).map((port) => probePort(port, ready, nowMs)))
@@ -221,6 +233,7 @@ async function probePort(
   nowMs: number,
 ): Promise<TargetPortProbe> {
   const target = servicePort.targetPort ?? servicePort.port
+
   const refusingPods: PodSummary[] = []
   let isOpen = false
   for (const pod of pods) {
@@ -232,10 +245,13 @@ async function probePort(
     if (outcome === 'refused') refusingPods.push(pod)
     isOpen ||= outcome === 'open'
   }
+
   const settled = refusingPods.find(({ readySinceMs = 0 }) => nowMs - readySinceMs >= LISTEN_GRACE_MS)
   if (isOpen) return { target, result: 'open', ...(settled && { refusingPod: settled.name }) }
+
   const refusing = refusingPods.at(-1)
   if (!refusing) return { target, result: 'undeclared' }
+
   // Some CNI plugins refuse connections to enforce a NetworkPolicy. Another open port on the same Pod makes a
   // wrong targetPort the likelier cause. Policies apply per port, so the diagnostics still compare other evidence.
   const { address, ports } = refusing
@@ -247,12 +263,14 @@ async function probePort(
 
 function probeTcpPort(host: string, port: number): Promise<ConnectResult> {
   if (!(port >= 1 && port <= 65_535)) return Promise.resolve('timeout')
+
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS })
     const finish = (outcome: ConnectResult) => {
       socket.destroy()
       resolve(outcome)
     }
+
     socket.on('connect', () => finish('open'))
     // After a stall of this process, timers fire before the event loop reads an answer that came in time.
     socket.on('timeout', () => setImmediate(finish, 'timeout'))

@@ -12,7 +12,10 @@ const PROBE_OBJECT_NAME = 'metallb-guard-probe'
 
 type GuardProbeDeps = Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string; log: Log }>
 
-/** Reports whether the policy applies, and logs if not. Returns null before Kubernetes 1.30. Throws KubeError. */
+/**
+ * Returns whether the policy applies, and logs a warning if it does not. Returns null before Kubernetes 1.30. Throws
+ * KubeError.
+ */
 export async function probeGuardPolicy({ api, namespace, log }: GuardProbeDeps): Promise<boolean | null> {
   const object = { metadata: { name: PROBE_OBJECT_NAME } }
   try {
@@ -22,8 +25,10 @@ export async function probeGuardPolicy({ api, namespace, log }: GuardProbeDeps):
     if (error instanceof KubeError && error.kind.status === 422) return true
     throw error
   }
+
   const served = await discoverResources(api, 'admissionregistration.k8s.io/v1')
   if (!served.some(({ kind }) => kind === 'ValidatingAdmissionPolicy')) return null
+
   log.warn('the admission policy against stolen tokens does not apply to this controller', {
     code: 'guardPolicyInactive',
   })
