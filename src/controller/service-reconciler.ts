@@ -152,9 +152,12 @@ export class ServiceReconciler {
   /** Returns whether a guard keeps the allocator from changing the Service for now. */
   #shouldDefer(service: Service): boolean {
     if (this.#competingControllerGuard?.isYielded(service.key)) return true
-    if (!this.#missingPoolGrace?.shouldDefer(service)) return this.#poolChangeGrace?.shouldDefer(service) ?? false
-    this.#poolChangeGrace?.expire(service.key) // The two periods must not add up.
-    return true
+
+    if (this.#missingPoolGrace?.shouldDefer(service)) {
+      this.#poolChangeGrace?.expire(service.key) // The two periods must not add up.
+      return true
+    }
+    return this.#poolChangeGrace?.shouldDefer(service) ?? false
   }
 
   #onServiceRemoved(key: string, object: KubeObject): void {
@@ -179,10 +182,9 @@ export class ServiceReconciler {
     entry.pendingAnnounced = condition
 
     if (status === 'False' && !isRepeated) {
-      const event = createWarningEvent('notAnnounced', `${message} (${reason})`)
-      this.#recordEvent(entry, isIntentionallyNotAnnounced(reason) ? { ...event, type: 'Normal' } : event, {
-        code: reason,
-      })
+      const warning = createWarningEvent('notAnnounced', `${message} (${reason})`)
+      const event: ServiceEvent = isIntentionallyNotAnnounced(reason) ? { ...warning, type: 'Normal' } : warning
+      this.#recordEvent(entry, event, { code: reason })
     }
     this.requeue(key)
   }
@@ -288,10 +290,8 @@ export class ServiceReconciler {
     this.#options.allocations.recordResult(service, result, this.#allocator.table)
 
     if (!result.allocation) entry.pendingAnnounced = null
-    const isChanged = this.#statusWriter.sync(
-      entry,
-      buildDesiredStatus(result, entry.pendingAnnounced ?? entry.current.announced),
-    )
+    const desired = buildDesiredStatus(result, entry.pendingAnnounced ?? entry.current.announced)
+    const isChanged = this.#statusWriter.sync(entry, desired)
 
     // If the status already matches, the previous leader has recorded the events. Warnings are still logged, because
     // this replica has a separate log.
@@ -310,7 +310,8 @@ export class ServiceReconciler {
 
   #warn({ key, event }: AddressConflictWarning): void {
     const { services } = this.#options
-    const [handled, foreign] = [services.get(key), services.foreign.get(key)]
+    const handled = services.get(key)
+    const foreign = services.foreign.get(key)
     if (handled) this.#recordEvent(handled, event, {})
     else if (foreign) this.#emitEvent(foreign, event, {})
   }

@@ -70,7 +70,8 @@ export function planDefaultPool(input: DefaultPoolInput): DefaultPoolPlan {
   const kept = findRangesToKeep(input, desired, current)
   const addresses = [...desired, ...kept].map(({ text }) => text)
   const warnings = kept.map(describeKeptRange)
-  if (pool && addresses.join() === current.join()) return planAdvertisement(input, warnings)
+  const isPoolUpToDate = pool !== undefined && addresses.join() === current.join()
+  if (isPoolUpToDate) return planAdvertisement(input, warnings)
 
   const error = findBlockingError(input, pool, [...desired, ...kept])
   if (error !== undefined) return refuse(error)
@@ -106,9 +107,8 @@ function planAdvertisement({ configuration }: DefaultPoolInput, warnings: readon
   if (advertisement && !isManagedByController(advertisement)) {
     const { model } = configuration
     const isKnown = model?.pools.some(({ name }) => name === DEFAULT_POOL_NAME) === true
-    if (!model || !isKnown || model.l2ByPool.has(DEFAULT_POOL_NAME) || model.bgpByPool.has(DEFAULT_POOL_NAME)) {
-      return { write: null, warnings }
-    }
+    const isAdvertised = model?.l2ByPool.has(DEFAULT_POOL_NAME) || model?.bgpByPool.has(DEFAULT_POOL_NAME)
+    if (!isKnown || isAdvertised) return { write: null, warnings }
 
     const reason =
       'L2Advertisement default was not created from it and does not select pool default. Add the pool to its spec.ipAddressPools, or rename it'
@@ -150,10 +150,13 @@ function findRangesToKeep(
   if (obsolete.length === 0) return []
 
   // A pool that replaces this one (metallb.io/replaces) keeps the addresses in its own ranges valid.
-  const others = configuration.model?.pools.flatMap(({ name, blocks }) => (name === DEFAULT_POOL_NAME ? [] : blocks))
-  const all = listAddressesInUse()
+  const otherPools = configuration.model?.pools.filter(({ name }) => name !== DEFAULT_POOL_NAME) ?? []
+  const otherBlocks = otherPools.flatMap(({ blocks }) => blocks)
+  const addressesInUse = listAddressesInUse()
   return obsolete.flatMap((block) => {
-    const uses = all.filter((use) => contains(block, use) && !others?.some((other) => contains(other, use)))
+    const uses = addressesInUse.filter(
+      (use) => contains(block, use) && !otherBlocks.some((other) => contains(other, use)),
+    )
     return uses.length === 0 ? [] : { ...block, uses }
   })
 }

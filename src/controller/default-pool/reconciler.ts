@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Keeps the default pool and its L2Advertisement in line with `--addresses` while this replica is the leader. */
 
+import { isDeepStrictEqual } from 'node:util'
 import type { ClusterView } from '../../cluster-state/cluster-view.ts'
 import { getSeverity } from '../../diagnostics/catalogue.ts'
 import type { ControllerFinding, ControllerTopic } from '../../diagnostics/controller-findings.ts'
@@ -66,8 +67,11 @@ class DefaultPoolReconciler {
   readonly #options: DefaultPoolOptions
   #previous = { addresses: [] as readonly string[], untilMs: 0 }
   #failingSinceMs: number | null = null
-  #published: string | null = null
+  /** The findings last passed to `setFindings`; null before the first report. */
+  #published: readonly ControllerFinding[] | null = null
+  /** Keys of the current warnings that have been logged. */
   #logged: ReadonlySet<string> = new Set()
+  /** Keys of the current warnings that have been recorded as Events. */
   #recorded = new Set<string>()
 
   constructor(options: DefaultPoolOptions) {
@@ -88,13 +92,18 @@ class DefaultPoolReconciler {
     const error = write && (await this.#write(write, signal))
     if (signal.aborted) return 0
 
-    this.#failingSinceMs = error ? (this.#failingSinceMs ?? clock.monotonicMs()) : null
-    if (error && clock.monotonicMs() - (this.#failingSinceMs ?? 0) >= FAILURE_GRACE_MS) {
+    if (error) {
+      this.#failingSinceMs ??= clock.monotonicMs()
+      if (clock.monotonicMs() - this.#failingSinceMs < FAILURE_GRACE_MS) return CHECK_INTERVAL_MS
+
       const reason = `${write.resource.kind} ${DEFAULT_POOL_NAME} cannot be written: ${error.reason}`
       await this.#report([{ ...buildNotAppliedWarning(reason), key: error.kind.code }, ...warnings])
       return SLOW_RETRY_INTERVAL_MS
     }
-    if (write) return error ? CHECK_INTERVAL_MS : AFTER_WRITE_DELAY_MS
+
+    this.#failingSinceMs = null
+    if (write) return AFTER_WRITE_DELAY_MS
+
     await this.#report(warnings)
     return CHECK_INTERVAL_MS
   }
@@ -134,8 +143,8 @@ class DefaultPoolReconciler {
         concerns: [`IPAddressPool ${DEFAULT_POOL_NAME}`],
       }),
     )
-    if (JSON.stringify(published) !== this.#published) setFindings('defaultPool', published)
-    this.#published = JSON.stringify(published)
+    if (!isDeepStrictEqual(published, this.#published)) setFindings('defaultPool', published)
+    this.#published = published
 
     const object = { kind: IP_ADDRESS_POOLS.kind, namespace: view.configuration.namespace, name: DEFAULT_POOL_NAME }
     for (const { code, message } of warnings.filter(({ key }) => !this.#logged.has(key))) {
@@ -144,7 +153,7 @@ class DefaultPoolReconciler {
     this.#logged = new Set(warnings.map(({ key }) => key))
     this.#recorded = this.#recorded.intersection(this.#logged)
 
-    for (const { key, code, message } of warnings.filter((one) => !this.#recorded.has(one.key))) {
+    for (const { key, code, message } of warnings.filter((warning) => !this.#recorded.has(warning.key))) {
       const uid = findDefaultObject(view.configuration, IP_ADDRESS_POOLS)?.metadata.uid
       const event =
         code === 'defaultPoolRangeInUse'

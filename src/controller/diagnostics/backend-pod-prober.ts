@@ -95,22 +95,21 @@ export function createBackendPodProber(api: KubeApi, clock: Clock): BackendPodPr
     return running
   }
 
-  return async (all) => {
-    const services = all.slice(0, MAX_POD_CHECKED_SERVICES_PER_QUERY)
-    for (const [key, { atMs }] of cache) if (clock.monotonicMs() - atMs >= CACHE_TTL_MS) cache.delete(key)
+  return async (requested) => {
+    const services = requested.slice(0, MAX_POD_CHECKED_SERVICES_PER_QUERY)
+    for (const [key, { atMs }] of cache) {
+      if (clock.monotonicMs() - atMs >= CACHE_TTL_MS) cache.delete(key)
+    }
 
-    await awaitWithTimeout(
-      clock,
-      QUERY_TIMEOUT_MS,
-      Promise.all(services.filter((service) => !getCached(service, REFRESH_AFTER_MS)).map(refresh)),
-    )
+    const stale = services.filter((service) => !getCached(service, REFRESH_AFTER_MS))
+    await awaitWithTimeout(clock, QUERY_TIMEOUT_MS, Promise.all(stale.map(refresh)))
 
-    return new Map(
-      services.flatMap((service) => {
-        const entry = getCached(service, CACHE_TTL_MS)
-        return entry ? [[formatServiceKey(service), entry.backends] as const] : []
-      }),
-    )
+    const results = new Map<string, ServiceBackends>()
+    for (const service of services) {
+      const entry = getCached(service, CACHE_TTL_MS)
+      if (entry) results.set(formatServiceKey(service), entry.backends)
+    }
+    return results
   }
 }
 
@@ -222,9 +221,8 @@ export async function probePodTargetPorts(
   const ready = pods.filter(({ isReady, address }) => isReady && isIP(address) !== 0).slice(0, MAX_PODS)
   const ports = v.parse(ServiceSpecFields, spec).ports.filter(({ protocol }) => protocol === 'TCP')
 
-  return ready.length === 0
-    ? []
-    : await Promise.all(ports.slice(0, MAX_PORTS).map((port) => probePort(port, ready, nowMs)))
+  if (ready.length === 0) return []
+  return await Promise.all(ports.slice(0, MAX_PORTS).map((port) => probePort(port, ready, nowMs)))
 }
 
 async function probePort(
@@ -255,14 +253,16 @@ async function probePort(
   // Some CNI plugins refuse connections to enforce a NetworkPolicy. Another open port on the same Pod makes a
   // wrong targetPort the likelier cause. Policies apply per port, so the diagnostics still compare other evidence.
   const { address, ports } = refusing
-  const others = [...new Set([...ports.slice(0, MAX_PORTS).map(({ port }) => port), servicePort.port, HTTP_PORT])]
-  const results = await Promise.all(others.map((port) => probeTcpPort(address, port)))
-  const instead = others[results.indexOf('open')]
-  return { target, result: 'refused', ...(instead !== undefined && { openPort: instead }) }
+  const declaredPorts = ports.slice(0, MAX_PORTS).map(({ port }) => port)
+  const otherPorts = [...new Set([...declaredPorts, servicePort.port, HTTP_PORT])]
+  const results = await Promise.all(otherPorts.map((port) => probeTcpPort(address, port)))
+  const openPort = otherPorts[results.indexOf('open')]
+  return { target, result: 'refused', ...(openPort !== undefined && { openPort }) }
 }
 
 function probeTcpPort(host: string, port: number): Promise<ConnectResult> {
-  if (!(port >= 1 && port <= 65_535)) return Promise.resolve('timeout')
+  const isValidPort = port >= 1 && port <= 65_535
+  if (!isValidPort) return Promise.resolve('timeout')
 
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS })
