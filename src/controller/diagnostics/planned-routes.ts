@@ -27,6 +27,7 @@ export function* listPlannedRoutes({
 }: Pick<ClusterView, 'configuration' | 'services'>): Generator<Required<RouteEntry>> {
   const { model } = configuration
   if (!model || model.peers.length === 0) return
+
   for (const { service, readable } of services.values()) if (readable) yield* listServiceRoutes(service, model)
 }
 
@@ -41,6 +42,7 @@ function* listServiceRoutes(service: Service, model: ConfigModel): Generator<Req
   // With policy Cluster, a single endpoint on any node is enough.
   const served: Service = { ...service, externalTrafficPolicy: 'Cluster' }
   const endpoints = [{ nodeName: null, canServe: true, addresses: 1 }]
+
   for (const node of model.nodes.values()) {
     const plan = planBgp(served, endpoints, { clusterState, node: node.name })
     if (!plan.announce) continue

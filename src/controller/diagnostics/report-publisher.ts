@@ -16,7 +16,10 @@ import { buildControllerReport, type ReportLookups, type ReportSources, runRepor
 export type ReportPublisherOptions = ReportSources &
   Readonly<{ api: Pick<KubeApi, 'request'>; namespace: string; mayWrite(): boolean; clock: Clock; log: Log }>
 
-/** Interval at which the caches are compared with the report. It costs no request, and limits the write rate. */
+/**
+ * Interval at which the caches are compared with the report. The comparison costs no request, and the interval limits
+ * the write rate.
+ */
 const CHANGE_CHECK_INTERVAL_MS = 2000
 /**
  * First delay after a failed lookup or write. It doubles up to the heartbeat interval. A new leader often finds its
@@ -31,10 +34,12 @@ export async function publishReports(options: ReportPublisherOptions, signal: Ab
   const { clock } = options
   const writer = new ReportWriter(options)
   let retryDelayMs = MIN_RETRY_DELAY_MS
+
   while (!signal.aborted) {
     const accessProblems = options.view.getAccessProblems()
     const lookups = await runReportLookups(options, { refresh: true })
     const startMs = clock.monotonicMs()
+
     let hasFailed = hasFailedLookup(lookups)
     let isWritable = true
     while (!signal.aborted && clock.monotonicMs() - startMs < (hasFailed ? retryDelayMs : REPORT_INTERVAL_MS)) {
@@ -44,6 +49,7 @@ export async function publishReports(options: ReportPublisherOptions, signal: Ab
       // A permission that was restored may be what the failed request needed.
       if (hasFailed && options.view.getAccessProblems() !== accessProblems) break
     }
+
     retryDelayMs = hasFailed ? Math.min(2 * retryDelayMs, REPORT_INTERVAL_MS) : MIN_RETRY_DELAY_MS
   }
 }
@@ -85,6 +91,7 @@ class ReportWriter {
     // Each reload of the configuration creates a new list of problems, so its identity reveals any changed object.
     const inputs = [lookups, controlPlane, view.configuration.problems, certificate()?.endMs, view.getFindings()]
     if (!mayWrite() || inputs.every((input, index) => input === this.#writtenInputs[index])) return true
+
     const text = JSON.stringify(buildControllerReport(this.#options, lookups, controlPlane))
     try {
       await this.#publisher.publish(text)
@@ -93,6 +100,7 @@ class ReportWriter {
       if (mayWrite()) this.#errorLog.report(error)
       return false
     }
+
     this.#errorLog.reset()
     if (this.#publisher.stored === text) this.#writtenInputs = inputs
     return true

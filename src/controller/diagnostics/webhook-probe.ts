@@ -10,7 +10,10 @@ import {
   WEBHOOK_PROBE_OBJECT_NAME,
 } from '../webhooks/ca-injection.ts'
 
-/** Only this text tells any webhook's denial from that of RBAC: both have status 403. Without it, the check is unknown. */
+/**
+ * Text in the message of a webhook's denial. Nothing else distinguishes that denial from one by RBAC, because both have
+ * status 403. If the text is absent, the result of the check is unknown.
+ */
 const DENIED = 'denied the request'
 /** Precedes the cause of a failed call, which the API server reports as an internal error like any other. */
 const REASON_PREFIX = 'failed to call webhook: '
@@ -23,6 +26,7 @@ export async function checkWebhookReachability({ api, namespace }: KubeApiWithNa
   const query = { fieldSelector: `metadata.name=${WEBHOOK_CONFIGURATION_NAME}` }
   const registered = await listPage(api, WEBHOOK_CONFIGURATION_RESOURCE, { query })
   if (registered.items.length === 0) return null
+
   const metadata = { name: WEBHOOK_PROBE_OBJECT_NAME, namespace }
   const object = { metadata, spec: { communities: [{ name: 'wrong', value: 'wrong' }] } }
   try {
@@ -45,6 +49,7 @@ function parseFailureReason(error: KubeError): string | null {
   const message = error.reason.replaceAll(/(https:\/\/[^\s"/]+)\/[^\s"]*/g, '$1')
   if (message.includes(DENIED)) return null
   if (kind.code === 'timeout') return `no response within ${MIN_WRITE_TIMEOUT_MS / 1000} s`
+
   const at = message.indexOf(REASON_PREFIX)
   if (at < 0) throw new KubeError(kind, `the dry run failed: ${message}`)
   return message.slice(at + REASON_PREFIX.length)

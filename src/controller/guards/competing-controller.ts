@@ -49,7 +49,7 @@ export type CompetingControllerOptions = Readonly<{
 
 /**
  * Overwrite history of one Service: the number of recent overwrites, the time of the last one, and a timer that is set
- * while it is yielded.
+ * while the Service is yielded.
  */
 type OverwriteState = { overwrites: number; lastMs: number; timer: Timer | null }
 
@@ -72,6 +72,7 @@ export class CompetingControllerGuard {
   /** Records that another writer has replaced the addresses that this controller wrote. */
   onOverwritten(key: string, service: KubeObject): void {
     if (this.isYielded(key)) return
+
     const { clock } = this.#options
     const lastMs = clock.monotonicMs()
     const before = this.#states.get(key)
@@ -79,6 +80,7 @@ export class CompetingControllerGuard {
     const state: OverwriteState = { overwrites: isWindowExpired ? 1 : before.overwrites + 1, lastMs, timer: null }
     this.#states.set(key, state)
     if (state.overwrites < MAX_OVERWRITES) return
+
     state.timer = clock.after(DEBOUNCE_MS, () => {
       state.timer = clock.after(RETRY_INTERVAL_MS, () => this.#resume(key, state))
       runInBackground('identifying a competing controller', this.#report(key, service))
@@ -106,10 +108,12 @@ export class CompetingControllerGuard {
     const { recordEvent, writeCondition, log } = this.#options
     const writer = await this.#findWriter(service)
     if (!this.isYielded(key)) return
+
     const hasClass = v.parse(ServiceSpecFields, service.spec).loadBalancerClass !== ''
     const { message } = describeCompetingLoadBalancer(writer, hasClass)
     const { uid } = service.metadata
     const target = { object: toObjectRef(service), ...(uid === undefined ? {} : { uid }) }
+
     recordEvent({ ...target, type: 'Warning', reason: 'otherLoadBalancer', message })
     log.warn(message, { event: OTHER_LOAD_BALANCER_REASON, service: key })
     writeCondition(key, { status: 'False', reason: OTHER_LOAD_BALANCER_REASON, message })
@@ -118,6 +122,7 @@ export class CompetingControllerGuard {
   #findWriter(service: KubeObject): Promise<string> {
     const { clock, findWriter } = this.#options
     const nowMs = clock.monotonicMs()
+
     if (!this.#cachedWriter || nowMs >= this.#cachedWriter.untilMs) {
       const name = findWriter(service).catch((error: unknown) => {
         if (error instanceof OperationalError) return ''

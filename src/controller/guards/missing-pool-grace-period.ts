@@ -38,7 +38,7 @@ export class MissingPoolGracePeriod {
   readonly #keys = new Set<string>()
   /** Whether the first reconcile pass over all Services is still in progress. */
   #isFirstPass = true
-  /** When the first pools arrived, on the monotonic clock. It is infinitely late while there is no pool. */
+  /** When the first pools arrived, on the monotonic clock. It is +Infinity while there is no pool. */
   #firstPoolsAtMs = Number.NEGATIVE_INFINITY
   #hasWarned = false
   #timer: Timer | null = null
@@ -56,6 +56,7 @@ export class MissingPoolGracePeriod {
     const wasDeferred = this.#keys.delete(key)
     const arePoolsArriving = clock.monotonicMs() < this.#firstPoolsAtMs + POOL_STABILIZATION_MS
     if (type !== 'LoadBalancer' || !(wasDeferred || arePoolsArriving || this.#isFirstPass)) return false
+
     const ips = ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
     // Once a pool has the addresses, the pool that the Service requests or that admits it may still be missing.
     const isDeferred = wasDeferred
@@ -71,6 +72,7 @@ export class MissingPoolGracePeriod {
       const message = `Services have addresses outside all pools; they keep them until the pools have been stable for ${POOL_STABILIZATION_MS / 1000} s`
       this.#options.log.warn(`${this.#keys.size} ${message}`)
     }
+
     this.#hasWarned = this.#keys.size > 0
     this.#isFirstPass = false
   }
@@ -78,10 +80,12 @@ export class MissingPoolGracePeriod {
   /** Restarts the grace period after a change of the pools. */
   onPoolsChanged(): void {
     this.close()
+
     const { table, clock } = this.#options
     const isEmpty = table.pools.length === 0
     this.#firstPoolsAtMs = isEmpty ? Number.POSITIVE_INFINITY : Math.min(this.#firstPoolsAtMs, clock.monotonicMs())
     if (isEmpty) return
+
     this.#timer = clock.after(POOL_STABILIZATION_MS, () =>
       runInBackground('checking addresses outside all pools', this.#expire()),
     )
@@ -95,10 +99,12 @@ export class MissingPoolGracePeriod {
   async #expire(): Promise<void> {
     this.#firstPoolsAtMs = Number.NEGATIVE_INFINITY // The timer may be a moment ahead of the clock.
     if (this.#keys.size === 0) return
+
     const generation = this.#generation
     const getDeletionCause = await this.#options.installation.check([POOL_KIND])
     if (generation !== this.#generation) return
     if (getDeletionCause(POOL_KIND, '') !== null) return this.onPoolsChanged()
+
     const keys = [...this.#keys]
     this.#keys.clear()
     this.#options.requeue(keys)

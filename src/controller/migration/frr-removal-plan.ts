@@ -45,19 +45,24 @@ export function planFrrRemovalStep({
 }: FrrRemovalState): FrrRemovalStep {
   const terminating = [...excluded].find((node) => running.has(node))
   if (terminating !== undefined) return wait(`the FRR Pod on ${terminating} is terminating`)
+
   // A starting speaker becomes ready when its sessions are established or a router has timed out.
   const unready = [...excluded].find((node) => speakers.get(node)?.isReady === false)
   if (unready !== undefined) return wait(`the speaker of ${unready} is not ready`)
+
   if (excluded.size > 0 && sinceLastExclusionMs < sessionSetupMs) {
     return wait('the last node is establishing its sessions')
   }
   if (running.size === 0) return { type: 'delete' }
+
   const candidates = [...running].filter((node) => speakers.get(node)?.isMetallbTs === true).toSorted()
   // Prefer a speaker that is not ready: it is waiting for its sessions, and blocks the speaker rollout.
   const [next] = candidates.toSorted((a, b) => Number(isReady(speakers, a)) - Number(isReady(speakers, b)))
   if (next !== undefined) return { type: 'exclude', node: next }
+
   const legacyNode = [...speakers].find(([, { isMetallbTs }]) => !isMetallbTs)?.[0]
   if (legacyNode !== undefined) return wait(`the speaker of ${legacyNode} is still MetalLB's`)
+
   const [nodeWithoutSpeaker = ''] = [...running].toSorted()
   const isRolledOut = [...speakers.values()].every((speaker) => speaker.isReady)
   return isRolledOut ? { type: 'exclude', node: nodeWithoutSpeaker } : wait(`${nodeWithoutSpeaker} has no speaker yet`)
@@ -102,6 +107,7 @@ export function buildNodeExclusionPatch(daemonSet: Json<V1DaemonSet>, node: stri
     ...term,
     matchFields: [...(term.matchFields ?? []), requirement],
   }))
+
   const affinity = { nodeAffinity: { [REQUIRED]: { nodeSelectorTerms } } }
   return {
     metadata: { resourceVersion: daemonSet.metadata?.resourceVersion ?? '' },

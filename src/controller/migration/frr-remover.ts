@@ -39,7 +39,10 @@ export type FrrRemovalOptions = Readonly<{
 const RETIRED_BY_ANNOTATION = 'metallb.io/retired-by'
 const POLL_INTERVAL_MS = 1000
 const RETRY_DELAY_MS = 5000
-/** Helm 3 and Flux poll the objects of the release until all are ready at once, and fail the upgrade if one is gone. */
+/**
+ * Delay before the DaemonSet is deleted. Helm 3 and Flux poll the objects of the release until all are ready at once,
+ * and fail the upgrade if one is gone.
+ */
 const DELETION_DELAY_MS = 30_000
 /**
  * Time allowed for a speaker to establish its BGP sessions. It connects within a second after FRR has exited, and
@@ -67,10 +70,12 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
   let excludedAtMs = clock.monotonicMs()
   let deleteAtMs: number | null = null
   let lastLogged = ''
+
   while (!signal.aborted) {
     try {
       const daemonSet = await fetchDaemonSet(options, signal)
       if (daemonSet === null) return
+
       const sinceLastExclusionMs = clock.monotonicMs() - excludedAtMs
       const sessionSetupMs = options.hasPeers() ? SESSION_SETUP_MS : 0
       const step = planFrrRemovalStep({
@@ -78,6 +83,7 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
         sinceLastExclusionMs,
         sessionSetupMs,
       })
+
       const description = describeStep(step)
       if (description !== lastLogged) {
         log.info(`removing MetalLB's FRR from the nodes: ${description}`, {
@@ -86,6 +92,7 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
         })
       }
       lastLogged = description
+
       if (step.type !== 'delete') deleteAtMs = null
       else if (deleteAtMs === null) deleteAtMs = clock.monotonicMs() + DELETION_DELAY_MS
       else if (clock.monotonicMs() >= deleteAtMs) await deleteFrrResources(options, daemonSet, signal)
@@ -93,6 +100,7 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
         await patchDaemonSet(options, buildNodeExclusionPatch(daemonSet, step.node), signal)
         excludedAtMs = clock.monotonicMs()
       }
+
       await sleep(clock, POLL_INTERVAL_MS, signal)
     } catch (error) {
       if (!(error instanceof KubeError)) throw error
@@ -131,6 +139,7 @@ async function listNodePods(
   const uid = daemonSet.metadata?.uid ?? ''
   const running = new Set<string>()
   const speakers = new Map<string, SpeakerPodMigrationState>()
+
   const onPod = (pod: Json<V1Pod>) => {
     const node = pod.spec?.nodeName ?? ''
     if (node === '') return null
@@ -138,6 +147,7 @@ async function listNodePods(
     else if (isSpeakerPod(pod) && !isTerminating(pod)) speakers.set(node, parseSpeakerPodMigrationState(pod))
     return null
   }
+
   await listAllObjects({
     api,
     slicer: new TimeSlicer(),
@@ -147,6 +157,7 @@ async function listNodePods(
     query: {},
     transform: onPod,
   })
+
   return { running, excluded: parseDaemonSetExcludedNodes(daemonSet), speakers }
 }
 
@@ -168,8 +179,8 @@ async function patchDaemonSet(
 }
 
 /**
- * Deletes the frr-k8s resources. The DaemonSet is deleted last, so that a failure is retried while it exists, and only
- * if it is unchanged.
+ * Deletes the frr-k8s resources. The DaemonSet is deleted last, because a failed deletion is retried only while the
+ * DaemonSet exists. A DaemonSet that has changed since it was read is not deleted.
  */
 async function deleteFrrResources(
   { api, namespace, name }: FrrRemovalOptions,
@@ -178,6 +189,7 @@ async function deleteFrrResources(
 ): Promise<void> {
   const uid = daemonSet.metadata?.uid ?? ''
   const resourceVersion = daemonSet.metadata?.resourceVersion ?? ''
+
   const remove = async (resource: ApiResource, objectName: string, conditions: object = {}) => {
     const body = { apiVersion: 'v1', kind: 'DeleteOptions', propagationPolicy: 'Background', ...conditions }
     try {
@@ -186,6 +198,7 @@ async function deleteFrrResources(
       if (!hasKubeErrorCode(error, 'notFound', 'conflict')) throw error
     }
   }
+
   await remove(WEBHOOK_CONFIGURATION_RESOURCE, FRR_WEBHOOK_CONFIGURATION)
   for (const node of parseDaemonSetExcludedNodes(daemonSet)) await remove(FRR_CONFIGURATIONS, `metallb-${node}`)
   await remove(DEPLOYMENTS, `${name}-statuscleaner`)
