@@ -28,7 +28,9 @@ export function* listPlannedRoutes({
   const { model } = configuration
   if (!model || model.peers.length === 0) return
 
-  for (const { service, readable } of services.values()) if (readable) yield* listServiceRoutes(service, model)
+  for (const { service, readable } of services.values()) {
+    if (readable) yield* listServiceRoutes(service, model)
+  }
 }
 
 function* listServiceRoutes(service: Service, model: ConfigModel): Generator<Required<RouteEntry>> {
@@ -46,7 +48,7 @@ function* listServiceRoutes(service: Service, model: ConfigModel): Generator<Req
   for (const node of model.nodes.values()) {
     const plan = planBgp(served, endpoints, { clusterState, node: node.name })
     if (!plan.announce) continue
-    for (const one of plan.routes) yield { service: service.key, node: node.name, ...toRouteJson(one, node, model) }
+    for (const route of plan.routes) yield { service: service.key, node: node.name, ...toRouteJson(route, node, model) }
   }
 }
 
@@ -55,7 +57,7 @@ function toRouteJson(
   node: Node,
   { peers }: ConfigModel,
 ): Omit<Required<RouteEntry>, 'service' | 'node'> {
-  const peer = peers.find((one) => one.name === name)
+  const peer = peers.find((candidate) => candidate.name === name)
   const { prefix, med, localPref, communities, largeCommunities } = route
   return {
     peer: name,
@@ -79,7 +81,8 @@ function guessNextHops(
   { addresses }: Node,
   family: BgpRoute['prefix']['family'],
 ): readonly string[] {
-  const address = [...(sourceAddress ? [sourceAddress] : []), ...addresses].find((ip) => ip.family === family)
+  const candidates = sourceAddress ? [sourceAddress, ...addresses] : addresses
+  const address = candidates.find((ip) => ip.family === family)
   return address ? [formatIp(address)] : []
 }
 

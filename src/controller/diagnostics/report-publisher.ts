@@ -43,7 +43,8 @@ export async function publishReports(options: ReportPublisherOptions, signal: Ab
     let hasFailed = hasFailedLookup(lookups)
     let isWritable = true
     while (!signal.aborted && clock.monotonicMs() - startMs < (hasFailed ? retryDelayMs : REPORT_INTERVAL_MS)) {
-      isWritable &&= await writer.writeIfChanged(lookups)
+      // After a failed write, nothing is written until the lookups are repeated.
+      if (isWritable) isWritable = await writer.writeIfChanged(lookups)
       hasFailed ||= !isWritable
       await sleep(clock, CHANGE_CHECK_INTERVAL_MS, signal)
       // A permission that was restored may be what the failed request needed.
@@ -63,7 +64,8 @@ function hasFailedLookup({
 }: ReportLookups): boolean {
   if (isGuardEnforced && ('error' in isGuardEnforced || isGuardEnforced.value === false)) return true
   if ('error' in speakerAccess || speakerAccess.value.length > 0) return true
-  return 'error' in kubeProxy || 'error' in obsoleteKinds || 'error' in webhookError || webhookError.value !== null
+  if ('error' in webhookError || webhookError.value !== null) return true
+  return 'error' in kubeProxy || 'error' in obsoleteKinds
 }
 
 /** Writes the report to its ConfigMap, and skips a write that would change nothing. */
@@ -90,7 +92,8 @@ class ReportWriter {
     const controlPlane = await view.readControlPlane?.(CONTROL_PLANE_INTERVAL_MS)
     // Each reload of the configuration creates a new list of problems, so its identity reveals any changed object.
     const inputs = [lookups, controlPlane, view.configuration.problems, certificate()?.endMs, view.getFindings()]
-    if (!mayWrite() || inputs.every((input, index) => input === this.#writtenInputs[index])) return true
+    const isUnchanged = inputs.every((input, index) => input === this.#writtenInputs[index])
+    if (!mayWrite() || isUnchanged) return true
 
     const text = JSON.stringify(buildControllerReport(this.#options, lookups, controlPlane))
     try {

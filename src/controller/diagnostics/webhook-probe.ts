@@ -50,7 +50,7 @@ function parseFailureReason(error: KubeError): string | null {
   if (message.includes(DENIED)) return null
   if (kind.code === 'timeout') return `no response within ${MIN_WRITE_TIMEOUT_MS / 1000} s`
 
-  const at = message.indexOf(REASON_PREFIX)
-  if (at < 0) throw new KubeError(kind, `the dry run failed: ${message}`)
-  return message.slice(at + REASON_PREFIX.length)
+  const prefixIndex = message.indexOf(REASON_PREFIX)
+  if (prefixIndex < 0) throw new KubeError(kind, `the dry run failed: ${message}`)
+  return message.slice(prefixIndex + REASON_PREFIX.length)
 }

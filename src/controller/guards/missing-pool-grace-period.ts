@@ -55,12 +55,13 @@ export class MissingPoolGracePeriod {
     const { key, type, ingress } = service
     const wasDeferred = this.#keys.delete(key)
     const arePoolsArriving = clock.monotonicMs() < this.#firstPoolsAtMs + POOL_STABILIZATION_MS
-    if (type !== 'LoadBalancer' || !(wasDeferred || arePoolsArriving || this.#isFirstPass)) return false
+    const isGracePeriodActive = wasDeferred || arePoolsArriving || this.#isFirstPass
+    if (type !== 'LoadBalancer' || !isGracePeriodActive) return false
 
     const ips = ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
     // Once a pool has the addresses, the pool that the Service requests or that admits it may still be missing.
     const isDeferred = wasDeferred
-      ? (validateStatusAddresses(table, parseAllocationRequest(service, table)).kept?.ips.length ?? 0) < ips.length
+      ? countValidAddresses(service, table) < ips.length
       : ips.some((ip) => !table.findPool(ip))
     if (isDeferred) this.#keys.add(key)
     return isDeferred
@@ -103,10 +104,19 @@ export class MissingPoolGracePeriod {
     const generation = this.#generation
     const getDeletionCause = await this.#options.installation.check([POOL_KIND])
     if (generation !== this.#generation) return
-    if (getDeletionCause(POOL_KIND, '') !== null) return this.onPoolsChanged()
+    if (getDeletionCause(POOL_KIND, '') !== null) {
+      this.onPoolsChanged()
+      return
+    }
 
     const keys = [...this.#keys]
     this.#keys.clear()
     this.#options.requeue(keys)
   }
+}
+
+/** Returns how many of the addresses in its status the Service may keep with the current pools. */
+function countValidAddresses(service: Service, table: AllocationTable): number {
+  const { kept } = validateStatusAddresses(table, parseAllocationRequest(service, table))
+  return kept?.ips.length ?? 0
 }

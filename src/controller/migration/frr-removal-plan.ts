@@ -57,7 +57,7 @@ export function planFrrRemovalStep({
 
   const candidates = [...running].filter((node) => speakers.get(node)?.isMetallbTs === true).toSorted()
   // Prefer a speaker that is not ready: it is waiting for its sessions, and blocks the speaker rollout.
-  const [next] = candidates.toSorted((a, b) => Number(isReady(speakers, a)) - Number(isReady(speakers, b)))
+  const next = candidates.find((node) => !isReady(speakers, node)) ?? candidates[0]
   if (next !== undefined) return { type: 'exclude', node: next }
 
   const legacyNode = [...speakers].find(([, { isMetallbTs }]) => !isMetallbTs)?.[0]
@@ -90,8 +90,8 @@ const NAME = 'metadata.name'
 /** Returns the nodes that a DaemonSet's node affinity excludes by name. */
 export function parseDaemonSetExcludedNodes(daemonSet: Json<V1DaemonSet>): ReadonlySet<string> {
   const [term] = getNodeSelectorTerms(daemonSet)
-  const fields = (term?.matchFields ?? []).filter((one) => one.operator === 'NotIn')
-  return new Set(fields.flatMap((one) => one.values ?? []))
+  const exclusions = (term?.matchFields ?? []).filter(({ operator }) => operator === 'NotIn')
+  return new Set(exclusions.flatMap(({ values }) => values ?? []))
 }
 
 /**

@@ -78,11 +78,8 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
 
       const sinceLastExclusionMs = clock.monotonicMs() - excludedAtMs
       const sessionSetupMs = options.hasPeers() ? SESSION_SETUP_MS : 0
-      const step = planFrrRemovalStep({
-        ...(await listNodePods(options, daemonSet, signal)),
-        sinceLastExclusionMs,
-        sessionSetupMs,
-      })
+      const nodePods = await listNodePods(options, daemonSet, signal)
+      const step = planFrrRemovalStep({ ...nodePods, sinceLastExclusionMs, sessionSetupMs })
 
       const description = describeStep(step)
       if (description !== lastLogged) {
@@ -143,7 +140,8 @@ async function listNodePods(
   const onPod = (pod: Json<V1Pod>) => {
     const node = pod.spec?.nodeName ?? ''
     if (node === '') return null
-    if (pod.metadata?.ownerReferences?.some((one) => one.uid === uid)) running.add(node)
+    const isFrrPod = pod.metadata?.ownerReferences?.some((owner) => owner.uid === uid)
+    if (isFrrPod) running.add(node)
     else if (isSpeakerPod(pod) && !isTerminating(pod)) speakers.set(node, parseSpeakerPodMigrationState(pod))
     return null
   }
