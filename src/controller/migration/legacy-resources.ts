@@ -7,8 +7,8 @@ import { getObject } from '../../kube/objects.ts'
 import type { Log } from '../../lib/log.ts'
 
 /**
- * Name of each obsolete CRD, and the warning to show while it exists. The CRDs of frr-k8s are not obsolete: it may still
- * run, for itself or until the controller has removed it from the last node.
+ * Name of each obsolete CRD, and the warning to show while it exists. The CRDs of frr-k8s are not obsolete, because
+ * frr-k8s may still run: either independently of MetalLB, or until the controller has removed it from the last node.
  */
 const OBSOLETE_CRDS: readonly (readonly [name: string, message: string])[] = [
   [
@@ -38,6 +38,7 @@ export async function findLegacyConfigMap(
 ): Promise<readonly Remediation[]> {
   const configMap = await getObject(api, CONFIG_MAPS, { namespace, name: 'config' })
   if (!configMap?.data?.['config']) return []
+
   const message =
     'The ConfigMap config is for MetalLB 0.12, and is not read. Move its addresses to an IPAddressPool, and announce that with an L2Advertisement or a BGPAdvertisement. Then delete the ConfigMap.'
   return [{ message, fix: `kubectl -n ${namespace} delete configmap config` }]

@@ -41,6 +41,7 @@ export function ensureBootstrapSecrets(
     { name: flags['ml-secret-name'], description: 'the memberlist Secret', generate: generateMemberlistKey },
     ...featureSecrets,
   ]
+
   for (const secret of secrets.filter(({ name }) => name !== '')) {
     runInBackground(`creating ${secret.description}`, ensureSecretWithRetry(secret, deps, signal))
   }
@@ -64,6 +65,7 @@ async function ensureSecretWithRetry(secret: BootstrapSecret, deps: SecretDeps, 
         object: `Secret/${deps.namespace}/${secret.name}`,
         error: error.message,
       })
+
       const retryAfterMs = error instanceof KubeError ? error.kind.retryAfterMs : null
       await sleep(clock, computeRetryDelayMs(failures + 1, retryAfterMs, Math.random()), signal)
     }
@@ -77,6 +79,7 @@ async function ensureSecret(
 ): Promise<void> {
   const found = await listPage(api, SECRETS, { namespace, query: { fieldSelector: `metadata.name=${name}` } })
   if (found.items.length > 0) return
+
   const object = { metadata: { name, namespace }, type: 'Opaque', stringData: await generate() }
   try {
     await createObject(api, SECRETS, { namespace, object })

@@ -31,11 +31,17 @@ export const NOT_ANNOUNCED_GRACE_MS = 10_000
  * reports changes of speakers or endpoints.
  */
 export const NOT_ANNOUNCED_REASON_REFRESH_MS = 30_000
-/** The same interval for a workload that is scaled to 0. With one grace period, a failed scale-up is reported in 30 s. */
+/**
+ * Interval of the reason lookup for a workload that is scaled to 0. Together with one grace period, it ensures that a
+ * failed scale-up is reported within 30 s.
+ */
 const SCALED_TO_ZERO_REFRESH_MS = 15_000
 /** Time after the grace period in which a status object or a reason is expected, if the speakers have no backlog. */
 const CONFIRMATION_TIMEOUT_MS = 10_000
-/** The speakers may each have to write a few objects for a Service, and do not share the Services evenly. */
+/**
+ * Time added to CONFIRMATION_TIMEOUT_MS for each Service. The speakers may each have to write a few objects for a
+ * Service, and do not share the Services evenly.
+ */
 const CONFIRMATION_MS_PER_SERVICE = (3 * 1000) / MAX_SPEAKER_WRITES_PER_SECOND
 /** Refresh interval added per unannounced Service, which limits the lookup rate when many Services are affected. */
 const REFRESH_INTERVAL_PER_SERVICE_MS = 1000
@@ -70,7 +76,7 @@ type UnannouncedService = {
   nextLookupMs: number
   /** Set once the grace period has been restarted because the workload has left 0 replicas. */
   isScalingUp?: boolean
-  /** The time since which the lookups have found no reason, so that a condition with an earlier one is outdated. */
+  /** The time since which the lookups have found no reason. A reason that is still in the condition is then outdated. */
   unexplainedSinceMs?: number | undefined
 }
 
@@ -130,11 +136,13 @@ export class AnnouncedConditionReconciler {
   onServiceChanged(key: string): void {
     const tracked = this.#services.get(key)
     if (!tracked || !this.#hasSynced) return
+
     if (this.#watch?.isAnnounced(key)) {
       this.#unannounced.delete(key)
       if (tracked.lastWritten?.status === 'False') this.#queue.add(key)
       return
     }
+
     const fromMs = this.#unannounced.get(key)?.graceEndMs ?? this.#options.clock.monotonicMs() + NOT_ANNOUNCED_GRACE_MS
     this.#unannounced.set(key, { ...this.#unannounced.get(key), graceEndMs: fromMs, nextLookupMs: fromMs })
     this.#scheduleCheck(fromMs)
@@ -195,6 +203,7 @@ export class AnnouncedConditionReconciler {
     })
     this.#watch = watch
     watch.setLostNodes(this.#lostNodes)
+
     const onReady = () => {
       if (this.#watch === watch) this.#onSynced()
     }
@@ -230,13 +239,16 @@ export class AnnouncedConditionReconciler {
     const wasUnannounced = this.#unannounced.has(key)
     const condition = await this.#computeConditionUpdate(key)
     if (!condition) return
+
     const nowMs = clock.monotonicMs()
     this.#writeSlotMs = Math.max(nowMs, this.#writeSlotMs + 1000 / MAX_CONDITION_WRITES_PER_SECOND)
     if (this.#writeSlotMs > nowMs) await sleep(clock, this.#writeSlotMs - nowMs)
+
     const tracked = this.#services.get(key)
     if (!tracked || !this.#hasSynced || wasUnannounced !== this.#unannounced.has(key)) return
     tracked.lastWritten = condition
     write(key, condition)
+
     const unannounced = this.#unannounced.get(key)
     if (!unannounced || condition.reason !== 'scaledToZero') return
     // The next lookup was scheduled before this reason was known.
@@ -254,6 +266,7 @@ export class AnnouncedConditionReconciler {
     if (!this.#watch || !this.#hasSynced) return null
     if (!unannounced) return lastWritten?.status === 'False' ? ANNOUNCED_AGAIN : null
     if (clock.monotonicMs() < unannounced.graceEndMs) return null
+
     const diagnosis = await diagnose(key, this.#watch.getDownSessions(key))
     unannounced.unexplainedSinceMs = diagnosis ? undefined : (unannounced.unexplainedSinceMs ?? clock.monotonicMs())
     if (diagnosis && this.#restartGraceForScaleUp(key, diagnosis)) return null
@@ -264,15 +277,17 @@ export class AnnouncedConditionReconciler {
   }
 
   /**
-   * Gives the first Pods of a workload that was scaled to 0 the grace period of a new Service, once. Returns whether
-   * that period has just begun.
+   * Restarts the grace period once when a workload scales up from 0, so that its first Pods get as much time as those
+   * of a new Service. Returns whether the grace period was restarted.
    */
   #restartGraceForScaleUp(key: string, { reason }: NotAnnouncedStatus): boolean {
     const unannounced = this.#unannounced.get(key)
     if (!unannounced || this.#services.get(key)?.lastWritten?.reason !== 'scaledToZero') return false
+
     const wasScalingUp = unannounced.isScalingUp
     unannounced.isScalingUp = reason === 'noEndpoints'
     if (wasScalingUp || !unannounced.isScalingUp) return false
+
     unannounced.graceEndMs = this.#options.clock.monotonicMs() + NOT_ANNOUNCED_GRACE_MS
     unannounced.nextLookupMs = unannounced.graceEndMs
     this.#scheduleCheck(unannounced.graceEndMs)
@@ -283,8 +298,10 @@ export class AnnouncedConditionReconciler {
   #scheduleCheck(exactMs: number): void {
     const { clock } = this.#options
     const nowMs = clock.monotonicMs()
+    // The time is rounded up, so that checks that are due at about the same time share one pass.
     const atMs = Math.ceil(Math.max(exactMs, nowMs + 1) / MIN_CHECK_INTERVAL_MS) * MIN_CHECK_INTERVAL_MS
     if (atMs >= this.#timerAtMs) return
+
     this.#timer?.cancel()
     this.#timerAtMs = atMs
     this.#timer = clock.after(atMs - nowMs, () => this.#check())
@@ -295,6 +312,7 @@ export class AnnouncedConditionReconciler {
     const isStale = this.#isStale
     this.#isStale = false
     this.#timerAtMs = Number.POSITIVE_INFINITY
+
     const namespaces = Map.groupBy(this.#unannounced.keys(), getTenantOfKey)
     for (const [key, unannounced] of this.#unannounced) {
       if ((isStale ? unannounced.graceEndMs : unannounced.nextLookupMs) <= nowMs) {

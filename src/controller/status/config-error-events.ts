@@ -42,6 +42,7 @@ export class ConfigErrorEventRecorder {
     this.#events = new Map(
       errors.flatMap((problem) => this.#buildEvent(problem)).map((event) => [formatEventKey(event), event]),
     )
+
     this.#recorded = this.#recorded.intersection(this.#events)
     if (this.#recorded.size < this.#events.size) this.#job.triggerAfter(DEBOUNCE_MS)
   }

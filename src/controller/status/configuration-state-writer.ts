@@ -31,7 +31,9 @@ export function writeConfigurationState(
     currentStatus: current,
     wallMs: clock.wallMs(),
   })
+
   if (!status) return
+
   statuses.set(object.kind, object.name, status)
   writer.enqueueStatus({ object, status, annotations: {} })
 }
@@ -53,6 +55,7 @@ export function createStartupStateWriter({
     const input = { type: CONDITION_TYPE, summary: '', access, currentStatus, wallMs: clock.wallMs() }
     const status = problems.length > 0 && buildConfigurationStateStatus(input)
     if (!status) return
+
     try {
       if ((await sink.writeStatus({ object, status, annotations: {} })).type === 'written') currentStatus = status
     } catch (thrown) {

@@ -58,6 +58,7 @@ export async function findNotAnnouncedReason(
   const unadvertised = checkServiceHasAdvertisement(service, deps.clusterState)
   if (unadvertised?.reason === 'advertisedExternally') return unadvertised
   if (unadvertised) return (await checkSpeakerPodCreation(deps)) ?? appendRemediation(unadvertised)
+
   return (
     (await findReportedReason(deps)) ??
     (await checkSpeakerPodCreation(deps)) ??
@@ -65,7 +66,7 @@ export async function findNotAnnouncedReason(
   )
 }
 
-/** Returns the reason that a running speaker reports. One that has stopped cannot retract its report. */
+/** Returns the reason that a running speaker reports. A stopped speaker is ignored, because it cannot retract a report. */
 async function findReportedReason({ speakers, getReportedReason }: DiagnosisDeps): Promise<NotAnnouncedStatus | null> {
   // With no speaker Pods at all, the speakers may run outside Kubernetes.
   const findAmong = (running: ReadonlySet<string>) =>
@@ -83,11 +84,13 @@ async function checkSpeakerPodCreation({ podSecurityCheck }: DiagnosisDeps): Pro
 /** Returns a reason if no speaker is live, or if the BGP sessions of the live ones are down. */
 async function checkLiveSpeakers(service: Service, deps: DiagnosisDeps): Promise<NotAnnouncedStatus | null> {
   const { speakers, sessions, clusterState } = deps
+
   const running = new Set([...(await speakers.listRunning()), ...sessions.all.map(({ node }) => node)])
   const reachable = clusterState.speakers
   // If all nodes appear unreachable, the problem is in the control plane.
   const live = reachable.size === 0 ? running : reachable.intersection(running)
   if (live.size === 0) return buildNoSpeakerStatus(service, [...clusterState.model.nodes.keys()])
+
   const noSession = await checkBgpSessions(service, { ...deps, clusterState: { ...clusterState, speakers: live } })
   return noSession ? appendRemediation(noSession) : null
 }
@@ -98,9 +101,11 @@ async function checkBgpSessions(
   { api, sessions, clusterState }: DiagnosisDeps,
 ): Promise<NotAnnouncedStatus | null> {
   if (sessions.all.length === 0) return null
+
   const state = { ...clusterState, sessionsDown: sessions.all }
   const withAnyEndpoints = checkSessionsEstablished(service, assumeEndpointsOn(clusterState.speakers), state)
   if (withAnyEndpoints) return withAnyEndpoints
+
   // The real endpoints are fetched only if they matter, because the API server scans all EndpointSlices for them.
   if (service.externalTrafficPolicy !== 'Local' || !sessions.hasOnlyInactiveStatuses) return null
   return checkSessionsEstablished(service, await fetchServiceEndpoints(api, service), state)
@@ -116,6 +121,7 @@ export function attributeToConfigError(
 ): NotAnnouncedStatus | null {
   const found = staleParts.find(({ part }) => part === 'bgp' || (part === 'layer2' && diagnosis?.reason !== 'noPeer'))
   if (!found || (diagnosis?.reason !== 'noMatchingAdvertisement' && diagnosis?.reason !== 'noPeer')) return diagnosis
+
   const error = formatStaleConfigCause(found.part, problems)
   const part = found.part === 'bgp' ? 'BGP' : 'Layer 2'
   const message = `${endSentence(diagnosis.message)} An error also blocks changes to the ${part} configuration: ${error}`

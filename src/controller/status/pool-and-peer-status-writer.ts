@@ -46,6 +46,7 @@ export class PoolAndPeerStatusWriter {
   /** Schedules a rate-limited write after the counters may have changed. */
   trigger(): void {
     if (this.#timer || this.#isClosed) return
+
     const { clock } = this.#options
     const delayMs = Math.max(0, this.#lastMs + MIN_WRITE_INTERVAL_MS - clock.monotonicMs())
     this.#timer = clock.after(delayMs, () => this.#write())
@@ -70,10 +71,12 @@ export class PoolAndPeerStatusWriter {
     const { listDesired, statuses, writer, clock, namespace } = this.#options
     this.#timer = null
     this.#lastMs = clock.monotonicMs()
+
     for (const { kind, name, fields } of listDesired()) {
       const current = statuses.get(kind, name)
       const asRead = mapIntegers(fields, Number)
       if (Object.entries(asRead).every(([field, value]) => current?.[field] === value)) continue
+
       statuses.set(kind, name, asRead)
       const status = mapIntegers(fields, toLosslessJsonInt64)
       writer.enqueueStatus({ object: { kind, namespace, name }, status, annotations: {} }, ({ type }) => {
@@ -97,8 +100,8 @@ function mapIntegers(
 
 /**
  * Yields the status of each BGPPeer for the `Sessions` column of `kubectl get`, such as `2/3` if two of three sessions
- * are up. A BGPPeer without session reports gets no status, because MetalLB's speakers never report; if it already has
- * one, it is set to `0/0`.
+ * are up. A BGPPeer without session reports gets no status, because MetalLB's speakers never report. If such a BGPPeer
+ * already has a status, the status is set to `0/0`.
  */
 export function* buildPeerStatuses(
   peers: Iterable<string>,

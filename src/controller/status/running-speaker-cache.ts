@@ -37,6 +37,7 @@ export class RunningSpeakerCache {
   async #fetch(): Promise<ReadonlySet<string>> {
     const { api, namespace } = this.#options
     const nodes = new Set<string>()
+
     await listAllObjects({
       api,
       slicer: this.#slicer,
@@ -49,6 +50,7 @@ export class RunningSpeakerCache {
         return null
       },
     })
+
     this.#hasResult = true
     return nodes
   }
