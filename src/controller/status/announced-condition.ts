@@ -127,7 +127,11 @@ export class AnnouncedConditionReconciler {
 
   /** Records the current state and Announced condition of the Service `key` (`namespace/name`). */
   setService(key: string, { hasAddress, condition }: ServiceUpdate): void {
-    if (!hasAddress) return this.forget(key)
+    if (!hasAddress) {
+      this.forget(key)
+      return
+    }
+
     this.#services.set(key, { observed: condition, lastWritten: condition })
     this.onServiceChanged(key)
   }
@@ -143,9 +147,10 @@ export class AnnouncedConditionReconciler {
       return
     }
 
-    const fromMs = this.#unannounced.get(key)?.graceEndMs ?? this.#options.clock.monotonicMs() + NOT_ANNOUNCED_GRACE_MS
-    this.#unannounced.set(key, { ...this.#unannounced.get(key), graceEndMs: fromMs, nextLookupMs: fromMs })
-    this.#scheduleCheck(fromMs)
+    const unannounced = this.#unannounced.get(key)
+    const graceEndMs = unannounced?.graceEndMs ?? this.#options.clock.monotonicMs() + NOT_ANNOUNCED_GRACE_MS
+    this.#unannounced.set(key, { ...unannounced, graceEndMs, nextLookupMs: graceEndMs })
+    this.#scheduleCheck(graceEndMs)
   }
 
   /** Sets the nodes that Kubernetes considers unreachable. Announcements reported by their speakers are ignored. */
@@ -179,10 +184,14 @@ export class AnnouncedConditionReconciler {
   listUnconfirmed(): readonly string[] {
     const timeoutMs = CONFIRMATION_TIMEOUT_MS + this.#services.size * CONFIRMATION_MS_PER_SERVICE
     const cutoffMs = this.#options.clock.monotonicMs() - timeoutMs
-    return [...this.#unannounced].flatMap(([key, { graceEndMs, unexplainedSinceMs = Number.POSITIVE_INFINITY }]) => {
+
+    const unconfirmed: string[] = []
+    for (const [key, { graceEndMs, unexplainedSinceMs }] of this.#unannounced) {
       const hasReason = this.#services.get(key)?.lastWritten?.status === 'False'
-      return (hasReason ? unexplainedSinceMs : graceEndMs) < cutoffMs ? key : []
-    })
+      const waitingSinceMs = hasReason ? unexplainedSinceMs : graceEndMs
+      if (waitingSinceMs !== undefined && waitingSinceMs < cutoffMs) unconfirmed.push(key)
+    }
+    return unconfirmed
   }
 
   /** Returns the BGP session counts by BGPPeer name, or null until the status objects have been listed. */
@@ -262,18 +271,25 @@ export class AnnouncedConditionReconciler {
    */
   async #computeConditionUpdate(key: string): Promise<ServiceCondition | null> {
     const { clock, diagnose } = this.#options
-    const [unannounced, lastWritten] = [this.#unannounced.get(key), this.#services.get(key)?.lastWritten]
+    const unannounced = this.#unannounced.get(key)
+    const lastWritten = this.#services.get(key)?.lastWritten
     if (!this.#watch || !this.#hasSynced) return null
     if (!unannounced) return lastWritten?.status === 'False' ? ANNOUNCED_AGAIN : null
     if (clock.monotonicMs() < unannounced.graceEndMs) return null
 
     const diagnosis = await diagnose(key, this.#watch.getDownSessions(key))
-    unannounced.unexplainedSinceMs = diagnosis ? undefined : (unannounced.unexplainedSinceMs ?? clock.monotonicMs())
-    if (diagnosis && this.#restartGraceForScaleUp(key, diagnosis)) return null
-    if (!diagnosis || (lastWritten?.reason === diagnosis.reason && lastWritten.message === diagnosis.message)) {
+    if (!diagnosis) {
+      unannounced.unexplainedSinceMs ??= clock.monotonicMs()
       return null
     }
-    return { status: 'False', reason: diagnosis.reason, message: diagnosis.message }
+    unannounced.unexplainedSinceMs = undefined
+
+    const isGraceRestarted = this.#restartGraceForScaleUp(key, diagnosis)
+    if (isGraceRestarted) return null
+
+    const { reason, message } = diagnosis
+    const isUnchanged = lastWritten?.reason === reason && lastWritten.message === message
+    return isUnchanged ? null : { status: 'False', reason, message }
   }
 
   /**
@@ -315,19 +331,23 @@ export class AnnouncedConditionReconciler {
 
     const namespaces = Map.groupBy(this.#unannounced.keys(), getTenantOfKey)
     for (const [key, unannounced] of this.#unannounced) {
-      if ((isStale ? unannounced.graceEndMs : unannounced.nextLookupMs) <= nowMs) {
-        const { lastWritten } = this.#services.get(key) ?? {}
-        const refreshMs =
-          lastWritten?.reason === 'scaledToZero' ? SCALED_TO_ZERO_REFRESH_MS : NOT_ANNOUNCED_REASON_REFRESH_MS
-        // Many unannounced Services in one namespace must not lengthen the refresh interval of other namespaces.
-        const lookups = Math.min(
-          this.#unannounced.size,
-          (namespaces.get(getTenantOfKey(key))?.length ?? 0) * namespaces.size,
-        )
-        unannounced.nextLookupMs = nowMs + Math.max(refreshMs, lookups * REFRESH_INTERVAL_PER_SERVICE_MS)
+      const dueMs = isStale ? unannounced.graceEndMs : unannounced.nextLookupMs
+      if (dueMs <= nowMs) {
+        unannounced.nextLookupMs = nowMs + this.#getRefreshIntervalMs(key, namespaces)
         this.#queue.add(key)
       }
       this.#scheduleCheck(unannounced.nextLookupMs)
     }
+  }
+
+  /** Returns the time until the next reason lookup. `namespaces` holds the unannounced Services of each namespace. */
+  #getRefreshIntervalMs(key: string, namespaces: ReadonlyMap<string, readonly string[]>): number {
+    const isScaledToZero = this.#services.get(key)?.lastWritten?.reason === 'scaledToZero'
+    const refreshMs = isScaledToZero ? SCALED_TO_ZERO_REFRESH_MS : NOT_ANNOUNCED_REASON_REFRESH_MS
+
+    // Many unannounced Services in one namespace must not lengthen the refresh interval of other namespaces.
+    const countInNamespace = namespaces.get(getTenantOfKey(key))?.length ?? 0
+    const lookups = Math.min(this.#unannounced.size, countInNamespace * namespaces.size)
+    return Math.max(refreshMs, lookups * REFRESH_INTERVAL_PER_SERVICE_MS)
   }
 }

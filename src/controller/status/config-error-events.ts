@@ -39,9 +39,8 @@ export class ConfigErrorEventRecorder {
   /** Sets the complete list of configuration problems. A persistent error is recorded only once. */
   report(problems: readonly Problem[]): void {
     const errors = problems.filter(({ severity }) => severity === 'error')
-    this.#events = new Map(
-      errors.flatMap((problem) => this.#buildEvent(problem)).map((event) => [formatEventKey(event), event]),
-    )
+    const events = errors.flatMap((problem) => this.#buildEvent(problem))
+    this.#events = new Map(events.map((event) => [formatEventKey(event), event]))
 
     this.#recorded = this.#recorded.intersection(this.#events)
     if (this.#recorded.size < this.#events.size) this.#job.triggerAfter(DEBOUNCE_MS)

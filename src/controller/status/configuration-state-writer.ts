@@ -57,7 +57,8 @@ export function createStartupStateWriter({
     if (!status) return
 
     try {
-      if ((await sink.writeStatus({ object, status, annotations: {} })).type === 'written') currentStatus = status
+      const outcome = await sink.writeStatus({ object, status, annotations: {} })
+      if (outcome.type === 'written') currentStatus = status
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
     }

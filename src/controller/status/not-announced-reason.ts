@@ -71,8 +71,12 @@ async function findReportedReason({ speakers, getReportedReason }: DiagnosisDeps
   // With no speaker Pods at all, the speakers may run outside Kubernetes.
   const findAmong = (running: ReadonlySet<string>) =>
     getReportedReason((node) => running.size === 0 || running.has(node))
+
+  const reason = findAmong(await speakers.listRunning(MAX_SPEAKER_LIST_AGE_MS))
+  if (reason) return reason
+
   // The cached list may lack a new speaker.
-  return findAmong(await speakers.listRunning(MAX_SPEAKER_LIST_AGE_MS)) ?? findAmong(await speakers.listRunning())
+  return findAmong(await speakers.listRunning())
 }
 
 /** Returns a reason if Kubernetes refuses to create the speaker Pods. */
@@ -119,8 +123,10 @@ export function attributeToConfigError(
   diagnosis: NotAnnouncedStatus | null,
   { staleParts, problems }: Pick<ConfigStore, 'staleParts' | 'problems'>,
 ): NotAnnouncedStatus | null {
-  const found = staleParts.find(({ part }) => part === 'bgp' || (part === 'layer2' && diagnosis?.reason !== 'noPeer'))
-  if (!found || (diagnosis?.reason !== 'noMatchingAdvertisement' && diagnosis?.reason !== 'noPeer')) return diagnosis
+  if (diagnosis?.reason !== 'noMatchingAdvertisement' && diagnosis?.reason !== 'noPeer') return diagnosis
+
+  const found = staleParts.find(({ part }) => part === 'bgp' || (part === 'layer2' && diagnosis.reason !== 'noPeer'))
+  if (!found) return diagnosis
 
   const error = formatStaleConfigCause(found.part, problems)
   const part = found.part === 'bgp' ? 'BGP' : 'Layer 2'

@@ -110,7 +110,9 @@ export function* buildPeerStatuses(
 ): Generator<DesiredPoolOrPeerStatus> {
   for (const name of peers) {
     const count = sessions.get(name)
-    if (!count && statuses.get('BGPPeer', name)?.['sessions' satisfies keyof BGPPeerStatus] === undefined) continue
+    const hasStatus = statuses.get('BGPPeer', name)?.['sessions' satisfies keyof BGPPeerStatus] !== undefined
+    if (!count && !hasStatus) continue
+
     const { up, configured } = count ?? { up: 0, configured: 0 }
     yield { kind: 'BGPPeer', name, fields: { sessions: `${up}/${configured}` } }
   }
@@ -127,26 +129,16 @@ export function buildPoolStatuses(
   table: AllocationTable,
   statuses: Pick<ConfigObjectStatusCache, 'get'>,
 ): readonly DesiredPoolOrPeerStatus[] {
-  return table
-    .getCounters()
-    .map(buildPoolStatus)
-    .map((status) => {
-      const { kind, name, fields } = status
-      if (
-        !table.pool(name)?.retainMs &&
-        statuses.get(kind, name)?.['retained' satisfies keyof IPAddressPoolStatus] === undefined
-      ) {
-        return status
-      }
-      return {
-        kind,
-        name,
-        fields: {
-          ...fields,
-          retained: String(table.getUsage(name, 'ipv4').retained + table.getUsage(name, 'ipv6').retained),
-        },
-      }
-    })
+  return table.getCounters().map((counters) => {
+    const status = buildPoolStatus(counters)
+    const { kind, name, fields } = status
+
+    const hasRetainedField = statuses.get(kind, name)?.['retained' satisfies keyof IPAddressPoolStatus] !== undefined
+    if (!table.pool(name)?.retainMs && !hasRetainedField) return status
+
+    const retained = table.getUsage(name, 'ipv4').retained + table.getUsage(name, 'ipv6').retained
+    return { kind, name, fields: { ...fields, retained: String(retained) } }
+  })
 }
 
 /**
@@ -168,12 +160,12 @@ function formatUsageColumns(pool: Omit<PoolCounters, 'name'>): Readonly<{ inUse:
     { name: 'IPv4', inUse: pool.assignedIPv4, free: pool.availableIPv4 },
     { name: 'IPv6', inUse: pool.assignedIPv6, free: pool.availableIPv6 },
   ].filter(({ inUse, free }) => inUse + free > 0n)
-  const formatColumn = (count: 'inUse' | 'free') =>
-    families
-      .map(
-        (family) =>
-          `${family[count] < MAX_EXACT_COUNT ? family[count] : 'many'}${families.length === 1 ? '' : ` ${family.name}`}`,
-      )
-      .join(', ')
+
+  const formatCount = (count: bigint, family: string) => {
+    const text = count < MAX_EXACT_COUNT ? String(count) : 'many'
+    return families.length === 1 ? text : `${text} ${family}`
+  }
+  const formatColumn = (column: 'inUse' | 'free') =>
+    families.map((family) => formatCount(family[column], family.name)).join(', ')
   return { inUse: formatColumn('inUse'), free: formatColumn('free') }
 }

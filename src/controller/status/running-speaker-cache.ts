@@ -26,7 +26,9 @@ export class RunningSpeakerCache {
   /** Returns the nodes with a running speaker, from a list that is at most `maxAgeMs` old. Throws KubeError. */
   listRunning(maxAgeMs = CACHE_TTL_MS): Promise<ReadonlySet<string>> {
     const nowMs = this.#options.clock.monotonicMs()
-    if (!this.#cached || nowMs - this.#fetchedAtMs >= (this.#hasResult ? maxAgeMs : CACHE_TTL_MS)) {
+    // A pending or failed request is never reused for longer than CACHE_TTL_MS.
+    const ttlMs = this.#hasResult ? maxAgeMs : CACHE_TTL_MS
+    if (!this.#cached || nowMs - this.#fetchedAtMs >= ttlMs) {
       this.#hasResult = false
       this.#fetchedAtMs = nowMs
       this.#cached = this.#fetch()
