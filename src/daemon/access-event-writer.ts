@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reports a daemon's access problems in an Event while it cannot write its ConfigurationState. The two need different
- * roles, so the loss of one role or binding cannot hide itself.
+ * Reports a daemon's access problems in an Event while the daemon cannot write its ConfigurationState. Events and
+ * ConfigurationStates need different roles, so the loss of one role or binding can always be reported.
  */
 
 import {
@@ -52,6 +52,7 @@ export class AccessEventWriter {
     const isNeeded = this.#written.length > 0 || (problems.length > 0 && (affectsState || !isStateOwner))
     const isCurrent = problems === this.#written && clock.monotonicMs() - this.#writtenAtMs < ACCESS_EVENT_RENEWAL_MS
     if (!isNeeded || isCurrent) return
+
     try {
       await this.#write(problems)
       this.#written = problems
@@ -70,6 +71,7 @@ export class AccessEventWriter {
         : { apiVersion: 'v1', kind: 'Pod', name: podName }
     const name = `${involved.name}.api-access`
     const messages = buildAccessFindings([{ component, node, problems }]).map(({ message }) => message)
+
     const body = {
       apiVersion: 'v1',
       kind: 'Event',
@@ -81,6 +83,7 @@ export class AccessEventWriter {
       source: { component: `metallb-${component}`, host: node },
       lastTimestamp: formatApiTime(clock.wallMs()),
     }
+
     try {
       await patchObject(api, EVENTS, { namespace, name, patch: body })
     } catch (thrown) {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tells a Service whose workload is scaled to 0 on purpose from one whose selector is wrong or whose Pods are broken.
- * Neither has endpoints, but only the first matches the Pod template of a Deployment or StatefulSet with 0 replicas.
+ * Distinguishes a Service whose workload is scaled to 0 on purpose from a Service whose selector is wrong or whose Pods
+ * are broken. Neither has endpoints, but only the first matches the Pod template of a Deployment or StatefulSet with 0
+ * replicas.
  */
 
 import type { V1Deployment, V1StatefulSet } from '@kubernetes/client-node'
@@ -18,7 +19,7 @@ import { formatList } from '../../model/message-format.ts'
 import type { Service } from '../../model/service/service.ts'
 import type { NotAnnouncedStatus } from '../../plan/not-announced-reason.ts'
 
-/** Tenants write these objects, so their number and size and the time for listing them are limited. */
+/** Tenants write the workloads and Pods, so their number, their size and the time for listing them are limited. */
 const MAX_WORKLOADS_PER_KIND = 500
 const MAX_PODS = 50
 const MAX_LABELS = 32
@@ -44,18 +45,21 @@ export class ScaledToZeroDetector {
   }
 
   /**
-   * Replaces the reason `noEndpoints` by `scaledToZero` if the Service selects at least one workload, all of them have
-   * 0 replicas, and it selects no Pod that should be running. If that cannot be read, the reason stays.
+   * Replaces the reason `noEndpoints` by `scaledToZero` if the Service selects at least one workload, all selected
+   * workloads have 0 replicas, and the Service selects no Pod that should be running. If the workloads or Pods cannot
+   * be listed, the reason stays.
    */
   async refine(service: ServiceSelector, status: NotAnnouncedStatus | null): Promise<NotAnnouncedStatus | null> {
     const selector = Object.entries(service.podSelector)
     if (status?.reason !== 'noEndpoints' || selector.length === 0) return status
+
     try {
       const all = await this.#listWorkloads(service.namespace)
       const selected = all.filter(({ labels }) => selector.every(([key, value]) => labels[key] === value))
       if (selected.length === 0 || !selected.every(({ isScaledToZero }) => isScaledToZero)) return status
       // Another controller may run the Pods of a Deployment that stays at 0, as Argo Rollouts does.
       if (await this.#hasActivePods(service)) return status
+
       const subject = `${formatList(selected.map(({ title }) => title))} ${selected.length === 1 ? 'is' : 'are'}`
       return { reason: 'scaledToZero', message: `${subject} scaled to 0, so the Service is not announced` }
     } catch (error) {
@@ -67,6 +71,7 @@ export class ScaledToZeroDetector {
   #listWorkloads(namespace: string): Promise<readonly Workload[]> {
     const cached = this.#workloadsByNamespace.get(namespace)
     if (cached) return cached
+
     const workloads: Workload[] = []
     const lists = [DEPLOYMENTS, STATEFUL_SETS].map((resource) =>
       this.#list<Json<V1Deployment | V1StatefulSet>>(
@@ -91,6 +96,7 @@ export class ScaledToZeroDetector {
         .join(),
       fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed',
     }
+
     let isActive = false
     await this.#list(PODS, { namespace, limit: MAX_PODS, query }, (pod) => {
       isActive ||= !pod.metadata?.deletionTimestamp
@@ -101,13 +107,16 @@ export class ScaledToZeroDetector {
   async #list<T>(resource: ApiResource<T>, request: ListRequest, read: (object: T) => void): Promise<void> {
     const { api, clock } = this.#deps
     const { namespace, limit, query = {} } = request
+
     const timeout = new AbortController()
     const timer = clock.after(LIST_TIMEOUT_MS, () => timeout.abort())
+
     const transform = (object: T) => {
       read(object)
       return null
     }
     const source = { api, slicer: this.#slicer, resource, namespace }
+
     try {
       await listFirstPage({ ...source, signal: timeout.signal, query, transform }, limit)
     } finally {

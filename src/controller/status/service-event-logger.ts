@@ -31,6 +31,7 @@ export class ServiceEventLogger {
     const message = event.redactedMessage ?? event.message
     const fields = { event: reason, service, ...extraFields }
     if (type === 'Normal') return this.#log.info(message, fields)
+
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#periodStartMs >= PERIOD_MS) {
       this.#periodStartMs = nowMs

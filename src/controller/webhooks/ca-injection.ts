@@ -64,6 +64,7 @@ export function buildCaInjectionPatch(object: KubeObject, bundle: string): objec
     return isNew || path ? [{ ...(name && { name }), clientConfig: { ...(isNew && { caBundle }), ...path } }] : []
   })
   if (changes.length === 0) return null
+
   const { resourceVersion } = object.metadata
   const isConversion = object.kind === CUSTOM_RESOURCE_DEFINITIONS.kind
   const content = isConversion ? { spec: { conversion: { webhook: changes[0] } } } : { webhooks: changes }

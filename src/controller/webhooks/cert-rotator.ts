@@ -89,6 +89,7 @@ export class CertRotator {
   constructor(options: CertRotatorOptions) {
     const { api, clock, random, log, namespace, secretName } = options
     this.#options = options
+
     const errorLog = new RetryErrorLogger(log, 'failed to reconcile the webhook certificate')
     this.#queue = new WorkQueue({
       name: 'reconciling the webhook certificate',
@@ -102,6 +103,7 @@ export class CertRotator {
       clock,
       random,
     })
+
     this.#source = createInformerSet({
       api,
       clock,
@@ -138,6 +140,7 @@ export class CertRotator {
         this.#objects.delete(object.kind)
       } else this.#objects.set(object.kind, stripCrdSchema(object))
     }
+
     this.#options.onSecretPath(parseWebhookAuthUrlPath(this.#objects.get(WEBHOOK_CONFIGURATION_RESOURCE.kind)))
     this.#queue.add(QUEUE_KEY)
   }
@@ -145,6 +148,7 @@ export class CertRotator {
   async #reconcile(): Promise<void> {
     const { onState, secretName } = this.#options
     this.#queue.addAfter(QUEUE_KEY, RESYNC_INTERVAL_MS)
+
     try {
       if (secretName !== '') await this.#refreshSecret()
       // Inject the CA first, so that API servers trust the certificate before it is served.
@@ -162,6 +166,7 @@ export class CertRotator {
     const before = this.#objects.get(SECRETS.kind)
     const stored = this.#readSecret()
     if (!needsCertificateRenewal(stored, at)) return
+
     await this.#write(before, await renewCertificate(stored, at))
     log.info('renewed the webhook certificate', {
       event: 'certificateRenewed',
@@ -188,9 +193,11 @@ export class CertRotator {
       data,
     }
     const patch = { metadata: { resourceVersion: before?.metadata.resourceVersion }, data }
+
     const query = { fieldManager: FIELD_MANAGER }
     if (before) await patchObject(api, SECRETS, { ...ref, query, patch })
     else await createObject(api, SECRETS, { namespace, query, object: created })
+
     // The watch delivers the same content with the resourceVersion that the next write needs. Keep that version if it
     // has already arrived.
     if (this.#objects.get(SECRETS.kind) !== before) return
@@ -210,10 +217,12 @@ export class CertRotator {
   async #injectCaBundle(): Promise<void> {
     const { api, clock, log } = this.#options
     const bundle = buildCaBundle(this.#readSecret(), clock.wallMs())
+
     for (const resource of [WEBHOOK_CONFIGURATION_RESOURCE, CUSTOM_RESOURCE_DEFINITIONS]) {
       const object = this.#objects.get(resource.kind)
       const patch = object ? buildCaInjectionPatch(object, bundle) : null
       if (!object || patch === null) continue
+
       const { name } = object.metadata
       const query = { fieldManager: FIELD_MANAGER }
       await patchObject<unknown>(api, resource, { name, query, patch, contentType: STRATEGIC_MERGE_PATCH_CONTENT_TYPE })

@@ -37,12 +37,13 @@ export function findServingCertificate(
   const key = readKey(stored['tls.key'])
   if (!cert || !key || !cert.checkPrivateKey(key) || !isValidAt(cert, nowMs)) return null
   if (cert.checkHost(host, { subject: 'never' }) === undefined) return null
+
   const issuer = listValidCas(stored, nowMs).find((ca) => cert.verify(ca.publicKey))
   if (!issuer) return null
   return { identity: { cert: stored['tls.crt'], key: stored['tls.key'] }, issuer: issuer.toString() }
 }
 
-/** Returns whether a new certificate is needed, because the stored one is unusable or it or its CA expires soon. */
+/** Returns whether a new certificate is needed: the stored one is unusable, or the certificate or its CA expires soon. */
 export function needsCertificateRenewal(stored: StoredCertificate, at: { nowMs: number; host: string }): boolean {
   const serving = findServingCertificate(stored, at)
   return (

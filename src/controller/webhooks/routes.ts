@@ -48,15 +48,18 @@ const VERSIONS = [BGP_PEER_API_V1BETA1, BGP_PEER_API_V1BETA2] as const
  */
 export function createWebhookRoute(path: string, isSecretPath: boolean, context: WebhookRouteDeps): WebhookRoute {
   if (path === '/convert') return { review: 'conversion', decide: convertBgpPeers }
+
   const { api, namespace, log } = context
   const decide = async (request: AdmissionRequest, compute: ScheduleTaskFn): Promise<AdmissionDecision> => {
     const { object, oldObject } = request
     const kind = (object ?? oldObject)?.kind
     if (object && kind === SERVICES.kind) return await checkServiceAnnotations(object, compute)
+
     const { validateReservation } = context
     if (object && kind === RESERVATION_KIND && isSecretPath && validateReservation) {
       return await compute(() => validateReservation(object))
     }
+
     const rule = ADMISSION_RULES.find(({ resource }) => resource.kind === kind)
     if (!rule) return { denial: null, warnings: [] }
     const { denial, warnings } = await reviewAdmissionRequest(rule, request, {
@@ -93,6 +96,7 @@ async function listOverlapWarnings(
   if (object?.kind !== IP_ADDRESS_POOLS.kind || object.metadata.namespace !== namespace || !getExcludedAddresses) {
     return []
   }
+
   const excluded = await getExcludedAddresses()
   return await compute(() => {
     const structure = validateAgainstCrdSchema(object)
@@ -123,10 +127,12 @@ function convertBgpPeers({ desiredApiVersion, objects }: ConversionRequest): Con
       message: `BGPPeer has no version ${desiredApiVersion.slice(0, MAX_QUOTED_VERSION_CHARS)}, only ${VERSIONS.join(', ')}`,
     }
   }
+
   const unsupported = objects.find(({ apiVersion, kind }) => {
     return kind !== 'BGPPeer' || !VERSIONS.some((known) => known === apiVersion)
   })
   if (unsupported) return { ok: false, message: `only BGPPeers of ${VERSIONS.join(', ')} are converted` }
+
   return { ok: true, objects: objects.map((object) => convertBgpPeer(object, version)) }
 }
 
@@ -141,6 +147,7 @@ function logDecision(log: Log, { rule, request, decision }: ReviewRecord): void 
   const { name = '', namespace = '' } = (object ?? oldObject)?.metadata ?? {}
   // The webhook probe runs every 10 s while the UI is open.
   if (name === WEBHOOK_PROBE_OBJECT_NAME && rule.resource.kind === 'Community') return
+
   const fields = { object: `${rule.resource.kind}/${namespace}/${name}`, details: { operation } }
   const subject = rule.isBgp ? 'bgp object' : 'object'
   if (decision.denial) log.warn(`${subject} refused`, { ...fields, error: decision.denial.message })

@@ -73,6 +73,7 @@ export interface RunningWebhookServer {
 export async function startWebhooks(options: WebhooksOptions): Promise<RunningWebhookServer> {
   const { tls, port, host, readiness, log } = options
   readiness.markNotReady(READINESS_CONDITION, 'there is no certificate yet')
+
   let secretPath: string | null = null
   const server = new WebhookServer({
     getRoute: (path) => createWebhookRoute(path, path === secretPath, options),
@@ -87,6 +88,7 @@ export async function startWebhooks(options: WebhooksOptions): Promise<RunningWe
       logAtLevel?.(`webhook call failed with status ${status}`, { error: message })
     },
   })
+
   let isReady = false
   const reportReadiness = (notReadyReason: string | null) => {
     if (isReady !== (notReadyReason === null)) {
@@ -97,6 +99,7 @@ export async function startWebhooks(options: WebhooksOptions): Promise<RunningWe
     else readiness.markNotReady(READINESS_CONDITION, notReadyReason)
   }
   const boundPort = await server.listen()
+
   let expiresAtMs: number | null = null
   const onIdentity = (identity: ServingCertificate['identity']) => {
     server.setCertificate(identity)
@@ -104,6 +107,7 @@ export async function startWebhooks(options: WebhooksOptions): Promise<RunningWe
   }
   const onSecretPath = (path: string | null) => void (secretPath = path)
   const certificateSource = startCertificateSource(options, { onIdentity, reportReadiness, onSecretPath })
+
   log.debug?.(`webhooks listen on port ${boundPort}`)
   const close = async () => {
     await certificateSource.stop()
@@ -124,6 +128,7 @@ function startCertificateSource(options: WebhooksOptions, listeners: Listeners):
   const { certificate, namespace } = options
   const { onIdentity, onSecretPath, reportReadiness } = listeners
   const isExternal = 'directory' in certificate
+
   const watcher = isExternal
     ? watchCertificateDirectory({
         ...options,
@@ -132,6 +137,7 @@ function startCertificateSource(options: WebhooksOptions, listeners: Listeners):
         onState: reportReadiness,
       })
     : null
+
   const rotator = new CertRotator({
     ...options,
     secretName: isExternal ? '' : certificate.secretName,
@@ -141,6 +147,7 @@ function startCertificateSource(options: WebhooksOptions, listeners: Listeners):
     onSecretPath,
   })
   runInBackground('watching the webhook certificate', rotator.start())
+
   const stop = async () => {
     watcher?.close()
     await rotator.stop()

@@ -19,6 +19,7 @@ export function validateReservation(
 ): AdmissionDecision {
   const denial = buildDenial(validateReservationObject(object, configuration.namespace))
   if (denial || !configuration.model) return { denial, warnings: [] }
+
   const table = new AllocationTable(configuration.model.pools)
   for (const [name, { reservation }] of reservationStore.reservations) {
     table.reservations.setReservation(name, reservation)
