@@ -49,7 +49,9 @@ export class AccessEventWriter {
   async update(problems: readonly AccessProblem[], { isStateOwner = true } = {}): Promise<void> {
     const { clock, log } = this.#options
     const affectsState = problems.some(({ subject }) => subject.includes(CONFIGURATION_STATES.plural))
-    const isNeeded = this.#written.length > 0 || (problems.length > 0 && (affectsState || !isStateOwner))
+    const wasReported = this.#written.length > 0
+    const isMissingFromState = problems.length > 0 && (affectsState || !isStateOwner)
+    const isNeeded = wasReported || isMissingFromState
     const isCurrent = problems === this.#written && clock.monotonicMs() - this.#writtenAtMs < ACCESS_EVENT_RENEWAL_MS
     if (!isNeeded || isCurrent) return
 
@@ -65,9 +67,10 @@ export class AccessEventWriter {
 
   async #write(problems: readonly AccessProblem[]): Promise<void> {
     const { api, namespace, component, node, podName, clock } = this.#options
+    const stateName = node ? `speaker-${node}` : component
     const involved =
       podName === ''
-        ? { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', name: node ? `speaker-${node}` : component }
+        ? { apiVersion: 'metallb.io/v1beta1', kind: 'ConfigurationState', name: stateName }
         : { apiVersion: 'v1', kind: 'Pod', name: podName }
     const name = `${involved.name}.api-access`
     const messages = buildAccessFindings([{ component, node, problems }]).map(({ message }) => message)

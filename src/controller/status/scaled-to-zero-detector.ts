@@ -60,8 +60,9 @@ export class ScaledToZeroDetector {
       // Another controller may run the Pods of a Deployment that stays at 0, as Argo Rollouts does.
       if (await this.#hasActivePods(service)) return status
 
-      const subject = `${formatList(selected.map(({ title }) => title))} ${selected.length === 1 ? 'is' : 'are'}`
-      return { reason: 'scaledToZero', message: `${subject} scaled to 0, so the Service is not announced` }
+      const titles = formatList(selected.map(({ title }) => title))
+      const verb = selected.length === 1 ? 'is' : 'are'
+      return { reason: 'scaledToZero', message: `${titles} ${verb} scaled to 0, so the Service is not announced` }
     } catch (error) {
       if (error instanceof OperationalError) return status
       throw error
@@ -73,15 +74,13 @@ export class ScaledToZeroDetector {
     if (cached) return cached
 
     const workloads: Workload[] = []
+    const request = { namespace, limit: MAX_WORKLOADS_PER_KIND }
     const lists = [DEPLOYMENTS, STATEFUL_SETS].map((resource) =>
-      this.#list<Json<V1Deployment | V1StatefulSet>>(
-        resource,
-        { namespace, limit: MAX_WORKLOADS_PER_KIND },
-        (object) => {
-          workloads.push(parseWorkload(resource.kind, object))
-        },
-      ),
+      this.#list<Json<V1Deployment | V1StatefulSet>>(resource, request, (object) => {
+        workloads.push(parseWorkload(resource.kind, object))
+      }),
     )
+
     const listing = Promise.all(lists)
       .then(() => workloads.toSorted((a, b) => a.title.localeCompare(b.title)))
       .finally(() => this.#deps.clock.after(CACHE_TTL_MS, () => this.#workloadsByNamespace.delete(namespace)))

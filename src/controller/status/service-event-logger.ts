@@ -30,16 +30,21 @@ export class ServiceEventLogger {
     const { type, reason } = event
     const message = event.redactedMessage ?? event.message
     const fields = { event: reason, service, ...extraFields }
-    if (type === 'Normal') return this.#log.info(message, fields)
+    if (type === 'Normal') {
+      this.#log.info(message, fields)
+      return
+    }
 
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#periodStartMs >= PERIOD_MS) {
       this.#periodStartMs = nowMs
       this.#warnings = 0
     }
+
     this.#warnings++
-    if (this.#warnings <= MAX_LOGGED_WARNINGS_PER_MINUTE) this.#log.warn(message, fields)
-    else if (this.#warnings === MAX_LOGGED_WARNINGS_PER_MINUTE + 1) {
+    if (this.#warnings <= MAX_LOGGED_WARNINGS_PER_MINUTE) {
+      this.#log.warn(message, fields)
+    } else if (this.#warnings === MAX_LOGGED_WARNINGS_PER_MINUTE + 1) {
       this.#log.warn(
         'more Services have warnings; logging is suppressed for up to a minute, see their events and conditions',
       )

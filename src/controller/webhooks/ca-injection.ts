@@ -58,10 +58,15 @@ export function buildCaInjectionPatch(object: KubeObject, bundle: string): objec
   const caBundle = Buffer.from(bundle).toString('base64')
   const changes = listWebhooks(object).flatMap((webhook) => {
     const { name } = webhook
-    const isNew = bundle !== '' && webhook.clientConfig.caBundle !== caBundle
-    const needsPath = name === COMPARISON_WEBHOOK_NAME && (isNew || parseWebhookAuthUrlPath(object) === null)
-    const path = needsPath && { service: { path: `/${randomBytes(16).toString('hex')}` } }
-    return isNew || path ? [{ ...(name && { name }), clientConfig: { ...(isNew && { caBundle }), ...path } }] : []
+    const needsBundle = bundle !== '' && webhook.clientConfig.caBundle !== caBundle
+    const needsPath = name === COMPARISON_WEBHOOK_NAME && (needsBundle || parseWebhookAuthUrlPath(object) === null)
+    if (!needsBundle && !needsPath) return []
+
+    const clientConfig = {
+      ...(needsBundle && { caBundle }),
+      ...(needsPath && { service: { path: `/${randomBytes(16).toString('hex')}` } }),
+    }
+    return [{ ...(name && { name }), clientConfig }]
   })
   if (changes.length === 0) return null
 

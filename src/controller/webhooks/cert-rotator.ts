@@ -134,11 +134,17 @@ export class CertRotator {
 
   #onEvents(events: readonly ObjectWatchEvent[]): void {
     for (const { type, object } of events) {
-      if (type === 'deleted') {
-        const { labels, annotations } = this.#objects.get(object.kind)?.metadata ?? this.#deletedSecretMetadata
-        if (object.kind === SECRETS.kind) this.#deletedSecretMetadata = { labels, annotations }
-        this.#objects.delete(object.kind)
-      } else this.#objects.set(object.kind, stripCrdSchema(object))
+      if (type !== 'deleted') {
+        this.#objects.set(object.kind, stripCrdSchema(object))
+        continue
+      }
+
+      const deleted = this.#objects.get(object.kind)
+      if (deleted && object.kind === SECRETS.kind) {
+        const { labels, annotations } = deleted.metadata
+        this.#deletedSecretMetadata = { labels, annotations }
+      }
+      this.#objects.delete(object.kind)
     }
 
     this.#options.onSecretPath(parseWebhookAuthUrlPath(this.#objects.get(WEBHOOK_CONFIGURATION_RESOURCE.kind)))
@@ -210,8 +216,10 @@ export class CertRotator {
   #serveCertificate(): void {
     const { host, clock, onIdentity } = this.#options
     const serving = findServingCertificate(this.#readSecret(), { nowMs: clock.wallMs(), host })
-    if (serving && serving.identity.cert !== this.#serving?.identity.cert) onIdentity(serving.identity)
-    this.#serving = serving ?? this.#serving
+    if (!serving) return
+
+    if (serving.identity.cert !== this.#serving?.identity.cert) onIdentity(serving.identity)
+    this.#serving = serving
   }
 
   async #injectCaBundle(): Promise<void> {

@@ -35,7 +35,8 @@ export function findServingCertificate(
 ): ServingCertificate | null {
   const cert = readCertificate(stored['tls.crt'])
   const key = readKey(stored['tls.key'])
-  if (!cert || !key || !cert.checkPrivateKey(key) || !isValidAt(cert, nowMs)) return null
+  if (!cert || !key) return null
+  if (!cert.checkPrivateKey(key) || !isValidAt(cert, nowMs)) return null
   if (cert.checkHost(host, { subject: 'never' }) === undefined) return null
 
   const issuer = listValidCas(stored, nowMs).find((ca) => cert.verify(ca.publicKey))
@@ -46,9 +47,8 @@ export function findServingCertificate(
 /** Returns whether a new certificate is needed: the stored one is unusable, or the certificate or its CA expires soon. */
 export function needsCertificateRenewal(stored: StoredCertificate, at: { nowMs: number; host: string }): boolean {
   const serving = findServingCertificate(stored, at)
-  return (
-    !serving || [serving.identity.cert, serving.issuer].some((pem) => expiresSoon(new X509Certificate(pem), at.nowMs))
-  )
+  if (!serving) return true
+  return [serving.identity.cert, serving.issuer].some((pem) => expiresSoon(new X509Certificate(pem), at.nowMs))
 }
 
 /** Returns the PEM bundle of all stored CAs that are currently valid. */

@@ -56,7 +56,8 @@ export function createWebhookRoute(path: string, isSecretPath: boolean, context:
     if (object && kind === SERVICES.kind) return await checkServiceAnnotations(object, compute)
 
     const { validateReservation } = context
-    if (object && kind === RESERVATION_KIND && isSecretPath && validateReservation) {
+    const isReservation = object && kind === RESERVATION_KIND
+    if (isReservation && isSecretPath && validateReservation) {
       return await compute(() => validateReservation(object))
     }
 
@@ -68,10 +69,16 @@ export function createWebhookRoute(path: string, isSecretPath: boolean, context:
       compute,
     })
     if (!isSecretPath) return { denial, warnings }
-    const overlaps = denial ? [] : await listOverlapWarnings(request, context, compute)
-    const impacts = denial ? [] : await compute(() => listImpactWarnings(request, context))
-    const lints = denial ? [] : await compute(() => listLintWarnings(request, context))
-    const decision = { denial, warnings: [...warnings, ...overlaps, ...lints, ...impacts] }
+
+    const allWarnings = [...warnings]
+    if (!denial) {
+      const overlaps = await listOverlapWarnings(request, context, compute)
+      const impacts = await compute(() => listImpactWarnings(request, context))
+      const lints = await compute(() => listLintWarnings(request, context))
+      allWarnings.push(...overlaps, ...lints, ...impacts)
+    }
+
+    const decision = { denial, warnings: allWarnings }
     logDecision(log, { rule, request, decision })
     return decision
   }
@@ -100,21 +107,25 @@ async function listOverlapWarnings(
   const excluded = await getExcludedAddresses()
   return await compute(() => {
     const structure = validateAgainstCrdSchema(object)
-    return structure.ok
-      ? Array.from(lintPoolOverlaps(structure.object, excluded).take(MAX_WARNINGS), formatAdmissionProblem)
-      : []
+    if (!structure.ok) return []
+    return Array.from(lintPoolOverlaps(structure.object, excluded).take(MAX_WARNINGS), formatAdmissionProblem)
   })
 }
 
 function listLintWarnings({ object, oldObject }: AdmissionRequest, context: WebhookRouteDeps): readonly string[] {
   if (!object || isDeepStrictEqual(object.spec, oldObject?.spec ?? null)) return []
+
   const structure = validateAgainstCrdSchema(object)
-  return (structure.ok && context.getLintWarnings?.(structure.object)) || []
+  if (!structure.ok) return []
+  return context.getLintWarnings?.(structure.object) ?? []
 }
 
 function listImpactWarnings({ object, oldObject }: AdmissionRequest, context: WebhookRouteDeps): readonly string[] {
-  const [old, updated] = [oldObject, object].map((one) => one && validateAgainstCrdSchema(one))
-  if (!old?.ok || updated?.ok === false || isDeepStrictEqual(object?.spec, oldObject?.spec ?? {})) return []
+  const old = oldObject && validateAgainstCrdSchema(oldObject)
+  const updated = object && validateAgainstCrdSchema(object)
+  if (!old?.ok || updated?.ok === false) return []
+  if (isDeepStrictEqual(object?.spec, oldObject?.spec ?? {})) return []
+
   return context.getImpactWarnings({ old: old.object, updated: updated?.object ?? null })
 }
 

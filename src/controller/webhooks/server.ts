@@ -91,13 +91,14 @@ export async function startWebhooks(options: WebhooksOptions): Promise<RunningWe
 
   let isReady = false
   const reportReadiness = (notReadyReason: string | null) => {
-    if (isReady !== (notReadyReason === null)) {
-      log.info(notReadyReason === null ? 'webhooks are ready' : 'webhooks are not ready', {})
-    }
+    const wasReady = isReady
     isReady = notReadyReason === null
+    if (isReady !== wasReady) log.info(isReady ? 'webhooks are ready' : 'webhooks are not ready', {})
+
     if (notReadyReason === null) readiness.markReady(READINESS_CONDITION)
     else readiness.markNotReady(READINESS_CONDITION, notReadyReason)
   }
+
   const boundPort = await server.listen()
 
   let expiresAtMs: number | null = null
@@ -105,7 +106,9 @@ export async function startWebhooks(options: WebhooksOptions): Promise<RunningWe
     server.setCertificate(identity)
     expiresAtMs = new X509Certificate(identity.cert).validToDate.getTime()
   }
-  const onSecretPath = (path: string | null) => void (secretPath = path)
+  const onSecretPath = (path: string | null) => {
+    secretPath = path
+  }
   const certificateSource = startCertificateSource(options, { onIdentity, reportReadiness, onSecretPath })
 
   log.debug?.(`webhooks listen on port ${boundPort}`)
