@@ -48,7 +48,7 @@ test('ServiceCache resets the recorded events and the pending write when a Servi
   const entry = services.get(KEY)
   assert(entry)
   entry.lastEvents = new Set(['AllocationFailed no available IPs'])
-  entry.pending = entry.current
+  entry.pending = { phase: 'queued', desired: entry.current, base: entry.object }
   apply(buildService(readable, []))
   assert.deepEqual([services.get(KEY)?.lastEvents, services.get(KEY)?.pending], [entry.lastEvents, entry.pending])
   apply(buildService(readable, [], 'second'))
@@ -80,12 +80,9 @@ for (const { name, spec, ips, isInTime, type } of AFTER_A_WRITE) {
     const { services, apply } = createFixture(buildService(readable, []))
     const entry = services.get(KEY)
     assert(entry)
-    const pending = { ...entry.current, ips: WRITTEN }
-    Object.assign(entry, {
-      pending,
-      base: isInTime ? entry.object : null,
-      service: copyServiceWithAddresses(entry.service, pending),
-    })
+    const desired = { ...entry.current, ips: WRITTEN }
+    entry.pending = isInTime ? { phase: 'queued', desired, base: entry.object } : { phase: 'conflicted', desired }
+    entry.service = copyServiceWithAddresses(entry.service, desired)
     const isOverwritten = name.includes('another writer')
     assert.deepEqual(apply(buildService(spec, ips)), { key: KEY, type, ...(isOverwritten && { isOverwritten }) })
   })

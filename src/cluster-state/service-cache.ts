@@ -25,6 +25,7 @@ import {
   parseService,
   type Service,
 } from '../model/service/service.ts'
+import type { PendingStatusWrite } from './pending-status-write.ts'
 
 /**
  * A cached Service with its stored and pending status. If it is not `readable`, it is a placeholder (`buildUnparsableServicePlaceholder`) and
@@ -34,11 +35,9 @@ export type CachedService = AllocatorServiceEntry & {
   object: KubeObject
   /** The Service status as stored in the API server. */
   current: ServiceStatusFields
-  /** The status whose write is pending. Allocation already treats it as the Service's status. */
-  pending: ServiceStatusFields | null
-  /** The object version on which the pending write is based; null after a conflict, until a newer version arrives. */
-  base: KubeObject | null
-  /** The previous pending status, which the watch may still deliver. */
+  /** The pending write. Allocation already treats its desired status as the Service's status. */
+  pending: PendingStatusWrite | null
+  /** The status of the write that the pending write replaced. The watch may deliver it even after `pending` is dropped. */
   previousPending: ServiceStatusFields | null
   /** The new metallb.io/Announced condition to write, or null to leave it unchanged. */
   pendingAnnounced: ServiceCondition | null
@@ -126,7 +125,6 @@ export class ServiceCache {
     for (const entry of this.#entries.values()) {
       Object.assign(entry, {
         pending: null,
-        base: null,
         previousPending: null,
         lastEvents: null,
         pendingAnnounced: null,
@@ -168,10 +166,9 @@ export class ServiceCache {
     const pending = cached && isSuperseded(cached, current) ? null : (cached?.pending ?? null)
     const entry: CachedService = {
       object,
-      service: copyServiceWithAddresses(service, pending ?? current),
+      service: copyServiceWithAddresses(service, pending?.desired ?? current),
       current,
       pending,
-      base: cached?.base ?? null,
       previousPending: cached?.previousPending ?? null,
       readable,
       lastEvents: cached?.lastEvents ?? null,
@@ -222,11 +219,11 @@ export function buildImpactAnalysisInput({
 function isWriteEcho(before: CachedService, now: CachedService): boolean {
   const { version } = before.service
   // After a conflict, any event must trigger a reconcile.
-  const isAwaited = before.pending !== null && before.base === null
+  const isAwaited = before.pending?.phase === 'conflicted'
   return (
     !isAwaited &&
     before.readable === now.readable &&
-    isDeepStrictEqual(now.current, before.pending ?? before.current) &&
+    isDeepStrictEqual(now.current, before.pending?.desired ?? before.current) &&
     isDeepStrictEqual({ ...now.service, version }, before.service)
   )
 }
@@ -246,5 +243,5 @@ function isReplaced(entry: CachedService, now: ServiceStatusFields): boolean {
 }
 
 function isExpected({ current, pending, previousPending }: CachedService, now: ServiceStatusFields): boolean {
-  return [current, pending, previousPending].some((cached) => cached !== null && cached.ips.join() === now.ips.join())
+  return [current, pending?.desired, previousPending].some((cached) => cached?.ips.join() === now.ips.join())
 }

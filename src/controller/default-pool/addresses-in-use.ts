@@ -19,7 +19,7 @@ export function listAddressesInUse({
   }
 
   for (const { service, current, pending } of services.values()) {
-    add(new Set([...current.ips, ...(pending?.ips ?? [])]), `Service ${service.key}`, current.pool)
+    add(new Set([...current.ips, ...(pending?.desired.ips ?? [])]), `Service ${service.key}`, current.pool)
   }
 
   // Speakers announce the Services of other classes only while their addresses are in a pool.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes the status of Services, and tracks each pending write until the API server accepts or rejects it. */
 
+import type { PendingStatusWrite, QueuedStatusWrite } from '../../cluster-state/pending-status-write.ts'
 import type { CachedService, ServiceCache } from '../../cluster-state/service-cache.ts'
 import type { StatusWriteQueue } from '../../daemon/status-write-queue.ts'
 import {
@@ -24,8 +25,10 @@ export type ServiceStatusWriterOptions = Readonly<{
   onWritten(key: string): void
 }>
 
-type InFlightWrite = Readonly<{ key: string; base: KubeObject; desired: ServiceStatusFields; write: StatusWrite }>
+/** A write that was passed to the queue, with the Service `namespace/name` and the request that it was built into. */
+type SubmittedWrite = Readonly<{ key: string; queued: QueuedStatusWrite; request: StatusWrite }>
 
+/** Drives the pending write of each Service through the phases in cluster-state/pending-status-write.ts. */
 export class ServiceStatusWriter {
   readonly #options: ServiceStatusWriterOptions
 
@@ -38,64 +41,84 @@ export class ServiceStatusWriter {
    * changed.
    */
   sync(entry: CachedService, desired: ServiceStatusFields): boolean {
-    const isChanged = needsStatusUpdate(entry.pending ?? entry.current, desired)
-    const isStale = entry.pending !== null && getResourceVersion(entry.base) !== getResourceVersion(entry.object)
-    if (isChanged || (isStale && needsStatusUpdate(entry.current, desired))) this.write(entry, desired)
-    else if (entry.base === null) entry.pending = null
-    return isChanged
-  }
-
-  /** Queues a write of `desired`, based on the latest cached version of the Service. */
-  write(entry: CachedService, desired: ServiceStatusFields): void {
-    const { key } = entry.service
-    const base = entry.object
-    if (entry.pending !== desired) entry.previousPending = entry.pending
-    entry.pending = desired
-    entry.base = base
-    const write = buildStatusWrite(base, desired, new Date(this.#options.clock.wallMs()).toISOString())
-    const released = [...entry.current.ips, ...(entry.previousPending?.ips ?? [])].filter(
-      (ip) => !desired.ips.includes(ip),
-    )
-    const acquired = desired.ips.filter((ip) => !entry.current.ips.includes(ip))
-    this.#options.writer.enqueueStatus(
-      write,
-      (outcome) => this.#onWriteResult({ key, base, desired, write }, outcome),
-      {
-        released,
-        acquired,
-      },
-    )
-  }
-
-  #onWriteResult({ key, base, desired, write }: InFlightWrite, outcome: StatusWriteOutcome): void {
-    const entry = this.#options.services.get(key)
-    if (!entry || this.#options.isClosed()) return
-    const isLatest = entry.pending === desired
-    if (outcome.type === 'outdated') {
-      // The newer object will trigger a reconcile. If it has already arrived, that reconcile relied on this write and
-      // must be repeated.
-      if (isLatest && entry.base === base) entry.base = null
-      if (entry.object === base) return
-      return this.#options.requeue(key)
+    const { pending, current } = entry
+    if (needsStatusUpdate(pending?.desired ?? current, desired)) {
+      this.write(entry, desired)
+      return true
     }
-    if (outcome.type === 'gone') return
-    // An object received in the meantime is newer than this write if it has a resourceVersion. One read from a file may
-    // be older.
-    if (entry.object === base || getResourceVersion(base) === undefined) {
-      entry.object = applyStatusWrite(entry.object, write, outcome.resourceVersion)
-      if (isLatest) entry.current = desired
+    if (!pending) return false
+
+    // The pending write has the desired content, but it cannot succeed once the Service has changed.
+    if (isStale(pending, entry.object) && needsStatusUpdate(current, desired)) this.write(entry, desired)
+    else if (pending.phase === 'conflicted') entry.pending = null
+    return false
+  }
+
+  /** Queues a write of `desired`, which replaces the pending write. */
+  write(entry: CachedService, desired: ServiceStatusFields): void {
+    entry.previousPending = entry.pending?.desired ?? null
+    this.#enqueue(entry, desired)
+  }
+
+  /** Queues a write that is based on the latest cached version of the Service, and makes it the pending write. */
+  #enqueue(entry: CachedService, desired: ServiceStatusFields): void {
+    const { clock, writer } = this.#options
+    const queued: QueuedStatusWrite = { phase: 'queued', desired, base: entry.object }
+    entry.pending = queued
+
+    const formerIps = [...entry.current.ips, ...(entry.previousPending?.ips ?? [])]
+    const released = formerIps.filter((ip) => !desired.ips.includes(ip))
+    const acquired = desired.ips.filter((ip) => !entry.current.ips.includes(ip))
+
+    const request = buildStatusWrite(queued.base, desired, new Date(clock.wallMs()).toISOString())
+    const submitted = { key: entry.service.key, queued, request }
+    writer.enqueueStatus(request, (outcome) => this.#onOutcome(submitted, outcome), { released, acquired })
+  }
+
+  /** Handles the outcome of a write. A later write may have replaced it as the pending write while it was in flight. */
+  #onOutcome(submitted: SubmittedWrite, outcome: StatusWriteOutcome): void {
+    const entry = this.#options.services.get(submitted.key)
+    if (!entry || this.#options.isClosed()) return
+
+    if (outcome.type === 'outdated') this.#onConflict(entry, submitted)
+    else if (outcome.type === 'written') this.#onAccepted(entry, submitted, outcome.resourceVersion)
+  }
+
+  #onConflict(entry: CachedService, { key, queued }: SubmittedWrite): void {
+    if (entry.pending === queued) entry.pending = { phase: 'conflicted', desired: queued.desired }
+
+    // The newer Service triggers a reconcile when it arrives. If it has already arrived, that reconcile relied on this
+    // write and must be repeated.
+    const hasNewerServiceArrived = entry.object !== queued.base
+    if (hasNewerServiceArrived) this.#options.requeue(key)
+  }
+
+  #onAccepted(entry: CachedService, { key, queued, request }: SubmittedWrite, resourceVersion?: string): void {
+    const { base, desired } = queued
+    const isLatestWrite = entry.pending === queued
+
+    // A Service that the API server has delivered in the meantime is newer than this write. A Service that was read
+    // from a file has no resourceVersion, and may be older.
+    const isCacheBehind = entry.object === base || base.metadata.resourceVersion === undefined
+    if (isCacheBehind) {
+      entry.object = applyStatusWrite(entry.object, request, resourceVersion)
+      if (isLatestWrite) entry.current = desired
       this.#options.onWritten(key)
     }
-    if (isLatest) {
+
+    if (isLatestWrite) {
       entry.pending = null
       entry.previousPending = null
       entry.isWritten = desired.isExternallyManaged !== true
-    } else if (entry.pending && getResourceVersion(entry.base) !== getResourceVersion(entry.object)) {
-      this.write(entry, entry.pending)
+    } else if (entry.pending && isStale(entry.pending, entry.object)) {
+      // The later write is based on an older resourceVersion, and would fail with a conflict.
+      this.#enqueue(entry, entry.pending.desired)
     }
   }
 }
 
-function getResourceVersion(object: KubeObject | null): string | undefined {
-  return object?.metadata.resourceVersion
+/** Returns whether a pending write is not based on the resourceVersion of the cached Service. */
+function isStale(pending: PendingStatusWrite, service: KubeObject): boolean {
+  const baseVersion = pending.phase === 'queued' ? pending.base.metadata.resourceVersion : undefined
+  return baseVersion !== service.metadata.resourceVersion
 }
