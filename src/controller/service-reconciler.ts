@@ -91,7 +91,7 @@ export class ServiceReconciler {
     this.#options = options
     this.#log = new ServiceEventLogger(log, clock)
 
-    this.#allocator = new Allocator(services, (service) => this.#shouldDefer(service))
+    this.#allocator = new Allocator(services, (service) => this.#deferIfNeeded(service))
     for (const { service } of services.foreign.values()) this.#allocator.onForeignService(service)
     this.#reservationReconciler = new ReservationReconciler(this.#allocator, options)
 
@@ -149,15 +149,15 @@ export class ServiceReconciler {
     this.#reservationReconciler.onChange(change)
   }
 
-  /** Returns whether a guard keeps the allocator from changing the Service for now. */
-  #shouldDefer(service: Service): boolean {
+  /** Starts or continues the Service's grace periods. Returns whether a guard keeps the allocator from changing it. */
+  #deferIfNeeded(service: Service): boolean {
     if (this.#competingControllerGuard?.isYielded(service.key)) return true
 
-    if (this.#missingPoolGrace?.shouldDefer(service)) {
+    if (this.#missingPoolGrace?.deferIfNeeded(service)) {
       this.#poolChangeGrace?.expire(service.key) // The two periods must not add up.
       return true
     }
-    return this.#poolChangeGrace?.shouldDefer(service) ?? false
+    return this.#poolChangeGrace?.deferIfNeeded(service) ?? false
   }
 
   #onServiceRemoved(key: string, object: KubeObject): void {

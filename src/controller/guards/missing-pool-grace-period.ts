@@ -49,8 +49,8 @@ export class MissingPoolGracePeriod {
     this.#options = options
   }
 
-  /** Returns whether the Service keeps its addresses for now although the pools do not allow them. */
-  shouldDefer(service: Service): boolean {
+  /** Decides and records whether the Service keeps its addresses for now although the pools do not allow them. */
+  deferIfNeeded(service: Service): boolean {
     const { table, clock } = this.#options
     const { key, type, ingress } = service
     const wasDeferred = this.#keys.delete(key)
