@@ -46,11 +46,14 @@ const MAX_CHECK_GAP_MS = 20_000
  * an API server that has just started denies all requests for a second or two.
  */
 const MIN_CHECK_GAP_MS = 5000
-/** Limit for the checks of all speakers together. They have the same permissions, so one of them soon notices a change. */
+/**
+ * Request budget for the checks of all speakers together. All speakers have the same permissions, so one of them soon
+ * notices a change.
+ */
 const MAX_CLUSTER_REQUESTS_PER_SECOND = 10
 /**
- * A daemon that cannot start does not know how many others there are. The time between its checks is multiplied by the
- * minutes that it has waited, up to this limit, at which it still renews its Event in time.
+ * A daemon that cannot start does not know how many other daemons there are. The time between its checks is therefore
+ * multiplied by the minutes that it has waited. At this maximum factor, the daemon still renews its Event in time.
  */
 const MAX_STARTUP_SLOWDOWN = 6
 
@@ -74,6 +77,7 @@ export class AccessMonitor {
   constructor(options: AccessMonitorOptions) {
     const { api } = options
     this.#options = options
+
     const observeError = (thrown: unknown): never => {
       if (hasKubeErrorCode(thrown, 'forbidden')) {
         this.#reviewDueMs = 0
@@ -81,6 +85,7 @@ export class AccessMonitor {
       }
       throw thrown
     }
+
     this.api = {
       request: (request) => api.request(request).catch(observeError),
       async *stream(request) {
@@ -111,10 +116,12 @@ export class AccessMonitor {
   async run(hooks: AccessMonitorHooks, signal: AbortSignal): Promise<void> {
     const { clock, intervalMs, random } = this.#options
     if (intervalMs === 0) return
+
     signal.addEventListener('abort', () => this.#wake.abort())
     const gapMs = Math.min(MIN_CHECK_GAP_MS, intervalMs)
     const periodMs = Math.min(MAX_CHECK_GAP_MS, intervalMs)
     await sleep(clock, applyJitter(gapMs, random()), this.#wake.signal)
+
     const startMs = clock.monotonicMs()
     let isConfirming = false
     while (!signal.aborted) {
@@ -122,8 +129,10 @@ export class AccessMonitor {
       await this.#check(hooks)
       if (signal.aborted) return
       await hooks.report(this.#problems)
+
       const isSettled = this.#suspected.size === this.#problems.length
-      // The check that confirms a new problem does not wait for the budget. The pause after it makes up for both.
+      // The check that confirms a new problem does not wait for the request budget. The pause after the confirming check
+      // pays for the requests of both checks.
       isConfirming = !isSettled && !isConfirming
       const budgetMs = isConfirming
         ? 0
@@ -131,6 +140,7 @@ export class AccessMonitor {
       if (!isConfirming) this.#requestCount = 0
       const pauseMs = Math.max(applyJitter(gapMs, random()), budgetMs)
       await sleep(clock, pauseMs, signal)
+
       const waitedMinutes = hooks.countDaemons() === 0 ? (clock.monotonicMs() - startMs) / 60_000 : 0
       const slowdown = Math.min(Math.max(1, waitedMinutes), MAX_STARTUP_SLOWDOWN)
       // The jitter also spreads the checks of speakers that started together and are limited by the budget.
@@ -142,19 +152,23 @@ export class AccessMonitor {
   async #check(hooks: AccessMonitorHooks): Promise<void> {
     const missingPermissions = await this.#reviewPermissions()
     if (!missingPermissions) return
+
     const informers = [...this.#informers].map(({ health }) => health)
     const found = deriveAccessProblems({ missingPermissions, informers, deletedKinds: hooks.listDeletedKinds() })
     const confirmed = found.filter((problem) => this.#suspected.has(getProblemKey(problem)))
     this.#suspected = new Set(found.map(getProblemKey))
-    // Without this, an informer would stay in its backoff for up to 30 s after the repair.
+
+    // Retry the informers whose failure may have been repaired. They would otherwise stay in backoff for up to 30 s.
     for (const informer of this.#informers) {
       const code = informer.health.failure?.code
       if (code !== 'notFound' && (code !== 'forbidden' || missingPermissions.length > 0)) continue
       this.#requestCount++
       informer.retryNow()
     }
+
     if (isDeepStrictEqual(confirmed, this.#problems)) return
     this.#problems = confirmed
+
     const { component, log } = this.#options
     for (const { code, message } of buildAccessFindings([{ component, node: '', problems: confirmed }])) {
       log.error(message, { code })
@@ -163,19 +177,24 @@ export class AccessMonitor {
   }
 
   /**
+   * Returns the missing permissions, or an empty list if no review is due.
+   *
    * Returns null if the API server does not respond. The last result then stands, and nothing could be reported anyway.
-   * If it responds with an error, the permissions that are already reported are returned, so that informers are still checked.
+   * If the API server responds with an error, the permissions that are already reported as missing are returned, so
+   * that the informers are still checked.
    */
   async #reviewPermissions(): Promise<readonly RequiredPermission[] | null> {
     const { api, permissions, intervalMs, clock, random, log } = this.#options
     const nowMs = clock.monotonicMs()
     if (nowMs < this.#reviewDueMs && this.#suspected.size === 0) return []
+
     // The jitter spreads the reviews of daemons that started together.
     this.#reviewDueMs = nowMs + (intervalMs - MAX_CHECK_GAP_MS) * (1 - random() / 5)
     const request = (review: KubeRequest) => {
       this.#requestCount++
       return api.request(review)
     }
+
     try {
       this.#missingPermissions = await findMissingPermissions({ request }, permissions)
       return this.#missingPermissions
@@ -183,6 +202,7 @@ export class AccessMonitor {
       if (!(thrown instanceof KubeError)) throw thrown
       this.#reviewDueMs = 0
       log.debug?.('cannot review the RBAC permissions', { error: thrown.message })
+
       const reported = new Set(this.#problems.map(({ subject }) => subject))
       if (thrown.kind.status !== 0) {
         return this.#missingPermissions.filter((one) => reported.has(formatRequiredPermission(one)))

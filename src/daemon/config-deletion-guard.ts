@@ -84,6 +84,7 @@ export class ConfigDeletionGuard implements ObjectSource {
   #shouldForward(event: ObjectWatchEvent): boolean {
     const { type, object } = event
     if (!isConfigCrdKind(object.kind)) return true
+
     const key = getObjectKey(object)
     if (type === 'applied') {
       const isNew = this.#suppressedDeletions.delete(key) || !this.#createdAt.has(key)
@@ -92,6 +93,7 @@ export class ConfigDeletionGuard implements ObjectSource {
       if (isNew && this.#suppressedDeletions.size > 0) this.#restartGraceTimer()
       return true
     }
+
     this.#pendingDeletions.set(key, event)
     if (!this.#isChecking) runInBackground('checking the cause of deletions', this.#checkPendingDeletions())
     return false
@@ -102,6 +104,7 @@ export class ConfigDeletionGuard implements ObjectSource {
     while (this.#pendingDeletions.size > 0) {
       const batch = new Map(this.#pendingDeletions)
       const lookUpCause = await this.#options.crdPresence.check([...batch.values()].map(({ object }) => object.kind))
+
       const forwarded: ObjectWatchEvent[] = []
       for (const [key, event] of batch) {
         if (this.#pendingDeletions.get(key) !== event) continue // The object was recreated in the meantime.
@@ -110,6 +113,7 @@ export class ConfigDeletionGuard implements ObjectSource {
         if (cause === null) forwarded.push(event)
         else this.#suppressDeletion(key, event, cause)
       }
+
       for (const { object } of forwarded) this.#createdAt.delete(getObjectKey(object))
       if (forwarded.length > 0) this.#listener?.onEvents(forwarded)
     }
@@ -132,6 +136,7 @@ export class ConfigDeletionGuard implements ObjectSource {
     this.#timer?.cancel()
     this.#timer = this.#options.clock.after(RECREATE_GRACE_MS, () => {
       this.#options.log.info('the configuration was recreated; dropping the objects that are still missing')
+
       for (const [key, event] of this.#suppressedDeletions) {
         this.#createdAt.delete(key) // The creation time under the previous CRD no longer applies.
         this.#pendingDeletions.set(key, event)

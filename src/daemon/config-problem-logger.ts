@@ -34,12 +34,14 @@ export class ConfigProblemLogger {
   report(problems: readonly Problem[]): void {
     const current = new Map(problems.map((problem) => [computeFingerprint(problem), problem]))
     for (const [key, problem] of current) if (!this.#previous.has(key)) this.#logProblem(this.#locate(problem))
+
     const stillFailing = new Set(problems.map(buildLocationKey))
     for (const [key, problem] of this.#previous) {
       if (current.has(key) || stillFailing.has(buildLocationKey(problem))) continue
       const logAtLevel = problem.code === STALE_CONFIG_CODE ? this.#log.debug : this.#log.info
       logAtLevel?.(`problem solved: ${problem.message}`, buildLogFields(problem))
     }
+
     this.#previous = current
   }
 

@@ -24,7 +24,10 @@ export type ConfigMapPublisherOptions<Value> = Readonly<{
 
 /** Writes a value to a ConfigMap by server-side apply. A Job (job.ts) paces and retries the writes. */
 export class ConfigMapPublisher<Value> {
-  /** The value in the cluster, or null if unknown. A write sets it, as does a caller that reads or watches the ConfigMap. */
+  /**
+   * The value in the cluster, or null if it is unknown. It is set by each write, and by callers that read or watch the
+   * ConfigMap.
+   */
   stored: Value | null = null
   readonly #options: ConfigMapPublisherOptions<Value>
   #heartbeatDueMs = Number.POSITIVE_INFINITY
@@ -41,12 +44,14 @@ export class ConfigMapPublisher<Value> {
     const { api, namespace, name, fieldManager, encode, mayWrite, heartbeatMs, signal, clock } = this.#options
     const isCurrent = isDeepStrictEqual(value, this.stored) && clock.monotonicMs() < this.#heartbeatDueMs
     if (isCurrent || !mayWrite()) return false
+
     const content = encode(value)
     const object = {
       ...(resourceVersion !== undefined && { metadata: { resourceVersion } }),
       ...(content instanceof Promise ? await content : content),
     }
     await applyObject(api, CONFIG_MAPS, { namespace, name, fieldManager, object, ...(signal && { signal }) })
+
     this.stored = value
     if (heartbeatMs) this.#heartbeatDueMs = clock.monotonicMs() + heartbeatMs
     return true

@@ -23,7 +23,7 @@ type ConfigStatusInput<Fields> = Readonly<{
   type: string
   summary: string
   findings?: readonly Finding[]
-  /** Conditions that are no findings. */
+  /** Conditions that do not represent a finding. */
   otherConditions?: readonly Condition[]
   /** The daemon's missing CRDs and permissions and its failing informers. They make the result `Invalid`. */
   access?: AccessReport
@@ -52,12 +52,14 @@ export function buildConfigurationStateStatus<Fields extends StatusFields>({
   const summary = [...accessFindings.map(({ message }) => message), configSummary].filter(Boolean).join('\n')
   const findings = [...accessFindings, ...nodeFindings]
   const isValid = summary === ''
+
   const mainCondition: Condition = {
     type,
     status: isValid ? 'True' : 'False',
     reason: isValid ? 'Reconciled' : 'ConfigurationError',
     message: isValid ? '' : `configuration error: ${summary}`,
   }
+
   const conditions = [mainCondition, ...findings.map(buildFindingCondition), ...otherConditions].map((condition) => {
     // With --manifests, no API server has validated the status.
     const existing = findCondition({ status: currentStatus }, condition.type)
@@ -65,6 +67,7 @@ export function buildConfigurationStateStatus<Fields extends StatusFields>({
     const lastTransitionTime = typeof since === 'string' ? since : formatApiTime(wallMs)
     return { ...condition, lastTransitionTime }
   })
+
   const next = {
     result: isValid ? 'Valid' : 'Invalid',
     errorSummary: summary,

@@ -99,16 +99,19 @@ export class CrdPresenceChecker {
    */
   async check(kinds: Iterable<string>): Promise<CascadingDeletionCauseLookup> {
     const forbidden = await (this.#forbidden ??= this.#findForbidden())
+
     const crds = [...new Set(kinds)].flatMap((kind) => CRDS_BY_KIND.get(kind) ?? [])
     const dependencies = [...crds, this.#namespaceDependency]
     const states = new Map(
       await Promise.all(dependencies.map(async (dependency) => [dependency, await this.#read(dependency)] as const)),
     )
+
     for (const [dependency, { isDenied }] of states) {
       const probed = dependency === this.#namespaceDependency ? dependency : POOLS_CRD
       if (!isDenied) forbidden.delete(probed)
       else if (forbidden.has(probed)) states.delete(dependency)
     }
+
     return (kind, createdAt) => {
       const crd = CRDS_BY_KIND.get(kind)
       return (
@@ -145,11 +148,13 @@ export class CrdPresenceChecker {
         }
       } catch (error) {
         if (!(error instanceof KubeError)) throw error
+
         const { code } = error.kind
         if (code === 'notFound') return { description, reason: 'no longer exists', creationTimestamp: '' }
         if (code === 'forbidden' || code === 'unauthorized') {
           return { description, reason: 'can no longer be read (access denied)', creationTimestamp: '', isDenied: true }
         }
+
         await sleep(clock, computeRetryDelayMs(failures, error.kind.retryAfterMs, Math.random()), signal)
       }
     }

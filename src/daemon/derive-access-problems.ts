@@ -55,6 +55,7 @@ function describeFailure({ resource: { plural, group }, failure, isAwaited }: In
   if (!failure) return []
   // Kubernetes has ServiceCIDRs only since 1.33.
   if (failure.code === 'notFound' && plural === SERVICE_CIDRS.plural) return []
+
   const common = { subject: `${plural}${group && `.${group}`}`, blocksStartup: isAwaited } satisfies Partial<RawProblem>
   if (failure.code === 'notFound' && group.endsWith('metallb.io')) return [{ ...common, code: 'crdMissing' }]
   if (failure.durationMs < MIN_FAILURE_DURATION_MS) return []

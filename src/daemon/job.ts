@@ -43,6 +43,7 @@ export class Job {
     const { name, clock, signal } = options
     this.#options = options
     this.#errorLog = options.log && new RetryErrorLogger(options.log, options.failureMessage)
+
     this.#queue = new WorkQueue({
       name,
       workers: 1,
@@ -51,6 +52,7 @@ export class Job {
       clock,
       random: Math.random,
     })
+
     if (signal?.aborted) this.close()
     signal?.addEventListener('abort', () => this.close())
   }
@@ -66,7 +68,10 @@ export class Job {
     this.#queue.add(KEY)
   }
 
-  /** Triggers the job after a delay, by the rules of `WorkQueue.addAfter`. Any run that begins earlier replaces it. */
+  /**
+   * Triggers the job after a delay, by the rules of `WorkQueue.addAfter`. A run that begins earlier replaces the delayed
+   * one.
+   */
   triggerAfter(delayMs: number): void {
     if (!this.#ending.signal.aborted) this.#queue.addAfter(KEY, delayMs)
   }
@@ -77,7 +82,10 @@ export class Job {
     this.#ending.abort()
   }
 
-  /** Skips the minimum interval, awaits the triggered runs and their retries with the default backoff, and ends the job. */
+  /**
+   * Ends the job once the triggered runs have completed, including their retries with the default backoff. The minimum
+   * interval is skipped.
+   */
   async drain(): Promise<void> {
     this.#ending.abort()
     await this.#queue.idle()
@@ -93,6 +101,7 @@ export class Job {
     const { run, clock, minIntervalMs, retryMs } = this.#options
     const { signal } = this.#ending
     const startMs = clock.monotonicMs()
+
     try {
       if ((await run()) !== false) {
         this.#errorLog?.reset()
@@ -103,6 +112,7 @@ export class Job {
       this.start()
     } catch (error) {
       if (!retryMs || !(error instanceof OperationalError)) throw error
+
       this.#logFailure(error)
       await sleep(clock, retryMs, signal)
       if (!signal.aborted) this.trigger()
