@@ -107,9 +107,10 @@ export class AccessMonitor {
   /** Names the resources whose initial list is outstanding, each with the API server's error if there was one. */
   listAwaitedResources(): readonly string[] {
     const awaited = [...this.#informers].map(({ health }) => health).filter(({ isAwaited }) => isAwaited)
-    return [
-      ...new Set(awaited.map(({ resource, failure }) => resource.plural + (failure ? ` (${failure.reason})` : ''))),
-    ]
+    const names = awaited.map(({ resource, failure }) =>
+      failure ? `${resource.plural} (${failure.reason})` : resource.plural,
+    )
+    return [...new Set(names)]
   }
 
   /** Runs the checks until `signal` aborts. The first one is delayed, so that it does not slow down the start. */
@@ -134,10 +135,11 @@ export class AccessMonitor {
       // The check that confirms a new problem does not wait for the request budget. The pause after the confirming check
       // pays for the requests of both checks.
       isConfirming = !isSettled && !isConfirming
-      const budgetMs = isConfirming
-        ? 0
-        : (this.#requestCount * hooks.countDaemons() * 1000) / MAX_CLUSTER_REQUESTS_PER_SECOND
-      if (!isConfirming) this.#requestCount = 0
+      let budgetMs = 0
+      if (!isConfirming) {
+        budgetMs = (this.#requestCount * hooks.countDaemons() * 1000) / MAX_CLUSTER_REQUESTS_PER_SECOND
+        this.#requestCount = 0
+      }
       const pauseMs = Math.max(applyJitter(gapMs, random()), budgetMs)
       await sleep(clock, pauseMs, signal)
 
@@ -161,7 +163,8 @@ export class AccessMonitor {
     // Retry the informers whose failure may have been repaired. They would otherwise stay in backoff for up to 30 s.
     for (const informer of this.#informers) {
       const code = informer.health.failure?.code
-      if (code !== 'notFound' && (code !== 'forbidden' || missingPermissions.length > 0)) continue
+      const mayBeRepaired = code === 'notFound' || (code === 'forbidden' && missingPermissions.length === 0)
+      if (!mayBeRepaired) continue
       this.#requestCount++
       informer.retryNow()
     }
@@ -203,10 +206,12 @@ export class AccessMonitor {
       this.#reviewDueMs = 0
       log.debug?.('cannot review the RBAC permissions', { error: thrown.message })
 
-      const reported = new Set(this.#problems.map(({ subject }) => subject))
-      if (thrown.kind.status !== 0) {
-        return this.#missingPermissions.filter((one) => reported.has(formatRequiredPermission(one)))
+      const hasResponded = thrown.kind.status !== 0
+      if (hasResponded) {
+        const reported = new Set(this.#problems.map(({ subject }) => subject))
+        return this.#missingPermissions.filter((permission) => reported.has(formatRequiredPermission(permission)))
       }
+
       this.#suspected = new Set(this.#problems.map(getProblemKey))
       return null
     }

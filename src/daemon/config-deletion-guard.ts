@@ -51,7 +51,10 @@ export class ConfigDeletionGuard implements ObjectSource {
     this.#options.crdPresence.start()
     return this.#source.start({
       onEvents: (events) => {
-        const forwarded = events.filter((event) => this.#shouldForward(event))
+        const forwarded: ObjectWatchEvent[] = []
+        for (const event of events) {
+          if (this.#recordEvent(event) === 'forward') forwarded.push(event)
+        }
         if (forwarded.length > 0 || events.length === 0) listener.onEvents(forwarded)
       },
       onProblems: (problems) => listener.onProblems(problems),
@@ -78,25 +81,26 @@ export class ConfigDeletionGuard implements ObjectSource {
   }
 
   /**
-   * Records a watch event and returns whether it can be forwarded immediately. Deletions of configuration objects are
+   * Records a watch event and returns whether to forward it immediately. Deletions of configuration objects are
    * deferred until they are checked.
    */
-  #shouldForward(event: ObjectWatchEvent): boolean {
+  #recordEvent(event: ObjectWatchEvent): 'forward' | 'defer' {
     const { type, object } = event
-    if (!isConfigCrdKind(object.kind)) return true
+    if (!isConfigCrdKind(object.kind)) return 'forward'
 
     const key = getObjectKey(object)
     if (type === 'applied') {
-      const isNew = this.#suppressedDeletions.delete(key) || !this.#createdAt.has(key)
+      const isRecreated = this.#suppressedDeletions.delete(key)
+      const isNew = isRecreated || !this.#createdAt.has(key)
       this.#pendingDeletions.delete(key)
       this.#createdAt.set(key, object.metadata.creationTimestamp ?? '')
       if (isNew && this.#suppressedDeletions.size > 0) this.#restartGraceTimer()
-      return true
+      return 'forward'
     }
 
     this.#pendingDeletions.set(key, event)
     if (!this.#isChecking) runInBackground('checking the cause of deletions', this.#checkPendingDeletions())
-    return false
+    return 'defer'
   }
 
   async #checkPendingDeletions(): Promise<void> {
@@ -124,9 +128,7 @@ export class ConfigDeletionGuard implements ObjectSource {
     if (this.#suppressedDeletions.size === 0) {
       this.#options.log.warn(
         'configuration objects are being deleted with their CRD or namespace; the previous configuration stays in use',
-        {
-          error: cause,
-        },
+        { error: cause },
       )
     }
     this.#suppressedDeletions.set(key, event)

@@ -33,7 +33,9 @@ export class ConfigProblemLogger {
    */
   report(problems: readonly Problem[]): void {
     const current = new Map(problems.map((problem) => [computeFingerprint(problem), problem]))
-    for (const [key, problem] of current) if (!this.#previous.has(key)) this.#logProblem(this.#locate(problem))
+    for (const [key, problem] of current) {
+      if (!this.#previous.has(key)) this.#logProblem(this.#locate(problem))
+    }
 
     const stillFailing = new Set(problems.map(buildLocationKey))
     for (const [key, problem] of this.#previous) {
@@ -47,11 +49,17 @@ export class ConfigProblemLogger {
 
   #logProblem(problem: Problem): void {
     const { severity, code, message } = problem
-    if (severity === 'error') this.#errors++
-    // Stale-configuration warnings are logged at debug level, because the errors that cause them are logged separately.
-    const logAtLevel =
-      severity === 'error' ? this.#log.error : code === STALE_CONFIG_CODE ? this.#log.debug : this.#log.warn
-    logAtLevel?.(message, buildLogFields(problem))
+    const fields = buildLogFields(problem)
+
+    if (severity === 'error') {
+      this.#errors++
+      this.#log.error(message, fields)
+    } else if (code === STALE_CONFIG_CODE) {
+      // Stale-configuration warnings are logged at debug level, because the errors that cause them are logged separately.
+      this.#log.debug?.(message, fields)
+    } else {
+      this.#log.warn(message, fields)
+    }
   }
 }
 

@@ -98,7 +98,8 @@ export class CrdPresenceChecker {
    * that snapshot. Retries while the API server is unavailable.
    */
   async check(kinds: Iterable<string>): Promise<CascadingDeletionCauseLookup> {
-    const forbidden = await (this.#forbidden ??= this.#findForbidden())
+    this.#forbidden ??= this.#findForbidden()
+    const forbidden = await this.#forbidden
 
     const crds = [...new Set(kinds)].flatMap((kind) => CRDS_BY_KIND.get(kind) ?? [])
     const dependencies = [...crds, this.#namespaceDependency]
@@ -130,7 +131,8 @@ export class CrdPresenceChecker {
   async #isForbidden(dependency: Dependency): Promise<boolean> {
     const { clock, signal } = this.#options
     for (let attempt = 0; attempt < MAX_TRANSIENT_DENIALS; attempt++) {
-      if (!(await this.#read(dependency)).isDenied) return false
+      const { isDenied } = await this.#read(dependency)
+      if (!isDenied) return false
       await sleep(clock, DENIAL_RETRY_MS, signal)
     }
     return true
@@ -166,9 +168,9 @@ function getDeletionCause(state: DependencyState | undefined, createdAt: string)
   if (!state) return null
   const { description, reason, creationTimestamp } = state
   if (reason !== null) return `${description} ${reason}`
-  return Date.parse(creationTimestamp) - Date.parse(createdAt) > MAX_CLOCK_SKEW_MS
-    ? `${description} was recreated`
-    : null
+
+  const isNewerThanObject = Date.parse(creationTimestamp) - Date.parse(createdAt) > MAX_CLOCK_SKEW_MS
+  return isNewerThanObject ? `${description} was recreated` : null
 }
 
 function buildCrdDependency({ plural, group }: ApiResource): Dependency {

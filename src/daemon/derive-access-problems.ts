@@ -22,22 +22,29 @@ const MIN_FAILURE_DURATION_MS = 10_000
 /** Returns the problems within the limits of the ConfigurationState CRD, at most one for each code and subject. */
 export function deriveAccessProblems(observations: AccessObservations): readonly AccessProblem[] {
   const { missingPermissions, informers, deletedKinds } = observations
-  const problems = [
-    ...missingPermissions.map(
-      (permission): RawProblem => ({
-        code: 'permissionMissing',
-        subject: formatRequiredPermission(permission),
-        blocksStartup: informers.some((informer) => informer.isAwaited && isDeniedFor(informer, permission)),
-      }),
-    ),
-    // Several informers may watch one resource. The last problem with a subject is kept, so awaited ones come last.
-    ...informers
-      .filter((informer) => !missingPermissions.some((permission) => isDeniedFor(informer, permission)))
-      .toSorted((a, b) => Number(a.isAwaited) - Number(b.isAwaited))
-      .flatMap(describeFailure),
-    ...deletedKinds.map((subject): RawProblem => ({ code: 'configurationDeleted', subject })),
+  const permissionProblems = missingPermissions.map(
+    (permission): RawProblem => ({
+      code: 'permissionMissing',
+      subject: formatRequiredPermission(permission),
+      blocksStartup: informers.some((informer) => informer.isAwaited && isDeniedFor(informer, permission)),
+    }),
+  )
+
+  const permitted = informers.filter(
+    (informer) => !missingPermissions.some((permission) => isDeniedFor(informer, permission)),
+  )
+  // Several informers may watch one resource. The last problem with a subject is kept, so awaited informers come last.
+  const awaitedLast = [
+    ...permitted.filter(({ isAwaited }) => !isAwaited),
+    ...permitted.filter(({ isAwaited }) => isAwaited),
   ]
-  return parseAccessProblems([...new Map(problems.map((problem) => [getProblemKey(problem), problem])).values()])
+  const informerProblems = awaitedLast.flatMap(describeFailure)
+
+  const deletionProblems = deletedKinds.map((subject): RawProblem => ({ code: 'configurationDeleted', subject }))
+
+  const problems = [...permissionProblems, ...informerProblems, ...deletionProblems]
+  const problemsByKey = new Map(problems.map((problem) => [getProblemKey(problem), problem]))
+  return parseAccessProblems([...problemsByKey.values()])
 }
 
 /** Returns the identity of a problem, which does not depend on the wording of the API server's error. */
@@ -56,7 +63,8 @@ function describeFailure({ resource: { plural, group }, failure, isAwaited }: In
   // Kubernetes has ServiceCIDRs only since 1.33.
   if (failure.code === 'notFound' && plural === SERVICE_CIDRS.plural) return []
 
-  const common = { subject: `${plural}${group && `.${group}`}`, blocksStartup: isAwaited } satisfies Partial<RawProblem>
+  const subject = group === '' ? plural : `${plural}.${group}`
+  const common = { subject, blocksStartup: isAwaited } satisfies Partial<RawProblem>
   if (failure.code === 'notFound' && group.endsWith('metallb.io')) return [{ ...common, code: 'crdMissing' }]
   if (failure.durationMs < MIN_FAILURE_DURATION_MS) return []
   return [{ ...common, code: 'informerNotSynced', detail: failure.reason }]

@@ -103,7 +103,8 @@ export class Job {
     const startMs = clock.monotonicMs()
 
     try {
-      if ((await run()) !== false) {
+      const hadWork = (await run()) !== false
+      if (hadWork) {
         this.#errorLog?.reset()
         const pauseMs =
           typeof minIntervalMs === 'function' ? minIntervalMs(clock.monotonicMs() - startMs) : minIntervalMs
