@@ -27,6 +27,7 @@ export async function createDaemonKubeClient(
     flags.kubeconfig === ''
       ? loadInClusterConfig()
       : await (await import('../kube/kubeconfig.ts')).readKubeconfig(flags.kubeconfig)
+
   const api = createKubeClient(credentials, { userAgent: `metallb-${component}/${VERSION}` })
   return { api, namespace: flags.namespace || credentials.namespace }
 }

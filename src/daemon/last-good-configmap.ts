@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Persists the last valid configuration (last-good-config-codec.ts) in a ConfigMap. The leading controller writes it, and a daemon
- * that starts while the configuration has an error reads it once.
+ * Persists the last valid configuration (last-good-config-codec.ts) in a ConfigMap. The leading controller writes the
+ * ConfigMap, and a daemon that starts while the configuration has an error reads it once.
  */
 import { promisify } from 'node:util'
 import { gunzip, gzip } from 'node:zlib'
@@ -40,6 +40,7 @@ export async function readLastGoodConfigMap(
     ...(timeoutMs !== undefined && { timeoutMs }),
   })
   if (configMap === null) return null
+
   try {
     const bytes = Buffer.from(configMap.binaryData?.[DATA_KEY] ?? '', 'base64')
     return (await promisify(gunzip)(bytes, { maxOutputLength: MAX_DECOMPRESSED_BYTES })).toString()

@@ -66,12 +66,14 @@ export class LeaderElectedReplica {
     this.#options = options
     const common = { ...options, versions: new ResourceVersionTracker(), random: Math.random }
     this.#election = new LeaderElection({ ...common, name: lease, bootMs: getTimeSinceBootMs })
+
     this.sink = createStatusWriter({
       ...common,
       component,
       mayWrite: () => this.mayWrite(),
       getOwner: () => this.#owner,
     })
+
     this.crdPresence = new CrdPresenceChecker({ ...options, signal: this.signal })
     this.source = new ConfigDeletionGuard(createInformerSet({ ...common, resources }), {
       crdPresence: this.crdPresence,
@@ -111,10 +113,12 @@ export class LeaderElectedReplica {
    */
   async joinElection({ onStartedLeading, onStoppedLeading }: LeadershipCallbacks): Promise<void> {
     const { flags, component, log } = this.#options
+
     // The hostname of a Pod is its name, unless the Pod uses the host network.
     const podName = flags['pod-name'] || (flags.kubeconfig === '' ? hostname() : '')
     this.#owner = await fetchOwnPodOwnerReference({ ...this.#options, podName }, this.signal)
     if (this.signal.aborted) return
+
     const errorLogger = new RetryErrorLogger(log, 'the Lease could not be read or written')
     await this.#election.start(buildElectionCandidate(podName, this.#owner), {
       onStartedLeading: () => {

@@ -36,7 +36,7 @@ export const SHUTDOWN_TIMEOUT_MS = 8000
 /**
  * Time in milliseconds from the end of a daemon's start until low-memory mode is enabled. By then the daemon has
  * reconciled thousands of Services. The fleet controller has also run probes for a while, because optimized probe code
- * uses a third less CPU time. With 0, the start runs in that mode too.
+ * uses a third less CPU time. With 0, low-memory mode is enabled from the start.
  */
 const WARM_UP_MS: Readonly<Record<ProgramName, number>> = {
   controller: 5000,
@@ -91,18 +91,23 @@ export async function initializeDaemon(
   plainLog.info('starting', { program: component, version: VERSION })
   for (const warning of warnings) plainLog.warn(warning)
   logProcessWarnings(plainLog)
+
   const stopped = waitForStopSignal(plainLog)
+
   const directory = component === 'control-plane-speaker' ? NO_RUN_DIRECTORY : prepareRunDirectory(flags['run-dir'])
   if (!directory.usable && directory !== NO_RUN_DIRECTORY) {
     plainLog.info(`the flight recorder is kept in memory only: ${directory.reason}`)
   }
   const flightRecorder = new RecentLogBuffer({ component, directory, clock })
+
   const metrics = new MetricRegistry()
   registerProcessMetrics(metrics, component)
   const warmUpMs = WARM_UP_MS[component]
   if (warmUpMs === 0) enableLowMemoryMode()
+
   const readiness = new ReadinessChecks()
   readiness.markNotReady('files', 'are being read')
+
   const isInCluster = (flags.manifests ?? '') === ''
   const base = { clock, log: flightRecorder.wrapLog(plainLog), metrics, readiness, directory }
   const exposed: DaemonContext['exposed'] = { adminHandlers: null, adminCommands: null, liveApi: null, api: null }
@@ -116,6 +121,7 @@ export async function initializeDaemon(
     readPublicStatus: () => exposed.readPublicStatus?.() ?? null,
     api: isInCluster ? () => exposed.api : null,
   })
+
   const close = async () => {
     await awaitWithTimeout(clock, SHUTDOWN_TIMEOUT_MS, servers.close())
     await flightRecorder.close()
@@ -151,6 +157,7 @@ export async function runUntilStopped(
 ): Promise<void> {
   const { stopped, readiness } = daemon
   await Promise.race([service.start(), stopped])
+
   daemon.clock.after(daemon.warmUpMs, enableLowMemoryMode)
   await stopped
   readiness.markNotReady('running', 'is stopping')
@@ -168,6 +175,7 @@ async function waitForStopSignal(log: Log): Promise<void> {
     return name
   })
   const signal = await Promise.race(signalWaits)
+
   abort.abort()
   await Promise.allSettled(signalWaits)
   log.info(`stopping, after ${signal}`)

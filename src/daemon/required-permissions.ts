@@ -29,7 +29,7 @@ const listCommonRules = (namespace: string): Rules => ({
   ],
 })
 
-/** The permissions that `rbac.listPods=false` removes on purpose are absent. */
+/** Omits the permissions that `rbac.listPods=false` removes on purpose. */
 const listControllerRules = (webhookSecret: string): Rules => ({
   cluster: [
     { verbs: 'list watch', resources: 'namespaces' },

@@ -37,8 +37,8 @@ export type SelfPodOptions = Readonly<{
 /** API error codes for which a retry would fail in the same way. */
 const PERMANENT_ERROR_CODES = new Set<KubeErrorCode>(['forbidden', 'notFound', 'invalid'])
 /**
- * The failure count at which the retry backoff stops growing. It stays below 2 s, because controller startup waits for
- * this lookup.
+ * The failure count at which the retry backoff stops growing. The delay stays below 2 s, because controller startup
+ * waits for this lookup.
  */
 const MAX_BACKOFF_STEP = 4
 
@@ -53,6 +53,7 @@ export async function fetchOwnPodOwnerReference(
 ): Promise<OwnerReference | null> {
   const { podName, search, clock, log } = options
   if (podName === '' && !search) return null
+
   for (let failures = 1; !signal.aborted; failures++) {
     try {
       const pod = toOwnerReference(podName === '' ? await searchPod(options, signal) : await getPod(options, signal))
@@ -63,11 +64,13 @@ export async function fetchOwnPodOwnerReference(
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown
       if (signal.aborted) break
+
       const { message: error, kind } = thrown
       if (PERMANENT_ERROR_CODES.has(kind.code)) {
         log.warn(POD_NOT_FOUND_MESSAGE, { object: `Pod/${podName}`, error })
         return null
       }
+
       if (failures === 1) log.warn('the API server is not reachable yet', { error })
       await sleep(
         clock,
@@ -79,7 +82,7 @@ export async function fetchOwnPodOwnerReference(
   return null
 }
 
-/** Returns a function that calls `fetchOwnPodOwnerReference` until that has found the Pod. */
+/** Returns a function that looks up the daemon's own Pod. Each call repeats the lookup until the Pod has been found. */
 export function createOwnPodLookup(options: SelfPodOptions, signal: AbortSignal): () => Promise<OwnerReference | null> {
   let owner: OwnerReference | null = null
   return async () => (owner ??= await fetchOwnPodOwnerReference(options, signal))
@@ -103,6 +106,7 @@ async function searchPod(
   const labelSelector = search?.labels ?? ''
   const query = { fieldSelector: `spec.nodeName=${search?.node}`, ...(labelSelector !== '' && { labelSelector }) }
   const { items } = await listPage(api, PODS, { namespace, query, signal })
+
   const running = items.filter((pod) => {
     const hasEnded = pod.status?.phase === 'Failed' || pod.status?.phase === 'Succeeded'
     const isMatch = labelSelector !== '' || isSpeakerPod(pod)

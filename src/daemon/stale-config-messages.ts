@@ -50,6 +50,7 @@ export function formatStaleConfigCause(part: ConfigPart, problems: readonly Prob
 function redactLabels(problem: Problem): Problem {
   const [field] = /^.*?\b(?:service|namespace)Selectors\[\d+\](?=\.)/.exec(problem.field) ?? []
   if (field === undefined) return problem
+
   return {
     ...problem,
     field,
