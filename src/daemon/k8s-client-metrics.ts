@@ -26,6 +26,8 @@ export function registerK8sClientMetrics(
   { getErrorCount, configuration, node }: K8sClientMetricsSource,
 ): void {
   const listProblems = () => (node === undefined ? configuration.problems : configuration.listReportedProblems(node))
+  const hasErrors = () => listProblems().some(({ severity }) => severity === 'error')
+
   metrics
     .counter('metallb_k8s_client_updates_total', 'Number of Kubernetes object updates that have been processed.')
     .setCollector(() => [[{}, configuration.updates]])
@@ -34,8 +36,8 @@ export function registerK8sClientMetrics(
     .setCollector(() => [[{}, getErrorCount()]])
   metrics
     .gauge('metallb_k8s_client_config_loaded_bool', '1 once a valid configuration was loaded.')
-    .setCollector(() => [[{}, Number(configuration.model !== null)]])
+    .setCollector(() => [[{}, configuration.model === null ? 0 : 1]])
   metrics
     .gauge('metallb_k8s_client_config_stale_bool', '1 if the current configuration has errors and is not in use.')
-    .setCollector(() => [[{}, Number(listProblems().some(({ severity }) => severity === 'error'))]])
+    .setCollector(() => [[{}, hasErrors() ? 1 : 0]])
 }

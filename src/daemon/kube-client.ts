@@ -23,13 +23,16 @@ export async function createDaemonKubeClient(
   component: DaemonName,
   flags: Readonly<{ kubeconfig: string; namespace: string }>,
 ): Promise<DaemonKubeClient> {
-  const credentials =
-    flags.kubeconfig === ''
-      ? loadInClusterConfig()
-      : await (await import('../kube/kubeconfig.ts')).readKubeconfig(flags.kubeconfig)
+  const credentials = flags.kubeconfig === '' ? loadInClusterConfig() : await loadKubeconfig(flags.kubeconfig)
 
   const api = createKubeClient(credentials, { userAgent: `metallb-${component}/${VERSION}` })
   return { api, namespace: flags.namespace || credentials.namespace }
+}
+
+/** Reads a kubeconfig file. The parser is imported on demand, because a daemon in a Pod does not need it. */
+async function loadKubeconfig(path: string) {
+  const { readKubeconfig } = await import('../kube/kubeconfig.ts')
+  return await readKubeconfig(path)
 }
 
 /**

@@ -43,7 +43,8 @@ export async function readLastGoodConfigMap(
 
   try {
     const bytes = Buffer.from(configMap.binaryData?.[DATA_KEY] ?? '', 'base64')
-    return (await promisify(gunzip)(bytes, { maxOutputLength: MAX_DECOMPRESSED_BYTES })).toString()
+    const decompressed = await promisify(gunzip)(bytes, { maxOutputLength: MAX_DECOMPRESSED_BYTES })
+    return decompressed.toString()
   } catch (error) {
     const message = `the ConfigMap ${LAST_GOOD_CONFIG_MAP} cannot be read: ${getErrorMessage(error)}`
     throw new OperationalError<UnreadableConfigErrorDetails>({ code: 'unreadableConfiguration' }, message, error)
@@ -55,5 +56,6 @@ export async function readLastGoodConfigMap(
  * ten thousand objects).
  */
 export async function encodeLastGoodConfigMap(text: string): Promise<ConfigMapContent> {
-  return { binaryData: { [DATA_KEY]: (await promisify(gzip)(text)).toString('base64') } }
+  const compressed = await promisify(gzip)(text)
+  return { binaryData: { [DATA_KEY]: compressed.toString('base64') } }
 }

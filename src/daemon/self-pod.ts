@@ -56,11 +56,12 @@ export async function fetchOwnPodOwnerReference(
 
   for (let failures = 1; !signal.aborted; failures++) {
     try {
-      const pod = toOwnerReference(podName === '' ? await searchPod(options, signal) : await getPod(options, signal))
-      if (!pod) {
+      const pod = podName === '' ? await searchPod(options, signal) : await getPod(options, signal)
+      const owner = toOwnerReference(pod)
+      if (!owner) {
         log.warn(`${POD_NOT_FOUND_MESSAGE}: expected exactly one Pod with these labels`, { details: { ...search } })
       }
-      return pod
+      return owner
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown
       if (signal.aborted) break
@@ -72,11 +73,8 @@ export async function fetchOwnPodOwnerReference(
       }
 
       if (failures === 1) log.warn('the API server is not reachable yet', { error })
-      await sleep(
-        clock,
-        computeRetryDelayMs(Math.min(failures + 1, MAX_BACKOFF_STEP), kind.retryAfterMs, Math.random()),
-        signal,
-      )
+      const backoffStep = Math.min(failures + 1, MAX_BACKOFF_STEP)
+      await sleep(clock, computeRetryDelayMs(backoffStep, kind.retryAfterMs, Math.random()), signal)
     }
   }
   return null
@@ -85,7 +83,10 @@ export async function fetchOwnPodOwnerReference(
 /** Returns a function that looks up the daemon's own Pod. Each call repeats the lookup until the Pod has been found. */
 export function createOwnPodLookup(options: SelfPodOptions, signal: AbortSignal): () => Promise<OwnerReference | null> {
   let owner: OwnerReference | null = null
-  return async () => (owner ??= await fetchOwnPodOwnerReference(options, signal))
+  return async () => {
+    owner ??= await fetchOwnPodOwnerReference(options, signal)
+    return owner
+  }
 }
 
 const POD_NOT_FOUND_MESSAGE =
@@ -116,7 +117,8 @@ async function searchPod(
 }
 
 function toOwnerReference(pod: Json<V1Pod> | undefined): OwnerReference | null {
-  const [name, uid] = [pod?.metadata?.name ?? '', pod?.metadata?.uid ?? '']
+  const name = pod?.metadata?.name ?? ''
+  const uid = pod?.metadata?.uid ?? ''
   return name === '' || uid === '' ? null : { apiVersion: 'v1', kind: 'Pod', name, uid }
 }
 
@@ -125,8 +127,10 @@ function toOwnerReference(pod: Json<V1Pod> | undefined): OwnerReference | null {
  * uid of the Pod if the Pod is known.
  */
 export function buildElectionCandidate(podName: string, pod: OwnerReference | null): LeaseCandidate {
-  const podPrefix = pod ? `${pod.name}_${pod.uid}_` : ''
-  return { identity: `${podPrefix || `${podName || hostname()}_`}${randomUUID()}`, pod: podPrefix }
+  if (!pod) return { identity: `${podName || hostname()}_${randomUUID()}`, pod: '' }
+
+  const podPrefix = `${pod.name}_${pod.uid}_`
+  return { identity: `${podPrefix}${randomUUID()}`, pod: podPrefix }
 }
 
 /** Extracts the Pod name from a leader election identity. Returns null if there is no leader. */

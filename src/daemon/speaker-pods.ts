@@ -33,7 +33,7 @@ export const OWN_SPEAKER_LABEL_SELECTOR = `component=${SPEAKER}`
  */
 export function isSpeakerContainerRunning(pod: Json<V1Pod>): boolean {
   const phase = pod.status?.phase ?? ''
-  const container = pod.status?.containerStatuses?.find((one) => one.name === SPEAKER)
+  const container = pod.status?.containerStatuses?.find(({ name }) => name === SPEAKER)
   if (container === undefined) return phase === 'Running'
   return ['Running', 'Pending'].includes(phase) && container.state?.running !== undefined
 }

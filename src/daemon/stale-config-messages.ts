@@ -23,9 +23,9 @@ const UNAVAILABLE_MESSAGES: Readonly<Record<ConfigPart, (nodeSuffix: string) => 
  */
 export function buildStaleConfigWarnings(staleParts: readonly StaleConfigPart[]): readonly Problem[] {
   return staleParts.map(({ part, nodes, hasFallback }) => {
-    const effect = (hasFallback ? LAST_GOOD_MESSAGES : UNAVAILABLE_MESSAGES)[part](
-      nodes === null ? '' : ` on ${formatList(nodes)}`,
-    )
+    const messages = hasFallback ? LAST_GOOD_MESSAGES : UNAVAILABLE_MESSAGES
+    const nodeSuffix = nodes === null ? '' : ` on ${formatList(nodes)}`
+    const effect = messages[part](nodeSuffix)
     return createProblemWithoutObject('warning', STALE_CONFIG_CODE, `${effect}, because of an error.`)
   })
 }
@@ -37,10 +37,8 @@ export function buildStaleConfigWarnings(staleParts: readonly StaleConfigPart[])
  */
 export function formatStaleConfigCause(part: ConfigPart, problems: readonly Problem[]): string {
   const redacted = problems.map(redactLabels)
-  return (
-    formatFirstConfigError(redacted.filter(({ object }) => getConfigPart(object) === part)) ||
-    formatFirstConfigError(redacted)
-  )
+  const problemsInPart = redacted.filter(({ object }) => getConfigPart(object) === part)
+  return formatFirstConfigError(problemsInPart) || formatFirstConfigError(redacted)
 }
 
 /**
