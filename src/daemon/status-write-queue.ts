@@ -58,6 +58,7 @@ export class StatusWriteQueue {
 
   constructor(sink: StatusAndEventSink, log: Log, clock: Clock) {
     this.#sink = sink
+
     const createQueue = (name: string, workers: number, work: (key: string) => Promise<void>) => {
       let lastWarnedMs = Number.NEGATIVE_INFINITY
       return new WorkQueue({
@@ -75,20 +76,25 @@ export class StatusWriteQueue {
         random: Math.random,
       })
     }
+
     this.#statusQueue = createQueue('status write', STATUS_WORKERS, (key) => this.#writeStatus(key))
     this.#eventQueue = createQueue('event write', EVENT_WORKERS, (key) => this.#writeEvent(key))
   }
 
   /**
    * Queues a status write, replacing any pending status of the same object. `onOutcome` is called only if this write is
-   * sent. Namespaces are served round-robin, so the write that releases an acquired address is expedited. Otherwise two
-   * Services would show the address until the backlog of the previous holder's namespace is written.
+   * sent.
+   *
+   * If this write acquires an address that another pending write releases, the other write is expedited. Namespaces are
+   * served round-robin, so two Services would otherwise show the address until the backlog of the previous holder's
+   * namespace is written.
    */
   enqueueStatus(write: StatusWrite, onOutcome: OnOutcome = () => {}, addresses?: AddressChange): void {
     const key = getObjectRefKey(write.object)
     for (const address of addresses?.acquired ?? []) {
       for (const holder of this.#releasing.get(address) ?? []) if (holder !== key) this.#statusQueue.expedite(holder)
     }
+
     this.#add(write.object, (pending) => {
       pending.status = write
       pending.onOutcome = onOutcome
@@ -145,6 +151,7 @@ export class StatusWriteQueue {
 
   #add(object: ObjectRef, change: (pending: PendingWrites) => void): void {
     if (this.#closed) return
+
     const key = getObjectRefKey(object)
     const pending = this.#pending.get(key) ?? { status: null, events: [], onOutcome: () => {} }
     change(pending)
@@ -159,12 +166,14 @@ export class StatusWriteQueue {
   async #writeStatus(key: string): Promise<void> {
     const pending = this.#pending.get(key)
     if (!pending) return
+
     const { status, onOutcome } = pending
     if (status) {
       const outcome = await this.#sink.writeStatus(status)
       if (pending.status === status) pending.status = null
       onOutcome(outcome)
     }
+
     if (pending.status || this.#pending.get(key) !== pending) return
     this.#clearReleased(key)
     if (this.#eventQueue.countQueued(key) >= MAX_EVENT_BACKLOG_PER_NAMESPACE) pending.events.length = 0
@@ -176,6 +185,7 @@ export class StatusWriteQueue {
     const pending = this.#pending.get(key)
     const event = pending?.events[0]
     if (!pending || !event || pending.status) return
+
     await this.#sink.writeEvent(event)
     if (pending.events[0] === event) pending.events.shift()
     this.#queueEvents(key, pending)

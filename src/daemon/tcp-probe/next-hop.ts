@@ -35,6 +35,7 @@ export async function resolveNextHop(probe: AddressProbe, address: string): Prom
       }
     }
   }
+
   if (probe.openError) throw probe.openError
   if (isSent) {
     throw new OperationalError({ code: 'unreachable' }, 'no ARP reply for the address or from a default gateway')

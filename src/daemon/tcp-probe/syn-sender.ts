@@ -74,6 +74,7 @@ export class SynSender {
     const { link, source, mac, ip, port, ttl } = request
     const opened = this.#openSockets(request)
     if (!opened) return { type: 'notSent' }
+
     const { socket, sourcePort, releasePort } = opened
     const handshake = {
       from: { ip: encodeIpToBytes(source), port: sourcePort },
@@ -83,8 +84,10 @@ export class SynSender {
     }
     const pending: PendingSyn = { request, handshake, result: null }
     this.#pending.set(sourcePort, pending)
+
     // The RST keeps the default TTL, or the node would count it as a forwarded connection.
     socket.send(encodeTcpSegment('open', { ...handshake, ...(ttl !== undefined && { ttl }) }), link, mac)
+
     let isOpen = true
     for (const delayMs of READ_DELAYS_MS) {
       await sleep(this.#options.clock, delayMs)
@@ -92,12 +95,13 @@ export class SynSender {
       if (isOpen) this.#readReplies(socket, pending)
       if (pending.result || !isOpen) break
     }
+
     this.#pending.delete(sourcePort)
     releasePort()
     return pending.result ?? { type: isOpen ? 'timeout' : 'notSent' }
   }
 
-  /** Closes the sockets. The probes in flight end as `notSent`, and the next one opens them again. */
+  /** Closes the sockets. The probes in flight end as `notSent`, and the next probe opens the sockets again. */
   closeSockets(): void {
     for (const socket of this.#sockets.values()) socket.close()
     this.#sockets.clear()
@@ -106,6 +110,7 @@ export class SynSender {
   #openSockets({ link, source, bypassesTc = false }: SynRequest) {
     if (bypassesTc !== this.#bypassesTc) this.closeSockets()
     this.#bypassesTc = bypassesTc
+
     const { family } = source
     const { first, count } = this.#options.sourcePorts ?? DEFAULT_SOURCE_PORTS
     for (let attempt = 0; attempt < MAX_PORT_ATTEMPTS; attempt++) {
@@ -128,9 +133,11 @@ export class SynSender {
     for (let count = 0; count < MAX_FRAMES_PER_READ && !awaited.result; count++) {
       const received = socket.receive()
       if (!received) return
+
       const reply = parseTcpSynReply(received.packet)
       const pending = reply && this.#pending.get(reply.localPort)
       if (!reply || !pending || pending.result || !isReplyToHandshake(reply, pending.handshake)) continue
+
       pending.result = { type: reply.type, senderMac: received.senderMac }
       const { link, mac } = pending.request
       if (reply.type === 'synAck') socket.send(encodeTcpSegment('reset', pending.handshake), link, mac)

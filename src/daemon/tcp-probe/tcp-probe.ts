@@ -34,11 +34,14 @@ export type TcpProbeOptions = Readonly<{
 
 /** Time without a reply after which the next hop is resolved again, as a client's neighbor cache would do. */
 const ARP_RETRY_MS = 1000
-/** Load balancing passes on no SYN with this TTL. It might choose the sender, which drops packets from its own address. */
+/**
+ * Load balancing does not forward a SYN with this TTL. It might otherwise forward the SYN to the sending node, which
+ * drops packets from its own address.
+ */
 const UNBALANCED_TTL = 20
-/** With fewer SYNs sent than this share, an outage could hide in the gaps. */
+/** Minimum share of the SYNs that must have been sent. With fewer, an outage could hide in the gaps. */
 const MIN_SENT_RATIO = 0.95
-/** So many that at 100 attempts a second, conntrack has forgotten a port before it is used again. */
+/** The range is so large that, at 100 attempts a second, conntrack has forgotten a port before it is used again. */
 const SOURCE_PORTS = { first: 32_768, count: 28_000 }
 
 /**
@@ -54,15 +57,18 @@ export async function probeTcpEndpoint(options: TcpProbeOptions): Promise<TcpPro
   const hints = { nodeAddress: process.env['METALLB_ML_BIND_ADDR'] ?? null, isServiceAddress: () => false }
   const selectSource = (link: Link, target: string) => selectProbeSource(link, target, hints)
   const links = filterExcludedLinks(options.links, options.excludeInterfaces).values()
+
   const log = createLog('none')
   const arp = new AddressProbe({ links, selectSource, openSocket: openArpNdpProbeSocket, log })
   const sender = new SynSender({ clock: systemClock, log, sourcePorts: SOURCE_PORTS })
+
   try {
     const nextHop = await resolveNextHop(arp, address)
     arp.close([nextHop.link])
     const source = parseIp(selectSource(nextHop.link, nextHop.ip) ?? '')
     if (!source) throw new OperationalError({ code: 'noAddress' }, `${nextHop.link.name} has no address to send from`)
     const bypassesTc = hasEbpfDataPlane(options.links)
+
     const attempts = await sendSynProbes({ arp, sender, nextHop, source, bypassesTc }, options)
     const failed = attempts.filter(({ isAccepted }) => !isAccepted).length
     if (failed < attempts.length) {
@@ -89,7 +95,7 @@ type ProbeContext = Readonly<{
   bypassesTc: boolean
 }>
 
-/** Returns the attempts in the order of sending. A SYN that could not be sent is no attempt. */
+/** Returns the attempts in the order of sending. A SYN that could not be sent does not count as an attempt. */
 async function sendSynProbes(
   { arp, sender, nextHop, source, bypassesTc }: ProbeContext,
   { ip, port, durationMs, intervalMs, signal, isNode }: TcpProbeOptions,
@@ -98,6 +104,7 @@ async function sendSynProbes(
   let { mac } = nextHop
   const untilMs = performance.now() + durationMs
   let arpDueMs = performance.now() + ARP_RETRY_MS
+
   const connect = async (atMs: number): Promise<readonly TcpProbeAttempt[]> => {
     const { type } = await sender.send({
       link,
@@ -111,11 +118,13 @@ async function sendSynProbes(
     if (type === 'synAck') arpDueMs = Math.max(arpDueMs, atMs + ARP_RETRY_MS)
     return type === 'notSent' ? [] : [{ atMs, isAccepted: type === 'synAck' }]
   }
+
   const attempts = []
   for await (const _ of setInterval(intervalMs)) {
     if (signal?.aborted) throw new OperationalError({ code: 'aborted' }, 'the probe was interrupted')
     const nowMs = performance.now()
     if (nowMs > untilMs) break
+
     mac = readLatestMac(arp, nextHop) ?? mac
     if (nowMs > arpDueMs) {
       arp.sendProbe(nextHop.ip, [link])
@@ -123,6 +132,7 @@ async function sendSynProbes(
     }
     attempts.push(connect(nowMs))
   }
+
   const sent = (await Promise.all(attempts)).flat()
   if (sent.length >= attempts.length * MIN_SENT_RATIO) return sent
   const message = `this host could send only ${sent.length} of ${attempts.length} SYNs on ${link.name}; check that it still has the address ${formatIp(source)} and free file descriptors`
@@ -138,6 +148,7 @@ export function computeLongestOutageMs(attempts: readonly TcpProbeAttempt[]): nu
   let longest = 0
   let sinceMs = attempts[0]?.atMs ?? 0
   let hasLost = false
+
   for (const { atMs, isAccepted } of attempts) {
     if (!isAccepted) hasLost = true
     if (hasLost) longest = Math.max(longest, atMs - sinceMs)
@@ -145,5 +156,6 @@ export function computeLongestOutageMs(attempts: readonly TcpProbeAttempt[]): nu
     sinceMs = atMs
     hasLost = false
   }
+
   return Math.round(longest)
 }

@@ -49,8 +49,10 @@ export function encodeTcpSegment(type: 'open' | 'reset', handshake: TcpHandshake
   const tcpAt = layout.bytes
   const tcpBytes = TCP_BYTES + options.length
   const { sourceAt } = layout
+
   const bytes = new Uint8Array(tcpAt + tcpBytes)
   const view = new DataView(bytes.buffer)
+
   bytes.set(from.ip, sourceAt)
   bytes.set(to.ip, sourceAt + layout.ipBytes)
   if (layout === IPV4) {
@@ -61,12 +63,14 @@ export function encodeTcpSegment(type: 'open' | 'reset', handshake: TcpHandshake
     view.setUint8(0, 0x60)
     view.setUint32(4, (tcpBytes << 16) | (IPPROTO_TCP << 8) | ttl)
   }
+
   view.setUint16(tcpAt, from.port)
   view.setUint16(tcpAt + 2, to.port)
   view.setUint32(tcpAt + 4, type === 'open' ? sequence : sequence + 1)
   view.setUint16(tcpAt + 12, ((tcpBytes / 4) << 12) | (type === 'open' ? SYN : RST))
   view.setUint16(tcpAt + 14, 0xffff)
   bytes.set(options, tcpAt + TCP_BYTES)
+
   // The pseudo-header consists of both IP addresses, which directly precede the segment, the protocol and the length.
   view.setUint16(tcpAt + 16, computeChecksum(view, { from: sourceAt, to: bytes.length, start: IPPROTO_TCP + tcpBytes }))
   return bytes
@@ -81,6 +85,7 @@ export function parseTcpSynReply(packet: Uint8Array): TcpSynReply | null {
   const layout = [IPV4, IPV6].find(({ version }) => version === (packet[0] ?? 0) >> 4)
   const header = layout && parseIpHeader(packet, 0, layout)
   if (!layout || !header) return null
+
   const at = header.payloadAt
   if (header.protocol === layout.icmp && packet[at] === layout.unreachable) {
     const quoted = parseIpHeader(packet, at + ICMP_BYTES, layout)
@@ -89,14 +94,17 @@ export function parseTcpSynReply(packet: Uint8Array): TcpSynReply | null {
     const ports = { localPort: view.getUint16(payloadAt), remotePort: view.getUint16(payloadAt + 2) }
     return { type: 'unreachable', remoteIp, ...ports, sequence: view.getUint32(payloadAt + 4) }
   }
+
   if (header.protocol !== IPPROTO_TCP || packet.length < at + TCP_BYTES) return null
   const flags = view.getUint8(at + 13) & ALL_FLAGS
   if (flags !== (SYN | ACK) && flags !== (RST | ACK)) return null
+
   return {
     type: flags & SYN ? 'synAck' : 'reset',
     remoteIp: header.source,
     localPort: view.getUint16(at + 2),
     remotePort: view.getUint16(at),
+    // The acknowledgment number is one higher than the sequence number of the SYN.
     sequence: (view.getUint32(at + 8) - 1) >>> 0,
   }
 }
@@ -109,6 +117,7 @@ export function isReplyToHandshake(reply: TcpSynReply, { from, to, sequence }: T
 
 /** Parses the IP header at an offset. Returns null unless the packet also has the first 8 bytes of the payload. */
 function parseIpHeader(packet: Uint8Array, at: number, layout: IpLayout) {
+  // The IHL of IPv4 is the lower half of the first byte, and counts 32-bit words.
   const headerBytes = layout === IPV4 ? ((packet[at] ?? 0) & 15) * 4 : layout.bytes
   if (headerBytes < layout.bytes || packet.length < at + headerBytes + 8) return null
   const destinationAt = at + layout.sourceAt + layout.ipBytes
