@@ -92,15 +92,21 @@ export class StatusWriteQueue {
   enqueueStatus(write: StatusWrite, onOutcome: OnOutcome = () => {}, addresses?: AddressChange): void {
     const key = getObjectRefKey(write.object)
     for (const address of addresses?.acquired ?? []) {
-      for (const holder of this.#releasing.get(address) ?? []) if (holder !== key) this.#statusQueue.expedite(holder)
+      for (const holder of this.#releasing.get(address) ?? []) {
+        if (holder !== key) this.#statusQueue.expedite(holder)
+      }
     }
 
     this.#add(write.object, (pending) => {
       pending.status = write
       pending.onOutcome = onOutcome
       for (const address of addresses?.released ?? []) {
-        pending.released = (pending.released ?? new Set<string>()).add(address)
-        this.#releasing.set(address, (this.#releasing.get(address) ?? new Set<string>()).add(key))
+        pending.released ??= new Set()
+        pending.released.add(address)
+
+        const holders = this.#releasing.get(address) ?? new Set<string>()
+        holders.add(key)
+        this.#releasing.set(address, holders)
       }
     })
   }
@@ -113,8 +119,11 @@ export class StatusWriteQueue {
     const isDuplicate = ({ reason, message, uid }: EventWrite) =>
       reason === event.reason && message === event.message && uid === event.uid
     this.#add(event.object, ({ events }) => {
+      if (events.some(isDuplicate)) return
+
+      events.push(event)
       // The first Event may be in flight, and the latest one describes the current state, so the second one is dropped.
-      if (!events.some(isDuplicate) && events.push(event) > MAX_PENDING_EVENTS_PER_OBJECT) events.splice(1, 1)
+      if (events.length > MAX_PENDING_EVENTS_PER_OBJECT) events.splice(1, 1)
     })
   }
 
@@ -195,7 +204,8 @@ export class StatusWriteQueue {
     const released = this.#pending.get(key)?.released
     for (const address of released ?? []) {
       const holders = this.#releasing.get(address)
-      if (holders?.delete(key) && holders.size === 0) this.#releasing.delete(address)
+      holders?.delete(key)
+      if (holders?.size === 0) this.#releasing.delete(address)
     }
     released?.clear()
   }

@@ -36,7 +36,9 @@ export async function waitForUsableFiles<T>(read: () => Promise<T>, options: Wai
   const { clock, log, readiness, stopped, onNotReady } = options
   const stopping = new AbortController()
   void stopped.then(() => stopping.abort())
-  for (let lastLogged = ''; !stopping.signal.aborted; await sleep(clock, RETRY_INTERVAL_MS, stopping.signal)) {
+
+  let lastLogged = ''
+  while (!stopping.signal.aborted) {
     try {
       const result = await read()
       if (lastLogged !== '') log.info('the files can be used now')
@@ -44,13 +46,16 @@ export async function waitForUsableFiles<T>(read: () => Promise<T>, options: Wai
       return result
     } catch (error) {
       if (!(error instanceof OperationalError) || !FILE_ERROR_CODES.has(String(error.kind.code))) throw error
+
       const { message } = error
-      if (message === lastLogged) continue
-      lastLogged = message
-      log.error(`${message}; startup is blocked until this is fixed`, { event: 'unusableFile' })
-      readiness.markNotReady(READINESS_CONDITION, message)
-      onNotReady?.(message)
+      if (message !== lastLogged) {
+        lastLogged = message
+        log.error(`${message}; startup is blocked until this is fixed`, { event: 'unusableFile' })
+        readiness.markNotReady(READINESS_CONDITION, message)
+        onNotReady?.(message)
+      }
     }
+    await sleep(clock, RETRY_INTERVAL_MS, stopping.signal)
   }
   return null
 }

@@ -25,8 +25,10 @@ export async function resolveNextHop(probe: AddressProbe, address: string): Prom
   const gateways = readIpv4DefaultGateways().flatMap((gateway) => parseIp(gateway) ?? [])
   let isSent = false
   for (const ip of [address, ...gateways.map(formatIp)]) {
-    if (!probe.sendProbe(ip)) continue
+    const isProbeSent = probe.sendProbe(ip)
+    if (!isProbeSent) continue
     isSent = true
+
     for (let remainingMs = ARP_TIMEOUT_MS; remainingMs > 0; remainingMs -= POLL_INTERVAL_MS) {
       await sleep(POLL_INTERVAL_MS)
       for (const link of probe.links) {

@@ -115,7 +115,9 @@ export class SynSender {
     const { first, count } = this.#options.sourcePorts ?? DEFAULT_SOURCE_PORTS
     for (let attempt = 0; attempt < MAX_PORT_ATTEMPTS; attempt++) {
       // Each probe needs a new port: conntrack on the announcing node would repeat its NAT decision for a known one.
-      const sourcePort = first + (this.#portCounter++ % count)
+      const sourcePort = first + (this.#portCounter % count)
+      this.#portCounter++
+
       try {
         const socket = this.#sockets.get(family) ?? openTcpSynSocket(family, this.#sequencePrefix, bypassesTc)
         this.#sockets.set(family, socket)
@@ -136,7 +138,8 @@ export class SynSender {
 
       const reply = parseTcpSynReply(received.packet)
       const pending = reply && this.#pending.get(reply.localPort)
-      if (!reply || !pending || pending.result || !isReplyToHandshake(reply, pending.handshake)) continue
+      if (!reply || !pending) continue
+      if (pending.result || !isReplyToHandshake(reply, pending.handshake)) continue
 
       pending.result = { type: reply.type, senderMac: received.senderMac }
       const { link, mac } = pending.request

@@ -74,6 +74,7 @@ export async function probeTcpEndpoint(options: TcpProbeOptions): Promise<TcpPro
     if (failed < attempts.length) {
       return { attempts: attempts.length, failed, longestOutageMs: computeLongestOutageMs(attempts) }
     }
+
     const caveat = bypassesTc
       ? "; this node's eBPF data plane may hide the replies, so probe from outside the cluster"
       : ''

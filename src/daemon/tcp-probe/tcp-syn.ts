@@ -56,19 +56,21 @@ export function encodeTcpSegment(type: 'open' | 'reset', handshake: TcpHandshake
   bytes.set(from.ip, sourceAt)
   bytes.set(to.ip, sourceAt + layout.ipBytes)
   if (layout === IPV4) {
-    view.setUint32(0, 0x4500_0000 + IPV4.bytes + tcpBytes)
+    view.setUint32(0, 0x4500_0000 + IPV4.bytes + tcpBytes) // Version 4, IHL 5, total length
     view.setUint16(8, (ttl << 8) | IPPROTO_TCP)
     view.setUint16(10, computeChecksum(view, { from: 0, to: tcpAt, start: 0 }))
   } else {
-    view.setUint8(0, 0x60)
-    view.setUint32(4, (tcpBytes << 16) | (IPPROTO_TCP << 8) | ttl)
+    view.setUint8(0, 0x60) // Version 6
+    view.setUint32(4, (tcpBytes << 16) | (IPPROTO_TCP << 8) | ttl) // Payload length, next header, hop limit
   }
 
   view.setUint16(tcpAt, from.port)
   view.setUint16(tcpAt + 2, to.port)
   view.setUint32(tcpAt + 4, type === 'open' ? sequence : sequence + 1)
-  view.setUint16(tcpAt + 12, ((tcpBytes / 4) << 12) | (type === 'open' ? SYN : RST))
-  view.setUint16(tcpAt + 14, 0xffff)
+  const dataOffset = tcpBytes / 4
+  const flags = type === 'open' ? SYN : RST
+  view.setUint16(tcpAt + 12, (dataOffset << 12) | flags)
+  view.setUint16(tcpAt + 14, 0xffff) // Window
   bytes.set(options, tcpAt + TCP_BYTES)
 
   // The pseudo-header consists of both IP addresses, which directly precede the segment, the protocol and the length.
@@ -82,7 +84,8 @@ export function encodeTcpSegment(type: 'open' | 'reset', handshake: TcpHandshake
  */
 export function parseTcpSynReply(packet: Uint8Array): TcpSynReply | null {
   const view = new DataView(packet.buffer, packet.byteOffset, packet.byteLength)
-  const layout = [IPV4, IPV6].find(({ version }) => version === (packet[0] ?? 0) >> 4)
+  const ipVersion = (packet[0] ?? 0) >> 4
+  const layout = [IPV4, IPV6].find(({ version }) => version === ipVersion)
   const header = layout && parseIpHeader(packet, 0, layout)
   if (!layout || !header) return null
 
