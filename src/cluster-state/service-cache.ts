@@ -37,7 +37,9 @@ export type CachedService = AllocatorServiceEntry & {
   current: ServiceStatusFields
   /** The pending write. Allocation already treats its desired status as the Service's status. */
   pending: PendingStatusWrite | null
-  /** The status of the write that the pending write replaced. The watch may deliver it even after `pending` is dropped. */
+  /**
+   * The status of the write that the pending write replaced. The watch may deliver it even after `pending` is dropped.
+   */
   previousPending: ServiceStatusFields | null
   /** The new metallb.io/Announced condition to write, or null to leave it unchanged. */
   pendingAnnounced: ServiceCondition | null

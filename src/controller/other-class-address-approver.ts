@@ -160,8 +160,8 @@ export class OtherClassAddressApprover {
         const vip = this.#vips.find((candidate) => candidate.address === address)
         if (vip && isDeniedAsVip({ ...vip, kind: 'controlPlane' }, stored.has(approval))) continue
 
-        // Speakers may still have a pool that this controller lacks, for example while the CRDs are being restored. They
-        // check the pool themselves, so a stored approval is kept, but none is added.
+        // Speakers may still have a pool that this controller lacks, for example while the CRDs are being restored.
+        // They check the pool themselves, so a stored approval is kept, but none is added.
         const isListed = this.#findClasses(address)?.includes(className) ?? stored.has(approval)
         if (isListed && this.#reservations.isAllowed(service, address)) valid.push(approval)
       }

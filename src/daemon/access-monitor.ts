@@ -132,8 +132,8 @@ export class AccessMonitor {
       await hooks.report(this.#problems)
 
       const isSettled = this.#suspected.size === this.#problems.length
-      // The check that confirms a new problem does not wait for the request budget. The pause after the confirming check
-      // pays for the requests of both checks.
+      // The check that confirms a new problem does not wait for the request budget. The pause after the confirming
+      // check pays for the requests of both checks.
       isConfirming = !isSettled && !isConfirming
       let budgetMs = 0
       if (!isConfirming) {

@@ -55,7 +55,8 @@ export class ConfigProblemLogger {
       this.#errors++
       this.#log.error(message, fields)
     } else if (code === STALE_CONFIG_CODE) {
-      // Stale-configuration warnings are logged at debug level, because the errors that cause them are logged separately.
+      // Stale-configuration warnings are logged at debug level, because the errors that cause them are logged
+      // separately.
       this.#log.debug?.(message, fields)
     } else {
       this.#log.warn(message, fields)

@@ -69,8 +69,8 @@ export class Job {
   }
 
   /**
-   * Triggers the job after a delay, by the rules of `WorkQueue.addAfter`. A run that begins earlier replaces the delayed
-   * one.
+   * Triggers the job after a delay, by the rules of `WorkQueue.addAfter`. A run that begins earlier replaces the
+   * delayed one.
    */
   triggerAfter(delayMs: number): void {
     if (!this.#ending.signal.aborted) this.#queue.addAfter(KEY, delayMs)

@@ -56,7 +56,9 @@ const SLOW_RETRY_INTERVAL_MS = 10_000
 /** Timeout of a write. It allows for the 10 s that the API server waits before it ignores an unreachable webhook. */
 const WRITE_TIMEOUT_MS = 30_000
 
-/** Reconciles the default pool and its L2Advertisement until `signal` aborts. Call it at the start of a leadership term. */
+/**
+ * Reconciles the default pool and its L2Advertisement until `signal` aborts. Call it at the start of a leadership term.
+ */
 export async function reconcileDefaultPool(options: DefaultPoolOptions, signal: AbortSignal): Promise<void> {
   const reconciler = new DefaultPoolReconciler(options)
   while (!signal.aborted) await sleep(options.clock, await reconciler.reconcile(signal), signal)

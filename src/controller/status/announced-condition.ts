@@ -76,7 +76,9 @@ type UnannouncedService = {
   nextLookupMs: number
   /** Set once the grace period has been restarted because the workload has left 0 replicas. */
   isScalingUp?: boolean
-  /** The time since which the lookups have found no reason. A reason that is still in the condition is then outdated. */
+  /**
+   * The time since which the lookups have found no reason. A reason that is still in the condition is then outdated.
+   */
   unexplainedSinceMs?: number | undefined
 }
 

@@ -66,7 +66,9 @@ export async function findNotAnnouncedReason(
   )
 }
 
-/** Returns the reason that a running speaker reports. A stopped speaker is ignored, because it cannot retract a report. */
+/**
+ * Returns the reason that a running speaker reports. A stopped speaker is ignored, because it cannot retract a report.
+ */
 async function findReportedReason({ speakers, getReportedReason }: DiagnosisDeps): Promise<NotAnnouncedStatus | null> {
   // With no speaker Pods at all, the speakers may run outside Kubernetes.
   const findAmong = (running: ReadonlySet<string>) =>

@@ -44,7 +44,9 @@ export function findServingCertificate(
   return { identity: { cert: stored['tls.crt'], key: stored['tls.key'] }, issuer: issuer.toString() }
 }
 
-/** Returns whether a new certificate is needed: the stored one is unusable, or the certificate or its CA expires soon. */
+/**
+ * Returns whether a new certificate is needed: the stored one is unusable, or the certificate or its CA expires soon.
+ */
 export function needsCertificateRenewal(stored: StoredCertificate, at: { nowMs: number; host: string }): boolean {
   const serving = findServingCertificate(stored, at)
   if (!serving) return true
