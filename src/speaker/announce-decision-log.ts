@@ -45,8 +45,8 @@ export class AnnounceDecisionLog {
   }
 
   /**
-   * Yields the Services for which one of `nodes` outranks this node. They include every Service that this node takes
-   * over if one of those nodes fails. `candidates` restricts the Services to check; null checks all.
+   * Yields the Services for which one of `nodes` outranks this node. The result includes every Service that this node
+   * takes over if one of `nodes` fails. `candidates` restricts the Services to check; null checks all.
    */
   *listDeferredTo(nodes: ReadonlySet<string>, candidates: readonly string[] | null): Generator<string> {
     for (const key of candidates ?? this.#decisions.keys()) {
@@ -70,9 +70,11 @@ export class AnnounceDecisionLog {
   record(key: string, input: DecisionInput | null): void {
     const before = this.#decisions.get(key)
     if (!before && input === null) return
+
     const now = buildDecision(input ?? NOT_ADVERTISED)
     if (input === null) this.#decisions.delete(key)
     else this.#decisions.set(key, now)
+
     this.#logChange(key, before, now)
   }
 
@@ -86,6 +88,7 @@ export class AnnounceDecisionLog {
   #logChange(service: string, before: AnnounceDecision | undefined, now: AnnounceDecision): void {
     if (before?.fingerprint === now.fingerprint) return
     this.#changeCount++
+
     const protocol = this.#protocol
     const origin = `from node "${this.#node}" with protocol "${protocol}"`
     if (now.ips.length > 0) {
@@ -93,6 +96,7 @@ export class AnnounceDecisionLog {
       this.#log.info(msg, { event: 'serviceAnnounced', service, ips: now.ips, protocol })
       return
     }
+
     const { reason: code = '', message = '' } = now.skipReason
     if (before && before.ips.length > 0) {
       const fields = { event: 'serviceWithdrawn', service, ips: before.ips, protocol, code }

@@ -44,6 +44,7 @@ export class EndpointReadinessDelay {
   update(key: string, before: readonly Endpoint[], now: readonly Endpoint[]): void {
     const candidates = findNodesWithOnlyTerminatingEndpoints(LOCAL, before, {})
     if (candidates.size === 0) return
+
     // The delay also starts when the old Pod is deleted, because kube-proxy may see the deletion as late as it sees the
     // new Pod.
     for (const node of candidates.difference(findNodesWithOnlyTerminatingEndpoints(LOCAL, now, {}))) {
@@ -55,6 +56,7 @@ export class EndpointReadinessDelay {
   apply(key: string, endpoints: readonly Endpoint[]): readonly Endpoint[] {
     const nodes = this.#timers.get(key)
     if (!nodes) return endpoints
+
     return endpoints.map((endpoint) =>
       endpoint.canServe && nodes.has(endpoint.nodeName ?? '') ? { ...endpoint, isTerminating: true } : endpoint,
     )
@@ -69,11 +71,13 @@ export class EndpointReadinessDelay {
     const timers = this.#timers.get(key) ?? new Map<string, Timer>()
     this.#timers.set(key, timers)
     timers.get(node)?.cancel()
+
     const expire = () => {
       timers.delete(node)
       if (timers.size === 0) this.#timers.delete(key)
       this.#onExpired(key)
     }
+
     timers.set(node, this.#clock.after(ENDPOINT_READINESS_DELAY_MS, expire))
   }
 }

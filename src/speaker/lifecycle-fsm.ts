@@ -57,6 +57,7 @@ const START_EFFECTS = { bgp: 'startBgp', layer2: 'startLayer2' } as const
 export function advanceLifecycle(state: LifecycleState, event: LifecycleEvent): LifecycleTransition {
   const unchanged = { state, effects: [] }
   if (state.phase === 'stopping') return unchanged
+
   switch (event.type) {
     case 'synced':
       return state.phase === 'syncing' ? { state: { ...state, phase: 'joining' }, effects: [] } : unchanged
@@ -83,8 +84,10 @@ function completePlan(state: LifecycleState, event: PlannedEvent): LifecycleTran
   const canReply = isResuming || !event.isResponderSuspended
   const canStart = (protocol: AnnounceProtocol) =>
     state.phase === 'running' && event.configuredProtocols.includes(protocol) && (protocol !== 'layer2' || canReply)
+
   const starts = state.pendingProtocols.filter(canStart).map((protocol) => START_EFFECTS[protocol])
   const pendingProtocols = state.pendingProtocols.filter((protocol) => !canStart(protocol))
+
   if (!isResuming) return { state: { ...state, pendingProtocols }, effects: starts }
   return { state: { ...state, pendingProtocols, recovery: 'none' }, effects: ['resumeResponder', ...starts] }
 }

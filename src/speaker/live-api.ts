@@ -36,6 +36,7 @@ export const BAD_ADDRESS_RESPONSE = buildTextResponse(400, 'the parameter addres
 export function createSpeakerLiveApi(options: SpeakerLiveApiOptions): LiveApi {
   const { node, namespace, endpoints } = options
   const handlers: LiveEndpoints = { ...options.featureEndpoints, 'tcp-probe': createTcpProbeHandler(options) }
+
   return {
     namespace,
     audience: getSpeakerAudience(node),
@@ -43,6 +44,7 @@ export function createSpeakerLiveApi(options: SpeakerLiveApiOptions): LiveApi {
       const route = parseSpeakerLivePath(path)
       const endpoint = route?.node === node ? route.endpoint : null
       if (endpoint === 'peers') return await serveAdminEndpoint(endpoints, 'peers', url)
+
       const handle = endpoint && handlers[endpoint]
       if (!handle) return buildTextResponse(404, 'the speaker has no such live API endpoint')
       return await handle(new URLSearchParams(url.slice(path.length)))
@@ -60,6 +62,7 @@ function createTcpProbeHandler(options: SpeakerLiveApiOptions): (params: URLSear
     if (!(seconds >= 1 && seconds <= MAX_TCP_PROBE_SECONDS)) {
       return buildTextResponse(400, `the parameter seconds must be between 1 and ${MAX_TCP_PROBE_SECONDS}`)
     }
+
     const key = params.get('service') ?? ''
     if (ip.family !== 'ipv4' || !(await isServiceEndpoint(options, { key, ip, port }))) {
       return buildTextResponse(
@@ -67,7 +70,9 @@ function createTcpProbeHandler(options: SpeakerLiveApiOptions): (params: URLSear
         'the target must be an IPv4 address and a TCP port of the named LoadBalancer Service',
       )
     }
+
     if (isProbing) return buildTextResponse(429, 'another TCP probe is running on this node')
+
     isProbing = true
     try {
       return buildJsonResponse(await options.probeTcp({ ip, port, durationMs: seconds * 1000 }))
@@ -92,6 +97,7 @@ async function isServiceEndpoint(
   ) {
     return false
   }
+
   // Speakers do not cache the ports of Services, and may list Services but not get them.
   const [namespace = '', name = ''] = key.split('/')
   const query = { fieldSelector: `metadata.name=${name}` }
