@@ -50,7 +50,8 @@ export class AnnounceDecisionLog {
    */
   *listDeferredTo(nodes: ReadonlySet<string>, candidates: readonly string[] | null): Generator<string> {
     for (const key of candidates ?? this.#decisions.keys()) {
-      if (nodes.has(this.#decisions.get(key)?.higherRanked ?? '')) yield key
+      const higherRanked = this.#decisions.get(key)?.higherRanked ?? ''
+      if (nodes.has(higherRanked)) yield key
     }
   }
 
@@ -92,8 +93,9 @@ export class AnnounceDecisionLog {
     const protocol = this.#protocol
     const origin = `from node "${this.#node}" with protocol "${protocol}"`
     if (now.ips.length > 0) {
-      const msg = `announcing ${origin}: ${protocol === 'layer2' ? formatLeaderMessage(now.ips, before?.higherRanked) : now.ips.join(', ')}`
-      this.#log.info(msg, { event: 'serviceAnnounced', service, ips: now.ips, protocol })
+      const details = protocol === 'layer2' ? formatLeaderMessage(now.ips, before?.higherRanked) : now.ips.join(', ')
+      const fields = { event: 'serviceAnnounced', service, ips: now.ips, protocol }
+      this.#log.info(`announcing ${origin}: ${details}`, fields)
       return
     }
 
@@ -101,7 +103,9 @@ export class AnnounceDecisionLog {
     if (before && before.ips.length > 0) {
       const fields = { event: 'serviceWithdrawn', service, ips: before.ips, protocol, code }
       this.#log.info(`withdrawn ${origin}: ${message}`, fields)
-    } else this.#log.debug?.(`not announcing ${origin}: ${message}`, { service, protocol, code })
+    } else {
+      this.#log.debug?.(`not announcing ${origin}: ${message}`, { service, protocol, code })
+    }
   }
 }
 

@@ -10,8 +10,12 @@ import type { AnyObject, Json } from '../lib/kube-json.ts'
 type BatchPredicate = NonNullable<WatchedResource['canBatch']>
 
 /** Returns true for the creation of a Service that has no load balancer address yet. Such an event can be delayed. */
-export const canBatchServiceEvent: BatchPredicate = ({ type, object }) =>
-  type === 'ADDED' && !((object ?? {}) as Json<V1Service>).status?.loadBalancer?.ingress?.length
+export const canBatchServiceEvent: BatchPredicate = ({ type, object }) => {
+  if (type !== 'ADDED') return false
+
+  const service = (object ?? {}) as Json<V1Service>
+  return !service.status?.loadBalancer?.ingress?.length
+}
 
 /**
  * Returns true for an event about an EndpointSlice whose Service is not a LoadBalancer. These are the most frequent

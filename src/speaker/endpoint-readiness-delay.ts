@@ -47,9 +47,8 @@ export class EndpointReadinessDelay {
 
     // The delay also starts when the old Pod is deleted, because kube-proxy may see the deletion as late as it sees the
     // new Pod.
-    for (const node of candidates.difference(findNodesWithOnlyTerminatingEndpoints(LOCAL, now, {}))) {
-      this.#start(key, node)
-    }
+    const stillTerminating = findNodesWithOnlyTerminatingEndpoints(LOCAL, now, {})
+    for (const node of candidates.difference(stillTerminating)) this.#start(key, node)
   }
 
   /** Returns the endpoints, with those on the delayed nodes marked as terminating. */
@@ -63,7 +62,9 @@ export class EndpointReadinessDelay {
   }
 
   close(): void {
-    for (const timers of this.#timers.values()) for (const timer of timers.values()) timer.cancel()
+    for (const timers of this.#timers.values()) {
+      for (const timer of timers.values()) timer.cancel()
+    }
     this.#timers.clear()
   }
 

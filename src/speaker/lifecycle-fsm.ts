@@ -82,8 +82,10 @@ export function advanceLifecycle(state: LifecycleState, event: LifecycleEvent): 
 function completePlan(state: LifecycleState, event: PlannedEvent): LifecycleTransition {
   const isResuming = state.recovery === 'replanning'
   const canReply = isResuming || !event.isResponderSuspended
-  const canStart = (protocol: AnnounceProtocol) =>
-    state.phase === 'running' && event.configuredProtocols.includes(protocol) && (protocol !== 'layer2' || canReply)
+  const canStart = (protocol: AnnounceProtocol) => {
+    if (state.phase !== 'running' || !event.configuredProtocols.includes(protocol)) return false
+    return protocol !== 'layer2' || canReply
+  }
 
   const starts = state.pendingProtocols.filter(canStart).map((protocol) => START_EFFECTS[protocol])
   const pendingProtocols = state.pendingProtocols.filter((protocol) => !canStart(protocol))

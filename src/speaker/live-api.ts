@@ -58,8 +58,11 @@ function createTcpProbeHandler(options: SpeakerLiveApiOptions): (params: URLSear
   return async (params) => {
     const ip = parseIp(params.get('address') ?? '')
     if (!ip) return BAD_ADDRESS_RESPONSE
-    const [port, seconds] = [Number(params.get('port')), Number(params.get('seconds'))]
-    if (!(seconds >= 1 && seconds <= MAX_TCP_PROBE_SECONDS)) {
+
+    const port = Number(params.get('port'))
+    const seconds = Number(params.get('seconds'))
+    const isValidDuration = seconds >= 1 && seconds <= MAX_TCP_PROBE_SECONDS
+    if (!isValidDuration) {
       return buildTextResponse(400, `the parameter seconds must be between 1 and ${MAX_TCP_PROBE_SECONDS}`)
     }
 
@@ -90,17 +93,13 @@ async function isServiceEndpoint(
   { api, getIngress }: SpeakerLiveApiOptions,
   { key, ip, port }: Readonly<{ key: string; ip: Ip; port: number }>,
 ): Promise<boolean> {
-  if (
-    !getIngress(key)
-      .flatMap((item) => parseIp(item.ip) ?? [])
-      .some((address) => isSameIp(address, ip))
-  ) {
-    return false
-  }
+  const addresses = getIngress(key).flatMap((ingress) => parseIp(ingress.ip) ?? [])
+  if (!addresses.some((address) => isSameIp(address, ip))) return false
 
   // Speakers do not cache the ports of Services, and may list Services but not get them.
   const [namespace = '', name = ''] = key.split('/')
   const query = { fieldSelector: `metadata.name=${name}` }
   const { items } = await listPage(api, SERVICES, { namespace, query })
-  return items[0]?.spec?.ports?.some((item) => item.protocol === 'TCP' && item.port === port) ?? false
+  const ports = items[0]?.spec?.ports ?? []
+  return ports.some((servicePort) => servicePort.protocol === 'TCP' && servicePort.port === port)
 }
