@@ -18,9 +18,11 @@ export function registerSpeakerMetrics(metrics: MetricRegistry, view: SpeakerSta
       'ip',
     ])
     .setCollector(() => listAnnouncedSamples(view))
+
   metrics
     .gauge('metallb_speaker_info', 'Node on which this speaker runs. Always 1.', ['node'])
     .setCollector(() => [[{ node: view.node }, 1]])
+
   registerLayer2Metrics(metrics, view)
 }
 
@@ -35,6 +37,7 @@ export function registerMemberlistMetrics(
   // A member that is reachable only over BFD keeps its addresses but exchanges no gossip, so it is reported as missing.
   const listLiveMembers = () => speakerList.members().filter(isLiveMember)
   const countBfdOnlyMembers = () => listLiveMembers().filter(({ reachableVia }) => reachableVia?.way === 'bfd').length
+
   metrics
     .gauge(
       'metallb_speaker_memberlist_members',
@@ -42,6 +45,7 @@ export function registerMemberlistMetrics(
       ['node'],
     )
     .setCollector(() => [[{ node }, listLiveMembers().length - countBfdOnlyMembers()]])
+
   metrics
     .gauge(
       'metallb_speaker_memberlist_missing_members',
@@ -80,16 +84,19 @@ function registerLayer2Metrics(metrics: MetricRegistry, { counters, conflicts }:
       for (const address of counters().addresses) yield [{ ip: address.ip }, address[field]]
     })
   }
+
   metrics
     .gauge('metallb_layer2_start_time_seconds', 'Unix time at which this node started announcing the address.', ['ip'])
     .setCollector(function* () {
       for (const { ip, sinceMs } of counters().addresses) yield [{ ip }, sinceMs / 1000]
     })
+
   metrics
     .counter('metallb_layer2_conflicts_total', 'Frames in which another host claimed the address.', ['ip'])
     .setCollector(function* () {
       for (const [ip, frames] of conflicts.counts()) yield [{ ip }, frames]
     })
+
   metrics
     .counter('metallb_layer2_dropped_total', 'ARP/NDP frames dropped without a reply, by reason.', [
       'protocol',

@@ -15,6 +15,7 @@ export class OtherClassAddressAllowlistCache {
    */
   apply({ type, object }: ObjectWatchEvent): readonly string[] {
     if (type === 'deleted') return []
+
     const before = this.#approvals
     this.#approvals = parseApprovedAddresses(object)
     return Array.from(before.symmetricDifference(this.#approvals), (line) => line.slice(line.indexOf(' ') + 1))

@@ -23,8 +23,8 @@ export interface PlanObserver {
 }
 
 /**
- * An observer that also keeps the speaker from announcing at startup. When it opens, it must request that Services are
- * planned again.
+ * An observer that is also a readiness gate: at startup, the speaker announces nothing until the gate is open. When the
+ * gate opens, the observer must request that the Services are planned again.
  */
 export interface PlanHooks extends Required<PlanObserver> {
   isOpen(): boolean

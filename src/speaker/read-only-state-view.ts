@@ -39,8 +39,8 @@ export type SpeakerStateView = Readonly<{
    */
   leaders(): Iterable<AddressLeader>
   /**
-   * Returns whether this node, which announces the Service over BGP, is the one that writes its status when not all
-   * nodes do.
+   * Returns whether this node writes the BGP status of a Service that it announces. This matters when not every
+   * announcing node writes a status.
    */
   reportsBgp(service: string): boolean
   /** Returns another node that is known to advertise the Service's routes to a BGP peer, or null if there is none. */
