@@ -59,7 +59,7 @@ export function registerMemberlistMetrics(
 export function registerNftablesAgentMetrics(metrics: MetricRegistry, getError: () => string | null): void {
   metrics
     .gauge('metallb_nftables_agent_up', 'Whether the nftables agent maintains the rules on this node.', [])
-    .setCollector(() => [[{}, Number(getError() === null)]])
+    .setCollector(() => [[{}, getError() === null ? 1 : 0]])
 }
 
 function* listAnnouncedSamples({

@@ -18,7 +18,10 @@ export class OtherClassAddressAllowlistCache {
 
     const before = this.#approvals
     this.#approvals = parseApprovedAddresses(object)
-    return Array.from(before.symmetricDifference(this.#approvals), (line) => line.slice(line.indexOf(' ') + 1))
+
+    // Each entry is the key of a Service, a space, and an address.
+    const changedEntries = before.symmetricDifference(this.#approvals)
+    return Array.from(changedEntries, (entry) => entry.slice(entry.indexOf(' ') + 1))
   }
 
   /**

@@ -93,9 +93,12 @@ export function createPlanQueries(
 }
 
 function* listLeaders({ cluster, serviceCache }: SpeakerState): Generator<AddressLeader> {
-  for (const key of cluster ? serviceCache.keys() : []) {
+  if (!cluster) return
+
+  for (const key of serviceCache.keys()) {
     const cached = serviceCache.get(key)
-    if (!cluster || !cached) continue
+    if (!cached) continue
+
     const { owner } = runL2Election(cached.service, cached.endpoints, cluster)
     for (const { ip } of cached.service.ingress) yield { ip, service: key, leader: owner }
   }
@@ -109,7 +112,9 @@ function runQuery<Result>(
   { cluster, dependencies, serviceCache }: SpeakerState,
 ): Result | null {
   const cached = serviceCache.get(key)
-  return cached && cluster ? query(cached.service, cached.endpoints, dependencies.createContext(key, cluster)) : null
+  if (!cached || !cluster) return null
+
+  return query(cached.service, cached.endpoints, dependencies.createContext(key, cluster))
 }
 
 /** Creates the plan query that finds why no node announces a Service, given the interfaces of this node. */
@@ -118,9 +123,10 @@ export function createNotAnnouncedQuery(
 ): PlanQuery<NotAnnouncedEntry | null> {
   return (service, endpoints, context) => {
     context.dependsOn?.(...getNotAnnouncedDependencies(service, endpoints, context.clusterState))
-    const reason = isNotAnnouncedReporter(service.key, context)
-      ? getNotAnnouncedReport({ ...service, placeholders: ENTRY_PLACEHOLDERS }, endpoints, { ...context, ...links })
-      : null
+    if (!isNotAnnouncedReporter(service.key, context)) return null
+
+    const serviceWithPlaceholders = { ...service, placeholders: ENTRY_PLACEHOLDERS }
+    const reason = getNotAnnouncedReport(serviceWithPlaceholders, endpoints, { ...context, ...links })
     return reason && toNotAnnouncedEntry(reason)
   }
 }
