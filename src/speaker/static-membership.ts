@@ -26,7 +26,8 @@ export function buildStaticMemberView(
     interfaces: new Map(),
     l2Disabled: new Set(l2Disabled ? [node] : []),
     drained: listDrainedNodes(nodes, { onCordon: drainOnCordon }),
-    // No speaker can tell when a peer starts replying to ARP/NDP. So, as with MetalLB's, only BGP routes are drained.
+    // No speaker can tell when a peer starts replying to ARP/NDP. All speakers are therefore treated like MetalLB's,
+    // which means that only BGP routes are drained.
     legacySpeakers: speakers,
     treatsTerminatingAsReady: !prefersReady,
   }

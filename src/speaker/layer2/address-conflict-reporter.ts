@@ -99,6 +99,7 @@ export class AddressConflictReporter implements AddressConflictStats {
   /** Updates the set of announced addresses from a Service's plan. */
   onPlanned(planned: PlannedService): void {
     const before = this.#announced.get(planned.key)
+
     if (planned.l2?.announce) {
       this.#announced.set(planned.key, { ...planned, bgp: null })
     } // BGP routes are not needed here.
@@ -126,8 +127,10 @@ export class AddressConflictReporter implements AddressConflictStats {
     const { clock, log } = this.#options
     const atMs = clock.monotonicMs()
     if ((this.#note && atMs - this.#note.atMs < REPORT_INTERVAL_MS) || this.#isKnown(mac)) return
+
     const message = `An unidentified host (${mac}) answered for ${ip} on interface ${link}. It may be a node of this cluster, because MetalLB's speakers publish no MAC addresses.`
     log.info(message, { event: 'unidentifiedResponder', ips: [ip], mac, interface: link })
+
     this.#note = { mac, message, atMs }
     this.#onNote?.()
   }
@@ -143,6 +146,7 @@ export class AddressConflictReporter implements AddressConflictStats {
     const nowMs = clock.monotonicMs()
     const wallMs = clock.wallMs() - nowMs
     const formatTime = (ms: number) => new Date(wallMs + ms).toISOString()
+
     for (const { ip, mac, link, sinceMs, lastMs, count } of this.#detector.listActive(nowMs)) {
       yield { ip, mac, interface: link, since: formatTime(sinceMs), lastSeen: formatTime(lastMs), frames: count }
     }
@@ -159,6 +163,7 @@ export class AddressConflictReporter implements AddressConflictStats {
   #adjustRefCount(ip: string, delta: 1 | -1): void {
     const address = this.#addresses.get(ip) ?? { services: 0, lastReportedMs: Number.NEGATIVE_INFINITY }
     address.services += delta
+
     if (address.services > 0) {
       this.#addresses.set(ip, address)
       this.#detector.track(ip)
@@ -170,15 +175,19 @@ export class AddressConflictReporter implements AddressConflictStats {
 
   #report({ ip, mac, link }: L2AddressConflict): void {
     if (this.#isSuppressed(mac) || !this.#addresses.has(ip)) return
+
     // MetalLB's speaker may have joined while the host was being identified.
     if (this.#options.isMigrating?.()) return this.noteClaim({ ip, mac, link })
+
     const { node, log } = this.#options
     const holders = [...this.#announced.values()].filter((planned) => listClaimedAddresses(planned).includes(ip))
     const services = holders.map(({ key }) => key)
+
     const conflict = { address: ip, mac, interface: link, node }
     const message = formatAddressConflict(conflict)
     const annotations = buildConflictAnnotations(conflict)
     log.warn(message, { event: 'addressConflict', ips: [ip], mac, interface: link, services })
+
     for (const { key, uid } of holders) {
       const [namespace = '', name = ''] = key.split('/')
       const object = { kind: 'Service', namespace, name }

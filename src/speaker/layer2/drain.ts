@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Drains and undrains this node on Layer 2 using make-before-break, so that some node always replies to ARP/NDP. Both
- * directions pass through the same handover step, in which peers see this node as drained while it replies. On a drain
- * the peers therefore start before it stops, and on an undrain it starts before they stop.
+ * directions pass through the same handover step, in which peers see this node as drained while it still replies. On a
+ * drain, the peers therefore start replying before this node stops. On an undrain, this node starts replying before the
+ * peers stop.
  */
 import type { Clock, Timer } from '../../lib/clock.ts'
 
@@ -47,7 +48,8 @@ export class Layer2DrainSequencer {
     if (!isAnnouncing) return this.#finish()
     if (!isRevokingUndrain) return this.#beginHandover()
 
-    // This node has already drawn the traffic. The peers announce the addresses only if they have released them first.
+    // During the undrain, this node has already attracted the traffic. A peer announces the addresses anew only if it
+    // has released them first, so the peers must see this node as undrained before the handover begins.
     this.#onStep({ drained: false, isHandingOver: false })
     this.#timer = this.#clock.after(MIN_UNDRAINED_MS, () => this.#beginHandover())
   }
@@ -62,7 +64,7 @@ export class Layer2DrainSequencer {
     this.#onStep({ drained: this.#isDrained, isHandingOver: false })
   }
 
-  /** Whether this node is to be drained, also if it has not begun or finished the handover. */
+  /** Whether this node is to be drained, even if the handover has not begun or finished yet. */
   get isDrained(): boolean {
     return this.#isDrained
   }
