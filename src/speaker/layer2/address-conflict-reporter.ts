@@ -100,24 +100,38 @@ export class AddressConflictReporter implements AddressConflictStats {
   onPlanned(planned: PlannedService): void {
     const before = this.#announced.get(planned.key)
 
-    if (planned.l2?.announce) {
-      this.#announced.set(planned.key, { ...planned, bgp: null })
-    } // BGP routes are not needed here.
+    // The BGP routes are not needed here, so they are not retained.
+    if (planned.l2?.announce) this.#announced.set(planned.key, { ...planned, bgp: null })
     else this.#announced.delete(planned.key)
+
+    // The new addresses are counted first, so that an address that is still announced keeps its statistics.
     for (const ip of listClaimedAddresses(planned)) this.#adjustRefCount(ip, 1)
-    for (const ip of before ? listClaimedAddresses(before) : []) this.#adjustRefCount(ip, -1)
+    if (before) {
+      for (const ip of listClaimedAddresses(before)) this.#adjustRefCount(ip, -1)
+    }
   }
 
   /** Records a frame in which another host claims an address that this node announces. */
   recordConflict(conflict: L2AddressConflict): void {
-    // The detector's counts would fire an alert.
-    if (this.#options.isMigrating?.()) return this.noteClaim(conflict)
+    // During a migration the frame bypasses the detector, because the detector's counts would fire an alert.
+    if (this.#options.isMigrating?.()) {
+      this.noteClaim(conflict)
+      return
+    }
+
     const nowMs = this.#options.clock.monotonicMs()
-    if (this.#detector.observe(conflict, nowMs) !== 'report') return
+    const verdict = this.#detector.observe(conflict, nowMs)
+    if (verdict !== 'report') return
+
     const address = this.#addresses.get(conflict.ip)
-    if (!address || nowMs - address.lastReportedMs < REPORT_INTERVAL_MS || this.#isSuppressed(conflict.mac)) return
+    if (!address || nowMs - address.lastReportedMs < REPORT_INTERVAL_MS) return
+    if (this.#isSuppressed(conflict.mac)) return
     address.lastReportedMs = nowMs
-    if (!this.#identify) return this.#report(conflict)
+
+    if (!this.#identify) {
+      this.#report(conflict)
+      return
+    }
     const reported = this.#identify(conflict).then(() => this.#report(conflict))
     runInBackground('identifying a conflicting host', reported)
   }
@@ -126,7 +140,8 @@ export class AddressConflictReporter implements AddressConflictStats {
   noteClaim({ ip, mac, link }: L2AddressConflict): void {
     const { clock, log } = this.#options
     const atMs = clock.monotonicMs()
-    if ((this.#note && atMs - this.#note.atMs < REPORT_INTERVAL_MS) || this.#isKnown(mac)) return
+    const isRateLimited = this.#note !== undefined && atMs - this.#note.atMs < REPORT_INTERVAL_MS
+    if (isRateLimited || this.#isKnown(mac)) return
 
     const message = `An unidentified host (${mac}) answered for ${ip} on interface ${link}. It may be a node of this cluster, because MetalLB's speakers publish no MAC addresses.`
     log.info(message, { event: 'unidentifiedResponder', ips: [ip], mac, interface: link })
@@ -135,17 +150,22 @@ export class AddressConflictReporter implements AddressConflictStats {
     this.#onNote?.()
   }
 
-  /** Returns the last noted claim, until its sender is identified or the migration ends. */
+  /** Returns the last noted claim. The note is discarded once its sender is identified or the migration has ended. */
   listNotes(): readonly Finding[] {
-    if (this.#note && (!this.#options.isMigrating?.() || this.#isKnown(this.#note.mac))) this.#note = undefined
+    this.#discardObsoleteNote()
     return this.#note ? [createFinding('unidentifiedResponder', this.#note.message)] : []
+  }
+
+  #discardObsoleteNote(): void {
+    if (!this.#note) return
+    if (!this.#options.isMigrating?.() || this.#isKnown(this.#note.mac)) this.#note = undefined
   }
 
   *active(): Generator<AddressConflictStatus> {
     const { clock } = this.#options
     const nowMs = clock.monotonicMs()
-    const wallMs = clock.wallMs() - nowMs
-    const formatTime = (ms: number) => new Date(wallMs + ms).toISOString()
+    const wallOffsetMs = clock.wallMs() - nowMs
+    const formatTime = (monotonicMs: number) => new Date(wallOffsetMs + monotonicMs).toISOString()
 
     for (const { ip, mac, link, sinceMs, lastMs, count } of this.#detector.listActive(nowMs)) {
       yield { ip, mac, interface: link, since: formatTime(sinceMs), lastSeen: formatTime(lastMs), frames: count }
@@ -177,7 +197,10 @@ export class AddressConflictReporter implements AddressConflictStats {
     if (this.#isSuppressed(mac) || !this.#addresses.has(ip)) return
 
     // MetalLB's speaker may have joined while the host was being identified.
-    if (this.#options.isMigrating?.()) return this.noteClaim({ ip, mac, link })
+    if (this.#options.isMigrating?.()) {
+      this.noteClaim({ ip, mac, link })
+      return
+    }
 
     const { node, log } = this.#options
     const holders = [...this.#announced.values()].filter((planned) => listClaimedAddresses(planned).includes(ip))

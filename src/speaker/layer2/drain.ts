@@ -45,8 +45,14 @@ export class Layer2DrainSequencer {
     this.#isDrained = isDrained
     this.#timer?.cancel()
 
-    if (!isAnnouncing) return this.#finish()
-    if (!isRevokingUndrain) return this.#beginHandover()
+    if (!isAnnouncing) {
+      this.#finish()
+      return
+    }
+    if (!isRevokingUndrain) {
+      this.#beginHandover()
+      return
+    }
 
     // During the undrain, this node has already attracted the traffic. A peer announces the addresses anew only if it
     // has released them first, so the peers must see this node as undrained before the handover begins.
