@@ -55,11 +55,13 @@ export class BgpDebugLog implements AdminCommands {
   debugBgp(neighbor: string, on: boolean): readonly string[] {
     const views = [...this.#peerStats.peers()]
     const names = views.filter((view) => matchesNeighbor(view, this.#peerStats.configured(view.name), neighbor))
+
     for (const { name } of names) {
       if (on) this.#names.add(name)
       else this.#names.delete(name)
       this.#log.info(`messages of a BGP peer are ${on ? 'logged' : 'no longer logged'}`, { bgpPeer: name })
     }
+
     return names.map(({ name }) => name)
   }
 
@@ -69,6 +71,7 @@ export class BgpDebugLog implements AdminCommands {
    */
   message(bgpPeer: string, direction: 'sent' | 'received', message: BgpMessage | MalformedMessage | Uint8Array): void {
     if (this.#names.size === 0 || !this.#names.has(bgpPeer)) return
+
     const decoded = message instanceof Uint8Array ? decodeSent(message) : message
     this.#log.info(`BGP message ${direction}`, { bgpPeer, details: convertBgpMessageToLogFields(decoded) })
   }
@@ -92,6 +95,7 @@ function decodeSent(bytes: Uint8Array): BgpMessage | MalformedMessage {
 /** Converts a decoded BGP message to structured log fields. */
 export function convertBgpMessageToLogFields(message: BgpMessage | MalformedMessage): UnstructuredObject {
   if ('malformed' in message) return { type: 'malformed', reason: message.malformed.reason }
+
   const { type } = message
   switch (message.type) {
     case 'open': {
@@ -123,6 +127,7 @@ function toUpdateLogFields({
   updateError: error,
 }: UpdateMessage): UnstructuredObject {
   if (endOfRib !== null) return { endOfRib }
+
   const announced = reach.flatMap(({ prefixes }) => prefixes)
   const withdrawn = unreach.flatMap(({ prefixes }) => prefixes)
   const { asPath = [], communities = [], ...others } = attributes
@@ -134,6 +139,7 @@ function toUpdateLogFields({
     unknown: others.unknown?.map(({ code }) => code),
     communities: communities.map(formatCommunity),
   }
+
   return {
     ...(announced.length > 0 && announcement),
     ...(withdrawn.length > 0 && toPrefixFields('withdrawn', withdrawn)),

@@ -58,10 +58,12 @@ export function selectNextHops(
   const localIp = parseIp(text)
   const link = links.find((one) => localIp && isAddressAssignedToLinks(localIp, [one]))
   const named = peer.interface === null ? link : links.find(({ name }) => name === peer.interface)
+
   const selectByFamily = (family: IpFamily): Ip | null => {
     if (localIp?.family === family && text !== named?.linkLocal) return localIp
     return named ? findFirstAddress(family, named) : null
   }
+
   const isOnLink = peer.address === null || (route?.isOnLink === true && route.link === named?.name)
   return {
     ipv4: selectByFamily('ipv4'),
@@ -93,6 +95,7 @@ export function selectRouterId(
       : (links.find((one) => peer.sourceAddress && isAddressAssignedToLinks(peer.sourceAddress, [one])) ??
         findOnLinkInterface(peer.sourceAddress ?? peer.address, links)?.link)
   const onLinkAddress = peer.address?.family === 'ipv4' ? findOnLinkInterface(peer.address, links)?.localIp : undefined
+
   const candidates = [
     peer.routerId,
     peer.sourceAddress,
@@ -102,6 +105,8 @@ export function selectRouterId(
   ]
   const found = candidates.find((ip) => ip?.family === 'ipv4')
   if (found) return Number(found.bits)
+
+  // The bytes of the checksum are reversed: written in little-endian order, and read in network order.
   const checksum = Buffer.alloc(4)
   checksum.writeUInt32LE(crc32(node.name))
   return checksum.readUInt32BE() || 1

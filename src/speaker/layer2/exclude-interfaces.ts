@@ -22,6 +22,7 @@ const MAX_PATTERNS = 1000
 export async function readExcludedInterfaces(path = EXCLUDE_INTERFACES_FILE): Promise<readonly InterfaceNamePattern[]> {
   const text = readText(path)
   if (text === null) return []
+
   const patterns = parseSimpleList(text) ?? (await parseYamlList(text, path))
   if (patterns.length > MAX_PATTERNS) throw createFileError(path, `${KEY} has more than ${MAX_PATTERNS} entries`)
   return Promise.all(patterns.map((source) => compilePattern(source, path)))
@@ -39,6 +40,7 @@ const PORTABLE_PATTERN = /^\^?[\w-]*(?:\.\*|\$)?$/
  */
 async function compilePattern(source: string, path: string): Promise<InterfaceNamePattern> {
   if (PORTABLE_PATTERN.test(source)) return new RegExp(source)
+
   const { RE2JS, RE2JSException } = await import('re2js')
   try {
     return RE2JS.compile(source)
@@ -72,11 +74,13 @@ const QUOTED_ENTRY = /^ *- (?:'([^'\n]*)'|"([^"\\\n]*)") *$/
 function parseSimpleList(text: string): string[] | null {
   const [head, ...lines] = text.split('\n').filter((line) => !/^\s*(?:#.*)?$/.test(line))
   if (head?.trimEnd() !== `${KEY}:` || lines.length === 0) return null
+
   const indents = new Set(lines.map((line) => line.indexOf('-')))
   const patterns = lines.flatMap((line) => {
     const [, single, double] = QUOTED_ENTRY.exec(line) ?? []
     return PLAIN_ENTRY.exec(line)?.[1] ?? single ?? double ?? []
   })
+
   // Plain scalars such as 1.5 or true are not strings in YAML, so they are left to the library.
   const isSimple =
     patterns.length === lines.length && indents.size === 1 && lines.every((line) => !isNonStringScalar(line))
@@ -93,10 +97,12 @@ async function parseYamlList(text: string, path: string): Promise<readonly strin
   const error = diagnostics.find(({ severity }) => severity === 'error')
   if (error) throw createFileError(path, error.message)
   if (value === null) return []
+
   const items = isRecord(value) ? (value[KEY] ?? []) : null
   if (!Array.isArray(items)) {
     throw createFileError(path, `expected one document with ${KEY}: a list of regular expressions`)
   }
+
   return items.map((item: unknown) => {
     if (typeof item === 'string') return item
     throw createFileError(path, `${KEY} contains ${JSON.stringify(item)}; each regular expression must be a string`)

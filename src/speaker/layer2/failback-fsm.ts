@@ -53,12 +53,14 @@ export function advanceHoldDown(
     const { epoch, holdDown } = next.published
     return { ...next, phase: holdDown && Math.min(...epochs) < epoch ? 'heldDown' : 'active' }
   }
+
   switch (event.type) {
     case 'membersChanged': {
       const next = { ...state, latestEpoch: Math.max(state.latestEpoch, ...epochs), isAlone: epochs.length === 0 }
       if (state.phase === 'starting') {
         return event.inherited ? { ...next, published: event.inherited } : beginHoldDown(next)
       }
+
       // A node that has lost all peers may be the partitioned one. If the peers really were dead, they return with a
       // later epoch.
       return enter(next.isAlone && !state.isAlone ? beginHoldDown(next) : next)

@@ -35,6 +35,7 @@ export class FailbackController {
   constructor(speakerList: SpeakerList, options: FailbackControllerOptions) {
     this.#speakerList = speakerList
     this.#options = options
+
     speakerList.updateMetadata({ failback: this.#state.published })
     speakerList.onChange(() => this.#dispatch({ type: 'membersChanged', inherited: speakerList.predecessor?.failback }))
   }
@@ -92,14 +93,17 @@ export class FailbackController {
 
   #dispatch(event: HoldDownEvent): void {
     const { failback, clock } = this.#options
+
     const peers = this.#speakerList
       .listLivePeers()
       .map(({ meta }) => decodeSpeakerMetadata(meta) ?? { announces: true })
     const before = this.#state
     this.#state = advanceHoldDown(before, event, peers)
+
     const { phase, published } = this.#state
     this.#speakerList.updateMetadata({ failback: published })
     if (phase === before.phase && published === before.published) return
+
     this.#timer?.cancel()
     const isHeldDown = phase === 'heldDown'
     if (isHeldDown && failback !== 'manual') {

@@ -23,6 +23,7 @@ export class ProbeSenderAddressPolicy {
 
   readonly select: ProbeSourceSelector = (link, target) => {
     if (!this.isEnabled || !this.#speaker) return null
+
     const { view, services } = this.#speaker
     const nodeIp = view.configuration.model?.nodes.get(view.node)?.addresses.find(({ family }) => family === 'ipv4')
     return selectProbeSource(link, target, {

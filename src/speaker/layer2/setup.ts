@@ -36,6 +36,7 @@ export function createLayer2Responder(options: Layer2ResponderOptions): Layer2Co
   const { log, excludeInterfaces, repeatSeconds, pauseMs } = options
   const links = options.links ?? watchLinks(log)
   const fastPath = openFastPath(pauseMs, log)
+
   const responder = new L2Responder({
     fastPath,
     links,

@@ -12,7 +12,10 @@ import { listPoolNeighborProtocols } from '../../plan/l2-usable-interfaces.ts'
 
 type UnusableInterfacesOptions = Readonly<{ node: string; responder: Pick<L2Responder, 'findUnusable'>; log: Log }>
 
-/** The interface names that advertisements list for a node, by protocol. An empty set means that they list none. */
+/**
+ * The interface names that advertisements list for a node, by protocol. An empty set means that the advertisements list
+ * no interface.
+ */
 type RequiredInterfaces = ReadonlyMap<NeighborProtocol, ReadonlySet<string>>
 
 /**
@@ -63,16 +66,19 @@ export class UnusableInterfaceTracker {
   refresh(): readonly UnusableInterface[] {
     const { responder, log } = this.#options
     const unusable = listUnusableInterfaces(this.#required, responder)
+
     const logged = new Set<string>()
     for (const entry of unusable) {
       const key = `${entry.protocol} ${entry.name} ${entry.reason}`
       const where = entry.isNodeWide ? 'any interface' : entry.name
       const message = `cannot reply to ${entry.protocol.toUpperCase()} on ${where} of this node: ${describeUnusableInterfaces([entry])}`
+
       // Every interface has no link-local address for a second after it comes up, which does not deserve a warning.
       const level = entry.reason === 'noLinkLocal' ? 'info' : 'warn'
       if (!this.#logged.has(key) && !logged.has(key)) log[level](message, { interface: entry.name })
       logged.add(key)
     }
+
     this.#logged = logged
     return unusable
   }
