@@ -53,16 +53,16 @@ export class BgpDebugLog implements AdminCommands {
   }
 
   debugBgp(neighbor: string, on: boolean): readonly string[] {
-    const views = [...this.#peerStats.peers()]
-    const names = views.filter((view) => matchesNeighbor(view, this.#peerStats.configured(view.name), neighbor))
+    const peers = [...this.#peerStats.peers()]
+    const matches = peers.filter((peer) => matchesNeighbor(peer, this.#peerStats.configured(peer.name), neighbor))
 
-    for (const { name } of names) {
+    for (const { name } of matches) {
       if (on) this.#names.add(name)
       else this.#names.delete(name)
       this.#log.info(`messages of a BGP peer are ${on ? 'logged' : 'no longer logged'}`, { bgpPeer: name })
     }
 
-    return names.map(({ name }) => name)
+    return matches.map(({ name }) => name)
   }
 
   /**
@@ -82,8 +82,9 @@ function matchesNeighbor(
   peer: BgpPeerDisplayConfig | undefined,
   neighbor: string,
 ): boolean {
-  const address = peer?.address ? formatIp(peer.address) : null
-  return [name, to?.address, to?.address.replace(/%.*$/s, ''), peer?.interface, address].includes(neighbor)
+  const configuredAddress = peer?.address ? formatIp(peer.address) : null
+  const addressWithoutZone = to?.address.replace(/%.*$/s, '')
+  return [name, to?.address, addressWithoutZone, peer?.interface, configuredAddress].includes(neighbor)
 }
 
 function decodeSent(bytes: Uint8Array): BgpMessage | MalformedMessage {

@@ -16,9 +16,12 @@ export function findRenamedPeers(
   before: readonly Peer[],
   after: readonly Peer[],
 ): readonly Readonly<{ from: string; to: string }>[] {
-  const gone = new Map(subtractByName(before, after).map((peer) => [describePeerEndpoint(peer), peer.name]))
-  return subtractByName(after, before).flatMap((peer) => {
-    const from = gone.get(describePeerEndpoint(peer))
+  const removed = subtractByName(before, after)
+  const added = subtractByName(after, before)
+  const removedNamesByEndpoint = new Map(removed.map((peer) => [describePeerEndpoint(peer), peer.name]))
+
+  return added.flatMap((peer) => {
+    const from = removedNamesByEndpoint.get(describePeerEndpoint(peer))
     return from === undefined ? [] : { from, to: peer.name }
   })
 }

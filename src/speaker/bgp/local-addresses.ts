@@ -24,7 +24,9 @@ export function listLinksTowardPeer({ vrf }: Pick<Peer, 'vrf'>, links: readonly 
 /** Returns whether the address is assigned to one of the links. A link with 127.0.0.1 has all of 127.0.0.0/8. */
 export function isAddressAssignedToLinks(ip: Ip, links: readonly Link[]): boolean {
   const text = ip.family === 'ipv4' && isLoopback(ip) ? '127.0.0.1' : formatIp(ip)
-  return links.some(({ addresses, linkLocal }) => linkLocal === text || addresses.some((one) => one.address === text))
+  return links.some(
+    ({ addresses, linkLocal }) => linkLocal === text || addresses.some(({ address }) => address === text),
+  )
 }
 
 /** Returns whether a BGP peer is a daemon on this node, which passes the routes on to the routers. */
@@ -38,9 +40,12 @@ export function listRemovedAddresses(before: readonly Link[], now: readonly Link
 }
 
 function collectAddresses(links: readonly Link[]): Set<string> {
-  return new Set(
-    links.flatMap(({ addresses, linkLocal }) => addresses.map((one) => one.address).concat(linkLocal ?? [])),
-  )
+  const collected = new Set<string>()
+  for (const { addresses, linkLocal } of links) {
+    for (const { address } of addresses) collected.add(address)
+    if (linkLocal !== null) collected.add(linkLocal)
+  }
+  return collected
 }
 
 /**
@@ -51,31 +56,33 @@ function collectAddresses(links: readonly Link[]): Set<string> {
 export function selectNextHops(
   peer: Peer,
   local: string,
-  { links: all, route }: Readonly<{ links: readonly Link[]; route: KernelRoute | null }>,
+  { links: allLinks, route }: Readonly<{ links: readonly Link[]; route: KernelRoute | null }>,
 ): NextHopAddresses {
-  const links = listLinksTowardPeer(peer, all)
-  const [text = ''] = local.split('%')
-  const localIp = parseIp(text)
-  const link = links.find((one) => localIp && isAddressAssignedToLinks(localIp, [one]))
-  const named = peer.interface === null ? link : links.find(({ name }) => name === peer.interface)
+  const [localAddress = ''] = local.split('%')
+  const localIp = parseIp(localAddress)
+
+  const links = listLinksTowardPeer(peer, allLinks)
+  const linkWithAddress = localIp && findLinkWithAddress(localIp, links)
+  const link = peer.interface === null ? linkWithAddress : links.find(({ name }) => name === peer.interface)
 
   const selectByFamily = (family: IpFamily): Ip | null => {
-    if (localIp?.family === family && text !== named?.linkLocal) return localIp
-    return named ? findFirstAddress(family, named) : null
+    if (localIp?.family === family && localAddress !== link?.linkLocal) return localIp
+    return link ? findFirstAddress(family, link) : null
   }
 
-  const isOnLink = peer.address === null || (route?.isOnLink === true && route.link === named?.name)
+  const isOnLink = peer.address === null || (route?.isOnLink === true && route.link === link?.name)
   return {
     ipv4: selectByFamily('ipv4'),
     ipv6: selectByFamily('ipv6'),
-    linkLocal: isOnLink ? selectLinkLocal(localIp, named) : null,
+    linkLocal: isOnLink ? selectLinkLocal(localIp, link) : null,
   }
 }
 
 /** Returns the link-local next hop, or null for an IPv4 session, which does not need one. */
 function selectLinkLocal(localIp: Ip | undefined, link: Link | undefined): Ip | null {
   if (localIp?.family !== 'ipv6' || !link) return null
-  return link.linkLocal !== null ? (parseIp(link.linkLocal) ?? null) : null
+  if (link.linkLocal === null) return null
+  return parseIp(link.linkLocal) ?? null
 }
 
 /**
@@ -86,14 +93,10 @@ function selectLinkLocal(localIp: Ip | undefined, link: Link | undefined): Ip | 
 export function selectRouterId(
   peer: Peer,
   node: Readonly<{ name: string; known: Node | undefined }>,
-  all: readonly Link[],
+  allLinks: readonly Link[],
 ): number {
-  const links = listLinksTowardPeer(peer, all)
-  const link =
-    peer.address === null
-      ? links.find(({ name }) => name === peer.interface)
-      : (links.find((one) => peer.sourceAddress && isAddressAssignedToLinks(peer.sourceAddress, [one])) ??
-        findOnLinkInterface(peer.sourceAddress ?? peer.address, links)?.link)
+  const links = listLinksTowardPeer(peer, allLinks)
+  const link = findSessionLink(peer, links)
   const onLinkAddress = peer.address?.family === 'ipv4' ? findOnLinkInterface(peer.address, links)?.localIp : undefined
 
   const candidates = [
@@ -110,6 +113,19 @@ export function selectRouterId(
   const checksum = Buffer.alloc(4)
   checksum.writeUInt32LE(crc32(node.name))
   return checksum.readUInt32BE() || 1
+}
+
+/** Returns the link that a session with the peer uses, judging by the configuration and the addresses of the links. */
+function findSessionLink(peer: Peer, links: readonly Link[]): Link | undefined {
+  const { address, sourceAddress } = peer
+  if (address === null) return links.find(({ name }) => name === peer.interface)
+
+  const sourceLink = sourceAddress && findLinkWithAddress(sourceAddress, links)
+  return sourceLink ?? findOnLinkInterface(sourceAddress ?? address, links)?.link
+}
+
+function findLinkWithAddress(ip: Ip, links: readonly Link[]): Link | undefined {
+  return links.find((link) => isAddressAssignedToLinks(ip, [link]))
 }
 
 function findFirstAddress(family: IpFamily, { addresses }: Link): Ip | null {

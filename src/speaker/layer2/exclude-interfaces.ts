@@ -66,25 +66,26 @@ function readText(path: string): string | null {
  */
 const PLAIN_ENTRY = /^ *- ([\w^$.(/][\w^$.*+?|()/-]*) *$/
 const QUOTED_ENTRY = /^ *- (?:'([^'\n]*)'|"([^"\\\n]*)") *$/
+const BLANK_OR_COMMENT_LINE = /^\s*(?:#.*)?$/
 
 /**
  * Parses the usual form of the file, one pattern per line, without the YAML library, which would cost 13 MB on every
  * node. Returns null for any other form.
  */
 function parseSimpleList(text: string): string[] | null {
-  const [head, ...lines] = text.split('\n').filter((line) => !/^\s*(?:#.*)?$/.test(line))
+  const [head, ...lines] = text.split('\n').filter((line) => !BLANK_OR_COMMENT_LINE.test(line))
   if (head?.trimEnd() !== `${KEY}:` || lines.length === 0) return null
 
   const indents = new Set(lines.map((line) => line.indexOf('-')))
   const patterns = lines.flatMap((line) => {
-    const [, single, double] = QUOTED_ENTRY.exec(line) ?? []
-    return PLAIN_ENTRY.exec(line)?.[1] ?? single ?? double ?? []
+    const plain = PLAIN_ENTRY.exec(line)?.[1]
+    const [, singleQuoted, doubleQuoted] = QUOTED_ENTRY.exec(line) ?? []
+    return plain ?? singleQuoted ?? doubleQuoted ?? []
   })
 
   // Plain scalars such as 1.5 or true are not strings in YAML, so they are left to the library.
-  const isSimple =
-    patterns.length === lines.length && indents.size === 1 && lines.every((line) => !isNonStringScalar(line))
-  return isSimple ? patterns : null
+  if (lines.some(isNonStringScalar)) return null
+  return patterns.length === lines.length && indents.size === 1 ? patterns : null
 }
 
 function isNonStringScalar(line: string): boolean {

@@ -48,10 +48,14 @@ export function advanceHoldDown(
   peers: readonly PeerSpeaker[],
 ): HoldDownState {
   const epochs = peers.filter(({ announces }) => announces).map(({ failback }) => failback?.epoch ?? 0)
+
+  // Sets the phase that follows from the published state and the epochs of the peers.
   const enter = (next: HoldDownState): HoldDownState => {
     if (next.phase === 'starting' && event.type !== 'started') return next
+
     const { epoch, holdDown } = next.published
-    return { ...next, phase: holdDown && Math.min(...epochs) < epoch ? 'heldDown' : 'active' }
+    const hasEarlierPeer = epochs.some((peerEpoch) => peerEpoch < epoch)
+    return { ...next, phase: holdDown && hasEarlierPeer ? 'heldDown' : 'active' }
   }
 
   switch (event.type) {
@@ -63,10 +67,13 @@ export function advanceHoldDown(
 
       // A node that has lost all peers may be the partitioned one. If the peers really were dead, they return with a
       // later epoch.
-      return enter(next.isAlone && !state.isAlone ? beginHoldDown(next) : next)
+      const hasLostAllPeers = next.isAlone && !state.isAlone
+      return enter(hasLostAllPeers ? beginHoldDown(next) : next)
     }
-    case 'started':
-      return enter(event.hasOtherOwner && peers.every(({ failback }) => failback) ? state : endHoldDown(state))
+    case 'started': {
+      const allPeersUseFailback = peers.every(({ failback }) => failback)
+      return enter(event.hasOtherOwner && allPeersUseFailback ? state : endHoldDown(state))
+    }
     case 'replaced':
       return enter(beginHoldDown(state))
     case 'released':
@@ -75,7 +82,8 @@ export function advanceHoldDown(
 }
 
 function beginHoldDown(state: HoldDownState): HoldDownState {
-  const epoch = Math.max(state.latestEpoch, state.phase === 'starting' ? 0 : state.published.epoch) + 1
+  const ownEpoch = state.phase === 'starting' ? 0 : state.published.epoch
+  const epoch = Math.max(state.latestEpoch, ownEpoch) + 1
   return { ...state, published: { epoch: Math.min(epoch, MAX_EPOCH), holdDown: true } }
 }
 

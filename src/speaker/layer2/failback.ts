@@ -109,7 +109,9 @@ export class FailbackController {
     if (isHeldDown && failback !== 'manual') {
       this.#timer = clock.after(failback, () => this.#dispatch({ type: 'released' }))
     }
-    if (isHeldDown !== (before.phase === 'heldDown')) this.#listener(isHeldDown ? [this.#buildFinding()] : [])
+
+    const wasHeldDown = before.phase === 'heldDown'
+    if (isHeldDown !== wasHeldDown) this.#listener(isHeldDown ? [this.#buildFinding()] : [])
   }
 
   #buildFinding(): Finding {

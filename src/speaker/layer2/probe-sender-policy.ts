@@ -25,7 +25,8 @@ export class ProbeSenderAddressPolicy {
     if (!this.isEnabled || !this.#speaker) return null
 
     const { view, services } = this.#speaker
-    const nodeIp = view.configuration.model?.nodes.get(view.node)?.addresses.find(({ family }) => family === 'ipv4')
+    const localNode = view.configuration.model?.nodes.get(view.node)
+    const nodeIp = localNode?.addresses.find(({ family }) => family === 'ipv4')
     return selectProbeSource(link, target, {
       nodeAddress: nodeIp ? formatIp(nodeIp) : null,
       isServiceAddress: (address) => services.hasAddress(address),

@@ -26,9 +26,12 @@ export function listRequiredInterfaces({ pools, l2ByPool }: ConfigModel, node: s
   const required = new Map<NeighborProtocol, Set<string>>()
   for (const pool of pools) {
     const ads = l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
-    for (const protocol of ads.length > 0 ? listPoolNeighborProtocols(pool) : []) {
+    if (ads.length === 0) continue
+
+    const interfaceNames = ads.flatMap(({ interfaces }) => interfaces)
+    for (const protocol of listPoolNeighborProtocols(pool)) {
       const names = required.get(protocol) ?? new Set<string>()
-      for (const name of ads.flatMap(({ interfaces }) => interfaces)) names.add(name)
+      for (const name of interfaceNames) names.add(name)
       required.set(protocol, names)
     }
   }
