@@ -32,12 +32,14 @@ export function registerPeerMetrics(metrics: MetricRegistry, { peers, configured
     const samples = views.map((view): PeerSample => [buildBgpLabels(view, configured(view.name)), value(view)])
     return mergeSamples(samples, merge)
   }
+
   const collectBfd = (value: (session: BfdSessionStatus) => number, merge = sum): Iterable<PeerSample> => {
     const samples = Iterator.from(bfd()).map((session): PeerSample => {
       return [buildBfdLabels(session, configured(session.names[0] ?? '')), value(session)]
     })
     return mergeSamples(samples, merge)
   }
+
   metrics
     .gauge('metallb_bgp_session_up', 'Whether the session is established: 1 or 0.', PEER_LABELS)
     .setCollector(() =>
@@ -46,6 +48,7 @@ export function registerPeerMetrics(metrics: MetricRegistry, { peers, configured
   metrics
     .gauge('metallb_bfd_session_up', 'Whether the BFD session is up: 1 or 0.', PEER_LABELS)
     .setCollector(() => collectBfd(({ state }) => Number(state === 'Up'), Math.min))
+
   for (const [name, help, value] of GAUGES) {
     metrics.gauge(name, help, PEER_LABELS).setCollector(() => collectBgp(value))
   }
@@ -152,6 +155,7 @@ function mergeSamples(samples: Iterable<PeerSample>, merge: (a: number, b: numbe
     const existing = byLabels.get(key)
     byLabels.set(key, [labels, existing ? merge(existing[1], value) : value])
   }
+
   return byLabels.values()
 }
 

@@ -38,8 +38,9 @@ export function findConflictingConnection(
   connections: readonly OtherProcessTcpConnection[],
   links: readonly Link[],
 ): OtherProcessTcpConnection | null {
-  // Between equal addresses, the far end of the speaker's own connection would match.
+  // If both addresses are the same, the far end of the speaker's own connection would look like a conflict.
   if (session.source === session.address) return null
+
   const isConflict = (connection: OtherProcessTcpConnection) =>
     connection.remote.address === session.address &&
     connection.local.address === session.source &&
@@ -54,6 +55,7 @@ export function findConflictingConnection(
  */
 function isBgp({ local, remote, dscp }: OtherProcessTcpConnection, peerPort: number): boolean {
   if (remote.port === peerPort || local.port === peerPort || BGP_LISTEN_PORTS.has(local.port)) return true
+
   const isAccepted = local.port < MIN_EPHEMERAL_PORT
   return isAccepted && dscp === DSCP_NETWORK_CONTROL && !OTHER_ROUTING_PORTS.has(local.port)
 }
@@ -68,8 +70,10 @@ function isInSameScope(
   links: readonly Link[],
 ): boolean {
   const device = links.find(({ index }) => index === deviceIndex)
+
   if (session.scope !== null && device?.name === session.scope) return true
   if (session.scope !== null && device && !device.isVrf) return false
+
   const vrf = device && [device, links.find(({ index }) => index === device.master)].find((link) => link?.isVrf)
   return (vrf?.name ?? null) === session.vrf
 }

@@ -18,10 +18,11 @@ const PASSWORD_WAIT_MS = MIN_WRITE_TIMEOUT_MS
 type DeferredPeer = Readonly<{ event: ObjectWatchEvent; timer: Timer }>
 
 /**
- * An object source that unpacks the aggregated BGP password Secret (see `parseBgpPasswordsSecret`), the only Secret that the speaker
- * watches, into the original Secrets. A BGPPeer that references a Secret missing from the copy is deferred briefly,
- * after which the model reports the missing Secret. A copied password stays known even if the copy is deleted, so that
- * no session ends because of that.
+ * An object source that unpacks the aggregated BGP password Secret (see `parseBgpPasswordsSecret`) into the original
+ * Secrets. The aggregated copy is the only Secret that the speaker watches.
+ *
+ * A BGPPeer that references a Secret missing from the copy is deferred briefly, after which the model reports the
+ * missing Secret. A copied password stays known even if the copy is deleted, so that the deletion ends no session.
  */
 export class BgpPasswordSource implements ObjectSource {
   readonly #source: ObjectSource
@@ -63,15 +64,19 @@ export class BgpPasswordSource implements ObjectSource {
       if (kind === 'Secret') forwarded.push(...this.#unpack(event))
       else if (kind !== 'BGPPeer' || !this.#defer(event)) forwarded.push(event)
     }
+
+    // Release the BGPPeers whose passwords have arrived. The BGPPeers of the first batch of events never wait.
     for (const [name, { event }] of this.#deferred) {
       if (!this.#hasStarted || this.#isCopied(event.object)) forwarded.push(...this.#release(name))
     }
+
     this.#hasStarted = true
     this.#onEvents(forwarded)
   }
 
   #unpack({ type, object }: ObjectWatchEvent): readonly ObjectWatchEvent[] {
     if (type === 'deleted') return []
+
     const secrets = parseBgpPasswordsSecret(object)
     this.#copied = new Set(secrets.map((secret) => secret.object.metadata.name))
     return secrets
@@ -82,6 +87,7 @@ export class BgpPasswordSource implements ObjectSource {
     const { name } = event.object.metadata
     this.#deferred.get(name)?.timer.cancel()
     this.#deferred.delete(name)
+
     if (event.type === 'deleted' || this.#isCopied(event.object)) return false
     const timer = this.#clock.after(PASSWORD_WAIT_MS, () => this.#onEvents(this.#release(name)))
     this.#deferred.set(name, { event, timer })
@@ -96,8 +102,10 @@ export class BgpPasswordSource implements ObjectSource {
   #release(name: string): ObjectWatchEvent[] {
     const deferred = this.#deferred.get(name)
     if (!deferred) return []
+
     deferred.timer.cancel()
     this.#deferred.delete(name)
+
     const { object } = deferred.event
     if (this.#isCopied(object)) return [deferred.event]
     return [

@@ -43,6 +43,7 @@ export class BgpPeerBfdManager {
   configure(configs: readonly BfdSessionConfig[], getIndex: InterfaceIndexLookup): void {
     this.#configs = configs
     if (configs.length > 0) this.#sessions ??= this.#tryOpen()
+
     const recreated = this.#findRecreatedDevices(getIndex)
     if (recreated.size > 0) {
       this.#sessions?.configure(configs.filter((config) => !recreated.has(getBoundDevice(config))))
@@ -94,6 +95,7 @@ export class BgpPeerBfdManager {
     for (const device of this.#indexes.keys()) if (!devices.has(device)) this.#indexes.delete(device)
     const busy = new Set(this.#configs.filter(({ name }) => this.#isLive(name)).map(getBoundDevice))
     const recreated = new Set<string>()
+
     for (const device of devices) {
       const before = this.#indexes.get(device)
       const now = getIndex(device)
@@ -101,6 +103,7 @@ export class BgpPeerBfdManager {
       if (before !== undefined) recreated.add(device)
       this.#indexes.set(device, now)
     }
+
     return recreated
   }
 
@@ -111,6 +114,7 @@ export class BgpPeerBfdManager {
   #tryOpen(): BfdSessionManager | null {
     const { openFastPath, clock, random, log: baseLog } = this.#options
     const warn: Log['warn'] = (...line) => (this.#isQuiet ? undefined : baseLog.warn(...line))
+
     try {
       return new BfdSessionManager({
         fastPath: openFastPath(),
@@ -124,6 +128,7 @@ export class BgpPeerBfdManager {
       if (this.#lastError !== thrown.message) {
         baseLog.warn(`cannot start BFD: ${thrown.message}`, { event: 'bfdNotOpened' })
       }
+
       this.#lastError = thrown.message
       return null
     }

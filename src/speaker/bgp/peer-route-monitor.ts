@@ -38,12 +38,15 @@ export class PeerRouteMonitor {
    */
   watch(peers: readonly Peer[]): void {
     this.close()
+
     const lookUpAll = () => peers.map((peer) => this.lookUp(peer))
     const known = lookUpAll()
+
     const poll = (): void => {
       if (isDeepStrictEqual(lookUpAll(), known)) this.#timer = this.#clock.after(POLL_INTERVAL_MS, poll)
       else this.#onChange()
     }
+
     if (peers.length > 0) this.#timer = this.#clock.after(POLL_INTERVAL_MS, poll)
   }
 

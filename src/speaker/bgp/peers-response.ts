@@ -43,6 +43,7 @@ export function buildPeersResponse(stats: BgpPeerStats): SpeakerPeersResponse {
 function* listPeers(stats: BgpPeerStats): Generator<PeerEntry> {
   const { peers, configured, bfd, conflicts } = stats
   const sessions = new Map([...bfd()].flatMap((one) => one.names.map((name) => [name, one] as const)))
+
   for (const view of peers()) {
     const bfdSession = sessions.get(view.name)
     yield {
@@ -75,6 +76,7 @@ function toIdentityFields({ name, to }: BgpPeerStatus, peer: BgpPeerDisplayConfi
 
 function toSessionFields({ session, dialBlocker, routes, received }: BgpPeerStatus): SessionFields {
   const { state, sinceMs, enabled, local, remote, isAccepted, sent, peerAsn, lastError, lastDown } = session
+
   return {
     state,
     since: formatTimestamp(sinceMs),
