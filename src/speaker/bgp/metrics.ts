@@ -35,19 +35,21 @@ export function registerPeerMetrics(metrics: MetricRegistry, { peers, configured
 
   const collectBfd = (value: (session: BfdSessionStatus) => number, merge = sum): Iterable<PeerSample> => {
     const samples = Iterator.from(bfd()).map((session): PeerSample => {
-      return [buildBfdLabels(session, configured(session.names[0] ?? '')), value(session)]
+      const labels = buildBfdLabels(session, configured(session.names[0] ?? ''))
+      return [labels, value(session)]
     })
     return mergeSamples(samples, merge)
   }
 
   metrics
     .gauge('metallb_bgp_session_up', 'Whether the session is established: 1 or 0.', PEER_LABELS)
-    .setCollector(() =>
-      collectBgp((view) => Number(isEstablished(view)), Math.min, selectRepresentativeSessions(peers())),
-    )
+    .setCollector(() => {
+      const sessions = selectRepresentativeSessions(peers())
+      return collectBgp((view) => (isEstablished(view) ? 1 : 0), Math.min, sessions)
+    })
   metrics
     .gauge('metallb_bfd_session_up', 'Whether the BFD session is up: 1 or 0.', PEER_LABELS)
-    .setCollector(() => collectBfd(({ state }) => Number(state === 'Up'), Math.min))
+    .setCollector(() => collectBfd(({ state }) => (state === 'Up' ? 1 : 0), Math.min))
 
   for (const [name, help, value] of GAUGES) {
     metrics.gauge(name, help, PEER_LABELS).setCollector(() => collectBgp(value))
@@ -153,7 +155,8 @@ function mergeSamples(samples: Iterable<PeerSample>, merge: (a: number, b: numbe
   for (const [labels, value] of samples) {
     const key = `${labels.vrf ?? ''} ${labels.peer}`
     const existing = byLabels.get(key)
-    byLabels.set(key, [labels, existing ? merge(existing[1], value) : value])
+    const merged = existing ? merge(existing[1], value) : value
+    byLabels.set(key, [labels, merged])
   }
 
   return byLabels.values()

@@ -71,11 +71,21 @@ function isInSameScope(
 ): boolean {
   const device = links.find(({ index }) => index === deviceIndex)
 
-  if (session.scope !== null && device?.name === session.scope) return true
-  if (session.scope !== null && device && !device.isVrf) return false
+  if (session.scope !== null && device) {
+    if (device.name === session.scope) return true
+    if (!device.isVrf) return false
+  }
 
-  const vrf = device && [device, links.find(({ index }) => index === device.master)].find((link) => link?.isVrf)
-  return (vrf?.name ?? null) === session.vrf
+  const vrf = device ? findVrfName(device, links) : null
+  return vrf === session.vrf
+}
+
+/** Returns the name of the VRF that a device is or belongs to, or null for the default VRF. */
+function findVrfName(device: Link, links: readonly Link[]): string | null {
+  if (device.isVrf) return device.name
+
+  const master = links.find(({ index }) => index === device.master)
+  return master?.isVrf ? master.name : null
 }
 
 /**
@@ -86,7 +96,8 @@ export function describeBgpSessionConflict(
   { source, address, vrf }: SessionEndpoints,
   { isEstablished = false } = {},
 ): string {
-  const fact = `Another process on this node has a BGP connection between ${source} and ${address}${vrf === null ? '' : ` in VRF ${vrf}`}`
+  const inVrf = vrf === null ? '' : ` in VRF ${vrf}`
+  const fact = `Another process on this node has a BGP connection between ${source} and ${address}${inVrf}`
   const effect = isEstablished
     ? 'The router may drop one of the two sessions.'
     : 'The speaker does not connect, because the router could drop that session and its routes.'

@@ -5,11 +5,12 @@
  * connections.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import type { BgpDialOptions, BgpPeerConfig, BgpPeerStatus } from '../../bgp/peer-config.ts'
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
 import { Job } from '../../daemon/job.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { BgpSockets, BgpStream, OtherProcessTcpConnection } from '../../net/bgp-sockets.ts'
+import type { BgpListenOptions, BgpSockets, BgpStream, OtherProcessTcpConnection } from '../../net/bgp-sockets.ts'
 import { parseIp } from '../../net/ip.ts'
 import {
   describeBgpSessionConflict,
@@ -39,38 +40,50 @@ export type OtherDaemonBgpSessionDetectorOptions = Pick<
     onChange(): void
   }>
 
+/** A session that the speaker would attempt if there were no conflict. */
 type Target = Readonly<{ dial: BgpDialOptions; isPassive: boolean }>
+
+/** The source address of each established session, if it is known, by session name. */
+type EstablishedSessions = ReadonlyMap<string, string | undefined>
+
+/** The TCP connections of other processes. If they cannot be listed, there are none, and `failure` says why. */
+type ConnectionListing = Readonly<{ connections: readonly OtherProcessTcpConnection[]; failure: string | null }>
+
+/** The sessions that collide with another daemon's. */
+type Conflicts = Readonly<{
+  /** Conflict messages by session name. */
+  confirmed: ReadonlyMap<string, string>
+  /** Established sessions whose conflict has been seen in only one check so far. */
+  unconfirmed: ReadonlySet<string>
+}>
 
 /** Detects BGP sessions of other daemons on this node that would collide with the speaker's sessions. */
 export class OtherDaemonBgpSessionDetector {
   readonly #options: OtherDaemonBgpSessionDetectorOptions
-  /** The sessions that would be attempted if there were no conflicts, by name. */
   #targets: ReadonlyMap<string, Target> = new Map()
   /**
-   * The local address that the router last connected to, by passive session. The router chooses it, not the local
-   * routing table.
+   * The local address that the router last connected to, by session name. The router chooses this address, so it cannot
+   * be looked up in the local routing table.
    */
   readonly #acceptedAddresses = new Map<string, string>()
-  /** Conflict messages by session name. */
-  #conflicts: ReadonlyMap<string, string> = new Map()
-  /** Established sessions whose conflict has been seen in only one check so far. */
-  #unconfirmed: ReadonlySet<string> = new Set()
+  #conflicts: Conflicts = { confirmed: new Map(), unconfirmed: new Set() }
   #failure: string | null = null
-  #hasChanged = false
+  /** Whether the conflicts or the failure have changed since `onChange` was last called. */
+  #hasUnreportedChange = false
   readonly #job: Job
 
   constructor(options: OtherDaemonBgpSessionDetectorOptions) {
     this.#options = options
     this.#job = new Job({
       name: 'looking for other BGP daemons',
-      run: () => this.#checkAndReport(),
+      run: () => this.#refreshAndReport(),
       clock: options.clock,
     })
   }
 
   /** The message for each BGP session that conflicts with another daemon's, by session name. */
   get conflicts(): ReadonlyMap<string, string> {
-    return this.#conflicts
+    return this.#conflicts.confirmed
   }
 
   /**
@@ -83,19 +96,18 @@ export class OtherDaemonBgpSessionDetector {
 
   /** Sets the BGP sessions to check. Returns the conflict messages of the sessions that must stay down, by name. */
   configure(peerConfigs: readonly BgpPeerConfig[]): ReadonlyMap<string, string> {
-    const before = this.#targets
-    this.#targets = new Map(
-      peerConfigs.flatMap(({ name, config, transport: { dial } }) =>
-        dial ? [[name, { dial, isPassive: config.passive }]] : [],
-      ),
-    )
+    const previousTargets = this.#targets
+    this.#targets = buildTargets(peerConfigs)
     for (const name of this.#acceptedAddresses.keys()) {
       if (!this.#targets.has(name)) this.#acceptedAddresses.delete(name)
     }
-    const established = this.#listEstablished()
-    const isSame = JSON.stringify([...before]) === JSON.stringify([...this.#targets])
-    if (!isSame) this.#check(new Map([...established].filter(([name]) => this.#isUnchanged(name, before))))
-    return new Map([...this.#conflicts].filter(([name]) => !established.has(name) || !this.#isUnchanged(name, before)))
+
+    // An established session whose endpoints have changed must connect again, so it counts as down.
+    const keepsEndpoints = (name: string) => haveSameEndpoints(previousTargets.get(name), this.#targets.get(name))
+    const established = new Map([...this.#listEstablished()].filter(([name]) => keepsEndpoints(name)))
+    if (!haveSameEntries(previousTargets, this.#targets)) this.#refresh(established)
+
+    return new Map([...this.conflicts].filter(([name]) => !established.has(name)))
   }
 
   /**
@@ -104,21 +116,9 @@ export class OtherDaemonBgpSessionDetector {
    */
   guard(sockets: BgpSockets): BgpSockets {
     return {
-      dial: async (dial) => {
-        const early = this.#checkDial(dial)
-        if (early) throw early
-        const stream = await sockets.dial(dial)
-        // Check again: a dial takes seconds while the router restarts, and the other daemon may have connected first.
-        const late = this.#checkDial(dial, stream.local && removeScope(stream.local.address))
-        if (!late) return stream
-        stream.destroy()
-        throw late
-      },
+      dial: (dial) => this.#dialUnlessConflicting(sockets, dial),
       listen: (listen) =>
-        sockets.listen({
-          ...listen,
-          onStream: (stream) => (this.#mayAccept(stream, listen.device) ? listen.onStream(stream) : stream.destroy()),
-        }),
+        sockets.listen({ ...listen, onStream: (stream) => this.#acceptUnlessConflicting(stream, listen) }),
     }
   }
 
@@ -126,118 +126,202 @@ export class OtherDaemonBgpSessionDetector {
     this.#job.close()
   }
 
-  #isUnchanged(name: string, before: ReadonlyMap<string, Target>): boolean {
-    const [old, now] = [before.get(name)?.dial, this.#targets.get(name)?.dial]
-    return old?.to.address === now?.to.address && old?.from === now?.from && old?.device === now?.device
+  /** Connects to a peer. Throws OperationalError `bgpSessionConflict` if another daemon has a session with that peer. */
+  async #dialUnlessConflicting(sockets: BgpSockets, dial: BgpDialOptions): Promise<BgpStream> {
+    const expectedEndpoints = this.#findEndpoints(dial)
+    const connectionsBefore = this.#refresh(this.#listEstablished())
+    if (this.#hasConflict(expectedEndpoints, connectionsBefore)) throw createConflictError(expectedEndpoints)
+
+    const stream = await sockets.dial(dial)
+
+    // Check again: a dial takes seconds while the router restarts, and the other daemon may have connected first.
+    const actualEndpoints = this.#findEndpoints(dial, getLocalAddress(stream))
+    const connectionsAfter = this.#refresh(this.#listEstablished())
+    if (this.#hasConflict(actualEndpoints, connectionsAfter)) {
+      stream.destroy()
+      throw createConflictError(actualEndpoints)
+    }
+
+    return stream
   }
 
-  #checkDial(dial: BgpDialOptions, source?: string): OperationalError<Readonly<{ code: string }>> | null {
-    const endpoints = this.#findEndpoints(dial, source)
-    return this.#hasConflict(endpoints, this.#check())
-      ? new OperationalError({ code: CODE }, describeBgpSessionConflict(endpoints))
-      : null
-  }
-
-  #mayAccept({ local, remote }: BgpStream, device: string | undefined): boolean {
-    const source = local && removeScope(local.address)
+  /** Passes an incoming connection to the listener, or closes it if another daemon has a session with that peer. */
+  #acceptUnlessConflicting(stream: BgpStream, listen: BgpListenOptions): void {
+    const source = getLocalAddress(stream)
     const targets = [...this.#targets].filter(
-      ([, { dial }]) => dial.to.address === remote.address && dial.device === device,
+      ([, { dial }]) => dial.to.address === stream.remote.address && dial.device === listen.device,
     )
-    for (const [name, { isPassive }] of targets) if (isPassive && source) this.#acceptedAddresses.set(name, source)
-    const connections = this.#check()
-    return targets.every(([name, { dial }]) => {
+    for (const [name, { isPassive }] of targets) {
+      if (isPassive && source) this.#acceptedAddresses.set(name, source)
+    }
+
+    const connections = this.#refresh(this.#listEstablished())
+    for (const [name, { dial }] of targets) {
       const endpoints = this.#findEndpoints(dial, source)
-      if (!this.#hasConflict(endpoints, connections)) return true
-      // The router may connect to a different local address than the one checked for the session.
-      if (!this.#conflicts.has(name) && this.#acceptedAddresses.get(name) !== source) {
-        this.#warn(name, describeBgpSessionConflict(endpoints))
-      }
-      if (source) this.#acceptedAddresses.set(name, source)
-      return false
-    })
-  }
-
-  /** Updates the conflicts of all sessions. `established` maps each established session to its source address. */
-  #check(established = this.#listEstablished()): readonly OtherProcessTcpConnection[] {
-    const connections = this.#listConnections()
-    const conflicts = new Map<string, string>()
-    const unconfirmed = new Set<string>()
-    for (const [name, { dial, isPassive }] of this.#targets) {
-      const endpoints = this.#findEndpoints(
-        dial,
-        established.get(name) ?? (isPassive ? this.#acceptedAddresses.get(name) : undefined),
-      )
       if (!this.#hasConflict(endpoints, connections)) continue
-      // A port probe or a connection that the router rejects is gone by the next check and should not cause a warning.
-      const isConfirmed = !established.has(name) || this.#conflicts.has(name) || this.#unconfirmed.has(name)
-      if (isConfirmed) {
-        conflicts.set(name, describeBgpSessionConflict(endpoints, { isEstablished: established.has(name) }))
-      } else unconfirmed.add(name)
+
+      // The router may connect to a different local address than the one that `#refresh` checks for the session.
+      const isLogged = this.conflicts.has(name) || this.#acceptedAddresses.get(name) === source
+      if (!isLogged) this.#warn(name, describeBgpSessionConflict(endpoints))
+      if (source) this.#acceptedAddresses.set(name, source)
+      stream.destroy()
+      return
     }
-    for (const [name, message] of conflicts) if (this.#conflicts.get(name) !== message) this.#warn(name, message)
-    this.#hasChanged ||= JSON.stringify([...conflicts]) !== JSON.stringify([...this.#conflicts])
-    this.#conflicts = conflicts
-    this.#unconfirmed = unconfirmed
-    const isUrgent = unconfirmed.size > 0 || conflicts.keys().some((name) => !established.has(name))
-    if (this.#hasChanged) this.#job.triggerAfter(0)
-    else if (this.#targets.size > 0) this.#job.triggerAfter(isUrgent ? CONFLICT_POLL_MS : IDLE_POLL_MS)
-    return connections
+
+    listen.onStream(stream)
   }
 
-  /** Only the job reports changes, because other checks may run while the sessions are being configured. */
-  #checkAndReport(): void {
-    const hasChanged = this.#hasChanged
-    this.#hasChanged = false
-    this.#check()
-    if (hasChanged) this.#options.onChange()
-  }
+  /** Runs the job. Only the job reports changes, because other refreshes may run while the sessions are being configured. */
+  #refreshAndReport(): void {
+    const hadUnreportedChange = this.#hasUnreportedChange
+    this.#hasUnreportedChange = false
 
-  #listConnections(): readonly OtherProcessTcpConnection[] {
-    const { listForeignConnections, log } = this.#options
-    const remotes = [...this.#targets.values()].flatMap(({ dial }) => parseIp(removeScope(dial.to.address)) ?? [])
-    try {
-      const connections = listForeignConnections(remotes)
-      this.#hasChanged ||= this.#failure !== null
-      this.#failure = null
-      return connections
-    } catch (thrown) {
-      if (!(thrown instanceof OperationalError)) throw thrown
-      const failure = `The speaker connects without checking for the BGP sessions of other daemons. The check failed: ${thrown.message}. Load the kernel module tcp_diag, and allow the speaker to open netlink sockets.`
-      if (failure === this.#failure) return []
-      log.warn(failure, { event: 'bgpSessionsNotChecked', code: 'bgpSessionsNotChecked' })
-      this.#failure = failure
-      this.#hasChanged = true
-      return []
-    }
-  }
-
-  #listEstablished(): ReadonlyMap<string, string | undefined> {
-    const views = [...this.#options.peers()].filter(isEstablished)
-    return new Map(views.map(({ name, session: { local } }) => [name, local ? removeScope(local.address) : undefined]))
+    this.#refresh(this.#listEstablished())
+    if (hadUnreportedChange) this.#options.onChange()
   }
 
   /**
-   * Returns the endpoints of a session. `source` is the local address of an existing connection and defaults to the
-   * address that a dial would use.
+   * Updates the conflicts of all sessions, logs what is new, and schedules the job. Returns the TCP connections of other
+   * processes that it has found.
    */
-  #findEndpoints({ to, from, device }: BgpDialOptions, source = from): SessionEndpoints {
-    const [address = '', scope = null] = to.address.split('%')
-    const ip = parseIp(address)
-    const vrf = device ?? null
-    const lookUp = () => ip && this.#options.links.lookUpRoute({ to: ip, from: null, device: scope ?? vrf })?.source
-    return { source: source ?? lookUp() ?? null, address, port: to.port, scope, vrf }
+  #refresh(established: EstablishedSessions): readonly OtherProcessTcpConnection[] {
+    const { connections, failure } = this.#listConnections()
+    this.#recordFailure(failure)
+    this.#recordConflicts(this.#findConflicts(connections, established))
+    this.#scheduleJob(established)
+    return connections
   }
 
-  #hasConflict(endpoints: SessionEndpoints, connections: readonly OtherProcessTcpConnection[]): boolean {
-    return findConflictingConnection(endpoints, connections, this.#options.links.list()) !== null
+  #recordFailure(failure: string | null): void {
+    if (failure === this.#failure) return
+
+    if (failure !== null) {
+      this.#options.log.warn(failure, { event: 'bgpSessionsNotChecked', code: 'bgpSessionsNotChecked' })
+    }
+    this.#failure = failure
+    this.#hasUnreportedChange = true
+  }
+
+  #recordConflicts(conflicts: Conflicts): void {
+    const previous = this.#conflicts.confirmed
+    for (const [name, message] of conflicts.confirmed) {
+      if (previous.get(name) !== message) this.#warn(name, message)
+    }
+
+    if (!haveSameEntries(previous, conflicts.confirmed)) this.#hasUnreportedChange = true
+    this.#conflicts = conflicts
+  }
+
+  /** Schedules the job at once if there is a change to report, and otherwise for the next poll. */
+  #scheduleJob(established: EstablishedSessions): void {
+    if (this.#hasUnreportedChange) {
+      this.#job.triggerAfter(0)
+      return
+    }
+    if (this.#targets.size === 0) return
+
+    const { confirmed, unconfirmed } = this.#conflicts
+    const isSessionBlocked = confirmed.keys().some((name) => !established.has(name))
+    const isUrgent = isSessionBlocked || unconfirmed.size > 0
+    this.#job.triggerAfter(isUrgent ? CONFLICT_POLL_MS : IDLE_POLL_MS)
   }
 
   #warn(session: string, message: string): void {
     const bgpPeer = getBgpPeerNameOfSession(session)
     this.#options.log.warn(`BGPPeer ${bgpPeer}: ${message}`, { event: CODE, code: CODE, bgpPeer, protocol: 'bgp' })
   }
+
+  /** Lists the TCP connections that other processes have with the speaker's peers. */
+  #listConnections(): ConnectionListing {
+    const { listForeignConnections } = this.#options
+    const remotes = [...this.#targets.values()].flatMap(({ dial }) => parseIp(removeScope(dial.to.address)) ?? [])
+
+    try {
+      return { connections: listForeignConnections(remotes), failure: null }
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown
+      const failure = `The speaker connects without checking for the BGP sessions of other daemons. The check failed: ${thrown.message}. Load the kernel module tcp_diag, and allow the speaker to open netlink sockets.`
+      return { connections: [], failure }
+    }
+  }
+
+  #listEstablished(): EstablishedSessions {
+    const views = [...this.#options.peers()].filter(isEstablished)
+    return new Map(views.map(({ name, session: { local } }) => [name, local ? removeScope(local.address) : undefined]))
+  }
+
+  /** Returns the sessions that collide with one of the connections. */
+  #findConflicts(connections: readonly OtherProcessTcpConnection[], established: EstablishedSessions): Conflicts {
+    const confirmed = new Map<string, string>()
+    const unconfirmed = new Set<string>()
+
+    for (const [name, { dial, isPassive }] of this.#targets) {
+      const acceptedAddress = isPassive ? this.#acceptedAddresses.get(name) : undefined
+      const endpoints = this.#findEndpoints(dial, established.get(name) ?? acceptedAddress)
+      if (!this.#hasConflict(endpoints, connections)) continue
+
+      // The conflict of an established session must be seen twice. A port probe, or a connection that the router
+      // rejects, is gone by the next check and should not cause a warning.
+      const isSessionUp = established.has(name)
+      const wasSeenBefore = this.#conflicts.confirmed.has(name) || this.#conflicts.unconfirmed.has(name)
+      if (isSessionUp && !wasSeenBefore) unconfirmed.add(name)
+      else confirmed.set(name, describeBgpSessionConflict(endpoints, { isEstablished: isSessionUp }))
+    }
+
+    return { confirmed, unconfirmed }
+  }
+
+  /**
+   * Returns the endpoints of a session. `localAddress` is that of an existing connection. Without it, the source is the
+   * address that a dial would use.
+   */
+  #findEndpoints({ to, from, device }: BgpDialOptions, localAddress?: string): SessionEndpoints {
+    const [address = '', scope = null] = to.address.split('%')
+    const vrf = device ?? null
+    const source = localAddress ?? from ?? this.#lookUpSource(address, scope ?? vrf)
+    return { source, address, port: to.port, scope, vrf }
+  }
+
+  /** Returns the source address of the kernel's route to `address`, or null if there is no such route. */
+  #lookUpSource(address: string, device: string | null): string | null {
+    const ip = parseIp(address)
+    if (!ip) return null
+    return this.#options.links.lookUpRoute({ to: ip, from: null, device })?.source ?? null
+  }
+
+  #hasConflict(endpoints: SessionEndpoints, connections: readonly OtherProcessTcpConnection[]): boolean {
+    return findConflictingConnection(endpoints, connections, this.#options.links.list()) !== null
+  }
 }
 
+/** Returns the sessions that nothing else keeps from connecting, by name. */
+function buildTargets(peerConfigs: readonly BgpPeerConfig[]): ReadonlyMap<string, Target> {
+  const targets = new Map<string, Target>()
+  for (const { name, config, transport } of peerConfigs) {
+    if (transport.dial) targets.set(name, { dial: transport.dial, isPassive: config.passive })
+  }
+  return targets
+}
+
+function haveSameEndpoints(a: Target | undefined, b: Target | undefined): boolean {
+  return a?.dial.to.address === b?.dial.to.address && a?.dial.from === b?.dial.from && a?.dial.device === b?.dial.device
+}
+
+/** Returns whether two maps have equal entries in the same order. */
+function haveSameEntries<Value>(a: ReadonlyMap<string, Value>, b: ReadonlyMap<string, Value>): boolean {
+  return isDeepStrictEqual([...a], [...b])
+}
+
+function createConflictError(endpoints: SessionEndpoints): OperationalError<Readonly<{ code: string }>> {
+  return new OperationalError({ code: CODE }, describeBgpSessionConflict(endpoints))
+}
+
+function getLocalAddress({ local }: BgpStream): string | undefined {
+  return local && removeScope(local.address)
+}
+
+/** Removes the zone from an address such as `fe80::1%eth0`. */
 function removeScope(address: string): string {
-  return address.split('%', 1).join()
+  const [unscoped = ''] = address.split('%')
+  return unscoped
 }

@@ -61,8 +61,13 @@ export class BgpPasswordSource implements ObjectSource {
     const forwarded: ObjectWatchEvent[] = []
     for (const event of events) {
       const { kind } = event.object
-      if (kind === 'Secret') forwarded.push(...this.#unpack(event))
-      else if (kind !== 'BGPPeer' || !this.#defer(event)) forwarded.push(event)
+      if (kind === 'Secret') {
+        forwarded.push(...this.#unpack(event))
+        continue
+      }
+
+      const isDeferred = kind === 'BGPPeer' && this.#defer(event)
+      if (!isDeferred) forwarded.push(event)
     }
 
     // Release the BGPPeers whose passwords have arrived. The BGPPeers of the first batch of events never wait.
@@ -99,6 +104,7 @@ export class BgpPasswordSource implements ObjectSource {
     return name === '' || this.#copied.has(name)
   }
 
+  /** Ends the wait of a BGPPeer. Returns its event, preceded by a placeholder Secret if its password is still missing. */
   #release(name: string): ObjectWatchEvent[] {
     const deferred = this.#deferred.get(name)
     if (!deferred) return []
@@ -108,12 +114,8 @@ export class BgpPasswordSource implements ObjectSource {
 
     const { object } = deferred.event
     if (this.#isCopied(object)) return [deferred.event]
-    return [
-      {
-        type: 'applied',
-        object: buildUncopiedSecretPlaceholder(getPasswordSecretName(object), object.metadata.namespace),
-      },
-      deferred.event,
-    ]
+
+    const placeholder = buildUncopiedSecretPlaceholder(getPasswordSecretName(object), object.metadata.namespace)
+    return [{ type: 'applied', object: placeholder }, deferred.event]
   }
 }

@@ -31,7 +31,8 @@ export class BgpPeerBfdManager {
    * is recreated.
    */
   readonly #indexes = new Map<string, number>()
-  #lastError = ''
+  /** The last error that was logged about starting BFD. */
+  #lastError: string | null = null
   #isQuiet = false
 
   constructor(options: PeerBfdOptions, callbacks: BfdCallbacks) {
@@ -44,7 +45,8 @@ export class BgpPeerBfdManager {
     this.#configs = configs
     if (configs.length > 0) this.#sessions ??= this.#tryOpen()
 
-    const recreated = this.#findRecreatedDevices(getIndex)
+    // The sessions on a recreated device are closed first, so that they are opened again on the new device.
+    const recreated = this.#refreshDeviceIndexes(getIndex)
     if (recreated.size > 0) {
       this.#sessions?.configure(configs.filter((config) => !recreated.has(getBoundDevice(config))))
     }
@@ -87,21 +89,27 @@ export class BgpPeerBfdManager {
   }
 
   /**
-   * Returns the devices that were recreated under the same name and have no live session on the old device. Updates the
-   * stored indexes.
+   * Updates the stored interface indexes. Returns the devices that were recreated under the same name and have no live
+   * session on the old device.
    */
-  #findRecreatedDevices(getIndex: InterfaceIndexLookup): ReadonlySet<string> {
+  #refreshDeviceIndexes(getIndex: InterfaceIndexLookup): ReadonlySet<string> {
     const devices = new Set(this.#configs.map(getBoundDevice))
-    for (const device of this.#indexes.keys()) if (!devices.has(device)) this.#indexes.delete(device)
-    const busy = new Set(this.#configs.filter(({ name }) => this.#isLive(name)).map(getBoundDevice))
-    const recreated = new Set<string>()
+    for (const device of this.#indexes.keys()) {
+      if (!devices.has(device)) this.#indexes.delete(device)
+    }
 
+    const devicesWithLiveSession = new Set(this.#configs.filter(({ name }) => this.#isLive(name)).map(getBoundDevice))
+    const recreated = new Set<string>()
     for (const device of devices) {
-      const before = this.#indexes.get(device)
-      const now = getIndex(device)
-      if (now === null || now === before || (before !== undefined && busy.has(device))) continue
-      if (before !== undefined) recreated.add(device)
-      this.#indexes.set(device, now)
+      const storedIndex = this.#indexes.get(device)
+      const index = getIndex(device)
+      if (index === null || index === storedIndex) continue
+
+      const isRecreated = storedIndex !== undefined
+      if (isRecreated && devicesWithLiveSession.has(device)) continue
+
+      if (isRecreated) recreated.add(device)
+      this.#indexes.set(device, index)
     }
 
     return recreated
@@ -113,7 +121,9 @@ export class BgpPeerBfdManager {
 
   #tryOpen(): BfdSessionManager | null {
     const { openFastPath, clock, random, log: baseLog } = this.#options
-    const warn: Log['warn'] = (...line) => (this.#isQuiet ? undefined : baseLog.warn(...line))
+    const warn: Log['warn'] = (...line) => {
+      if (!this.#isQuiet) baseLog.warn(...line)
+    }
 
     try {
       return new BfdSessionManager({

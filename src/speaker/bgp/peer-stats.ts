@@ -32,8 +32,10 @@ export function isEstablished({ session }: Readonly<{ session: Pick<BgpPeerStatu
 
 /** Returns what the state of a session does not tell: missing capabilities and an unchecked uplink. May be ''. */
 export function describeSessionLimits(view: BgpPeerStatus, { isLocal }: Pick<BgpPeerStats, 'isLocal'>): string {
-  const uplink = 'the peer is a BGP daemon on the node itself, and its sessions with the routers are not checked'
-  const limits = [describeMissingCapabilities(view.session), isEstablished(view) && isLocal?.(view.name) && uplink]
+  const limits = [describeMissingCapabilities(view.session)]
+  if (isEstablished(view) && isLocal?.(view.name)) {
+    limits.push('the peer is a BGP daemon on the node itself, and its sessions with the routers are not checked')
+  }
   return limits.filter(Boolean).join('; ')
 }
 
@@ -43,10 +45,12 @@ export function describeSessionLimits(view: BgpPeerStatus, { isLocal }: Pick<Bgp
  */
 export function selectRepresentativeSessions(views: Iterable<BgpPeerStatus>): readonly BgpPeerStatus[] {
   const all = [...views]
-  const up = new Set(all.filter(isEstablished).map(({ name }) => getBgpPeerNameOfSession(name)))
-  return all.filter((view) =>
-    up.has(getBgpPeerNameOfSession(view.name)) ? isEstablished(view) : view.name === getBgpPeerNameOfSession(view.name),
-  )
+  const establishedPeers = new Set(all.filter(isEstablished).map(({ name }) => getBgpPeerNameOfSession(name)))
+
+  return all.filter((view) => {
+    const peerName = getBgpPeerNameOfSession(view.name)
+    return establishedPeers.has(peerName) ? isEstablished(view) : view.name === peerName
+  })
 }
 
 /** Accessors for the current state of the speaker's BGP sessions, BFD sessions and routes. */

@@ -42,10 +42,13 @@ export function buildPeersResponse(stats: BgpPeerStats): SpeakerPeersResponse {
 
 function* listPeers(stats: BgpPeerStats): Generator<PeerEntry> {
   const { peers, configured, bfd, conflicts } = stats
-  const sessions = new Map([...bfd()].flatMap((one) => one.names.map((name) => [name, one] as const)))
+  const bfdByPeer = new Map<string, BfdSessionStatus>()
+  for (const session of bfd()) {
+    for (const name of session.names) bfdByPeer.set(name, session)
+  }
 
   for (const view of peers()) {
-    const bfdSession = sessions.get(view.name)
+    const bfdSession = bfdByPeer.get(view.name)
     yield {
       ...toIdentityFields(view, configured(view.name)),
       ...toSessionFields(view),
@@ -76,6 +79,7 @@ function toIdentityFields({ name, to }: BgpPeerStatus, peer: BgpPeerDisplayConfi
 
 function toSessionFields({ session, dialBlocker, routes, received }: BgpPeerStatus): SessionFields {
   const { state, sinceMs, enabled, local, remote, isAccepted, sent, peerAsn, lastError, lastDown } = session
+  const initiator = isAccepted ? 'peer' : 'us'
 
   return {
     state,
@@ -84,7 +88,7 @@ function toSessionFields({ session, dialBlocker, routes, received }: BgpPeerStat
     dialBlocker,
     local,
     remote,
-    initiatedBy: remote === null ? null : isAccepted ? 'peer' : 'us',
+    initiatedBy: remote === null ? null : initiator,
     localAsn: getSenderAsn(sent),
     peerAsn,
     routerId: formatRouterId(sent.routerId),
@@ -123,7 +127,7 @@ function toNegotiatedFields({ sent, received, families, stale, ...session }: Bgp
 }
 
 function* listBfdSessions({ bfd }: BgpPeerStats): Generator<BfdEntry> {
-  for (const one of bfd()) yield { peers: one.names, ...toBfdFields(one) }
+  for (const session of bfd()) yield { peers: session.names, ...toBfdFields(session) }
 }
 
 function toBfdFields(session: BfdSessionStatus): BfdFields {
