@@ -13,6 +13,7 @@ export class RouterIdCache {
 
   get(peer: Peer, node: Parameters<typeof selectRouterId>[1], links: readonly Link[]): number {
     if (peer.routerId) return Number(peer.routerId.bits)
+
     const name = getBgpPeerNameOfSession(peer.name)
     const id = this.#ids.get(name) ?? selectRouterId(peer, node, links)
     this.#ids.set(name, id)

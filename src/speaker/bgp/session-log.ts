@@ -25,6 +25,7 @@ export class BgpSessionLogger {
   /** Logs a BGP session event. `address` is the peer as labelled in the metrics. */
   logEvent(event: BgpPeerEvent, address: string): void {
     const fields = { peer: address, bgpPeer: getBgpPeerNameOfSession(event.peer), protocol: 'bgp' }
+
     if (event.type === 'up') {
       this.#lastLogged.delete(event.peer)
       this.#log.info('session up', { event: 'sessionUp', ...fields })
@@ -44,6 +45,7 @@ export class BgpSessionLogger {
   logBlocked(peer: string, { reason, message }: BgpNotDialingReason): boolean {
     if (this.#lastLogged.get(peer) === message) return false
     this.#lastLogged.set(peer, message)
+
     // OtherDaemonBgpSessionDetector has already logged a warning with this message.
     if (reason === 'bgpSessionConflict') return true
     this.#log.info(`BGP peer ${peer} is not dialled: ${message}`, {
@@ -55,12 +57,13 @@ export class BgpSessionLogger {
   }
 
   /**
-   * Logs a graceful shutdown transition. Only the first step is logged at info level, and none for an explicitly
-   * drained node, whose drain result is logged separately.
+   * Logs a graceful shutdown transition. The later steps of a drain are logged at debug level. So are all steps for an
+   * explicitly drained node, because its drain result is logged separately.
    */
   logDrain(state: BgpDrainState): void {
     const wasLeaving = this.#isLeaving
     this.#isLeaving = state.phase !== 'serving'
+
     const why = state.phase === 'serving' ? '' : `: ${state.leaving.message}`
     const isDetail = state.phase !== 'serving' && (wasLeaving || state.leaving.code === 'nodeDrained')
     const write = isDetail ? this.#log.debug : this.#log.info

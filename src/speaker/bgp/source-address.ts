@@ -12,6 +12,7 @@ export function describeUnexpectedSource(address: string, node: Pick<Node, 'name
   const ip = parseIp(address)
   if (!ip || isLinkLocal(ip) || !node || node.addresses.length === 0) return ''
   if (node.addresses.map(formatIp).includes(formatIp(ip))) return ''
+
   const hint = 'Set spec.sourceAddress, or add this address as a neighbor on the router'
   return `. The connection came from ${address}, which is not an address of Node ${node.name}. ${hint}`
 }

@@ -32,6 +32,7 @@ export class UnnumberedPeerDiscovery {
   /** Sets the interfaces on which to listen for router advertisements. */
   watch(links: readonly string[]): void {
     for (const link of this.#slots.keys()) if (!links.includes(link)) this.#slots.delete(link)
+
     if (links.length === 0 && !this.#routers) return
     this.#routers ??= this.#tryOpen()
     this.#routers?.watch([...new Set(links)].toSorted())
@@ -43,6 +44,7 @@ export class UnnumberedPeerDiscovery {
    */
   listSessions(peer: Peer, up: ReadonlySet<string | undefined>): readonly DiscoveredSession[] {
     if (peer.interface === null) return [{ peer, neighbor: null }]
+
     const [first = null, ...others] = this.#assignSlots(peer.interface, up)
     const more = others.map((neighbor, at) => ({ peer: { ...peer, name: `${peer.name}%${at + 2}` }, neighbor }))
     return [{ peer, neighbor: first }, ...more]
@@ -56,11 +58,13 @@ export class UnnumberedPeerDiscovery {
     const advertising = this.#routers?.listRouters(link) ?? []
     const slots = this.#slots.get(link) ?? []
     this.#slots.set(link, slots)
+
     for (const router of advertising.filter((one) => !slots.includes(one))) {
       const gone = slots.findIndex((one) => !advertising.includes(one) && !up.has(`${one}%${link}`))
       if (gone >= 0) slots[gone] = router
       else if (slots.length < MAX_SESSIONS_PER_INTERFACE) slots.push(router)
     }
+
     return slots
   }
 
@@ -79,6 +83,7 @@ export class UnnumberedPeerDiscovery {
       if (this.#lastError !== thrown.message) {
         this.#log.warn(`routers on interfaces cannot be found: ${thrown.message}`, { event: 'routerDiscoveryFailed' })
       }
+
       this.#lastError = thrown.message
       return null
     }
