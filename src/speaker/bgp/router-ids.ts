@@ -27,6 +27,8 @@ export class RouterIdCache {
 
   /** Drops the cached router IDs of all BGPPeers that are not in `names`. */
   retainOnly(names: ReadonlySet<string>): void {
-    for (const name of this.#ids.keys()) if (!names.has(name)) this.#ids.delete(name)
+    for (const name of this.#ids.keys()) {
+      if (!names.has(name)) this.#ids.delete(name)
+    }
   }
 }

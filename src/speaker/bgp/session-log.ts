@@ -72,6 +72,8 @@ export class BgpSessionLogger {
 
   /** Drops the state of peers that this node no longer has. */
   forget(exists: (peer: string) => boolean): void {
-    for (const peer of this.#lastLogged.keys()) if (!exists(peer)) this.#lastLogged.delete(peer)
+    for (const peer of this.#lastLogged.keys()) {
+      if (!exists(peer)) this.#lastLogged.delete(peer)
+    }
   }
 }

@@ -10,7 +10,8 @@ import { isLinkLocal } from '../../net/prefix.ts'
  */
 export function describeUnexpectedSource(address: string, node: Pick<Node, 'name' | 'addresses'> | undefined): string {
   const ip = parseIp(address)
-  if (!ip || isLinkLocal(ip) || !node || node.addresses.length === 0) return ''
+  if (!ip || isLinkLocal(ip)) return ''
+  if (!node || node.addresses.length === 0) return ''
   if (node.addresses.map(formatIp).includes(formatIp(ip))) return ''
 
   const hint = 'Set spec.sourceAddress, or add this address as a neighbor on the router'

@@ -11,7 +11,8 @@ import type { RouterDiscovery } from '../../net/router-discovery.ts'
 /** Maximum number of sessions per interface, because a host on the link could forge any number of routers. */
 const MAX_SESSIONS_PER_INTERFACE = 4
 
-type DiscoveredSession = Readonly<{ peer: Peer; neighbor: string | null }>
+/** One session of a BGPPeer. `peer.name` is the session's name, and `neighbor` is the router of an unnumbered peer. */
+export type DiscoveredSession = Readonly<{ peer: Peer; neighbor: string | null }>
 
 /** Finds the link-local addresses of unnumbered BGP peers and assigns each router a session. */
 export class UnnumberedPeerDiscovery {
@@ -21,7 +22,8 @@ export class UnnumberedPeerDiscovery {
   #routers: RouterDiscovery | null = null
   /** Link-local router addresses by interface. A router's position in the list identifies its session. */
   readonly #slots = new Map<string, string[]>()
-  #lastError = ''
+  /** The last error that was logged about starting the router discovery. */
+  #lastError: string | null = null
 
   constructor(open: () => RouterDiscovery, log: Log, onChange: () => void) {
     this.#open = open
@@ -31,7 +33,9 @@ export class UnnumberedPeerDiscovery {
 
   /** Sets the interfaces on which to listen for router advertisements. */
   watch(links: readonly string[]): void {
-    for (const link of this.#slots.keys()) if (!links.includes(link)) this.#slots.delete(link)
+    for (const link of this.#slots.keys()) {
+      if (!links.includes(link)) this.#slots.delete(link)
+    }
 
     if (links.length === 0 && !this.#routers) return
     this.#routers ??= this.#tryOpen()
@@ -45,9 +49,13 @@ export class UnnumberedPeerDiscovery {
   listSessions(peer: Peer, up: ReadonlySet<string | undefined>): readonly DiscoveredSession[] {
     if (peer.interface === null) return [{ peer, neighbor: null }]
 
-    const [first = null, ...others] = this.#assignSlots(peer.interface, up)
-    const more = others.map((neighbor, at) => ({ peer: { ...peer, name: `${peer.name}%${at + 2}` }, neighbor }))
-    return [{ peer, neighbor: first }, ...more]
+    // The first session has the name of the BGPPeer, and the others are named `NAME%2`, `NAME%3` and so on.
+    const [firstRouter = null, ...otherRouters] = this.#assignSlots(peer.interface, up)
+    const otherSessions = otherRouters.map((neighbor, index) => ({
+      peer: { ...peer, name: `${peer.name}%${index + 2}` },
+      neighbor,
+    }))
+    return [{ peer, neighbor: firstRouter }, ...otherSessions]
   }
 
   /**
@@ -59,9 +67,11 @@ export class UnnumberedPeerDiscovery {
     const slots = this.#slots.get(link) ?? []
     this.#slots.set(link, slots)
 
-    for (const router of advertising.filter((one) => !slots.includes(one))) {
-      const gone = slots.findIndex((one) => !advertising.includes(one) && !up.has(`${one}%${link}`))
-      if (gone >= 0) slots[gone] = router
+    const isGone = (router: string) => !advertising.includes(router) && !up.has(`${router}%${link}`)
+    const newRouters = advertising.filter((router) => !slots.includes(router))
+    for (const router of newRouters) {
+      const freeSlot = slots.findIndex(isGone)
+      if (freeSlot >= 0) slots[freeSlot] = router
       else if (slots.length < MAX_SESSIONS_PER_INTERFACE) slots.push(router)
     }
 
