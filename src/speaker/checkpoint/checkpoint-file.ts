@@ -28,9 +28,9 @@ const BUSY_TIMEOUT_MS = 1000
 const OBJECTS_PER_TICK = 100
 const CURRENT_MODE = 0o600
 /**
- * File mode that marks a checkpoint as stale after a failed write. Changing the mode needs no free disk space. Unlike
- * deleting the file, it lets a later write catch up, which matters because the speaker has no other copy of the objects
- * from which to rewrite it.
+ * File mode that marks a checkpoint as stale after a failed write. Changing the mode needs no free disk space. Keeping
+ * the file lets a later write catch up. That matters because the speaker has no other copy of the objects from which to
+ * rewrite a deleted file.
  */
 const STALE_MODE = 0o200
 
@@ -78,6 +78,7 @@ export class CheckpointFile {
       database.exec('BEGIN')
       if (this.#isFromPreviousProcess) database.exec('DELETE FROM objects')
       if (this.#isStale) this.#quota.enforce(database)
+
       const put = database.prepare(UPSERT_SQL)
       const drop = database.prepare('DELETE FROM objects WHERE key = ?')
       let count = 0
@@ -90,6 +91,7 @@ export class CheckpointFile {
         } else drop.run(key)
         if (++count % OBJECTS_PER_TICK === 0) await nextTurn()
       }
+
       database.exec('COMMIT')
       this.#isFromPreviousProcess = false
       if (this.#isStale) chmodSync(this.#path, CURRENT_MODE)
@@ -144,12 +146,14 @@ export class CheckpointFile {
 
   #open(): DatabaseSync {
     if (this.#database) return this.#database
+
     for (const path of this.#listFiles()) {
       const stats = lstatSync(path, { throwIfNoEntry: false })
       const unsafeReason = stats ? checkFileSafety(stats) : null
       if (unsafeReason !== null) throw new Error(`${path} ${unsafeReason}`)
       if (stats && (stats.mode & 0o777) === STALE_MODE) throw new Error('it is out of date, because a write has failed')
     }
+
     closeSync(openSync(this.#path, constants.O_RDWR | constants.O_CREAT | NOFOLLOW_NONBLOCK_OPEN_FLAGS, CURRENT_MODE))
     this.#database = new DatabaseSync(this.#path, { timeout: BUSY_TIMEOUT_MS })
     this.#database.exec(INIT_SQL)

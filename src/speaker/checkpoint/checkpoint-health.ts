@@ -26,6 +26,7 @@ export class CheckpointHealth {
   record(error: string | null, omitted?: ReadonlySet<string>): void {
     const omission = omitted?.size ? describeNamespacesOverQuota(omitted) : null
     if (error === this.#error && omission === this.#omission) return
+
     this.#omission = omission
     this.#error = error
     this.#listener?.(this.#listFindings())

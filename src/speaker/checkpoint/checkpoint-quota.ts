@@ -50,12 +50,15 @@ export class CheckpointQuota {
   /** Records that a row of `bytes` was written for the object. Deletes the rows of its namespace if they exceed the quota. */
   charge(database: DatabaseSync, { kind, metadata: { namespace } }: KubeObject, bytes: number): void {
     if (!TENANT_KINDS.includes(kind)) return
+
     const unmeasured = (this.#unmeasuredBytes.get(namespace) ?? 0) + bytes
     this.#unmeasuredBytes.set(namespace, unmeasured < MEASURE_AFTER_BYTES ? unmeasured : 0)
     if (unmeasured < MEASURE_AFTER_BYTES) return
+
     const measure = database.prepare(MEASURE_SQL)
     const used = listPrefixes(namespace).reduce((sum, prefix) => sum + Number(measure.get(prefix)?.['total']), 0)
     if (used <= MAX_MIB_PER_NAMESPACE * 2 ** 20) return
+
     this.#omitted.add(namespace)
     deleteRows(database, namespace)
   }

@@ -148,6 +148,7 @@ function checkLayer2Capability({ l2Disabled, model, node }: NodeCheckInput): Nod
 function checkSpeakerBfd({ memberlist }: NodeCheckInput): NodeCheckFailure | null {
   const bfdDown = memberlist?.peerSpeakers.filter(({ isBfdUp }) => isBfdUp === false) ?? []
   if (!memberlist || bfdDown.length === 0) return null
+
   const names = formatList(bfdDown.map(({ name }) => name))
   const message = `No BFD packets arrive from ${names}. A failure of those nodes therefore takes seconds longer to detect. Open port ${memberlist.bfdPort}/UDP between the nodes.`
   return { message, peerNodes: bfdDown.map(({ name }) => name) }
@@ -159,6 +160,7 @@ function checkSpeakerBfd({ memberlist }: NodeCheckInput): NodeCheckFailure | nul
 function checkReversePathFilter(input: NodeCheckInput): NodeCheckFailure | null {
   const { links, kernel } = input
   const { strictLinks, defaultLink } = kernel
+
   const ipv4Links = links.filter(
     (link) =>
       supportsArp(link) && !link.isVrfMember && listAttachedNetworks([link]).some(({ family }) => family === 'ipv4'),
@@ -167,6 +169,7 @@ function checkReversePathFilter(input: NodeCheckInput): NodeCheckFailure | null 
     .filter((link) => strictLinks.has(link.name) && link.name !== defaultLink && !hasReturnPath(link, input))
     .map(({ name }) => name)
   if (ipv4Links.length < 2 || defaultLink === null || strict.length === 0) return null
+
   const message = `The reverse-path filter of ${formatList(strict)} is strict. The filter drops a client's requests if the node's route to that client goes through ${defaultLink}.`
   return {
     message,
@@ -196,10 +199,12 @@ function escapeSysctlName(link: string): string {
 function checkMtu({ links, memberlist }: NodeCheckInput): NodeCheckFailure | null {
   const link = links.find(({ addresses }) => addresses.some(({ address }) => address === memberlist?.address))
   if (!memberlist || !link) return null
+
   const smaller = memberlist.peerSpeakers.filter(
     (one) => one.mtu > 0 && one.mtu < link.mtu && isOnLink(link, one.address),
   )
   if (smaller.length === 0) return null
+
   const mtu = Math.min(...smaller.map((one) => one.mtu))
   const names = formatList(smaller.map(({ name }) => name))
   const message = `Interface ${link.name} has an MTU of ${link.mtu}, but the MTU is ${mtu} on ${names} in the same network. Larger packets may be dropped.`
@@ -241,6 +246,7 @@ function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeChec
     )
   })
   if (blocked.length === 0) return null
+
   const protocols = formatList([...new Set(blocked.map(({ cause }) => cause.protocol.toUpperCase()))])
   const ads = formatList([...new Set(blocked.map(({ ad }) => ad))])
   const reasons = describeUnusableInterfaces(blocked.map(({ cause }) => cause))
@@ -258,6 +264,7 @@ function checkInterfacesExist({ node, model, links }: NodeCheckInput): NodeCheck
     return nodes.has(node) && interfaces.length > 0 && !interfaces.some((name) => local.has(name))
   })
   if (unmatched.length === 0) return null
+
   const available = links.filter(supportsArp).map(({ name }) => name)
   const names = unmatched.map(({ name }) => name)
   const interfaces = [...new Set(unmatched.flatMap((ad) => ad.interfaces))]
@@ -272,6 +279,7 @@ function checkCarrier(input: NodeCheckInput): NodeCheckFailure | null {
     ({ localLinks }) => localLinks.length > 0 && !localLinks.some(({ carrier }) => carrier),
   )
   if (disconnected.length === 0) return null
+
   const names = formatList([...new Set(disconnected.flatMap(({ localLinks }) => localLinks.map(({ name }) => name)))])
   const pools = formatPoolNames(disconnected.map(({ pool }) => pool))
   const message = `There is no carrier on ${names}, so clients of pool ${pools} do not reach this node. Check the cable, the port of the switch, and the members of a bond or bridge.`
@@ -285,7 +293,9 @@ function checkCarrier(input: NodeCheckInput): NodeCheckFailure | null {
 function checkL2PoolsOnLink({ node, model, links, gateways = [] }: NodeCheckInput): NodeCheckFailure | null {
   const networks = listAttachedNetworks(links)
   const l2Pools = (model?.pools ?? []).filter(({ name }) => model?.l2ByPool.get(name)?.some((ad) => ad.nodes.has(node)))
-  // The gateway of such a pool is the router that asks for its addresses, and its own probes report a failure.
+
+  // If a pool has a gateway on a link of this node, that router sends the ARP/NDP requests for the pool's addresses.
+  // The probes of the gateway report a failure, so this check skips the pool.
   const isPlaced = (ip: Ip) => gateways.some(({ address, state }) => address === formatIp(ip) && state !== 'NotOnLink')
   const outside = l2Pools.filter(
     (pool) =>
@@ -294,6 +304,7 @@ function checkL2PoolsOnLink({ node, model, links, gateways = [] }: NodeCheckInpu
       !networks.some((network) => doesPoolOverlapNetwork(pool, network)),
   )
   if (networks.length === 0 || outside.length === 0) return null
+
   const available = formatList(networks.map(formatCidr))
   const message = `Pool ${formatPoolNames(outside)} is announced on Layer 2, but is outside the networks of this node (${available}). Hosts send ARP/NDP requests only for addresses in their own network. If your router has a route for the pool on this link, nothing needs to change. Otherwise, use addresses from the node's network, or announce the pool by BGP.`
   return { message, pools: outside.map(({ name }) => name) }
@@ -313,9 +324,11 @@ function checkBgpPoolsOffLink({ node, model, links }: NodeCheckInput): NodeCheck
   const routed = (model?.pools ?? []).filter(({ name }) => {
     return model?.bgpByPool.get(name)?.some((ad) => ad.nodes.has(node)) && !model.l2ByPool.has(name)
   })
+
   const inside = routed.filter((pool) => networks.some((network) => doesPoolOverlapNetwork(pool, network)))
   const network = networks.find((one) => inside.some((pool) => doesPoolOverlapNetwork(pool, one)))
   if (!network) return null
+
   const message = `Pool ${formatPoolNames(inside)} is announced by BGP only, but lies in the node's network ${formatCidr(network)}. Hosts in that network send ARP requests for the pool's addresses and get no reply. Use addresses outside that network, or add an L2Advertisement.`
   return { message, pools: inside.map(({ name }) => name) }
 }

@@ -18,10 +18,12 @@ export function collectNodeFindings(
 ): readonly Finding[] {
   const { speaker, responder, membership, bgpAnnouncer, links, excludeInterfaces, extensions } = parts
   const { node, configuration } = speaker.view
+
   const local = [...filterExcludedLinks(links.list(), excludeInterfaces).values()]
   const addressedLinks = local.filter(({ addresses }) => addresses.length > 0)
   const strictLinks = new Set(addressedLinks.map(({ name }) => name).filter(hasStrictRpFilter))
   const { model } = configuration
+
   const findings = runNodeChecks({
     node,
     model,
@@ -39,6 +41,7 @@ export function collectNodeFindings(
     gateways: extensions.gateways?.list(),
     portConflicts: [...listenerConflicts, ...(membership?.portConflicts ?? [])],
   })
+
   return [...findings, ...parts.conflicts.listNotes(), ...extensions.nodeChecks.flatMap((check) => check())]
 }
 
@@ -54,6 +57,7 @@ function buildMemberlistInput({
       const isUdpBlocked = reachableVia?.way === 'tcp'
       return { name, address, mtu, isBfdUp: bfdState === null ? null : bfdState === 'Up', isUdpBlocked }
     })
+
   const { address, port } = config.bind
   return {
     address,

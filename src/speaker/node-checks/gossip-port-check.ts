@@ -20,16 +20,19 @@ export function checkGossipPort(
   members: readonly MemberReachability[],
 ): readonly Finding[] {
   if (!members.some(({ reachableVia }) => reachableVia)) return []
+
   const others = members.filter((member) => member.name !== node && isLiveMember(member))
   const relays = getNames(others.filter(({ reachableVia }) => !reachableVia || reachableVia.way === 'tcp')).toSorted()
   // Without any relay, gossip is already blocked, although the memberlist needs seconds to detect that.
   const relayed: Paths = relays.length > 0 ? ['relay'] : []
   const blocked: Paths = relays.length > 0 ? ['bfd'] : ['bfd', 'relay']
+
   const buildFinding = (code: (typeof GOSSIP_BLOCKED_CODES)[number], paths: Paths, how: string): readonly Finding[] => {
     const names = getNames(
       others.filter(({ reachableVia }) => reachableVia && paths.includes(reachableVia.way)),
     ).toSorted()
     if (names.length === 0) return []
+
     const who =
       names.length === 1
         ? `The speakers on ${formatList([node, ...names].toSorted())} reach each other`
@@ -37,6 +40,7 @@ export function checkGossipPort(
     const message = `${who} only ${how}. Open port ${port} (TCP and UDP) between these nodes.`
     return [createFinding(code, message)]
   }
+
   return [
     ...buildFinding(
       'gossipPortBlocked',

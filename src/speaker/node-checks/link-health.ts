@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Detects a link that loses packets and a default gateway that does not resolve, without sending anything. Neither causes
- * an event, so unlike the other node checks these are polled.
+ * Detects a link that loses packets and a default gateway that does not resolve, without sending anything. Neither
+ * problem causes an event, so these checks poll, unlike the other node checks.
  */
 import { Job } from '../../daemon/job.ts'
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
@@ -65,8 +65,8 @@ export function startLinkHealthChecks(options: LinkHealthOptions): void {
 }
 
 /**
- * Reports this node's link if pings to all of its peers are lost. Another node's bad link affects only the pings to that
- * node, which reports it itself. With a single peer, either link may be the cause.
+ * Reports this node's link if pings are lost on the way to every peer. If another node's link is bad, only the pings to
+ * that node are lost, and that node reports its own link. With a single peer, either link may be the cause.
  */
 function checkPacketLoss(
   node: string,

@@ -41,6 +41,7 @@ export function selectReportedNetworks({
   const earlier = [...(memberlist?.speakers ?? [])].filter(
     (name) => name < node && !memberlist?.legacySpeakers.has(name),
   )
+
   const isReporter = (network: Cidr) => {
     const hasPool = pools.some((pool) => doesPoolOverlapNetwork(pool, network))
     const isNodeInNetwork = (name: string) =>
@@ -48,6 +49,7 @@ export function selectReportedNetworks({
       (hasPool && memberlist?.networks.has(name, network))
     return earlier.length === 0 || (isNodeInNetwork(node) && !earlier.some(isNodeInNetwork))
   }
+
   return listAttachedNetworks(links).filter(isReporter).slice(0, MAX_REPORTED_NETWORKS)
 }
 
@@ -58,11 +60,13 @@ export function buildNetworksStatus(
 ): readonly ReportedNetwork[] {
   const networks = selectReportedNetworks(input)
   if (networks.length === 0) return []
+
   const settings = readSettings()
   return networks.map((network) => {
     const localAddresses = input.links.flatMap(({ addresses }) =>
       addresses.filter((one) => one.prefixBits === network.prefixBits),
     )
+
     // Report only the first address: the others may be Service addresses added by kube-vip or keepalived.
     const [first] =
       buildReportedNetwork(network, () => localAddresses.map(({ address }) => address)).nodeAddresses ?? []

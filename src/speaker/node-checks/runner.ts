@@ -13,8 +13,8 @@ const DEBOUNCE_MS = 2500
  */
 const MIN_FINDING_AGE_MS = 7500
 /**
- * Interval of the checks while the node has a finding, so that none outlives a cause whose end triggers no event. It is
- * long because a working node may have a finding permanently, and some checks read the routing tables.
+ * Interval of the checks while the node has a finding. Polling clears a finding whose cause ends without an event. The
+ * interval is long because a working node may have a finding permanently, and some checks read the routing tables.
  */
 const DEFAULT_POLL_INTERVAL_MS = 30_000
 
