@@ -58,9 +58,10 @@ export class CheckpointFile {
    */
   read(): Readonly<{ objects: readonly KubeObject[]; writtenMs: number }> {
     try {
-      const { mtimeMs: writtenMs = 0 } = statSync(this.#path, { throwIfNoEntry: false }) ?? {}
+      const writtenMs = statSync(this.#path, { throwIfNoEntry: false })?.mtimeMs ?? 0
       const rows = this.#open().prepare('SELECT json FROM objects ORDER BY key').iterate()
-      return { objects: Array.from(rows, ({ json }): KubeObject => JSON.parse(String(json))), writtenMs }
+      const objects = Array.from(rows, ({ json }): KubeObject => JSON.parse(String(json)))
+      return { objects, writtenMs }
     } catch (thrown) {
       this.close()
       throw this.#createError('read', thrown)
@@ -88,8 +89,12 @@ export class CheckpointFile {
           const json = JSON.stringify(object)
           put.run(key, json)
           this.#quota.charge(database, object, key.length + Buffer.byteLength(json))
-        } else drop.run(key)
-        if (++count % OBJECTS_PER_TICK === 0) await nextTurn()
+        } else {
+          drop.run(key)
+        }
+
+        count++
+        if (count % OBJECTS_PER_TICK === 0) await nextTurn()
       }
 
       database.exec('COMMIT')

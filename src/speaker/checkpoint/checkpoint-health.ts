@@ -17,7 +17,7 @@ export class CheckpointHealth {
   registerMetrics(metrics: MetricRegistry): void {
     metrics
       .gauge('metallb_speaker_checkpoint_failing', 'Whether the checkpoint for a restart cannot be written.', [])
-      .setCollector(() => [[{}, Number(this.#error !== null)]])
+      .setCollector(() => [[{}, this.#error === null ? 0 : 1]])
   }
 
   /**
@@ -39,11 +39,11 @@ export class CheckpointHealth {
   }
 
   #listFindings(): readonly Finding[] {
-    const message =
-      this.#error === null
-        ? this.#omission
-        : `The speaker cannot write its checkpoint (${this.#error}). After a restart, it announces nothing until the API server answers. Make its run directory writable, or free space there.`
-    if (message === null) return []
-    return [createFinding('checkpointFailed', message)]
+    if (this.#error !== null) {
+      const message = `The speaker cannot write its checkpoint (${this.#error}). After a restart, it announces nothing until the API server answers. Make its run directory writable, or free space there.`
+      return [createFinding('checkpointFailed', message)]
+    }
+    if (this.#omission !== null) return [createFinding('checkpointFailed', this.#omission)]
+    return []
   }
 }

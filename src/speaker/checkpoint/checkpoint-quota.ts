@@ -13,6 +13,7 @@ const MAX_MIB_PER_NAMESPACE = 12
  * that size.
  */
 const MEASURE_AFTER_BYTES = 2 ** 19
+const BYTES_PER_MIB = 2 ** 20
 const PAGE_BYTES = 4096
 const TENANT_KINDS: readonly string[] = ['Service', 'EndpointSlice']
 /**
@@ -52,12 +53,16 @@ export class CheckpointQuota {
     if (!TENANT_KINDS.includes(kind)) return
 
     const unmeasured = (this.#unmeasuredBytes.get(namespace) ?? 0) + bytes
-    this.#unmeasuredBytes.set(namespace, unmeasured < MEASURE_AFTER_BYTES ? unmeasured : 0)
-    if (unmeasured < MEASURE_AFTER_BYTES) return
+    if (unmeasured < MEASURE_AFTER_BYTES) {
+      this.#unmeasuredBytes.set(namespace, unmeasured)
+      return
+    }
+    this.#unmeasuredBytes.set(namespace, 0)
 
     const measure = database.prepare(MEASURE_SQL)
-    const used = listPrefixes(namespace).reduce((sum, prefix) => sum + Number(measure.get(prefix)?.['total']), 0)
-    if (used <= MAX_MIB_PER_NAMESPACE * 2 ** 20) return
+    const sizes = listPrefixes(namespace).map((prefix) => Number(measure.get(prefix)?.['total']))
+    const usedBytes = sizes.reduce((sum, size) => sum + size, 0)
+    if (usedBytes <= MAX_MIB_PER_NAMESPACE * BYTES_PER_MIB) return
 
     this.#omitted.add(namespace)
     deleteRows(database, namespace)

@@ -12,7 +12,7 @@ import { doesPoolOverlapNetwork, type Pool } from '../../model/pool/pool.ts'
 import { formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import { type Link, listAttachedNetworks } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
-import { formatCidr } from '../../net/prefix.ts'
+import { type Cidr, formatCidr } from '../../net/prefix.ts'
 import { filterUnusableInterfaces, listPoolLinks, listPoolNeighborProtocols } from '../../plan/l2-usable-interfaces.ts'
 
 /** The state of another speaker in the memberlist, as input for the node checks. */
@@ -71,6 +71,8 @@ export type NodeCheckInput = Readonly<{
   gateways?: readonly GatewayStatus[] | undefined
 }>
 
+type MemberlistState = NonNullable<NodeCheckInput['memberlist']>
+
 /** The reverse-path filter settings and default route of the speaker's network namespace. */
 export type RpFilterAndDefaultRoute = Readonly<{
   /** Names of the links with a strict reverse-path filter. */
@@ -114,31 +116,44 @@ export function runNodeChecks(input: NodeCheckInput): readonly Finding[] {
 
 function checkSpeakersReachable({ memberlist, model }: NodeCheckInput): NodeCheckFailure | null {
   if (!memberlist) return null
+  return checkMissingSpeakers(memberlist, model) ?? checkUdpReachability(memberlist)
+}
+
+/** Checks for speakers that are missing from the memberlist although their Node is not known to be unreachable. */
+function checkMissingSpeakers(memberlist: MemberlistState, model: ConfigModel | null): NodeCheckFailure | null {
   const nodes = [...(model?.nodes.values() ?? [])]
   const findNode = (text: string) => nodes.find(({ addresses }) => addresses.some((ip) => formatIp(ip) === text))
   const missing = memberlist.unreachable.filter((address) => findNode(address)?.isUnreachable !== true)
-  const tcpOnly = memberlist.peerSpeakers.filter(({ isUdpBlocked }) => isUdpBlocked).map(({ name }) => name)
-  if (missing.length > 0) {
-    const nodeNames = missing.map((address) => findNode(address)?.name ?? address)
-    const remediation = memberlist.hasKeyMismatch
-      ? 'This speaker receives memberlist messages that are encrypted with a different key. Restart the speakers that have the old key.'
-      : `Check that each of these nodes runs a speaker Pod. If so, open port ${memberlist.port} (TCP and UDP) between the nodes.`
-    return {
-      message: `No speaker answers on ${formatList(nodeNames)}. ${remediation}`,
-      peerNodes: nodeNames,
-      cause: memberlist.hasKeyMismatch ? 'KeyMismatch' : 'NoResponse',
-    }
-  }
-  if (tcpOnly.length === 0) return null
+  if (missing.length === 0) return null
+
+  const nodeNames = missing.map((address) => findNode(address)?.name ?? address)
+  const remediation = memberlist.hasKeyMismatch
+    ? 'This speaker receives memberlist messages that are encrypted with a different key. Restart the speakers that have the old key.'
+    : `Check that each of these nodes runs a speaker Pod. If so, open port ${memberlist.port} (TCP and UDP) between the nodes.`
   return {
-    message: `The speakers of ${formatList(tcpOnly)} answer by TCP only. Open port ${memberlist.port}/UDP between the nodes.`,
+    message: `No speaker answers on ${formatList(nodeNames)}. ${remediation}`,
+    peerNodes: nodeNames,
+    cause: memberlist.hasKeyMismatch ? 'KeyMismatch' : 'NoResponse',
+  }
+}
+
+function checkUdpReachability({ peerSpeakers, port }: MemberlistState): NodeCheckFailure | null {
+  const tcpOnly = peerSpeakers.filter(({ isUdpBlocked }) => isUdpBlocked).map(({ name }) => name)
+  if (tcpOnly.length === 0) return null
+
+  return {
+    message: `The speakers of ${formatList(tcpOnly)} answer by TCP only. Open port ${port}/UDP between the nodes.`,
     peerNodes: tcpOnly,
     cause: 'UDPBlocked',
   }
 }
 
 function checkLayer2Capability({ l2Disabled, model, node }: NodeCheckInput): NodeCheckFailure | null {
-  if (!l2Disabled || !model?.l2ByPool.values().some((ads) => ads.some(({ nodes }) => nodes.has(node)))) return null
+  if (!l2Disabled || !model) return null
+
+  const isSelectedForLayer2 = model.l2ByPool.values().some((ads) => ads.some(({ nodes }) => nodes.has(node)))
+  if (!isSelectedForLayer2) return null
+
   return {
     message:
       'The speaker lacks the capability NET_RAW, so it cannot announce on Layer 2. Add NET_RAW to securityContext.capabilities.add of the speaker container.',
@@ -161,30 +176,33 @@ function checkReversePathFilter(input: NodeCheckInput): NodeCheckFailure | null 
   const { links, kernel } = input
   const { strictLinks, defaultLink } = kernel
 
-  const ipv4Links = links.filter(
-    (link) =>
-      supportsArp(link) && !link.isVrfMember && listAttachedNetworks([link]).some(({ family }) => family === 'ipv4'),
-  )
+  const ipv4Links = links.filter((link) => supportsArp(link) && !link.isVrfMember && listIpv4Networks(link).length > 0)
   const strict = ipv4Links
     .filter((link) => strictLinks.has(link.name) && link.name !== defaultLink && !hasReturnPath(link, input))
     .map(({ name }) => name)
   if (ipv4Links.length < 2 || defaultLink === null || strict.length === 0) return null
 
   const message = `The reverse-path filter of ${formatList(strict)} is strict. The filter drops a client's requests if the node's route to that client goes through ${defaultLink}.`
-  return {
-    message,
-    fix: `sysctl -w ${strict.map((name) => `net.ipv4.conf.${escapeSysctlName(name)}.rp_filter=2`).join(' ')}`,
-  }
+  const settings = strict.map((name) => `net.ipv4.conf.${escapeSysctlName(name)}.rp_filter=2`)
+  return { message, fix: `sysctl -w ${settings.join(' ')}` }
 }
 
 /** Returns whether policy routing takes the IPv4 pools of a link through its reverse-path filter. */
 function hasReturnPath(link: Link, { model, gateways = [] }: NodeCheckInput): boolean {
-  const networks = listAttachedNetworks([link]).filter(({ family }) => family === 'ipv4')
-  const isRouted = ({ gateways: { ipv4 } }: Pool) =>
-    gateways.some((one) => ipv4 && one.address === formatIp(ipv4) && one.interface === link.name)
+  const networks = listIpv4Networks(link)
   const isInside = (pool: Pool) => networks.some((network) => doesPoolOverlapNetwork(pool, network))
+  const isRouted = (pool: Pool) => {
+    const { ipv4 } = pool.gateways
+    if (!ipv4) return false
+    return gateways.some((gateway) => gateway.address === formatIp(ipv4) && gateway.interface === link.name)
+  }
+
   const pools = model?.pools ?? []
   return pools.some(isRouted) && pools.filter(isInside).every(isRouted)
+}
+
+function listIpv4Networks(link: Link): readonly Cidr[] {
+  return listAttachedNetworks([link]).filter(({ family }) => family === 'ipv4')
 }
 
 /** Escapes an interface name for sysctl(8), where a dot separates components and a slash stands for a literal dot. */
@@ -201,11 +219,11 @@ function checkMtu({ links, memberlist }: NodeCheckInput): NodeCheckFailure | nul
   if (!memberlist || !link) return null
 
   const smaller = memberlist.peerSpeakers.filter(
-    (one) => one.mtu > 0 && one.mtu < link.mtu && isOnLink(link, one.address),
+    (speaker) => speaker.mtu > 0 && speaker.mtu < link.mtu && isOnLink(link, speaker.address),
   )
   if (smaller.length === 0) return null
 
-  const mtu = Math.min(...smaller.map((one) => one.mtu))
+  const mtu = Math.min(...smaller.map((speaker) => speaker.mtu))
   const names = formatList(smaller.map(({ name }) => name))
   const message = `Interface ${link.name} has an MTU of ${link.mtu}, but the MTU is ${mtu} on ${names} in the same network. Larger packets may be dropped.`
   return { message, fix: `ip link set dev ${link.name} mtu ${mtu}` }
@@ -222,10 +240,10 @@ function isOnLink(link: Link, address: string): boolean {
  */
 function findBgpSessionConflict({ bgpConflicts }: NodeCheckInput): NodeCheckFailure | null {
   const [message] = bgpConflicts.values()
+  if (message === undefined) return null
+
   const names = [...new Set(bgpConflicts.keys().map(getBgpPeerNameOfSession))]
-  return message === undefined
-    ? null
-    : { message: `Another BGP daemon conflicts with BGPPeer ${formatList(names)}. ${message}` }
+  return { message: `Another BGP daemon conflicts with BGPPeer ${formatList(names)}. ${message}` }
 }
 
 /**
@@ -233,24 +251,38 @@ function findBgpSessionConflict({ bgpConflicts }: NodeCheckInput): NodeCheckFail
  * `noCarrier` instead.
  */
 function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeCheckInput): NodeCheckFailure | null {
-  const blocked = (model?.pools ?? []).flatMap((pool) => {
-    const ads = model?.l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
-    return ads.flatMap((ad) =>
-      listPoolNeighborProtocols(pool).flatMap((protocol) => {
-        const found = filterUnusableInterfaces(unusable, ad, [protocol])
-        const isUsable = (name: string) =>
-          links.some((link) => link.name === name) && !found.some((one) => one.name === name)
-        const causes = ad.interfaces.some(isUsable) ? [] : found.filter(({ reason }) => reason !== 'down')
-        return causes.map((cause) => ({ ad: ad.name, cause }))
-      }),
-    )
-  })
+  if (!model) return null
+
+  const blocked: { ad: string; cause: UnusableInterface }[] = []
+  for (const pool of model.pools) {
+    const ads = model.l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
+    for (const ad of ads) {
+      for (const protocol of listPoolNeighborProtocols(pool)) {
+        const problems = filterUnusableInterfaces(unusable, ad, [protocol])
+        if (hasUsableInterface(ad.interfaces, links, problems)) continue
+
+        const causes = problems.filter(({ reason }) => reason !== 'down')
+        blocked.push(...causes.map((cause) => ({ ad: ad.name, cause })))
+      }
+    }
+  }
   if (blocked.length === 0) return null
 
   const protocols = formatList([...new Set(blocked.map(({ cause }) => cause.protocol.toUpperCase()))])
   const ads = formatList([...new Set(blocked.map(({ ad }) => ad))])
   const reasons = describeUnusableInterfaces(blocked.map(({ cause }) => cause))
   return { message: `This node cannot answer ${protocols} for L2Advertisement ${ads}. The reason is that ${reasons}.` }
+}
+
+/** Returns whether one of the named interfaces exists and has none of the problems. */
+function hasUsableInterface(
+  names: readonly string[],
+  links: readonly Link[],
+  problems: readonly UnusableInterface[],
+): boolean {
+  const exists = (name: string) => links.some((link) => link.name === name)
+  const hasProblem = (name: string) => problems.some((problem) => problem.name === name)
+  return names.some((name) => exists(name) && !hasProblem(name))
 }
 
 function describePortConflicts({ portConflicts = [] }: NodeCheckInput): NodeCheckFailure | null {
@@ -280,7 +312,8 @@ function checkCarrier(input: NodeCheckInput): NodeCheckFailure | null {
   )
   if (disconnected.length === 0) return null
 
-  const names = formatList([...new Set(disconnected.flatMap(({ localLinks }) => localLinks.map(({ name }) => name)))])
+  const linkNames = new Set(disconnected.flatMap(({ localLinks }) => localLinks.map(({ name }) => name)))
+  const names = formatList([...linkNames])
   const pools = formatPoolNames(disconnected.map(({ pool }) => pool))
   const message = `There is no carrier on ${names}, so clients of pool ${pools} do not reach this node. Check the cable, the port of the switch, and the members of a bond or bridge.`
   return { message }
@@ -296,13 +329,15 @@ function checkL2PoolsOnLink({ node, model, links, gateways = [] }: NodeCheckInpu
 
   // If a pool has a gateway on a link of this node, that router sends the ARP/NDP requests for the pool's addresses.
   // The probes of the gateway report a failure, so this check skips the pool.
-  const isPlaced = (ip: Ip) => gateways.some(({ address, state }) => address === formatIp(ip) && state !== 'NotOnLink')
-  const outside = l2Pools.filter(
-    (pool) =>
-      !Object.values(pool.gateways).some(isPlaced) &&
-      !listPoolLinks(pool, { node, model, links }).some((link) => isUnnumbered(link, pool)) &&
-      !networks.some((network) => doesPoolOverlapNetwork(pool, network)),
-  )
+  const isGatewayOnLink = (ip: Ip) =>
+    gateways.some(({ address, state }) => address === formatIp(ip) && state !== 'NotOnLink')
+  const isOutside = (pool: Pool) => {
+    if (Object.values(pool.gateways).some(isGatewayOnLink)) return false
+    if (listPoolLinks(pool, { node, model, links }).some((link) => isUnnumbered(link, pool))) return false
+    return !networks.some((network) => doesPoolOverlapNetwork(pool, network))
+  }
+
+  const outside = l2Pools.filter(isOutside)
   if (networks.length === 0 || outside.length === 0) return null
 
   const available = formatList(networks.map(formatCidr))
@@ -326,7 +361,7 @@ function checkBgpPoolsOffLink({ node, model, links }: NodeCheckInput): NodeCheck
   })
 
   const inside = routed.filter((pool) => networks.some((network) => doesPoolOverlapNetwork(pool, network)))
-  const network = networks.find((one) => inside.some((pool) => doesPoolOverlapNetwork(pool, one)))
+  const network = networks.find((candidate) => inside.some((pool) => doesPoolOverlapNetwork(pool, candidate)))
   if (!network) return null
 
   const message = `Pool ${formatPoolNames(inside)} is announced by BGP only, but lies in the node's network ${formatCidr(network)}. Hosts in that network send ARP requests for the pool's addresses and get no reply. Use addresses outside that network, or add an L2Advertisement.`

@@ -22,6 +22,11 @@ export function collectNodeFindings(
   const local = [...filterExcludedLinks(links.list(), excludeInterfaces).values()]
   const addressedLinks = local.filter(({ addresses }) => addresses.length > 0)
   const strictLinks = new Set(addressedLinks.map(({ name }) => name).filter(hasStrictRpFilter))
+
+  // The routing table can be large, so it is read only when the result is needed.
+  const needsDefaultLink = strictLinks.size > 0 && addressedLinks.length > 1
+  const defaultLink = needsDefaultLink ? readDefaultRouteInterface() : null
+
   const { model } = configuration
 
   const findings = runNodeChecks({
@@ -31,11 +36,7 @@ export function collectNodeFindings(
     l2Disabled: parts.l2Disabled,
     unusable: model ? listUnusableInterfaces(listRequiredInterfaces(model, node), responder) : [],
     memberlist: membership && buildMemberlistInput(membership),
-    // The routing table can be large, so it is read only when the result is needed.
-    kernel: {
-      strictLinks,
-      defaultLink: strictLinks.size > 0 && addressedLinks.length > 1 ? readDefaultRouteInterface() : null,
-    },
+    kernel: { strictLinks, defaultLink },
     bgpConflicts: bgpAnnouncer.stats.conflicts?.() ?? new Map(),
     bgpConflictCheckFailure: bgpAnnouncer.stats.conflictCheckFailure?.() ?? null,
     gateways: extensions.gateways?.list(),

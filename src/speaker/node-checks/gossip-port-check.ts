@@ -23,14 +23,14 @@ export function checkGossipPort(
 
   const others = members.filter((member) => member.name !== node && isLiveMember(member))
   const relays = getNames(others.filter(({ reachableVia }) => !reachableVia || reachableVia.way === 'tcp')).toSorted()
+
   // Without any relay, gossip is already blocked, although the memberlist needs seconds to detect that.
   const relayed: Paths = relays.length > 0 ? ['relay'] : []
   const blocked: Paths = relays.length > 0 ? ['bfd'] : ['bfd', 'relay']
 
   const buildFinding = (code: (typeof GOSSIP_BLOCKED_CODES)[number], paths: Paths, how: string): readonly Finding[] => {
-    const names = getNames(
-      others.filter(({ reachableVia }) => reachableVia && paths.includes(reachableVia.way)),
-    ).toSorted()
+    const reached = others.filter(({ reachableVia }) => reachableVia && paths.includes(reachableVia.way))
+    const names = getNames(reached).toSorted()
     if (names.length === 0) return []
 
     const who =

@@ -3,7 +3,7 @@
 
 import type { ConfigModel } from '../../model/config/config-model.ts'
 import { type InterfaceAddress, MAX_REPORTED_INTERFACE_ADDRESSES } from '../../model/node/node-network.ts'
-import { compareIp, formatIp, parseIp } from '../../net/ip.ts'
+import { compareIp, formatIp, type Ip, parseIp } from '../../net/ip.ts'
 import type { Link } from '../../net/links.ts'
 import { isLoopback } from '../../net/prefix.ts'
 
@@ -24,18 +24,21 @@ export function listInterfaceAddresses(
   { nodes, poolIndex }: Pick<ConfigModel, 'nodes' | 'poolIndex'>,
 ): readonly InterfaceAddress[] {
   const seen = new Set(nodes.get(node)?.addresses.map(formatIp))
-  const found = links.flatMap(({ name, addresses }) =>
-    (SERVICE_PROXY_INTERFACES.has(name) ? [] : addresses).flatMap(({ address }) => {
-      const ip = seen.has(address) ? undefined : parseIp(address)
+  const found: { ip: Ip; entry: InterfaceAddress }[] = []
+  for (const { name, addresses } of links) {
+    if (SERVICE_PROXY_INTERFACES.has(name)) continue
+
+    for (const { address } of addresses) {
+      if (seen.has(address)) continue
       seen.add(address)
-      return ip && !isLoopback(ip)
-        ? { ip, isInPool: poolIndex.find(ip) !== undefined, entry: { address, interface: name } }
-        : []
-    }),
-  )
-  return found
-    .toSorted((a, b) => Number(b.isInPool) - Number(a.isInPool))
-    .slice(0, MAX_REPORTED_INTERFACE_ADDRESSES)
-    .toSorted((a, b) => compareIp(a.ip, b.ip))
-    .map(({ entry }) => entry)
+
+      const ip = parseIp(address)
+      if (ip && !isLoopback(ip)) found.push({ ip, entry: { address, interface: name } })
+    }
+  }
+
+  const inPools = found.filter(({ ip }) => poolIndex.find(ip) !== undefined)
+  const outsidePools = found.filter(({ ip }) => poolIndex.find(ip) === undefined)
+  const reported = [...inPools, ...outsidePools].slice(0, MAX_REPORTED_INTERFACE_ADDRESSES)
+  return reported.toSorted((a, b) => compareIp(a.ip, b.ip)).map(({ entry }) => entry)
 }

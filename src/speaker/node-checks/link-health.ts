@@ -3,6 +3,7 @@
  * Detects a link that loses packets and a default gateway that does not resolve, without sending anything. Neither
  * problem causes an event, so these checks poll, unlike the other node checks.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { Job } from '../../daemon/job.ts'
 import { createFinding, type Finding } from '../../diagnostics/finding.ts'
 import type { PingCounts } from '../../gossip/ping-loss.ts'
@@ -26,42 +27,64 @@ export type LinkHealthOptions = Readonly<{
 }>
 
 const POLL_INTERVAL_MS = 5000
-/** Lost pings that count for one peer if there are several, and if it is the only one. */
+/** If there are several peers, each peer contributes at most this many lost pings to the total. */
 const LOSSES_PER_PEER = 3
+/** If there is only one peer, this many pings to it must be lost. */
 const LOSSES_OF_ONLY_PEER = 6
-/** Losses that suffice in a large cluster, where most peers are not pinged three times. They involve at least four. */
+/**
+ * A total of lost pings that always suffices for a finding. It matters in a large cluster, where most peers are not
+ * pinged three times. Each peer contributes at most three losses, so this total involves at least four peers.
+ */
 const SUFFICIENT_LOSSES = 12
-/** The kernel gives up after 3 s, so attempts this far apart are not the single failure of a node that has just booted. */
+/**
+ * Minimum time between the first and the latest failed attempt to resolve a gateway. The kernel gives up on an attempt
+ * after 3 s, so this excludes the single failure of a node that has just booted.
+ */
 const MIN_FAILURE_DURATION_MS = 5000
-/** A failed entry stays until a packet needs the gateway again, so an old one says nothing about the gateway now. */
+/**
+ * Age above which a failed attempt is ignored. A failed neighbor entry stays until a packet needs the gateway again, so
+ * an old entry says nothing about the gateway now.
+ */
 const MAX_ATTEMPT_AGE_MS = 60_000
+
+/** A failed attempt to resolve a gateway. `name` is `ADDRESS on LINK`, and `atMs` is the monotonic time. */
+type FailedAttempt = Readonly<{ gateway: Ip; name: string; atMs: number }>
 
 /** Starts the checks, which run until `signal` aborts. */
 export function startLinkHealthChecks(options: LinkHealthOptions): void {
   const { node, listPools, clock, signal } = options
+  // The time of the first failed attempt for each gateway that is still unresolved, by name.
   let firstAttemptsMs = new Map<string, number>()
-  let reported = '[]'
+  let reported: readonly Finding[] = []
+
+  const hasFailedLongEnough = ({ name, atMs }: FailedAttempt) => {
+    const firstAttemptMs = firstAttemptsMs.get(name) ?? atMs
+    return atMs - firstAttemptMs >= MIN_FAILURE_DURATION_MS
+  }
+
   const run = () => {
-    const attempts = options
-      .listUnresolvedGateways()
-      .filter(({ attemptAgeMs }) => attemptAgeMs < MAX_ATTEMPT_AGE_MS)
-      .map((one) => ({
-        ...one,
-        name: `${formatIp(one.gateway)} on ${one.link}`,
-        atMs: clock.monotonicMs() - one.attemptAgeMs,
-      }))
+    const attempts = listRecentFailedAttempts(options)
     firstAttemptsMs = new Map(attempts.map(({ name, atMs }) => [name, firstAttemptsMs.get(name) ?? atMs]))
-    const dead = attempts.filter(
-      ({ name, atMs }) => atMs - (firstAttemptsMs.get(name) ?? atMs) >= MIN_FAILURE_DURATION_MS,
-    )
+    const deadGateways = attempts.filter(hasFailedLongEnough)
+
     const findings = [
       ...checkPacketLoss(node, options.countPings(), listPools()),
-      ...describeGateways(dead, listPools()),
+      ...describeGateways(deadGateways, listPools()),
     ]
-    if (JSON.stringify(findings) !== reported) options.report(findings)
-    reported = JSON.stringify(findings)
+    if (!isDeepStrictEqual(findings, reported)) options.report(findings)
+    reported = findings
   }
+
   new Job({ name: 'checking the link', run, periodMs: POLL_INTERVAL_MS, clock, signal }).start()
+}
+
+function listRecentFailedAttempts(options: LinkHealthOptions): readonly FailedAttempt[] {
+  const recent = options.listUnresolvedGateways().filter(({ attemptAgeMs }) => attemptAgeMs < MAX_ATTEMPT_AGE_MS)
+  return recent.map(({ gateway, link, attemptAgeMs }) => ({
+    gateway,
+    name: `${formatIp(gateway)} on ${link}`,
+    atMs: options.clock.monotonicMs() - attemptAgeMs,
+  }))
 }
 
 /**
@@ -75,7 +98,9 @@ function checkPacketLoss(
 ): readonly Finding[] {
   const perPeer = pings.size > 1 ? LOSSES_PER_PEER : LOSSES_OF_ONLY_PEER
   const losses = pings.values().reduce((sum, { lost }) => sum + Math.min(lost, perPeer), 0)
-  if (losses === 0 || losses < Math.min(perPeer * pings.size, SUFFICIENT_LOSSES)) return []
+  const threshold = Math.min(perPeer * pings.size, SUFFICIENT_LOSSES)
+  if (losses === 0 || losses < threshold) return []
+
   const symptom =
     pings.size > 1
       ? `The link of ${node} loses packets to and from the other nodes`
@@ -84,14 +109,13 @@ function checkPacketLoss(
   return [createFinding('packetLoss', message, { pools: getNames(pools) })]
 }
 
-function describeGateways(
-  dead: readonly Readonly<{ gateway: Ip; name: string }>[],
-  pools: readonly Pool[],
-): readonly Finding[] {
-  const listPoolsOf = ({ gateway }: (typeof dead)[number]) =>
+/** Reports the dead gateways that matter, which are those with the IP family of a pool. */
+function describeGateways(dead: readonly FailedAttempt[], pools: readonly Pool[]): readonly Finding[] {
+  const listPoolsOf = ({ gateway }: FailedAttempt) =>
     pools.filter(({ blocks }) => blocks.some(({ range }) => range.family === gateway.family))
-  const needed = dead.filter((one) => listPoolsOf(one).length > 0)
+  const needed = dead.filter((attempt) => listPoolsOf(attempt).length > 0)
   if (needed.length === 0) return []
+
   const affected = [...new Set(needed.flatMap(listPoolsOf))]
   const message = `The default gateway ${formatList(getNames(needed))} does not answer ARP/NDP. Replies that take the default route do not reach their clients. Correct that route, or repair the router.`
   return [createFinding('defaultGatewayUnreachable', message, { pools: getNames(affected) })]

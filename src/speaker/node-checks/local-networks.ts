@@ -43,11 +43,13 @@ export function selectReportedNetworks({
   )
 
   const isReporter = (network: Cidr) => {
+    if (earlier.length === 0) return true
+
     const hasPool = pools.some((pool) => doesPoolOverlapNetwork(pool, network))
     const isNodeInNetwork = (name: string) =>
       nodes.get(name)?.addresses.some((ip) => isIpInCidrPrefix(network, ip)) ||
       (hasPool && memberlist?.networks.has(name, network))
-    return earlier.length === 0 || (isNodeInNetwork(node) && !earlier.some(isNodeInNetwork))
+    return isNodeInNetwork(node) && !earlier.some(isNodeInNetwork)
   }
 
   return listAttachedNetworks(links).filter(isReporter).slice(0, MAX_REPORTED_NETWORKS)
@@ -63,13 +65,14 @@ export function buildNetworksStatus(
 
   const settings = readSettings()
   return networks.map((network) => {
-    const localAddresses = input.links.flatMap(({ addresses }) =>
-      addresses.filter((one) => one.prefixBits === network.prefixBits),
-    )
+    const candidates = input.links
+      .flatMap(({ addresses }) => addresses)
+      .filter(({ prefixBits }) => prefixBits === network.prefixBits)
+      .map(({ address }) => address)
+    const { nodeAddresses } = buildReportedNetwork(network, () => candidates)
 
     // Report only the first address: the others may be Service addresses added by kube-vip or keepalived.
-    const [first] =
-      buildReportedNetwork(network, () => localAddresses.map(({ address }) => address)).nodeAddresses ?? []
+    const first = nodeAddresses?.[0]
     return buildReportedNetwork(network, (role) => (role === 'nodeAddresses' ? [first] : settings[role]))
   })
 }
@@ -87,5 +90,8 @@ const MAX_BURSTING_NODES = 3
 export function isAmongFirstNodesByName(node: string, network: Cidr, { nodes }: Pick<ConfigModel, 'nodes'>): boolean {
   const live = [...nodes.values()].filter(({ isUnreachable }) => !isUnreachable)
   const inside = live.filter(({ addresses }) => addresses.some((ip) => isIpInCidrPrefix(network, ip)))
-  return (inside.length > 0 ? inside : live).filter(({ name }) => name < node).length < MAX_BURSTING_NODES
+  const candidates = inside.length > 0 ? inside : live
+
+  const earlierNodes = candidates.filter(({ name }) => name < node)
+  return earlierNodes.length < MAX_BURSTING_NODES
 }

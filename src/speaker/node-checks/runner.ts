@@ -55,13 +55,22 @@ export class NodeCheckRunner {
     const nowMs = clock.monotonicMs()
     const findings = runChecks()
     this.#sinceMs = new Map(findings.map(getFindingKey).map((key) => [key, this.#sinceMs.get(key) ?? nowMs]))
-    this.#reported = findings.flatMap((finding) => {
-      const confirmedMs = (this.#sinceMs.get(getFindingKey(finding)) ?? nowMs) + MIN_FINDING_AGE_MS
-      if (confirmedMs <= nowMs) return finding
-      this.#job.triggerAfter(Math.ceil(confirmedMs - nowMs))
-      return this.#reported.filter(({ code }) => code === finding.code)
-    })
-    report(this.#reported)
+
+    const toReport: Finding[] = []
+    for (const finding of findings) {
+      const sinceMs = this.#sinceMs.get(getFindingKey(finding)) ?? nowMs
+      const confirmedMs = sinceMs + MIN_FINDING_AGE_MS
+      if (confirmedMs <= nowMs) {
+        toReport.push(finding)
+      } else {
+        // Until the new finding is old enough, an earlier finding with the same code stays reported.
+        toReport.push(...this.#reported.filter(({ code }) => code === finding.code))
+        this.#job.triggerAfter(Math.ceil(confirmedMs - nowMs))
+      }
+    }
+    this.#reported = toReport
+    report(toReport)
+
     for (const { code } of findings) {
       this.#job.triggerAfter(describeCode(code).pollIntervalMs ?? DEFAULT_POLL_INTERVAL_MS)
     }
