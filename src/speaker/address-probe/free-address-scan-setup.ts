@@ -19,11 +19,13 @@ export function createFreeAddressScanner(
   const { speaker, membership, links, excludeInterfaces, macResolver } = parts
   const { services, view } = speaker
   const { node, configuration } = view
+
   const settings = memoizeWithExpiry(readGatewaysAndNameServers, clock)
   const networks = (model: ConfigModel) => {
     const withCarrier = [...filterExcludedLinks(links.list(), excludeInterfaces).values()].filter(isUsableWithCarrier)
     return buildNetworksStatus({ node, model, links: withCarrier, memberlist: membership?.view() ?? null }, settings)
   }
+
   const scanner = new FreeAddressScanner({
     node,
     model: () => configuration.model,
@@ -35,11 +37,13 @@ export function createFreeAddressScanner(
     report,
     clock,
   })
+
   speaker.observe({
     onPlanned: ({ key }) => scanner.onServicePlanned(key),
     onConfigProblems: () => scanner.onConfigChange(),
   })
   links.onChange(() => scanner.requestSync())
   membership?.onChange(() => scanner.requestSync())
+
   return scanner
 }

@@ -94,20 +94,23 @@ export class CheckpointingObjectSource implements ObjectSource {
         ),
       onProblems: (problems) => listener.onProblems(problems),
     })
+
     await awaitWithTimeout(this.#options.clock, API_GRACE_PERIOD_MS, started)
     if (this.#hasSynced || this.#isStopped || !this.#restore(listener)) return started
     runInBackground('waiting for the initial list from the API server', started)
   }
 
   /**
-   * Waits for the latest changes from the API server. The wait is short if it is unavailable, because this node
-   * announces nothing meanwhile.
+   * Waits for the latest changes from the API server. The wait is short if the API server is unavailable, because this
+   * node announces nothing meanwhile.
    */
   async refresh(): Promise<void> {
     if (!this.#hasSynced) return
+
     const refreshed = this.#source.refresh()
     const { clock, isApiUnavailable } = this.#options
     if (isApiUnavailable()) await awaitWithTimeout(clock, UNAVAILABLE_REFRESH_TIMEOUT_MS, refreshed)
+    // The API server may have come back during the short wait, so its availability is checked again.
     if (!isApiUnavailable()) await awaitWithTimeout(clock, REFRESH_TIMEOUT_MS, refreshed)
   }
 
@@ -119,6 +122,7 @@ export class CheckpointingObjectSource implements ObjectSource {
   async stop(): Promise<void> {
     this.#isStopped = true
     await this.#source.stop()
+
     this.#timer?.cancel()
     await this.#writing
     await this.#write()
@@ -134,18 +138,21 @@ export class CheckpointingObjectSource implements ObjectSource {
       listener.onEvents([...this.#takeTombstones(events), ...events])
       this.#options.onSynced()
     }
+
     const { storesSecrets } = this.#options
     for (const event of events) {
       const { object } = event
       const isStored = storesSecrets || !needsSecret(object)
       this.#pending.set(getObjectKey(object), isStored ? event : { type: 'deleted', object })
     }
+
     if (isUrgent && !this.#isFailing) this.#writeAfter(0, { replacesTimer: true })
     else this.#writeAfter(WRITE_DELAY_MS)
   }
 
   #writeAfter(delayMs: number, { replacesTimer = false } = {}): void {
     if (this.#isStopped || (this.#timer && !replacesTimer)) return
+
     this.#timer?.cancel()
     this.#timer = this.#options.clock.after(delayMs, () => {
       this.#timer = undefined
@@ -158,6 +165,7 @@ export class CheckpointingObjectSource implements ObjectSource {
   #takeTombstones(fresh: readonly ObjectWatchEvent[]): readonly ObjectWatchEvent[] {
     const tombstones = this.#tombstones
     if (tombstones.size > 0) this.#options.log.info('the API server answers; its objects replace the last known state')
+
     this.#tombstones = new Map()
     for (const { object } of fresh) tombstones.delete(getObjectKey(object))
     return [...tombstones.values()]
@@ -169,13 +177,16 @@ export class CheckpointingObjectSource implements ObjectSource {
     const [cause, condition] = isApiUnavailable()
       ? ['the API server does not answer', 'it does']
       : ['the API server has not delivered its initial list yet', 'it has']
+
     const { objects, writtenMs, emptyReason } = this.#read()
     if (objects.length === 0) {
       log.warn(`${cause} and ${emptyReason}: nothing is announced until ${condition}`)
       return false
     }
+
     const ageSeconds = Math.max(0, Math.round((clock.wallMs() - writtenMs) / 1000))
     log.warn(`${cause}: announcing from the last known state until ${condition}`, { details: { ageSeconds } })
+
     this.#tombstones = new Map(
       objects.map((object) => [getObjectKey(object), { type: 'deleted', object: toTombstone(object) }]),
     )
@@ -197,6 +208,7 @@ export class CheckpointingObjectSource implements ObjectSource {
     const events = this.#pending
     this.#pending = new Map()
     if (events.size === 0 || !this.#checkpointFile) return
+
     try {
       const { omitted } = this.#checkpointFile
       const omittedBefore = omitted.size
@@ -204,6 +216,7 @@ export class CheckpointingObjectSource implements ObjectSource {
       if (omitted.size > omittedBefore) {
         this.#options.log.warn(describeNamespacesOverQuota(omitted), { code: 'checkpointFailed' })
       }
+
       if (this.#isFailing) this.#options.log.info('the last known state is stored again')
       this.#isFailing = false
       this.#options.onWrite?.(null, omitted)
@@ -217,9 +230,11 @@ export class CheckpointingObjectSource implements ObjectSource {
   #requeue(events: ReadonlyMap<string, ObjectWatchEvent>, error: string): void {
     const { log } = this.#options
     const fields = { code: 'checkpointFailed', error }
+
     this.#isFailing = true
     this.#options.onWrite?.(error)
     this.#pending = new Map([...events, ...this.#pending])
+
     if (this.#pending.size > MAX_PENDING_CHANGES) {
       this.#checkpointFile?.remove()
       this.#checkpointFile = null

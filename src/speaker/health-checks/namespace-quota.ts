@@ -50,8 +50,11 @@ export class HealthCheckNamespaceQuota {
     const byNamespace = this.#servicesByCheck.get(check)
     const services = byNamespace?.get(namespace)
     if (!byNamespace || !services?.delete(service) || services.size > 0) return
+
+    // The namespace no longer requests this check.
     byNamespace.delete(namespace)
     if (byNamespace.size === 0) this.#servicesByCheck.delete(check)
+
     const rest = removeSortedMapEntry(this.#checksByNamespace.get(namespace) ?? null, BigInt(toHealthCheckId(check)))
     if (rest) this.#checksByNamespace.set(namespace, rest)
     else this.#checksByNamespace.delete(namespace)
@@ -66,6 +69,7 @@ export class HealthCheckNamespaceQuota {
     const yielded = new Set<HealthCheckKey>()
     const shares = [...this.#checksByNamespace].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, checks]) => checks)
     const longest = Math.max(0, ...shares.map(countSortedMapEntries))
+
     for (let round = 0; round < longest; round++) {
       for (const share of shares) {
         const check = getSortedMapEntryAt(share, round)?.value

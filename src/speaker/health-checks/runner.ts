@@ -109,16 +109,19 @@ export class HealthCheckRunner {
         : null
     if (requested && !check) this.#unprobed.set(key, formatHealthCheckKey(requested))
     else this.#unprobed.delete(key)
+
     const before = this.#requests.get(key)
     if (!check && !before) return
     if (check) this.#requests.set(key, { check, markAnnouncing: l2?.announce ?? false, uid })
     else this.#requests.delete(key)
+
     if (check !== before?.check) {
       if (before) this.#removeRequest(before.check, key)
       if (check) this.#addRequest(check, key)
       this.#warned.delete(key)
       this.#scheduleSync()
     }
+
     this.#warnIfNeverPassed(key)
   }
 
@@ -127,6 +130,7 @@ export class HealthCheckRunner {
     this.#clusterResults = results
     for (const check of this.#selected) if (results.isPassed(check)) this.#everPassed.add(check)
     for (const service of this.#ignored) this.#warnIfNeverPassed(service)
+
     const changed = new Set(results.takeChanged())
     if (changed.size === 0) return
     for (const check of changed) for (const service of this.#quota.listServices(check)) this.#affected.add(service)
@@ -175,9 +179,11 @@ export class HealthCheckRunner {
   #sync(): void {
     this.#selected = selectHealthChecksThatFit(this.#quota.listRoundRobin(), MAX_HEALTH_CHECK_METADATA_BYTES)
     this.#warnIfOverQuota()
+
     // Peers must learn which checks this node is waiting for before they include it in elections.
     if (this.#isAnnouncing) this.#publishThrottled()
     else this.#publish()
+
     if (this.#scheduler) this.#updateScheduler(this.#scheduler)
     else if (!this.#loading) runInBackground('loading the prober', this.#load())
   }
@@ -207,6 +213,7 @@ export class HealthCheckRunner {
       import('../../health/probe.ts'),
     ])
     if (this.#closed) return
+
     const { clock, log, address, createProbe = createHttpProbe } = this.#options
     this.#scheduler = new HealthCheckScheduler({
       probe: createProbe({ address }),
@@ -216,17 +223,20 @@ export class HealthCheckRunner {
         const fields = { event: 'healthCheck', details: { port, path } }
         if (state === 'failing') log.warn(`the health check on port ${port} is failing on this node: ${reason}`, fields)
         else log.info(`the health check on port ${port} is ${state}`, fields)
+
         this.#publishThrottled()
         const key = formatHealthCheckKey({ port, path: path === '/healthz' ? path : '/' })
         for (const service of this.#quota.listServices(key)) this.#warnIfNeverPassed(service)
       },
     })
+
     this.#updateScheduler(this.#scheduler)
   }
 
   #publishThrottled(): void {
     this.#hasUnpublished = true
     if (this.#publishTimer) return
+
     this.#publish()
     this.#publishTimer = this.#options.clock.after(PUBLISH_INTERVAL_MS, () => {
       this.#publishTimer = null
@@ -244,6 +254,7 @@ export class HealthCheckRunner {
       const assumed = this.#awaited.has(check) ? (this.#options.getInherited?.()?.get(check) ?? 'failing') : 'pending'
       states.set(check, state === 'unknown' ? assumed : state)
     }
+
     this.#options.publishResults(states)
   }
 
@@ -251,6 +262,7 @@ export class HealthCheckRunner {
     if (isIgnored === this.#ignored.has(service)) return
     if (isIgnored) this.#ignored.add(service)
     else this.#ignored.delete(service)
+
     const services = this.#ignored.values().take(MAX_LISTED_SERVICES).toArray()
     const message =
       `The health check of ${services.join(', ')} has passed on no node, so it ` +
@@ -272,8 +284,10 @@ export class HealthCheckRunner {
       this.#scheduler?.getStatus(parseHealthCheckKey(request.check)) === 'failing'
     this.#setIgnored(service, isIgnored)
     if (!isIgnored || this.#warned.has(service)) return
+
     const { port, path } = parseHealthCheckKey(request.check)
     this.#warned.add(service)
+
     const [namespace = '', name = ''] = service.split('/')
     const message =
       `Port ${port} (annotation healthCheckNodePort) has answered 200 on no node, so it is ignored. ` +

@@ -20,6 +20,7 @@ export function createHealthChecks(
   let recordEvent = ({ object, reason, message }: EventWrite) =>
     options.log.warn(message, { event: reason, service: `${object.namespace}/${object.name}` })
   let reportFindings: ((findings: readonly Finding[]) => void) | undefined
+
   const checks = new HealthCheckRunner({
     ...options,
     publishResults: (states) => speakerList.updateMetadata({ healthChecks: states }),
@@ -27,6 +28,7 @@ export function createHealthChecks(
     recordEvent: (event) => recordEvent(event),
     reportFindings: (findings) => reportFindings?.(findings),
   })
+
   return {
     checks,
     onEvent: (listener) => void (recordEvent = listener),

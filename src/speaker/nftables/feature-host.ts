@@ -42,7 +42,9 @@ export class NftablesFeatureHost {
         for (const feature of this.#features) feature.onAgentChange?.()
       },
     })
+
     this.hooks = new FeaturePlanHooks(this.#agent, clock)
+
     // A kernel that lacks an option for one default feature is no fault of the agent.
     const writesNothing = () => options.tables.every((table) => 'reason' in this.#agent.getTableState(table))
     registerNftablesAgentMetrics(metrics, () => (writesNothing() ? this.#agentError : this.#findReportedError()))
@@ -62,13 +64,17 @@ export class NftablesFeatureHost {
     let timer: Timer
     const poll = (errorBefore: string | null) => {
       const error = this.#findReportedError()
+
       // An agent that merely restarts between two polls is not reported.
       const own = error !== null && errorBefore !== null ? [createFinding('nftablesAgentMissing', error)] : []
+
       const statuses = this.#features.map((feature) => feature.pollStatus())
       const fields = statuses.reduce<StatusFields>((all, status) => Object.assign(all, status.fields), {})
       state.setFindings([...own, ...statuses.flatMap(({ findings }) => findings)], 'nftables-agent', fields)
+
       timer = this.#options.clock.after(POLL_INTERVAL_MS, () => poll(error))
     }
+
     poll(this.#findReportedError())
     return { cancel: () => timer.cancel() }
   }
@@ -85,6 +91,7 @@ export class NftablesFeatureHost {
   #findReportedError(): string | null {
     const optional = new Set(this.#features.flatMap((feature) => feature.getOptionalTable?.() ?? []))
     if (optional.size === 0) return this.#agentError
+
     const required = this.#options.tables.filter((table) => !optional.has(table))
     return required.map((table) => this.#agent.getTableState(table)).find((state) => 'reason' in state)?.reason ?? null
   }

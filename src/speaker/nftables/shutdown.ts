@@ -29,10 +29,12 @@ export async function stopFeatures(
   const { agent, isLastAgent } = context
   const firstAnswer = await isLastAgent?.()
   if (firstAnswer) for (const feature of features) feature.prepareRemoval?.()
-  // A slow API server must not delay the handover, but no later process would remove the rules. So a second, longer
-  // lookup runs during the handover.
+
+  // A slow API server must not delay the handover. But if this is the last agent, no later process would remove the
+  // rules. So after a timeout, a second and longer lookup runs during the handover.
   const answer = firstAnswer === null ? isLastAgent?.(SECOND_LOOKUP_TIMEOUT_MS) : firstAnswer
   const [isRemovingRules] = await Promise.all([answer, withdraw()])
+
   for (const feature of features) feature.close()
   if (isRemovingRules) await removeRules(context)
   agent.close()
@@ -45,6 +47,7 @@ async function removeRules({ agent, clock, log }: ShutdownContext): Promise<void
     log.info('removed the nftables rules, because no later speaker Pod on this node will have the nftables agent')
     return
   }
+
   const error = 'reason' in agent.state ? agent.state.reason : `no answer within ${REMOVE_TIMEOUT_MS} ms`
   log.warn(
     'the nftables agent did not remove its rules; run "/nftables-agent --remove" from the speaker image on this node',
