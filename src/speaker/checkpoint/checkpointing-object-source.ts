@@ -87,16 +87,19 @@ export class CheckpointingObjectSource implements ObjectSource {
 
   async start(listener: ObjectWatchListener): Promise<void> {
     const started = this.#source.start({
-      onEvents: (events) =>
-        this.#onEvents(
-          events.map((event) => trimEvent(event, this.#options)),
-          listener,
-        ),
+      onEvents: (events) => {
+        const trimmed = events.map((event) => trimEvent(event, this.#options))
+        this.#onEvents(trimmed, listener)
+      },
       onProblems: (problems) => listener.onProblems(problems),
     })
 
     await awaitWithTimeout(this.#options.clock, API_GRACE_PERIOD_MS, started)
-    if (this.#hasSynced || this.#isStopped || !this.#restore(listener)) return started
+    if (this.#hasSynced || this.#isStopped) return started
+
+    // The API server is slow or down. Without a checkpoint, there is nothing to do but to keep waiting.
+    const isRestored = this.#restore(listener)
+    if (!isRestored) return started
     runInBackground('waiting for the initial list from the API server', started)
   }
 
@@ -132,8 +135,10 @@ export class CheckpointingObjectSource implements ObjectSource {
   #onEvents(events: readonly ObjectWatchEvent[], listener: ObjectWatchListener): void {
     // Write deletions immediately: a speaker killed before storing one would announce the deleted Service again.
     const isUrgent = this.#tombstones.size > 0 || events.some(isServiceDeletion)
-    if (this.#hasSynced) listener.onEvents(events)
-    else {
+
+    if (this.#hasSynced) {
+      listener.onEvents(events)
+    } else {
       this.#hasSynced = true
       listener.onEvents([...this.#takeTombstones(events), ...events])
       this.#options.onSynced()
@@ -174,9 +179,11 @@ export class CheckpointingObjectSource implements ObjectSource {
   /** Delivers the checkpointed objects to the listener. Returns false and logs the reason if there are none. */
   #restore(listener: ObjectWatchListener): boolean {
     const { log, clock, isApiUnavailable } = this.#options
-    const [cause, condition] = isApiUnavailable()
-      ? ['the API server does not answer', 'it does']
-      : ['the API server has not delivered its initial list yet', 'it has']
+    const isUnavailable = isApiUnavailable()
+    const cause = isUnavailable
+      ? 'the API server does not answer'
+      : 'the API server has not delivered its initial list yet'
+    const condition = isUnavailable ? 'it does' : 'it has'
 
     const { objects, writtenMs, emptyReason } = this.#read()
     if (objects.length === 0) {
@@ -194,10 +201,12 @@ export class CheckpointingObjectSource implements ObjectSource {
     return true
   }
 
+  /** Reads the checkpoint. `emptyReason` is the explanation for the log in case there are no objects. */
   #read(): Readonly<{ objects: readonly KubeObject[]; writtenMs: number; emptyReason: string }> {
     const emptyReason = 'there is no last known state'
     try {
-      return { objects: [], writtenMs: 0, ...this.#checkpointFile?.read(), emptyReason }
+      const stored = this.#checkpointFile?.read() ?? { objects: [], writtenMs: 0 }
+      return { ...stored, emptyReason }
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
       return { objects: [], writtenMs: 0, emptyReason: `the last known state is unusable (${thrown.message})` }

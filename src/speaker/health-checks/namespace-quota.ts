@@ -38,24 +38,30 @@ export class HealthCheckNamespaceQuota {
     const namespace = parseNamespace(service)
     const byNamespace = this.#servicesByCheck.get(check) ?? new Map<string, Set<string>>()
     this.#servicesByCheck.set(check, byNamespace)
-    byNamespace.set(namespace, (byNamespace.get(namespace) ?? new Set()).add(service))
-    this.#checksByNamespace.set(
-      namespace,
-      insertSortedMapEntry(this.#checksByNamespace.get(namespace) ?? null, BigInt(toHealthCheckId(check)), check),
-    )
+
+    const services = byNamespace.get(namespace) ?? new Set<string>()
+    services.add(service)
+    byNamespace.set(namespace, services)
+
+    const checks = this.#checksByNamespace.get(namespace) ?? null
+    this.#checksByNamespace.set(namespace, insertSortedMapEntry(checks, BigInt(toHealthCheckId(check)), check))
   }
 
   remove(check: HealthCheckKey, service: string): void {
     const namespace = parseNamespace(service)
     const byNamespace = this.#servicesByCheck.get(check)
     const services = byNamespace?.get(namespace)
-    if (!byNamespace || !services?.delete(service) || services.size > 0) return
+    if (!byNamespace || !services) return
+
+    services.delete(service)
+    if (services.size > 0) return
 
     // The namespace no longer requests this check.
     byNamespace.delete(namespace)
     if (byNamespace.size === 0) this.#servicesByCheck.delete(check)
 
-    const rest = removeSortedMapEntry(this.#checksByNamespace.get(namespace) ?? null, BigInt(toHealthCheckId(check)))
+    const checks = this.#checksByNamespace.get(namespace) ?? null
+    const rest = removeSortedMapEntry(checks, BigInt(toHealthCheckId(check)))
     if (rest) this.#checksByNamespace.set(namespace, rest)
     else this.#checksByNamespace.delete(namespace)
   }
@@ -66,10 +72,11 @@ export class HealthCheckNamespaceQuota {
    * The order depends only on the requests, so it is identical on all nodes.
    */
   *listRoundRobin(): Generator<HealthCheckKey> {
-    const yielded = new Set<HealthCheckKey>()
-    const shares = [...this.#checksByNamespace].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, checks]) => checks)
+    const sortedByNamespace = [...this.#checksByNamespace].toSorted(([a], [b]) => (a < b ? -1 : 1))
+    const shares = sortedByNamespace.map(([, checks]) => checks)
     const longest = Math.max(0, ...shares.map(countSortedMapEntries))
 
+    const yielded = new Set<HealthCheckKey>()
     for (let round = 0; round < longest; round++) {
       for (const share of shares) {
         const check = getSortedMapEntryAt(share, round)?.value

@@ -44,7 +44,8 @@ export type HealthCheckRunnerOptions = Readonly<{
   createProbe?(options: Pick<HealthCheckRunnerOptions, 'address'>): HealthCheckSchedulerOptions['probe']
 }>
 
-type CheckRequest = Readonly<{ check: HealthCheckKey; markAnnouncing: boolean; uid: string }>
+/** The health check that a Service requests. `isAnnounced` is whether this node announces the Service on Layer 2. */
+type CheckRequest = Readonly<{ check: HealthCheckKey; isAnnounced: boolean; uid: string }>
 
 /** Minimum interval between publications of results, so that flapping ports do not flood the memberlist. */
 const PUBLISH_INTERVAL_MS = 100
@@ -83,11 +84,11 @@ export class HealthCheckRunner {
   readonly #affected = new Set<string>()
   #clusterResults: ClusterResults | null = null
   #scheduler: HealthCheckScheduler | null = null
-  #loading = false
-  #stale = false
-  #closed = false
+  #hasStartedLoading = false
+  #isSyncScheduled = false
+  #isClosed = false
   #isAnnouncing = false
-  #isFull = false
+  #isOverQuota = false
   /** Runs for `PUBLISH_INTERVAL_MS` after each publication. */
   #publishTimer: Timer | null = null
   #hasUnpublished = false
@@ -103,16 +104,14 @@ export class HealthCheckRunner {
 
   /** Updates the requested health checks from a Service's plan. */
   onPlanned({ key, uid, healthCheck: requested, l2 }: PlannedService): void {
-    const check =
-      requested && (this.#options.allowsAnyPort || requested.path === '/healthz')
-        ? formatHealthCheckKey(requested)
-        : null
+    const isAllowed = requested && (this.#options.allowsAnyPort || requested.path === '/healthz')
+    const check = isAllowed ? formatHealthCheckKey(requested) : null
     if (requested && !check) this.#unprobed.set(key, formatHealthCheckKey(requested))
     else this.#unprobed.delete(key)
 
     const before = this.#requests.get(key)
     if (!check && !before) return
-    if (check) this.#requests.set(key, { check, markAnnouncing: l2?.announce ?? false, uid })
+    if (check) this.#requests.set(key, { check, isAnnounced: l2?.announce ?? false, uid })
     else this.#requests.delete(key)
 
     if (check !== before?.check) {
@@ -128,13 +127,20 @@ export class HealthCheckRunner {
   /** Applies the aggregated health check results of all members, and records the Services that they affect. */
   updateClusterResults(results: ClusterResults): void {
     this.#clusterResults = results
-    for (const check of this.#selected) if (results.isPassed(check)) this.#everPassed.add(check)
+    for (const check of this.#selected) {
+      if (results.isPassed(check)) this.#everPassed.add(check)
+    }
     for (const service of this.#ignored) this.#warnIfNeverPassed(service)
 
     const changed = new Set(results.takeChanged())
     if (changed.size === 0) return
-    for (const check of changed) for (const service of this.#quota.listServices(check)) this.#affected.add(service)
-    for (const [service, check] of this.#unprobed) if (changed.has(check)) this.#affected.add(service)
+
+    for (const check of changed) {
+      for (const service of this.#quota.listServices(check)) this.#affected.add(service)
+    }
+    for (const [service, check] of this.#unprobed) {
+      if (changed.has(check)) this.#affected.add(service)
+    }
   }
 
   /** Returns and clears the Services whose health check results have changed since the last call. */
@@ -145,7 +151,7 @@ export class HealthCheckRunner {
   }
 
   close(): void {
-    this.#closed = true
+    this.#isClosed = true
     this.#publishTimer?.cancel()
     this.#scheduler?.close()
   }
@@ -168,11 +174,12 @@ export class HealthCheckRunner {
    * Schedules one update of the probed checks for all Services that are planned in the current event loop iteration.
    */
   #scheduleSync(): void {
-    if (this.#stale) return
-    this.#stale = true
+    if (this.#isSyncScheduled) return
+
+    this.#isSyncScheduled = true
     queueMicrotask(() => {
-      this.#stale = false
-      if (!this.#closed) this.#sync()
+      this.#isSyncScheduled = false
+      if (!this.#isClosed) this.#sync()
     })
   }
 
@@ -185,34 +192,36 @@ export class HealthCheckRunner {
     else this.#publish()
 
     if (this.#scheduler) this.#updateScheduler(this.#scheduler)
-    else if (!this.#loading) runInBackground('loading the prober', this.#load())
+    else if (!this.#hasStartedLoading) runInBackground('loading the prober', this.#load())
   }
 
   #updateScheduler(scheduler: HealthCheckScheduler): void {
-    scheduler.set(
-      this.#selected.map((check) => ({ ...parseHealthCheckKey(check), tenants: this.#quota.listNamespaces(check) })),
-    )
+    const targets = this.#selected.map((check) => ({
+      ...parseHealthCheckKey(check),
+      tenants: this.#quota.listNamespaces(check),
+    }))
+    scheduler.set(targets)
   }
 
   /** Logs a warning once when some health checks do not fit into the metadata. */
   #warnIfOverQuota(): void {
     const probed = this.#selected.length
     const ignored = this.#quota.size - probed
-    if (ignored > 0 && !this.#isFull) {
+    if (ignored > 0 && !this.#isOverQuota) {
       const msg =
         'Services request more health checks than fit into the memberlist metadata; each namespace gets an equal share'
       this.#options.log.warn(msg, { details: { probed, ignored } })
     }
-    this.#isFull = ignored > 0
+    this.#isOverQuota = ignored > 0
   }
 
   async #load(): Promise<void> {
-    this.#loading = true
+    this.#hasStartedLoading = true
     const [{ HealthCheckScheduler }, { createHttpProbe }] = await Promise.all([
       import('../../health/scheduler.ts'),
       import('../../health/probe.ts'),
     ])
-    if (this.#closed) return
+    if (this.#isClosed) return
 
     const { clock, log, address, createProbe = createHttpProbe } = this.#options
     this.#scheduler = new HealthCheckScheduler({
@@ -251,13 +260,19 @@ export class HealthCheckRunner {
       const state = this.#scheduler?.getStatus(parseHealthCheckKey(check)) ?? 'unknown'
       if (state === 'passing') this.#everPassed.add(check)
       if (state !== 'unknown') this.#awaited.delete(check)
-      const assumed = this.#awaited.has(check) ? (this.#options.getInherited?.()?.get(check) ?? 'failing') : 'pending'
-      states.set(check, state === 'unknown' ? assumed : state)
+      states.set(check, state === 'unknown' ? this.#getAssumedResult(check) : state)
     }
 
     this.#options.publishResults(states)
   }
 
+  /** Returns what is published for a health check that has no local result yet. */
+  #getAssumedResult(check: HealthCheckKey): HealthCheckResult {
+    if (!this.#awaited.has(check)) return 'pending'
+    return this.#options.getInherited?.()?.get(check) ?? 'failing'
+  }
+
+  /** Updates `#ignored`, and reports the finding if that set has changed. */
   #setIgnored(service: string, isIgnored: boolean): void {
     if (isIgnored === this.#ignored.has(service)) return
     if (isIgnored) this.#ignored.add(service)
@@ -279,15 +294,15 @@ export class HealthCheckRunner {
   #warnIfNeverPassed(service: string): void {
     const request = this.#requests.get(service)
     const isIgnored =
-      request?.markAnnouncing === true &&
+      request?.isAnnounced === true &&
       !this.#everPassed.has(request.check) &&
       this.#scheduler?.getStatus(parseHealthCheckKey(request.check)) === 'failing'
     this.#setIgnored(service, isIgnored)
     if (!isIgnored || this.#warned.has(service)) return
 
-    const { port, path } = parseHealthCheckKey(request.check)
     this.#warned.add(service)
 
+    const { port, path } = parseHealthCheckKey(request.check)
     const [namespace = '', name = ''] = service.split('/')
     const message =
       `Port ${port} (annotation healthCheckNodePort) has answered 200 on no node, so it is ignored. ` +

@@ -31,7 +31,11 @@ export function createHealthChecks(
 
   return {
     checks,
-    onEvent: (listener) => void (recordEvent = listener),
-    onFindings: (listener) => void (reportFindings = listener),
+    onEvent(listener) {
+      recordEvent = listener
+    },
+    onFindings(listener) {
+      reportFindings = listener
+    },
   }
 }

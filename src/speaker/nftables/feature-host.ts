@@ -28,26 +28,27 @@ export class NftablesFeatureHost {
   readonly #features: NftablesFeature[] = []
 
   constructor(options: NftablesFeatureHostOptions) {
-    const { metrics, clock, log } = options
+    const { metrics, clock } = options
     this.#options = options
-    this.#agent = new NftablesAgentClient({
-      ...options,
-      onChange: ({ code }) => {
-        if (code === 'writing') log.info('the nftables agent (container "nftables-agent") has written its rules')
-        else if (code !== 'starting') {
-          // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
-          const level = this.hooks.isOpen() && this.#findReportedError() ? 'warn' : 'info'
-          log[level](this.#agentError ?? '')
-        }
-        for (const feature of this.#features) feature.onAgentChange?.()
-      },
-    })
-
+    this.#agent = new NftablesAgentClient({ ...options, onChange: (state) => this.#onAgentChange(state) })
     this.hooks = new FeaturePlanHooks(this.#agent, clock)
 
     // A kernel that lacks an option for one default feature is no fault of the agent.
     const writesNothing = () => options.tables.every((table) => 'reason' in this.#agent.getTableState(table))
     registerNftablesAgentMetrics(metrics, () => (writesNothing() ? this.#agentError : this.#findReportedError()))
+  }
+
+  #onAgentChange({ code }: NftablesAgentClient['state']): void {
+    const { log } = this.#options
+    if (code === 'writing') {
+      log.info('the nftables agent (container "nftables-agent") has written its rules')
+    } else if (code !== 'starting') {
+      // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
+      const level = this.hooks.isOpen() && this.#findReportedError() ? 'warn' : 'info'
+      log[level](this.#agentError ?? '')
+    }
+
+    for (const feature of this.#features) feature.onAgentChange?.()
   }
 
   /** Creates a feature and passes it every plan. It must be called before the speaker starts. */
@@ -66,11 +67,15 @@ export class NftablesFeatureHost {
       const error = this.#findReportedError()
 
       // An agent that merely restarts between two polls is not reported.
-      const own = error !== null && errorBefore !== null ? [createFinding('nftablesAgentMissing', error)] : []
+      const findings = error !== null && errorBefore !== null ? [createFinding('nftablesAgentMissing', error)] : []
 
-      const statuses = this.#features.map((feature) => feature.pollStatus())
-      const fields = statuses.reduce<StatusFields>((all, status) => Object.assign(all, status.fields), {})
-      state.setFindings([...own, ...statuses.flatMap(({ findings }) => findings)], 'nftables-agent', fields)
+      const fields: StatusFields = {}
+      for (const feature of this.#features) {
+        const status = feature.pollStatus()
+        findings.push(...status.findings)
+        Object.assign(fields, status.fields)
+      }
+      state.setFindings(findings, 'nftables-agent', fields)
 
       timer = this.#options.clock.after(POLL_INTERVAL_MS, () => poll(error))
     }
@@ -93,7 +98,8 @@ export class NftablesFeatureHost {
     if (optional.size === 0) return this.#agentError
 
     const required = this.#options.tables.filter((table) => !optional.has(table))
-    return required.map((table) => this.#agent.getTableState(table)).find((state) => 'reason' in state)?.reason ?? null
+    const states = required.map((table) => this.#agent.getTableState(table))
+    return states.find((state) => 'reason' in state)?.reason ?? null
   }
 
   get #agentError(): string | null {

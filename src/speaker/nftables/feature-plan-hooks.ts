@@ -71,7 +71,11 @@ export class FeaturePlanHooks implements PlanHooks {
   async #writeFirstRules(): Promise<void> {
     await Promise.all(this.#features.flatMap((feature) => feature.waitUntilReady?.() ?? []))
     // A feature that has just become ready may have requested a replan, without which its entries are incomplete.
-    if (this.#isReplanPending) await new Promise<void>((resolve) => (this.#onPlanned = resolve))
+    if (this.#isReplanPending) {
+      await new Promise<void>((resolve) => {
+        this.#onPlanned = resolve
+      })
+    }
 
     this.#agent.start()
     await awaitWithTimeout(this.#clock, FIRST_RULES_TIMEOUT_MS, this.#agent.waitUntilWritten())

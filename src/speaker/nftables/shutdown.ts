@@ -28,7 +28,9 @@ export async function stopFeatures(
 ): Promise<void> {
   const { agent, isLastAgent } = context
   const firstAnswer = await isLastAgent?.()
-  if (firstAnswer) for (const feature of features) feature.prepareRemoval?.()
+  if (firstAnswer) {
+    for (const feature of features) feature.prepareRemoval?.()
+  }
 
   // A slow API server must not delay the handover. But if this is the last agent, no later process would remove the
   // rules. So after a timeout, a second and longer lookup runs during the handover.
@@ -49,10 +51,7 @@ async function removeRules({ agent, clock, log }: ShutdownContext): Promise<void
   }
 
   const error = 'reason' in agent.state ? agent.state.reason : `no answer within ${REMOVE_TIMEOUT_MS} ms`
-  log.warn(
-    'the nftables agent did not remove its rules; run "/nftables-agent --remove" from the speaker image on this node',
-    {
-      error,
-    },
-  )
+  const message =
+    'the nftables agent did not remove its rules; run "/nftables-agent --remove" from the speaker image on this node'
+  log.warn(message, { error })
 }
