@@ -33,6 +33,7 @@ export const DAEMONS: readonly DaemonCommand[] = [
         const { printMembers } = await import('./speaker/membership/memberlist-debug.ts')
         return await printMembers({ component: 'speaker', runDirectory: values['run-dir'] })
       }
+
       const { main } = await import('./speaker/main.ts')
       await main(values, [...warnings, ...listIgnoredEnvWarnings()])
     },

@@ -139,6 +139,7 @@ export class FreeAddressScanner {
   /** Marks the addresses of a Service as possibly changed and schedules a scan. */
   onServicePlanned(key: string): void {
     if (!this.#allocations) return
+
     this.#dirty.add(key)
     this.#scanJob.triggerAfter(SCAN_DEBOUNCE_MS)
   }
@@ -159,6 +160,7 @@ export class FreeAddressScanner {
       const due = this.#listDueAddresses().slice(0, PROBED_FREE_ADDRESSES_PER_POOL)
       this.#report()
       if (due.length === 0) break
+
       await Promise.all(due.map((address) => this.#probe(address)))
     }
   }
@@ -199,10 +201,12 @@ export class FreeAddressScanner {
   async #probeNewPools(): Promise<void> {
     const { macResolver, clock } = this.#options
     this.#isBursting = true
+
     while (this.#isStarted) {
       await this.#syncAllocations()
       const burst = this.#bursts.plan(clock.monotonicMs(), (pool) => this.#listBurstCandidates(pool))
       if (!burst) break
+
       const probes = burst.addresses.map(async (address) => {
         const link = this.#findProbeLink(address)
         const macs = link ? await macResolver.probeImmediately(address, link) : []
@@ -211,10 +215,12 @@ export class FreeAddressScanner {
         if (macs.length > 0) this.#record(address, { macs, atMs: Number.NEGATIVE_INFINITY })
       })
       await Promise.all(probes)
+
       this.#bursts.complete(burst)
       this.#report()
       this.#scanJob.triggerAfter(SCAN_DEBOUNCE_MS)
     }
+
     this.#isBursting = false
   }
 
@@ -234,10 +240,12 @@ export class FreeAddressScanner {
   async #syncAllocations(): Promise<void> {
     for (const key of this.#dirty) {
       this.#dirty.delete(key)
+
       const cached = this.#options.services.get(key)
       const addresses = cached ? getStatusAddresses(cached.service) : []
       this.#allocations?.setUnmanagedAddresses(key, addresses)
       for (const address of addresses) this.#results.delete(address)
+
       if (this.#timeSlicer.isExhausted) await this.#timeSlicer.waitForNextSlice()
     }
   }
@@ -277,11 +285,13 @@ export class FreeAddressScanner {
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       macs = await macResolver.probe(address, link)
       await this.#syncAllocations()
+
       const isAmbiguous = this.#hasReplied(address)
         ? macs.length === 0
         : macs.length > 0 && macs.every((mac) => macResolver.findNode(mac) !== null)
       if (!isAmbiguous || this.#allocations?.findUnmanagedUser(address, '')) break
     }
+
     this.#record(address, { macs, atMs: clock.monotonicMs() })
   }
 
@@ -326,9 +336,11 @@ export class FreeAddressScanner {
    */
   #listResponders(): readonly HostUsingPoolAddress[] {
     const counts = this.#countRepliesByMac()
+
     return [...this.#results].flatMap(([address, { macs }]): HostUsingPoolAddress | [] => {
       const [mac] = macs.toSorted((a, b) => (counts.get(a) ?? 0) - (counts.get(b) ?? 0))
       if (mac === undefined) return []
+
       const node = this.#options.macResolver.findNode(mac)
       return node === null ? { address, mac } : { address, mac, node }
     })

@@ -12,8 +12,8 @@ import type { Pool } from '../../model/pool/pool.ts'
  */
 export const MAX_PROBES_PER_BURST = 32
 /**
- * Maximum number of ARP/NDP probes per PROBE_BURST_RATE_WINDOW_MS in the bursts that check new pools for addresses in use. The
- * limit matters when pools are edited in a loop or a flapping link restarts the scan.
+ * Maximum number of ARP/NDP probes per PROBE_BURST_RATE_WINDOW_MS in the bursts that check new pools for addresses in
+ * use. The limit matters when pools are edited in a loop or a flapping link restarts the scan.
  */
 export const MAX_PROBES_PER_WINDOW = 8 * MAX_PROBES_PER_BURST
 export const PROBE_BURST_RATE_WINDOW_MS = 10_000
@@ -56,13 +56,16 @@ export class ProbeBurstPlanner {
   plan(nowMs: number, listCandidates: FreePoolAddressLister): ProbeBurst | null {
     const poolIds = this.#newIds.slice(0, MAX_PROBES_PER_BURST)
     this.#newIds = []
+
     this.#recentBursts = this.#recentBursts.filter(({ atMs }) => nowMs - atMs < PROBE_BURST_RATE_WINDOW_MS)
     const sent = this.#recentBursts.reduce((sum, { probes }) => sum + probes, 0)
     if (poolIds.length === 0 || sent + MAX_PROBES_PER_BURST > MAX_PROBES_PER_WINDOW) return null
+
     const lists = poolIds.flatMap((id) => this.#pools.get(id) ?? []).flatMap(listCandidates)
     // Round robin, so that the first address of every pool comes before the second of any.
     const rounds = Array.from({ length: MAX_PROBES_PER_BURST }, (_, at) => lists.flatMap((list) => list[at] ?? []))
     const addresses = rounds.flat().slice(0, MAX_PROBES_PER_BURST)
+
     this.#recentBursts = [...this.#recentBursts, { atMs: nowMs, probes: addresses.length }]
     return { poolIds, addresses }
   }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * FIFO queue for all ARP/NDP and data path probes that a running speaker sends. The speakers share one rate limit
- * through time slots, so that a cluster sends at most five probes per second, apart from the bursts in docs/reference/network-traffic.md.
+ * through time slots, so that a cluster sends at most five probes per second, apart from the bursts in
+ * docs/reference/network-traffic.md.
  */
 import { AddressProbe, type AddressProbeOptions } from '../../l2/address-probe.ts'
 import { filterExcludedLinks, type InterfaceNamePattern, isUsableWithCarrier } from '../../l2/interface-filter.ts'
@@ -100,9 +101,11 @@ export class ProbeQueue {
    */
   probe(ip: string, link: Link, isRoutine = false): Promise<ReadonlySet<string>> {
     if (!this.#isClosed && !this.canProbe(ip, link)) return Promise.resolve(new Set())
+
     const sent = this.#queue.then(() => this.#send(ip, link))
     const endsAtNextSlot = isRoutine && this.#options.liveSpeakers().size <= SMALL_CLUSTER_SIZE
     const replies = sent.then((probe) => (probe ? this.#collect(probe, endsAtNextSlot) : new Set<string>()))
+
     this.#queue = endsAtNextSlot ? replies : sent
     return replies
   }
@@ -115,6 +118,7 @@ export class ProbeQueue {
     this.#readReplies(link.index) // Earlier replies must not be attributed to this probe.
     const probe = this.#isClosed ? null : this.#transmit(ip, link)
     if (!probe) return new Set()
+
     await sleep(this.#options.clock, BURST_REPLY_TIMEOUT_MS)
     return this.#finish(probe)
   }
@@ -143,12 +147,14 @@ export class ProbeQueue {
     const hasUnusedSlot = this.#options.clock.monotonicMs() - this.#unusedSlotMs <= SLOT_REUSE_MS
     this.#unusedSlotMs = Number.NEGATIVE_INFINITY
     if (!hasUnusedSlot) await this.#rateLimiter.waitForSlot()
+    // After `close`, the promise never resolves, which stops the caller.
     if (this.#isClosed) return await new Promise(() => {})
     return !hasUnusedSlot
   }
 
   #transmit(ip: string, link: Link): PendingProbe | null {
     if (!this.#getSender(link)?.sendProbe(ip)) return null
+
     const probe = { ip, linkIndex: link.index, macs: new Set<string>() }
     this.#pending.add(probe)
     return probe
@@ -174,6 +180,7 @@ export class ProbeQueue {
     for (const { ip, mac } of this.#senders.get(linkIndex)?.readReplies() ?? []) {
       for (const probe of this.#pending) {
         if (probe.ip !== ip || probe.linkIndex !== linkIndex || probe.macs.size >= MAX_REPLIES_PER_PROBE) continue
+
         // Another interface of this node may be in the same network.
         if (!this.#options.links.list().some((link) => link.mac === mac)) probe.macs.add(mac)
       }
@@ -184,6 +191,7 @@ export class ProbeQueue {
   #getSender({ index }: Link): AddressProbe | null {
     const link = this.links.find((one) => one.index === index)
     if (!link) return null
+
     const { probeSources, openPort, log } = this.#options
     const sender =
       this.#senders.get(index) ??
@@ -195,9 +203,11 @@ export class ProbeQueue {
   #invalidateLinks(): void {
     const before = JSON.stringify(this.#links)
     this.#links = null
+
     // Keep the sockets unless a relevant link changed: Pod links change constantly, and closing a socket discards its
     // replies.
     if (!this.#isClosed && (this.#senders.size === 0 || before === JSON.stringify(this.links))) return
+
     for (const [index, sender] of this.#senders) {
       this.#readReplies(index)
       sender.close()

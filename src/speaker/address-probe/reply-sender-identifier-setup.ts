@@ -21,6 +21,7 @@ export function createProbeReplySenderIdentifier({ view, membership, ...deps }: 
   const { node } = view
   const shared = { clock, openPort: openArpNdpProbeSocket, ...deps, node }
   const probeQueue = new ProbeQueue({ ...shared, liveSpeakers: () => view.members() })
+
   // Cached because every reply needs it and building it takes milliseconds with a thousand members.
   let macs: ReadonlyMap<string, readonly string[]> | null = null
   membership?.onChange(() => (macs = null))
@@ -33,6 +34,7 @@ export function createProbeReplySenderIdentifier({ view, membership, ...deps }: 
     )
     return macs
   }
+
   const nodes = () => view.configuration.model?.nodes ?? new Map()
   return {
     probeQueue,

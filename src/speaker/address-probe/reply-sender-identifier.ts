@@ -68,7 +68,8 @@ const RETRY_DELAY_MS = 200
 /** Time after which the Nodes are probed again to resolve a MAC address. */
 const MAC_CACHE_TTL_MS = 300_000
 /**
- * Time for which an ARP/NDP reply counts towards classifying its sender as a proxy ARP router (MIN_ADDRESSES_TO_ASSUME_PROXY_ARP).
+ * Time for which an ARP/NDP reply counts towards classifying its sender as a proxy ARP router
+ * (MIN_ADDRESSES_TO_ASSUME_PROXY_ARP).
  */
 const PROXY_ARP_WINDOW_MS = 900_000
 const MAX_OBSERVED_HOSTS = 1024
@@ -93,7 +94,10 @@ export class ProbeReplySenderIdentifier {
     this.#options = options
   }
 
-  /** Whether an external host may really be a Node with MetalLB's speaker. Its replies are then no evidence of proxy ARP. */
+  /**
+   * Whether an external host may really be a Node with MetalLB's speaker. The replies of such a host are then no
+   * evidence of proxy ARP.
+   */
   get isMigrating(): boolean {
     return this.#options.isMigrating?.() ?? false
   }
@@ -120,6 +124,7 @@ export class ProbeReplySenderIdentifier {
    */
   async whoHas(ip: string, link: Link, options: ResolveOptions = {}): Promise<ProbeResponders> {
     const macs = await this.probe(ip, link, options)
+
     const nodes = new Set(macs.flatMap((mac) => this.#resolveNode(mac) ?? []))
     return { nodes: [...nodes].toSorted(), externalHosts: macs.filter((mac) => !this.isNodeOrProxy(mac)) }
   }
@@ -131,6 +136,7 @@ export class ProbeReplySenderIdentifier {
   async probe(ip: string, link: Link, { isRoutine = false }: ResolveOptions = {}): Promise<readonly string[]> {
     const { probeQueue, clock } = this.#options
     const macs = [...(await probeQueue.probe(ip, link, isRoutine))].toSorted()
+
     const nowMs = clock.monotonicMs()
     const unpublished = macs
       .filter((mac) => this.#findPublisher(mac) === null)
@@ -140,6 +146,7 @@ export class ProbeReplySenderIdentifier {
         setEvictingOldest(ips, { key: ip, value: nowMs, maxSize: MIN_ADDRESSES_TO_ASSUME_PROXY_ARP })
       }
     }
+
     const unknown = unpublished.filter(({ lastResolvedMs }) => nowMs - lastResolvedMs >= MAC_CACHE_TTL_MS)
     if (unknown.length > 0) await this.#sweepNodes(link)
     for (const host of unknown) host.lastResolvedMs = nowMs
@@ -157,10 +164,12 @@ export class ProbeReplySenderIdentifier {
     { needsConfirmation, ...options }: ConfirmOptions,
   ): Promise<ProbeResponders> {
     let responders = await this.whoHas(ip, link, options)
+
     const [host] = responders.externalHosts
     if (host !== undefined && !this.isMigrating && needsConfirmation(responders)) {
       await this.identifyHost({ ip, mac: host, link: link.name })
     }
+
     for (let attempts = 1; attempts < MAX_PROBE_ATTEMPTS && needsConfirmation(responders); attempts++) {
       await sleep(this.#options.clock, RETRY_DELAY_MS)
       responders = await this.whoHas(ip, link, { ...options, isRoutine: false })
@@ -170,20 +179,23 @@ export class ProbeReplySenderIdentifier {
 
   /**
    * Finds out whether a host that replies for `ip` on the interface `link` is a Node or an ARP proxy, after which
-   * `isNodeOrProxy` has the result. Calls during a running one only wait for it, which bounds the probes that forged
-   * frames can cause.
+   * `isNodeOrProxy` has the result. While one identification is running, further calls only wait for it. This bounds
+   * the probes that forged frames can cause.
    */
   identifyHost({ ip, mac, link: name }: ArpProxy & Readonly<{ ip: string }>): Promise<void> {
     const link = this.#options.probeQueue.links.find((one) => one.name === name)
     const address = parseIp(ip)
     if (!link || !address || !this.canProbe(ip, link)) return Promise.resolve()
+
     this.#identification ??= this.#probeAdjacent(address, mac, link).finally(() => (this.#identification = null))
     return this.#identification
   }
 
   /**
-   * A speaker may have too few addresses to recognize a proxy, but the proxy's route also covers others of the same /29.
-   * A firewall or another cluster may really have those, so they count only if a reply is late (Linux's `proxy_delay`).
+   * Probes four other addresses of the same /29 to find out whether the host is an ARP proxy. A speaker may have too few
+   * addresses of its own to recognize a proxy, but the proxy's route also covers the adjacent addresses. A firewall or
+   * another cluster may really have the adjacent addresses, so they count only if a reply is late (Linux's
+   * `proxy_delay`).
    */
   async #probeAdjacent({ family, bits }: Ip, mac: string, link: Link): Promise<void> {
     const { probeQueue, clock } = this.#options
@@ -191,9 +203,11 @@ export class ProbeReplySenderIdentifier {
     const probes = adjacent.map(async (ip) => ([...(await probeQueue.probe(ip, link))].includes(mac) ? [ip] : []))
     const answered = (await Promise.all(probes)).flat()
     if (answered.length === 0) return
+
     await this.#sweepNodes(link)
     const promptReplies = await Promise.all(answered.map((ip) => probeQueue.probeImmediately(ip, link)))
     if (promptReplies.every((macs) => macs.has(mac))) return
+
     const { ips } = this.#getOrAddHost(mac, link)
     for (const key of [formatIp({ family, bits }), ...answered]) {
       setEvictingOldest(ips, { key, value: clock.monotonicMs(), maxSize: MIN_ADDRESSES_TO_ASSUME_PROXY_ARP })
@@ -298,6 +312,7 @@ export class ProbeReplySenderIdentifier {
    */
   async #probeNodes(link: Link): Promise<void> {
     const { node, nodes, getPublishedMacs, probeQueue } = this.#options
+
     const isOnLink = (address: Ip) =>
       findOnLinkInterface(
         address,
@@ -309,12 +324,14 @@ export class ProbeReplySenderIdentifier {
       const address = hasNoNetwork ? addresses[0] : addresses.find(isOnLink)
       return address && name !== node ? { name, address, isKnown: Boolean(known.get(name)?.length) } : []
     })
+
     const control = others.find(({ isKnown }) => isKnown)
     const targets = others.filter((one) => one === control || !one.isKnown)
     while (targets.length > 0) {
       const batch = targets.splice(0, MAX_CONCURRENT_NODE_PROBES)
       await Promise.all(batch.map(({ name, address }) => this.#probeNode(name, address, link)))
     }
+
     // Mark the discovered Nodes as resolved, or the first reply of each would restart the sweep.
     const nowMs = this.#options.clock.monotonicMs()
     for (const one of this.#hosts.values()) if (one.link === link.name && one.nodes.size > 0) one.lastResolvedMs = nowMs
@@ -322,12 +339,14 @@ export class ProbeReplySenderIdentifier {
 
   async #probeNode(node: string, address: Ip, link: Link): Promise<readonly string[]> {
     const macs = [...(await this.#options.probeQueue.probe(formatIp(address), link))]
+
     // The Node's address may have moved to another host, or the Node may have been deleted.
     const all = this.#options.nodes()
     for (const [mac, { nodes }] of this.#hosts) {
       if (macs.length > 0 && !macs.includes(mac)) nodes.delete(node)
       for (const name of nodes) if (!all.has(name)) nodes.delete(name)
     }
+
     for (const mac of macs) {
       const host = this.#getOrAddHost(mac, link)
       if (host.nodes.size < MIN_ADDRESSES_TO_ASSUME_PROXY_ARP) host.nodes.add(node)
