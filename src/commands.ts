@@ -43,12 +43,20 @@ export const DAEMONS: readonly DaemonCommand[] = [
 
 /** Runs the daemon or CLI subcommand that `argv` names. `argv` has the format of `process.argv`. */
 export function dispatchCommand(argv: readonly string[]): void {
-  const [, , name = '', ...args] = argv[2] === 'help' ? [...argv.toSpliced(2, 1), '--help'] : argv
+  // `metallb help NAME` means `metallb NAME --help`.
+  const words = argv.slice(2)
+  const [name = '', ...args] = words[0] === 'help' ? [...words.slice(1), '--help'] : words
+
   // bin/metallb is also linked as the kubectl plugin, which offers no daemons.
   const isPlugin = process.env['METALLB_PROGRAM']?.startsWith('kubectl') ?? false
-  const daemon = isPlugin ? undefined : DAEMONS.find((one) => one.name === name)
-  if (daemon) ignoreStdioWriteErrors()
-  runInBackground('metallb', daemon ? exitWhenDone(daemon.start(args)) : runCliCommand(argv))
+  const daemon = isPlugin ? undefined : DAEMONS.find((candidate) => candidate.name === name)
+  if (!daemon) {
+    runInBackground('metallb', runCliCommand(argv))
+    return
+  }
+
+  ignoreStdioWriteErrors()
+  runInBackground('metallb', exitWhenDone(daemon.start(args)))
 }
 
 /**

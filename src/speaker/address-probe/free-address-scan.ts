@@ -157,7 +157,10 @@ export class FreeAddressScanner {
   async #run(): Promise<void> {
     while (this.#isStarted) {
       await this.#syncAllocations()
-      const due = this.#listDueAddresses().slice(0, PROBED_FREE_ADDRESSES_PER_POOL)
+
+      const wanted = this.#listWantedAddresses()
+      this.#dropResultsExcept(wanted)
+      const due = this.#listDueAddresses(wanted).slice(0, PROBED_FREE_ADDRESSES_PER_POOL)
       this.#report()
       if (due.length === 0) break
 
@@ -167,34 +170,57 @@ export class FreeAddressScanner {
 
   /** Determines the networks and pools that this speaker scans. */
   #syncNetworks(): void {
-    const { node, networks, listInterfaceAddresses, mayBurst, services } = this.#options
+    const { networks, listInterfaceAddresses } = this.#options
     const model = this.#options.model()
     this.#model = model
     this.#networks = model ? networks(model) : []
     this.#interfaceAddresses = model ? listInterfaceAddresses(model) : []
     this.#prefixes = this.#networks.flatMap(({ prefix }) => parseCidr(prefix) ?? [])
-    // The first address represents the network because it is never a probe's source address, which must differ from the
-    // target.
-    this.#burstNetworks = this.#prefixes.filter(
-      (one) => model && mayBurst(one, model) && this.#findProbeLink(formatIp({ family: one.family, bits: one.first })),
-    )
+    this.#burstNetworks = model ? this.#prefixes.filter((network) => this.#canBurst(network, model)) : []
+
     const advertised = model ? buildL2AdvertisementScope(model).pools : []
-    const pools = advertised.filter((pool) => this.#prefixes.some((network) => doesPoolOverlapNetwork(pool, network)))
-    if (!isDeepStrictEqual(pools, this.#allocations?.pools ?? [])) {
-      this.#allocations = pools.length === 0 ? null : new AllocationTable(pools)
-      for (const key of this.#allocations ? services.keys() : []) this.#dirty.add(key)
-    }
-    const excluded = buildExcludedAddresses(model, this.#networks, { interfaces: [[node, this.#interfaceAddresses]] })
-    // A pool of only a name server's address assigns it unless another host replies, so it is probed like a free one.
-    const unprobed = excluded.entries().filter(([, { kind, isDedicated }]) => !(isDedicated && kind === 'nameServer'))
-    this.#allocations?.setExcluded(new Map(unprobed))
-    this.#bursts.setPools(
-      pools.filter((pool) => this.#burstNetworks.some((network) => doesPoolOverlapNetwork(pool, network))),
-    )
+    const pools = selectPoolsInNetworks(advertised, this.#prefixes)
+    this.#setScannedPools(pools)
+    this.#updateExcludedAddresses()
+    this.#bursts.setPools(selectPoolsInNetworks(pools, this.#burstNetworks))
+
     if (this.#networks.length > 0) this.#syncJob.triggerAfter(RESYNC_INTERVAL_MS + SYNC_DEBOUNCE_MS)
     this.#report()
     if (!this.#isBursting) runInBackground('probing new pools', this.#probeNewPools())
     this.#scanJob.triggerAfter(SCAN_DEBOUNCE_MS)
+  }
+
+  #canBurst(network: Cidr, model: ConfigModel): boolean {
+    if (!this.#options.mayBurst(network, model)) return false
+
+    // The first address represents the network because it is never a probe's source address, which must differ from the
+    // target.
+    const firstAddress = formatIp({ family: network.family, bits: network.first })
+    return this.#findProbeLink(firstAddress) !== null
+  }
+
+  /** Replaces the allocation table if the pools have changed. `#syncAllocations` then fills the new table. */
+  #setScannedPools(pools: readonly Pool[]): void {
+    if (isDeepStrictEqual(pools, this.#allocations?.pools ?? [])) return
+    if (pools.length === 0) {
+      this.#allocations = null
+      return
+    }
+
+    this.#allocations = new AllocationTable(pools)
+    for (const key of this.#options.services.keys()) this.#dirty.add(key)
+  }
+
+  /** Excludes the infrastructure addresses from the scan, because the controller does not allocate them. */
+  #updateExcludedAddresses(): void {
+    const excluded = buildExcludedAddresses(this.#model, this.#networks, {
+      interfaces: [[this.#options.node, this.#interfaceAddresses]],
+    })
+
+    // If a pool consists of only a name server's address, the controller assigns that address unless another host
+    // replies. Such an address is therefore probed like a free one.
+    const unprobed = excluded.entries().filter(([, { kind, isDedicated }]) => !(isDedicated && kind === 'nameServer'))
+    this.#allocations?.setExcluded(new Map(unprobed))
   }
 
   /** Probes new pools in bursts. Runs concurrently with `#run`, whose rate-limited probes can take many seconds. */
@@ -250,26 +276,38 @@ export class FreeAddressScanner {
     }
   }
 
-  /** Drops obsolete probe results and returns the addresses to probe, those without a result first. */
-  #listDueAddresses(): readonly string[] {
-    const allocations = this.#allocations
-    const isScanned = (ip: Ip | undefined) =>
-      ip && allocations?.findPool(ip) && this.#prefixes.some((one) => isIpInCidrPrefix(one, ip))
-    const nextFree = (allocations?.pools ?? []).flatMap(({ name }) =>
-      this.#listNextFree(name, PROBED_FREE_ADDRESSES_PER_POOL).flat(),
-    )
-    const next = nextFree.filter(isScanned).map(formatIp)
+  /** Returns the addresses that need a probe result: the next free ones, and the free ones that have replied. */
+  #listWantedAddresses(): ReadonlySet<string> {
+    const pools = this.#allocations?.pools ?? []
+    const nextFree = pools.flatMap(({ name }) => this.#listNextFree(name, PROBED_FREE_ADDRESSES_PER_POOL).flat())
+    const nextScanned = nextFree.filter((ip) => this.#isScanned(ip)).map(formatIp)
+
     const replied = [...this.#results.keys()].filter((address) => this.#hasReplied(address))
-    const stillFree = replied.filter(
-      (address) => isScanned(parseIp(address)) && !allocations?.findUnmanagedUser(address, ''),
-    )
-    const wanted = new Set([...next, ...stillFree])
-    for (const address of this.#results.keys()) if (!wanted.has(address)) this.#results.delete(address)
+    const stillFree = replied.filter((address) => this.#isScanned(parseIp(address)) && !this.#isAllocated(address))
+
+    return new Set([...nextScanned, ...stillFree])
+  }
+
+  #dropResultsExcept(wanted: ReadonlySet<string>): void {
+    for (const address of this.#results.keys()) {
+      if (!wanted.has(address)) this.#results.delete(address)
+    }
+  }
+
+  /** Returns the addresses to probe: first the wanted ones without a result, then those whose result has expired. */
+  #listDueAddresses(wanted: ReadonlySet<string>): readonly string[] {
     const nowMs = this.#options.clock.monotonicMs()
-    const expired = [...this.#results].flatMap(([address, { atMs }]) =>
-      nowMs - atMs >= RESULT_TTL_MS ? [address] : [],
-    )
-    return [...wanted.difference(this.#results), ...expired]
+    const expired = [...this.#results].filter(([, { atMs }]) => nowMs - atMs >= RESULT_TTL_MS)
+    return [...wanted.difference(this.#results), ...expired.map(([address]) => address)]
+  }
+
+  #isScanned(ip: Ip | undefined): boolean {
+    if (!ip || !this.#allocations?.findPool(ip)) return false
+    return this.#prefixes.some((network) => isIpInCidrPrefix(network, ip))
+  }
+
+  #isAllocated(address: string): boolean {
+    return Boolean(this.#allocations?.findUnmanagedUser(address, ''))
   }
 
   /**
@@ -280,7 +318,11 @@ export class FreeAddressScanner {
   async #probe(address: string): Promise<void> {
     const { macResolver, clock } = this.#options
     const link = this.#findProbeLink(address)
-    if (!link) return this.#record(address, { macs: [], atMs: clock.monotonicMs() })
+    if (!link) {
+      this.#record(address, { macs: [], atMs: clock.monotonicMs() })
+      return
+    }
+
     let macs: readonly string[] = []
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       macs = await macResolver.probe(address, link)
@@ -289,7 +331,7 @@ export class FreeAddressScanner {
       const isAmbiguous = this.#hasReplied(address)
         ? macs.length === 0
         : macs.length > 0 && macs.every((mac) => macResolver.findNode(mac) !== null)
-      if (!isAmbiguous || this.#allocations?.findUnmanagedUser(address, '')) break
+      if (!isAmbiguous || this.#isAllocated(address)) break
     }
 
     this.#record(address, { macs, atMs: clock.monotonicMs() })
@@ -312,21 +354,26 @@ export class FreeAddressScanner {
    * otherwise not get its address back after a change of its pool.
    */
   #record(address: string, { macs, atMs }: ScanResult): void {
-    if (this.#allocations?.findUnmanagedUser(address, '')) return
-    const fits = () => {
-      const counts = this.#countRepliesByMac()
-      const replied = [...this.#results.values()].filter((one) => one.macs.length > 0).length
-      return (
-        replied < MAX_REPORTED_EXTERNAL_HOSTS &&
-        macs.some((mac) => (counts.get(mac) ?? 0) < MAX_REPORTED_ADDRESSES_PER_MAC)
-      )
-    }
-    this.#results.set(address, { macs: macs.length === 0 || this.#hasReplied(address) || fits() ? macs : [], atMs })
+    if (this.#isAllocated(address)) return
+
+    const isKept = macs.length === 0 || this.#hasReplied(address) || this.#fitsIntoReport(macs)
+    this.#results.set(address, { macs: isKept ? macs : [], atMs })
+  }
+
+  /** Returns whether the report has room for one more address, to which these MAC addresses have replied. */
+  #fitsIntoReport(macs: readonly string[]): boolean {
+    const replied = [...this.#results.values()].filter((result) => result.macs.length > 0)
+    if (replied.length >= MAX_REPORTED_EXTERNAL_HOSTS) return false
+
+    const counts = this.#countRepliesByMac()
+    return macs.some((mac) => (counts.get(mac) ?? 0) < MAX_REPORTED_ADDRESSES_PER_MAC)
   }
 
   #countRepliesByMac(): ReadonlyMap<string, number> {
     const counts = new Map<string, number>()
-    for (const { macs } of this.#results.values()) for (const mac of macs) counts.set(mac, (counts.get(mac) ?? 0) + 1)
+    for (const { macs } of this.#results.values()) {
+      for (const mac of macs) counts.set(mac, (counts.get(mac) ?? 0) + 1)
+    }
     return counts
   }
 
@@ -356,4 +403,8 @@ export class FreeAddressScanner {
       probedPools: this.#bursts.probedPools,
     })
   }
+}
+
+function selectPoolsInNetworks(pools: readonly Pool[], networks: readonly Cidr[]): readonly Pool[] {
+  return pools.filter((pool) => networks.some((network) => doesPoolOverlapNetwork(pool, network)))
 }

@@ -61,9 +61,11 @@ export class ProbeBurstPlanner {
     const sent = this.#recentBursts.reduce((sum, { probes }) => sum + probes, 0)
     if (poolIds.length === 0 || sent + MAX_PROBES_PER_BURST > MAX_PROBES_PER_WINDOW) return null
 
-    const lists = poolIds.flatMap((id) => this.#pools.get(id) ?? []).flatMap(listCandidates)
     // Round robin, so that the first address of every pool comes before the second of any.
-    const rounds = Array.from({ length: MAX_PROBES_PER_BURST }, (_, at) => lists.flatMap((list) => list[at] ?? []))
+    const pools = poolIds.flatMap((id) => this.#pools.get(id) ?? [])
+    const lists = pools.flatMap(listCandidates)
+    const listRound = (round: number) => lists.flatMap((list) => list[round] ?? [])
+    const rounds = Array.from({ length: MAX_PROBES_PER_BURST }, (_, round) => listRound(round))
     const addresses = rounds.flat().slice(0, MAX_PROBES_PER_BURST)
 
     this.#recentBursts = [...this.#recentBursts, { atMs: nowMs, probes: addresses.length }]

@@ -4,6 +4,7 @@
  * through time slots, so that a cluster sends at most five probes per second, apart from the bursts in
  * docs/reference/network-traffic.md.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { AddressProbe, type AddressProbeOptions } from '../../l2/address-probe.ts'
 import { filterExcludedLinks, type InterfaceNamePattern, isUsableWithCarrier } from '../../l2/interface-filter.ts'
 import { type Clock, sleep } from '../../lib/clock.ts'
@@ -153,7 +154,8 @@ export class ProbeQueue {
   }
 
   #transmit(ip: string, link: Link): PendingProbe | null {
-    if (!this.#getSender(link)?.sendProbe(ip)) return null
+    const isSent = this.#getSender(link)?.sendProbe(ip)
+    if (!isSent) return null
 
     const probe = { ip, linkIndex: link.index, macs: new Set<string>() }
     this.#pending.add(probe)
@@ -165,7 +167,10 @@ export class ProbeQueue {
     if (endsAtNextSlot) {
       await this.#rateLimiter.waitForSlot(ROUTINE_REPLY_WAIT_MS)
       this.#unusedSlotMs = clock.monotonicMs()
-    } else await sleep(clock, REPLY_TIMEOUT_MS)
+    } else {
+      await sleep(clock, REPLY_TIMEOUT_MS)
+    }
+
     return this.#finish(probe)
   }
 
@@ -182,14 +187,15 @@ export class ProbeQueue {
         if (probe.ip !== ip || probe.linkIndex !== linkIndex || probe.macs.size >= MAX_REPLIES_PER_PROBE) continue
 
         // Another interface of this node may be in the same network.
-        if (!this.#options.links.list().some((link) => link.mac === mac)) probe.macs.add(mac)
+        const isLocalMac = this.#options.links.list().some((link) => link.mac === mac)
+        if (!isLocalMac) probe.macs.add(mac)
       }
     }
   }
 
   /** Returns the probe sender of a link, creating it if needed, or null if the link no longer exists. */
   #getSender({ index }: Link): AddressProbe | null {
-    const link = this.links.find((one) => one.index === index)
+    const link = this.links.find((candidate) => candidate.index === index)
     if (!link) return null
 
     const { probeSources, openPort, log } = this.#options
@@ -201,12 +207,15 @@ export class ProbeQueue {
   }
 
   #invalidateLinks(): void {
-    const before = JSON.stringify(this.#links)
+    const previousLinks = this.#links
     this.#links = null
 
     // Keep the sockets unless a relevant link changed: Pod links change constantly, and closing a socket discards its
     // replies.
-    if (!this.#isClosed && (this.#senders.size === 0 || before === JSON.stringify(this.links))) return
+    if (!this.#isClosed) {
+      if (this.#senders.size === 0) return
+      if (isDeepStrictEqual(previousLinks, this.links)) return
+    }
 
     for (const [index, sender] of this.#senders) {
       this.#readReplies(index)

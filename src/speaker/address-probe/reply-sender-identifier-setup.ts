@@ -24,14 +24,14 @@ export function createProbeReplySenderIdentifier({ view, membership, ...deps }: 
 
   // Cached because every reply needs it and building it takes milliseconds with a thousand members.
   let macs: ReadonlyMap<string, readonly string[]> | null = null
-  membership?.onChange(() => (macs = null))
+  membership?.onChange(() => {
+    macs = null
+  })
   const getPublishedMacs = () => {
-    macs ??= new Map(
-      membership?.speakerList
-        .members()
-        .filter(isLiveMember)
-        .map(({ name, meta }) => [name, decodeSpeakerMetadata(meta)?.macs ?? []]),
-    )
+    if (!macs) {
+      const liveMembers = membership?.speakerList.members().filter(isLiveMember) ?? []
+      macs = new Map(liveMembers.map(({ name, meta }) => [name, decodeSpeakerMetadata(meta)?.macs ?? []]))
+    }
     return macs
   }
 

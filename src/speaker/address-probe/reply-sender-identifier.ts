@@ -110,7 +110,8 @@ export class ProbeReplySenderIdentifier {
   /** Returns the local link whose network contains the address (canonical text), or null if there is none. */
   findLink(ip: string): Link | null {
     const parsed = parseIp(ip)
-    return (parsed && findOnLinkInterface(parsed, this.#options.probeQueue.links)?.link) ?? null
+    if (!parsed) return null
+    return findOnLinkInterface(parsed, this.#options.probeQueue.links)?.link ?? null
   }
 
   /** Returns whether a probe for the address can be sent on the link. If not, the absence of replies is meaningless. */
@@ -135,7 +136,8 @@ export class ProbeReplySenderIdentifier {
    */
   async probe(ip: string, link: Link, { isRoutine = false }: ResolveOptions = {}): Promise<readonly string[]> {
     const { probeQueue, clock } = this.#options
-    const macs = [...(await probeQueue.probe(ip, link, isRoutine))].toSorted()
+    const replies = await probeQueue.probe(ip, link, isRoutine)
+    const macs = [...replies].toSorted()
 
     const nowMs = clock.monotonicMs()
     const unpublished = macs
@@ -150,7 +152,7 @@ export class ProbeReplySenderIdentifier {
     const unknown = unpublished.filter(({ lastResolvedMs }) => nowMs - lastResolvedMs >= MAC_CACHE_TTL_MS)
     if (unknown.length > 0) await this.#sweepNodes(link)
     for (const host of unknown) host.lastResolvedMs = nowMs
-    if (unpublished.length > 0) this.#countProxies()
+    if (unpublished.length > 0) this.#updateProxyCount()
     return macs
   }
 
@@ -183,11 +185,13 @@ export class ProbeReplySenderIdentifier {
    * the probes that forged frames can cause.
    */
   identifyHost({ ip, mac, link: name }: ArpProxy & Readonly<{ ip: string }>): Promise<void> {
-    const link = this.#options.probeQueue.links.find((one) => one.name === name)
+    const link = this.#options.probeQueue.links.find((candidate) => candidate.name === name)
     const address = parseIp(ip)
     if (!link || !address || !this.canProbe(ip, link)) return Promise.resolve()
 
-    this.#identification ??= this.#probeAdjacent(address, mac, link).finally(() => (this.#identification = null))
+    this.#identification ??= this.#probeAdjacent(address, mac, link).finally(() => {
+      this.#identification = null
+    })
     return this.#identification
   }
 
@@ -200,7 +204,10 @@ export class ProbeReplySenderIdentifier {
   async #probeAdjacent({ family, bits }: Ip, mac: string, link: Link): Promise<void> {
     const { probeQueue, clock } = this.#options
     const adjacent = [1n, 2n, 3n, 4n].map((offset) => formatIp({ family, bits: bits ^ offset }))
-    const probes = adjacent.map(async (ip) => ([...(await probeQueue.probe(ip, link))].includes(mac) ? [ip] : []))
+    const probes = adjacent.map(async (ip) => {
+      const macs = await probeQueue.probe(ip, link)
+      return macs.has(mac) ? [ip] : []
+    })
     const answered = (await Promise.all(probes)).flat()
     if (answered.length === 0) return
 
@@ -212,12 +219,13 @@ export class ProbeReplySenderIdentifier {
     for (const key of [formatIp({ family, bits }), ...answered]) {
       setEvictingOldest(ips, { key, value: clock.monotonicMs(), maxSize: MIN_ADDRESSES_TO_ASSUME_PROXY_ARP })
     }
-    this.#countProxies()
+    this.#updateProxyCount()
   }
 
   /** Sends one burst probe, bypassing the rate limit, and returns the MAC addresses that replied, sorted. */
   async probeImmediately(ip: string, link: Link): Promise<readonly string[]> {
-    return [...(await this.#options.probeQueue.probeImmediately(ip, link))].toSorted()
+    const macs = await this.#options.probeQueue.probeImmediately(ip, link)
+    return [...macs].toSorted()
   }
 
   /** Returns the name of the Node that is known to have this MAC address, or null if there is none. */
@@ -231,14 +239,19 @@ export class ProbeReplySenderIdentifier {
    */
   async isNodeResponding(node: string, link: Link, family: Ip['family']): Promise<boolean> {
     const addresses = this.#options.nodes().get(node)?.addresses ?? []
-    const address = addresses.find((one) => one.family === family) ?? addresses[0]
-    const macs = address ? await this.#probeNode(node, address, link) : []
+    const address = addresses.find((ip) => ip.family === family) ?? addresses[0]
+    if (!address) return false
+
+    const macs = await this.#probeNode(node, address, link)
     return macs.some((mac) => this.#resolveNode(mac) === node)
   }
 
   /** Probes the addresses in turn, and returns whether any gets a reply, which shows that this node's link works. */
   async isAnyResponding(ips: readonly string[], link: Link): Promise<boolean> {
-    for (const ip of ips) if ((await this.#options.probeQueue.probe(ip, link)).size > 0) return true
+    for (const ip of ips) {
+      const macs = await this.#options.probeQueue.probe(ip, link)
+      if (macs.size > 0) return true
+    }
     return false
   }
 
@@ -250,11 +263,12 @@ export class ProbeReplySenderIdentifier {
 
   /** Returns the ARP proxies: hosts that recently replied for many addresses. */
   listProxies(): readonly ArpProxy[] {
-    const found = [...this.#hosts].filter(([mac, one]) => this.#isProxy(one) && this.#resolveNode(mac) === null)
+    const found = [...this.#hosts].filter(([mac, host]) => this.#isProxy(host) && this.#resolveNode(mac) === null)
     return found.map(([mac, { link }]) => ({ mac, link })).toSorted((a, b) => (a.mac < b.mac ? -1 : 1))
   }
 
-  #countProxies(): void {
+  /** Recounts the ARP proxies, and calls the listener if their number has grown. */
+  #updateProxyCount(): void {
     const before = this.#proxyCount
     this.#proxyCount = this.listProxies().length
     if (this.#proxyCount > before) this.#onProxyFound()
@@ -266,8 +280,10 @@ export class ProbeReplySenderIdentifier {
    */
   #isProxy({ nodes, ips, isImpersonating }: ObservedHost): boolean {
     const nowMs = this.#options.clock.monotonicMs()
-    const { length } = [...ips.values()].filter((atMs) => nowMs - atMs < PROXY_ARP_WINDOW_MS)
-    return length + nodes.size >= MIN_ADDRESSES_TO_ASSUME_PROXY_ARP || (isImpersonating && length > 0)
+    const recentReplies = [...ips.values()].filter((atMs) => nowMs - atMs < PROXY_ARP_WINDOW_MS).length
+
+    if (isImpersonating && recentReplies > 0) return true
+    return recentReplies + nodes.size >= MIN_ADDRESSES_TO_ASSUME_PROXY_ARP
   }
 
   /**
@@ -275,58 +291,47 @@ export class ProbeReplySenderIdentifier {
    * Node.
    */
   #resolveNode(mac: string): string | null {
+    const publisher = this.#findPublisher(mac)
+    if (publisher !== null) return publisher
+
     const host = this.#hosts.get(mac)
-    const [first = null, second] = host?.nodes ?? []
-    return this.#findPublisher(mac) ?? (second === undefined && !host?.isImpersonating ? first : null)
+    if (!host || host.isImpersonating || host.nodes.size > 1) return null
+
+    const [node = null] = host.nodes
+    return node
   }
 
   #findPublisher(mac: string): string | null {
-    for (const [node, macs] of this.#options.getPublishedMacs()) if (macs.includes(mac)) return node
+    for (const [node, macs] of this.#options.getPublishedMacs()) {
+      if (macs.includes(mac)) return node
+    }
     return null
   }
 
   #getOrAddHost(mac: string, { name }: Link): ObservedHost {
-    const fresh = {
+    const host = this.#hosts.get(mac) ?? {
       isImpersonating: false,
       nodes: new Set<string>(),
       ips: new Map(),
       link: name,
       lastResolvedMs: Number.NEGATIVE_INFINITY,
     }
-    const value = this.#hosts.get(mac) ?? fresh
-    setEvictingOldest(this.#hosts, { key: mac, value, maxSize: MAX_OBSERVED_HOSTS })
-    return value
+    setEvictingOldest(this.#hosts, { key: mac, value: host, maxSize: MAX_OBSERVED_HOSTS })
+    return host
   }
 
+  /** Probes the Nodes on a link, or joins the sweep that is already running there. */
   #sweepNodes(link: Link): Promise<void> {
-    const sweep =
-      this.#nodeSweeps.get(link.index) ?? this.#probeNodes(link).finally(() => this.#nodeSweeps.delete(link.index))
+    const running = this.#nodeSweeps.get(link.index)
+    if (running) return running
+
+    const sweep = this.#probeNodes(link).finally(() => this.#nodeSweeps.delete(link.index))
     this.#nodeSweeps.set(link.index, sweep)
     return sweep
   }
 
-  /**
-   * Probes the Nodes whose speakers publish no MAC addresses. One Node with known MAC addresses is probed as a control,
-   * because an ARP proxy replies for it too. Nodes on other networks are skipped because a router may reply for them,
-   * unless this node has no on-link network either.
-   */
   async #probeNodes(link: Link): Promise<void> {
-    const { node, nodes, getPublishedMacs, probeQueue } = this.#options
-
-    const isOnLink = (address: Ip) =>
-      findOnLinkInterface(
-        address,
-        probeQueue.links.filter((one) => listAttachedNetworks([one]).length > 0),
-      ) !== null
-    const hasNoNetwork = !nodes().get(node)?.addresses.some(isOnLink)
-    const known = getPublishedMacs()
-    const others = [...nodes().values()].flatMap(({ name, addresses }) => {
-      const address = hasNoNetwork ? addresses[0] : addresses.find(isOnLink)
-      return address && name !== node ? { name, address, isKnown: Boolean(known.get(name)?.length) } : []
-    })
-
-    const control = others.find(({ isKnown }) => isKnown)
-    const targets = others.filter((one) => one === control || !one.isKnown)
+    const targets = this.#listNodesToProbe()
     while (targets.length > 0) {
       const batch = targets.splice(0, MAX_CONCURRENT_NODE_PROBES)
       await Promise.all(batch.map(({ name, address }) => this.#probeNode(name, address, link)))
@@ -334,17 +339,44 @@ export class ProbeReplySenderIdentifier {
 
     // Mark the discovered Nodes as resolved, or the first reply of each would restart the sweep.
     const nowMs = this.#options.clock.monotonicMs()
-    for (const one of this.#hosts.values()) if (one.link === link.name && one.nodes.size > 0) one.lastResolvedMs = nowMs
+    for (const host of this.#hosts.values()) {
+      if (host.link === link.name && host.nodes.size > 0) host.lastResolvedMs = nowMs
+    }
+  }
+
+  /**
+   * Returns the Nodes whose speakers publish no MAC addresses. One Node with known MAC addresses is added as a control,
+   * because an ARP proxy replies for it too. Nodes on other networks are skipped because a router may reply for them,
+   * unless this node has no on-link network either.
+   */
+  #listNodesToProbe(): Readonly<{ name: string; address: Ip }>[] {
+    const { node, nodes, getPublishedMacs, probeQueue } = this.#options
+    const linksWithNetwork = probeQueue.links.filter((link) => listAttachedNetworks([link]).length > 0)
+    const isOnLink = (address: Ip) => findOnLinkInterface(address, linksWithNetwork) !== null
+    const hasNoNetwork = !nodes().get(node)?.addresses.some(isOnLink)
+
+    const publishedMacs = getPublishedMacs()
+    const otherNodes = [...nodes().values()].flatMap(({ name, addresses }) => {
+      const address = hasNoNetwork ? addresses[0] : addresses.find(isOnLink)
+      if (!address || name === node) return []
+      return { name, address, isKnown: Boolean(publishedMacs.get(name)?.length) }
+    })
+
+    const control = otherNodes.find(({ isKnown }) => isKnown)
+    return otherNodes.filter((other) => other === control || !other.isKnown)
   }
 
   async #probeNode(node: string, address: Ip, link: Link): Promise<readonly string[]> {
-    const macs = [...(await this.#options.probeQueue.probe(formatIp(address), link))]
+    const replies = await this.#options.probeQueue.probe(formatIp(address), link)
+    const macs = [...replies]
 
     // The Node's address may have moved to another host, or the Node may have been deleted.
-    const all = this.#options.nodes()
+    const existingNodes = this.#options.nodes()
     for (const [mac, { nodes }] of this.#hosts) {
       if (macs.length > 0 && !macs.includes(mac)) nodes.delete(node)
-      for (const name of nodes) if (!all.has(name)) nodes.delete(name)
+      for (const name of nodes) {
+        if (!existingNodes.has(name)) nodes.delete(name)
+      }
     }
 
     for (const mac of macs) {
@@ -363,13 +395,11 @@ export class ProbeReplySenderIdentifier {
     const { getPublishedMacs, nodes, findGateway } = this.#options
     const published = getPublishedMacs().get(node) ?? []
     if (published.length > 0) return published.includes(mac)
+
     const gateway = findGateway?.(mac) ?? null
-    return (
-      gateway === null ||
-      (nodes()
-        .get(node)
-        ?.addresses.some((one) => formatIp(one) === gateway) ??
-        false)
-    )
+    if (gateway === null) return true
+
+    const addresses = nodes().get(node)?.addresses ?? []
+    return addresses.some((ip) => formatIp(ip) === gateway)
   }
 }
