@@ -10,7 +10,13 @@ import type { BgpDialOptions, BgpPeerConfig, BgpPeerStatus } from '../../bgp/pee
 import { getBgpPeerNameOfSession } from '../../bgp/peer-rename-tracker.ts'
 import { Job } from '../../daemon/job.ts'
 import { OperationalError } from '../../lib/errors.ts'
-import type { BgpListenOptions, BgpSockets, BgpStream, OtherProcessTcpConnection } from '../../net/bgp-sockets.ts'
+import type {
+  BgpListenOptions,
+  BgpSockets,
+  BgpStream,
+  OtherProcessTcpConnection,
+  BgpDialOptions as SocketDialOptions,
+} from '../../net/bgp-sockets.ts'
 import { parseIp } from '../../net/ip.ts'
 import {
   describeBgpSessionConflict,
@@ -127,7 +133,7 @@ export class OtherDaemonBgpSessionDetector {
   }
 
   /** Connects to a peer. Throws OperationalError `bgpSessionConflict` if another daemon has a session with that peer. */
-  async #dialUnlessConflicting(sockets: BgpSockets, dial: BgpDialOptions): Promise<BgpStream> {
+  async #dialUnlessConflicting(sockets: BgpSockets, dial: SocketDialOptions): Promise<BgpStream> {
     const expectedEndpoints = this.#findEndpoints(dial)
     const connectionsBefore = this.#refresh(this.#listEstablished())
     if (this.#hasConflict(expectedEndpoints, connectionsBefore)) throw createConflictError(expectedEndpoints)
