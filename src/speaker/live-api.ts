@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements the speaker's part of the live API: its BGP sessions, on-demand TCP probes, and the endpoints of the features. */
+/**
+ * Implements the speaker's part of the live API: its BGP sessions, on-demand TCP probes, and the endpoints of the
+ * features.
+ */
 import type { TcpProbeResult } from '../diagnostics/tcp-probe-result.ts'
 import type { KubeApi } from '../kube/api.ts'
 import { SERVICES } from '../kube/api-resources.ts'

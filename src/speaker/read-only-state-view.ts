@@ -46,8 +46,8 @@ export type SpeakerStateView = Readonly<{
   /** Returns another node that is known to advertise the Service's routes to a BGP peer, or null if there is none. */
   findOtherBgpSender(service: string): string | null
   /**
-   * Runs a plan query for the Service with this key, or returns null if the Service is unknown. The query's dependencies
-   * are recorded, so the Service is replanned when the result may change.
+   * Runs a plan query for the Service with this key, or returns null if the Service is unknown. The query's
+   * dependencies are recorded, so the Service is replanned when the result may change.
    */
   query<Result>(service: string, query: PlanQuery<Result>): Result | null
   /** Returns whether an address lies in one of the networks that a node has published in the memberlist. */

@@ -196,9 +196,9 @@ export class ProbeReplySenderIdentifier {
   }
 
   /**
-   * Probes four other addresses of the same /29 to find out whether the host is an ARP proxy. A speaker may have too few
-   * addresses of its own to recognize a proxy, but the proxy's route also covers the adjacent addresses. A firewall or
-   * another cluster may really have the adjacent addresses, so they count only if a reply is late (Linux's
+   * Probes four other addresses of the same /29 to find out whether the host is an ARP proxy. A speaker may have too
+   * few addresses of its own to recognize a proxy, but the proxy's route also covers the adjacent addresses. A firewall
+   * or another cluster may really have the adjacent addresses, so they count only if a reply is late (Linux's
    * `proxy_delay`).
    */
   async #probeAdjacent({ family, bits }: Ip, mac: string, link: Link): Promise<void> {
@@ -275,8 +275,8 @@ export class ProbeReplySenderIdentifier {
   }
 
   /**
-   * Returns whether a host is an ARP proxy. A speaker may probe fewer than MIN_ADDRESSES_TO_ASSUME_PROXY_ARP addresses, so
-   * impersonating a Node is also sufficient evidence.
+   * Returns whether a host is an ARP proxy. A speaker may probe fewer than MIN_ADDRESSES_TO_ASSUME_PROXY_ARP addresses,
+   * so impersonating a Node is also sufficient evidence.
    */
   #isProxy({ nodes, ips, isImpersonating }: ObservedHost): boolean {
     const nowMs = this.#options.clock.monotonicMs()

@@ -132,7 +132,9 @@ export class OtherDaemonBgpSessionDetector {
     this.#job.close()
   }
 
-  /** Connects to a peer. Throws OperationalError `bgpSessionConflict` if another daemon has a session with that peer. */
+  /**
+   * Connects to a peer. Throws OperationalError `bgpSessionConflict` if another daemon has a session with that peer.
+   */
   async #dialUnlessConflicting(sockets: BgpSockets, dial: SocketDialOptions): Promise<BgpStream> {
     const expectedEndpoints = this.#findEndpoints(dial)
     const connectionsBefore = this.#refresh(this.#listEstablished())
@@ -177,7 +179,10 @@ export class OtherDaemonBgpSessionDetector {
     listen.onStream(stream)
   }
 
-  /** Runs the job. Only the job reports changes, because other refreshes may run while the sessions are being configured. */
+  /**
+   * Runs the job. Only the job reports changes, because other refreshes may run while the sessions are being
+   * configured.
+   */
   #refreshAndReport(): void {
     const hadUnreportedChange = this.#hasUnreportedChange
     this.#hasUnreportedChange = false
@@ -187,8 +192,8 @@ export class OtherDaemonBgpSessionDetector {
   }
 
   /**
-   * Updates the conflicts of all sessions, logs what is new, and schedules the job. Returns the TCP connections of other
-   * processes that it has found.
+   * Updates the conflicts of all sessions, logs what is new, and schedules the job. Returns the TCP connections of
+   * other processes that it has found.
    */
   #refresh(established: EstablishedSessions): readonly OtherProcessTcpConnection[] {
     const { connections, failure } = this.#listConnections()

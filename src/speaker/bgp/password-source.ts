@@ -104,7 +104,9 @@ export class BgpPasswordSource implements ObjectSource {
     return name === '' || this.#copied.has(name)
   }
 
-  /** Ends the wait of a BGPPeer. Returns its event, preceded by a placeholder Secret if its password is still missing. */
+  /**
+   * Ends the wait of a BGPPeer. Returns its event, preceded by a placeholder Secret if its password is still missing.
+   */
   #release(name: string): ObjectWatchEvent[] {
     const deferred = this.#deferred.get(name)
     if (!deferred) return []

@@ -48,7 +48,10 @@ export class CheckpointQuota {
     return !this.#omitted.has(metadata.namespace) || !TENANT_KINDS.includes(kind)
   }
 
-  /** Records that a row of `bytes` was written for the object. Deletes the rows of its namespace if they exceed the quota. */
+  /**
+   * Records that a row of `bytes` was written for the object. Deletes the rows of its namespace if they exceed the
+   * quota.
+   */
   charge(database: DatabaseSync, { kind, metadata: { namespace } }: KubeObject, bytes: number): void {
     if (!TENANT_KINDS.includes(kind)) return
 

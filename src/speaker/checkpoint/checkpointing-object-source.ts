@@ -55,7 +55,9 @@ export type CheckpointingObjectSourceOptions = Readonly<{
    * Called when the underlying source has delivered its first objects and the checkpointed ones are no longer in use.
    */
   onSynced(): void
-  /** Called after each write with its error, or with null and the namespaces that exceed their quota if it succeeded. */
+  /**
+   * Called after each write with its error, or with null and the namespaces that exceed their quota if it succeeded.
+   */
   onWrite?(error: string | null, omitted?: ReadonlySet<string>): void
 }>
 

@@ -299,7 +299,6 @@ export class HealthCheckRunner {
       this.#scheduler?.getStatus(parseHealthCheckKey(request.check)) === 'failing'
     this.#setIgnored(service, isIgnored)
     if (!isIgnored || this.#warned.has(service)) return
-
     this.#warned.add(service)
 
     const { port, path } = parseHealthCheckKey(request.check)

@@ -40,7 +40,10 @@ export class FailbackController {
     speakerList.onChange(() => this.#dispatch({ type: 'membersChanged', inherited: speakerList.predecessor?.failback }))
   }
 
-  /** Sets the listener that receives the `failbackPending` finding when hold-down begins, and an empty list when it ends. */
+  /**
+   * Sets the listener that receives the `failbackPending` finding when hold-down begins, and an empty list when it
+   * ends.
+   */
   onFindings(listener: (findings: readonly Finding[]) => void): void {
     this.#listener = listener
   }
@@ -80,7 +83,9 @@ export class FailbackController {
     this.#dispatch({ type: 'started', hasOtherOwner: this.#hasOtherOwner })
   }
 
-  /** Handles the current value of the local Node's metallb.io/failback annotation. Each new value ends the hold-down. */
+  /**
+   * Handles the current value of the local Node's metallb.io/failback annotation. Each new value ends the hold-down.
+   */
   handleFailbackRequest(request: string | null): void {
     const isNew = this.#lastRequest !== undefined && request !== null && request !== this.#lastRequest
     this.#lastRequest = request

@@ -60,7 +60,9 @@ export class NftablesFeatureHost {
     return feature
   }
 
-  /** Reports the status of the agent and the features now and after each poll, until the returned timer is cancelled. */
+  /**
+   * Reports the status of the agent and the features now and after each poll, until the returned timer is cancelled.
+   */
   report(state: Pick<ConfigurationStateReporter, 'setFindings'>): Timer {
     let timer: Timer
     const poll = (errorBefore: string | null) => {

@@ -12,8 +12,8 @@ export interface NftablesFeature extends PlanObserver {
   /** Resolves when the feature knows its first entries. Until then, the previous speaker's rules stay in effect. */
   waitUntilReady?(): Promise<void>
   /**
-   * Returns the table of a feature that is on by default. The speaker does not warn if that table cannot be written, and
-   * does not wait for a missing agent because of it.
+   * Returns the table of a feature that is on by default. The speaker does not warn if that table cannot be written,
+   * and does not wait for a missing agent because of it.
    */
   getOptionalTable?(): AgentTable | null
   /** Called when the state of the agent or of one of its tables has changed. */

@@ -345,7 +345,9 @@ function checkL2PoolsOnLink({ node, model, links, gateways = [] }: NodeCheckInpu
   return { message, pools: outside.map(({ name }) => name) }
 }
 
-/** Reports whether a link has no network of a pool's IP families, so that the node cannot know the subnet of its hosts. */
+/**
+ * Reports whether a link has no network of a pool's IP families, so that the node cannot know the subnet of its hosts.
+ */
 function isUnnumbered(link: Link, { blocks }: Pool): boolean {
   return !listAttachedNetworks([link]).some(({ family }) => blocks.some(({ range }) => range.family === family))
 }

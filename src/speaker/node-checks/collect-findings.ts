@@ -28,7 +28,6 @@ export function collectNodeFindings(
   const defaultLink = needsDefaultLink ? readDefaultRouteInterface() : null
 
   const { model } = configuration
-
   const findings = runNodeChecks({
     node,
     model,
