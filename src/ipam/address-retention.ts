@@ -106,6 +106,7 @@ export class AddressRetentionTracker {
     this.#nowMs = nowMs
     this.#monotonicMs = monotonicMs
     if (monotonicMs < this.#nextExpiryMs) return
+
     this.#nextExpiryMs = Number.POSITIVE_INFINITY
     for (const record of this.#listRetainedRecords()) {
       const expiryMs = this.#computeExpiryMs(record)
@@ -132,20 +133,24 @@ export class AddressRetentionTracker {
   load(records: readonly RetentionRecord[]): readonly string[] {
     const sorted = records.toSorted((a, b) => a.sinceMs - b.sinceMs)
     const restarted: string[] = []
+
     for (const record of sorted) {
       const ageMs = this.#nowMs - record.sinceMs
       const isImplausible = record.state === 'Retained' && (ageMs < 0 || ageMs >= record.retainMs)
       if (isImplausible) restarted.push(record.service)
+
       // Keep a timestamp that is in the future. If this clock is behind, an earlier timestamp would make the next
       // leader release the address too soon.
       const sinceMs = isImplausible ? Math.max(record.sinceMs, this.#nowMs) : record.sinceMs
       this.#set(record.service, { ...record, sinceMs }, isImplausible ? 0 : ageMs)
     }
+
     for (const { service: key } of sorted) {
       const service = this.#getService(key)
       if (!service) this.onServiceDeleted(key)
       else if (getStatusAddresses(service).length === 0) this.startRetention(key)
     }
+
     this.advance(this.#nowMs, this.#monotonicMs)
     return restarted
   }
@@ -262,12 +267,15 @@ export class AddressRetentionTracker {
   startRetention(key: string): void {
     const record = this.#table.reservations.getRecord(key)
     if (record?.state !== 'InUse') return
+
     const retainMs = this.#getRetainMs(record)
+
     for (const address of record.addresses) {
       for (const other of this.#table.reservations.listRetainedRecords(address)) {
         if (!canShareWithRetainedService(other, record)) this.#releaseAddress(other, address, `last used by ${key}`)
       }
     }
+
     this.#set(key, { ...record, state: retainMs > 0 ? 'Retained' : 'Remembered', sinceMs: this.#nowMs, retainMs })
     if (retainMs > 0) this.#enforceLimits(getNamespaceOfServiceKey(key))
   }
@@ -308,8 +316,10 @@ export class AddressRetentionTracker {
 
   #set(key: string, record: RetentionRecord | null, ageMs = 0): void {
     if (isDeepStrictEqual(this.#table.reservations.getRecord(key) ?? null, record)) return
+
     this.changed.add(key)
     this.#onFreed(this.#table.reservations.setRecord(key, record))
+
     const namespace = getNamespaceOfServiceKey(key)
     const namespaceKeys = this.#retainedByNamespace.get(namespace) ?? new Set()
     if (record?.state !== 'Retained') for (const keys of [this.#retained, namespaceKeys]) keys.delete(key)
@@ -317,8 +327,10 @@ export class AddressRetentionTracker {
       this.#retained.set(key, { startMs: this.#monotonicMs, ageMs })
       namespaceKeys.add(key)
     }
+
     if (namespaceKeys.size === 0) this.#retainedByNamespace.delete(namespace)
     else this.#retainedByNamespace.set(namespace, namespaceKeys)
+
     if (record?.state === 'Retained') this.#nextExpiryMs = Math.min(this.#nextExpiryMs, this.#computeExpiryMs(record))
   }
 }
@@ -327,12 +339,14 @@ function getSharingFields(service: Service): Pick<RetentionRecord, 'sharingKey' 
   const sharing = getSharingParams(service)
   const { sharingKey, ports } = sharing
   const backendKey = formatRecordedBackends(sharing)
-  // Cilium's namespaces have a limit of their own. If they counted, a sharer could list more until its record became
-  // unshared and superseded those of other Services.
+
+  // The namespaces of Cilium's cross-namespace annotation have a limit of their own, and do not count here. Otherwise
+  // a Service could list more namespaces until its record became unshared and superseded the records of its sharers.
   const chars = JSON.stringify([sharingKey, sharing.backendKey]).length
   if (!isSharing(sharing) || chars > MAX_SHARING_CHARS) return UNSHARED
-  // Record the sharing key regardless of the number of ports. Otherwise a sharer could add ports until its record
-  // superseded those of other Services.
+
+  // Record the sharing key regardless of the number of ports. Otherwise a Service could add ports until its record
+  // superseded the records of its sharers.
   const fitting = Math.floor((MAX_SHARING_CHARS - chars) / 'SCTP/65535,'.length)
   return { sharingKey, backendKey, ports: ports.slice(0, Math.max(fitting, 1)) }
 }

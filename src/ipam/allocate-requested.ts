@@ -64,19 +64,24 @@ export function validateAgainstPools(
       return createAllocateFailure(createControlPlaneAddressError(excluded))
     }
   }
+
   const pools = ips.map((ip) => table.findPool(ip))
   const outsidePools = ips.filter((_, i) => !pools[i])
   const [pool] = pools
   if (!pool || outsidePools.length > 0) return createAllocateFailure(createAddressInNoPoolError(ips, outsidePools))
+
   if (pools.some((other) => other !== pool)) {
     const names = pools.map((other) => other?.name ?? '')
     return createAllocateFailure(createAddressesInTwoPoolsError(ips, names))
   }
+
   const buggy = pool.avoidBuggyIps ? ips.find(isBuggyIp) : undefined
   if (buggy) return createAllocateFailure(createBuggyIpError(buggy, pool.name))
+
   const isHolder = () => ips.every((ip) => getStatusAddresses(service).includes(formatIp(ip)))
   const mismatch = checkServiceAllocation(pool, service, isHolder)
   if (mismatch !== null) return createAllocateFailure(createPoolExcludesServiceError(pool.name, mismatch, ips))
+
   return { ok: true, candidate: { pool: pool.name, ips, sharing } }
 }
 
@@ -94,6 +99,7 @@ export function checkAddressConflicts(
   candidate: CandidateAllocation,
 ): AllocateResult {
   const { service, reservation } = request
+
   for (const address of candidate.ips.map(formatIp)) {
     const user = table
       .listUnmanagedUsers(address)
@@ -101,14 +107,17 @@ export function checkAddressConflicts(
     if (user !== undefined && !getStatusAddresses(service).includes(address)) {
       return createAllocateFailure(createAddressOfOtherControllerError(service.key, address, user), [candidate.pool])
     }
+
     const reservationError = checkReservedOrRetained(table, request, address)
     if (reservationError) return createAllocateFailure(reservationError, [candidate.pool])
   }
+
   const conflict = table.findConflict(service.key, candidate, findServiceToEvict(table, request, candidate.ips))
   if (!conflict) return { ok: true, candidate }
   if (reservation?.service !== '' || isSharing(candidate.sharing) || conflict.type === 'port') {
     return createAllocateFailure(createSharingConflictError(service.key, candidate.sharing, conflict), [candidate.pool])
   }
+
   const [user = ''] = conflict.users
   const message = `${formatIp(conflict.ip)} of AddressReservation ${reservation.name} is in use by ${describeServiceForTenant(service.key, user)}. ${formatMoveCommandHint(user, service)}`
   return createAllocateFailure({ code: 'addressInUse', message }, [candidate.pool])
@@ -125,6 +134,7 @@ export function allocateRequested(
 ): AllocateResult {
   const found = checkRequested(table, request, ips)
   if (found.ok || !request.foreignAnnotation) return found
+
   const text = wrapMessage(
     found.error,
     (message) => `${endSentence(message)} The request is in annotation ${request.foreignAnnotation}.`,
@@ -137,11 +147,14 @@ function checkRequested(table: AllocationTable, request: AllocationRequest, ips:
   if (familySet !== null && toFamilySet(ips.map(({ family }) => family)) !== familySet) {
     return createAllocateFailure(createFamilyMismatchError(ips, familySet))
   }
+
   const validated = validateAgainstPools(table, request, ips)
   if (!validated.ok) return validated
   const { candidate } = validated
+
   if (pool !== '' && !table.poolNameMatches(pool, candidate.pool)) {
     return createAllocateFailure(createPoolMismatchError(ips, { actualPool: candidate.pool, requestedPool: pool }))
   }
+
   return checkAddressConflicts(table, request, candidate)
 }

@@ -43,6 +43,7 @@ import { canShareWithRetainedService } from './reservation-policy.ts'
  */
 export function findAllocation(table: AllocationTable, request: AllocationRequest): AllocateResult {
   if (request.chosen) return { ok: true, candidate: request.chosen }
+
   const now = searchPools(table, request)
   if (now.ok || !table.staleConfig) return now
   return preferStaleConfigError(table, request, { now, pending: searchPools(table.staleConfig.pending, request) })
@@ -53,8 +54,9 @@ type PartialAllocation = Readonly<{ kept: CandidateAllocation; family: IpFamily 
 
 /**
  * Returns the allocation `kept`, completed with an address of `family` from the same pool, or the error that prevents
- * that. The first address elects the Layer 2 owner, so the order is that of a new Service, with which this one may
- * share its addresses. Only a PreferDualStack Service that has lost nothing keeps its address first, as in MetalLB.
+ * that. The first address elects the Layer 2 owner. The addresses are therefore ordered as for a new Service, which may
+ * come to share them. As in MetalLB, the exception is a PreferDualStack Service that has lost no address: its existing
+ * address stays first.
  */
 export function findSecondAddress(
   table: AllocationTable,
@@ -66,11 +68,13 @@ export function findSecondAddress(
     const isAppended = family === 'ipv6' || (service.ipFamilyPolicy === 'PreferDualStack' && service.ingress.length < 2)
     return { ok: true, candidate: { ...kept, ips: isAppended ? [...kept.ips, second] : [second, ...kept.ips] } }
   }
+
   if (requested.ok && requested.ips.length > 0) {
     const found = allocateRequested(table, request, requested.ips)
     const [only, other] = requested.ips
     return found.ok && only && !other ? complete(only) : found
   }
+
   const second = chooseSecondAddress(table, request, { kept, family })
   if (second) return complete(second)
   return explainNoFreeAddress(table, { ...request, familySet: family }, table.resolvePoolName(kept.pool).slice(0, 1))
@@ -106,15 +110,18 @@ function chooseSecondAddress(
 
 function searchPools(table: AllocationTable, request: AllocationRequest): AllocateResult {
   const { service, requested, pool, familySet } = request
+
   if (table.pools.length === 0) return createAllocateFailure(createNoPoolsError())
   if (!requested.ok) return createAllocateFailure(requested.error)
   const oversized = checkNamespaceLabelsSize(table.pools, service)
   if (oversized) return createAllocateFailure(oversized)
   if (familySet === null) return createAllocateFailure(createUnknownFamilyError(service.headless))
+
   if (requested.ips.length > 0) return allocateRequested(table, request, requested.ips)
   if (familySet === 'dual' && service.ipFamilyPolicy === 'SingleStack') {
     return createAllocateFailure(createSingleStackMismatchError())
   }
+
   const candidate = reusePreviousAddresses(table, request)
   if (candidate) return { ok: true, candidate }
   return pool === '' ? allocateAutomatically(table, request) : allocateFromPool(table, request)
@@ -123,21 +130,25 @@ function searchPools(table: AllocationTable, request: AllocationRequest): Alloca
 function allocateFromPool(table: AllocationTable, request: AllocationRequest): AllocateResult {
   const pool = table.pool(request.pool)
   if (!pool) return createAllocateFailure(createUnknownPoolError(request.pool, getNames(table.pools)))
+
   const pools = table
     .resolvePoolName(pool.name)
     .filter((item) => checkServiceAllocation(item, request.service) === null)
   const mismatch = pools.length === 0 ? checkServiceAllocation(pool, request.service) : null
   if (mismatch !== null) return createAllocateFailure(createPoolExcludesServiceError(pool.name, mismatch))
+
   return chooseFromPools(table, request, pools) ?? explainNoFreeAddress(table, request, pools)
 }
 
 function allocateAutomatically(table: AllocationTable, request: AllocationRequest): AllocateResult {
   const groups = listAutoAssignPoolGroups(table.pools, request.service)
+
   // Cilium puts Services with one sharing key on one address, even if an earlier pool has a free one.
   for (const pool of request.sharing.otherNamespaces ? groups.flat() : []) {
     const found = chooseFromPools(table, request, [pool])
     if (found?.ok && found.candidate.ips.some((ip) => table.isAllocated(formatIp(ip)))) return found
   }
+
   let lastResort: AllocateResult | null = null
   for (const group of groups) {
     const found = chooseFromPools(table, request, group)
@@ -145,6 +156,7 @@ function allocateAutomatically(table: AllocationTable, request: AllocationReques
     lastResort = pickLeastDisruptive(table, lastResort, found)
   }
   if (lastResort) return lastResort
+
   const candidates = groups.flat()
   const isFull = candidates.some((pool) => hasPoolRequiredFamilies(table, request, pool))
   return isFull ? explainNoFreeAddress(table, request, candidates) : explainNoAutoAssignPool(table, request, candidates)
@@ -171,6 +183,7 @@ function chooseFromPools(
     const excluded = table.getExcluded(ip)
     return excluded?.isDedicated && !isIntendedUse(excluded, service)
   }
+
   for (const { name, allocation } of pools) {
     const ips = families.map((family) => table.findFirstUsable(name, family, sharing)).filter((ip) => ip !== null)
     if (ips.length === families.length) {
@@ -178,6 +191,7 @@ function chooseFromPools(
       if (!includesRetained(table, ips) && (allocation || !ips.some(isMeantForOthers))) return found
       lastResort = pickLeastDisruptive(table, lastResort, found)
     }
+
     const better = fallback === null || (fallback.ips[0]?.family !== primary && ips[0]?.family === primary)
     if (ips.length > 0 && better) fallback = { pool: name, ips, sharing }
   }

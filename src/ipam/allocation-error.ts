@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Defines the errors that explain why a Service gets no address. The codes are stable, and docs/reference/errors.md explains each
- * one. A message names both sides of a conflict unless one is in another namespace
+ * Defines the errors that explain why a Service gets no address. The codes are stable, and docs/reference/errors.md
+ * explains each one. A message names both sides of a conflict unless one is in another namespace
  * (model/service/tenant-redaction.ts), and ends with the smallest change that would fix the problem, if there is one.
  */
 
@@ -60,8 +60,8 @@ export type AllocationErrorCode = (typeof ALLOCATION_ERROR_CODES)[number]
 export type AllocationError = Diagnostic<AllocationErrorCode> & RedactableMessage
 
 /**
- * `redactedMessage` is present if the message quotes sharing keys. They help the owner of a Service, who can read its
- * Events, but must not reach logs, because anyone who knows a key can share the address.
+ * `redactedMessage` is present if the message quotes sharing keys. The keys help the owner of a Service, who can read
+ * its Events. They must not reach logs, because anyone who knows a key can share the address.
  */
 export type RedactableMessage = Readonly<{ message: string; redactedMessage?: string }>
 
@@ -74,7 +74,7 @@ export function wrapMessage(
 }
 
 const POOL_ANNOTATION = 'annotation metallb.io/address-pool'
-/** Follows a subject that names the Services of one address. */
+/** The end of a sentence whose subject is the Services that share one address. */
 export const BACKENDS_RULE =
   'must all use externalTrafficPolicy Cluster, or all use Local with the same selector. Alternatively, give each of them the annotation metallb.io/allow-different-backends: "true"'
 const SHARING_ANNOTATION = 'annotation metallb.io/allow-shared-ip'
@@ -218,6 +218,7 @@ export function createPoolExhaustedError(requestedPool: string, usages: readonly
       : ''
     return `Pool ${pool} is full${isOnlyFamily ? '' : ` in ${IP_FAMILY_NAMES[family]}`}, with ${assigned} of ${capacity} in use${others}`
   })
+
   const where = requestedPool === '' ? '' : ` in pool "${requestedPool}"`
   const message = `There are no available IPs${where}. ${joinPoolSentences(full)}Add addresses to ${requestedPool === '' ? 'a' : 'the'} pool.`
   return { code: 'poolExhausted', message }
@@ -288,10 +289,12 @@ export function createSharingConflictError(
   { ip, ...conflict }: SharingConflict & { ip: Ip },
 ): AllocationError {
   const address = formatIp(ip)
+
   if (conflict.type === 'port') {
     const message = `Port ${conflict.port} is already in use on "${address}" by ${describeServiceForTenant(service, conflict.user)}. Change the port, or request another address.`
     return { code: 'portInUse', message }
   }
+
   const { existing } = conflict
   const users = describeServicesForTenant(service, conflict.users)
   const mismatch = findSharingMismatch(sharing, existing)
@@ -299,11 +302,13 @@ export function createSharingConflictError(
     const remediation = describeHowToShare(sharing, existing)
     return { code: 'addressInUse', message: `${address} belongs to ${users.join(', ')}. ${remediation}` }
   }
+
   const found = `${service} cannot share an address with ${users.join(', ')}`
   if (mismatch === 'namespace') {
     const message = `${address} belongs to ${users.join(', ')}. ${CROSS_NAMESPACE_RULE}. Set that annotation, or request another address.`
     return { code: 'addressInUse', message }
   }
+
   if (mismatch === 'key') {
     const describe = (quote: (key: string) => string) =>
       conflict.users.some((user) => isInSameNamespace(service, user))
@@ -315,6 +320,7 @@ export function createSharingConflictError(
       redactedMessage: describe(() => '<redacted>'),
     }
   }
+
   const message = `${found}. The Services that share ${address} ${BACKENDS_RULE}.`
   return { code: 'trafficPolicyMismatch', message }
 }
