@@ -120,9 +120,14 @@ export class AddressRetentionTracker {
    * itself, or earlier if both clocks agree that it is over.
    */
   #computeExpiryMs({ service, sinceMs, retainMs }: RetentionRecord): number {
-    const { startMs = this.#monotonicMs, ageMs = 0 } = this.#retained.get(service) ?? {}
+    const retention = this.#retained.get(service)
+    const startMs = retention?.startMs ?? this.#monotonicMs
+    const ageMs = retention?.ageMs ?? 0
+
+    const afterFullPeriodMs = startMs + retainMs
+    const byMonotonicClockMs = afterFullPeriodMs - ageMs
     const byWallClockMs = this.#monotonicMs + sinceMs + retainMs - this.#nowMs
-    return Math.min(startMs + retainMs, Math.max(startMs + retainMs - ageMs, byWallClockMs))
+    return Math.min(afterFullPeriodMs, Math.max(byMonotonicClockMs, byWallClockMs))
   }
 
   /**
@@ -189,69 +194,84 @@ export class AddressRetentionTracker {
    * event if the new allocation ends the retention of an address.
    */
   onServiceConverged(service: Service, allocation: Allocation | null): readonly ServiceEvent[] {
-    const { key } = service
-    const { reservations } = this.#table
-    const before = reservations.getRecord(key)
-    const previous = getStatusAddresses(service)
-    const events = allocation
-      ? this.#reassignTo(
-          service,
-          allocation.ips.filter((address) => !hasAddressFromThisController(this.#table, service, address)),
-        )
-      : []
-    const retainMs = allocation ? (this.#table.pool(allocation.pool)?.retainMs ?? 0) : (before?.retainMs ?? 0)
-    // A reservation tracks its addresses itself.
-    const addresses = (allocation?.ips ?? previous.slice(0, 2)).filter(
-      (address) => reservations.findReservations(address).length === 0,
-    )
-    if (allocation ? retainMs === 0 || addresses.length === 0 : previous.length > 0 && addresses.length === 0) {
-      this.forget(key)
-    } else if (allocation || (!before && previous.length > 0)) {
-      const sorted = addresses.toSorted((a, b) => Number(a.includes(':')) - Number(b.includes(':')))
-      const sinceMs = before?.state === 'InUse' && before.addresses[0] === sorted[0] ? before.sinceMs : this.#nowMs
-      this.#set(key, {
-        service: key,
-        addresses: sorted,
-        state: 'InUse',
-        sinceMs,
-        retainMs,
-        ...getSharingFields(service),
-      })
+    if (!allocation) {
+      this.#onAddressesLost(service)
+      return []
     }
-    if (!allocation) this.startRetention(key)
+
+    const events = allocation.ips
+      .filter((address) => !hasAddressFromThisController(this.#table, service, address))
+      .flatMap((address) => this.#reassignTo(service, address) ?? [])
+
+    const retainMs = this.#table.pool(allocation.pool)?.retainMs ?? 0
+    const addresses = this.#omitReserved(allocation.ips)
+    if (retainMs === 0 || addresses.length === 0) this.forget(service.key)
+    else this.#recordInUse(service, addresses, retainMs)
+
     return events
   }
 
-  #reassignTo(service: Service, addresses: readonly string[]): readonly ServiceEvent[] {
-    return addresses.flatMap((address) => {
-      const others = this.#table.reservations
-        .listRetainedRecords(address)
-        .filter((record) => record.service !== service.key)
-      if (others.length === 0) return []
-      const request = parseAllocationRequest(service, this.#table)
-      const ended = others.filter(
-        (record) =>
-          record.service === getDisplacedService(request) || !canShareWithRetainedService(record, request.sharing),
-      )
-      for (const record of ended) this.#releaseAddress(record, address, `reassigned to ${service.key}`)
-      const isRequested =
-        getStatusAddresses(service).includes(address) || (request.requested.ok && request.requested.ips.length > 0)
-      const wasShared = this.#table.reservations
-        .listRetainedRecords(address)
-        .some((record) => record.service === service.key)
-      const automaticReason = wasShared
-        ? 'both Services had the address, and can no longer share it'
-        : 'no other address was free, so add addresses to the pool'
-      const reason = isRequested ? 'this Service requests it' : automaticReason
-      return ended.slice(0, 1).map((record): ServiceEvent => {
-        const owner = describeServiceForTenant(service.key, record.service)
-        const event = createWarningEvent(
-          'retainedAddressReassigned',
-          `${address} is no longer retained for ${owner}: ${reason}`,
-        )
-        return isRequested ? { ...event, type: 'Normal' } : event
-      })
-    })
+  /** Retains or remembers the addresses of a Service that has no allocation, and records them first if necessary. */
+  #onAddressesLost(service: Service): void {
+    const { key } = service
+    const previous = getStatusAddresses(service)
+    if (previous.length > 0) {
+      // A valid Service has at most two addresses, but a status may contain anything.
+      const addresses = this.#omitReserved(previous.slice(0, 2))
+      if (addresses.length === 0) this.forget(key)
+      else if (!this.#table.reservations.getRecord(key)) this.#recordInUse(service, addresses, 0)
+    }
+
+    this.startRetention(key)
+  }
+
+  /** Returns the addresses that are in no reservation. A reservation tracks its addresses itself. */
+  #omitReserved(addresses: readonly string[]): readonly string[] {
+    return addresses.filter((address) => this.#table.reservations.findReservations(address).length === 0)
+  }
+
+  /** Records that a Service has `addresses`. The timestamp is kept for as long as the first address stays the same. */
+  #recordInUse(service: Service, addresses: readonly string[], retainMs: number): void {
+    const { key } = service
+    const ipv4 = addresses.filter((address) => !address.includes(':'))
+    const ipv6 = addresses.filter((address) => address.includes(':'))
+    const sorted = [...ipv4, ...ipv6]
+
+    const before = this.#table.reservations.getRecord(key)
+    const sinceMs = before?.state === 'InUse' && before.addresses[0] === sorted[0] ? before.sinceMs : this.#nowMs
+    this.#set(key, { service: key, addresses: sorted, state: 'InUse', sinceMs, retainMs, ...getSharingFields(service) })
+  }
+
+  /**
+   * Ends the retention of `address` for the Services that `service` displaces or cannot share with. Returns the event
+   * that reports this, or null if no retention ended.
+   */
+  #reassignTo(service: Service, address: string): ServiceEvent | null {
+    const { reservations } = this.#table
+    const others = reservations.listRetainedRecords(address).filter((record) => record.service !== service.key)
+    if (others.length === 0) return null
+
+    const request = parseAllocationRequest(service, this.#table)
+    const ended = others.filter(
+      (record) =>
+        record.service === getDisplacedService(request) || !canShareWithRetainedService(record, request.sharing),
+    )
+    const [firstEnded] = ended
+    if (!firstEnded) return null
+
+    for (const record of ended) this.#releaseAddress(record, address, `reassigned to ${service.key}`)
+
+    const owner = describeServiceForTenant(service.key, firstEnded.service)
+    const createEvent = (reason: string) =>
+      createWarningEvent('retainedAddressReassigned', `${address} is no longer retained for ${owner}: ${reason}`)
+
+    const isRequested =
+      getStatusAddresses(service).includes(address) || (request.requested.ok && request.requested.ips.length > 0)
+    if (isRequested) return { ...createEvent('this Service requests it'), type: 'Normal' }
+
+    const wasShared = reservations.listRetainedRecords(address).some((record) => record.service === service.key)
+    if (wasShared) return createEvent('both Services had the address, and can no longer share it')
+    return createEvent('no other address was free, so add addresses to the pool')
   }
 
   #releaseAddress(record: RetentionRecord, address: string, reason: string): void {
@@ -287,10 +307,10 @@ export class AddressRetentionTracker {
   #enforceLimits(namespace: string): void {
     const namespaceKeys = this.#retainedByNamespace.get(namespace) ?? new Set()
     const { perNamespace } = this.#retained.size > HIGH_WATERMARK.total ? HIGH_WATERMARK : MAX_RETAINED_DELETED_SERVICES
-    const [oldest] =
-      namespaceKeys.size > perNamespace || this.#retained.size > MAX_RETAINED_DELETED_SERVICES.total
-        ? namespaceKeys
-        : []
+    const isOverLimit = namespaceKeys.size > perNamespace || this.#retained.size > MAX_RETAINED_DELETED_SERVICES.total
+    if (!isOverLimit) return
+
+    const [oldest] = namespaceKeys
     const reason = `the retention limit is reached, with ${namespaceKeys.size} in its namespace and ${this.#retained.size} in total`
     if (oldest !== undefined) this.#endRetention(oldest, reason)
   }
@@ -318,20 +338,33 @@ export class AddressRetentionTracker {
     if (isDeepStrictEqual(this.#table.reservations.getRecord(key) ?? null, record)) return
 
     this.changed.add(key)
-    this.#onFreed(this.#table.reservations.setRecord(key, record))
+    const freedPools = this.#table.reservations.setRecord(key, record)
+    this.#onFreed(freedPools)
+
+    if (record?.state === 'Retained') {
+      if (!this.#retained.has(key)) this.#addRetained(key, ageMs)
+      this.#nextExpiryMs = Math.min(this.#nextExpiryMs, this.#computeExpiryMs(record))
+    } else {
+      this.#removeRetained(key)
+    }
+  }
+
+  #addRetained(key: string, ageMs: number): void {
+    this.#retained.set(key, { startMs: this.#monotonicMs, ageMs })
 
     const namespace = getNamespaceOfServiceKey(key)
     const namespaceKeys = this.#retainedByNamespace.get(namespace) ?? new Set()
-    if (record?.state !== 'Retained') for (const keys of [this.#retained, namespaceKeys]) keys.delete(key)
-    else if (!this.#retained.has(key)) {
-      this.#retained.set(key, { startMs: this.#monotonicMs, ageMs })
-      namespaceKeys.add(key)
-    }
+    namespaceKeys.add(key)
+    this.#retainedByNamespace.set(namespace, namespaceKeys)
+  }
 
-    if (namespaceKeys.size === 0) this.#retainedByNamespace.delete(namespace)
-    else this.#retainedByNamespace.set(namespace, namespaceKeys)
+  #removeRetained(key: string): void {
+    this.#retained.delete(key)
 
-    if (record?.state === 'Retained') this.#nextExpiryMs = Math.min(this.#nextExpiryMs, this.#computeExpiryMs(record))
+    const namespace = getNamespaceOfServiceKey(key)
+    const namespaceKeys = this.#retainedByNamespace.get(namespace)
+    namespaceKeys?.delete(key)
+    if (namespaceKeys?.size === 0) this.#retainedByNamespace.delete(namespace)
   }
 }
 
@@ -347,6 +380,6 @@ function getSharingFields(service: Service): Pick<RetentionRecord, 'sharingKey' 
 
   // Record the sharing key regardless of the number of ports. Otherwise a Service could add ports until its record
   // superseded the records of its sharers.
-  const fitting = Math.floor((MAX_SHARING_CHARS - chars) / 'SCTP/65535,'.length)
-  return { sharingKey, backendKey, ports: ports.slice(0, Math.max(fitting, 1)) }
+  const maxPorts = Math.floor((MAX_SHARING_CHARS - chars) / 'SCTP/65535,'.length)
+  return { sharingKey, backendKey, ports: ports.slice(0, Math.max(maxPorts, 1)) }
 }

@@ -114,7 +114,9 @@ export function checkAddressConflicts(
 
   const conflict = table.findConflict(service.key, candidate, findServiceToEvict(table, request, candidate.ips))
   if (!conflict) return { ok: true, candidate }
-  if (reservation?.service !== '' || isSharing(candidate.sharing) || conflict.type === 'port') {
+
+  const isReservedForAnyService = reservation?.service === ''
+  if (!isReservedForAnyService || isSharing(candidate.sharing) || conflict.type === 'port') {
     return createAllocateFailure(createSharingConflictError(service.key, candidate.sharing, conflict), [candidate.pool])
   }
 

@@ -46,7 +46,9 @@ export function findAllocation(table: AllocationTable, request: AllocationReques
 
   const now = searchPools(table, request)
   if (now.ok || !table.staleConfig) return now
-  return preferStaleConfigError(table, request, { now, pending: searchPools(table.staleConfig.pending, request) })
+
+  const pending = searchPools(table.staleConfig.pending, request)
+  return preferStaleConfigError(table, request, { now, pending })
 }
 
 /** An allocation of one address, and the other IP family. */
@@ -71,8 +73,8 @@ export function findSecondAddress(
 
   if (requested.ok && requested.ips.length > 0) {
     const found = allocateRequested(table, request, requested.ips)
-    const [only, other] = requested.ips
-    return found.ok && only && !other ? complete(only) : found
+    const [firstIp] = requested.ips
+    return found.ok && firstIp && requested.ips.length === 1 ? complete(firstIp) : found
   }
 
   const second = chooseSecondAddress(table, request, { kept, family })
@@ -88,24 +90,32 @@ function chooseSecondAddress(
   request: AllocationRequest,
   { kept, family }: PartialAllocation,
 ): Ip | null {
-  const findPairedAddress = (ip: Ip) => {
-    for (const holder of table.listHolders(formatIp(ip))) {
-      const other = table.getAllocation(holder)?.ips.find((address) => address !== formatIp(ip))
-      if (other) return parseIp(other)
-    }
-    return null
-  }
-  const [paired] = kept.ips.map(findPairedAddress)
   // `checkAddressConflicts` lets a request override a retention in its namespace, but nobody requested this address.
   const isRetainedForOther = (ip: Ip) =>
     table.reservations
       .listRetainedRecords(formatIp(ip))
       .some((record) => record.service !== request.service.key && !canShareWithRetainedService(record, kept.sharing))
+
+  const [keptIp] = kept.ips
+  const paired = keptIp && findPairedAddress(table, keptIp)
   if (paired && !isRetainedForOther(paired) && checkAddressConflicts(table, request, { ...kept, ips: [paired] }).ok) {
     return paired
   }
-  const first = table.findFirstUsable(kept.pool, family, kept.sharing)
-  return (first && findPairedAddress(first) && table.findUnclaimed(kept.pool, family)) ?? first
+
+  const firstUsable = table.findFirstUsable(kept.pool, family, kept.sharing)
+  if (!firstUsable || !findPairedAddress(table, firstUsable)) return firstUsable
+
+  // The first usable address is half of another pair, so an unclaimed address is better.
+  return table.findUnclaimed(kept.pool, family) ?? firstUsable
+}
+
+/** Returns the other address of the first dual-stack Service that has `ip`, or null if there is no such Service. */
+function findPairedAddress(table: AllocationTable, ip: Ip): Ip | null {
+  for (const holder of table.listHolders(formatIp(ip))) {
+    const other = table.getAllocation(holder)?.ips.find((address) => address !== formatIp(ip))
+    if (other) return parseIp(other)
+  }
+  return null
 }
 
 function searchPools(table: AllocationTable, request: AllocationRequest): AllocateResult {
@@ -144,9 +154,11 @@ function allocateAutomatically(table: AllocationTable, request: AllocationReques
   const groups = listAutoAssignPoolGroups(table.pools, request.service)
 
   // Cilium puts Services with one sharing key on one address, even if an earlier pool has a free one.
-  for (const pool of request.sharing.otherNamespaces ? groups.flat() : []) {
-    const found = chooseFromPools(table, request, [pool])
-    if (found?.ok && found.candidate.ips.some((ip) => table.isAllocated(formatIp(ip)))) return found
+  if (request.sharing.otherNamespaces) {
+    for (const pool of groups.flat()) {
+      const found = chooseFromPools(table, request, [pool])
+      if (found?.ok && found.candidate.ips.some((ip) => table.isAllocated(formatIp(ip)))) return found
+    }
   }
 
   let lastResort: AllocateResult | null = null
@@ -177,27 +189,29 @@ function chooseFromPools(
   const { service, sharing, familySet } = request
   const families = familySet === null ? [] : listFamilies(familySet)
   const primary = getPrimaryFamily(service.ipFamilies)
-  let fallback: CandidateAllocation | null = null
-  let lastResort: AllocateResult | null = null
   const isMeantForOthers = (ip: Ip) => {
     const excluded = table.getExcluded(ip)
     return excluded?.isDedicated && !isIntendedUse(excluded, service)
   }
 
+  let lastResort: AllocateResult | null = null
+  let singleFamily: CandidateAllocation | null = null
   for (const { name, allocation } of pools) {
     const ips = families.map((family) => table.findFirstUsable(name, family, sharing)).filter((ip) => ip !== null)
     if (ips.length === families.length) {
       const found = { ok: true, candidate: { pool: name, ips, sharing } } as const
-      if (!includesRetained(table, ips) && (allocation || !ips.some(isMeantForOthers))) return found
+      const isLastResort = includesRetained(table, ips) || (!allocation && ips.some(isMeantForOthers))
+      if (!isLastResort) return found
       lastResort = pickLeastDisruptive(table, lastResort, found)
     }
 
-    const better = fallback === null || (fallback.ips[0]?.family !== primary && ips[0]?.family === primary)
-    if (ips.length > 0 && better) fallback = { pool: name, ips, sharing }
+    const isBetter = singleFamily === null || (singleFamily.ips[0]?.family !== primary && ips[0]?.family === primary)
+    if (ips.length > 0 && isBetter) singleFamily = { pool: name, ips, sharing }
   }
-  return (
-    lastResort ?? (fallback && service.ipFamilyPolicy === 'PreferDualStack' ? { ok: true, candidate: fallback } : null)
-  )
+
+  if (lastResort) return lastResort
+  if (singleFamily && service.ipFamilyPolicy === 'PreferDualStack') return { ok: true, candidate: singleFamily }
+  return null
 }
 
 /**

@@ -93,7 +93,8 @@ export function formatIpList(ips: readonly (string | Ip)[]): string {
   const shown = ips
     .slice(0, MAX_QUOTED_ADDRESSES)
     .map((ip) => quoteUserString(typeof ip === 'string' ? ip : formatIp(ip)))
-  return `[${[...shown, ...(ips.length > MAX_QUOTED_ADDRESSES ? ['…'] : [])].join(' ')}]`
+  if (ips.length > MAX_QUOTED_ADDRESSES) shown.push('…')
+  return `[${shown.join(' ')}]`
 }
 
 /**
@@ -212,23 +213,30 @@ export type PoolFamilyUsage = Readonly<{
  * requests no pool.
  */
 export function createPoolExhaustedError(requestedPool: string, usages: readonly PoolFamilyUsage[]): AllocationError {
-  const full = usages.map(({ pool, family, isOnlyFamily, assigned, capacity, withheld, firstWithheld }) => {
-    const others = firstWithheld
-      ? ` and ${withheld} ${firstWithheld.kind === 'controlPlane' ? 'excluded' : 'assigned only on request'} (${describeExcludedAddress(firstWithheld)})`
-      : ''
-    return `Pool ${pool} is full${isOnlyFamily ? '' : ` in ${IP_FAMILY_NAMES[family]}`}, with ${assigned} of ${capacity} in use${others}`
-  })
-
-  const where = requestedPool === '' ? '' : ` in pool "${requestedPool}"`
-  const message = `There are no available IPs${where}. ${joinPoolSentences(full)}Add addresses to ${requestedPool === '' ? 'a' : 'the'} pool.`
+  const sentences = joinPoolSentences(usages.map(describeFullPool))
+  const message =
+    requestedPool === ''
+      ? `There are no available IPs. ${sentences}Add addresses to a pool.`
+      : `There are no available IPs in pool "${requestedPool}". ${sentences}Add addresses to the pool.`
   return { code: 'poolExhausted', message }
+}
+
+function describeFullPool(usage: PoolFamilyUsage): string {
+  const { pool, family, isOnlyFamily, assigned, capacity, withheld, firstWithheld } = usage
+  const inFamily = isOnlyFamily ? '' : ` in ${IP_FAMILY_NAMES[family]}`
+  const description = `Pool ${pool} is full${inFamily}, with ${assigned} of ${capacity} in use`
+  if (!firstWithheld) return description
+
+  const restriction = firstWithheld.kind === 'controlPlane' ? 'excluded' : 'assigned only on request'
+  return `${description} and ${withheld} ${restriction} (${describeExcludedAddress(firstWithheld)})`
 }
 
 /** Ends each of the first few descriptions of pools with a full stop and a space, and counts the others. */
 function joinPoolSentences(descriptions: readonly string[]): string {
   const shown = descriptions.slice(0, MAX_DESCRIBED_POOLS)
   const omitted = descriptions.length - shown.length
-  return [...shown, ...(omitted > 0 ? [`This list omits ${omitted} more`] : [])].map((text) => `${text}. `).join('')
+  if (omitted > 0) shown.push(`This list omits ${omitted} more`)
+  return shown.map((text) => `${text}. `).join('')
 }
 
 /**
@@ -303,11 +311,12 @@ export function createSharingConflictError(
     return { code: 'addressInUse', message: `${address} belongs to ${users.join(', ')}. ${remediation}` }
   }
 
-  const found = `${service} cannot share an address with ${users.join(', ')}`
   if (mismatch === 'namespace') {
     const message = `${address} belongs to ${users.join(', ')}. ${CROSS_NAMESPACE_RULE}. Set that annotation, or request another address.`
     return { code: 'addressInUse', message }
   }
+
+  const found = `${service} cannot share an address with ${users.join(', ')}`
 
   if (mismatch === 'key') {
     const describe = (quote: (key: string) => string) =>
