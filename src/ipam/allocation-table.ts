@@ -32,10 +32,10 @@ type DualStackUsage = Readonly<{ pool: Pool; ipv4: PoolAddressUsageTracker; ipv6
 type AllocationEntry = Readonly<{ allocation: Allocation; ips: readonly Ip[]; sharing: SharingParams }>
 
 /**
- * Records which Service has which address. The table only stores state; validate-existing-addresses.ts and allocate.ts decide what a Service
- * may have. It uses no clock and no I/O, and does not store allocation errors. After a restart it is rebuilt from the
- * status of the Services. Every call except `setPools`, `setExcluded` and `getCounters` costs O(log n) in the number of
- * Services.
+ * Records which Service has which address. The table only stores state; validate-existing-addresses.ts and allocate.ts
+ * decide what a Service may have. The table uses no clock and no I/O, and does not store allocation errors. After a
+ * restart it is rebuilt from the status of the Services. Every call except `setPools`, `setExcluded` and `getCounters`
+ * costs O(log n) in the number of Services.
  */
 export class AllocationTable {
   #pools: readonly Pool[] = []
@@ -80,6 +80,7 @@ export class AllocationTable {
         { pool, ipv4: new PoolAddressUsageTracker(pool, 'ipv4'), ipv6: new PoolAddressUsageTracker(pool, 'ipv6') },
       ]),
     )
+
     const before = this.#entries
     this.#entries = new Map()
     for (const [service, { ips, allocation, sharing }] of before) {
@@ -87,6 +88,7 @@ export class AllocationTable {
       if (!pool || (pool.avoidBuggyIps && ips.some(isBuggyIp))) continue
       this.#addEntry(service, { ips, sharing, allocation: { pool: pool.name, ips: allocation.ips } })
     }
+
     for (const { usage, bits } of this.#locate(this.#unmanaged.listAddresses())) usage.addUnmanaged(bits)
     for (const address of this.#excluded.keys()) this.#refreshAddressState(address)
     this.reservations.refreshAll()
@@ -99,6 +101,7 @@ export class AllocationTable {
   setExcluded(excluded: ExcludedAddresses): readonly string[] {
     const before = this.#excluded
     if (excluded === before) return []
+
     this.#excluded = excluded
     for (const address of excluded.keys()) if (!before.has(address)) this.#refreshAddressState(address)
     const changed = before.entries().filter(([address, item]) => !isDeepStrictEqual(excluded.get(address), item))
@@ -227,6 +230,7 @@ export class AllocationTable {
   claim(service: string, candidate: CandidateAllocation): readonly string[] {
     const before = this.#entries.get(service)
     if (before && isSameAllocation(before, candidate)) return []
+
     const freed = before ? computeFreedPools(before, candidate) : []
     if (before) this.#removeEntry(service, before)
     this.#addEntry(service, { ...candidate, allocation: { pool: candidate.pool, ips: candidate.ips.map(formatIp) } })
@@ -247,6 +251,7 @@ export class AllocationTable {
   release(service: string): readonly string[] {
     const entry = this.#entries.get(service)
     if (!entry) return []
+
     this.#removeEntry(service, entry)
     return [entry.allocation.pool]
   }
@@ -259,6 +264,7 @@ export class AllocationTable {
   setUnmanagedAddresses(service: string, addresses: readonly string[]): readonly string[] {
     const { added, removed } = this.#unmanaged.set(service, addresses)
     for (const { usage, bits } of this.#locate(added)) usage.addUnmanaged(bits)
+
     const freed = this.#locate(removed)
     for (const { usage, bits } of freed) usage.removeUnmanaged(bits)
     return freed.map(({ pool }) => pool)

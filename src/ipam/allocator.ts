@@ -3,9 +3,9 @@
  * Implements the reconcile loop of IP address allocation, which both the controller and `simulate` drive.
  *
  * A pool change marks every Service dirty, a Service change marks that Service dirty, and freed capacity marks the
- * pending Services that can use it. Dirty Services are converged in the order of `convergeServiceBatchIncrementally`; Services that a
- * pass wakes are handled in the next pass. Addresses in the status of a Service that this controller does not manage
- * are recorded as unmanaged, so they are not allocated to any other Service.
+ * pending Services that can use it. Dirty Services are converged in the order of `convergeServiceBatchIncrementally`;
+ * Services that a pass wakes are handled in the next pass. Addresses in the status of a Service that this controller
+ * does not manage are recorded as unmanaged, so they are not allocated to any other Service.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -88,7 +88,7 @@ export class Allocator<One extends AllocatorServiceEntry> {
   /** LoadBalancer Services of a loadBalancerClass that this controller does not handle. */
   readonly #foreign = new Map<string, Service>()
   readonly #conflicts = new AddressConflictChecker(this.table)
-  /** Services whose conflict warnings `notices` must recompute. */
+  /** Services whose conflict warnings `reportConflicts` must recompute. */
   readonly #conflictDirty = new Set<string>()
   /** The warnings last reported for each Service that has any. */
   readonly #lastWarnings = new Map<string, readonly string[]>()
@@ -139,10 +139,12 @@ export class Allocator<One extends AllocatorServiceEntry> {
     this.#pending.remove(key)
     this.#dirty.delete(key)
     this.#deferred.delete(key)
+
     this.retention.onServiceDeleted(key)
     this.reservations.onServiceDeleted(key, this.table.getAllocation(key)?.ips ?? [])
     this.#pending.onFreed(this.table.release(key))
     this.#pending.onFreed(this.table.setForeignAddresses(key, []))
+
     this.#foreign.delete(key)
     this.#conflicts.forget(key)
     this.#lastWarnings.delete(key)
@@ -166,15 +168,18 @@ export class Allocator<One extends AllocatorServiceEntry> {
     const poolsChanged = !isDeepStrictEqual(pools, this.#pools)
     const staleConfig = pendingPools.length === 0 ? null : { pendingPools, error }
     if (!poolsChanged && isDeepStrictEqual(staleConfig, this.#staleConfig)) return false
+
     this.#staleConfig = staleConfig
     // Some allocation errors refer to the stale configuration.
     this.table.staleConfig = staleConfig && { pending: new AllocationTable(pendingPools), error }
     this.#requeueAll()
+
     if (!poolsChanged) return false
     this.#pools = pools
     this.table.setPools(pools)
     this.retention.onPoolsChanged()
     this.reservations.onPoolsChanged()
+
     for (const key of this.#foreign.keys()) this.#conflictDirty.add(key)
     return true
   }
@@ -186,9 +191,11 @@ export class Allocator<One extends AllocatorServiceEntry> {
   setExcludedAddresses(excluded: ExcludedAddresses): void {
     this.#pending.onFreed(this.table.setExcluded(excluded))
     if (excluded === this.#excluded) return
+
     const haveVipsChanged = !isDeepStrictEqual(listVips(excluded), listVips(this.#excluded))
     this.#excluded = excluded
     if (!haveVipsChanged) return
+
     this.#requeueAll()
     this.reservations.onPoolsChanged()
   }
@@ -201,6 +208,7 @@ export class Allocator<One extends AllocatorServiceEntry> {
     const isAnyDone = !this.table.probingPools.isSubsetOf(pools)
     this.table.probingPools = pools
     if (!isAnyDone) return
+
     for (const key of this.#deferred) this.#dirty.add(key)
     this.#deferred.clear()
   }
@@ -212,6 +220,7 @@ export class Allocator<One extends AllocatorServiceEntry> {
   *reportNotConfigured(blockingError: string): Generator<AllocationDecision<One> | null> {
     if (blockingError !== this.#blockingError) this.#requeueAll()
     this.#blockingError = blockingError
+
     for (const key of this.#dirty) {
       this.#dirty.delete(key)
       const entry = this.#entries.get(key)
@@ -227,6 +236,7 @@ export class Allocator<One extends AllocatorServiceEntry> {
   *reconcile(): Generator<AllocationDecision<One> | null> {
     this.#wake()
     if (this.#dirty.size === 0) this.reservations.assignAddresses()
+
     while (this.#dirty.size > 0) {
       if (this.#dirty.size < this.#entries.size) yield* this.#wakeEarly()
       const services = [...this.#dirty].flatMap((key) => this.#entries.get(key)?.service ?? [])
@@ -240,8 +250,10 @@ export class Allocator<One extends AllocatorServiceEntry> {
         const entry = step && this.#entries.get(step[0].key)
         yield entry ? this.#commit(entry, step[1]) : null
       }
+
       this.#wake()
     }
+
     this.#hasInitialState = true
   }
 
@@ -276,6 +288,7 @@ export class Allocator<One extends AllocatorServiceEntry> {
   #getConflictSubject(key: string): ServiceUnderConflictCheck | null {
     const foreign = this.#foreign.get(key)
     if (foreign) return { service: foreign, isForeign: true }
+
     const entry = this.#entries.get(key)
     return entry?.readable ? { service: entry.service, isForeign: false } : null
   }
