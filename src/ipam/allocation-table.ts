@@ -103,9 +103,16 @@ export class AllocationTable {
     if (excluded === before) return []
 
     this.#excluded = excluded
-    for (const address of excluded.keys()) if (!before.has(address)) this.#refreshAddressState(address)
-    const changed = before.entries().filter(([address, item]) => !isDeepStrictEqual(excluded.get(address), item))
-    return [...changed].flatMap(([address]) => this.#refreshAddressState(address))
+    for (const address of excluded.keys()) {
+      if (!before.has(address)) this.#refreshAddressState(address)
+    }
+
+    // Only an entry that was removed or changed can free capacity.
+    const freedPools: string[] = []
+    for (const [address, previous] of before) {
+      if (!isDeepStrictEqual(excluded.get(address), previous)) freedPools.push(...this.#refreshAddressState(address))
+    }
+    return freedPools
   }
 
   /** Returns the node, gateway or other host that uses the address, if any. */
@@ -117,17 +124,22 @@ export class AllocationTable {
    * Recomputes whether the address is excluded, reserved or retained. Returns its pool as a list of zero or one names.
    */
   #refreshAddressState(address: string): readonly string[] {
-    const located = this.#locate([address])
+    const [located] = this.#locate([address])
+    if (!located) return []
+
+    const { pool, usage, bits } = located
     const excluded = this.#excluded.get(address)
     const reserved = this.reservations.getAddressState(address)
-    for (const { usage, bits } of located) {
-      const ip = { family: usage.family, bits }
+    if (excluded && isWithheld(excluded)) {
       // Services may share an address that is only reported, unless it is also reserved or retained.
-      if (excluded && isWithheld(excluded)) {
-        usage.setState(bits, reserved ? { ...excluded, isReported: false } : excluded)
-      } else usage.setState(bits, reserved ? { ...reserved, ip } : excluded && { ...excluded, kind: 'hint' })
+      usage.setState(bits, reserved ? { ...excluded, isReported: false } : excluded)
+    } else if (reserved) {
+      usage.setState(bits, { ...reserved, ip: { family: usage.family, bits } })
+    } else {
+      usage.setState(bits, excluded && { ...excluded, kind: 'hint' })
     }
-    return located.map(({ pool }) => pool)
+
+    return [pool]
   }
 
   /** The active pools, sorted by name. */
@@ -372,9 +384,12 @@ function computeFreedPools(
   { allocation, ips, sharing }: AllocationEntry,
   candidate: CandidateAllocation,
 ): readonly string[] {
-  const releasedAddress = ips.some((ip) => !candidate.ips.some((other) => isSameIp(ip, other)))
-  const ports = new Set(candidate.sharing.ports)
-  const isConsentChanged = !isDeepStrictEqual({ ...sharing, ports: [] }, { ...candidate.sharing, ports: [] })
-  const reopened = isSharing(candidate.sharing) && (isConsentChanged || sharing.ports.some((port) => !ports.has(port)))
-  return releasedAddress || reopened ? [allocation.pool] : []
+  const isAddressReleased = ips.some((ip) => !candidate.ips.some((other) => isSameIp(ip, other)))
+
+  const newPorts = new Set(candidate.sharing.ports)
+  const isPortDropped = sharing.ports.some((port) => !newPorts.has(port))
+  const isSharingChanged = !isDeepStrictEqual({ ...sharing, ports: [] }, { ...candidate.sharing, ports: [] })
+  const mayAdmitNewSharers = isSharing(candidate.sharing) && (isSharingChanged || isPortDropped)
+
+  return isAddressReleased || mayAdmitNewSharers ? [allocation.pool] : []
 }

@@ -64,7 +64,7 @@ type ServiceEntries<Entry> = Readonly<{ size: number; keys(): Iterable<string>; 
  * Assigns IP addresses from pools to LoadBalancer Services, and reconciles them as Services, pools and reservations
  * change.
  */
-export class Allocator<One extends AllocatorServiceEntry> {
+export class Allocator<Entry extends AllocatorServiceEntry> {
   readonly table = new AllocationTable([])
   readonly retention = new AddressRetentionTracker(
     this.table,
@@ -79,7 +79,7 @@ export class Allocator<One extends AllocatorServiceEntry> {
       for (const key of this.table.listUnmanagedUsers(address)) this.#conflictDirty.add(key)
     },
   })
-  readonly #entries: ServiceEntries<One>
+  readonly #entries: ServiceEntries<Entry>
   readonly #isFrozen: (service: Service) => boolean
   readonly #pending = new PendingServiceQueue()
   readonly #dirty = new Set<string>()
@@ -108,7 +108,7 @@ export class Allocator<One extends AllocatorServiceEntry> {
    * Creates an allocator over a Service cache. `isFrozen` is called for each result, and returns whether the Service
    * may only keep its current addresses and must get no others.
    */
-  constructor(entries: ServiceEntries<One>, isFrozen: (service: Service) => boolean = () => false) {
+  constructor(entries: ServiceEntries<Entry>, isFrozen: (service: Service) => boolean = () => false) {
     this.#entries = entries
     this.#isFrozen = isFrozen
   }
@@ -124,12 +124,18 @@ export class Allocator<One extends AllocatorServiceEntry> {
    */
   onServiceChanged(key: string): void {
     if (this.#foreign.has(key)) this.onServiceDeleted(key)
-    const service = this.#hasInitialState && this.#entries.get(key)?.service
-    if (service) this.table.observeStatus(key, getStatusAddresses(service))
-    // A frozen Service may have waited for this change, so that they can share the address again.
-    for (const ip of service ? getStatusAddresses(service) : []) {
-      for (const user of this.table.listUnmanagedUsers(ip)) this.#dirty.add(user)
+
+    const service = this.#entries.get(key)?.service
+    if (service && this.#hasInitialState) {
+      const addresses = getStatusAddresses(service)
+      this.table.observeStatus(key, addresses)
+
+      // A frozen Service may have waited for this change, so that the two Services can share the address again.
+      for (const address of addresses) {
+        for (const user of this.table.listUnmanagedUsers(address)) this.#dirty.add(user)
+      }
     }
+
     this.#pending.remove(key)
     this.#dirty.add(key)
   }
@@ -217,7 +223,7 @@ export class Allocator<One extends AllocatorServiceEntry> {
    * Reports to pending Services the error that blocks the first valid configuration. Services that have addresses keep
    * them.
    */
-  *reportNotConfigured(blockingError: string): Generator<AllocationDecision<One> | null> {
+  *reportNotConfigured(blockingError: string): Generator<AllocationDecision<Entry> | null> {
     if (blockingError !== this.#blockingError) this.#requeueAll()
     this.#blockingError = blockingError
 
@@ -233,22 +239,30 @@ export class Allocator<One extends AllocatorServiceEntry> {
    * Reconciles all dirty Services, yielding after each step. A step takes as long as processing one Service. Call
    * `configure` first.
    */
-  *reconcile(): Generator<AllocationDecision<One> | null> {
+  *reconcile(): Generator<AllocationDecision<Entry> | null> {
     this.#wake()
     if (this.#dirty.size === 0) this.reservations.assignAddresses()
 
     while (this.#dirty.size > 0) {
       if (this.#dirty.size < this.#entries.size) yield* this.#wakeEarly()
+
       const services = [...this.#dirty].flatMap((key) => this.#entries.get(key)?.service ?? [])
       this.#dirty.clear()
       for (const service of services) this.reservations.observeService(service)
+
       const hooks = {
         onLosingAddresses: (key: string) => this.retention.startRetention(key),
         onExistingRecorded: () => this.reservations.assignAddresses(),
       }
       for (const step of convergeServiceBatchIncrementally(this.table, services, hooks)) {
-        const entry = step && this.#entries.get(step[0].key)
-        yield entry ? this.#commit(entry, step[1]) : null
+        if (!step) {
+          yield null
+          continue
+        }
+
+        const [service, result] = step
+        const entry = this.#entries.get(service.key)
+        yield entry ? this.#commit(entry, result) : null
       }
 
       this.#wake()
@@ -259,30 +273,43 @@ export class Allocator<One extends AllocatorServiceEntry> {
 
   /** Yields new warnings about Services that use the same address, in short steps. Call `reconcile` first. */
   *reportConflicts(): Generator<AddressConflictWarning | null> {
+    // The set grows during this loop, which also visits the added Services.
     for (const key of this.#conflictDirty) {
-      const subject = this.#getConflictSubject(key)
-      const used = subject
-        ? [
-            ...this.#conflicts.observe(subject.service),
-            ...(subject.isForeign ? getStatusAddresses(subject.service) : []),
-          ]
-        : []
-      for (const address of used) for (const holder of this.#listAddressUsers(address)) this.#conflictDirty.add(holder)
+      this.#markAffectedServices(key)
       yield null
     }
+
     for (const key of this.#conflictDirty) {
       this.#conflictDirty.delete(key)
-      const subject = this.#getConflictSubject(key)
-      const events = [
-        ...(subject ? this.#conflicts.getWarnings(subject) : []),
-        ...(subject?.isForeign ? listOtherClassEvents(subject.service, this.table.pools) : []),
-      ]
-      const lastEvents = this.#lastWarnings.get(key)
-      if (events.length === 0) this.#lastWarnings.delete(key)
-      else this.#lastWarnings.set(key, events.map(formatEventKey))
-      for (const event of events) if (!lastEvents?.includes(formatEventKey(event))) yield { key, event }
+      for (const event of this.#refreshWarnings(key)) yield { key, event }
       yield null
     }
+  }
+
+  /** Passes a Service to the conflict checker, and marks the users of the affected addresses for a check as well. */
+  #markAffectedServices(key: string): void {
+    const subject = this.#getConflictSubject(key)
+    if (!subject) return
+
+    const addresses = [...this.#conflicts.observe(subject.service)]
+    if (subject.isForeign) addresses.push(...getStatusAddresses(subject.service))
+
+    for (const address of addresses) {
+      for (const user of this.#listAddressUsers(address)) this.#conflictDirty.add(user)
+    }
+  }
+
+  /** Recomputes and stores the warnings of a Service. Returns the warnings that were not reported last time. */
+  #refreshWarnings(key: string): readonly ServiceEvent[] {
+    const subject = this.#getConflictSubject(key)
+    const warnings = subject ? [...this.#conflicts.getWarnings(subject)] : []
+    if (subject?.isForeign) warnings.push(...listOtherClassEvents(subject.service, this.table.pools))
+
+    const lastWarnings = this.#lastWarnings.get(key)
+    if (warnings.length === 0) this.#lastWarnings.delete(key)
+    else this.#lastWarnings.set(key, warnings.map(formatEventKey))
+
+    return warnings.filter((warning) => !lastWarnings?.includes(formatEventKey(warning)))
   }
 
   #getConflictSubject(key: string): ServiceUnderConflictCheck | null {
@@ -294,8 +321,10 @@ export class Allocator<One extends AllocatorServiceEntry> {
   }
 
   #listAddressUsers(address: string): readonly string[] {
+    const users = [...this.table.listHolders(address)]
     const unmanagedUser = this.table.findUnmanagedUser(address, '')
-    return [...this.table.listHolders(address), ...(unmanagedUser === undefined ? [] : [unmanagedUser])]
+    if (unmanagedUser !== undefined) users.push(unmanagedUser)
+    return users
   }
 
   /**
@@ -304,53 +333,91 @@ export class Allocator<One extends AllocatorServiceEntry> {
    */
   *#wakeEarly(): Generator<null> {
     for (const key of this.#dirty) {
-      const service = this.table.getAllocation(key) && this.#entries.get(key)?.service
-      if (service) {
-        this.#pending.onFreed(
-          this.table.predictFreedPools(
-            key,
-            validateExistingAddresses(this.table, parseAllocationRequest(service, this.table)).kept,
-          ),
-        )
+      const service = this.#entries.get(key)?.service
+      if (service && this.table.getAllocation(key)) {
+        const request = parseAllocationRequest(service, this.table)
+        const { kept } = validateExistingAddresses(this.table, request)
+        this.#pending.onFreed(this.table.predictFreedPools(key, kept))
       }
       yield null
     }
+
     this.#wake()
   }
 
-  #commit(entry: One, result: ConvergeResult): AllocationDecision<One> | null {
+  /**
+   * Accepts or undoes the result of converging a Service, which the allocation table already contains. Returns the
+   * decision to publish, or null if the status of the Service must stay as it is.
+   */
+  #commit(entry: Entry, result: ConvergeResult): AllocationDecision<Entry> | null {
+    const { service } = entry
+    if (!entry.readable || this.#isFrozen(service)) {
+      this.#keepCurrentAddresses(service, result)
+      return null
+    }
+
+    if (mustAwaitDuplicateAddressProbes(this.table, service, result.allocation)) {
+      this.#deferUntilProbed(service, result)
+      return null
+    }
+
+    return this.#acceptResult(entry, result)
+  }
+
+  /**
+   * Limits a frozen or unreadable Service to the addresses in its status. An address that the Service cannot keep is
+   * not replaced, because the new address would never be published.
+   */
+  #keepCurrentAddresses(service: Service, { allocation, freed }: ConvergeResult): void {
+    const { key } = service
+    // If the Service stayed pending, the address that it releases below would wake it again immediately.
+    this.#pending.remove(key)
+
+    const currentIps = service.ingress.map(({ ip }) => ip)
+    if (isDeepStrictEqual(allocation?.ips, currentIps)) {
+      this.#pending.onFreed(freed)
+      this.#pending.onFreed(this.table.setUnmanagedAddresses(key, []))
+      this.table.externallyWritten.set(key, [])
+    } else {
+      // The addresses stay in the status, so they must not be offered to another Service.
+      this.#pending.onFreed(this.table.release(key))
+      this.#pending.onFreed(this.table.setUnmanagedAddresses(key, getStatusAddresses(service)))
+    }
+  }
+
+  /** Undoes the new allocation of a Service. `setProbingPools` marks the Service dirty when a pool has been probed. */
+  #deferUntilProbed(service: Service, { allocation, freed }: ConvergeResult): void {
+    this.#deferred.add(service.key)
+    // If the Service stayed pending, the address that it releases below would wake it again immediately.
+    this.#pending.remove(service.key)
+
+    const freedByUndo = undoAllocation(this.table, service, allocation)
+    this.#pending.onFreed([...freed, ...freedByUndo])
+  }
+
+  /** Records a result in the trackers, the cache entry and the pending queue, and returns the decision. */
+  #acceptResult(entry: Entry, result: ConvergeResult): AllocationDecision<Entry> {
     const { service, lastEvents } = entry
     const { allocation, waitsFor, freed } = result
-    if (!entry.readable || this.#isFrozen(service)) {
-      // Otherwise the address that it releases below would wake it again immediately.
-      this.#pending.remove(service.key)
-      // An address that the Service cannot keep is not replaced, because the new address would never be published.
-      const isUnchanged = allocation?.ips.join() === service.ingress.map(({ ip }) => ip).join()
-      this.#pending.onFreed(isUnchanged ? freed : this.table.release(service.key))
-      this.#pending.onFreed(
-        this.table.setUnmanagedAddresses(service.key, isUnchanged ? [] : getStatusAddresses(service)),
-      )
-      if (isUnchanged) this.table.externallyWritten.set(service.key, [])
-      return null
-    }
-    if (mustAwaitDuplicateAddressProbes(this.table, service, allocation)) {
-      this.#deferred.add(service.key)
-      // Otherwise the address that the Service releases would wake it again immediately.
-      this.#pending.remove(service.key)
-      this.#pending.onFreed([...freed, ...undoAllocation(this.table, service, allocation)])
-      return null
-    }
+
     this.#pending.onFreed(this.table.setUnmanagedAddresses(service.key, []))
     this.#conflictDirty.add(service.key)
-    const events = [...result.events, ...this.retention.onServiceConverged(service, allocation)]
+
+    // The trackers read which addresses another controller wrote, so that record is cleared only afterwards.
+    const retentionEvents = this.retention.onServiceConverged(service, allocation)
     this.reservations.onServiceConverged(service, allocation)
     this.table.externallyWritten.set(service.key, [])
+
+    const events = [...result.events, ...retentionEvents]
     entry.lastEvents = new Set(events.map(formatEventKey))
     if (!isStatusUpToDate(service, allocation)) {
       entry.service = copyServiceWithAddresses(service, allocation ?? { ips: [], pool: null })
     }
-    this.#pending.set(entry.service, waitsFor, waitsFor.length > 0 && this.#needsDedicatedQueue(service))
+
+    const needsDedicatedQueue = waitsFor.length > 0 && this.#needsDedicatedQueue(service)
+    this.#pending.set(entry.service, waitsFor, needsDedicatedQueue)
     this.#pending.onFreed(freed)
+
     const newEvents = events.filter((event) => !lastEvents?.has(formatEventKey(event)))
     return { entry, service, result, newEvents, isFirst: lastEvents === null }
   }
