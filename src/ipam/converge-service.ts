@@ -74,8 +74,8 @@ export type ConvergeResult = Readonly<{
 
 /**
  * Returns the result for a Service that needs an address before the first valid configuration exists. `blockingError`
- * is the error that prevents one. Returns null for a Service that has addresses or needs none; it stays unchanged until
- * then.
+ * is the error that prevents one. Returns null for a Service that has addresses or needs none. Such a Service stays
+ * unchanged until a valid configuration exists.
  */
 export function buildNotConfiguredResult(
   { key, type, ingress }: Service,
@@ -106,6 +106,7 @@ export function commitAllocation(
   const { service } = request
   const freed = kept ? claimAddresses(table, request, kept) : table.release(service.key)
   const step = isFinal ? { events: [], error, waitsFor } : allocateMissing(table, request, kept)
+
   const allocation = table.getAllocation(service.key)
   return {
     allocation,
@@ -153,6 +154,7 @@ function allocateMissing(
 export function needsSecondIpFamilyAddress(request: AllocationRequest, { ips }: CandidateAllocation): boolean {
   const { service, familySet, requested } = request
   if (ips.length > 1 || !requested.ok) return false
+
   const isRequired = familySet === 'dual' && service.ipFamilyPolicy === 'RequireDualStack'
   return isRequired || prefersDualStack(request) || requested.ips.some((ip) => !ips.some((held) => isSameIp(ip, held)))
 }
@@ -173,16 +175,21 @@ function addSecondAddress(
   const family = getOtherFamily(ips[0]?.family ?? 'ipv4')
   const found = findSecondAddress(table, request, { kept, family })
   const describeFailure = (reason: string) => `Failed to assign an additional IP for ${key}: ${reason}`
+
   if (found.ok) {
     claimAddresses(table, request, found.candidate)
     const added = found.candidate.ips.filter((ip) => ip.family === family)
     const event = createNormalEvent('IPAllocated', `Assigned additional IP "${added.map(formatIp).join()}"`)
     return { events: [event, ...buildExcludedAddressWarnings(table, request, added)], error: null, waitsFor: [] }
   }
+
   const { error, waitsFor } = found
   if (!prefersDualStack(request)) {
     return { events: [createErrorEvent('AdditionalAssignFailed', error, describeFailure)], error, waitsFor }
   }
+
+  // PreferDualStack accepts one address, so this is no error. The event is a warning only if the Service had two
+  // addresses.
   const { assigned, capacity } = table.getUsage(pool, family)
   const reason =
     capacity === 0n ? `it has no ${IP_FAMILY_NAMES[family]} addresses` : `${assigned} of ${capacity} in use`
@@ -197,8 +204,10 @@ function allocateNew(table: AllocationTable, request: AllocationRequest): Alloca
   if (!found.ok) {
     return { ...buildFailure(key, found.error), waitsFor: found.waitsFor }
   }
+
   const lost = buildRetainedAddressLostEvents(table, request, found.candidate.ips)
   claimAddresses(table, request, found.candidate)
+
   const event = createNormalEvent('IPAllocated', `Assigned IP ${formatIpList(found.candidate.ips)}`)
   const events = [event, ...lost, ...buildExcludedAddressWarnings(table, request, found.candidate.ips)]
   return { events, error: null, waitsFor: listSecondAddressPools(table, request, found.candidate) }
@@ -216,6 +225,7 @@ function buildExcludedAddressWarnings(
     (isAutomatic && item.isDedicated) || (!isIntendedUse(item, service) && (isAutomatic || !item.isWeak))
   const excluded = ips.flatMap((ip) => table.getExcluded(ip) ?? []).filter(isRelevant)
   if (excluded.length === 0) return []
+
   const cause = excluded.every(({ isDedicated }) => isDedicated)
     ? 'It is assigned because its pool has only such addresses. If that is intended, request it with metallb.io/loadBalancerIPs.'
     : 'No other address was free. Add addresses to the pool.'
@@ -241,6 +251,7 @@ function listSecondAddressPools(
   candidate: CandidateAllocation,
 ): readonly string[] {
   if (!needsSecondIpFamilyAddress(request, candidate)) return []
+
   const { capacity } = table.getUsage(candidate.pool, getOtherFamily(candidate.ips[0]?.family ?? 'ipv4'))
   return capacity === 0n ? [] : [candidate.pool]
 }
@@ -255,10 +266,12 @@ function buildAnnotationWarnings(
 ): readonly ServiceEvent[] {
   const isChanged = !isStatusUpToDate(service, allocation)
   if (!isChanged && !error) return []
+
   const keys = isChanged ? Object.keys(service.annotations).filter(isDeprecatedAnnotation).toSorted() : []
   const deprecated = keys.map((key) =>
     createWarningEvent('deprecatedAnnotation', `annotation ${key} is deprecated; change its prefix to metallb.io`),
   )
+
   const unknown = findUnknownAnnotations(service).map(({ message }) => message)
   return unknown.length === 0
     ? deprecated

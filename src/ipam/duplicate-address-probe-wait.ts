@@ -18,6 +18,7 @@ export function mustAwaitDuplicateAddressProbes(
   allocation: Allocation | null,
 ): boolean {
   if (table.probingPools.size === 0 || service.type !== 'LoadBalancer') return false
+
   const { requested, reservation } = parseAllocationRequest(service, table)
   const current = getStatusAddresses(service)
   const isChosen = allocation
@@ -25,8 +26,9 @@ export function mustAwaitDuplicateAddressProbes(
       table.probingPools.has(allocation.pool) &&
       allocation.ips.some((ip) => !current.includes(ip))
     : reservation?.addresses.length === 0 && table.probingPools.has(reservation.pool)
-  // The status of a deferred Service still shows its old addresses, which must not belong to another Service in the
-  // meantime.
+
+  // The status of a deferred Service still shows its old addresses. The Service can therefore wait only if no other
+  // Service has been allocated one of those addresses.
   return isChosen && current.every((address) => allocation?.ips.includes(address) || !table.isAllocated(address))
 }
 

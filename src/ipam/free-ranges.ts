@@ -31,8 +31,8 @@ export function isBuggyIp({ family, bits }: Ip): boolean {
 }
 
 /**
- * Returns how many addresses of `family` the pool can assign. Returns `UNBOUNDED_CAPACITY` if the pool has an IPv6 prefix with
- * 62 or more host bits.
+ * Returns how many addresses of `family` the pool can assign. Returns `UNBOUNDED_CAPACITY` if the pool has an IPv6
+ * prefix with 62 or more host bits.
  */
 export function getPoolCapacity(pool: Pool, family: IpFamily): bigint {
   let sum = 0n
@@ -47,6 +47,7 @@ function countUsableAddresses({ range }: AddressBlock, avoidBuggyIps: boolean): 
   const widest = ADDRESS_BITS[family] - findWidestPrefixLength(range)
   if (family === 'ipv6') return widest >= UNBOUNDED_HOST_BITS ? UNBOUNDED_CAPACITY : high - low + 1n
   if (!avoidBuggyIps) return high - low + 1n
+
   const zeros = (high >> 8n) - ((low + 255n) >> 8n) + 1n
   const broadcasts = ((high + 1n) >> 8n) - (low >> 8n)
   return high - low + 1n - zeros - broadcasts
@@ -78,6 +79,7 @@ export class FreeAddressRanges {
       this.#segments.push({ first: low, last: high, start: size })
       size += high - low + 1n
     }
+
     this.#byAddress = this.#segments.toSorted((a, b) => (a.first < b.first ? -1 : 1))
     this.#skipsBuggy = pool.avoidBuggyIps && family === 'ipv4'
     if (size > 0n) this.#intervals = insertSortedMapEntry(null, 0n, size - 1n)
@@ -123,6 +125,7 @@ export class FreeAddressRanges {
   markUsed(position: bigint): void {
     const interval = findFloorEntry(this.#intervals, position)
     assert(interval && position <= interval.value, 'only a free position can be taken')
+
     this.#intervals = removeSortedMapEntry(this.#intervals, interval.key)
     if (interval.key < position) this.#intervals = insertSortedMapEntry(this.#intervals, interval.key, position - 1n)
     if (position < interval.value) {
@@ -134,6 +137,8 @@ export class FreeAddressRanges {
   markFree(position: bigint): void {
     const before = findFloorEntry(this.#intervals, position)
     assert(!before || before.value < position, 'only a taken position can be given back')
+
+    // Merge the position with the free intervals that are adjacent to it.
     const after = findFloorEntry(this.#intervals, position + 1n)
     const start = before?.value === position - 1n ? before.key : position
     const end = after?.key === position + 1n ? after.value : position
