@@ -131,10 +131,9 @@ function claimAddresses(
   request: AllocationRequest,
   candidate: CandidateAllocation,
 ): readonly string[] {
-  return [
-    ...table.release(findServiceToEvict(table, request, candidate.ips)),
-    ...table.claim(request.service.key, candidate),
-  ]
+  const freedByEviction = table.release(findServiceToEvict(table, request, candidate.ips))
+  const freedByClaim = table.claim(request.service.key, candidate)
+  return [...freedByEviction, ...freedByClaim]
 }
 
 type AllocationStep = Pick<ConvergeResult, 'events' | 'error' | 'waitsFor'>
@@ -145,9 +144,8 @@ function allocateMissing(
   kept: CandidateAllocation | null,
 ): AllocationStep {
   if (!kept) return allocateNew(table, request)
-  return needsSecondIpFamilyAddress(request, kept)
-    ? addSecondAddress(table, request, kept)
-    : { events: [], error: null, waitsFor: [] }
+  if (needsSecondIpFamilyAddress(request, kept)) return addSecondAddress(table, request, kept)
+  return { events: [], error: null, waitsFor: [] }
 }
 
 /** Returns whether a Service that keeps these addresses should get an address of the other family (rule 12). */
@@ -156,7 +154,9 @@ export function needsSecondIpFamilyAddress(request: AllocationRequest, { ips }: 
   if (ips.length > 1 || !requested.ok) return false
 
   const isRequired = familySet === 'dual' && service.ipFamilyPolicy === 'RequireDualStack'
-  return isRequired || prefersDualStack(request) || requested.ips.some((ip) => !ips.some((held) => isSameIp(ip, held)))
+  if (isRequired || prefersDualStack(request)) return true
+
+  return requested.ips.some((requestedIp) => !ips.some((ip) => isSameIp(requestedIp, ip)))
 }
 
 /** Returns whether the Service wants an automatically chosen address of each IP family but accepts a single address. */
@@ -173,9 +173,8 @@ function addSecondAddress(
   const { pool, ips } = kept
   const { key, ingress } = request.service
   const family = getOtherFamily(ips[0]?.family ?? 'ipv4')
-  const found = findSecondAddress(table, request, { kept, family })
-  const describeFailure = (reason: string) => `Failed to assign an additional IP for ${key}: ${reason}`
 
+  const found = findSecondAddress(table, request, { kept, family })
   if (found.ok) {
     claimAddresses(table, request, found.candidate)
     const added = found.candidate.ips.filter((ip) => ip.family === family)
@@ -184,6 +183,7 @@ function addSecondAddress(
   }
 
   const { error, waitsFor } = found
+  const describeFailure = (reason: string) => `Failed to assign an additional IP for ${key}: ${reason}`
   if (!prefersDualStack(request)) {
     return { events: [createErrorEvent('AdditionalAssignFailed', error, describeFailure)], error, waitsFor }
   }
@@ -220,9 +220,11 @@ function buildExcludedAddressWarnings(
   ips: readonly Ip[],
 ): readonly ServiceEvent[] {
   const isAutomatic = isAutomaticRequest(requested)
-  // Proxy ARP replies for any address, so a weak hint is no reason to request another address.
-  const isRelevant = (item: ExcludedAddress) =>
-    (isAutomatic && item.isDedicated) || (!isIntendedUse(item, service) && (isAutomatic || !item.isWeak))
+  const isRelevant = (item: ExcludedAddress) => {
+    if (isAutomatic) return item.isDedicated || !isIntendedUse(item, service)
+    // Proxy ARP replies for any address, so a weak hint is no reason to request another address.
+    return !isIntendedUse(item, service) && !item.isWeak
+  }
   const excluded = ips.flatMap((ip) => table.getExcluded(ip) ?? []).filter(isRelevant)
   if (excluded.length === 0) return []
 

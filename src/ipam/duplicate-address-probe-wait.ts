@@ -21,15 +21,16 @@ export function mustAwaitDuplicateAddressProbes(
 
   const { requested, reservation } = parseAllocationRequest(service, table)
   const current = getStatusAddresses(service)
-  const isChosen = allocation
+  const dependsOnProbe = allocation
     ? isAutomaticRequest(requested) &&
       table.probingPools.has(allocation.pool) &&
       allocation.ips.some((ip) => !current.includes(ip))
     : reservation?.addresses.length === 0 && table.probingPools.has(reservation.pool)
+  if (!dependsOnProbe) return false
 
   // The status of a deferred Service still shows its old addresses. The Service can therefore wait only if no other
   // Service has been allocated one of those addresses.
-  return isChosen && current.every((address) => allocation?.ips.includes(address) || !table.isAllocated(address))
+  return current.every((address) => allocation?.ips.includes(address) || !table.isAllocated(address))
 }
 
 /**
@@ -42,15 +43,17 @@ export function undoAllocation(
   allocation: Allocation | null,
 ): readonly string[] {
   const current = getStatusAddresses(service)
-  const ips = current.flatMap((address) => (allocation?.ips.includes(address) && parseIp(address)) || [])
-  const freed =
-    allocation && ips.length > 0
-      ? table.claim(service.key, {
-          pool: allocation.pool,
-          ips,
-          sharing: parseAllocationRequest(service, table).sharing,
-        })
-      : table.release(service.key)
-  const released = current.filter((address) => !allocation?.ips.includes(address))
+  const isKept = (address: string) => allocation?.ips.includes(address)
+  const keptIps = current.filter(isKept).flatMap((address) => parseIp(address) ?? [])
+  const released = current.filter((address) => !isKept(address))
+
+  let freed: readonly string[]
+  if (allocation && keptIps.length > 0) {
+    const { sharing } = parseAllocationRequest(service, table)
+    freed = table.claim(service.key, { pool: allocation.pool, ips: keptIps, sharing })
+  } else {
+    freed = table.release(service.key)
+  }
+
   return [...freed, ...table.setUnmanagedAddresses(service.key, released)]
 }

@@ -43,20 +43,25 @@ export function getPoolCapacity(pool: Pool, family: IpFamily): bigint {
 }
 
 function countUsableAddresses({ range }: AddressBlock, avoidBuggyIps: boolean): bigint {
-  const { family, first: low, last: high } = range
-  const widest = ADDRESS_BITS[family] - findWidestPrefixLength(range)
-  if (family === 'ipv6') return widest >= UNBOUNDED_HOST_BITS ? UNBOUNDED_CAPACITY : high - low + 1n
-  if (!avoidBuggyIps) return high - low + 1n
+  const { family, first, last } = range
+  const size = last - first + 1n
+  const widestHostBits = ADDRESS_BITS[family] - findWidestPrefixLength(range)
+  if (family === 'ipv6') return widestHostBits >= UNBOUNDED_HOST_BITS ? UNBOUNDED_CAPACITY : size
+  if (!avoidBuggyIps) return size
 
-  const zeros = (high >> 8n) - ((low + 255n) >> 8n) + 1n
-  const broadcasts = ((high + 1n) >> 8n) - (low >> 8n)
-  return high - low + 1n - zeros - broadcasts
+  // Each /24 has one address that ends in .0 and one that ends in .255. Shifting by 8 bits gives the number of the /24.
+  const endingIn0 = (last >> 8n) - ((first + 255n) >> 8n) + 1n
+  const endingIn255 = ((last + 1n) >> 8n) - (first >> 8n)
+  return size - endingIn0 - endingIn255
 }
 
+/** One address range of a pool. `first` and `last` are addresses, and `start` is the position of `first`. */
 type Segment = Readonly<{ first: bigint; last: bigint; start: bigint }>
 
+/** Returns the last segment whose field `by` is at most `value`. The segments must be sorted by that field. */
 function findFloorSegment(segments: readonly Segment[], by: 'first' | 'start', value: bigint): Segment | undefined {
-  return segments[findIndexByBinarySearch(segments.length, (index) => (segments[index]?.[by] ?? 0n) > value) - 1]
+  const firstAbove = findIndexByBinarySearch(segments.length, (index) => (segments[index]?.[by] ?? 0n) > value)
+  return segments[firstAbove - 1]
 }
 
 /**
@@ -73,11 +78,10 @@ export class FreeAddressRanges {
 
   constructor(pool: Pool, family: IpFamily) {
     let size = 0n
-    for (const { first: low, last: high } of pool.blocks
-      .map(({ range }) => range)
-      .filter((range) => range.family === family)) {
-      this.#segments.push({ first: low, last: high, start: size })
-      size += high - low + 1n
+    for (const { range } of pool.blocks) {
+      if (range.family !== family) continue
+      this.#segments.push({ first: range.first, last: range.last, start: size })
+      size += range.last - range.first + 1n
     }
 
     this.#byAddress = this.#segments.toSorted((a, b) => (a.first < b.first ? -1 : 1))
@@ -109,14 +113,14 @@ export class FreeAddressRanges {
 
   /** Yields the free addresses that may be assigned, in allocation order. Do not modify the set while iterating. */
   *listFree(): Generator<bigint> {
-    for (
-      let index = 0, entry = findMinEntry(this.#intervals);
-      entry !== null;
-      entry = getSortedMapEntryAt(this.#intervals, ++index)
-    ) {
-      for (let position = entry.key; position <= entry.value; position++) {
+    for (let index = 0; ; index++) {
+      const interval = getSortedMapEntryAt(this.#intervals, index)
+      if (interval === null) return
+
+      for (let position = interval.key; position <= interval.value; position++) {
         const bits = this.toAddress(position)
-        if (!(this.#skipsBuggy && isBuggyIp({ family: 'ipv4', bits }))) yield bits
+        const isSkipped = this.#skipsBuggy && isBuggyIp({ family: 'ipv4', bits })
+        if (!isSkipped) yield bits
       }
     }
   }
