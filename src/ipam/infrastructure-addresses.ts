@@ -14,11 +14,11 @@
  * address goes on in the next pool.
  *
  * A pool whose addresses of one IP family are all withheld is dedicated: it was made for these addresses, so they are
- * assigned like those of the last row. That does not apply to the VIP, a gateway, a BGPPeer, an address for which a
- * host outside the cluster replies, or the address of a node if the pool's advertisements select other nodes.
+ * assigned like the addresses in the last row. That does not apply to the VIP, a gateway, a BGPPeer, an address for
+ * which a host outside the cluster replies, or the address of a node if the pool's advertisements select other nodes.
  *
- * A node's address is no error if the Service requests it or its pool is dedicated, and no other node may announce it.
- * None announces an InternalIP (plan/node-addresses.ts).
+ * A Service may have a node's address without an error if no other node may announce the address, and either the
+ * Service requests it or its pool is dedicated. No other node ever announces an InternalIP (plan/node-addresses.ts).
  *
  * Any host on the link can forge a probe reply. The last row therefore never decides which pool a Service gets, and
  * never causes a retained address to be reassigned.
@@ -119,6 +119,7 @@ export function buildExcludedAddresses(
     ...listNetworkUses(networks, configured),
     ...listHintedUses(hints, configured),
   ]
+
   const excluded = new Map<string, ExcludedAddress>()
   const neverDedicated = new Set<string>()
   for (const { ip, isOutsideCluster, ...use } of uses) {
@@ -127,9 +128,11 @@ export function buildExcludedAddresses(
     if (!excluded.has(address)) excluded.set(address, { ip, ...use })
     if (isOutsideCluster || NEVER_DEDICATED_KINDS.has(use.kind)) neverDedicated.add(address)
   }
+
   for (const item of listAddressesOfDedicatedPools(excluded, configured?.poolIndex)) {
     if (!neverDedicated.has(formatIp(item.ip))) excluded.set(formatIp(item.ip), { ...item, isDedicated: true })
   }
+
   return excluded
 }
 
@@ -148,10 +151,13 @@ function* listConfiguredUses(configured: NodesAndBgpPeers): Generator<AddressUse
       yield { ip, kind: 'node', description: `the address of Node ${name}`, ...markShareable(ip, name, configured) }
     }
   }
+
   for (const { name, address, port } of configured.peers) {
     yield { ip: address ?? undefined, kind: 'bgpPeer', description: `the address of BGPPeer ${name}`, port }
   }
-  // A valid gateway is in no pool. But the last known good pools may contain the gateway of a pool that is not in effect.
+
+  // A valid gateway is in no pool. However, the last known good pools may contain the gateway of a pool that is not in
+  // effect yet.
   for (const { name, gateways } of configured.pendingPools ?? []) {
     for (const ip of Object.values(gateways)) {
       yield { ip, kind: 'gateway', description: `the gateway of IPAddressPool ${name}` }
@@ -165,6 +171,7 @@ function* listNetworkUses(
 ): Generator<AddressUse> {
   const [onlyNode = ''] = configured?.nodes.size === 1 ? configured.nodes.keys() : []
   const isReported = true
+
   for (const { prefix, nodeAddresses = [], gateways = [], nameServers = [], isSubnet } of networks) {
     for (const ip of nodeAddresses.flatMap((text) => parseIp(text) ?? [])) {
       yield {
@@ -175,13 +182,16 @@ function* listNetworkUses(
         ...markShareable(ip, onlyNode, configured),
       }
     }
+
     for (const text of gateways) {
       yield { ip: parseIp(text), kind: 'gateway', description: 'a gateway of the nodes', isReported }
     }
+
     // Any other prefix is only an on-link route, such as one for the pool itself, and all of its addresses are usable.
     const [first, last] = isSubnet || nodeAddresses.length + gateways.length > 0 ? getNetworkAndBroadcast(prefix) : []
     yield { ip: first, kind: 'network', description: `the first address of the network ${prefix}`, isReported }
     yield { ip: last, kind: 'network', description: `the last address of the network ${prefix}`, isReported }
+
     for (const text of nameServers) {
       yield {
         ip: parseIp(text),
@@ -203,6 +213,7 @@ function* listHintedUses(
       yield { ip: parseIp(address), kind: 'hint', description: `in use on interface ${name} of Node ${node}` }
     }
   }
+
   for (const [mac, hostReplies] of Map.groupBy(replies, (reply) => reply.mac)) {
     const isWeak = new Set(hostReplies.map(({ address }) => address)).size >= MIN_PROXY_ARP_REPLIES
     for (const { address, node } of hostReplies) {
@@ -230,6 +241,7 @@ function listAddressesOfDedicatedPools(excluded: ExcludedAddresses, pools?: Pool
 function markShareable(ip: Ip, owner: string, model: NodesAndBgpPeers | null): Pick<ExcludedAddress, 'isShareable'> {
   const pool = model?.poolIndex?.find(ip)
   if (!model || !pool) return {}
+
   const ads = [...(model.l2ByPool?.get(pool.name) ?? []), ...(model.bgpByPool?.get(pool.name) ?? [])]
   return ads.every(({ nodes }) => nodes.size === Number(nodes.has(owner))) ? { isShareable: true } : {}
 }
@@ -246,6 +258,7 @@ export function isWithheld({ kind, isDedicated, isShareable }: ExcludedAddress):
 function getNetworkAndBroadcast(prefix: string): readonly Ip[] {
   const network = parseCidr(prefix)
   if (!network || ADDRESS_BITS[network.family] - network.prefixBits < 2) return []
+
   const { family, first, last } = convertCidrToRange(network)
   return [first, last].map((bits) => ({ family, bits }))
 }
@@ -258,15 +271,17 @@ export function isServiceThePeerOrNameServer(excluded: ExcludedAddress, { ports 
 }
 
 /**
- * Returns whether the Service uses the address of an infrastructure host on purpose and without harm: it is that host,
- * or it has the address of the only node that may announce it, by request or from a dedicated pool, as on a rented
- * server with one public address.
+ * Returns whether the Service uses the address of an infrastructure host on purpose and without harm. That is so if the
+ * Service is that host. It is also so if the address belongs to the only node that may announce it, and the Service has
+ * it by request or from a dedicated pool, as on a rented server with one public address.
  */
 export function isIntendedUse(excluded: ExcludedAddress, service: Service): boolean {
   if (!excluded.isShareable) return isServiceThePeerOrNameServer(excluded, service)
   if (excluded.isDedicated) return true
+
   const foreign = resolveForeignRequest(service)
   if (foreign?.type === 'honored') return foreign.ips.some((ip) => formatIp(ip) === formatIp(excluded.ip))
+
   const requested = (getAnnotation(service, 'loadBalancerIPs') ?? service.loadBalancerIp).split(',')
   return requested.flatMap((text) => parseIp(text.trim()) ?? []).some((ip) => formatIp(ip) === formatIp(excluded.ip))
 }
@@ -284,7 +299,10 @@ export function findAssignedInfrastructureAddress(
     .find((item) => item.kind !== 'hint' && !mayKeep(item, service))
 }
 
-/** Like `isIntendedUse`, for an assigned address. Only its Node announces an InternalIP, whatever nodes are selected. */
+/**
+ * Like `isIntendedUse`, but for an address that the Service already has. An InternalIP is announced only by its own
+ * Node, whichever nodes the advertisements select.
+ */
 function mayKeep(item: ExcludedAddress, service: Service): boolean {
   const isInternalIp = item.kind === 'node' && !item.isReported
   return isIntendedUse(isInternalIp ? { ...item, isShareable: true } : item, service)
@@ -305,6 +323,7 @@ export function listInfrastructureAddresses(
       if (item && mayKeep(item, service)) served.add(item)
     }
   }
+
   return [...excluded.values()].filter(
     (item) => item.kind !== 'hint' && item.kind !== 'controlPlane' && !served.has(item),
   )

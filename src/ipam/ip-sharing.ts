@@ -3,8 +3,8 @@
  * Implements MetalLB's IP address sharing. Services may share an address if their sharing keys (annotation
  * allow-shared-ip) are equal and not empty, they either select the same backends or both use externalTrafficPolicy
  * Cluster, and no port is used twice. Two Services with the annotation allow-different-backends need not have the same
- * backends. With --compatibility, a key from Cilium's annotation is valid only in the
- * namespaces that it allows, and kube-vip's rule lets Services of one namespace share without a key.
+ * backends. With --compatibility, a key from Cilium's annotation is valid only in the namespaces that Cilium's
+ * annotations allow, and kube-vip's rule lets Services of one namespace share without a key.
  */
 
 import { findTruncatedField, type SizeLimitedField } from '../lib/cached-field-size-limits.ts'
@@ -49,9 +49,11 @@ export function getSharingParams(service: Service): SharingParams {
   if (findTruncatedSharingField(service)) {
     return { namespace: service.namespace, sharingKey: '', backendKey: '', key: '', ports: [] }
   }
+
   const cilium = findCiliumSharing(service)
   const sharingKey = cilium?.value ?? getAnnotation(service, 'allow-shared-ip') ?? ''
   const backendKey = service.externalTrafficPolicy === 'Local' ? formatSelector(service.podSelector) : ''
+
   return {
     namespace: service.namespace,
     sharingKey,
@@ -83,6 +85,7 @@ export function findSharingMismatch(
     if (a.sharingKey !== b.sharingKey) return 'key'
     if (!allowsNamespace(a, b.namespace) || !allowsNamespace(b, a.namespace)) return 'namespace'
   }
+
   if (a.allowsDifferentBackends && b.allowsDifferentBackends) return null
   return a.backendKey === b.backendKey ? null : 'backends'
 }
@@ -119,15 +122,15 @@ export type SharingConflict =
   | Readonly<{ type: 'port'; port: string; user: string }>
 
 /**
- * Tracks the Services that share one IP address. `findSharingMismatch` accepts each pair of them, and no
- * two use the same port.
+ * Tracks the Services that share one IP address. `findSharingMismatch` accepts each pair of these Services, and no two
+ * use the same port.
  */
 export class ServicesSharingAddress {
   readonly #users = new Map<string, SharingParams>()
   readonly #portOwners = new Map<string, string>()
   /** Number of users for which `hasCustomConsent` is true. */
   #customUsers = 0
-  /** The users by `formatConsent`. It is built on first use, because few addresses have such users. */
+  /** The users, grouped by `formatConsent`. It is built on first use, because few addresses have custom consents. */
   #usersByConsent: Map<string, Map<string, SharingParams>> | undefined
 
   get users(): number {
@@ -147,10 +150,12 @@ export class ServicesSharingAddress {
     const ignored = [service, leaving]
     const existing = this.#findMismatchedUser(sharing, ignored)
     if (existing) return { type: 'key', users: this.#listOtherUsers(ignored), existing }
+
     for (const port of sharing.ports) {
       const user = this.#portOwners.get(port)
       if (user !== undefined && !ignored.includes(user)) return { type: 'port', port, user }
     }
+
     return null
   }
 
@@ -182,6 +187,7 @@ export class ServicesSharingAddress {
   #listGroups(sharing: SharingParams): Iterable<ReadonlyMap<string, SharingParams>> {
     // Without a custom consent, all users have the same key and backends.
     if (this.#users.size < 2 || (this.#customUsers === 0 && !hasCustomConsent(sharing))) return [this.#users]
+
     if (!this.#usersByConsent) {
       this.#usersByConsent = new Map()
       for (const [user, existing] of this.#users) this.#addToGroup(user, existing)
@@ -206,9 +212,11 @@ export class ServicesSharingAddress {
   remove(service: string): void {
     const sharing = this.#users.get(service)
     if (!sharing) return
+
     if (hasCustomConsent(sharing)) this.#customUsers--
     for (const port of sharing.ports) this.#portOwners.delete(port)
     this.#users.delete(service)
+
     const group = this.#usersByConsent?.get(formatConsent(sharing))
     if (group?.delete(service) && group.size === 0) this.#usersByConsent?.delete(formatConsent(sharing))
   }
@@ -220,6 +228,7 @@ export class ServicesSharingAddress {
  */
 export function findTruncatedSharingField(service: Service): SizeLimitedField | undefined {
   if (!service.truncated) return undefined
+
   const selector = service.externalTrafficPolicy === 'Local' ? (['spec.selector'] as const) : []
   const shares = hasAnnotation(service, 'allow-shared-ip') || findCiliumSharing(service) !== null
   const compared = shares ? (['spec.ports', ...selector] as const) : []

@@ -20,8 +20,8 @@ import { createWarningEvent, type ServiceEvent } from './validate-existing-addre
 
 /**
  * A problem of a Service with another loadBalancerClass. `annotation` is the MetalLB annotation that has no effect on
- * it, or null if the problem is its status: an unannounced address, or none. `wasAllocatedHere` is set if this load
- * balancer has allocated that address.
+ * the Service. It is null if the problem is in the status, which has an unannounced address or no address.
+ * `wasAllocatedHere` is set if this load balancer allocated the unannounced address.
  */
 export type OtherClassServiceProblem = Readonly<{ annotation: string | null; message: string; wasAllocatedHere?: true }>
 
@@ -39,10 +39,12 @@ export function checkOtherClassService(
   const notHandled = `This load balancer does not handle Services with ${describeLoadBalancerClass(service)}`
   const mode = findModeOfClass(name)
   const hint = mode ? ` If this load balancer replaces ${mode}, ${formatCompatibilityHint(mode)} instead.` : ''
+
   for (const { ip: address } of service.ingress) {
     const ip = parseIp(address)
     const pool = ip && poolIndex.find(ip)
     if (!pool || listed.some((item) => item.ip === address)) continue
+
     // The class of a Service is immutable, so it is this load balancer's classes that have changed.
     if (
       getAnnotation(service, ALLOCATED_FROM_POOL_ANNOTATION_NAME) === pool.name &&
@@ -51,6 +53,7 @@ export function checkOtherClassService(
       const message = `${notHandled} any more. The address was allocated here, but no speaker announces it now. Undo the change of the Helm value loadBalancerClass (--lb-class), or add ${quoteUserString(name)} to it.${hint}`
       return { annotation: null, message, wasAllocatedHere: true }
     }
+
     const unannounced = `no speaker announces ${address} of pool ${pool.name}`
     const message = pool.announceClasses.includes(name)
       ? `The addresses of a Service must be in one pool, so ${unannounced}. Put both networks into one pool.`
@@ -61,6 +64,7 @@ export function checkOtherClassService(
     (key) =>
       (stripAnnotationPrefix(key) ?? ALLOCATED_FROM_POOL_ANNOTATION_NAME) !== ALLOCATED_FROM_POOL_ANNOTATION_NAME,
   )
+
   if (pools.some(({ announceClasses }) => announceClasses.includes(name))) return null
   if (mode && annotation === undefined && service.ingress.length === 0) {
     return {
@@ -68,6 +72,7 @@ export function checkOtherClassService(
       message: `${notHandled}, so it gets no address here. If this load balancer replaces ${mode}, ${formatCompatibilityHint(mode)}.`,
     }
   }
+
   if (annotation === undefined) return null
   const remediation = `Add ${quoteUserString(name)} to --lb-class, or to spec.announceClasses of the pool if another controller writes the address.${hint}`
   return {
@@ -98,8 +103,8 @@ export function explainOtherClassServicePending(service: Service): string {
 }
 
 /**
- * Returns a Warning event for a Service whose class is just the product's name. Longer names get none, because a second
- * installation may handle them, and each of its Services starts without an address.
+ * Returns a Warning event for a Service whose class is just the product's name. A longer class name gets no event,
+ * because a second installation may handle that class, and each of its Services starts without an address.
  */
 export function listOtherClassEvents(service: Service, pools: ConfigModel['pools']): readonly ServiceEvent[] {
   if (!/^metal+-?lb$/i.test(service.loadBalancerClass ?? '') || !isLoadBalancerClassLikelyWrong(service, { pools })) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Handles Services for which a field that affects allocation exceeds its size limit (`lib/cached-field-size-limits.ts`) and is
- * therefore unknown. Such a Service gets no new address. It keeps its current address unless it would have to share it
- * with unknown sharing parameters.
+ * Handles Services for which a field that affects allocation exceeds its size limit (`lib/cached-field-size-limits.ts`)
+ * and is therefore unknown. Such a Service gets no new address. It keeps its current address, unless it would have to
+ * share that address while its sharing parameters are unknown.
  */
 
 import { describeExceededFieldLimit, findTruncatedField } from '../lib/cached-field-size-limits.ts'
@@ -19,6 +19,7 @@ import { findTruncatedSharingField } from './ip-sharing.ts'
 export function checkOversizedService(service: Service): AllocationError | null {
   const field = findTruncatedField(service, 'metadata.labels') ?? findTruncatedSharingField(service)
   if (field === undefined) return null
+
   const annotation = findCiliumSharing(service)?.key ?? 'allow-shared-ip'
   const alternative = field.startsWith('spec.') ? `, or remove the annotation ${annotation}` : ''
   const message = `The Service gets no new address, because ${describeExceededFieldLimit(field)}. Make that field smaller${alternative}.`

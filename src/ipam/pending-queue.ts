@@ -37,9 +37,11 @@ export class PendingServiceQueue {
   set(service: Service, pools: readonly string[], needsDedicatedQueue = false): void {
     this.remove(service.key)
     if (pools.length === 0) return
+
     const waiter = { key: service.key, createdMs: service.createdMs }
     const queue = needsDedicatedQueue ? service.key : getQueueKey(service, pools)
     this.#entries.set(service.key, { waiter, queue, pools })
+
     for (const pool of pools) {
       const queues = this.#queues.get(pool) ?? new Map<string, Waiter[]>()
       this.#queues.set(pool, queues)
@@ -53,6 +55,7 @@ export class PendingServiceQueue {
   remove(key: string): void {
     const entry = this.#entries.get(key)
     if (!entry) return
+
     this.#entries.delete(key)
     for (const pool of entry.pools) {
       const waiters = this.#queues.get(pool)?.get(entry.queue)
@@ -75,6 +78,7 @@ export class PendingServiceQueue {
         freed.set(queue, { times: times + (freed.get(queue)?.times ?? 0), waiters })
       }
     }
+
     this.#freed.clear()
     return [...freed.values()].flatMap(({ times, waiters }) =>
       waiters.slice(0, times * WAKEUPS_PER_RELEASE).map(({ key }) => key),
