@@ -169,6 +169,7 @@ function* listNetworkUses(
   networks: readonly NodeNetwork[],
   configured: NodesAndBgpPeers | null,
 ): Generator<AddressUse> {
+  // A reported address does not name its node, so the owner is known only in a cluster of one node.
   const [onlyNode = ''] = configured?.nodes.size === 1 ? configured.nodes.keys() : []
   const isReported = true
 
@@ -188,9 +189,12 @@ function* listNetworkUses(
     }
 
     // Any other prefix is only an on-link route, such as one for the pool itself, and all of its addresses are usable.
-    const [first, last] = isSubnet || nodeAddresses.length + gateways.length > 0 ? getNetworkAndBroadcast(prefix) : []
-    yield { ip: first, kind: 'network', description: `the first address of the network ${prefix}`, isReported }
-    yield { ip: last, kind: 'network', description: `the last address of the network ${prefix}`, isReported }
+    const isWholeSubnet = isSubnet || nodeAddresses.length > 0 || gateways.length > 0
+    if (isWholeSubnet) {
+      const [first, last] = getNetworkAndBroadcast(prefix)
+      yield { ip: first, kind: 'network', description: `the first address of the network ${prefix}`, isReported }
+      yield { ip: last, kind: 'network', description: `the last address of the network ${prefix}`, isReported }
+    }
 
     for (const text of nameServers) {
       yield {
@@ -227,14 +231,18 @@ function* listHintedUses(
   }
 }
 
+/** Returns the withheld addresses that make up a whole IP family of their pool. */
 function listAddressesOfDedicatedPools(excluded: ExcludedAddresses, pools?: PoolIndex): readonly ExcludedAddress[] {
-  const byPool = Map.groupBy(excluded.values().filter(isWithheld), ({ ip }) => pools?.find(ip))
-  return [...byPool].flatMap(([pool, items]) =>
-    (['ipv4', 'ipv6'] as const).flatMap((family) => {
-      const withheld = items.filter(({ ip }) => ip.family === family && !(pool?.avoidBuggyIps && isBuggyIp(ip)))
-      return pool && getPoolCapacity(pool, family) === BigInt(withheld.length) ? withheld : []
-    }),
-  )
+  const withheldByPool = Map.groupBy(excluded.values().filter(isWithheld), ({ ip }) => pools?.find(ip))
+  return [...withheldByPool].flatMap(([pool, withheld]) => {
+    if (!pool) return []
+
+    const assignable = withheld.filter(({ ip }) => !(pool.avoidBuggyIps && isBuggyIp(ip)))
+    return (['ipv4', 'ipv6'] as const).flatMap((family) => {
+      const ofFamily = assignable.filter(({ ip }) => ip.family === family)
+      return getPoolCapacity(pool, family) === BigInt(ofFamily.length) ? ofFamily : []
+    })
+  })
 }
 
 /** Returns `isShareable` if the address is in a pool whose advertisements select no node other than `owner`. */
@@ -243,7 +251,8 @@ function markShareable(ip: Ip, owner: string, model: NodesAndBgpPeers | null): P
   if (!model || !pool) return {}
 
   const ads = [...(model.l2ByPool?.get(pool.name) ?? []), ...(model.bgpByPool?.get(pool.name) ?? [])]
-  return ads.every(({ nodes }) => nodes.size === Number(nodes.has(owner))) ? { isShareable: true } : {}
+  const selectsNoOtherNode = ads.every(({ nodes }) => nodes.size === 0 || (nodes.size === 1 && nodes.has(owner)))
+  return selectsNoOtherNode ? { isShareable: true } : {}
 }
 
 /** Returns whether the address is never assigned automatically. */

@@ -53,6 +53,7 @@ export function getSharingParams(service: Service): SharingParams {
   const cilium = findCiliumSharing(service)
   const sharingKey = cilium?.value ?? getAnnotation(service, 'allow-shared-ip') ?? ''
   const backendKey = service.externalTrafficPolicy === 'Local' ? formatSelector(service.podSelector) : ''
+  const isImplicit = sharesImplicitly(service) && !findTruncatedField(service, 'spec.ports', 'spec.selector')
 
   return {
     namespace: service.namespace,
@@ -61,8 +62,7 @@ export function getSharingParams(service: Service): SharingParams {
     key: sharingKey === '' ? '' : JSON.stringify([sharingKey, backendKey]),
     ports: [...new Set(service.ports.map(({ protocol, port }) => `${protocol}/${port}`))],
     ...(cilium && { otherNamespaces: cilium.namespaces }),
-    ...(sharesImplicitly(service) &&
-      !findTruncatedField(service, 'spec.ports', 'spec.selector') && { isImplicit: true }),
+    ...(isImplicit && { isImplicit: true }),
     ...(allowsDifferentBackends(service) && { allowsDifferentBackends: true }),
   }
 }
@@ -80,7 +80,8 @@ export function findSharingMismatch(
   a: SharingConsent,
   b: SharingConsent,
 ): 'noKey' | 'key' | 'namespace' | 'backends' | null {
-  if (!a.isImplicit || !b.isImplicit || a.namespace !== b.namespace) {
+  const sharesWithoutKey = a.isImplicit && b.isImplicit && a.namespace === b.namespace
+  if (!sharesWithoutKey) {
     if (a.sharingKey === '' || b.sharingKey === '') return 'noKey'
     if (a.sharingKey !== b.sharingKey) return 'key'
     if (!allowsNamespace(a, b.namespace) || !allowsNamespace(b, a.namespace)) return 'namespace'
@@ -91,13 +92,14 @@ export function findSharingMismatch(
 }
 
 function allowsNamespace({ namespace, otherNamespaces }: SharingConsent, other: string): boolean {
-  return !otherNamespaces || other === namespace || otherNamespaces[0] === '*' || otherNamespaces.includes(other)
+  if (!otherNamespaces || other === namespace) return true
+  return otherNamespaces[0] === '*' || otherNamespaces.includes(other)
 }
 
 /** Returns whether the Service's consent to share depends on more than the other Service's key and backends. */
 function hasCustomConsent(sharing: SharingParams): boolean {
-  const { otherNamespaces, isImplicit } = sharing
-  return isImplicit ?? sharing.allowsDifferentBackends ?? (otherNamespaces !== undefined && otherNamespaces[0] !== '*')
+  if (sharing.isImplicit || sharing.allowsDifferentBackends) return true
+  return sharing.otherNamespaces !== undefined && sharing.otherNamespaces[0] !== '*'
 }
 
 function formatConsent(sharing: SharingParams): string {
@@ -118,7 +120,8 @@ const MAX_NAMED_USERS = 3
  * Reason why a Service cannot share an address: `findSharingMismatch` rejects a current user, or a port is in use.
  */
 export type SharingConflict =
-  | Readonly<{ type: 'key'; users: readonly string[]; existing: SharingParams }> // `users` lists the first `NAMED` users by key.
+  /** `users` lists the first `MAX_NAMED_USERS` users, sorted by key. */
+  | Readonly<{ type: 'key'; users: readonly string[]; existing: SharingParams }>
   | Readonly<{ type: 'port'; port: string; user: string }>
 
 /**
@@ -177,7 +180,8 @@ export class ServicesSharingAddress {
   /** Returns the sharing parameters of a user that is not in `ignored` and cannot share with the Service. */
   #findMismatchedUser(sharing: SharingParams, ignored: readonly string[]): SharingParams | undefined {
     for (const group of this.#listGroups(sharing)) {
-      const existing = group.entries().find(([user]) => !ignored.includes(user))?.[1]
+      // One member stands for its whole group.
+      const [, existing] = group.entries().find(([user]) => !ignored.includes(user)) ?? []
       if (existing && findSharingMismatch(sharing, existing) !== null) return existing
     }
     return undefined
@@ -197,9 +201,20 @@ export class ServicesSharingAddress {
 
   #addToGroup(service: string, sharing: SharingParams): void {
     if (!this.#usersByConsent) return
+
     const consent = formatConsent(sharing)
     const group = this.#usersByConsent.get(consent) ?? new Map<string, SharingParams>()
-    this.#usersByConsent.set(consent, group.set(service, sharing))
+    group.set(service, sharing)
+    this.#usersByConsent.set(consent, group)
+  }
+
+  #removeFromGroup(service: string, sharing: SharingParams): void {
+    if (!this.#usersByConsent) return
+
+    const consent = formatConsent(sharing)
+    const group = this.#usersByConsent.get(consent)
+    group?.delete(service)
+    if (group?.size === 0) this.#usersByConsent.delete(consent)
   }
 
   add(service: string, sharing: SharingParams): void {
@@ -216,9 +231,7 @@ export class ServicesSharingAddress {
     if (hasCustomConsent(sharing)) this.#customUsers--
     for (const port of sharing.ports) this.#portOwners.delete(port)
     this.#users.delete(service)
-
-    const group = this.#usersByConsent?.get(formatConsent(sharing))
-    if (group?.delete(service) && group.size === 0) this.#usersByConsent?.delete(formatConsent(sharing))
+    this.#removeFromGroup(service, sharing)
   }
 }
 
@@ -229,8 +242,9 @@ export class ServicesSharingAddress {
 export function findTruncatedSharingField(service: Service): SizeLimitedField | undefined {
   if (!service.truncated) return undefined
 
-  const selector = service.externalTrafficPolicy === 'Local' ? (['spec.selector'] as const) : []
-  const shares = hasAnnotation(service, 'allow-shared-ip') || findCiliumSharing(service) !== null
-  const compared = shares ? (['spec.ports', ...selector] as const) : []
-  return findTruncatedField(service, 'metadata.annotations', ...compared)
+  const fields: SizeLimitedField[] = ['metadata.annotations']
+  const hasSharingKey = hasAnnotation(service, 'allow-shared-ip') || findCiliumSharing(service) !== null
+  if (hasSharingKey) fields.push('spec.ports')
+  if (hasSharingKey && service.externalTrafficPolicy === 'Local') fields.push('spec.selector')
+  return findTruncatedField(service, ...fields)
 }

@@ -45,27 +45,23 @@ export function checkOtherClassService(
     const pool = ip && poolIndex.find(ip)
     if (!pool || listed.some((item) => item.ip === address)) continue
 
-    // The class of a Service is immutable, so it is this load balancer's classes that have changed.
-    if (
-      getAnnotation(service, ALLOCATED_FROM_POOL_ANNOTATION_NAME) === pool.name &&
-      !pool.announceClasses.includes(name)
-    ) {
+    const isClassListed = pool.announceClasses.includes(name)
+    if (!isClassListed && getAnnotation(service, ALLOCATED_FROM_POOL_ANNOTATION_NAME) === pool.name) {
+      // The class of a Service is immutable, so it is this load balancer's classes that have changed.
       const message = `${notHandled} any more. The address was allocated here, but no speaker announces it now. Undo the change of the Helm value loadBalancerClass (--lb-class), or add ${quoteUserString(name)} to it.${hint}`
       return { annotation: null, message, wasAllocatedHere: true }
     }
 
     const unannounced = `no speaker announces ${address} of pool ${pool.name}`
-    const message = pool.announceClasses.includes(name)
+    const message = isClassListed
       ? `The addresses of a Service must be in one pool, so ${unannounced}. Put both networks into one pool.`
       : `${notHandled}, so ${unannounced}. Add ${quoteUserString(name)} to spec.announceClasses of the pool.${hint}`
     return { annotation: null, message }
   }
-  const annotation = Object.keys(service.annotations).find(
-    (key) =>
-      (stripAnnotationPrefix(key) ?? ALLOCATED_FROM_POOL_ANNOTATION_NAME) !== ALLOCATED_FROM_POOL_ANNOTATION_NAME,
-  )
 
   if (pools.some(({ announceClasses }) => announceClasses.includes(name))) return null
+
+  const annotation = Object.keys(service.annotations).find(isUserSetMetalLbAnnotation)
   if (mode && annotation === undefined && service.ingress.length === 0) {
     return {
       annotation: null,
@@ -79,6 +75,12 @@ export function checkOtherClassService(
     annotation,
     message: `${notHandled}, so annotation ${quoteUserString(annotation)} has no effect. ${remediation}`,
   }
+}
+
+/** Returns whether `key` is a MetalLB annotation other than the one that the controller writes. */
+function isUserSetMetalLbAnnotation(key: string): boolean {
+  const name = stripAnnotationPrefix(key)
+  return name !== null && name !== ALLOCATED_FROM_POOL_ANNOTATION_NAME
 }
 
 /**
@@ -107,8 +109,7 @@ export function explainOtherClassServicePending(service: Service): string {
  * because a second installation may handle that class, and each of its Services starts without an address.
  */
 export function listOtherClassEvents(service: Service, pools: ConfigModel['pools']): readonly ServiceEvent[] {
-  if (!/^metal+-?lb$/i.test(service.loadBalancerClass ?? '') || !isLoadBalancerClassLikelyWrong(service, { pools })) {
-    return []
-  }
+  const isProductName = /^metal+-?lb$/i.test(service.loadBalancerClass ?? '')
+  if (!isProductName || !isLoadBalancerClassLikelyWrong(service, { pools })) return []
   return [createWarningEvent('otherClass', explainOtherClassServicePending(service))]
 }

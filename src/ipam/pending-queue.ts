@@ -92,6 +92,7 @@ export class PendingServiceQueue {
  */
 function getQueueKey(service: Service, pools: readonly string[]): string {
   const { requested, familySet, pool, sharing } = parseAllocationRequest(service)
+  const isNamespaceIrrelevant = isAutomaticRequest(requested) && service.externalIps.length === 0
   return JSON.stringify([
     pools,
     pool,
@@ -100,7 +101,7 @@ function getQueueKey(service: Service, pools: readonly string[]): string {
     service.ipFamilies[0] ?? '',
     requested.ok ? requested.ips.map(formatIp) : [],
     service.externalIps,
-    isAutomaticRequest(requested) && service.externalIps.length === 0 ? '' : service.namespace,
+    isNamespaceIrrelevant ? '' : service.namespace,
     service.ingress.map(({ ip }) => ip),
     sharing.key,
     sharing.allowsDifferentBackends,
@@ -113,6 +114,9 @@ function getQueueKey(service: Service, pools: readonly string[]): string {
 function findQueueIndex(waiters: readonly Waiter[], { key, createdMs }: Waiter): number {
   return findIndexByBinarySearch(waiters.length, (index) => {
     const other = waiters[index]
-    return !other || (other.createdMs - createdMs || compareStrings(other.key, key)) >= 0
+    if (!other) return true
+
+    const order = other.createdMs - createdMs || compareStrings(other.key, key)
+    return order >= 0
   })
 }
