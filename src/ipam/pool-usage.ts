@@ -29,8 +29,9 @@ export type AddressUnavailableReason = ExcludedAddress | (ReservedAddressState &
 const POSITION_BITS = 130n
 
 /**
- * Maximum number of addresses of one index that are tried for a Service with a sharing key. More than one is needed only
- * if the users of an address exclude the Service's namespace or backends. The limit keeps the cost independent of their number.
+ * Maximum number of addresses of one index that are tried for a Service with a sharing key. More than one is needed
+ * only if the users of an address exclude the Service's namespace or backends. The limit keeps the cost independent of
+ * the number of such addresses.
  */
 const MAX_SHARED_CANDIDATES = 32
 
@@ -44,8 +45,8 @@ export class PoolAddressUsageTracker {
   /** Addresses that are not free although they may have no allocation (see `AllocationTable.setUnmanagedAddresses`). */
   readonly #unmanaged = new Set<bigint>()
   /**
-   * Pool addresses that belong to another host (infrastructure-addresses.ts), are reserved or are retained. They are never in
-   * the set of free addresses.
+   * Pool addresses that belong to another host (infrastructure-addresses.ts), are reserved or are retained. They are
+   * never in the set of free addresses.
    */
   readonly #states = new Map<bigint, AddressUnavailableReason>()
   /** Unassigned addresses with an in-use hint, ordered by `#getRank` so that weak hints come first. */
@@ -105,10 +106,12 @@ export class PoolAddressUsageTracker {
   /** Returns the position of the first allocated address that the Service can share by its key, or null. */
   #findShared(sharing: SharingParams): bigint | null {
     if (sharing.key === '') return null
+
     const otherBackends = sharing.allowsDifferentBackends ? [toSharingKeyOnly(sharing)] : []
     for (const key of [toNamespacedKey(sharing), sharing.key, ...otherBackends]) {
       const index = this.#shared.get(key)
       if (!index) continue
+
       let position = index.findFirstWithFreePorts(sharing.ports)
       for (let tries = 0; position !== null && tries < MAX_SHARED_CANDIDATES; tries++) {
         const bits = this.#free.toAddress(position)
@@ -164,6 +167,8 @@ export class PoolAddressUsageTracker {
    * the address keeps it.
    */
   setState(bits: bigint, state: AddressUnavailableReason | undefined): void {
+    // An unused address is filed under its state. Marking it as assigned takes it out, and marking it as unassigned
+    // files it under the new state.
     const isUnused = !this.#users.has(bits) && !this.#unmanaged.has(bits)
     if (isUnused) this.#markAssigned(bits)
     if (state) this.#states.set(bits, state)
@@ -217,8 +222,10 @@ export class PoolAddressUsageTracker {
       users = new ServicesSharingAddress()
       this.#users.set(bits, users)
     }
+
     assert(users.findConflict(service, sharing) === null, 'the sharing check comes first')
     users.add(service, sharing)
+
     if (sharing.key === '') return
     for (const key of listIndexKeys(sharing)) this.#getSharedIndex(key).occupy(position, sharing.ports)
     this.#getSharedIndex(toSharingKeyOnly(sharing)).occupy(position, [])
@@ -228,12 +235,14 @@ export class PoolAddressUsageTracker {
   remove(bits: bigint, service: string, sharing: SharingParams): void {
     const users = this.#users.get(bits)
     assert(users, 'the address is in use')
+
     const position = this.#free.toPosition(bits)
     users.remove(service)
     if (users.users === 0) {
       this.#users.delete(bits)
       if (!this.#unmanaged.has(bits)) this.#markUnassigned(bits)
     }
+
     if (sharing.key === '') return
     for (const key of listIndexKeys(sharing)) this.#vacate(key, position, sharing.ports)
     this.#vacate(toSharingKeyOnly(sharing), position, [])
@@ -304,7 +313,8 @@ function toNamespacedKey({ key, namespace }: SharingParams): string {
 
 /**
  * Returns the keys under which Services that want to share find the address of this Service. Many namespaces may use
- * the same key of Cilium without sharing, so each has its own index, and only those that allow others are in the common one.
+ * the same Cilium sharing key without sharing, so each namespace has its own index. A Service with such a key is also
+ * in the common index only if it allows other namespaces.
  */
 function listIndexKeys(sharing: SharingParams): readonly string[] {
   const { key, otherNamespaces } = sharing
@@ -346,6 +356,7 @@ export class SharedAddressIndex {
       this.#users.delete(position)
       this.#all = removeSortedMapEntry(this.#all, position)
     }
+
     for (const port of ports) {
       const remaining = removeSortedMapEntry(this.#byPort.get(port) ?? null, position)
       if (remaining === null) this.#byPort.delete(port)
@@ -355,12 +366,13 @@ export class SharedAddressIndex {
 
   /**
    * Returns the position of the first shared address, starting at `from`, on which none of `ports` is in use, or null.
-   * Each port advances the search to the next address on which it is free, until all ports agree. Each advance costs O(log² n), and
-   * first-fit allocation needs few.
+   * Each port advances the search to the next address on which that port is free, until all ports agree. Each advance
+   * costs O(log² n), and first-fit allocation needs few advances.
    */
   findFirstWithFreePorts(ports: readonly string[], from = 0n): bigint | null {
     const usedPositions = ports.map((port) => this.#byPort.get(port)).filter((positions) => positions !== undefined)
     let position = getSortedMapEntryAt(this.#all, countKeysBelow(this.#all, from))?.key ?? null
+
     for (let agreed = 0, i = 0; agreed < usedPositions.length && position !== null; i++) {
       const next = findFirstNotInSubset(this.#all, usedPositions[i % usedPositions.length] ?? null, position)
       agreed = next === position ? agreed + 1 : 1
@@ -372,7 +384,7 @@ export class SharedAddressIndex {
 
 /**
  * Returns the first element of `all`, starting at `from`, that is not in `subset`. Both sets have the same elements up
- * to that one, so a binary search by index finds it.
+ * to that element, so a binary search by index finds it.
  */
 function findFirstNotInSubset(all: Positions, subset: Positions, from: bigint): bigint | null {
   const [offset, subsetOffset] = [countKeysBelow(all, from), countKeysBelow(subset, from)]

@@ -34,12 +34,14 @@ export function reusePreviousAddresses(table: AllocationTable, request: Allocati
   const { service, familySet, sharing } = request
   const candidate = findPreviousAddresses(table, request)
   if (!candidate || familySet === null) return null
+
   const families = listFamilies(familySet)
   const ips = families.flatMap((family) => {
     const previous = candidate.ips.find((ip) => ip.family === family)
     if (!previous) return table.findFirstUsable(candidate.pool, family, sharing) ?? []
     return isAvoided(table, request, previous) ? (table.findUnclaimed(candidate.pool, family) ?? previous) : previous
   })
+
   return ips.length === families.length || service.ipFamilyPolicy === 'PreferDualStack' ? { ...candidate, ips } : null
 }
 
@@ -52,6 +54,7 @@ export function findPreviousAddresses(table: AllocationTable, request: Allocatio
     const found = validatePreviousAddress(table, request, ip)
     return found.ok ? found.candidate : []
   })
+
   const [first] = candidates
   return first ? { ...first, ips: candidates.flatMap(({ pool, ips }) => (pool === first.pool ? ips : [])) } : null
 }
@@ -75,8 +78,10 @@ export function buildRetainedAddressLostEvents(
   ips: readonly Ip[],
 ): readonly ServiceEvent[] {
   if (table.reservations.getRecord(request.service.key)?.state !== 'Retained') return []
+
   const lost = listPreviousIps(table, request).find((ip) => !ips.map(formatIp).includes(formatIp(ip)))
   if (!lost) return []
+
   const found = validatePreviousAddress(table, request, lost)
   const error = found.ok ? { message: 'Its pool has no address of the other family.' } : found.error
   const describe = (cause: string) => `${formatIp(lost)} was retained for this Service, but cannot be reused: ${cause}`
@@ -93,18 +98,22 @@ function validatePreviousAddress(table: AllocationTable, request: AllocationRequ
   const { service, sharing } = request
   const isRetained = table.reservations.getRecord(service.key)?.state === 'Retained'
   const excluded = table.getExcluded(ip)
+
   // One speaker's report must not take away a retained or shared address.
   const mayIgnore = excluded?.isReported && isRetainedOrShared(table, request, ip)
   if (excluded && isWithheld(excluded) && !mayIgnore && !isServiceThePeerOrNameServer(excluded, service)) {
     return createAllocateFailure({ code: 'addressInUse', message: describeExcludedAddress(excluded) })
   }
-  // Unless the address is retained for the Service, the Service has no more right to it than any other.
+
+  // Unless the address is retained for the Service, the Service has no more right to it than any other Service.
   const reserved = isRetained ? undefined : table.reservations.getAddressState(formatIp(ip))
   if (reserved && sharing.key === '') {
     return createAllocateFailure({ code: 'addressRetained', message: `${formatIp(ip)} is ${reserved.description}.` })
   }
+
   const pool = table.findPool(ip)
   const isOffered = request.pool !== '' || (pool && listAutoAssignPoolGroups([pool], service).flat().length > 0)
   if (!isRetained && !isOffered) return createAllocateFailure(createAutoAssignOffError(pool ? [pool.name] : []))
+
   return allocateRequested(table, { ...request, familySet: ip.family }, [ip])
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Stores the state of the allocation table other than allocations: AddressReservations and retention records.
- * reservation-policy.ts defines what they mean for a Service, and address-retention.ts and reservation-tracker.ts keep them up to date.
+ * reservation-policy.ts defines what they mean for a Service. address-retention.ts and reservation-tracker.ts keep them
+ * up to date.
  */
 import { compareStrings } from '../lib/compare.ts'
 import { getNamespaceOfServiceKey, type Reservation, type RetentionRecord } from '../model/pool/reservation.ts'
@@ -65,9 +66,11 @@ export class ReservationIndex {
     if (this.findReservations(address).length > 0) {
       return { kind: 'reservation', description: 'reserved by an AddressReservation' }
     }
+
     const records = this.listRetainedRecords(address).toSorted((a, b) => b.sinceMs - a.sinceMs)
     const [newest] = records
     if (!newest) return undefined
+
     const namespace = [...new Set(records.map(({ service }) => getNamespaceOfServiceKey(service)))].toSorted().join()
     return { kind: 'retained', description: 'retained for another Service', sinceMs: newest.sinceMs, namespace }
   }
@@ -98,6 +101,7 @@ export class ReservationIndex {
     const before = this.#reservations.get(name)
     if (reservation) this.#reservations.set(name, reservation)
     else this.#reservations.delete(name)
+
     const { addresses = [], service = '' } = reservation ?? {}
     this.#reserved.set(name, service.includes('/') ? [...addresses, service] : addresses)
     return [...(before?.addresses ?? []), ...addresses].flatMap(this.#onAddressChanged)

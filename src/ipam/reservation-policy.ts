@@ -112,11 +112,13 @@ export function applyReservation(table: AllocationTable, request: AllocationRequ
   const { service, familySet } = request
   const name = service.annotations[RESERVATION_ANNOTATION] ?? ''
   const reservation = findReservation(table, service)
+
   if (!reservation) {
     if (name === '') return request
     const message = `There is no AddressReservation ${quoteUserString(name)}. Correct the annotation ${RESERVATION_ANNOTATION}, or ask an administrator to create it.`
     return { ...request, requested: createRequestError('unknownReservation', message) }
   }
+
   const requested = getReservedIps(table, request, reservation)
   const allowsOneFamily = requested.ok && familySet === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
   return {
@@ -137,11 +139,13 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
   const isHolder = addresses.some((address) => hasAddressFromThisController(table, service, address))
   const accessError = isHolder && service.key === takeFrom ? null : checkReservationAccess(table, request, reservation)
   if (accessError !== null) return createRequestError('addressReserved', `AddressReservation ${name} ${accessError}`)
+
   const error = checkReservationUsable(table, reservation, service.key)
   if (error !== null) {
     return createRequestError('invalidReservation', `AddressReservation ${name} cannot be used. ${error}`)
   }
   if (!explicit.ok) return explicit
+
   const families = familySet === null ? [] : listFamilies(familySet)
   const ips = parseReservationIps(reservation).filter(({ family }) => families.includes(family))
   const moved = table.getAllocation(findPendingMoveSourceService(reservation))?.ips ?? []
@@ -155,12 +159,14 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
       `${formatIp(unusableIp)} of AddressReservation ${name} is ${family}. Add ${family} to spec.ipFamilies of the Service.`,
     )
   }
+
   if (ips.length < families.length && service.ipFamilyPolicy !== 'PreferDualStack') {
     return createRequestError(
       'familyMismatch',
       `AddressReservation ${name} has only ${addresses.join()}. Set the ipFamilyPolicy to PreferDualStack.`,
     )
   }
+
   const other = explicit.ips.map(formatIp).find((address) => !addresses.includes(address))
   if (other === undefined) return { ok: true, ips }
   return createRequestError(
@@ -202,17 +208,21 @@ export function validateReservation(table: AllocationTable, reservation: Reserva
   if (pool !== '' && !table.pool(pool)) {
     return `There is no pool ${quoteUserString(pool)}. Create the pool, or change spec.pool.`
   }
+
   const excluded = addresses.flatMap((address) => parseIp(address) ?? []).map((ip) => table.getExcluded(ip))
   const vip = excluded.find((item) => item?.kind === 'controlPlane')
   if (vip) return createControlPlaneAddressError(vip).message
+
   for (const addressOrService of [...addresses, service]) {
     const [first] = table.reservations.findReservations(addressOrService)
     if (!first || first.name === name) continue
+
     const subject =
       reader && addressOrService === service ? describeServiceForTenant(reader, service) : addressOrService
     const other = reader ? describeReservationForTenant(reader, first) : `AddressReservation ${first.name}`
     return `This reservation and ${other} both name ${subject}. Delete one of the two.`
   }
+
   for (const ip of parseReservationIps(reservation)) {
     const found = table.findPool(ip)
     if (!found || (found.avoidBuggyIps && isBuggyIp(ip))) {
@@ -222,6 +232,7 @@ export function validateReservation(table: AllocationTable, reservation: Reserva
       return `${formatIp(ip)} belongs to pool ${found.name}. Change spec.pool.`
     }
   }
+
   return null
 }
 
@@ -239,6 +250,7 @@ export function checkReservationAccess(
   if (!namespaces.includes(service.namespace)) {
     return `is not for namespace ${service.namespace}. An administrator can add the namespace to its spec.namespaces.`
   }
+
   const isSharer = isSharing(sharing) && service.key !== takeFrom && isReservationBoundToOwner(table, reservation)
   return owner === '' || isSharer ? null : describeOwner(owner, service)
 }
@@ -254,6 +266,7 @@ function checkSharedOwner(
 ): string | null {
   const allocation = owner === service.key ? null : table.getAllocation(owner)
   if (!allocation || allocation.ips.includes(address)) return null
+
   const conflict = table.findConflict(service.key, {
     pool: allocation.pool,
     ips: parseReservationIps({ addresses: allocation.ips }),
@@ -322,6 +335,7 @@ export function checkReservedOrRetained(
   const [reservation] = table.reservations.findReservations(address)
   const retained = table.reservations.listRetainedRecords(address)
   if (!reservation && retained.length === 0) return null
+
   const isMoved =
     reservation &&
     findPendingMoveSourceService(reservation) === service.key &&
@@ -363,6 +377,7 @@ function checkRetained(
       item.service.startsWith(`${service.namespace}/`) || item.service === getDisplacedService(request)
     return !canOverride && !canShareWithRetainedService(item, sharing)
   })
+
   if (!record) return null
   const message = `${address} is retained for ${describeServiceForTenant(service.key, record.service)} until ${formatRetentionExpiry(record)}. ${formatMoveCommandHint(record.service, service)}`
   return { code: 'addressRetained', message }
@@ -382,8 +397,9 @@ export function canShareWithRetainedService(
 }
 
 /**
- * Returns the `backendKey` of a Service's retention record: `SELECTOR[;different][;implicit][;namespaces=A,B]`. The limits that
- * --compatibility puts on sharing are part of this field, so that a version which does not know them shares with nobody.
+ * Returns the `backendKey` of a Service's retention record: `SELECTOR[;different][;implicit][;namespaces=A,B]`. The
+ * limits that --compatibility puts on sharing are part of this field. A version that does not know these limits
+ * therefore shares the address with no Service.
  */
 export function formatRecordedBackends({
   backendKey,
