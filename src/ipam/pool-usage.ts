@@ -97,9 +97,10 @@ export class PoolAddressUsageTracker {
     const free = this.#free.findFirstFree()
     const shared = this.#findShared(sharing)
     const fallback = findFirstPosition(this.#hinted) ?? toPosition(this.#retained.findNext(sharing.namespace))
+
     // Cilium puts Services with one key on one address, even if an earlier address is free.
-    const position =
-      shared !== null && (free === null || shared < free || sharing.otherNamespaces) ? shared : (free ?? fallback)
+    const prefersShared = shared !== null && (free === null || shared < free || sharing.otherNamespaces)
+    const position = prefersShared ? shared : (free ?? fallback)
     return position === undefined ? null : { family: this.family, bits: this.#free.toAddress(position) }
   }
 
@@ -141,9 +142,8 @@ export class PoolAddressUsageTracker {
     const state = this.#states.get(bits)
     if (state?.kind !== 'retained') return 0
     if (state.namespace === namespace) return 1
-    return state.namespace.split(',').includes(namespace)
-      ? 2
-      : 2 + 1 / Math.max(1, this.#retained.count(state.namespace))
+    if (state.namespace.split(',').includes(namespace)) return 2
+    return 2 + 1 / Math.max(1, this.#retained.count(state.namespace))
   }
 
   /** Yields the free addresses in allocation order. */
@@ -156,10 +156,11 @@ export class PoolAddressUsageTracker {
    * separate Services that share an address, such as the TCP and UDP Services of a name server.
    */
   #isShareable(bits: bigint): boolean {
+    if (this.#unmanaged.has(bits)) return false
+
     const state = this.#states.get(bits)
-    return (
-      !this.#unmanaged.has(bits) && (!state || state.kind === 'hint' || ('isReported' in state && state.isReported))
-    )
+    if (!state || state.kind === 'hint') return true
+    return 'isReported' in state && state.isReported
   }
 
   /**
@@ -251,30 +252,35 @@ export class PoolAddressUsageTracker {
   #markAssigned(bits: bigint): void {
     const position = this.#free.toPosition(bits)
     const state = this.#states.get(bits)
-    const kind = state?.kind
-    if (kind === undefined) this.#free.markUsed(position)
-    else if (kind === 'hint') this.#hinted = removeSortedMapEntry(this.#hinted, this.#getRank(bits))
-    else if (state?.kind === 'retained') this.#retained.delete(state.namespace, this.#getRank(bits))
+
+    if (!state) this.#free.markUsed(position)
+    else if (state.kind === 'hint') this.#hinted = removeSortedMapEntry(this.#hinted, this.#getRank(bits))
+    else if (state.kind === 'retained') this.#retained.delete(state.namespace, this.#getRank(bits))
     else this.#withheld = removeSortedMapEntry(this.#withheld, position)
+
     this.#assigned++
   }
 
   #markUnassigned(bits: bigint): void {
     const position = this.#free.toPosition(bits)
     const state = this.#states.get(bits)
-    const kind = state?.kind
-    if (kind === undefined) this.#free.markFree(position)
-    else if (kind === 'hint') this.#hinted = insertSortedMapEntry(this.#hinted, this.#getRank(bits), null)
-    else if (state?.kind === 'retained') this.#retained.add(state.namespace, this.#getRank(bits))
+
+    if (!state) this.#free.markFree(position)
+    else if (state.kind === 'hint') this.#hinted = insertSortedMapEntry(this.#hinted, this.#getRank(bits), null)
+    else if (state.kind === 'retained') this.#retained.add(state.namespace, this.#getRank(bits))
     else this.#withheld = insertSortedMapEntry(this.#withheld, position, null)
+
     this.#assigned--
   }
 
+  /** Returns the sort key of an address. Older retentions come first, and weak hints come before other hints. */
   #getRank(bits: bigint): bigint {
     const state = this.#states.get(bits)
-    const rank =
-      state?.kind === 'retained' ? Math.floor(state.sinceMs) : Number(state?.kind === 'hint' && !state.isWeak)
-    return (BigInt(rank) << POSITION_BITS) | this.#free.toPosition(bits)
+    let order = 0
+    if (state?.kind === 'retained') order = Math.floor(state.sinceMs)
+    else if (state?.kind === 'hint' && !state.isWeak) order = 1
+
+    return (BigInt(order) << POSITION_BITS) | this.#free.toPosition(bits)
   }
 
   #vacate(key: string, position: bigint, ports: readonly string[]): void {
@@ -387,9 +393,11 @@ export class SharedAddressIndex {
  * to that element, so a binary search by index finds it.
  */
 function findFirstNotInSubset(all: Positions, subset: Positions, from: bigint): bigint | null {
-  const [offset, subsetOffset] = [countKeysBelow(all, from), countKeysBelow(subset, from)]
-  const common = findIndexByBinarySearch(countSortedMapEntries(subset) - subsetOffset, (index) => {
-    return getSortedMapEntryAt(all, offset + index)?.key !== getSortedMapEntryAt(subset, subsetOffset + index)?.key
-  })
-  return getSortedMapEntryAt(all, offset + common)?.key ?? null
+  const offset = countKeysBelow(all, from)
+  const subsetOffset = countKeysBelow(subset, from)
+
+  const differsAt = (index: number) =>
+    getSortedMapEntryAt(all, offset + index)?.key !== getSortedMapEntryAt(subset, subsetOffset + index)?.key
+  const commonCount = findIndexByBinarySearch(countSortedMapEntries(subset) - subsetOffset, differsAt)
+  return getSortedMapEntryAt(all, offset + commonCount)?.key ?? null
 }

@@ -21,8 +21,10 @@ import { createErrorEvent, type ServiceEvent } from './validate-existing-address
  */
 export function findReusableAddresses(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
   const candidate = findPreviousAddresses(table, request)
-  const ips = candidate?.ips.filter((ip) => !isAvoided(table, request, ip)) ?? []
-  return candidate && ips.length > 0 ? { ...candidate, ips } : null
+  if (!candidate) return null
+
+  const ips = candidate.ips.filter((ip) => !isAvoided(table, request, ip))
+  return ips.length > 0 ? { ...candidate, ips } : null
 }
 
 /**
@@ -56,7 +58,11 @@ export function findPreviousAddresses(table: AllocationTable, request: Allocatio
   })
 
   const [first] = candidates
-  return first ? { ...first, ips: candidates.flatMap(({ pool, ips }) => (pool === first.pool ? ips : [])) } : null
+  if (!first) return null
+
+  // All addresses of a Service come from one pool.
+  const ips = candidates.filter(({ pool }) => pool === first.pool).flatMap((candidate) => candidate.ips)
+  return { ...first, ips }
 }
 
 /**
@@ -97,12 +103,14 @@ function listPreviousIps(table: AllocationTable, { service, requested, familySet
 function validatePreviousAddress(table: AllocationTable, request: AllocationRequest, ip: Ip): AllocateResult {
   const { service, sharing } = request
   const isRetained = table.reservations.getRecord(service.key)?.state === 'Retained'
-  const excluded = table.getExcluded(ip)
 
-  // One speaker's report must not take away a retained or shared address.
-  const mayIgnore = excluded?.isReported && isRetainedOrShared(table, request, ip)
-  if (excluded && isWithheld(excluded) && !mayIgnore && !isServiceThePeerOrNameServer(excluded, service)) {
-    return createAllocateFailure({ code: 'addressInUse', message: describeExcludedAddress(excluded) })
+  const excluded = table.getExcluded(ip)
+  if (excluded && isWithheld(excluded)) {
+    // One speaker's report must not take away a retained or shared address.
+    const mayIgnore = excluded.isReported && isRetainedOrShared(table, request, ip)
+    if (!mayIgnore && !isServiceThePeerOrNameServer(excluded, service)) {
+      return createAllocateFailure({ code: 'addressInUse', message: describeExcludedAddress(excluded) })
+    }
   }
 
   // Unless the address is retained for the Service, the Service has no more right to it than any other Service.

@@ -71,7 +71,8 @@ export class ReservationIndex {
     const [newest] = records
     if (!newest) return undefined
 
-    const namespace = [...new Set(records.map(({ service }) => getNamespaceOfServiceKey(service)))].toSorted().join()
+    const namespaces = new Set(records.map(({ service }) => getNamespaceOfServiceKey(service)))
+    const namespace = [...namespaces].toSorted().join()
     return { kind: 'retained', description: 'retained for another Service', sinceMs: newest.sinceMs, namespace }
   }
 
@@ -87,13 +88,13 @@ export class ReservationIndex {
     const before = this.#records.get(service)
     if (record) this.#records.set(service, record)
     else this.#records.delete(service)
-    const [old, now] = [
-      before?.state === 'Retained' ? before.addresses : [],
-      record?.state === 'Retained' ? record.addresses : [],
-    ]
-    this.#retained.set(service, now)
-    for (const address of now) this.#onAddressChanged(address)
-    return old.flatMap(this.#onAddressChanged)
+
+    const oldAddresses = before?.state === 'Retained' ? before.addresses : []
+    const newAddresses = record?.state === 'Retained' ? record.addresses : []
+    this.#retained.set(service, newAddresses)
+
+    for (const address of newAddresses) this.#onAddressChanged(address)
+    return oldAddresses.flatMap(this.#onAddressChanged)
   }
 
   /** Replaces or removes a reservation. Returns the pools in which capacity may have been freed. */

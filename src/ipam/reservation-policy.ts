@@ -136,6 +136,8 @@ function createRequestError(code: AllocationError['code'], message: string): Req
 function getReservedIps(table: AllocationTable, request: AllocationRequest, reservation: Reservation): RequestedIps {
   const { service, familySet, requested: explicit } = request
   const { name, addresses, takeFrom } = reservation
+
+  // The Service from which the addresses are being moved needs no access for as long as it still has them.
   const isHolder = addresses.some((address) => hasAddressFromThisController(table, service, address))
   const accessError = isHolder && service.key === takeFrom ? null : checkReservationAccess(table, request, reservation)
   if (accessError !== null) return createRequestError('addressReserved', `AddressReservation ${name} ${accessError}`)
@@ -149,9 +151,10 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
   const families = familySet === null ? [] : listFamilies(familySet)
   const ips = parseReservationIps(reservation).filter(({ family }) => families.includes(family))
   const moved = table.getAllocation(findPendingMoveSourceService(reservation))?.ips ?? []
-  const unusableIp = parseReservationIps(reservation).find((ip) => {
-    return !families.includes(ip.family) && (ips.length === 0 || moved.includes(formatIp(ip)))
-  })
+  // An address of another family is an error only if no address is left, or if that address is being moved.
+  const unusableIp = parseReservationIps(reservation).find(
+    (ip) => !families.includes(ip.family) && (ips.length === 0 || moved.includes(formatIp(ip))),
+  )
   if (unusableIp) {
     const family = IP_FAMILY_NAMES[unusableIp.family]
     return createRequestError(
@@ -169,9 +172,11 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
 
   const other = explicit.ips.map(formatIp).find((address) => !addresses.includes(address))
   if (other === undefined) return { ok: true, ips }
+
+  const otherRequest = request.foreignAnnotation ? `the annotation ${request.foreignAnnotation}` : 'that request'
   return createRequestError(
     'conflictingRequest',
-    `The Service requests ${other}, but AddressReservation ${name} has ${addresses.join(' and ')}. Remove ${request.foreignAnnotation ? `the annotation ${request.foreignAnnotation}` : 'that request'}.`,
+    `The Service requests ${other}, but AddressReservation ${name} has ${addresses.join(' and ')}. Remove ${otherRequest}.`,
   )
 }
 
@@ -189,11 +194,11 @@ export function checkReservationUsable(
   reservation: Reservation,
   reader?: string,
 ): string | null {
+  const error = validateReservation(table, reservation, reader)
+  if (error !== null) return error
+
   const { pool, addresses } = reservation
-  return (
-    validateReservation(table, reservation, reader) ??
-    (addresses.length > 0 ? null : `Pool ${pool} has no free address. Add addresses to the pool.`)
-  )
+  return addresses.length > 0 ? null : `Pool ${pool} has no free address. Add addresses to the pool.`
 }
 
 /**
@@ -309,8 +314,9 @@ export function getDisplacedService({ service, reservation }: AllocationRequest)
 export function findServiceToEvict(table: AllocationTable, request: AllocationRequest, ips: readonly Ip[]): string {
   const from = getDisplacedService(request)
   const previous = table.getAllocation(from)?.ips
-  const isMove =
-    previous && ips.map(formatIp).some((ip) => previous.includes(ip) && request.reservation?.addresses.includes(ip))
+  if (!previous) return ''
+
+  const isMove = ips.map(formatIp).some((ip) => previous.includes(ip) && request.reservation?.addresses.includes(ip))
   return isMove ? from : ''
 }
 
@@ -349,16 +355,18 @@ export function checkReservedOrRetained(
       : []
     return checkRetained(request, address, sharers)
   }
-  const accessError = reservation
-    ? (checkReservationAccess(table, request, reservation) ??
-      checkSharedOwner(table, request, { reservation, address }))
-    : null
-  if (reservation && accessError !== null) {
-    return {
-      code: 'addressReserved',
-      message: `${address} is in ${describeReservationForTenant(service.key, reservation)}, which ${accessError}`,
+
+  if (reservation) {
+    const accessError =
+      checkReservationAccess(table, request, reservation) ?? checkSharedOwner(table, request, { reservation, address })
+    if (accessError !== null) {
+      return {
+        code: 'addressReserved',
+        message: `${address} is in ${describeReservationForTenant(service.key, reservation)}, which ${accessError}`,
+      }
     }
   }
+
   return checkRetained(request, address, retained)
 }
 
@@ -407,9 +415,14 @@ export function formatRecordedBackends({
   isImplicit,
   otherNamespaces,
 }: SharingParams): string {
-  return `${backendKey}${allowsDifferentBackends ? ';different' : ''}${isImplicit ? ';implicit' : ''}${otherNamespaces ? `;namespaces=${otherNamespaces.join()}` : ''}`
+  let text = backendKey
+  if (allowsDifferentBackends) text += ';different'
+  if (isImplicit) text += ';implicit'
+  if (otherNamespaces) text += `;namespaces=${otherNamespaces.join()}`
+  return text
 }
 
+/** Returns the sharing parameters of a retention record. This is the inverse of `formatRecordedBackends`. */
 function parseRecordedConsent({ service, sharingKey, backendKey: text }: RetentionRecord): SharingConsent {
   const [, backendKey = text, different, implicit, namespaces] =
     /^([^;]*)(;different)?(;implicit)?(?:;namespaces=(.*))?$/s.exec(text) ?? []
