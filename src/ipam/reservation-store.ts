@@ -60,11 +60,13 @@ export class ReservationStore {
    */
   onEvent({ type, object }: ObjectWatchEvent): ReservationChange | null {
     if (object.kind !== RESERVATION_KIND) return null
+
     const { name, namespace } = object.metadata
     const isStatusOnly = object['spec'] === undefined && object['status'] !== undefined
     const problems = type === 'deleted' || isStatusOnly ? [] : validateReservationObject(object, this.#namespace)
     if (problems.length === 0) this.#problems.delete(`${namespace}/${name}`)
     else this.#problems.set(`${namespace}/${name}`, problems)
+
     if (namespace !== this.#namespace) return null
     if (isAddressRetentionRecord(toObjectRef(object))) return this.#onRetentionRecord({ type, object })
     if (type === 'deleted') this.reservations.delete(name)
@@ -108,9 +110,12 @@ export class ReservationStore {
 
   #onReservation(object: KubeObject): void {
     const { name, uid, resourceVersion } = object.metadata
+    // An object without a resourceVersion comes from a manifest directory. It keeps the status that the store already
+    // has.
     const before = resourceVersion === undefined ? this.reservations.get(name)?.status : undefined
     const status = asRecord(before ?? this.#statuses.get(name) ?? object['status'])
     this.#statuses.delete(name)
+
     this.reservations.set(name, { reservation: parseReservation({ ...object, status }), status, uid })
   }
 }

@@ -78,12 +78,15 @@ export class ReservationTracker {
     const before = reservations.getReservation(name) ?? null
     const isChosen = updated?.addresses.length === 0 && updated.pool === before?.pool
     const now = updated && before && isChosen ? { ...updated, addresses: before.addresses } : updated
+
     this.changed.add(name)
     if (isDeepStrictEqual(before, now)) return
+
     this.#hooks.onFreed(reservations.setReservation(name, now))
     this.#moveSources.set(name, now?.takeFrom ? [now.takeFrom] : [])
     if (now?.addresses.length === 0 && !now.error) this.#unassigned.add(name)
     else this.#unassigned.delete(name)
+
     for (const item of [before, now].filter((version) => version !== null)) {
       for (const address of item.addresses) this.#hooks.onOwnerChange(address)
       const conflicting = [...item.addresses, item.service].flatMap((addressOrService) =>
@@ -126,13 +129,16 @@ export class ReservationTracker {
   onServiceConverged(service: Service, allocation: Allocation | null): void {
     const previous = getStatusAddresses(service)
     if (!this.#markChanged([service.key, ...previous, ...(allocation?.ips ?? [])])) return
+
     const request = parseAllocationRequest(service, this.#table)
     const { reservation } = request
     if (reservation?.service !== service.key || !isReservationBoundToOwner(this.#table, reservation)) return
+
     const from = this.#hooks.getService(getDisplacedService(request))
     if (from && getStatusAddresses(from).some((address) => allocation?.ips.includes(address))) {
       this.#hooks.requeue(from.key)
     }
+
     if (!allocation || allocation.ips.join() === previous.join()) return
     // Services that share the reserved addresses with the owner can get them now.
     this.#hooks.onFreed([allocation.pool])
@@ -148,6 +154,7 @@ export class ReservationTracker {
       const reservation = this.#table.reservations.getReservation(name)
       if (!reservation || !this.#table.pool(reservation.pool)) continue
       if (this.#table.probingPools.has(reservation.pool)) continue
+
       const held = this.#listBinderAddresses(reservation)
       const addresses = (['ipv4', 'ipv6'] as const).flatMap((family) => {
         const free = this.#table.findUnclaimed(reservation.pool, family)
@@ -161,9 +168,11 @@ export class ReservationTracker {
   getStatus(name: string): ReservationStatus | null {
     const reservation = this.#table.reservations.getReservation(name)
     if (!reservation) return null
+
     const { addresses, moveId: observedMoveId } = reservation
     const [first = ''] = addresses.flatMap((address) => [...this.#table.listHolders(address)]).toSorted()
     const service = isReservationBoundToOwner(this.#table, reservation) ? reservation.service : first
+
     const message = checkReservationUsable(this.#table, reservation)
     const rejection: Rejection | null =
       message === null ? this.#checkOwnerHasAddresses(reservation, service) : { reason: 'Unusable', message }
@@ -179,6 +188,7 @@ export class ReservationTracker {
   buildHistory(name: string, readStored: (key: string) => readonly string[]): ReservationMoveAndBindStatus | null {
     const reservation = this.#table.reservations.getReservation(name)
     if (!reservation) return null
+
     const { addresses, service, takeFrom } = reservation
     const hasAddress = (key: string) => readStored(key).some((address) => addresses.includes(address))
     const isBound = (key: string) => {
@@ -186,7 +196,9 @@ export class ReservationTracker {
       if (!item || findReservation(this.#table, item)?.name !== name) return false
       return hasAddress(key) || (reservation.boundServices.includes(key) && readStored(key).length > 0)
     }
+
     const boundServices = [...new Set([service, ...this.#binders.listServices(name)])].filter(isBound).toSorted()
+
     const isCompleted = findPendingMoveSourceService(reservation) !== '' && hasAddress(service) && !hasAddress(takeFrom)
     const { movedFrom, movedTo } = isCompleted ? { movedFrom: takeFrom, movedTo: service } : reservation
     return { movedFrom, movedTo, boundServices }
@@ -207,17 +219,20 @@ export class ReservationTracker {
    */
   #checkOwnerHasAddresses({ service: key, addresses, takeFrom }: Reservation, holder: string): Rejection | null {
     if (key === '' || key === holder) return null
+
     const service = this.#hooks.getService(key)
     const prefix = `Service ${key} cannot get the reserved address`
     if (service?.type !== 'LoadBalancer') {
       const message = `${prefix}. It is not a Service of type LoadBalancer that this controller handles. Set spec.service to such a Service.`
       return service || holder !== '' ? { reason: 'ServiceNotHandled', message } : null
     }
+
     const request = parseAllocationRequest(service, this.#table)
     const found = request.requested.ok
       ? allocateRequested(this.#table, request, request.requested.ips)
       : request.requested
     if (found.ok) return { reason: 'NotAllocated', message: `${prefix}. Read the Events of the Service for the cause.` }
+
     // Only administrators read this status, so it names the Services that the allocation error omits.
     const hidden = addresses
       .flatMap((address) => [

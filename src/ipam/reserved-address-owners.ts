@@ -45,6 +45,7 @@ export class ReservedAddressOwnerCache {
         record && record.state !== 'Remembered' ? record.addresses : [],
       )
     }
+
     const previous = this.#reservations.getReservation(name)
     const reservation = type === 'applied' ? parseReservation(object) : null
     this.#reservations.setReservation(name, reservation)

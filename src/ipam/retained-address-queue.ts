@@ -61,12 +61,15 @@ export class RetainedAddressQueue {
       if (ranks === null) this.#sharedRanks.delete(member)
       else this.#sharedRanks.set(member, ranks)
     }
+
+    // The key of the namespace in `#oldestByNamespace` depends on its ranks, so remove the entry and insert it again.
     const before = this.#ranksByNamespace.get(namespace) ?? null
     const oldCount = countSortedMapEntries(before)
     const oldRank = findMinEntry(before)?.key
     if (oldRank !== undefined) {
       this.#oldestByNamespace = removeSortedMapEntry(this.#oldestByNamespace, buildKey(oldCount, oldRank))
     }
+
     const after = change(before)
     const count = countSortedMapEntries(after)
     const rank = findMinEntry(after)?.key

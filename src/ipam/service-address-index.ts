@@ -48,16 +48,20 @@ export class ServiceAddressIndex {
   set(service: string, addresses: readonly string[]): AddressIndexChange {
     const before = this.#byService.get(service) ?? []
     if (before.length + addresses.length === 0) return NO_CHANGE
+
     if (addresses.length === 0) this.#byService.delete(service)
     else this.#byService.set(service, addresses)
+
     const added = addresses.filter((address) => !this.#byAddress.has(address))
     for (const address of addresses) {
       this.#byAddress.set(address, (this.#byAddress.get(address) ?? new Set<string>()).add(service))
     }
+
     const dropped = before.filter((address) => !addresses.includes(address))
     for (const address of dropped) this.#byAddress.get(address)?.delete(service)
     const removed = dropped.filter((address) => this.#byAddress.get(address)?.size === 0)
     for (const address of removed) this.#byAddress.delete(address)
+
     return { added, removed }
   }
 }

@@ -92,10 +92,12 @@ export class AddressConflictChecker {
   #checkIgnoredExternalIp(address: string, { service, isForeign }: ServiceUnderConflictCheck): string | null {
     const pool = this.#findPool(address)
     if (!pool) return null
+
     const ip = parseIp(address)
     if (ip && this.#table.getExcluded(ip)?.kind === 'controlPlane') {
       return `${address} in spec.externalIPs is the VIP of the API server, which no Service can have. Remove it.`
     }
+
     const found = `${address} in spec.externalIPs belongs to pool ${pool.name}, and is neither allocated to nor announced for this Service`
     const remediations = [
       ...(service.type === 'LoadBalancer' ? [] : ['give the Service the type LoadBalancer']),
@@ -115,6 +117,7 @@ export class AddressConflictChecker {
     const other = holder ?? this.#external.findFirstService(address, key)
     const pool = this.#findPool(address)
     if (other === undefined || !pool) return null
+
     const [where, hint] =
       holder === undefined ? ['spec.externalIPs', formatOptionalAllowHint(pool)] : ['its status', '']
     return `Traffic of this Service may go elsewhere, because ${this.#describe(key, other)} has ${address} in ${where}, too. Give one of the two another address.${hint}`
