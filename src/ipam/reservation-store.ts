@@ -69,8 +69,10 @@ export class ReservationStore {
 
     if (namespace !== this.#namespace) return null
     if (isAddressRetentionRecord(toObjectRef(object))) return this.#onRetentionRecord({ type, object })
+
+    const isFromManifest = object.metadata.resourceVersion === undefined
     if (type === 'deleted') this.reservations.delete(name)
-    else if (isStatusOnly && object.metadata.resourceVersion === undefined) this.#statuses.set(name, object['status'])
+    else if (isStatusOnly && isFromManifest) this.#statuses.set(name, object['status'])
     else this.#onReservation(object)
     return { reservation: name }
   }
@@ -102,10 +104,14 @@ export class ReservationStore {
 
   #onRetentionRecord({ type, object }: ObjectWatchEvent): ReservationChange {
     const service = parseRetentionRecordName(object.metadata.name)
+    if (type === 'deleted') {
+      this.retentionRecords.delete(service)
+      return { service, type }
+    }
+
     const isNew = !this.retentionRecords.has(service)
-    if (type === 'deleted') this.retentionRecords.delete(service)
-    else this.retentionRecords.set(service, parseRetentionRecord(object.metadata.name, object['status']))
-    return { service, type: type === 'deleted' ? type : isNew ? 'created' : 'changed' }
+    this.retentionRecords.set(service, parseRetentionRecord(object.metadata.name, object['status']))
+    return { service, type: isNew ? 'created' : 'changed' }
   }
 
   #onReservation(object: KubeObject): void {

@@ -15,7 +15,7 @@ import {
 } from '../model/pool/reservation.ts'
 import type { Service } from '../model/service/service.ts'
 import { isInSameNamespace } from '../model/service/tenant-redaction.ts'
-import { formatIp } from '../net/ip.ts'
+import { formatIp, parseIp } from '../net/ip.ts'
 import { allocateRequested } from './allocate-requested.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import type { Allocation, AllocationTable } from './allocation-table.ts'
@@ -76,24 +76,29 @@ export class ReservationTracker {
   set(name: string, updated: Reservation | null): void {
     const { reservations } = this.#table
     const before = reservations.getReservation(name) ?? null
-    const isChosen = updated?.addresses.length === 0 && updated.pool === before?.pool
-    const now = updated && before && isChosen ? { ...updated, addresses: before.addresses } : updated
+    const keepsChosenAddresses = before && updated?.addresses.length === 0 && updated.pool === before.pool
+    const after = keepsChosenAddresses ? { ...updated, addresses: before.addresses } : updated
 
     this.changed.add(name)
-    if (isDeepStrictEqual(before, now)) return
+    if (isDeepStrictEqual(before, after)) return
 
-    this.#hooks.onFreed(reservations.setReservation(name, now))
-    this.#moveSources.set(name, now?.takeFrom ? [now.takeFrom] : [])
-    if (now?.addresses.length === 0 && !now.error) this.#unassigned.add(name)
+    this.#hooks.onFreed(reservations.setReservation(name, after))
+    this.#moveSources.set(name, after?.takeFrom ? [after.takeFrom] : [])
+    if (after?.addresses.length === 0 && !after.error) this.#unassigned.add(name)
     else this.#unassigned.delete(name)
 
-    for (const item of [before, now].filter((version) => version !== null)) {
-      for (const address of item.addresses) this.#hooks.onOwnerChange(address)
-      const conflicting = [...item.addresses, item.service].flatMap((addressOrService) =>
-        reservations.findReservations(addressOrService),
-      )
-      for (const affected of [item, ...conflicting]) this.#wake(affected)
-    }
+    if (before) this.#notifyAffected(before)
+    if (after) this.#notifyAffected(after)
+  }
+
+  /** Reports the addresses of a reservation as changed, and wakes it and the reservations that conflict with it. */
+  #notifyAffected(reservation: Reservation): void {
+    for (const address of reservation.addresses) this.#hooks.onOwnerChange(address)
+
+    const conflicting = [...reservation.addresses, reservation.service].flatMap((addressOrService) =>
+      this.#table.reservations.findReservations(addressOrService),
+    )
+    for (const affected of [reservation, ...conflicting]) this.#wake(affected)
   }
 
   /** Marks the status of all reservations as changed after a pool change. */
@@ -118,7 +123,9 @@ export class ReservationTracker {
    * Service is removed from status.boundServices.
    */
   #bind(key: string, names: readonly string[]): void {
-    for (const name of this.#binders.get(key)) if (!names.includes(name)) this.changed.add(name)
+    for (const name of this.#binders.get(key)) {
+      if (!names.includes(name)) this.changed.add(name)
+    }
     this.#binders.set(key, names)
   }
 
@@ -128,21 +135,26 @@ export class ReservationTracker {
    */
   onServiceConverged(service: Service, allocation: Allocation | null): void {
     const previous = getStatusAddresses(service)
-    if (!this.#markChanged([service.key, ...previous, ...(allocation?.ips ?? [])])) return
+    const hasReservations = this.#markChanged([service.key, ...previous, ...(allocation?.ips ?? [])])
+    if (!hasReservations) return
 
     const request = parseAllocationRequest(service, this.#table)
     const { reservation } = request
     if (reservation?.service !== service.key || !isReservationBoundToOwner(this.#table, reservation)) return
 
-    const from = this.#hooks.getService(getDisplacedService(request))
-    if (from && getStatusAddresses(from).some((address) => allocation?.ips.includes(address))) {
-      this.#hooks.requeue(from.key)
+    // The source of a move still has the addresses in its status, and must give them up.
+    const source = this.#hooks.getService(getDisplacedService(request))
+    if (source && getStatusAddresses(source).some((address) => allocation?.ips.includes(address))) {
+      this.#hooks.requeue(source.key)
     }
 
-    if (!allocation || allocation.ips.join() === previous.join()) return
+    if (!allocation || isDeepStrictEqual(allocation.ips, previous)) return
+
     // Services that share the reserved addresses with the owner can get them now.
     this.#hooks.onFreed([allocation.pool])
-    for (const key of this.#binders.listServices(reservation.name)) if (key !== service.key) this.#hooks.requeue(key)
+    for (const key of this.#binders.listServices(reservation.name)) {
+      if (key !== service.key) this.#hooks.requeue(key)
+    }
   }
 
   /**
@@ -158,7 +170,8 @@ export class ReservationTracker {
       const held = this.#listBinderAddresses(reservation)
       const addresses = (['ipv4', 'ipv6'] as const).flatMap((family) => {
         const free = this.#table.findUnclaimed(reservation.pool, family)
-        return held.find((address) => address.includes(':') === (family === 'ipv6')) ?? (free ? formatIp(free) : [])
+        const adopted = held.find((address) => parseIp(address)?.family === family)
+        return adopted ?? (free ? formatIp(free) : [])
       })
       if (addresses.length > 0) this.set(name, { ...reservation, addresses })
     }
@@ -170,14 +183,16 @@ export class ReservationTracker {
     if (!reservation) return null
 
     const { addresses, moveId: observedMoveId } = reservation
-    const [first = ''] = addresses.flatMap((address) => [...this.#table.listHolders(address)]).toSorted()
-    const service = isReservationBoundToOwner(this.#table, reservation) ? reservation.service : first
+    const [firstHolder = ''] = addresses.flatMap((address) => [...this.#table.listHolders(address)]).toSorted()
+    const service = isReservationBoundToOwner(this.#table, reservation) ? reservation.service : firstHolder
 
     const message = checkReservationUsable(this.#table, reservation)
     const rejection: Rejection | null =
       message === null ? this.#checkOwnerHasAddresses(reservation, service) : { reason: 'Unusable', message }
-    const state = rejection ? 'Rejected' : service === '' ? 'Reserved' : 'InUse'
-    return { addresses, service, state, reason: '', message: '', ...rejection, observedMoveId }
+    if (rejection) return { addresses, service, state: 'Rejected', ...rejection, observedMoveId }
+
+    const state = service === '' ? 'Reserved' : 'InUse'
+    return { addresses, service, state, reason: '', message: '', observedMoveId }
   }
 
   /**
@@ -192,8 +207,8 @@ export class ReservationTracker {
     const { addresses, service, takeFrom } = reservation
     const hasAddress = (key: string) => readStored(key).some((address) => addresses.includes(address))
     const isBound = (key: string) => {
-      const item = this.#hooks.getService(key)
-      if (!item || findReservation(this.#table, item)?.name !== name) return false
+      const binder = this.#hooks.getService(key)
+      if (!binder || findReservation(this.#table, binder)?.name !== name) return false
       return hasAddress(key) || (reservation.boundServices.includes(key) && readStored(key).length > 0)
     }
 
@@ -252,9 +267,10 @@ export class ReservationTracker {
   #listBinderAddresses({ name, pool, namespaces, service }: Reservation): readonly string[] {
     const permitted = this.#binders
       .listServices(name)
-      .filter((key) => namespaces.some((item) => key.startsWith(`${item}/`)))
+      .filter((key) => namespaces.some((namespace) => key.startsWith(`${namespace}/`)))
     const allocations = [service, ...permitted.toSorted()].flatMap((key) => this.#table.getAllocation(key) ?? [])
-    const { ips = [] } = allocations.find((allocation) => this.#table.poolNameMatches(pool, allocation.pool)) ?? {}
+
+    const ips = allocations.find((allocation) => this.#table.poolNameMatches(pool, allocation.pool))?.ips ?? []
     return ips.filter((address) => this.#table.reservations.findReservations(address).length === 0)
   }
 
@@ -267,6 +283,7 @@ export class ReservationTracker {
     return affected.length > 0
   }
 
+  /** Marks a reservation as changed, and requeues the Services that it names, that bind it or that have its addresses. */
   #wake({ name, addresses, service, takeFrom }: Reservation): void {
     this.changed.add(name)
     const holders = addresses.flatMap((address) => [...this.#table.listHolders(address)])

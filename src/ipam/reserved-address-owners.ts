@@ -40,10 +40,8 @@ export class ReservedAddressOwnerCache {
     const { name } = object.metadata
     if (isAddressRetentionRecord(toObjectRef(object))) {
       const record = type === 'applied' ? parseRetentionRecord(name, object['status']) : null
-      return this.#setRetained(
-        parseRetentionRecordName(name),
-        record && record.state !== 'Remembered' ? record.addresses : [],
-      )
+      const addresses = record && record.state !== 'Remembered' ? record.addresses : []
+      return this.#setRetained(parseRetentionRecordName(name), addresses)
     }
 
     const previous = this.#reservations.getReservation(name)

@@ -56,10 +56,12 @@ export class RetainedAddressQueue {
   }
 
   #update(namespace: string, change: (ranks: SortedMap<null>) => SortedMap<null>): void {
-    for (const member of namespace.includes(',') ? namespace.split(',') : []) {
-      const ranks = change(this.#sharedRanks.get(member) ?? null)
-      if (ranks === null) this.#sharedRanks.delete(member)
-      else this.#sharedRanks.set(member, ranks)
+    if (namespace.includes(',')) {
+      for (const member of namespace.split(',')) {
+        const ranks = change(this.#sharedRanks.get(member) ?? null)
+        if (ranks === null) this.#sharedRanks.delete(member)
+        else this.#sharedRanks.set(member, ranks)
+      }
     }
 
     // The key of the namespace in `#oldestByNamespace` depends on its ranks, so remove the entry and insert it again.
@@ -74,12 +76,17 @@ export class RetainedAddressQueue {
     const count = countSortedMapEntries(after)
     const rank = findMinEntry(after)?.key
     this.#size += count - oldCount
-    if (rank === undefined) return void this.#ranksByNamespace.delete(namespace)
-    this.#ranksByNamespace.set(namespace, after)
-    this.#oldestByNamespace = insertSortedMapEntry(this.#oldestByNamespace, buildKey(count, rank), rank)
+
+    if (rank === undefined) {
+      this.#ranksByNamespace.delete(namespace)
+    } else {
+      this.#ranksByNamespace.set(namespace, after)
+      this.#oldestByNamespace = insertSortedMapEntry(this.#oldestByNamespace, buildKey(count, rank), rank)
+    }
   }
 }
 
+/** Returns a key that sorts by descending `count`, and then by ascending `rank`. */
 function buildKey(count: number, rank: bigint): bigint {
   return (BigInt(-count) << RANK_BITS) + rank
 }

@@ -47,14 +47,16 @@ export class ServiceAddressIndex {
   /** Replaces the addresses of a Service. Returns the addresses that entered or left the index as a result. */
   set(service: string, addresses: readonly string[]): AddressIndexChange {
     const before = this.#byService.get(service) ?? []
-    if (before.length + addresses.length === 0) return NO_CHANGE
+    if (before.length === 0 && addresses.length === 0) return NO_CHANGE
 
     if (addresses.length === 0) this.#byService.delete(service)
     else this.#byService.set(service, addresses)
 
     const added = addresses.filter((address) => !this.#byAddress.has(address))
     for (const address of addresses) {
-      this.#byAddress.set(address, (this.#byAddress.get(address) ?? new Set<string>()).add(service))
+      const services = this.#byAddress.get(address) ?? new Set<string>()
+      services.add(service)
+      this.#byAddress.set(address, services)
     }
 
     const dropped = before.filter((address) => !addresses.includes(address))

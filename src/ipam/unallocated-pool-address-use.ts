@@ -75,14 +75,16 @@ export class AddressConflictChecker {
     )
     const notOwned = explainIgnoredStatusAddress(this.#table, service)
     const truncated = subject.isForeign && findTruncatedField(service, 'status.loadBalancer.ingress')
-    return [
-      ...(notOwned === null ? [] : [createWarningEvent('addressNotOwned', notOwned)]),
-      ...(truncated
-        ? [createWarningEvent('objectTooLarge', `${describeExceededFieldLimit(truncated)}; ${TRUNCATED_STATUS_EFFECT}`)]
-        : []),
-      ...(ignored === undefined ? [] : [createWarningEvent('externalIPIgnored', ignored)]),
-      ...(duplicate === undefined ? [] : [createWarningEvent('duplicateAddress', duplicate)]),
-    ]
+
+    const warnings: ServiceEvent[] = []
+    if (notOwned !== null) warnings.push(createWarningEvent('addressNotOwned', notOwned))
+    if (truncated) {
+      const message = `${describeExceededFieldLimit(truncated)}; ${TRUNCATED_STATUS_EFFECT}`
+      warnings.push(createWarningEvent('objectTooLarge', message))
+    }
+    if (ignored !== undefined) warnings.push(createWarningEvent('externalIPIgnored', ignored))
+    if (duplicate !== undefined) warnings.push(createWarningEvent('duplicateAddress', duplicate))
+    return warnings
   }
 
   /**
@@ -98,18 +100,21 @@ export class AddressConflictChecker {
       return `${address} in spec.externalIPs is the VIP of the API server, which no Service can have. Remove it.`
     }
 
+    const remediations: string[] = []
+    if (service.type !== 'LoadBalancer') remediations.push('give the Service the type LoadBalancer')
+    if (isForeign) {
+      remediations.push(
+        `let this load balancer handle Services with ${describeLoadBalancerClass(service)} (--lb-class)`,
+      )
+    }
+    if (!isAutomaticRequest(parseAllocationRequest(service).requested)) {
+      remediations.push('remove its request for another address')
+    }
+    if (!pool.allowExternalIps) remediations.push(formatAllowExternalIpsHint(pool))
+    if (remediations.length === 0) return null
+
     const found = `${address} in spec.externalIPs belongs to pool ${pool.name}, and is neither allocated to nor announced for this Service`
-    const remediations = [
-      ...(service.type === 'LoadBalancer' ? [] : ['give the Service the type LoadBalancer']),
-      ...(isForeign
-        ? [`let this load balancer handle Services with ${describeLoadBalancerClass(service)} (--lb-class)`]
-        : []),
-      ...(isAutomaticRequest(parseAllocationRequest(service).requested)
-        ? []
-        : ['remove its request for another address']),
-      ...(pool.allowExternalIps ? [] : [formatAllowExternalIpsHint(pool)]),
-    ]
-    return remediations.length === 0 ? null : `${found}. To permit it, ${remediations.join(', and ')}.`
+    return `${found}. To permit it, ${remediations.join(', and ')}.`
   }
 
   #checkDuplicateAddress(address: string, { service: { key }, isForeign }: ServiceUnderConflictCheck): string | null {
@@ -118,8 +123,8 @@ export class AddressConflictChecker {
     const pool = this.#findPool(address)
     if (other === undefined || !pool) return null
 
-    const [where, hint] =
-      holder === undefined ? ['spec.externalIPs', formatOptionalAllowHint(pool)] : ['its status', '']
+    const where = holder === undefined ? 'spec.externalIPs' : 'its status'
+    const hint = holder === undefined ? formatOptionalAllowHint(pool) : ''
     return `Traffic of this Service may go elsewhere, because ${this.#describe(key, other)} has ${address} in ${where}, too. Give one of the two another address.${hint}`
   }
 
