@@ -15,7 +15,7 @@ import {
 } from '../model/pool/reservation.ts'
 import type { Service } from '../model/service/service.ts'
 import { isInSameNamespace } from '../model/service/tenant-redaction.ts'
-import { formatIp, parseIp } from '../net/ip.ts'
+import { formatIp } from '../net/ip.ts'
 import { allocateRequested } from './allocate-requested.ts'
 import { parseAllocationRequest } from './allocation-request.ts'
 import type { Allocation, AllocationTable } from './allocation-table.ts'
@@ -170,7 +170,7 @@ export class ReservationTracker {
       const held = this.#listBinderAddresses(reservation)
       const addresses = (['ipv4', 'ipv6'] as const).flatMap((family) => {
         const free = this.#table.findUnclaimed(reservation.pool, family)
-        const adopted = held.find((address) => parseIp(address)?.family === family)
+        const adopted = held.find((address) => (address.includes(':') ? 'ipv6' : 'ipv4') === family)
         return adopted ?? (free ? formatIp(free) : [])
       })
       if (addresses.length > 0) this.set(name, { ...reservation, addresses })
