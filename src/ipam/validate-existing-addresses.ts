@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which of the addresses in its status a Service may keep (rules 1 to 11 in converge-service.ts). It only reads the
- * allocation table, so that after a restart all Services can be validated before any address is allocated.
+ * Decides which of the addresses in its status a Service may keep (rules 1 to 11 in converge-service.ts). This file
+ * only reads the allocation table, so that after a restart all Services can be validated before any address is
+ * allocated.
  */
 
 import { FLEET_ADDRESS_ANNOTATION } from '../model/fleet/fleet-annotations.ts'
@@ -53,8 +54,8 @@ export type ExistingAddressValidationResult = Readonly<{
 const CLEARED: ExistingAddressValidationResult = { kept: null, events: [], isFinal: true, error: null }
 
 /**
- * Validates the addresses in a Service's status against its spec and the configuration (rules 1 to 11 in converge-service.ts).
- * The result is valid until the allocation table changes.
+ * Validates the addresses in a Service's status against its spec and the configuration (rules 1 to 11 in
+ * converge-service.ts). The result is valid until the allocation table changes.
  */
 export function validateExistingAddresses(
   table: AllocationTable,
@@ -67,15 +68,18 @@ export function validateExistingAddresses(
     const error = createNoClusterIpsError() // Rule 3.
     return { ...CLEARED, error, events: [createAllocationFailedEvent(service.key, error)] }
   }
+
   const clusterIPs = service.headless ? 1 : service.clusterFamilies.length
   if (service.ipFamilyPolicy === 'RequireDualStack' && clusterIPs < 2) {
     const error = createNotEnoughClusterIpsError(clusterIPs) // Rule 5.
     return { ...CLEARED, error, events: [createWarningEvent('not enough clusterips', error.message)] }
   }
+
   const { kept, events } = validateStatusAddresses(table, request)
   if (familySet === null && hasIngressIp(service)) {
     return { kept, events, isFinal: true, error: createUnknownFamilyError(service.headless) } // Rule 7, for invalid cluster IPs.
   }
+
   const failure = requested.ok
     ? kept &&
       (checkOutdated(table, request, kept) ?? checkUnmetRequest(table, request, { kept, requested: requested.ips }))
@@ -98,10 +102,12 @@ type AllocateFailure = AllocateResult & { ok: false }
 type KeptAndRequested = Readonly<{ kept: CandidateAllocation; requested: readonly Ip[] }>
 
 /**
- * Returns why a Service cannot get the address that a GlobalService, an AddressReservation or the annotation of
- * another load balancer requests for it, or null if it can or there is no such request. Clients use the current address,
- * so the Service moves only once the new one is available. If the Service requests an address in MetalLB's way, it
- * releases the old one immediately, as in MetalLB, unless it merely omits one of its two addresses.
+ * Returns why a Service cannot get the address that a GlobalService, an AddressReservation or the annotation of another
+ * load balancer requests for it. Returns null if the Service can get the address, or if there is no such request.
+ *
+ * Clients use the current address, so the Service moves only once the new address is available. A Service that requests
+ * an address in MetalLB's way releases the old address immediately, as in MetalLB, unless the request merely omits one
+ * of its two addresses.
  */
 function checkUnmetRequest(
   table: AllocationTable,
@@ -113,6 +119,7 @@ function checkUnmetRequest(
   const isPartial =
     requested.length < kept.ips.length && requested.some((ip) => kept.ips.some((one) => isSameIp(ip, one)))
   if (!isDelegated && !isPartial) return null
+
   const found = allocateRequested(table, request, requested)
   return found.ok ? null : found
 }
@@ -152,6 +159,7 @@ export function validateStatusAddresses(
 ): Pick<ExistingAddressValidationResult, 'kept' | 'events'> {
   const { service, pool, familySet } = request
   if (!hasIngressIp(service)) return { kept: null, events: [] } // Rule 6.
+
   const events: ServiceEvent[] = []
   const ips = parseIngressIps(service) // Rule 4.
   const currentFamilySet = ips && toFamilySet(ips.map(({ family }) => family))
@@ -168,10 +176,12 @@ export function validateStatusAddresses(
     events.push(createWarningEvent('noclusterIPsIPFamily', createUnknownFamilyError(service.headless).message))
   }
   if (!ips || !currentFamilySet) return { kept: null, events }
+
   const check = (some: readonly Ip[]) => {
     const validated = validateAgainstPools(table, request, some)
     return validated.ok ? checkAddressConflicts(table, request, validated.candidate) : validated
   }
+
   // Rule 7. It uses the families of the cluster IPs, because the request may be narrowed to the family of a reservation
   // that the Service does not get.
   const usable = ips.filter(({ family }) => familySet === null || service.clusterFamilies.includes(family))

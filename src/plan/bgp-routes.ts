@@ -29,6 +29,7 @@ export function buildPeerRoutes(peer: Peer, { ads, ips, rank = null }: ServiceRo
       else groups.push({ prefix, ads: [ad] })
     }
   }
+
   const routes = groups.map((group) => buildMergedRoute(group.prefix, group.ads, peer))
   return rank === null ? routes : routes.map((route) => ({ ...route, ...buildRankAttributes(rank, peer) }))
 }
@@ -89,6 +90,7 @@ function getEffectiveLocalAsn({ localAsn, myAsn }: Peer): number {
 
 function mergeCommunities(all: readonly BgpCommunity[]): Pick<BgpRoute, 'communities' | 'largeCommunities'> {
   if (all.length === 0) return { communities: [], largeCommunities: [] }
+
   const standard = all.flatMap((item) => (item.type === 'standard' ? item.value : []))
   const large = all.filter((item) => item.type === 'large')
   large.sort((a, b) => a.global - b.global || a.local1 - b.local1 || a.local2 - b.local2)

@@ -26,6 +26,7 @@ export function isBgpStatusReporter(
   const isPrecedingAnnouncer = (other: string) =>
     isBefore(other) &&
     getPeerCoverage(service, endpoints, { clusterState: nonDraining, node: other, dependsOn }) !== 'none'
+
   const [preceding] = sampleMatchingNodes(
     findCandidates(service, endpoints, clusterState),
     { seed: service.key, count: 1 },
@@ -53,6 +54,7 @@ export function findOtherBgpAnnouncer(
 ): string | null {
   const { speakers, noBgpSession, legacySpeakers, drained } = clusterState
   if (!noBgpSession || noBgpSession.size === speakers.size) return null
+
   const nonDraining = { ...clusterState, draining: false }
   for (const other of findCandidates(service, endpoints, clusterState)) {
     const isExcluded = other === node || [noBgpSession, legacySpeakers, drained].some((names) => names?.has(other))
@@ -84,6 +86,7 @@ function getPeerCoverage(
   const { clusterState, node } = context
   const plan = planBgp(service, endpoints, context)
   if (!plan.announce) return 'none'
+
   const names = new Set(plan.routes.map(({ peer }) => peer))
   const peers = clusterState.model.peers.filter((peer) => findNodesThatMayPeerWith(peer, clusterState.model).has(node))
   const announcedCount = peers.filter(({ name }) => names.has(name)).length
