@@ -77,25 +77,33 @@ export function validateExistingAddresses(
 
   const { kept, events } = validateStatusAddresses(table, request)
   if (familySet === null && hasIngressIp(service)) {
-    return { kept, events, isFinal: true, error: createUnknownFamilyError(service.headless) } // Rule 7, for invalid cluster IPs.
+    // Rule 7, for invalid cluster IPs.
+    return { kept, events, isFinal: true, error: createUnknownFamilyError(service.headless) }
   }
 
-  const failure = requested.ok
-    ? kept &&
-      (checkOutdated(table, request, kept) ?? checkUnmetRequest(table, request, { kept, requested: requested.ips }))
-    : createAllocateFailure(requested.error)
-  if (failure) {
-    const { error, waitsFor } = failure
-    const message = `The address request is ignored. ${error.message}` // Rule 10.
-    const text = error.code === 'objectTooLarge' ? error.message : message
-    const event = kept
-      ? createWarningEvent('LoadBalancerFailed', text)
-      : createAllocationFailedEvent(service.key, error)
-    return { kept, events: [...events, event], isFinal: true, error, waitsFor }
-  }
+  // Rule 10.
+  if (!requested.ok) return rejectRequest(service, { kept, events }, createAllocateFailure(requested.error))
+  if (!kept) return { kept, events, isFinal: false, error: null }
+  const failure =
+    checkOutdated(table, request, kept) ?? checkUnmetRequest(table, request, { kept, requested: requested.ips })
+  if (failure) return rejectRequest(service, { kept, events }, failure)
+
   // Rule 11.
-  const ips = requested.ok && kept ? filterByRequest(table, request, { kept, requested: requested.ips }) : []
-  return { kept: kept && ips.length > 0 ? { ...kept, ips } : null, events, isFinal: false, error: null }
+  const ips = filterByRequest(table, request, { kept, requested: requested.ips })
+  return { kept: ips.length > 0 ? { ...kept, ips } : null, events, isFinal: false, error: null }
+}
+
+/** Returns the result for a Service whose request cannot be honored. The Service keeps `kept` and gets nothing more. */
+function rejectRequest(
+  service: Service,
+  { kept, events }: Pick<ExistingAddressValidationResult, 'kept' | 'events'>,
+  { error, waitsFor }: AllocateFailure,
+): ExistingAddressValidationResult {
+  const message = error.code === 'objectTooLarge' ? error.message : `The address request is ignored. ${error.message}`
+  const event = kept
+    ? createWarningEvent('LoadBalancerFailed', message)
+    : createAllocationFailedEvent(service.key, error)
+  return { kept, events: [...events, event], isFinal: true, error, waitsFor }
 }
 
 type AllocateFailure = AllocateResult & { ok: false }
@@ -117,7 +125,7 @@ function checkUnmetRequest(
   const { service, reservation, foreignAnnotation } = request
   const isDelegated = service.annotations[FLEET_ADDRESS_ANNOTATION] !== undefined || reservation || foreignAnnotation
   const isPartial =
-    requested.length < kept.ips.length && requested.some((ip) => kept.ips.some((one) => isSameIp(ip, one)))
+    requested.length < kept.ips.length && requested.some((ip) => kept.ips.some((keptIp) => isSameIp(ip, keptIp)))
   if (!isDelegated && !isPartial) return null
 
   const found = allocateRequested(table, request, requested)
@@ -135,13 +143,11 @@ function checkOutdated(
   kept: CandidateAllocation,
 ): AllocateFailure | null {
   if (!reservation) return null
+
   const held = kept.ips.map(formatIp).filter((address) => hasAddressFromThisController(table, service, address))
-  if (
-    !hasServiceLeftReservedAddresses(reservation, service.key, held) ||
-    !isAutomaticRequest(parseAllocationRequest(service).requested)
-  ) {
-    return null
-  }
+  if (!hasServiceLeftReservedAddresses(reservation, service.key, held)) return null
+  if (!isAutomaticRequest(parseAllocationRequest(service).requested)) return null
+
   const reserved = reservation.addresses.join()
   return createAllocateFailure({
     code: 'invalidReservation',
@@ -177,23 +183,31 @@ export function validateStatusAddresses(
   }
   if (!ips || !currentFamilySet) return { kept: null, events }
 
-  const check = (some: readonly Ip[]) => {
-    const validated = validateAgainstPools(table, request, some)
-    return validated.ok ? checkAddressConflicts(table, request, validated.candidate) : validated
-  }
-
   // Rule 7. It uses the families of the cluster IPs, because the request may be narrowed to the family of a reservation
   // that the Service does not get.
   const usable = ips.filter(({ family }) => familySet === null || service.clusterFamilies.includes(family))
   if (usable.length === 0) return { kept: null, events }
-  const found = check(usable) // Rule 8.
-  if (!found.ok) {
+
+  // Rule 8. If the Service cannot keep its addresses together, each address is judged by itself.
+  const together = checkAddressesAllowed(table, request, usable)
+  if (!together.ok) {
     const describe = (cause: string) => `${service.key} cannot keep its address: ${cause}`
-    events.push({ type: 'Normal', reason: 'ClearAssignment', ...wrapMessage(found.error, describe) })
+    events.push({ type: 'Normal', reason: 'ClearAssignment', ...wrapMessage(together.error, describe) })
   }
-  const valid = (found.ok ? [found] : usable.map((ip) => check([ip]))).flatMap((one) => (one.ok ? one.candidate : []))
-  const kept = valid.find((one) => pool === '' || familySet === null || table.poolNameMatches(pool, one.pool)) // Rule 9.
+  const results = together.ok ? [together] : usable.map((ip) => checkAddressesAllowed(table, request, [ip]))
+  const allowed = results.flatMap((result) => (result.ok ? result.candidate : []))
+
+  // Rule 9.
+  const kept = allowed.find(
+    (candidate) => pool === '' || familySet === null || table.poolNameMatches(pool, candidate.pool),
+  )
   return { kept: kept ?? null, events }
+}
+
+/** Checks that the pools allow the Service to have these addresses, and that no other claim conflicts with them. */
+function checkAddressesAllowed(table: AllocationTable, request: AllocationRequest, ips: readonly Ip[]): AllocateResult {
+  const validated = validateAgainstPools(table, request, ips)
+  return validated.ok ? checkAddressConflicts(table, request, validated.candidate) : validated
 }
 
 /**
