@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Applies the multi-cluster rules to a Service whose address several clusters announce (see model/fleet/fleet-annotations.ts). The rules
- * do not apply while the Service still has a different address, which no other cluster announces.
+ * Applies the multi-cluster rules to a Service whose address several clusters announce (see
+ * model/fleet/fleet-annotations.ts). The rules do not apply while the Service still has a different address, which no
+ * other cluster announces.
  */
 
 import {

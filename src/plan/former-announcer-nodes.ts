@@ -20,7 +20,8 @@ const MAX_NODES = 8
 /**
  * Returns the updated lists of the current and former announcing nodes of an address, given the `nodes` that may now
  * announce it for `service`. A rolling update, which replaces the nodes one at a time, adds no former node because a
- * deleted Pod leaves no connections. A node that still `hasPods` was excluded or deselected, and has kept its own.
+ * deleted Pod leaves no connections. A node that still `hasPods` was excluded or deselected, and has kept its
+ * connections.
  */
 export function updateFormerAnnouncerNodes(
   before: CurrentAndFormerAnnouncerNodes | undefined,
@@ -30,9 +31,11 @@ export function updateFormerAnnouncerNodes(
 ): CurrentAndFormerAnnouncerNodes | undefined {
   // The EndpointSlices of a deleted Service may disappear before the Service does.
   if (nodes.length === 0) return before
+
   const source = `${service.key} ${service.externalTrafficPolicy}`
   const isGone = (name: string) => !nodes.includes(name)
   const isReplaced = before !== undefined && (before.source !== source || before.current.every(isGone))
+
   const holders = before?.current.filter((name) => isReplaced || hasPods?.(name)) ?? []
   const former = new Set([...holders, ...(before?.former ?? [])])
   return { source, current: nodes.slice(0, MAX_NODES), former: [...former].filter(isGone).slice(0, MAX_NODES) }

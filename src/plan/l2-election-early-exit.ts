@@ -22,23 +22,28 @@ export function findHigherRankedNode(node: string, input: EligibilityInput & Rea
   const { clusterState, serving, ads, ip } = input
   const { speakers, drained, legacySpeakers, failback } = clusterState
   if ((serving ?? speakers).size <= MAX_SPEAKERS_FOR_FULL_ELECTION) return null
+
   const withoutHealthCheck = { ...input, healthCheck: null }
   const getPenalty = createL2ElectionPenaltyFunction(input)
   const localPenalty = getIneligibleReason(node, withoutHealthCheck) === null ? getPenalty(node) : Infinity
   const isBefore = createOutranksPredicate(node, { ads, ip })
   const isDrained = drained?.has(node) ?? false
   const localFailback = failback?.get(node)
+
   const ranksHigher = (other: string) => {
     const otherPenalty = getPenalty(other)
     // A drained node may hand over to a labelled control-plane node.
     const margin = drained?.has(other) ? LAST_RESORT_PENALTIES.controlPlane : 0
     if (otherPenalty !== localPenalty) return otherPenalty + margin < localPenalty
+
     // Whether a drained node, or a node without drain support, announces depends on third nodes.
     if (drained?.size && (drained.has(other) || legacySpeakers?.has(other))) return false
+
     const { epoch = 0, holdDown = false } = failback?.get(other) ?? {}
     if (localFailback?.holdDown && epoch < localFailback.epoch) return true
     return isDrained || (!holdDown && isBefore(other))
   }
+
   const isEligibleAndHigher = (other: string) =>
     other !== node && ranksHigher(other) && getIneligibleReason(other, withoutHealthCheck) === null
   return sampleMatchingNodes(serving ?? speakers, { seed: ip, count: 1 }, isEligibleAndHigher)[0] ?? null

@@ -55,6 +55,7 @@ function findTopCandidate(input: ElectionInput): string | null {
   const { ip } = input
   const [first, ...rest] = filterByBestScore(input)
   if (first === undefined || rest.length === 0) return first ?? null
+
   let winner = { node: first, digest: hashCandidate(first, ip) }
   for (const node of rest) {
     const digest = hashCandidate(node, ip)
@@ -73,6 +74,7 @@ export function rankL2Candidates(input: ElectionInput): string[] {
   })
   entries.sort((a, b) => b.score - a.score || (a.digest < b.digest ? -1 : 1))
   const order = entries.map(({ node }) => node)
+
   const firstDrained = order.findIndex((node) => input.drained?.has(node))
   const successors =
     firstDrained === -1 ? [] : [...order.slice(0, firstDrained), ...order.filter((node) => canTakeOver(node, input))]
@@ -102,8 +104,8 @@ function getPreferenceScore(node: string, { ads }: Pick<ElectionInput, 'ads'>): 
 }
 
 /**
- * Returns the election hash of a node and an address in hexadecimal, which sorts like the bytes and which node:crypto
- * produces four times faster than a Buffer.
+ * Returns the election hash of a node and an address in hexadecimal. Hexadecimal text sorts like the bytes, and
+ * node:crypto produces it four times faster than a Buffer.
  */
 function hashCandidate(node: string, ip: string): string {
   return hash('sha256', `${node}#${ip}`, 'hex')
