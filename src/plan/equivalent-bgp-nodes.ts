@@ -11,14 +11,16 @@ import type { ClusterState } from './planner-input.ts'
  */
 export function groupEquivalentBgpNodes(clusterState: ClusterState): readonly (readonly string[])[] {
   const { model, speakers, drained } = clusterState
-  const sets = [...[...model.bgpByPool.values()].flat(), ...model.peers].map(({ nodes }) => nodes)
+  const ads = [...model.bgpByPool.values()].flat()
+  const selectedNodeSets = [...ads, ...model.peers].map(({ nodes }) => nodes)
+
   const getSignature = (name: string) => {
     // A node whose own address is in a pool forms a group by itself, because only that node may announce the address.
     if (model.nodes.get(name)?.addresses.some((ip) => model.poolIndex.find(ip))) return `Node ${name}`
 
     const { networkUnavailable = false, excluded = false, leaving = null } = model.nodes.get(name) ?? {}
     const isLeaving = leaving !== null || drained?.has(name) === true
-    const flags = [networkUnavailable, excluded, isLeaving, ...sets.map((nodes) => nodes.has(name))]
+    const flags = [networkUnavailable, excluded, isLeaving, ...selectedNodeSets.map((nodes) => nodes.has(name))]
     return flags.map(Number).join('') + findLastResortReason(name, clusterState)
   }
 

@@ -28,9 +28,9 @@ export function resolveFleetRoute(
 ): FleetRoutePreference {
   const { annotations } = service
   if (annotations[FLEET_ROUTE_RANK_ANNOTATION] === undefined) return AS_ADVERTISED
-  return annotations[FLEET_ADDRESS_ANNOTATION] === undefined || isShared(service, { ips })
-    ? parseFleetRouteRankAnnotation(service)
-    : AS_ADVERTISED
+
+  const hasOtherAddress = annotations[FLEET_ADDRESS_ANNOTATION] !== undefined && !isShared(service, { ips })
+  return hasOtherAddress ? AS_ADVERTISED : parseFleetRouteRankAnnotation(service)
 }
 
 /** Reports whether other clusters may also announce one of the Service's addresses. */

@@ -30,9 +30,9 @@ export type ElectionInput = Pick<ClusterState, 'drained' | 'legacySpeakers'> &
 export function electL2OwnerNode(input: ElectionInput): string | null {
   const first = findTopCandidate(input)
   if (first === null || !input.drained?.has(first)) return first
-  return (
-    findTopCandidate({ ...input, candidates: input.candidates.filter((node) => canTakeOver(node, input)) }) ?? first
-  )
+
+  const successors = input.candidates.filter((node) => canTakeOver(node, input))
+  return findTopCandidate({ ...input, candidates: successors }) ?? first
 }
 
 /** Reports whether a node may take over from a drained node. */
@@ -45,8 +45,12 @@ function filterByBestScore(input: ElectionInput): string[] {
   let tied: string[] = []
   for (const node of input.candidates) {
     const score = getPreferenceScore(node, input)
-    if (score > best) [best, tied] = [score, [node]]
-    else if (score === best) tied.push(node)
+    if (score > best) {
+      best = score
+      tied = [node]
+    } else if (score === best) {
+      tied.push(node)
+    }
   }
   return tied
 }
@@ -76,9 +80,11 @@ export function rankL2Candidates(input: ElectionInput): string[] {
   const order = entries.map(({ node }) => node)
 
   const firstDrained = order.findIndex((node) => input.drained?.has(node))
-  const successors =
-    firstDrained === -1 ? [] : [...order.slice(0, firstDrained), ...order.filter((node) => canTakeOver(node, input))]
-  return [...new Set([...successors, ...order])]
+  if (firstDrained === -1) return [...new Set(order)]
+
+  // From the first drained node on, the nodes that may take over move ahead of the others.
+  const successors = order.filter((node) => canTakeOver(node, input))
+  return [...new Set([...order.slice(0, firstDrained), ...successors, ...order])]
 }
 
 /**

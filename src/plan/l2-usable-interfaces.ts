@@ -25,7 +25,7 @@ export function listPoolLinks(
   const isPoolLink = (link: Link, { interfaces }: L2Advertisement) =>
     interfaces.length > 0
       ? interfaces.includes(link.name)
-      : listAttachedNetworks([link]).some((one) => doesPoolOverlapNetwork(pool, one))
+      : listAttachedNetworks([link]).some((network) => doesPoolOverlapNetwork(pool, network))
   return links.filter((link) => ads.some((ad) => isPoolLink(link, ad)))
 }
 
