@@ -3,7 +3,7 @@
 import type { ConfigModel } from '../model/config/config-model.ts'
 import { formatIp } from '../net/ip.ts'
 
-/** The names of the Nodes that have each InternalIP. Behind NAT, as in Vagrant, several have the same. */
+/** The names of the Nodes that have each InternalIP. Behind NAT, as in Vagrant, several Nodes have the same one. */
 const INDEX_CACHE = new WeakMap<ConfigModel['nodes'], ReadonlyMap<string, readonly string[]>>()
 
 /**
@@ -24,6 +24,7 @@ function indexByAddress(nodes: ConfigModel['nodes']): ReadonlyMap<string, readon
   for (const { name, addresses } of nodes.values()) {
     for (const ip of addresses.map(formatIp)) index.set(ip, [...(index.get(ip) ?? []), name])
   }
+
   INDEX_CACHE.set(nodes, index)
   return index
 }

@@ -50,6 +50,7 @@ export class NodeSubnetIndex {
         copy.#tables[family].set(hostBits, new Map(Array.from(byPrefix, ([bits, nodes]) => [bits, new Set(nodes)])))
       }
     }
+
     return copy
   }
 

@@ -69,9 +69,11 @@ export function checkServiceHasAdvertisement(
 ): NotAnnouncedStatus | null {
   const assigned = resolveAssignedAddresses(service, model)
   if (!assigned.ok) return toNotAnnouncedStatus(assigned.skipped)
+
   if (!resolveFleetRoute(service, assigned).announces) {
     return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
   }
+
   const pool = assigned.pool.name
   if (listPoolAdvertisements(pool, model).some(({ nodes }) => nodes.size > 0)) return null
   return (
@@ -96,6 +98,7 @@ export function checkSessionsEstablished(
   { sessionsDown, ...clusterState }: ClusterState & Readonly<{ sessionsDown: readonly DownBgpSession[] }>,
 ): NotAnnouncedStatus | null {
   if (planL2ForAllNodes(service, endpoints, clusterState).announcer) return null
+
   const byNode = Map.groupBy(sessionsDown, ({ node }) => node)
   const found = new Set<DownBgpSession>()
   for (const node of clusterState.speakers) {
@@ -106,6 +109,7 @@ export function checkSessionsEstablished(
       found.add(session)
     }
   }
+
   return found.size === 0 ? null : buildNoSessionStatus(service, [...found])
 }
 
@@ -192,6 +196,7 @@ export function getNotAnnouncedDependencies(
 ): PlanDependency[] {
   const assigned = resolveAssignedAddresses(service, clusterState.model)
   if (!assigned.ok) return []
+
   const nodeSets =
     service.externalTrafficPolicy === 'Local'
       ? [new Set(endpoints.flatMap(({ nodeName, canServe }) => (canServe ? (nodeName ?? []) : [])))]
@@ -200,6 +205,7 @@ export function getNotAnnouncedDependencies(
   const sampled = nodeSets.flatMap((nodes) =>
     sampleMatchingNodes(nodes, search, (node) => clusterState.speakers.has(node)),
   )
+
   const announcesAlone = (node: string) => {
     const alone = { ...clusterState, draining: false, speakers: new Set([node]) }
     return (
@@ -207,6 +213,7 @@ export function getNotAnnouncedDependencies(
       planBgp(service, endpoints, { clusterState: alone, node }).announce
     )
   }
+
   const found = sampled.find(announcesAlone)
   if (found !== undefined) return [found]
   return checkServiceHasAdvertisement(service, clusterState) ? [] : [DEPENDS_ON_ALL_NODES]
@@ -233,13 +240,17 @@ export function checkAnyNodeAnnounces(
   if (!resolveFleetRoute(service, assigned).announces) {
     return toNotAnnouncedStatus(buildServedByOtherClusterResult(service))
   }
+
   if (!endpoints.some(({ canServe }) => canServe) && !isAnnouncedWithoutEndpoints(service)) {
     return toNotAnnouncedStatus(buildNoEndpointsResult(service))
   }
+
   const { announcer, preferredOwner: wouldBeOwner } = planL2ForAllNodes(service, endpoints, clusterState)
   if (announcer || findBgpAnnouncers(service, endpoints, clusterState).some(() => true)) return null
+
   const excluded = checkAllNodesExcluded(service, { pool: assigned.pool.name, endpoints }, clusterState)
   if (excluded) return excluded
+
   const nodes = [...clusterState.model.nodes.keys()].filter((node) => clusterState.speakers.has(node))
   const isLayer2 = clusterState.model.l2ByPool.get(assigned.pool.name)?.some((ad) => ad.nodes.size > 0) ?? false
   const layer2Nodes = wouldBeOwner === null ? (isLayer2 ? nodes : []) : [wouldBeOwner]
@@ -272,10 +283,12 @@ function checkAllNodesExcluded(
   const selected = listPoolAdvertisements(pool, model).map(({ nodes }) =>
     isLocal ? serving.intersection(nodes) : nodes,
   )
+
   const isExcluded = (node: string) => isNodeExcluded(model.nodes.get(node), ignoreExcludeLabel)
   if (!selected.every((group) => group.values().every(isExcluded))) return null
   const nodes = [...new Set(selected.flatMap((group) => [...group]))].toSorted()
   if (nodes.length === 0) return null
+
   const carry = nodes.length === 1 ? 'carries' : 'carry'
   const which = isLocal ? 'No node with a ready endpoint' : 'No node'
   const message = `${which} may announce ${formatService(service)}: ${formatList(nodes)} ${carry} the label ${EXCLUDE_FROM_LB_LABEL}.`
@@ -294,6 +307,7 @@ export function buildNoSessionStatus(
     const names = group.map(({ node }) => node).toSorted()
     return `${formatList(names)} ${names.length === 1 ? 'has' : 'have'} no session with ${session}`
   })
+
   return {
     reason: 'noSession',
     message: `${key} is not advertised to any router. ${endSentence(joinClauses(clauses, '; '))}`,

@@ -19,8 +19,8 @@ export const MAX_SPEAKERS_FOR_FULL_ELECTION = 16
 
 /**
  * Reports whether the speaker can tell from each plan's recorded dependencies which Services a memberlist change
- * affects. It cannot in small clusters. Nor can it while a node is drained and some speakers do not support draining,
- * because a third node then decides which of two others ranks first.
+ * affects. The speaker cannot tell in small clusters. Nor can it while a node is drained and some speakers do not
+ * support draining, because a third node then decides which of two other nodes ranks first.
  */
 export function canTrackDependencies({ speakers, drained, legacySpeakers }: ClusterState): boolean {
   return speakers.size > MAX_SPEAKERS_FOR_FULL_ELECTION && !(drained?.size && legacySpeakers?.size)
@@ -40,6 +40,7 @@ export function sampleMatchingNodes(
 ): string[] {
   const all = nodeArrayCache.get(nodes) ?? [...nodes]
   nodeArrayCache.set(nodes, all)
+
   const start = crc32(seed)
   const found: string[] = []
   for (let step = 0; step < all.length && found.length < count; step++) {
