@@ -24,18 +24,27 @@ export class NodeSubnetIndex {
     this.#knownNodes.add(node)
     for (const { family, first, prefixBits } of networks) {
       const hostBits = BigInt(ADDRESS_BITS[family] - prefixBits)
+      const networkBits = first >> hostBits
       const byPrefix = this.#tables[family].get(hostBits) ?? new Map<bigint, Set<string>>()
+      const nodes = byPrefix.get(networkBits) ?? new Set<string>()
+
+      nodes.add(node)
+      byPrefix.set(networkBits, nodes)
       this.#tables[family].set(hostBits, byPrefix)
-      byPrefix.set(first >> hostBits, (byPrefix.get(first >> hostBits) ?? new Set<string>()).add(node))
     }
   }
 
   /** Removes a node. The cost is linear in the number of subnets in the index. */
   delete(node: string): void {
-    if (!this.#knownNodes.delete(node)) return
+    if (!this.#knownNodes.has(node)) return
+    this.#knownNodes.delete(node)
+
     for (const table of Object.values(this.#tables)) {
       for (const [hostBits, byPrefix] of table) {
-        for (const [bits, nodes] of byPrefix) if (nodes.delete(node) && nodes.size === 0) byPrefix.delete(bits)
+        for (const [networkBits, nodes] of byPrefix) {
+          nodes.delete(node)
+          if (nodes.size === 0) byPrefix.delete(networkBits)
+        }
         if (byPrefix.size === 0) table.delete(hostBits)
       }
     }
@@ -47,7 +56,8 @@ export class NodeSubnetIndex {
     copy.#knownNodes = new Set(this.#knownNodes)
     for (const family of ['ipv4', 'ipv6'] as const) {
       for (const [hostBits, byPrefix] of this.#tables[family]) {
-        copy.#tables[family].set(hostBits, new Map(Array.from(byPrefix, ([bits, nodes]) => [bits, new Set(nodes)])))
+        const byPrefixCopy = new Map(Array.from(byPrefix, ([networkBits, nodes]) => [networkBits, new Set(nodes)]))
+        copy.#tables[family].set(hostBits, byPrefixCopy)
       }
     }
 
@@ -57,12 +67,8 @@ export class NodeSubnetIndex {
   /** Reports whether a node has published an address in exactly this subnet. */
   has(node: string, { family, first, prefixBits }: Cidr): boolean {
     const hostBits = BigInt(ADDRESS_BITS[family] - prefixBits)
-    return (
-      this.#tables[family]
-        .get(hostBits)
-        ?.get(first >> hostBits)
-        ?.has(node) ?? false
-    )
+    const nodes = this.#tables[family].get(hostBits)?.get(first >> hostBits)
+    return nodes?.has(node) ?? false
   }
 
   /**

@@ -103,7 +103,9 @@ export function checkSessionsEstablished(
   const found = new Set<DownBgpSession>()
   for (const node of clusterState.speakers) {
     const plan = planBgp(service, endpoints, { clusterState, node })
-    for (const { peer } of plan.announce ? plan.routes : []) {
+    if (!plan.announce) continue
+
+    for (const { peer } of plan.routes) {
       const session = byNode.get(node)?.find((item) => item.peer === peer)
       if (!session) return null
       found.add(session)
@@ -135,7 +137,10 @@ export type NotAnnouncedReporterContext = PlanContext &
 export function isNotAnnouncedReporter(key: string, { clusterState, node }: PlanContext): boolean {
   const reporters = REPORTER_CACHE.get(clusterState) ?? listReporters(clusterState)
   REPORTER_CACHE.set(clusterState, reporters)
-  return reporters.length === 0 || reporters[hash('sha256', key, 'buffer').readUInt32BE() % reporters.length] === node
+  if (reporters.length === 0) return true
+
+  const index = hash('sha256', key, 'buffer').readUInt32BE() % reporters.length
+  return reporters[index] === node
 }
 
 const REPORTER_CACHE = new WeakMap<ClusterState, readonly string[]>()
@@ -159,26 +164,47 @@ export function getNotAnnouncedReport(
   endpoints: readonly Endpoint[],
   reporter: NotAnnouncedReporterContext,
 ): NotAnnouncedStatus | null {
-  const { clusterState, node, interfaces, arpInterfaces } = reporter
+  const { clusterState, node, arpInterfaces } = reporter
   if (checkServiceHasAdvertisement(service, clusterState)) return null
-  // Without a memberlist, the elected node may be unreachable or may not have the interfaces.
-  const owner = clusterState.networks ? null : planL2ForAllNodes(service, endpoints, clusterState).announcer?.node
-  const alone = owner && { speakers: new Set(clusterState.model.nodes.get(owner)?.isUnreachable ? [] : [owner]) }
-  const isOnlyLayer2 = alone && !findBgpAnnouncers(service, endpoints, clusterState).some(() => true)
-  const known = isOnlyLayer2 ? { ...clusterState, ...alone, interfaces: new Map([[node, interfaces]]) } : clusterState
+
+  const known = restrictToLocalKnowledge(service, endpoints, reporter)
   const status = checkAnyNodeAnnounces(service, endpoints, known)
   if (!status) return null
+
   if (status.reason === 'announceFailed') {
     return {
       ...status,
       message: `${status.message} The interfaces of ${node} are: ${formatList(arpInterfaces) || 'none'}.`,
     }
   }
-  const all = { ...clusterState, speakers: new Set(clusterState.model.nodes.keys()) }
-  if (all.speakers.size === known.speakers.size) return status
-  const wouldBeOwner = planL2ForAllNodes(service, endpoints, all).announcer?.node
-  const missing = wouldBeOwner === undefined ? [...findBgpAnnouncers(service, endpoints, all)] : [wouldBeOwner]
+
+  // If the Service would be announced with a speaker on every Node, then the missing speakers are the cause.
+  const withAllSpeakers = { ...clusterState, speakers: new Set(clusterState.model.nodes.keys()) }
+  if (withAllSpeakers.speakers.size === known.speakers.size) return status
+
+  const wouldBeOwner = planL2ForAllNodes(service, endpoints, withAllSpeakers).announcer?.node
+  const missing =
+    wouldBeOwner === undefined ? [...findBgpAnnouncers(service, endpoints, withAllSpeakers)] : [wouldBeOwner]
   return missing.length > 0 ? buildNoSpeakerStatus(service, missing) : status
+}
+
+/**
+ * Returns the cluster state by which the reporter judges a Service. Without a memberlist, the elected node may be
+ * unreachable or may not have the interfaces. If only Layer 2 announces the Service, the returned state therefore has
+ * no speaker other than that of the elected node, and only the interfaces of the local node.
+ */
+function restrictToLocalKnowledge(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  { clusterState, node, interfaces }: NotAnnouncedReporterContext,
+): ClusterState {
+  if (clusterState.networks) return clusterState
+
+  const owner = planL2ForAllNodes(service, endpoints, clusterState).announcer?.node
+  if (!owner || hasBgpAnnouncer(service, endpoints, clusterState)) return clusterState
+
+  const speakers = new Set(clusterState.model.nodes.get(owner)?.isUnreachable ? [] : [owner])
+  return { ...clusterState, speakers, interfaces: new Map([[node, interfaces]]) }
 }
 
 /** Number of nodes per advertisement that `getNotAnnouncedDependencies` samples. */
@@ -199,7 +225,7 @@ export function getNotAnnouncedDependencies(
 
   const nodeSets =
     service.externalTrafficPolicy === 'Local'
-      ? [new Set(endpoints.flatMap(({ nodeName, canServe }) => (canServe ? (nodeName ?? []) : [])))]
+      ? [findServingNodes(endpoints)]
       : listPoolAdvertisements(assigned.pool.name, clusterState.model).map(({ nodes }) => nodes)
   const search = { seed: assigned.ip, count: MAX_SAMPLED_NODES }
   const sampled = nodeSets.flatMap((nodes) =>
@@ -217,6 +243,20 @@ export function getNotAnnouncedDependencies(
   const found = sampled.find(announcesAlone)
   if (found !== undefined) return [found]
   return checkServiceHasAdvertisement(service, clusterState) ? [] : [DEPENDS_ON_ALL_NODES]
+}
+
+/** Returns the nodes that have an endpoint that can serve. */
+function findServingNodes(endpoints: readonly Endpoint[]): ReadonlySet<string> {
+  return new Set(endpoints.filter(({ canServe }) => canServe).flatMap(({ nodeName }) => nodeName ?? []))
+}
+
+/** Reports whether any node announces the Service over BGP. Stops planning at the first node that does. */
+function hasBgpAnnouncer(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  clusterState: ClusterState,
+): boolean {
+  return !findBgpAnnouncers(service, endpoints, clusterState).next().done
 }
 
 /** Returns the nodes whose plans announce the Service over BGP. */
@@ -245,27 +285,43 @@ export function checkAnyNodeAnnounces(
     return toNotAnnouncedStatus(buildNoEndpointsResult(service))
   }
 
-  const { announcer, preferredOwner: wouldBeOwner } = planL2ForAllNodes(service, endpoints, clusterState)
-  if (announcer || findBgpAnnouncers(service, endpoints, clusterState).some(() => true)) return null
+  const { announcer, preferredOwner } = planL2ForAllNodes(service, endpoints, clusterState)
+  if (announcer || hasBgpAnnouncer(service, endpoints, clusterState)) return null
 
-  const excluded = checkAllNodesExcluded(service, { pool: assigned.pool.name, endpoints }, clusterState)
+  const pool = assigned.pool.name
+  const excluded = checkAllNodesExcluded(service, { pool, endpoints }, clusterState)
   if (excluded) return excluded
 
+  return toNotAnnouncedStatus(selectSkippedPlan(service, endpoints, { clusterState, pool, preferredOwner }))
+}
+
+/** Returns the plan of a single node that best explains why no node announces a Service. */
+function selectSkippedPlan(
+  service: SpeakerCachedService,
+  endpoints: readonly Endpoint[],
+  {
+    clusterState,
+    pool,
+    preferredOwner,
+  }: Readonly<{ clusterState: ClusterState; pool: string; preferredOwner: string | null }>,
+): SkippedPlan {
   const nodes = [...clusterState.model.nodes.keys()].filter((node) => clusterState.speakers.has(node))
-  const isLayer2 = clusterState.model.l2ByPool.get(assigned.pool.name)?.some((ad) => ad.nodes.size > 0) ?? false
-  const layer2Nodes = wouldBeOwner === null ? (isLayer2 ? nodes : []) : [wouldBeOwner]
+  const isLayer2 = clusterState.model.l2ByPool.get(pool)?.some((ad) => ad.nodes.size > 0) ?? false
+  let layer2Nodes = isLayer2 ? nodes : []
+  if (preferredOwner !== null) layer2Nodes = [preferredOwner]
+
+  // The iterators are lazy, so planning stops at the first relevant node.
   const planLayer2 = () => layer2Nodes.values().map((node) => planL2(service, endpoints, { clusterState, node }))
+  const bgpPlans = nodes.values().map((node) => planBgp(service, endpoints, { clusterState, node }))
   const layer2 = findRelevantSkip(planLayer2(), 'noMatchingAdvertisement')
-  const bgp = findRelevantSkip(
-    nodes.values().map((node) => planBgp(service, endpoints, { clusterState, node })),
-    'notOwner',
-  )
+  const bgp = findRelevantSkip(bgpPlans, 'notOwner')
+
   // Layer 2 never announces an address that several clusters share, so the BGP reason is the relevant one.
-  const first = layer2?.reason === 'sharedByClusters' ? (bgp ?? layer2) : (layer2 ?? bgp)
+  const relevant = layer2?.reason === 'sharedByClusters' ? (bgp ?? layer2) : (layer2 ?? bgp)
+  if (relevant) return relevant
+
   // If no Layer 2 plan has another reason, any of them names the advertisement and its selectors.
-  return toNotAnnouncedStatus(
-    first ?? findRelevantSkip(planLayer2(), 'notOwner') ?? buildUnadvertisedPlan(service, assigned.pool.name, nodes),
-  )
+  return findRelevantSkip(planLayer2(), 'notOwner') ?? buildUnadvertisedPlan(service, pool, nodes)
 }
 
 /**
@@ -279,7 +335,7 @@ function checkAllNodesExcluded(
   { model, ignoreExcludeLabel }: ClusterState,
 ): NotAnnouncedStatus | null {
   const isLocal = service.externalTrafficPolicy === 'Local'
-  const serving = new Set(endpoints.flatMap(({ nodeName, canServe }) => (canServe ? (nodeName ?? []) : [])))
+  const serving = findServingNodes(endpoints)
   const selected = listPoolAdvertisements(pool, model).map(({ nodes }) =>
     isLocal ? serving.intersection(nodes) : nodes,
   )
@@ -302,8 +358,10 @@ export function buildNoSessionStatus(
   { key }: Pick<Service, 'key'>,
   sessions: readonly DownBgpSession[],
 ): NotAnnouncedStatus {
-  const nodes = Map.groupBy(sessions, ({ peer, reason }) => `BGPPeer ${peer}${reason === '' ? '' : `: ${reason}`}`)
-  const clauses = [...nodes].map(([session, group]) => {
+  const byCause = Map.groupBy(sessions, ({ peer, reason }) =>
+    reason === '' ? `BGPPeer ${peer}` : `BGPPeer ${peer}: ${reason}`,
+  )
+  const clauses = [...byCause].map(([session, group]) => {
     const names = group.map(({ node }) => node).toSorted()
     return `${formatList(names)} ${names.length === 1 ? 'has' : 'have'} no session with ${session}`
   })
@@ -316,7 +374,9 @@ export function buildNoSessionStatus(
 
 /** Returns the first skipped plan whose reason is more specific than that no advertisement selects the node. */
 function findRelevantSkip(plans: Iterable<L2Plan | BgpPlan>, uninvolved: SkipReason): SkippedPlan | null {
-  for (const plan of plans) if (!plan.announce && plan.reason !== uninvolved) return plan
+  for (const plan of plans) {
+    if (!plan.announce && plan.reason !== uninvolved) return plan
+  }
   return null
 }
 
