@@ -26,9 +26,11 @@ const MAX_WARNINGS = 10
 /** Returns the warnings about an applied object, and those that it newly causes in other objects. */
 export function buildLintWarnings(object: KubeObject, input: AdmissionLintInput): readonly string[] {
   if (object.metadata.namespace !== input.namespace || !LINTED_KINDS.has(object.kind)) return []
+
   const key = getObjectKey(object)
   const objects = [...input.objects.filter((other) => getObjectKey(other) !== key), object]
   const after = lint({ ...input, objects })
+
   const isOwn = (problem: Problem) => getObjectRefKey(problem.object) === key
   const before = new Set(after.every(isOwn) ? [] : lint(input).map(formatAdmissionProblem))
   return after
@@ -46,15 +48,19 @@ function isAcknowledged({ code, object: ref }: Problem, objects: readonly KubeOb
 function lint({ objects, namespace, nodeNetworks }: AdmissionLintInput): readonly Problem[] {
   const context = { draft: loadConfig(objects, { namespace }), objects, invalidKinds: new Set<string>() }
   const { pools, l2ByPool } = context.draft.model
+
   const outside = pools.flatMap((pool) => {
     const networks = nodeNetworks.filter(({ family }) => pool.blocks.some(({ range }) => range.family === family))
     const object = objects.find(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === pool.name)
     if (!object || !l2ByPool.has(pool.name) || networks.length === 0) return []
+
     // A named interface may have no address, which only its speaker knows.
     if (l2ByPool.get(pool.name)?.some(({ interfaces }) => interfaces.length > 0)) return []
     if (networks.some((network) => doesPoolOverlapNetwork(pool, network))) return []
+
     const message = `This Layer 2 pool is outside the known networks of the nodes (${formatList(networks.map(formatCidr))}). Use addresses from those networks, or give your router a route to the pool.`
     return buildLintWarning(object, { field: 'spec.addresses', code: 'poolOutsideNetworks', message })
   })
+
   return [...lintNodeSelectors(context), ...lintIneffectiveRestrictions(context), ...outside]
 }

@@ -56,10 +56,12 @@ export async function reviewAdmissionRequest(
   if (operation === 'DELETE') {
     return toAdmissionDecision(oldObject ? await validateDeletion(rule, oldObject, context) : VALID, [])
   }
+
   if (object === null || operation === 'CONNECT') return toAdmissionDecision(VALID, [])
   if (await context.compute(() => isExemptUpdate(object, oldObject))) return toAdmissionDecision(VALID, [])
   // An object in the wrong namespace cannot be created, but an existing one is harmless and may be updated.
   if (operation === 'UPDATE' && object.metadata.namespace !== context.namespace) return toAdmissionDecision(VALID, [])
+
   return toAdmissionDecision(
     await validateWithLiveObjects(rule, object, context),
     disablesMp(object) ? [DISABLE_MP_WARNING] : [],
@@ -89,21 +91,25 @@ async function validateWithLiveObjects(
   if (api === null) {
     return { ...VALID, errors: (await compute(() => validateWithExistingObjects(object, [], { namespace }))).errors }
   }
+
   const reader = createAdmissionObjectReader(api)
   const lists = await Promise.all(
     [rule.resource, ...(rule.related ?? [])].map((each) => listFromApiServer(reader, each, namespace)),
   )
   const existing = lists.flat()
+
   const isPaired = await compute(() => replacesOrIsReplaced(object, existing))
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- a trimmed Pod has a subset of a Pod's fields
   const pods = isPaired ? ((await listFromApiServer(reader, PODS, namespace)) as Json<V1Pod>[]) : []
   const metallbNodes = listUpstreamSpeakerNodes(pods)
   const scope = { namespace, admission: { name: object.metadata.name, metallbNodes } }
+
   const result = await compute(() => validateWithExistingObjects(object, existing, scope))
   if (result.missing.length > 0 && result.errors.length === 0) {
     const missing = await checkReferences(result.missing, reader, { object, existing, scope, compute })
     return { ...result, missing }
   }
+
   if (!result.errors.some(({ code }) => rule.perNodeCodes?.includes(code))) return result
   const nodes = await listFromApiServer(reader, NODES, '')
   return await compute(() => validateWithExistingObjects(object, [...existing, ...nodes], scope))
@@ -170,9 +176,11 @@ async function validateDeletion(
 ): Promise<ObjectValidation> {
   const { kind, metadata } = object
   if (api === null || rule.resource.kind !== 'BFDProfile' || metadata.namespace !== namespace) return VALID
+
   const peers = await listFromApiServer(createAdmissionObjectReader(api), BGP_PEERS, namespace)
   const users = peers.filter(({ spec }) => ((spec ?? {}) as Partial<BGPPeerSpec>).bfdProfile === metadata.name)
   if (users.length === 0) return VALID
+
   const names = formatList(users.map((peer) => peer.metadata.name).toSorted())
   const message = `This BFDProfile cannot be deleted while BGPPeer ${names} uses it. Change spec.bfdProfile there first.`
   const ref = { kind, namespace: metadata.namespace, name: metadata.name }
@@ -207,6 +215,7 @@ function toAdmissionDecision(
 export function buildDenial(problems: readonly Problem[]): AdmissionDenial | null {
   const [first, ...others] = problems
   if (!first) return null
+
   const codes = [...new Set(others.map(({ code }) => code))].join(', ')
   const rest =
     others.length === 0 ? '' : ` The change causes ${formatPluralizedCount(others.length, 'more error')} (${codes}).`
@@ -256,6 +265,7 @@ export async function listFromApiServer(
     const timeoutMs = Math.max(1, Math.min(REQUEST_TIMEOUT_MS, deadlineMs - performance.now()))
     return { namespace: namespace || undefined, query: { limit: String(LIST_PAGE_SIZE), ...selector }, timeoutMs }
   }
+
   const objects: KubeObject[] = []
   for await (const page of iterateListPages(api, resource, getOptions)) {
     objects.push(...page.flatMap((item) => trimmer.trim(item) ?? []))
@@ -289,14 +299,17 @@ export function validateWithExistingObjects(
 ): ObjectValidation {
   const structure = validateAgainstCrdSchema(candidate)
   if (!structure.ok) return { errors: structure.problems.filter(isError), warnings: [], missing: [] }
+
   const readable = existing.flatMap(normalizeStoredObject)
   const key = getObjectKey(candidate)
   const others = readable.filter((object) => getObjectKey(object) !== key)
   const after = loadConfig([...others, structure.object], scope).problems
+
   const isAboutCandidate = ({ object }: Problem) => getObjectRefKey(object) === key
   const errors = after.filter(isError)
   const previousProblems = errors.every(isAboutCandidate) ? [] : loadConfig(readable, scope).problems
   const before = new Set(previousProblems.map(formatProblemKey))
+
   return {
     errors: errors.filter((problem) => isAboutCandidate(problem) || !before.has(formatProblemKey(problem))),
     warnings: after.filter((problem) => problem.severity === 'warning' && isAboutCandidate(problem)),

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Selects the nodes for an address whose Services, the sharers, may have different Pods or traffic policies
- * (docs/concepts/election.md#shared-addresses). A node attracts the traffic of all ports, so all sharers use the same nodes.
+ * (docs/concepts/election.md#shared-addresses). A node attracts the traffic of all ports, so all sharers use the same
+ * nodes.
  */
 import { formatList } from '../model/message-format.ts'
 import type { ServiceWithEndpoints, SpeakerCachedService } from '../model/service/service-types.ts'
@@ -29,8 +30,8 @@ export class SharedNodeSelector {
   }
 
   /**
-   * Returns the only nodes that may announce a Service, and the address to hash in their election. `skipped` is set if the
-   * Service is left out. Returns null if it has no other sharer.
+   * Returns the only nodes that may announce a Service, and the address to hash in their election. `skipped` is set if
+   * the Service is left out. Returns null if no other Service shares the address.
    */
   select(
     service: SpeakerCachedService,
@@ -38,27 +39,33 @@ export class SharedNodeSelector {
   ): Readonly<{ nodes: ReadonlySet<string>; ip: string; skipped: SkippedPlan | null }> | null {
     const sharers = clusterState.sharers?.get(service.key)
     if (!sharers) return null
+
     const byState = this.#cache.get(sharers) ?? new WeakMap()
     const selection = byState.get(clusterState) ?? this.#narrow(sharers, clusterState)
     this.#cache.set(sharers, byState.set(clusterState, selection))
+
     const { nodes, leftOut } = selection
     const skipped = leftOut.has(service.key) ? buildLeftOutPlan(service, nodes) : null
     return { nodes, ip: sharers[0]?.service.ingress[0]?.ip ?? '', skipped }
   }
 
   /**
-   * Each sharer, oldest first, keeps the remaining nodes with its lowest penalty. If it kept all eligible ones, a newer
-   * sharer could move it to a node where its Pod is terminating, or that clients cannot reach.
+   * Lets each sharer, oldest first, keep those of the remaining nodes that have its lowest penalty. If a sharer kept
+   * all eligible nodes, a newer sharer could move it to a node where its Pod is terminating, or that clients cannot
+   * reach.
    */
   #narrow(sharers: readonly ServiceWithEndpoints[], clusterState: ClusterState): Selection {
     const live = [...clusterState.speakers]
     const ranked = sharers.map((sharer) => ({ key: sharer.service.key, getPenalty: this.#rank(sharer, clusterState) }))
+
     let nodes = live
     for (const { getPenalty } of ranked) {
       const penalties = nodes.map((node) => getPenalty(node) ?? Infinity)
       const lowest = Math.min(...penalties)
       nodes = nodes.filter((_, at) => penalties[at] === lowest)
     }
+
+    // A sharer is left out if some node could announce it, but none of the selected nodes can.
     const leftOut = ranked.filter(({ getPenalty }) => {
       const isEligible = (node: string) => getPenalty(node) !== null
       return !nodes.some(isEligible) && live.some(isEligible)

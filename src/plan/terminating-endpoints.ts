@@ -22,6 +22,7 @@ export function findNodesWithOnlyTerminatingEndpoints(
 ): ReadonlySet<string> {
   if (externalTrafficPolicy !== 'Local' || treatsTerminatingAsReady) return NO_NODES
   if (!endpoints.some(({ isTerminating }) => isTerminating)) return NO_NODES
+
   const nodes = new Set(endpoints.flatMap(({ isTerminating, nodeName }) => (isTerminating && nodeName) || []))
   for (const { canServe, isTerminating, nodeName } of endpoints) {
     if (canServe && !isTerminating && nodeName !== null) nodes.delete(nodeName)
