@@ -41,7 +41,7 @@ export function buildLintWarnings(object: KubeObject, input: AdmissionLintInput)
 }
 
 function isAcknowledged({ code, object: ref }: Problem, objects: readonly KubeObject[]): boolean {
-  const object = objects.find((one) => getObjectKey(one) === getObjectRefKey(ref))
+  const object = objects.find((candidate) => getObjectKey(candidate) === getObjectRefKey(ref))
   return object !== undefined && listAcknowledgedCodes(object).includes(code)
 }
 

@@ -62,10 +62,8 @@ export async function reviewAdmissionRequest(
   // An object in the wrong namespace cannot be created, but an existing one is harmless and may be updated.
   if (operation === 'UPDATE' && object.metadata.namespace !== context.namespace) return toAdmissionDecision(VALID, [])
 
-  return toAdmissionDecision(
-    await validateWithLiveObjects(rule, object, context),
-    disablesMp(object) ? [DISABLE_MP_WARNING] : [],
-  )
+  const validation = await validateWithLiveObjects(rule, object, context)
+  return toAdmissionDecision(validation, disablesMp(object) ? [DISABLE_MP_WARNING] : [])
 }
 
 /**
@@ -89,13 +87,13 @@ async function validateWithLiveObjects(
   { api, namespace, compute }: AdmissionDeps,
 ): Promise<ObjectValidation> {
   if (api === null) {
-    return { ...VALID, errors: (await compute(() => validateWithExistingObjects(object, [], { namespace }))).errors }
+    const { errors } = await compute(() => validateWithExistingObjects(object, [], { namespace }))
+    return { ...VALID, errors }
   }
 
   const reader = createAdmissionObjectReader(api)
-  const lists = await Promise.all(
-    [rule.resource, ...(rule.related ?? [])].map((each) => listFromApiServer(reader, each, namespace)),
-  )
+  const resources = [rule.resource, ...(rule.related ?? [])]
+  const lists = await Promise.all(resources.map((resource) => listFromApiServer(reader, resource, namespace)))
   const existing = lists.flat()
 
   const isPaired = await compute(() => replacesOrIsReplaced(object, existing))
@@ -122,11 +120,9 @@ async function validateWithLiveObjects(
 function replacesOrIsReplaced(object: KubeObject, existing: readonly KubeObject[]): boolean {
   const { kind, metadata } = object
   const names = parseReplacedNames(object)
-  return existing.some((other) => {
-    return (
-      other.kind === kind && (names.includes(other.metadata.name) || parseReplacedNames(other).includes(metadata.name))
-    )
-  })
+  return existing
+    .filter((other) => other.kind === kind)
+    .some((other) => names.includes(other.metadata.name) || parseReplacedNames(other).includes(metadata.name))
 }
 
 /** The resources that an object may reference before they exist, keyed by problem code. */
@@ -199,13 +195,8 @@ function toAdmissionDecision(
   const referenceWarnings = missing.map(
     (problem) => `${formatAdmissionProblem(problem)} Until then, the affected nodes keep their BGP configuration.`,
   )
-  return {
-    denial: buildDenial(errors),
-    warnings: [...extraWarnings, ...referenceWarnings, ...warnings.map(formatAdmissionProblem)].slice(
-      0,
-      MAX_LISTED_PROBLEMS,
-    ),
-  }
+  const allWarnings = [...extraWarnings, ...referenceWarnings, ...warnings.map(formatAdmissionProblem)]
+  return { denial: buildDenial(errors), warnings: allWarnings.slice(0, MAX_LISTED_PROBLEMS) }
 }
 
 /**

@@ -42,7 +42,8 @@ export class SharedNodeSelector {
 
     const byState = this.#cache.get(sharers) ?? new WeakMap()
     const selection = byState.get(clusterState) ?? this.#narrow(sharers, clusterState)
-    this.#cache.set(sharers, byState.set(clusterState, selection))
+    byState.set(clusterState, selection)
+    this.#cache.set(sharers, byState)
 
     const { nodes, leftOut } = selection
     const skipped = leftOut.has(service.key) ? buildLeftOutPlan(service, nodes) : null
@@ -62,7 +63,7 @@ export class SharedNodeSelector {
     for (const { getPenalty } of ranked) {
       const penalties = nodes.map((node) => getPenalty(node) ?? Infinity)
       const lowest = Math.min(...penalties)
-      nodes = nodes.filter((_, at) => penalties[at] === lowest)
+      nodes = nodes.filter((_, index) => penalties[index] === lowest)
     }
 
     // A sharer is left out if some node could announce it, but none of the selected nodes can.

@@ -23,7 +23,10 @@ export function findNodesWithOnlyTerminatingEndpoints(
   if (externalTrafficPolicy !== 'Local' || treatsTerminatingAsReady) return NO_NODES
   if (!endpoints.some(({ isTerminating }) => isTerminating)) return NO_NODES
 
-  const nodes = new Set(endpoints.flatMap(({ isTerminating, nodeName }) => (isTerminating && nodeName) || []))
+  const nodes = new Set<string>()
+  for (const { isTerminating, nodeName } of endpoints) {
+    if (isTerminating && nodeName) nodes.add(nodeName)
+  }
   for (const { canServe, isTerminating, nodeName } of endpoints) {
     if (canServe && !isTerminating && nodeName !== null) nodes.delete(nodeName)
   }
