@@ -113,7 +113,7 @@ function chooseSecondAddress(
 function findPairedAddress(table: AllocationTable, ip: Ip): Ip | null {
   for (const holder of table.listHolders(formatIp(ip))) {
     const other = table.getAllocation(holder)?.ips.find((address) => address !== formatIp(ip))
-    if (other) return parseIp(other)
+    if (other) return parseIp(other) ?? null
   }
   return null
 }

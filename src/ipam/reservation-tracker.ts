@@ -283,7 +283,7 @@ export class ReservationTracker {
     return affected.length > 0
   }
 
-  /** Marks a reservation as changed, and requeues the Services that it names, that bind it or that have its addresses. */
+  /** Marks a reservation as changed, and requeues the Services that it names, its binders and its holders. */
   #wake({ name, addresses, service, takeFrom }: Reservation): void {
     this.changed.add(name)
     const holders = addresses.flatMap((address) => [...this.#table.listHolders(address)])
