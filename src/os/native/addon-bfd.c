@@ -27,9 +27,11 @@ static size_t read_event(napi_env env, struct addon_fast_path *handle, void *dat
   struct bfd_event *event = data;
   uint8_t address[ADDRESS_BYTES];
   bfd_ack_event(handle->fast_path, event);
+
   memcpy(address, event->from.ip, IPV6_BYTES);
   address[IPV6_BYTES] = (uint8_t)(event->from.port >> 8);
   address[IPV6_BYTES + 1] = (uint8_t)event->from.port;
+
   arguments[0] = addon_number(env, event->kind);
   arguments[1] = addon_number(env, event->session);
   arguments[2] = addon_number(env, event->socket);
@@ -91,6 +93,7 @@ static napi_value open_socket(napi_env env, napi_callback_info info) {
   struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 4, arguments);
   if (!fast_path || !parse_address(env, arguments[1], &local.at) || !parse_device(env, arguments[3], local.device))
     return NULL;
+
   local.ttl = addon_int32(env, arguments[2]);
   return addon_number(env, bfd_open_socket(fast_path, &local));
 }
@@ -110,6 +113,7 @@ static bool parse_auth_keys(napi_env env, napi_value value, struct bfd_auth *out
   if (!addon_bytes(env, value, &keys, &len)) return false;
   if (len == 0) return true;
   if (len != 2 * SIPHASH_KEY_BYTES) return napi_throw_type_error(env, NULL, "expected two 16-byte keys"), false;
+
   out->is_enabled = true;
   memcpy(out->send_key, keys, SIPHASH_KEY_BYTES);
   memcpy(out->receive_key, keys + SIPHASH_KEY_BYTES, SIPHASH_KEY_BYTES);
@@ -131,12 +135,15 @@ static napi_value open_session(napi_env env, napi_callback_info info) {
       !addon_bytes(env, arguments[6], &source, &source_len) || !parse_device(env, arguments[7], origin.device) ||
       !parse_auth_keys(env, arguments[8], &peer.auth))
     return NULL;
+
   origin.has_source = source_len >= sizeof origin.source;
   if (origin.has_source) memcpy(origin.source, source, sizeof origin.source);
+
   peer.socket = addon_int32(env, arguments[1]);
   peer.remote_port = addon_int32(env, arguments[3]);
   napi_get_value_uint32(env, arguments[4], &peer.discriminator);
   peer.min_ttl = addon_int32(env, arguments[5]);
+
   return addon_number(env, bfd_open_session(fast_path, &peer, &origin));
 }
 
@@ -159,6 +166,7 @@ static napi_value configure(napi_env env, napi_callback_info info) {
     return NULL;
   if (packed_len != sizeof numbers) return napi_throw_type_error(env, NULL, "expected five doubles"), NULL;
   memcpy(numbers, packed, sizeof numbers);
+
   config.generation = (uint32_t)numbers[0];
   config.interval_ns = (uint64_t)numbers[1] * 1000;
   config.detect_mult = (uint32_t)numbers[2];
@@ -166,6 +174,7 @@ static napi_value configure(napi_env env, napi_callback_info info) {
   config.send_now = numbers[4] != 0;
   config.packet = packet;
   config.expected = expected;
+
   return addon_number(env, bfd_configure(fast_path, addon_int32(env, arguments[1]), &config));
 }
 
@@ -182,9 +191,11 @@ static napi_value configure_echo(napi_env env, napi_callback_info info) {
   if (!fast_path || !addon_bytes(env, arguments[2], &packed, &packed_len)) return NULL;
   if (packed_len != sizeof numbers) return napi_throw_type_error(env, NULL, "expected three doubles"), NULL;
   memcpy(numbers, packed, sizeof numbers);
+
   struct bfd_echo_config config = {.generation = (uint32_t)numbers[0]};
   config.interval_ns = (uint64_t)numbers[1] * 1000;
   config.detect_ns = (uint64_t)numbers[2] * 1000;
+
   return addon_number(env, bfd_configure_echo(fast_path, addon_int32(env, arguments[1]), &config));
 }
 
@@ -237,6 +248,7 @@ static napi_value read_counts(napi_env env, napi_callback_info info) {
   if (!fast_path || !addon_bytes(env, arguments[1], &counts, &len)) return NULL;
   if (len != BFD_COUNTS * sizeof(uint64_t))
     return napi_throw_type_error(env, NULL, "counts has the wrong length"), NULL;
+
   bfd_read(fast_path, (void *)counts);
   return NULL;
 }
@@ -250,6 +262,7 @@ static napi_value read_session(napi_env env, napi_callback_info info) {
   if (!fast_path || !addon_bytes(env, arguments[2], &counts, &len)) return NULL;
   if (len != BFD_SESSION_COUNTS * sizeof(uint64_t))
     return napi_throw_type_error(env, NULL, "counts has the wrong length"), NULL;
+
   bfd_read_session(fast_path, addon_int32(env, arguments[1]), (void *)counts);
   return NULL;
 }

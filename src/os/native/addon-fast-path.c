@@ -8,6 +8,7 @@ bool addon_fast_path_report(struct addon_fast_path *handle, const void *event, s
   void *copy = malloc(len);
   if (!copy) return false;
   memcpy(copy, event, len);
+
   if (napi_call_threadsafe_function(handle->report, copy, napi_tsfn_nonblocking) == napi_ok) return true;
   free(copy);
   return false;
@@ -33,7 +34,10 @@ static void stop(void *data) {
   napi_release_threadsafe_function(handle->report, napi_tsfn_abort);
 }
 
-/* A fast path that is never closed runs until the process exits, like a socket. `stop` has then run before this. */
+/*
+ * A fast path that is never closed keeps running until the process exits, like a socket. At exit, `stop` runs before
+ * this finalizer.
+ */
 static void finalize(napi_env env, void *data, void *hint) {
   (void)env;
   (void)hint;
@@ -46,9 +50,11 @@ napi_value addon_fast_path_open(napi_env env, napi_callback_info info, const str
   napi_value name = NULL;
   napi_value result = NULL;
   uint32_t pause_ms = 0;
+
   if (!addon_arguments(env, info, 2, arguments)) return NULL;
   napi_get_value_uint32(env, arguments[0], &pause_ms);
   napi_create_string_utf8(env, kind->name, NAPI_AUTO_LENGTH, &name);
+
   struct addon_fast_path *handle = calloc(1, sizeof *handle);
   if (!handle || napi_create_threadsafe_function(env, arguments[1], NULL, name, kind->events_queued, 1, NULL, NULL,
                                                  handle, call_listener, &handle->report) != napi_ok) {
@@ -56,8 +62,10 @@ napi_value addon_fast_path_open(napi_env env, napi_callback_info info, const str
     napi_throw_error(env, NULL, "out of memory");
     return NULL;
   }
+
   handle->kind = kind;
   napi_unref_threadsafe_function(env, handle->report); /* the fast path must not keep the process alive */
+
   int error = kind->open(handle, pause_ms);
   if (error == 0) {
     /* Cleanup hooks run in reverse order, so this one runs while the thread-safe function still exists. */
@@ -83,6 +91,7 @@ napi_value addon_fast_path_heartbeat(napi_env env, napi_callback_info info) {
   if (!addon_arguments(env, info, 2, arguments)) return NULL;
   struct addon_fast_path *handle = addon_external(env, arguments[0]);
   napi_get_value_uint32(env, arguments[1], &within_ms);
+
   if (handle && handle->fast_path) handle->kind->heartbeat(handle->fast_path, within_ms);
   return NULL;
 }
@@ -91,6 +100,7 @@ napi_value addon_fast_path_close(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   if (!addon_arguments(env, info, 1, arguments)) return NULL;
   struct addon_fast_path *handle = addon_external(env, arguments[0]);
+
   if (handle && handle->fast_path) {
     napi_remove_env_cleanup_hook(env, stop, handle);
     stop(handle);

@@ -25,6 +25,7 @@ static napi_value links_dump(napi_env env, napi_callback_info info) {
   napi_value result = NULL;
   int error = netlink_dump_links(&bytes, &len);
   if (error != 0) return addon_number(env, error);
+
   napi_create_buffer_copy(env, len, bytes, NULL, &result);
   free(bytes);
   return result;
@@ -36,11 +37,13 @@ static napi_value request(napi_env env, napi_callback_info info) {
   uint8_t *message = NULL;
   size_t message_len = 0;
   if (!addon_arguments(env, info, 2, arguments) || !addon_bytes(env, arguments[1], &message, &message_len)) return NULL;
+
   uint8_t *bytes = NULL;
   size_t len = 0;
   napi_value result = NULL;
   int error = netlink_request(addon_int32(env, arguments[0]), message, message_len, &bytes, &len);
   if (error != 0) return addon_number(env, error);
+
   napi_create_buffer_copy(env, len, bytes, NULL, &result);
   free(bytes);
   return result;
@@ -50,17 +53,20 @@ static void on_readable(uv_poll_t *poll, int status, int events) {
   (void)events;
   struct watch *watch = poll->data;
   int has_changed = netlink_discard(watch->fd);
+
   /* Lost messages (ENOBUFS) surface as a socket error. They also indicate a change, but libuv has stopped polling. */
   if (status < 0)
     uv_poll_start(poll, UV_READABLE, on_readable);
   else if (!has_changed)
     return;
+
   napi_handle_scope scope = NULL;
   napi_value listener = NULL;
   napi_value self = NULL;
   napi_open_handle_scope(watch->env, &scope);
   napi_get_reference_value(watch->env, watch->listener, &listener);
   napi_get_global(watch->env, &self);
+
   if (napi_make_callback(watch->env, watch->context, self, listener, 0, NULL, NULL) == napi_pending_exception) {
     napi_value thrown = NULL;
     napi_get_and_clear_last_exception(watch->env, &thrown);
@@ -92,8 +98,10 @@ static napi_value links_watch(napi_env env, napi_callback_info info) {
   napi_value result = NULL;
   uv_loop_t *loop = NULL;
   if (!addon_arguments(env, info, 1, arguments)) return NULL;
+
   int fd = netlink_watch_links();
   if (fd < 0) return addon_number(env, fd);
+
   struct watch *watch = calloc(1, sizeof *watch);
   if (!watch || napi_get_uv_event_loop(env, &loop) != napi_ok || uv_poll_init(loop, &watch->poll, fd) != 0) {
     free(watch);
@@ -101,14 +109,17 @@ static napi_value links_watch(napi_env env, napi_callback_info info) {
     napi_throw_error(env, NULL, "cannot watch a socket");
     return NULL;
   }
+
   watch->fd = fd;
   watch->env = env;
   watch->poll.data = watch;
+
   napi_create_string_utf8(env, "links", NAPI_AUTO_LENGTH, &name);
   napi_async_init(env, NULL, name, &watch->context);
   napi_create_reference(env, arguments[0], 1, &watch->listener);
   napi_create_external(env, watch, NULL, NULL, &result);
   napi_add_async_cleanup_hook(env, unwatch, watch, &watch->cleanup);
+
   uv_unref((uv_handle_t *)&watch->poll); /* the watch must not keep the process alive */
   uv_poll_start(&watch->poll, UV_READABLE, on_readable);
   return result;

@@ -21,6 +21,7 @@ static napi_value change(napi_env env, napi_callback_info info, int (*call)(int,
     napi_throw_type_error(env, NULL, "IPv6 address must be 16 bytes");
     return NULL;
   }
+
   return addon_number(env, call(addon_int32(env, arguments[0]), group, addon_int32(env, arguments[2])));
 }
 

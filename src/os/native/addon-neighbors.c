@@ -18,6 +18,7 @@ static bool report(void *context, const struct fast_path_event *event) {
 static size_t read_event(napi_env env, struct addon_fast_path *handle, void *data, napi_value *arguments) {
   struct fast_path_event *event = data;
   if (event->kind == FAST_PATH_SUSPENDED) handle->pause = event->pause;
+
   arguments[0] = addon_number(env, event->kind);
   arguments[1] = addon_number(env, (double)event->paused_ms);
   arguments[3] = addon_number(env, event->ifindex);
@@ -74,6 +75,7 @@ static napi_value neighbor_attach(napi_env env, napi_callback_info info) {
   packet_filter filter;
   struct fast_path *fast_path = addon_fast_path_arguments(env, info, 5, arguments);
   if (!fast_path || !parse_protocol(env, arguments[1], &protocol)) return NULL;
+
   if (!addon_bytes(env, arguments[3], &mac, &mac_len)) return NULL;
   struct neighbor_interface interface = {.ifindex = addon_int32(env, arguments[2])};
   if (mac_len != sizeof interface.mac) {
@@ -81,6 +83,7 @@ static napi_value neighbor_attach(napi_env env, napi_callback_info info) {
     return NULL;
   }
   memcpy(interface.mac, mac, sizeof interface.mac);
+
   if (!addon_filter(env, arguments[4], &filter)) return NULL;
   return addon_number(env, fast_path_attach(fast_path, protocol, &interface, &filter));
 }
@@ -179,6 +182,7 @@ static napi_value neighbor_read(napi_env env, napi_callback_info info) {
     napi_throw_type_error(env, NULL, "drops has the wrong length");
     return NULL;
   }
+
   fast_path_read(fast_path, protocol, (void *)counts, counts_len / sizeof(struct fast_path_count), (void *)drops);
   return addon_number(env, 0);
 }
@@ -209,6 +213,7 @@ static napi_value packet_send_to(napi_env env, napi_callback_info info) {
   if (!addon_arguments(env, info, 3, arguments) || !addon_bytes(env, arguments[1], &packet, &len) ||
       !addon_bytes(env, arguments[2], &address, &address_len))
     return NULL;
+
   ssize_t sent = sendto(addon_int32(env, arguments[0]), packet, len, 0, (void *)address, (socklen_t)address_len);
   return addon_number(env, sent < 0 ? -errno : sent);
 }
@@ -221,6 +226,7 @@ static napi_value packet_receive_from(napi_env env, napi_callback_info info) {
   if (!addon_arguments(env, info, 3, arguments) || !addon_bytes(env, arguments[1], &packet, &len) ||
       !addon_bytes(env, arguments[2], &address, &address_len))
     return NULL;
+
   socklen_t size = (socklen_t)address_len;
   ssize_t received = recvfrom(addon_int32(env, arguments[0]), packet, len, 0, (void *)address, &size);
   return addon_number(env, received < 0 ? -errno : received);

@@ -31,6 +31,7 @@ static void on_iteration(uv_check_t *check) {
   uint64_t passed_ns = now_ns - monitor->last_ns;
   uint64_t asleep_ns = idle_ns - monitor->last_idle_ns;
   uint64_t busy_ns = passed_ns > asleep_ns ? passed_ns - asleep_ns : 0;
+
   if (monitor->last_ns != 0) { /* skip the first iteration, which includes startup */
     size_t bucket = 0;
     while (bucket < monitor->bound_count && busy_ns > monitor->bounds_ns[bucket]) bucket++;
@@ -38,6 +39,7 @@ static void on_iteration(uv_check_t *check) {
     monitor->total_ns += busy_ns;
     if (busy_ns > monitor->max_ns) monitor->max_ns = busy_ns;
   }
+
   monitor->last_ns = now_ns;
   monitor->last_idle_ns = idle_ns;
 }
@@ -61,22 +63,26 @@ static napi_value event_loop_watch(napi_env env, napi_callback_info info) {
   size_t len = 0;
   uv_loop_t *loop = NULL;
   if (!addon_arguments(env, info, 1, arguments) || !addon_bytes(env, arguments[0], &bytes, &len)) return NULL;
+
   struct monitor *monitor = calloc(1, sizeof *monitor);
   if (!monitor || len > MAX_BOUNDS * sizeof(double) || napi_get_uv_event_loop(env, &loop) != napi_ok) {
     free(monitor);
     napi_throw_error(env, NULL, "cannot monitor the event loop");
     return NULL;
   }
+
   monitor->bound_count = len / sizeof(double);
   for (size_t i = 0; i < monitor->bound_count; i++) {
     double bound_ms = 0;
     memcpy(&bound_ms, bytes + i * sizeof bound_ms, sizeof bound_ms);
     monitor->bounds_ns[i] = (uint64_t)(bound_ms * 1e6);
   }
+
   uv_check_init(loop, &monitor->check);
   monitor->check.data = monitor;
   uv_check_start(&monitor->check, on_iteration);
   uv_unref((uv_handle_t *)&monitor->check); /* the monitor must not keep the process alive */
+
   napi_create_external(env, monitor, NULL, NULL, &result);
   napi_add_async_cleanup_hook(env, close_monitor, monitor, &monitor->cleanup);
   return result;
@@ -90,6 +96,7 @@ static napi_value event_loop_read(napi_env env, napi_callback_info info) {
   if (!addon_arguments(env, info, 2, arguments)) return NULL;
   struct monitor *monitor = addon_external(env, arguments[0]);
   if (!monitor || !addon_bytes(env, arguments[1], &out, &len)) return NULL;
+
   double values[MAX_BOUNDS + 3] = {(double)monitor->max_ns / 1e6, (double)monitor->total_ns / 1e6};
   for (size_t i = 0; i <= monitor->bound_count; i++) values[i + 2] = (double)monitor->counts[i];
   size_t size = (monitor->bound_count + 3) * sizeof(double);
@@ -103,6 +110,7 @@ static napi_value peer_user(napi_env env, napi_callback_info info) {
   int32_t fd = -1;
   if (!addon_arguments(env, info, 1, arguments)) return NULL;
   napi_get_value_int32(env, arguments[0], &fd);
+
   struct ucred peer = {0};
   socklen_t len = sizeof peer;
   if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) != 0) return addon_number(env, -errno);

@@ -28,12 +28,14 @@ static void on_readable(uv_poll_t *poll, int status, int events) {
   (void)events;
   struct routers *routers = poll->data;
   uv_poll_stop(poll);
+
   napi_handle_scope scope = NULL;
   napi_value listener = NULL;
   napi_value self = NULL;
   napi_open_handle_scope(routers->env, &scope);
   napi_get_reference_value(routers->env, routers->listener, &listener);
   napi_get_global(routers->env, &self);
+
   if (napi_make_callback(routers->env, routers->context, self, listener, 0, NULL, NULL) == napi_pending_exception) {
     napi_value thrown = NULL;
     napi_get_and_clear_last_exception(routers->env, &thrown);
@@ -62,10 +64,12 @@ static void start(struct routers *routers, napi_value listener) {
   napi_value name = NULL;
   napi_env env = routers->env;
   routers->poll.data = routers;
+
   napi_create_string_utf8(env, "routers", NAPI_AUTO_LENGTH, &name);
   napi_async_init(env, NULL, name, &routers->context);
   napi_create_reference(env, listener, 1, &routers->listener);
   napi_add_async_cleanup_hook(env, close_routers, routers, &routers->cleanup);
+
   uv_unref((uv_handle_t *)&routers->poll); /* the socket must not keep the process alive */
   uv_poll_start(&routers->poll, UV_READABLE, on_readable);
 }
@@ -82,8 +86,10 @@ static napi_value routers_open(napi_env env, napi_callback_info info) {
   size_t len = 0;
   if (!addon_arguments(env, info, 3, arguments) || !addon_bytes(env, arguments[1], &name, &len)) return NULL;
   napi_get_value_uint32(env, arguments[0], &index);
+
   int fd = router_socket_open(index, name, len);
   if (fd < 0) return addon_number(env, fd);
+
   struct routers *routers = calloc(1, sizeof *routers);
   if (!routers || napi_get_uv_event_loop(env, &loop) != napi_ok || uv_poll_init(loop, &routers->poll, fd) != 0) {
     free(routers);
@@ -91,6 +97,7 @@ static napi_value routers_open(napi_env env, napi_callback_info info) {
     napi_throw_error(env, NULL, "cannot watch a socket");
     return NULL;
   }
+
   routers->fd = fd;
   routers->index = index;
   routers->env = env;
@@ -120,9 +127,11 @@ static napi_value routers_read(napi_env env, napi_callback_info info) {
     napi_throw_type_error(env, NULL, "buffer is too small for a message");
     return NULL;
   }
+
   struct router_message message = {.bytes = out + HEAD_BYTES, .capacity = capacity - HEAD_BYTES};
   int got = router_socket_read(routers->fd, &message);
   if (got <= 0) return addon_number(env, got);
+
   memcpy(out, message.from, FROM_BYTES);
   out[FROM_BYTES] = message.hop_limit;
   return addon_number(env, (double)(HEAD_BYTES + message.len));
@@ -142,6 +151,7 @@ static napi_value routers_send(napi_env env, napi_callback_info info) {
     napi_throw_type_error(env, NULL, "IPv6 address must be 16 bytes");
     return NULL;
   }
+
   struct router_route route = {.index = routers->index, .from = bytes[0], .to = bytes[1]};
   return addon_number(env, router_socket_send(routers->fd, &route, bytes[2], len[2]));
 }
