@@ -25,8 +25,9 @@ static double get_event_value(const struct bfd_event *event) {
 /* listener(kind, session, socket, ttl | generation | pausedMs, from, bytes) */
 static size_t read_event(napi_env env, struct addon_fast_path *handle, void *data, napi_value *arguments) {
   struct bfd_event *event = data;
-  uint8_t address[ADDRESS_BYTES];
   bfd_ack_event(handle->fast_path, event);
+
+  uint8_t address[ADDRESS_BYTES];
 
   memcpy(address, event->from.ip, IPV6_BYTES);
   address[IPV6_BYTES] = (uint8_t)(event->from.port >> 8);
@@ -69,7 +70,11 @@ static bool parse_address(napi_env env, napi_value value, struct bfd_address *ou
   uint8_t *bytes = NULL;
   size_t len = 0;
   if (!addon_bytes(env, value, &bytes, &len)) return false;
-  if (len != ADDRESS_BYTES) return napi_throw_type_error(env, NULL, "address and port must be 18 bytes"), false;
+  if (len != ADDRESS_BYTES) {
+    napi_throw_type_error(env, NULL, "address and port must be 18 bytes");
+    return false;
+  }
+
   memcpy(out->ip, bytes, sizeof out->ip);
   out->port = (uint16_t)(bytes[IPV6_BYTES] << 8 | bytes[IPV6_BYTES + 1]);
   return true;
@@ -80,7 +85,11 @@ static bool parse_device(napi_env env, napi_value value, char out[BFD_DEVICE_BYT
   uint8_t *bytes = NULL;
   size_t len = 0;
   if (!addon_bytes(env, value, &bytes, &len)) return false;
-  if (len >= BFD_DEVICE_BYTES) return napi_throw_type_error(env, NULL, "interface name is too long"), false;
+  if (len >= BFD_DEVICE_BYTES) {
+    napi_throw_type_error(env, NULL, "interface name is too long");
+    return false;
+  }
+
   memset(out, 0, BFD_DEVICE_BYTES);
   if (len > 0) memcpy(out, bytes, len);
   return true;
@@ -91,8 +100,9 @@ static napi_value open_socket(napi_env env, napi_callback_info info) {
   napi_value arguments[4];
   struct bfd_local local = {0};
   struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 4, arguments);
-  if (!fast_path || !parse_address(env, arguments[1], &local.at) || !parse_device(env, arguments[3], local.device))
-    return NULL;
+  if (!fast_path) return NULL;
+  if (!parse_address(env, arguments[1], &local.at)) return NULL;
+  if (!parse_device(env, arguments[3], local.device)) return NULL;
 
   local.ttl = addon_int32(env, arguments[2]);
   return addon_number(env, bfd_open_socket(fast_path, &local));
@@ -112,7 +122,10 @@ static bool parse_auth_keys(napi_env env, napi_value value, struct bfd_auth *out
   size_t len = 0;
   if (!addon_bytes(env, value, &keys, &len)) return false;
   if (len == 0) return true;
-  if (len != 2 * SIPHASH_KEY_BYTES) return napi_throw_type_error(env, NULL, "expected two 16-byte keys"), false;
+  if (len != 2 * SIPHASH_KEY_BYTES) {
+    napi_throw_type_error(env, NULL, "expected two 16-byte keys");
+    return false;
+  }
 
   out->is_enabled = true;
   memcpy(out->send_key, keys, SIPHASH_KEY_BYTES);
@@ -126,15 +139,17 @@ static bool parse_auth_keys(napi_env env, napi_value value, struct bfd_auth *out
  */
 static napi_value open_session(napi_env env, napi_callback_info info) {
   napi_value arguments[9];
+  struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 9, arguments);
+  if (!fast_path) return NULL;
+
   struct bfd_peer peer = {0};
   struct bfd_origin origin = {0};
   uint8_t *source = NULL;
   size_t source_len = 0;
-  struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 9, arguments);
-  if (!fast_path || !parse_address(env, arguments[2], &peer.to) ||
-      !addon_bytes(env, arguments[6], &source, &source_len) || !parse_device(env, arguments[7], origin.device) ||
-      !parse_auth_keys(env, arguments[8], &peer.auth))
-    return NULL;
+  if (!parse_address(env, arguments[2], &peer.to)) return NULL;
+  if (!addon_bytes(env, arguments[6], &source, &source_len)) return NULL;
+  if (!parse_device(env, arguments[7], origin.device)) return NULL;
+  if (!parse_auth_keys(env, arguments[8], &peer.auth)) return NULL;
 
   origin.has_source = source_len >= sizeof origin.source;
   if (origin.has_source) memcpy(origin.source, source, sizeof origin.source);
@@ -153,18 +168,23 @@ static napi_value open_session(napi_env env, napi_callback_info info) {
  */
 static napi_value configure(napi_env env, napi_callback_info info) {
   napi_value arguments[5];
+  struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 5, arguments);
+  if (!fast_path) return NULL;
+
   uint8_t *packed = NULL;
   size_t packed_len = 0;
-  double numbers[5];
   uint8_t *packet = NULL;
   uint8_t *expected = NULL;
   struct bfd_config config = {0};
-  struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 5, arguments);
-  if (!fast_path || !addon_bytes(env, arguments[2], &packed, &packed_len) ||
-      !addon_bytes(env, arguments[3], &packet, &config.packet_len) ||
-      !addon_bytes(env, arguments[4], &expected, &config.expected_len))
+  if (!addon_bytes(env, arguments[2], &packed, &packed_len)) return NULL;
+  if (!addon_bytes(env, arguments[3], &packet, &config.packet_len)) return NULL;
+  if (!addon_bytes(env, arguments[4], &expected, &config.expected_len)) return NULL;
+
+  double numbers[5];
+  if (packed_len != sizeof numbers) {
+    napi_throw_type_error(env, NULL, "expected five doubles");
     return NULL;
-  if (packed_len != sizeof numbers) return napi_throw_type_error(env, NULL, "expected five doubles"), NULL;
+  }
   memcpy(numbers, packed, sizeof numbers);
 
   config.generation = (uint32_t)numbers[0];
@@ -186,10 +206,14 @@ static napi_value configure_echo(napi_env env, napi_callback_info info) {
   napi_value arguments[3];
   uint8_t *packed = NULL;
   size_t packed_len = 0;
-  double numbers[3];
   struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 3, arguments);
   if (!fast_path || !addon_bytes(env, arguments[2], &packed, &packed_len)) return NULL;
-  if (packed_len != sizeof numbers) return napi_throw_type_error(env, NULL, "expected three doubles"), NULL;
+
+  double numbers[3];
+  if (packed_len != sizeof numbers) {
+    napi_throw_type_error(env, NULL, "expected three doubles");
+    return NULL;
+  }
   memcpy(numbers, packed, sizeof numbers);
 
   struct bfd_echo_config config = {.generation = (uint32_t)numbers[0]};
@@ -228,7 +252,8 @@ static napi_value close_session(napi_env env, napi_callback_info info) {
 static napi_value is_interface_deleted(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 2, arguments);
-  return fast_path ? addon_number(env, bfd_is_interface_deleted(fast_path, addon_int32(env, arguments[1]))) : NULL;
+  if (!fast_path) return NULL;
+  return addon_number(env, bfd_is_interface_deleted(fast_path, addon_int32(env, arguments[1])));
 }
 
 /* bfdReadSilence(handle, session): milliseconds */
@@ -246,8 +271,10 @@ static napi_value read_counts(napi_env env, napi_callback_info info) {
   size_t len = 0;
   struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 2, arguments);
   if (!fast_path || !addon_bytes(env, arguments[1], &counts, &len)) return NULL;
-  if (len != BFD_COUNTS * sizeof(uint64_t))
-    return napi_throw_type_error(env, NULL, "counts has the wrong length"), NULL;
+  if (len != BFD_COUNTS * sizeof(uint64_t)) {
+    napi_throw_type_error(env, NULL, "counts has the wrong length");
+    return NULL;
+  }
 
   bfd_read(fast_path, (void *)counts);
   return NULL;
@@ -260,8 +287,10 @@ static napi_value read_session(napi_env env, napi_callback_info info) {
   size_t len = 0;
   struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 3, arguments);
   if (!fast_path || !addon_bytes(env, arguments[2], &counts, &len)) return NULL;
-  if (len != BFD_SESSION_COUNTS * sizeof(uint64_t))
-    return napi_throw_type_error(env, NULL, "counts has the wrong length"), NULL;
+  if (len != BFD_SESSION_COUNTS * sizeof(uint64_t)) {
+    napi_throw_type_error(env, NULL, "counts has the wrong length");
+    return NULL;
+  }
 
   bfd_read_session(fast_path, addon_int32(env, arguments[1]), (void *)counts);
   return NULL;

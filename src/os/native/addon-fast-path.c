@@ -47,12 +47,11 @@ static void finalize(napi_env env, void *data, void *hint) {
 
 napi_value addon_fast_path_open(napi_env env, napi_callback_info info, const struct addon_fast_path_kind *kind) {
   napi_value arguments[2];
-  napi_value name = NULL;
-  napi_value result = NULL;
-  uint32_t pause_ms = 0;
-
   if (!addon_arguments(env, info, 2, arguments)) return NULL;
+  uint32_t pause_ms = 0;
   napi_get_value_uint32(env, arguments[0], &pause_ms);
+
+  napi_value name = NULL;
   napi_create_string_utf8(env, kind->name, NAPI_AUTO_LENGTH, &name);
 
   struct addon_fast_path *handle = calloc(1, sizeof *handle);
@@ -67,22 +66,26 @@ napi_value addon_fast_path_open(napi_env env, napi_callback_info info, const str
   napi_unref_threadsafe_function(env, handle->report); /* the fast path must not keep the process alive */
 
   int error = kind->open(handle, pause_ms);
-  if (error == 0) {
-    /* Cleanup hooks run in reverse order, so this one runs while the thread-safe function still exists. */
-    napi_add_env_cleanup_hook(env, stop, handle);
-    napi_create_external(env, handle, finalize, NULL, &result);
-    return result;
+  if (error != 0) {
+    napi_release_threadsafe_function(handle->report, napi_tsfn_abort);
+    free(handle);
+    return addon_number(env, error);
   }
-  napi_release_threadsafe_function(handle->report, napi_tsfn_abort);
-  free(handle);
-  return addon_number(env, error);
+
+  /* Cleanup hooks run in reverse order, so this one runs while the thread-safe function still exists. */
+  napi_add_env_cleanup_hook(env, stop, handle);
+  napi_value result = NULL;
+  napi_create_external(env, handle, finalize, NULL, &result);
+  return result;
 }
 
 void *addon_fast_path_arguments(napi_env env, napi_callback_info info, size_t count, napi_value *arguments) {
   if (!addon_arguments(env, info, count, arguments)) return NULL;
   struct addon_fast_path *handle = addon_external(env, arguments[0]);
-  if (handle && !handle->fast_path) napi_throw_error(env, NULL, "the fast path is closed");
-  return handle ? handle->fast_path : NULL;
+  if (!handle) return NULL;
+
+  if (!handle->fast_path) napi_throw_error(env, NULL, "the fast path is closed");
+  return handle->fast_path;
 }
 
 napi_value addon_fast_path_heartbeat(napi_env env, napi_callback_info info) {

@@ -11,8 +11,9 @@ static napi_value multicast_open_socket(napi_env env, napi_callback_info info) {
   return addon_number(env, multicast_open());
 }
 
-/* (descriptor, group, ifindex): 0 | -errno */
-static napi_value change(napi_env env, napi_callback_info info, int (*call)(int, const uint8_t[IPV6_BYTES], int32_t)) {
+/* Joins or leaves a group. The JavaScript arguments are (descriptor, group, ifindex). Returns 0 | -errno. */
+static napi_value change_membership(napi_env env, napi_callback_info info,
+                                    int (*call)(int, const uint8_t[IPV6_BYTES], int32_t)) {
   napi_value arguments[3];
   uint8_t *group = NULL;
   size_t len = 0;
@@ -27,12 +28,12 @@ static napi_value change(napi_env env, napi_callback_info info, int (*call)(int,
 
 /* multicastJoin(descriptor, group, ifindex): 0 | -errno */
 static napi_value join(napi_env env, napi_callback_info info) {
-  return change(env, info, multicast_join);
+  return change_membership(env, info, multicast_join);
 }
 
 /* multicastLeave(descriptor, group, ifindex): 0 | -errno */
 static napi_value leave(napi_env env, napi_callback_info info) {
-  return change(env, info, multicast_leave);
+  return change_membership(env, info, multicast_leave);
 }
 
 /* multicastJoinAll(ifindex): descriptor | -errno */

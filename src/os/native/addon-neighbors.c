@@ -115,23 +115,29 @@ static napi_value neighbor_filter(napi_env env, napi_callback_info info) {
 static napi_value neighbor_swap(napi_env env, napi_callback_info info) {
   napi_value arguments[6];
   enum fast_path_protocol protocol;
-  uint8_t *arrays[4];
-  size_t lens[4];
   struct fast_path *fast_path = addon_fast_path_arguments(env, info, 6, arguments);
   if (!fast_path || !parse_protocol(env, arguments[1], &protocol)) return NULL;
-  for (int i = 0; i < 4; i++)
+
+  enum { KEYS, FIRSTS, COUNTS, IFINDEXES, ARRAYS };
+
+  uint8_t *arrays[ARRAYS];
+  size_t lens[ARRAYS];
+  for (int i = 0; i < ARRAYS; i++) {
     if (!addon_bytes(env, arguments[i + 2], &arrays[i], &lens[i])) return NULL;
-  size_t len = lens[1] / sizeof(uint32_t);
-  if (lens[2] != lens[1] || lens[0] != len * fast_path_key_bytes(protocol)) {
+  }
+
+  size_t len = lens[FIRSTS] / sizeof(uint32_t);
+  if (lens[COUNTS] != lens[FIRSTS] || lens[KEYS] != len * fast_path_key_bytes(protocol)) {
     napi_throw_type_error(env, NULL, "keys, firsts and counts differ in length");
     return NULL;
   }
-  struct neighbor_table table = {.keys = arrays[0],
-                                 .firsts = (void *)arrays[1],
-                                 .counts = (void *)arrays[2],
+
+  struct neighbor_table table = {.keys = arrays[KEYS],
+                                 .firsts = (void *)arrays[FIRSTS],
+                                 .counts = (void *)arrays[COUNTS],
                                  .len = len,
-                                 .ifindexes = (void *)arrays[3],
-                                 .ifindexes_len = lens[3] / sizeof(int32_t)};
+                                 .ifindexes = (void *)arrays[IFINDEXES],
+                                 .ifindexes_len = lens[IFINDEXES] / sizeof(int32_t)};
   return addon_number(env, fast_path_swap(fast_path, protocol, &table));
 }
 
@@ -151,7 +157,10 @@ static napi_value neighbor_send(napi_env env, napi_callback_info info) {
 static napi_value neighbor_confirm(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   struct fast_path *fast_path = addon_fast_path_arguments(env, info, 1, arguments);
-  if (fast_path) fast_path_confirm(fast_path, ((struct addon_fast_path *)addon_external(env, arguments[0]))->pause);
+  if (!fast_path) return NULL;
+
+  const struct addon_fast_path *handle = addon_external(env, arguments[0]);
+  fast_path_confirm(fast_path, handle->pause);
   return NULL;
 }
 
@@ -170,12 +179,13 @@ static napi_value neighbor_set_passive(napi_env env, napi_callback_info info) {
 static napi_value neighbor_read(napi_env env, napi_callback_info info) {
   napi_value arguments[4];
   enum fast_path_protocol protocol;
+  struct fast_path *fast_path = addon_fast_path_arguments(env, info, 4, arguments);
+  if (!fast_path || !parse_protocol(env, arguments[1], &protocol)) return NULL;
+
   uint8_t *counts = NULL;
   uint8_t *drops = NULL;
   size_t counts_len = 0;
   size_t drops_len = 0;
-  struct fast_path *fast_path = addon_fast_path_arguments(env, info, 4, arguments);
-  if (!fast_path || !parse_protocol(env, arguments[1], &protocol)) return NULL;
   if (!addon_bytes(env, arguments[2], &counts, &counts_len)) return NULL;
   if (!addon_bytes(env, arguments[3], &drops, &drops_len)) return NULL;
   if (drops_len != NEIGHBOR_DROPS * sizeof(uint64_t)) {
@@ -208,11 +218,13 @@ static napi_value packet_open_datagram_for(napi_env env, napi_callback_info info
 /* packetSendTo(fd, packet, address): length | -errno. `address` is a struct sockaddr_ll. */
 static napi_value packet_send_to(napi_env env, napi_callback_info info) {
   napi_value arguments[3];
-  uint8_t *packet, *address;
-  size_t len, address_len;
-  if (!addon_arguments(env, info, 3, arguments) || !addon_bytes(env, arguments[1], &packet, &len) ||
-      !addon_bytes(env, arguments[2], &address, &address_len))
-    return NULL;
+  uint8_t *packet = NULL;
+  uint8_t *address = NULL;
+  size_t len = 0;
+  size_t address_len = 0;
+  if (!addon_arguments(env, info, 3, arguments)) return NULL;
+  if (!addon_bytes(env, arguments[1], &packet, &len)) return NULL;
+  if (!addon_bytes(env, arguments[2], &address, &address_len)) return NULL;
 
   ssize_t sent = sendto(addon_int32(env, arguments[0]), packet, len, 0, (void *)address, (socklen_t)address_len);
   return addon_number(env, sent < 0 ? -errno : sent);
@@ -221,11 +233,13 @@ static napi_value packet_send_to(napi_env env, napi_callback_info info) {
 /* packetReceiveFrom(fd, packet, address): length | -errno. Fills `packet`, and `address` with a struct sockaddr_ll. */
 static napi_value packet_receive_from(napi_env env, napi_callback_info info) {
   napi_value arguments[3];
-  uint8_t *packet, *address;
-  size_t len, address_len;
-  if (!addon_arguments(env, info, 3, arguments) || !addon_bytes(env, arguments[1], &packet, &len) ||
-      !addon_bytes(env, arguments[2], &address, &address_len))
-    return NULL;
+  uint8_t *packet = NULL;
+  uint8_t *address = NULL;
+  size_t len = 0;
+  size_t address_len = 0;
+  if (!addon_arguments(env, info, 3, arguments)) return NULL;
+  if (!addon_bytes(env, arguments[1], &packet, &len)) return NULL;
+  if (!addon_bytes(env, arguments[2], &address, &address_len)) return NULL;
 
   socklen_t size = (socklen_t)address_len;
   ssize_t received = recvfrom(addon_int32(env, arguments[0]), packet, len, 0, (void *)address, &size);

@@ -52,7 +52,8 @@ static void on_closed(uv_handle_t *handle) {
 
 static void close_monitor(napi_async_cleanup_hook_handle cleanup, void *data) {
   (void)cleanup;
-  uv_close((uv_handle_t *)&((struct monitor *)data)->check, on_closed);
+  struct monitor *monitor = data;
+  uv_close((uv_handle_t *)&monitor->check, on_closed);
 }
 
 /* eventLoopWatch(bounds): handle, valid until environment teardown. `bounds` holds milliseconds as doubles. */
@@ -97,9 +98,15 @@ static napi_value event_loop_read(napi_env env, napi_callback_info info) {
   struct monitor *monitor = addon_external(env, arguments[0]);
   if (!monitor || !addon_bytes(env, arguments[1], &out, &len)) return NULL;
 
-  double values[MAX_BOUNDS + 3] = {(double)monitor->max_ns / 1e6, (double)monitor->total_ns / 1e6};
-  for (size_t i = 0; i <= monitor->bound_count; i++) values[i + 2] = (double)monitor->counts[i];
-  size_t size = (monitor->bound_count + 3) * sizeof(double);
+  enum { AT_MAX_MS, AT_TOTAL_MS, AT_BUCKETS };
+
+  double values[AT_BUCKETS + MAX_BOUNDS + 1] = {0};
+  values[AT_MAX_MS] = (double)monitor->max_ns / 1e6;
+  values[AT_TOTAL_MS] = (double)monitor->total_ns / 1e6;
+  size_t bucket_count = monitor->bound_count + 1; /* the last bucket has no upper bound */
+  for (size_t i = 0; i < bucket_count; i++) values[AT_BUCKETS + i] = (double)monitor->counts[i];
+
+  size_t size = (AT_BUCKETS + bucket_count) * sizeof(double);
   memcpy(out, values, len < size ? len : size);
   return NULL;
 }

@@ -140,20 +140,25 @@ static napi_value routers_read(napi_env env, napi_callback_info info) {
 /* routersSend(handle, from, to, message): 0 | -errno */
 static napi_value routers_send(napi_env env, napi_callback_info info) {
   napi_value arguments[4];
-  uint8_t *bytes[3] = {0};
-  size_t len[3] = {0};
   if (!addon_arguments(env, info, 4, arguments)) return NULL;
-  for (int i = 0; i < 3; i++)
+
+  enum { FROM, TO, MESSAGE, ARRAYS };
+
+  uint8_t *bytes[ARRAYS] = {0};
+  size_t len[ARRAYS] = {0};
+  for (int i = 0; i < ARRAYS; i++) {
     if (!addon_bytes(env, arguments[i + 1], &bytes[i], &len[i])) return NULL;
+  }
+
   struct routers *routers = addon_external(env, arguments[0]);
   if (!routers) return NULL;
-  if (len[0] != FROM_BYTES || len[1] != FROM_BYTES) {
+  if (len[FROM] != FROM_BYTES || len[TO] != FROM_BYTES) {
     napi_throw_type_error(env, NULL, "IPv6 address must be 16 bytes");
     return NULL;
   }
 
-  struct router_route route = {.index = routers->index, .from = bytes[0], .to = bytes[1]};
-  return addon_number(env, router_socket_send(routers->fd, &route, bytes[2], len[2]));
+  struct router_route route = {.index = routers->index, .from = bytes[FROM], .to = bytes[TO]};
+  return addon_number(env, router_socket_send(routers->fd, &route, bytes[MESSAGE], len[MESSAGE]));
 }
 
 /* routersClose(handle): must be called exactly once */
