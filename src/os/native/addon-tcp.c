@@ -47,6 +47,7 @@ static socklen_t to_sockaddr(int fd, const uint8_t ip[IPV6_BYTES], struct sockad
     memcpy(&address->sin6_addr, ip, IPV6_BYTES);
     return sizeof *address;
   }
+
   struct sockaddr_in *address = (struct sockaddr_in *)out;
   address->sin_family = AF_INET;
   memcpy(&address->sin_addr, ip + MAPPED_PREFIX_BYTES, IPV4_BYTES);
@@ -57,11 +58,14 @@ static socklen_t to_sockaddr(int fd, const uint8_t ip[IPV6_BYTES], struct sockad
 static napi_value tcp_open(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   if (!addon_arguments(env, info, 1, arguments)) return NULL;
+
   bool is_v6 = addon_int32(env, arguments[0]) == 6;
   int fd = socket(is_v6 ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return addon_number(env, -errno);
+
   set_number(fd, IPPROTO_IP, IP_TOS, INTERNET_CONTROL); /* best effort */
   if (is_v6) set_number(fd, IPPROTO_IPV6, IPV6_TCLASS, INTERNET_CONTROL);
+
   int result = is_v6 ? set_number(fd, IPPROTO_IPV6, IPV6_V6ONLY, 0) : 0;
   if (result == 0) return addon_number(env, fd);
   close(fd);
@@ -75,6 +79,7 @@ static napi_value set_device(napi_env env, napi_callback_info info) {
   size_t len = 0;
   if (!addon_arguments(env, info, 2, arguments) || !addon_bytes(env, arguments[1], &name, &len)) return NULL;
   if (len == 0 || len >= IFNAMSIZ) return addon_number(env, -ENODEV); /* the kernel would truncate the name or unbind */
+
   int result = setsockopt(addon_int32(env, arguments[0]), SOL_SOCKET, SO_BINDTODEVICE, name, (socklen_t)len);
   return addon_number(env, result == 0 ? 0 : -errno);
 }
@@ -83,6 +88,7 @@ static napi_value set_device(napi_env env, napi_callback_info info) {
 static int limit_hops(int fd, int ttl, int min_ttl) {
   int result = set_number(fd, IPPROTO_IP, IP_TTL, ttl);
   if (result == 0) result = set_number(fd, IPPROTO_IP, IP_MINTTL, min_ttl);
+
   if (get_domain(fd) != AF_INET6) return result;
   if (result == 0) result = set_number(fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, ttl);
   if (result == 0) result = set_number(fd, IPPROTO_IPV6, IPV6_MINHOPCOUNT, min_ttl);
@@ -111,6 +117,7 @@ static napi_value set_key(napi_env env, napi_callback_info info) {
       !addon_bytes(env, arguments[3], &key, &key_len))
     return NULL;
   if (ip_len != IPV6_BYTES || key_len > TCP_MD5SIG_MAXKEYLEN) return addon_number(env, -EINVAL);
+
   int fd = addon_int32(env, arguments[0]);
   struct tcp_md5sig request = {.tcpm_flags = TCP_MD5SIG_FLAG_PREFIX,
                                .tcpm_prefixlen = (uint8_t)addon_int32(env, arguments[2]),
@@ -119,6 +126,7 @@ static napi_value set_key(napi_env env, napi_callback_info info) {
   to_sockaddr(fd, ip, &address);
   memcpy(&request.tcpm_addr, &address, sizeof address);
   memcpy(request.tcpm_key, key, key_len);
+
   int result = setsockopt(fd, IPPROTO_TCP, TCP_MD5SIG_EXT, &request, sizeof request) == 0 ? 0 : -errno;
   explicit_bzero(&request, sizeof request);
   return addon_number(env, result);
@@ -135,6 +143,7 @@ static napi_value bind_socket(napi_env env, napi_callback_info info) {
       !addon_bytes(env, arguments[3], &scope, &scope_len))
     return NULL;
   if (ip_len != IPV6_BYTES) return addon_number(env, -EINVAL);
+
   int fd = addon_int32(env, arguments[0]);
   uint16_t port = htons((uint16_t)addon_int32(env, arguments[2]));
   struct sockaddr_storage address = {0};
@@ -150,6 +159,7 @@ static napi_value bind_socket(napi_env env, napi_callback_info info) {
   } else {
     ((struct sockaddr_in *)&address)->sin_port = port;
   }
+
   return addon_number(env, bind(fd, (struct sockaddr *)&address, len) == 0 ? 0 : -errno);
 }
 
@@ -160,6 +170,7 @@ static napi_value prepare(napi_env env, napi_callback_info info) {
   if (!addon_arguments(env, info, 2, arguments)) return NULL;
   int fd = addon_int32(env, arguments[0]);
   napi_get_value_bool(env, arguments[1], &is_listening);
+
   if (!is_listening) return addon_number(env, set_number(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1));
   int result = set_number(fd, SOL_SOCKET, SO_REUSEADDR, 1);
   return addon_number(env, result == 0 ? set_number(fd, IPPROTO_TCP, TCP_SAVE_SYN, 1) : result);
@@ -171,6 +182,7 @@ static napi_value saved_syn(napi_env env, napi_callback_info info) {
   uint8_t *out = NULL;
   size_t size = 0;
   if (!addon_arguments(env, info, 2, arguments) || !addon_bytes(env, arguments[1], &out, &size)) return NULL;
+
   socklen_t len = (socklen_t)size;
   if (getsockopt(addon_int32(env, arguments[0]), IPPROTO_TCP, TCP_SAVED_SYN, out, &len) != 0)
     return addon_number(env, -errno);
@@ -186,8 +198,10 @@ static int open_sink(int listener) {
   struct sockaddr_storage address = {0};
   socklen_t len = sizeof address;
   if (getsockname(listener, (struct sockaddr *)&address, &len) != 0) return -errno;
+
   int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return -errno;
+
   /* The kernel puts both sockets in one reuseport group only if these options are equal. */
   int device = get_number(listener, SOL_SOCKET, SO_BINDTOIFINDEX, 0);
   int result = set_number(listener, SOL_SOCKET, SO_REUSEPORT, 1);
@@ -196,8 +210,10 @@ static int open_sink(int listener) {
   if (result == 0 && device != 0) result = set_number(fd, SOL_SOCKET, SO_BINDTOIFINDEX, device);
   if (result == 0 && address.ss_family == AF_INET6)
     result = set_number(fd, IPPROTO_IPV6, IPV6_V6ONLY, get_number(listener, IPPROTO_IPV6, IPV6_V6ONLY, 0));
+
   if (result == 0) result = limit_hops(fd, IPDEFTTL, /* min_ttl */ MAXTTL);
   if (result == 0 && (bind(fd, (struct sockaddr *)&address, len) != 0 || listen(fd, 0) != 0)) result = -errno;
+
   if (result == 0) return fd;
   close(fd);
   return result;
@@ -215,6 +231,7 @@ static napi_value set_accept_filter(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   struct sock_fprog filter;
   if (!addon_arguments(env, info, 2, arguments) || !addon_filter(env, arguments[1], &filter)) return NULL;
+
   int fd = addon_int32(env, arguments[0]);
   int result = setsockopt(fd, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &filter, sizeof filter);
   return addon_number(env, result == 0 ? 0 : -errno);
@@ -231,6 +248,7 @@ static napi_value keep_source(napi_env env, napi_callback_info info) {
 static napi_value retransmits(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   if (!addon_arguments(env, info, 1, arguments)) return NULL;
+
   struct tcp_info state = {0};
   socklen_t len = sizeof state;
   int result = getsockopt(addon_int32(env, arguments[0]), IPPROTO_TCP, TCP_INFO, &state, &len);

@@ -15,6 +15,7 @@ bool addon_bytes(napi_env env, napi_value value, uint8_t **bytes, size_t *len) {
   if (is_array && napi_get_typedarray_info(env, value, &type, len, (void **)bytes, NULL, NULL) == napi_ok &&
       type == napi_uint8_array)
     return true;
+
   napi_throw_type_error(env, NULL, "the native addon expects a Uint8Array");
   return false;
 }

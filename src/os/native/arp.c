@@ -26,8 +26,10 @@ static void write_reply(uint8_t *out, const uint8_t *request, const uint8_t *mac
   memcpy(out + ETH_DST, request + SENDER_MAC, MAC_BYTES);
   memcpy(out + ETH_SRC, mac, MAC_BYTES);
   memcpy(out + ETH_TYPE, FIXED, sizeof FIXED);
+
   out[OPERATION] = 0;
   out[OPERATION + 1] = REPLY;
+
   memcpy(out + SENDER_MAC, mac, MAC_BYTES);
   memcpy(out + SENDER_IP, request + TARGET_IP, IPV4_BYTES);
   memcpy(out + TARGET_MAC, request + SENDER_MAC, MAC_BYTES);
@@ -37,11 +39,13 @@ static void write_reply(uint8_t *out, const uint8_t *request, const uint8_t *mac
 long arp_build_reply(const struct neighbor_table *table, const struct neighbor_interface *interface,
                      const struct neighbor_frame *frame, uint8_t *out) {
   if (!is_well_formed(frame)) return -DROP_MALFORMED;
+
   const uint8_t *bytes = frame->bytes;
   if (read16(bytes + OPERATION) != REQUEST) return -DROP_OPERATION;
   if (memcmp(bytes + ETH_DST, BROADCAST, MAC_BYTES) != 0 && memcmp(bytes + ETH_DST, interface->mac, MAC_BYTES) != 0)
     return -DROP_DESTINATION;
   if (frame->other_host) return -DROP_MALFORMED; /* our MAC address, but tagged for a VLAN */
+
   long index = neighbor_find_on(table, bytes + TARGET_IP, interface->ifindex);
   if (index >= 0) write_reply(out, bytes, interface->mac);
   return index;

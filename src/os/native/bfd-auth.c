@@ -21,11 +21,13 @@ size_t bfd_auth_sign(const struct bfd_auth *auth, uint64_t sequence, uint8_t *by
 
 size_t bfd_auth_verify(struct bfd_auth *auth, const uint8_t *bytes, size_t len) {
   if (len <= BFD_AUTH_BYTES) return 0;
+
   size_t packet_len = len - BFD_AUTH_BYTES;
   uint64_t sequence = read64(bytes + packet_len);
   if (sequence <= auth->last_sequence) return 0;
   if (read64(bytes + packet_len + SEQUENCE_BYTES) != siphash(auth->receive_key, bytes, packet_len + SEQUENCE_BYTES))
     return 0;
+
   auth->last_sequence = sequence;
   return packet_len;
 }

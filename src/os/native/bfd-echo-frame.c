@@ -12,13 +12,15 @@
 #define VERSION_4_WITHOUT_OPTIONS 0x45
 #define SENT_TTL 255
 
-/* Offsets in the IPv4 header (RFC 791), the UDP header (RFC 768) and our payload. */
+/* Offsets in the IPv4 header (RFC 791). */
 enum { AT_TOS = 1, AT_LENGTH = 2, AT_FRAGMENT = 6, AT_TTL = 8, AT_PROTOCOL = 9, AT_CHECKSUM = 10 };
 
 enum { AT_FROM = 12, AT_TO = 16 };
 
+/* Offsets in the UDP header (RFC 768). */
 enum { AT_UDP_TO = 2, AT_UDP_LENGTH = 4, AT_UDP_CHECKSUM = 6 };
 
+/* Offsets in our payload. */
 enum { AT_DISCRIMINATOR = 4, AT_NONCE_HIGH = 8, AT_NONCE_LOW = 12 };
 
 static uint16_t read16(const uint8_t *at) {
@@ -72,27 +74,32 @@ void bfd_write_echo_frame(uint8_t out[BFD_ECHO_FRAME_BYTES], const uint8_t ipv4[
   memcpy(out + AT_FROM, ipv4, IPV4_BYTES);
   memcpy(out + AT_TO, ipv4, IPV4_BYTES);
   write16(out + AT_CHECKSUM, checksum(0, out, IP_HEADER));
+
   uint8_t *udp = out + IP_HEADER;
   write16(udp, BFD_ECHO_PORT);
   write16(udp + AT_UDP_TO, BFD_ECHO_PORT);
   write16(udp + AT_UDP_LENGTH, UDP_HEADER + BFD_ECHO_BYTES);
   memcpy(udp + UDP_HEADER, echo, BFD_ECHO_BYTES);
+
   /* The UDP checksum also covers the addresses, the protocol and the length. */
   uint32_t pseudo = 2u * (read16(ipv4) + read16(ipv4 + 2)) + PROTOCOL_UDP + UDP_HEADER + BFD_ECHO_BYTES;
   uint16_t sum = checksum(pseudo, udp, UDP_HEADER + BFD_ECHO_BYTES);
-  write16(udp + AT_UDP_CHECKSUM, sum == 0 ? 0xffff : sum);
+  write16(udp + AT_UDP_CHECKSUM, sum == 0 ? 0xffff : sum); /* 0 would mean "no checksum" (RFC 768) */
 }
 
 bool bfd_read_echo_frame(const uint8_t *frame, size_t len, struct bfd_echo_frame *out) {
   if (len < IP_HEADER || frame[0] >> 4 != 4 || frame[AT_PROTOCOL] != PROTOCOL_UDP ||
       read16(frame + AT_FRAGMENT) & FRAGMENT)
     return false;
+
   size_t header = (size_t)(frame[0] & 0x0f) * 4; /* in 32-bit words, after the version */
   size_t total = read16(frame + AT_LENGTH);
   if (header < IP_HEADER || total > len || total < header + UDP_HEADER) return false;
+
   const uint8_t *udp = frame + header;
   size_t udp_len = read16(udp + AT_UDP_LENGTH);
   if (read16(udp + AT_UDP_TO) != BFD_ECHO_PORT || udp_len < UDP_HEADER || udp_len > total - header) return false;
+
   memcpy(out->from, frame + AT_FROM, IPV4_BYTES);
   memcpy(out->to, frame + AT_TO, IPV4_BYTES);
   out->ttl = frame[AT_TTL];
@@ -105,6 +112,7 @@ bool bfd_read_echo_frame(const uint8_t *frame, size_t len, struct bfd_echo_frame
 void bfd_decrement_ttl(uint8_t *frame) {
   if (frame[AT_TTL] == 0) return;
   frame[AT_TTL]--;
+
   /* RFC 1624: the word that contains the TTL has decreased by 0x100, so its complement increases by 0x100. */
   uint32_t sum = (uint32_t)read16(frame + AT_CHECKSUM) + 0x100;
   write16(frame + AT_CHECKSUM, (sum & 0xffff) + (sum >> 16));

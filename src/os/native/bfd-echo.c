@@ -54,12 +54,14 @@ static struct bfd_socket *find_echo(const struct bfd_fast_path *fast_path, int32
 /* Registers a copy of a socket and takes ownership of its `fd`, which may also be a -errno to pass through. */
 static int add_socket(struct bfd_fast_path *fast_path, const struct bfd_socket *prototype) {
   if (prototype->fd < 0) return prototype->fd;
+
   struct bfd_socket *socket = malloc(sizeof *socket);
   int error = -ENOMEM;
   if (socket) {
     *socket = *prototype;
     error = bfd_add_socket(fast_path, socket);
   }
+
   if (error == 0) return 0;
   close(prototype->fd);
   free(socket);
@@ -79,6 +81,7 @@ static int open_tap(struct bfd_fast_path *fast_path, uint32_t ifindex) {
       BPF_STMT(BPF_RET | BPF_K, IP_MAXPACKET),
       BPF_STMT(BPF_RET | BPF_K, 0),
   };
+
   packet_filter filter = {.len = sizeof program / sizeof program[0], .filter = program};
   struct bfd_socket tap = {.kind = BFD_TAP, .ifindex = ifindex};
   tap.fd = packet_open(ETH_P_IP, (int32_t)ifindex, &filter);
@@ -102,6 +105,7 @@ static bool kernel_forwards(struct bfd_session *session) {
   uint64_t now = bfd_now_ns();
   if (session->echo.forwards_read_ns != 0 && now - session->echo.forwards_read_ns < FORWARDING_CACHE_NS)
     return session->echo.forwards;
+
   struct ifreq name = {.ifr_ifindex = (int)session->ifindex};
   char path[64 + IFNAMSIZ];
   char value = '1';
@@ -111,6 +115,7 @@ static bool kernel_forwards(struct bfd_session *session) {
     if (fd >= 0 && read(fd, &value, 1) != 1) value = '1';
     if (fd >= 0) close(fd);
   }
+
   session->echo.forwards = value != '0';
   session->echo.forwards_read_ns = now;
   return session->echo.forwards;
@@ -124,6 +129,7 @@ static bool needs_tap(struct bfd_session *session) {
 int bfd_prepare_echo(struct bfd_fast_path *fast_path, struct bfd_session *session) {
   const struct bfd_socket *owner = bfd_find_socket(fast_path, session->peer.socket);
   if (!owner || !may_echo(session)) return 0;
+
   int echo = find_echo(fast_path, owner->id) ? 0 : open_echo(fast_path, owner);
   int tap = needs_tap(session) && !find_tap(fast_path, session->ifindex) ? open_tap(fast_path, session->ifindex) : 0;
   return bfd_is_ipv4(session->peer.to.ip) ? tap : echo; /* the error that affects our own echo packets */
@@ -157,10 +163,12 @@ static int find_mac(const struct bfd_session *session, uint8_t mac[MAC_BYTES]) {
   struct sockaddr_in *in = (void *)&request.arp_pa;
   in->sin_family = AF_INET;
   memcpy(&in->sin_addr, session->peer.to.ip + MAPPED_PREFIX_BYTES, IPV4_BYTES);
+
   if (ioctl(session->fd, SIOCGIFNAME, &name) != 0) return -errno;
   memcpy(request.arp_dev, name.ifr_name, sizeof request.arp_dev);
   if (ioctl(session->fd, SIOCGARP, &request) != 0) return -errno;
   if (!(request.arp_flags & ATF_COM) || request.arp_ha.sa_family != ARPHRD_ETHER) return -EHOSTUNREACH;
+
   memcpy(mac, request.arp_ha.sa_data, MAC_BYTES);
   return 0;
 }
@@ -182,6 +190,7 @@ static int send_frame(const struct bfd_socket *tap, const uint8_t mac[MAC_BYTES]
   memcpy(whole, mac, MAC_BYTES);
   if (ioctl(tap->fd, SIOCGIFNAME, &own) != 0 || ioctl(tap->fd, SIOCGIFHWADDR, &own) != 0) return -errno;
   memcpy(whole + MAC_BYTES, own.ifr_hwaddr.sa_data, MAC_BYTES);
+
   whole[2 * MAC_BYTES] = ETH_P_IP >> 8;
   whole[2 * MAC_BYTES + 1] = ETH_P_IP & 0xff;
   memcpy(whole + ETH_HLEN, frame, len);
@@ -194,6 +203,7 @@ static int send_ipv4(const struct bfd_fast_path *fast_path, const struct bfd_ses
   const struct bfd_socket *tap = find_tap(fast_path, session->ifindex);
   int error = tap ? resolve_peer_mac(session, bfd_now_ns(), mac) : -ENODEV;
   if (error != 0) return error;
+
   bfd_write_echo_frame(frame, session->source + MAPPED_PREFIX_BYTES, echo);
   return send_frame(tap, mac, frame, sizeof frame);
 }
@@ -201,6 +211,7 @@ static int send_ipv4(const struct bfd_fast_path *fast_path, const struct bfd_ses
 static int send_ipv6(const struct bfd_fast_path *fast_path, const struct bfd_session *session, const uint8_t *echo) {
   const struct bfd_socket *socket = find_echo(fast_path, session->peer.socket);
   if (!socket) return -ENOENT;
+
   struct bfd_route route = {.to = session->peer.to, .scope = session->scope, .ttl = SENT_TTL};
   route.to.port = BFD_ECHO_PORT;
   route.ifindex = session->scope;
@@ -215,12 +226,15 @@ void bfd_send_echo(struct bfd_fast_path *fast_path, struct bfd_session *session,
   bool has_nonce = getrandom(&nonce, sizeof nonce, GRND_NONBLOCK) == sizeof nonce && nonce != 0;
   echo->send_at_ns =
       now_ns + bfd_jitter_interval_ns(echo->interval_ns, session->detect_mult, bfd_random(&fast_path->random));
+
   bfd_write_echo(bytes, session->peer.discriminator, nonce);
   int error = !has_nonce                         ? -EAGAIN
               : bfd_is_ipv4(session->peer.to.ip) ? send_ipv4(fast_path, session, bytes)
                                                  : send_ipv6(fast_path, session, bytes);
+
   fast_path->counts[error == 0 ? BFD_SENT : BFD_SEND_ERRORS]++;
   if (error != 0) return;
+
   echo->outstanding[echo->sent++ % BFD_MAX_OUTSTANDING_ECHOES] = nonce;
   session->counts[BFD_ECHO_OUT]++;
 }
@@ -231,6 +245,7 @@ static bool accept_returned_echo(struct bfd_session *session, const uint8_t *byt
   uint64_t nonce = bfd_read_echo_nonce(bytes, len, session->peer.discriminator);
   for (size_t i = 0; nonce != 0 && i < BFD_MAX_OUTSTANDING_ECHOES; i++) {
     if (echo->outstanding[i] != nonce) continue;
+
     echo->outstanding[i] = 0;
     session->counts[BFD_ECHO_IN]++;
     bfd_restart_timer(&echo->detect, bfd_now_ns());
@@ -256,12 +271,14 @@ static void handle_datagram(struct bfd_fast_path *fast_path, const struct bfd_so
       continue;
     if (bfd_matches_interface(&session->peer, arrival->ifindex)) break;
   }
+
   if (!session || accept_returned_echo(session, arrival->bytes, arrival->len)) return;
   if (arrival->ttl != SENT_TTL) { /* already looped back once; prevents endless loops */
     fast_path->counts[BFD_TTL]++;
     return;
   }
   if (!may_loop(fast_path, session)) return;
+
   struct bfd_route route = {.to = arrival->from, .scope = arrival->ifindex, .ifindex = arrival->ifindex};
   route.ttl = SENT_TTL - 1;
   memcpy(route.source, arrival->to, sizeof route.source);
@@ -280,6 +297,7 @@ static void handle_frame(struct bfd_fast_path *fast_path, const struct bfd_socke
       session->echo.mac_ns = bfd_now_ns();
       return;
     }
+
     if (memcmp(session->peer.to.ip + MAPPED_PREFIX_BYTES, frame->from, IPV4_BYTES) != 0) continue;
     if (frame->ttl != SENT_TTL) {
       fast_path->counts[BFD_TTL]++;
@@ -300,6 +318,7 @@ static bool serve_tap(struct bfd_fast_path *fast_path, const struct bfd_socket *
     ssize_t len =
         recvfrom(tap->fd, bytes, sizeof bytes, MSG_DONTWAIT | MSG_TRUNC, (struct sockaddr *)&source, &source_len);
     if (len < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) return true;
+
     if (len > (ssize_t)sizeof bytes) fast_path->counts[BFD_OVERSIZED]++;
     if (len < ETH_HLEN || len > (ssize_t)sizeof bytes || source.sll_pkttype != PACKET_HOST) continue;
     if (bfd_read_echo_frame(bytes + ETH_HLEN, (size_t)len - ETH_HLEN, &frame))
@@ -310,6 +329,7 @@ static bool serve_tap(struct bfd_fast_path *fast_path, const struct bfd_socket *
 
 bool bfd_serve_echo(struct bfd_fast_path *fast_path, const struct bfd_socket *socket, int limit) {
   if (socket->kind == BFD_TAP) return serve_tap(fast_path, socket, limit);
+
   for (int i = 0; i < limit; i++) {
     uint8_t bytes[BFD_MAX_BYTES];
     struct bfd_arrival arrival;
