@@ -113,9 +113,9 @@ static napi_value set_key(napi_env env, napi_callback_info info) {
   uint8_t *key = NULL;
   size_t ip_len = 0;
   size_t key_len = 0;
-  if (!addon_arguments(env, info, 4, arguments) || !addon_bytes(env, arguments[1], &ip, &ip_len) ||
-      !addon_bytes(env, arguments[3], &key, &key_len))
-    return NULL;
+  if (!addon_arguments(env, info, 4, arguments)) return NULL;
+  if (!addon_bytes(env, arguments[1], &ip, &ip_len)) return NULL;
+  if (!addon_bytes(env, arguments[3], &key, &key_len)) return NULL;
   if (ip_len != IPV6_BYTES || key_len > TCP_MD5SIG_MAXKEYLEN) return addon_number(env, -EINVAL);
 
   int fd = addon_int32(env, arguments[0]);
@@ -139,9 +139,9 @@ static napi_value bind_socket(napi_env env, napi_callback_info info) {
   uint8_t *scope = NULL;
   size_t ip_len = 0;
   size_t scope_len = 0;
-  if (!addon_arguments(env, info, 4, arguments) || !addon_bytes(env, arguments[1], &ip, &ip_len) ||
-      !addon_bytes(env, arguments[3], &scope, &scope_len))
-    return NULL;
+  if (!addon_arguments(env, info, 4, arguments)) return NULL;
+  if (!addon_bytes(env, arguments[1], &ip, &ip_len)) return NULL;
+  if (!addon_bytes(env, arguments[3], &scope, &scope_len)) return NULL;
   if (ip_len != IPV6_BYTES) return addon_number(env, -EINVAL);
 
   int fd = addon_int32(env, arguments[0]);
@@ -173,7 +173,8 @@ static napi_value prepare(napi_env env, napi_callback_info info) {
 
   if (!is_listening) return addon_number(env, set_number(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1));
   int result = set_number(fd, SOL_SOCKET, SO_REUSEADDR, 1);
-  return addon_number(env, result == 0 ? set_number(fd, IPPROTO_TCP, TCP_SAVE_SYN, 1) : result);
+  if (result == 0) result = set_number(fd, IPPROTO_TCP, TCP_SAVE_SYN, 1);
+  return addon_number(env, result);
 }
 
 /* tcpSyn(fd, out): length of the saved SYN's IP and TCP headers, or 0 if none | -errno. They can be read only once. */

@@ -42,8 +42,9 @@ long arp_build_reply(const struct neighbor_table *table, const struct neighbor_i
 
   const uint8_t *bytes = frame->bytes;
   if (read16(bytes + OPERATION) != REQUEST) return -DROP_OPERATION;
-  if (memcmp(bytes + ETH_DST, BROADCAST, MAC_BYTES) != 0 && memcmp(bytes + ETH_DST, interface->mac, MAC_BYTES) != 0)
-    return -DROP_DESTINATION;
+
+  bool is_broadcast = memcmp(bytes + ETH_DST, BROADCAST, MAC_BYTES) == 0;
+  if (!is_broadcast && memcmp(bytes + ETH_DST, interface->mac, MAC_BYTES) != 0) return -DROP_DESTINATION;
   if (frame->other_host) return -DROP_MALFORMED; /* our MAC address, but tagged for a VLAN */
 
   long index = neighbor_find_on(table, bytes + TARGET_IP, interface->ifindex);

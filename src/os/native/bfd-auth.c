@@ -25,8 +25,9 @@ size_t bfd_auth_verify(struct bfd_auth *auth, const uint8_t *bytes, size_t len) 
   size_t packet_len = len - BFD_AUTH_BYTES;
   uint64_t sequence = read64(bytes + packet_len);
   if (sequence <= auth->last_sequence) return 0;
-  if (read64(bytes + packet_len + SEQUENCE_BYTES) != siphash(auth->receive_key, bytes, packet_len + SEQUENCE_BYTES))
-    return 0;
+
+  uint64_t tag = read64(bytes + packet_len + SEQUENCE_BYTES);
+  if (tag != siphash(auth->receive_key, bytes, packet_len + SEQUENCE_BYTES)) return 0;
 
   auth->last_sequence = sequence;
   return packet_len;

@@ -88,9 +88,10 @@ void bfd_write_echo_frame(uint8_t out[BFD_ECHO_FRAME_BYTES], const uint8_t ipv4[
 }
 
 bool bfd_read_echo_frame(const uint8_t *frame, size_t len, struct bfd_echo_frame *out) {
-  if (len < IP_HEADER || frame[0] >> 4 != 4 || frame[AT_PROTOCOL] != PROTOCOL_UDP ||
-      read16(frame + AT_FRAGMENT) & FRAGMENT)
-    return false;
+  if (len < IP_HEADER) return false;
+  int version = frame[0] >> 4;
+  bool is_fragment = read16(frame + AT_FRAGMENT) & FRAGMENT;
+  if (version != 4 || frame[AT_PROTOCOL] != PROTOCOL_UDP || is_fragment) return false;
 
   size_t header = (size_t)(frame[0] & 0x0f) * 4; /* in 32-bit words, after the version */
   size_t total = read16(frame + AT_LENGTH);

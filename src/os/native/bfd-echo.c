@@ -40,15 +40,17 @@ static bool may_echo(const struct bfd_session *session) {
 }
 
 static struct bfd_socket *find_tap(const struct bfd_fast_path *fast_path, uint32_t ifindex) {
-  struct bfd_socket *socket = fast_path->sockets;
-  while (socket && (socket->kind != BFD_TAP || socket->ifindex != ifindex)) socket = socket->next;
-  return socket;
+  for (struct bfd_socket *socket = fast_path->sockets; socket; socket = socket->next) {
+    if (socket->kind == BFD_TAP && socket->ifindex == ifindex) return socket;
+  }
+  return NULL;
 }
 
 static struct bfd_socket *find_echo(const struct bfd_fast_path *fast_path, int32_t owner) {
-  struct bfd_socket *socket = fast_path->sockets;
-  while (socket && (socket->kind != BFD_ECHO || socket->owner != owner)) socket = socket->next;
-  return socket;
+  for (struct bfd_socket *socket = fast_path->sockets; socket; socket = socket->next) {
+    if (socket->kind == BFD_ECHO && socket->owner == owner) return socket;
+  }
+  return NULL;
 }
 
 /* Registers a copy of a socket and takes ownership of its `fd`, which may also be a -errno to pass through. */
@@ -90,9 +92,15 @@ static int open_tap(struct bfd_fast_path *fast_path, uint32_t ifindex) {
 
 static int open_echo(struct bfd_fast_path *fast_path, const struct bfd_socket *owner) {
   struct bfd_socket echo = {.kind = BFD_ECHO, .owner = owner->id, .local = owner->local};
-  bool ipv4 = bfd_is_ipv4(owner->local.at.ip);
-  memset(echo.local.at.ip + (ipv4 ? MAPPED_PREFIX_BYTES : 0), 0, ipv4 ? IPV4_BYTES : IPV6_BYTES);
+
+  /* Bind to the wildcard address of the owner's family. */
+  if (bfd_is_ipv4(owner->local.at.ip)) {
+    memset(echo.local.at.ip + MAPPED_PREFIX_BYTES, 0, IPV4_BYTES);
+  } else {
+    memset(echo.local.at.ip, 0, IPV6_BYTES);
+  }
   echo.local.at.port = BFD_ECHO_PORT;
+
   echo.fd = bfd_bind_udp(&echo.local);
   return add_socket(fast_path, &echo);
 }
@@ -112,8 +120,10 @@ static bool kernel_forwards(struct bfd_session *session) {
   if (ioctl(session->fd, SIOCGIFNAME, &name) == 0) {
     snprintf(path, sizeof path, "/proc/sys/net/ipv4/conf/%.15s/forwarding", name.ifr_name);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd >= 0 && read(fd, &value, 1) != 1) value = '1';
-    if (fd >= 0) close(fd);
+    if (fd >= 0) {
+      if (read(fd, &value, 1) != 1) value = '1';
+      close(fd);
+    }
   }
 
   session->echo.forwards = value != '0';
@@ -122,29 +132,41 @@ static bool kernel_forwards(struct bfd_session *session) {
 }
 
 static bool needs_tap(struct bfd_session *session) {
-  return may_echo(session) && bfd_is_ipv4(session->peer.to.ip) && session->ifindex != 0 &&
-         (session->echo.interval_ns != 0 || !kernel_forwards(session));
+  if (!may_echo(session) || !bfd_is_ipv4(session->peer.to.ip) || session->ifindex == 0) return false;
+
+  bool sends_echo = session->echo.interval_ns != 0;
+  return sends_echo || !kernel_forwards(session);
 }
 
 int bfd_prepare_echo(struct bfd_fast_path *fast_path, struct bfd_session *session) {
   const struct bfd_socket *owner = bfd_find_socket(fast_path, session->peer.socket);
   if (!owner || !may_echo(session)) return 0;
 
-  int echo = find_echo(fast_path, owner->id) ? 0 : open_echo(fast_path, owner);
-  int tap = needs_tap(session) && !find_tap(fast_path, session->ifindex) ? open_tap(fast_path, session->ifindex) : 0;
-  return bfd_is_ipv4(session->peer.to.ip) ? tap : echo; /* the error that affects our own echo packets */
+  int echo_error = 0;
+  if (!find_echo(fast_path, owner->id)) echo_error = open_echo(fast_path, owner);
+
+  int tap_error = 0;
+  if (needs_tap(session) && !find_tap(fast_path, session->ifindex)) tap_error = open_tap(fast_path, session->ifindex);
+
+  /* Return the error that affects our own echo packets. */
+  return bfd_is_ipv4(session->peer.to.ip) ? tap_error : echo_error;
+}
+
+static bool is_unused_tap(const struct bfd_fast_path *fast_path, const struct bfd_socket *socket) {
+  if (socket->kind != BFD_TAP) return false;
+
+  for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
+    if (session->ifindex == socket->ifindex && needs_tap(session)) return false;
+  }
+  return true;
 }
 
 int bfd_take_unused_fd(struct bfd_fast_path *fast_path) {
-  int fd = -1;
   pthread_mutex_lock(&fast_path->lock);
   struct bfd_socket **at = &fast_path->sockets;
-  for (bool needed = true; *at; at = &(*at)->next) {
-    needed = (*at)->kind != BFD_TAP;
-    for (struct bfd_session *session = fast_path->sessions; session && !needed; session = session->next)
-      needed = session->ifindex == (*at)->ifindex && needs_tap(session);
-    if (!needed) break;
-  }
+  while (*at && !is_unused_tap(fast_path, *at)) at = &(*at)->next;
+
+  int fd = -1;
   struct bfd_socket *unused = *at;
   if (unused) {
     *at = unused->next;
@@ -152,6 +174,7 @@ int bfd_take_unused_fd(struct bfd_fast_path *fast_path) {
     epoll_ctl(fast_path->epoll, EPOLL_CTL_DEL, fd, NULL);
   }
   pthread_mutex_unlock(&fast_path->lock);
+
   free(unused);
   return fd;
 }
@@ -185,24 +208,29 @@ static int resolve_peer_mac(const struct bfd_session *session, uint64_t now_ns, 
 }
 
 static int send_frame(const struct bfd_socket *tap, const uint8_t mac[MAC_BYTES], const uint8_t *frame, size_t len) {
-  uint8_t whole[ETH_HLEN + MAX_FRAME_BYTES];
-  struct ifreq own = {.ifr_ifindex = (int)tap->ifindex};
-  memcpy(whole, mac, MAC_BYTES);
-  if (ioctl(tap->fd, SIOCGIFNAME, &own) != 0 || ioctl(tap->fd, SIOCGIFHWADDR, &own) != 0) return -errno;
-  memcpy(whole + MAC_BYTES, own.ifr_hwaddr.sa_data, MAC_BYTES);
+  struct ifreq interface = {.ifr_ifindex = (int)tap->ifindex};
+  if (ioctl(tap->fd, SIOCGIFNAME, &interface) != 0 || ioctl(tap->fd, SIOCGIFHWADDR, &interface) != 0) return -errno;
 
+  /* Prepend the Ethernet header: destination, source and EtherType. */
+  uint8_t whole[ETH_HLEN + MAX_FRAME_BYTES];
+  memcpy(whole, mac, MAC_BYTES);
+  memcpy(whole + MAC_BYTES, interface.ifr_hwaddr.sa_data, MAC_BYTES);
   whole[2 * MAC_BYTES] = ETH_P_IP >> 8;
   whole[2 * MAC_BYTES + 1] = ETH_P_IP & 0xff;
   memcpy(whole + ETH_HLEN, frame, len);
+
   return packet_send(tap->fd, whole, ETH_HLEN + len);
 }
 
 static int send_ipv4(const struct bfd_fast_path *fast_path, const struct bfd_session *session, const uint8_t *echo) {
-  uint8_t frame[BFD_ECHO_FRAME_BYTES];
-  uint8_t mac[MAC_BYTES];
   const struct bfd_socket *tap = find_tap(fast_path, session->ifindex);
-  int error = tap ? resolve_peer_mac(session, bfd_now_ns(), mac) : -ENODEV;
+  if (!tap) return -ENODEV;
+
+  uint8_t mac[MAC_BYTES];
+  int error = resolve_peer_mac(session, bfd_now_ns(), mac);
   if (error != 0) return error;
+
+  uint8_t frame[BFD_ECHO_FRAME_BYTES];
 
   bfd_write_echo_frame(frame, session->source + MAPPED_PREFIX_BYTES, echo);
   return send_frame(tap, mac, frame, sizeof frame);
@@ -221,21 +249,25 @@ static int send_ipv6(const struct bfd_fast_path *fast_path, const struct bfd_ses
 
 void bfd_send_echo(struct bfd_fast_path *fast_path, struct bfd_session *session, uint64_t now_ns) {
   struct bfd_echo *echo = &session->echo;
-  uint8_t bytes[BFD_ECHO_BYTES];
-  uint64_t nonce = 0;
-  bool has_nonce = getrandom(&nonce, sizeof nonce, GRND_NONBLOCK) == sizeof nonce && nonce != 0;
   echo->send_at_ns =
       now_ns + bfd_jitter_interval_ns(echo->interval_ns, session->detect_mult, bfd_random(&fast_path->random));
 
-  bfd_write_echo(bytes, session->peer.discriminator, nonce);
-  int error = !has_nonce                         ? -EAGAIN
-              : bfd_is_ipv4(session->peer.to.ip) ? send_ipv4(fast_path, session, bytes)
-                                                 : send_ipv6(fast_path, session, bytes);
+  uint64_t nonce = 0;
+  bool has_nonce = getrandom(&nonce, sizeof nonce, GRND_NONBLOCK) == sizeof nonce && nonce != 0;
+  if (!has_nonce) {
+    fast_path->counts[BFD_SEND_ERRORS]++;
+    return;
+  }
 
+  uint8_t bytes[BFD_ECHO_BYTES];
+  bfd_write_echo(bytes, session->peer.discriminator, nonce);
+  int error =
+      bfd_is_ipv4(session->peer.to.ip) ? send_ipv4(fast_path, session, bytes) : send_ipv6(fast_path, session, bytes);
   fast_path->counts[error == 0 ? BFD_SENT : BFD_SEND_ERRORS]++;
   if (error != 0) return;
 
-  echo->outstanding[echo->sent++ % BFD_MAX_OUTSTANDING_ECHOES] = nonce;
+  echo->outstanding[echo->sent % BFD_MAX_OUTSTANDING_ECHOES] = nonce;
+  echo->sent++;
   session->counts[BFD_ECHO_OUT]++;
 }
 
@@ -243,7 +275,9 @@ void bfd_send_echo(struct bfd_fast_path *fast_path, struct bfd_session *session,
 static bool accept_returned_echo(struct bfd_session *session, const uint8_t *bytes, size_t len) {
   struct bfd_echo *echo = &session->echo;
   uint64_t nonce = bfd_read_echo_nonce(bytes, len, session->peer.discriminator);
-  for (size_t i = 0; nonce != 0 && i < BFD_MAX_OUTSTANDING_ECHOES; i++) {
+  if (nonce == 0) return false;
+
+  for (size_t i = 0; i < BFD_MAX_OUTSTANDING_ECHOES; i++) {
     if (echo->outstanding[i] != nonce) continue;
 
     echo->outstanding[i] = 0;
@@ -254,30 +288,37 @@ static bool accept_returned_echo(struct bfd_session *session, const uint8_t *byt
   return false;
 }
 
-static bool may_loop(struct bfd_fast_path *fast_path, struct bfd_session *session) {
+/* Charges one packet to the session's rate limit for looping back. Returns false, and counts a drop, above the limit.
+ */
+static bool admit_loop(struct bfd_fast_path *fast_path, struct bfd_session *session) {
   if (bfd_allow(&session->echo.looped, LOOPED_PER_SECOND, bfd_now_ns())) return true;
   fast_path->counts[BFD_FLOOD]++;
   return false;
 }
 
+static struct bfd_session *find_echo_session(const struct bfd_fast_path *fast_path, const struct bfd_socket *socket,
+                                             const struct bfd_arrival *arrival) {
+  for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
+    if (session->peer.socket != socket->owner || !may_echo(session)) continue;
+    if (memcmp(session->peer.to.ip, arrival->from.ip, IPV6_BYTES) != 0) continue;
+    if (memcmp(session->source, arrival->to, IPV6_BYTES) != 0) continue;
+    if (bfd_matches_interface(&session->peer, arrival->ifindex)) return session;
+  }
+  return NULL;
+}
+
 /* Handles a datagram addressed to us: our own returning echo packet, or one from a directly connected peer. */
 static void handle_datagram(struct bfd_fast_path *fast_path, const struct bfd_socket *socket,
                             const struct bfd_arrival *arrival) {
-  struct bfd_session *session = fast_path->sessions;
-  for (; session; session = session->next) {
-    if (session->peer.socket != socket->owner || !may_echo(session)) continue;
-    if (memcmp(session->peer.to.ip, arrival->from.ip, IPV6_BYTES) != 0 ||
-        memcmp(session->source, arrival->to, IPV6_BYTES) != 0)
-      continue;
-    if (bfd_matches_interface(&session->peer, arrival->ifindex)) break;
-  }
+  struct bfd_session *session = find_echo_session(fast_path, socket, arrival);
+  if (!session) return;
+  if (accept_returned_echo(session, arrival->bytes, arrival->len)) return;
 
-  if (!session || accept_returned_echo(session, arrival->bytes, arrival->len)) return;
   if (arrival->ttl != SENT_TTL) { /* already looped back once; prevents endless loops */
     fast_path->counts[BFD_TTL]++;
     return;
   }
-  if (!may_loop(fast_path, session)) return;
+  if (!admit_loop(fast_path, session)) return;
 
   struct bfd_route route = {.to = arrival->from, .scope = arrival->ifindex, .ifindex = arrival->ifindex};
   route.ttl = SENT_TTL - 1;
@@ -289,19 +330,22 @@ static void handle_datagram(struct bfd_fast_path *fast_path, const struct bfd_so
 static void handle_frame(struct bfd_fast_path *fast_path, const struct bfd_socket *tap, const uint8_t *mac,
                          uint8_t *bytes, const struct bfd_echo_frame *frame) {
   if (memcmp(frame->from, frame->to, IPV4_BYTES) != 0) return;
+
   for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     if (session->ifindex != tap->ifindex || !may_echo(session) || !bfd_is_ipv4(session->peer.to.ip)) continue;
-    if (memcmp(session->source + MAPPED_PREFIX_BYTES, frame->from, IPV4_BYTES) == 0 &&
-        accept_returned_echo(session, frame->bytes, frame->len)) {
+
+    bool is_from_us = memcmp(session->source + MAPPED_PREFIX_BYTES, frame->from, IPV4_BYTES) == 0;
+    if (is_from_us && accept_returned_echo(session, frame->bytes, frame->len)) {
       memcpy(session->echo.mac, mac, sizeof session->echo.mac);
       session->echo.mac_ns = bfd_now_ns();
       return;
     }
 
-    if (memcmp(session->peer.to.ip + MAPPED_PREFIX_BYTES, frame->from, IPV4_BYTES) != 0) continue;
+    bool is_from_peer = memcmp(session->peer.to.ip + MAPPED_PREFIX_BYTES, frame->from, IPV4_BYTES) == 0;
+    if (!is_from_peer) continue;
     if (frame->ttl != SENT_TTL) {
       fast_path->counts[BFD_TTL]++;
-    } else if (!kernel_forwards(session) && may_loop(fast_path, session)) {
+    } else if (!kernel_forwards(session) && admit_loop(fast_path, session)) {
       bfd_decrement_ttl(bytes);
       if (send_frame(tap, mac, bytes, frame->frame_len) == 0) session->counts[BFD_LOOPED]++;
     }
@@ -314,13 +358,15 @@ static bool serve_tap(struct bfd_fast_path *fast_path, const struct bfd_socket *
     uint8_t bytes[ETH_HLEN + MAX_FRAME_BYTES];
     struct sockaddr_ll source = {0};
     socklen_t source_len = sizeof source;
-    struct bfd_echo_frame frame;
     ssize_t len =
         recvfrom(tap->fd, bytes, sizeof bytes, MSG_DONTWAIT | MSG_TRUNC, (struct sockaddr *)&source, &source_len);
     if (len < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) return true;
 
-    if (len > (ssize_t)sizeof bytes) fast_path->counts[BFD_OVERSIZED]++;
-    if (len < ETH_HLEN || len > (ssize_t)sizeof bytes || source.sll_pkttype != PACKET_HOST) continue;
+    bool is_oversized = len > (ssize_t)sizeof bytes;
+    if (is_oversized) fast_path->counts[BFD_OVERSIZED]++;
+    if (len < ETH_HLEN || is_oversized || source.sll_pkttype != PACKET_HOST) continue;
+
+    struct bfd_echo_frame frame;
     if (bfd_read_echo_frame(bytes + ETH_HLEN, (size_t)len - ETH_HLEN, &frame))
       handle_frame(fast_path, tap, bytes + MAC_BYTES, bytes + ETH_HLEN, &frame);
   }
