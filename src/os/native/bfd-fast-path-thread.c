@@ -55,6 +55,7 @@ static void report_packet(struct bfd_fast_path *fast_path, struct bfd_session *s
 /* Verifies that the packet is authentic and not replayed, and strips its authentication trailer. */
 static bool authenticate(struct bfd_auth *auth, struct bfd_arrival *arrival) {
   if (!auth->is_enabled) return true;
+
   size_t len = bfd_auth_verify(auth, arrival->bytes, arrival->len);
   if (len > 0) arrival->len = len;
   return len > 0;
@@ -85,14 +86,17 @@ static void handle_packet(struct bfd_fast_path *fast_path, struct bfd_arrival *a
     fast_path->counts[drop_reason]++;
     return;
   }
+
   if (session && arrival->ttl < session->peer.min_ttl) {
     fast_path->counts[BFD_TTL]++;
     return;
   }
+
   if (session) {
     session->ifindex = arrival->ifindex;
     session->counts[BFD_CONTROL_IN] += bfd_has_discriminator(arrival->bytes);
   }
+
   if (session && bfd_is_expected(arrival, session->expected, session->expected_len)) {
     fast_path->counts[BFD_ACCEPTED]++;
     bfd_restart_timer(&session->detect, bfd_now_ns());
@@ -104,6 +108,7 @@ static void handle_packet(struct bfd_fast_path *fast_path, struct bfd_arrival *a
 /* Processes up to `limit` packets. Returns whether the socket is drained. */
 static bool serve(struct bfd_fast_path *fast_path, const struct bfd_socket *socket, int limit) {
   if (socket->kind != BFD_CONTROL) return bfd_serve_echo(fast_path, socket, limit);
+
   for (int i = 0; i < limit; i++) {
     uint8_t bytes[BFD_MAX_BYTES];
     struct bfd_arrival arrival;
@@ -121,6 +126,7 @@ static void drain(struct bfd_fast_path *fast_path) {
 
 void bfd_report_pause(struct bfd_fast_path *fast_path) {
   if (fast_path->paused_ms == 0 || fast_path->pause_pending) return;
+
   struct bfd_event event = {.kind = BFD_PAUSED, .paused_ms = fast_path->paused_ms};
   if (!fast_path->report(fast_path->context, &event)) return;
   fast_path->pause_pending = true;
@@ -145,6 +151,7 @@ void bfd_detect_pause(struct bfd_fast_path *fast_path) {
   uint64_t now = bfd_now_ns();
   uint64_t late = fast_path->alarm_ns < now ? now - fast_path->alarm_ns : 0;
   if (fast_path->late_ns == 0 || late <= fast_path->late_ns) return;
+
   for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     /* Deadlines that passed during the pause must not be detected as a second pause. */
     if (session->send_at_ns < now) session->send_at_ns = now;
@@ -152,6 +159,7 @@ void bfd_detect_pause(struct bfd_fast_path *fast_path) {
     extend_deadline(&session->detect, late, now);
     extend_deadline(&session->echo.detect, late, now);
   }
+
   fast_path->alarm_ns = now;
   fast_path->paused_ms += late / MILLISECOND_NS;
   drain(fast_path);
@@ -179,6 +187,7 @@ static void report_if_expired(struct bfd_fast_path *fast_path, struct bfd_detect
 static void report_timeouts(struct bfd_fast_path *fast_path, uint64_t now) {
   if (find_first_expiry(fast_path) > now) return;
   drain(fast_path); /* the packet that keeps a session up may be queued behind others */
+
   for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     struct bfd_event timeout = {.kind = BFD_DETECT_TIMEOUT, .session = session->id, .generation = session->generation};
     struct bfd_event echo = {.kind = BFD_ECHO_TIMEOUT, .session = session->id, .generation = session->echo.generation};
@@ -207,6 +216,7 @@ static void send_due(struct bfd_fast_path *fast_path, uint64_t now) {
   for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     if (is_due(session->echo.send_at_ns, session->echo.interval_ns, now)) bfd_send_echo(fast_path, session, now);
     if (now < session->batch_at_ns && !is_due(session->send_at_ns, session->interval_ns, now)) continue;
+
     bfd_transmit(fast_path, session, session->packet, session->packet_len);
     schedule_next(fast_path, session, now);
   }
@@ -216,8 +226,10 @@ void bfd_set_alarm(struct bfd_fast_path *fast_path) {
   uint64_t first = find_first_expiry(fast_path);
   for (const struct bfd_session *session = fast_path->sessions; session; session = session->next)
     first = min_u64(first, min_u64(session->send_at_ns, session->echo.send_at_ns));
+
   if (first == fast_path->alarm_ns) return;
   fast_path->alarm_ns = first;
+
   struct itimerspec at = {0}; /* disarmed */
   if (first != BFD_NEVER) at.it_value = (struct timespec){(time_t)(first / SECOND_NS), (long)(first % SECOND_NS)};
   timerfd_settime(fast_path->timer, TFD_TIMER_ABSTIME, &at, NULL);
@@ -237,6 +249,7 @@ static bool handle(struct bfd_fast_path *fast_path, const struct epoll_event *ev
     acknowledge(fast_path->timer);
     return true;
   }
+
   struct bfd_socket *socket = bfd_find_socket(fast_path, (int32_t)event->data.u64); /* NULL if closed meanwhile */
   return !socket || serve(fast_path, socket, BATCH);
 }
@@ -251,23 +264,30 @@ static void delay_next_batch(uint64_t iteration_ns, uint64_t last_iteration_ns) 
 void *bfd_run(void *argument) {
   struct bfd_fast_path *fast_path = argument;
   struct epoll_event events[MAX_EVENTS];
+
   /* Use real-time priority if CAP_SYS_NICE permits it, and short time slices otherwise. */
   struct sched_param priority = {.sched_priority = 1};
   if (pthread_setschedparam(pthread_self(), SCHED_FIFO, &priority) != 0) time_slice_shorten();
+
   uint64_t last_iteration = 0;
   for (bool stopping = false; !stopping;) {
     int ready = epoll_wait(fast_path->epoll, events, MAX_EVENTS, -1);
+
     pthread_mutex_lock(&fast_path->lock);
     heartbeat_await(&fast_path->heartbeat, &fast_path->lock);
     bfd_detect_pause(fast_path);
+
     bool done = true;
     for (int i = 0; i < ready; i++) done = handle(fast_path, &events[i]) && done;
+
     uint64_t now = bfd_now_ns();
     report_timeouts(fast_path, now);
     send_due(fast_path, now);
     bfd_set_alarm(fast_path);
+
     stopping = fast_path->stopping;
     pthread_mutex_unlock(&fast_path->lock);
+
     if (done && !stopping) delay_next_batch(now, last_iteration);
     last_iteration = now;
   }

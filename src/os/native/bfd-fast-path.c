@@ -61,9 +61,11 @@ static void free_fast_path(struct bfd_fast_path *fast_path) {
     close(socket->fd);
     free(socket);
   }
+
   if (fast_path->epoll >= 0) close(fast_path->epoll);
   if (fast_path->wake >= 0) close(fast_path->wake);
   if (fast_path->timer >= 0) close(fast_path->timer);
+
   heartbeat_destroy(&fast_path->heartbeat);
   pthread_mutex_destroy(&fast_path->lock);
   free(fast_path);
@@ -78,7 +80,7 @@ static int add_to_epoll(const struct bfd_fast_path *fast_path, int fd, uint64_t 
 static int seed(struct bfd_fast_path *fast_path) {
   uint64_t numbers[2];
   if (getrandom(numbers, sizeof numbers, 0) != sizeof numbers) return -EIO;
-  fast_path->random = numbers[0] | 1;
+  fast_path->random = numbers[0] | 1; /* the state of bfd_random must not be 0 */
   fast_path->unknown_peers.secret = numbers[1];
   return 0;
 }
@@ -86,20 +88,24 @@ static int seed(struct bfd_fast_path *fast_path) {
 int bfd_open(struct bfd_fast_path **out, uint32_t late_ms, bfd_report report, void *context) {
   struct bfd_fast_path *fast_path = calloc(1, sizeof *fast_path);
   if (!fast_path) return -ENOMEM;
+
   make_lock(&fast_path->lock);
   heartbeat_init(&fast_path->heartbeat);
   fast_path->late_ns = (uint64_t)late_ms * 1000000;
   fast_path->alarm_ns = BFD_NEVER;
   fast_path->report = report;
   fast_path->context = context;
+
   fast_path->epoll = epoll_create1(EPOLL_CLOEXEC);
   fast_path->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   fast_path->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
   int error = fast_path->epoll < 0 || fast_path->wake < 0 || fast_path->timer < 0 ? -errno : 0;
+
   if (error == 0) error = add_to_epoll(fast_path, fast_path->wake, BFD_WAKE);
   if (error == 0) error = add_to_epoll(fast_path, fast_path->timer, BFD_TIMER);
   if (error == 0) error = seed(fast_path);
   if (error == 0) error = thread_start(&fast_path->thread, "bfd-fast-path", bfd_run, fast_path);
+
   if (error == 0)
     *out = fast_path;
   else
@@ -118,6 +124,7 @@ void bfd_close(struct bfd_fast_path *fast_path) {
   fast_path->stopping = true;
   heartbeat_reset(&fast_path->heartbeat, 0); /* the thread may be waiting for a heartbeat */
   pthread_mutex_unlock(&fast_path->lock);
+
   eventfd_write(fast_path->wake, 1);
   pthread_join(fast_path->thread, NULL);
   free_fast_path(fast_path);
@@ -126,6 +133,7 @@ void bfd_close(struct bfd_fast_path *fast_path) {
 int bfd_open_socket(struct bfd_fast_path *fast_path, const struct bfd_local *local) {
   struct bfd_socket *socket = calloc(1, sizeof *socket);
   if (!socket) return -ENOMEM;
+
   *socket = (struct bfd_socket){.kind = BFD_CONTROL, .local = *local, .fd = bfd_bind_udp(local)};
   int result = socket->fd;
   if (result >= 0) {
@@ -134,6 +142,7 @@ int bfd_open_socket(struct bfd_fast_path *fast_path, const struct bfd_local *loc
     result = error == 0 ? socket->id : error;
     pthread_mutex_unlock(&fast_path->lock);
   }
+
   if (result >= 0) return result;
   if (socket->fd >= 0) close(socket->fd);
   free(socket);
@@ -152,6 +161,7 @@ void bfd_close_socket(struct bfd_fast_path *fast_path, int32_t id) {
       at = &socket->next;
     }
   }
+
   free_socket_sessions(fast_path, id);
   pthread_mutex_unlock(&fast_path->lock);
 }
@@ -164,16 +174,20 @@ static bool is_link_local(const uint8_t ip[IPV6_BYTES]) {
 static int set_origin(struct bfd_fast_path *fast_path, struct bfd_session *session, const struct bfd_origin *origin) {
   const struct bfd_socket *socket = bfd_find_socket(fast_path, session->peer.socket);
   if (!socket) return -ENOENT;
+
   bool ipv4 = bfd_is_ipv4(session->peer.to.ip);
   if (ipv4 != bfd_is_ipv4(socket->local.at.ip)) return -EAFNOSUPPORT;
+
   const char *device = origin->device[0] ? origin->device : socket->local.device;
   session->scope = device[0] ? if_nametoindex(device) : 0;
   if (device[0] && session->scope == 0) return -ENODEV;
   if (!device[0] && is_link_local(session->peer.to.ip)) return -EADDRNOTAVAIL;
   /* The kernel enforces the socket's device. In a VRF, packets carry the member interface, so do not compare that. */
   if (origin->device[0] && strcmp(origin->device, socket->local.device) != 0) session->peer.ifindex = session->scope;
+
   if (!origin->has_source) return 0;
   if (ipv4 != bfd_is_ipv4(origin->source)) return -EAFNOSUPPORT;
+
   struct bfd_local local = {.ttl = socket->local.ttl};
   memcpy(local.at.ip, origin->source, sizeof local.at.ip);
   memcpy(session->source, origin->source, sizeof session->source);
@@ -184,8 +198,10 @@ static int set_origin(struct bfd_fast_path *fast_path, struct bfd_session *sessi
 int bfd_open_session(struct bfd_fast_path *fast_path, const struct bfd_peer *peer, const struct bfd_origin *origin) {
   struct bfd_session *session = calloc(1, sizeof *session);
   if (!session) return -ENOMEM;
+
   *session = (struct bfd_session){.peer = *peer, .fd = -1, .send_at_ns = BFD_NEVER, .batch_at_ns = BFD_NEVER};
   session->detect.expires_at_ns = session->echo.detect.expires_at_ns = session->echo.send_at_ns = BFD_NEVER;
+
   pthread_mutex_lock(&fast_path->lock);
   int result = set_origin(fast_path, session, origin);
   if (result == 0) {
@@ -195,6 +211,7 @@ int bfd_open_session(struct bfd_fast_path *fast_path, const struct bfd_peer *pee
     bfd_prepare_echo(fast_path, session); /* needed to loop back the peer's echo packets */
   }
   pthread_mutex_unlock(&fast_path->lock);
+
   if (result < 0) free(session);
   return result;
 }
@@ -209,6 +226,7 @@ void bfd_close_session(struct bfd_fast_path *fast_path, int32_t id) {
 
 static void apply(struct bfd_fast_path *fast_path, struct bfd_session *session, const struct bfd_config *config) {
   uint64_t now = bfd_now_ns();
+
   session->generation = config->generation;
   session->interval_ns = config->interval_ns;
   session->detect_mult = config->detect_mult;
@@ -216,8 +234,10 @@ static void apply(struct bfd_fast_path *fast_path, struct bfd_session *session, 
   session->expected_len = config->expected_len;
   if (config->packet_len > 0) memcpy(session->packet, config->packet, config->packet_len);
   if (config->expected_len > 0) memcpy(session->expected, config->expected, config->expected_len);
+
   session->detect.detect_ns = config->detect_ns;
   bfd_restart_timer(&session->detect, now);
+
   uint64_t next =
       now + bfd_jitter_interval_ns(config->interval_ns, config->detect_mult, bfd_random(&fast_path->random));
   session->batch_at_ns = BFD_NEVER;
@@ -225,17 +245,20 @@ static void apply(struct bfd_fast_path *fast_path, struct bfd_session *session, 
     session->send_at_ns = BFD_NEVER;
   else if (config->send_now || next < session->send_at_ns)
     session->send_at_ns = next;
+
   if (config->send_now && config->packet_len > 0)
     bfd_transmit(fast_path, session, session->packet, session->packet_len);
 }
 
 int bfd_configure(struct bfd_fast_path *fast_path, int32_t id, const struct bfd_config *config) {
   if (config->packet_len > BFD_MAX_BYTES || config->expected_len > BFD_MAX_BYTES) return -EMSGSIZE;
+
   pthread_mutex_lock(&fast_path->lock);
   bfd_detect_pause(fast_path); /* this thread may resume first, and is about to change the deadlines */
   struct bfd_session *session = bfd_find_session(fast_path, id);
   if (session) apply(fast_path, session, config);
   if (session) bfd_prepare_echo(fast_path, session); /* the interface may be known by now */
+
   bfd_set_alarm(fast_path);
   pthread_mutex_unlock(&fast_path->lock);
   return session ? 0 : -ENOENT;
@@ -243,6 +266,7 @@ int bfd_configure(struct bfd_fast_path *fast_path, int32_t id, const struct bfd_
 
 int bfd_configure_echo(struct bfd_fast_path *fast_path, int32_t id, const struct bfd_echo_config *config) {
   pthread_mutex_lock(&fast_path->lock);
+
   bfd_detect_pause(fast_path);
   struct bfd_session *session = bfd_find_session(fast_path, id);
   int error = session ? 0 : -ENOENT;
@@ -257,6 +281,7 @@ int bfd_configure_echo(struct bfd_fast_path *fast_path, int32_t id, const struct
     bfd_restart_timer(&echo->detect, now);
     echo->send_at_ns = echo->interval_ns ? now : BFD_NEVER;
   }
+
   bfd_set_alarm(fast_path);
   pthread_mutex_unlock(&fast_path->lock);
   return error;
@@ -276,6 +301,7 @@ void bfd_ack_event(struct bfd_fast_path *fast_path, const struct bfd_event *even
   if (event->kind == BFD_PACKET && event->session < 0) fast_path->unknown_pending--;
   if (event->kind == BFD_PACKET && session) session->quotas[bfd_has_discriminator(event->bytes)].pending--;
   if (event->kind == BFD_PAUSED) fast_path->pause_pending = false;
+
   bfd_report_pause(fast_path);
   pthread_mutex_unlock(&fast_path->lock);
 }

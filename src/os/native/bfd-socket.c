@@ -34,6 +34,7 @@ static socklen_t to_sockaddr(const struct bfd_address *address, uint32_t scope, 
     memcpy(&in->sin_addr, address->ip + MAPPED_PREFIX_BYTES, IPV4_BYTES);
     return sizeof *in;
   }
+
   struct sockaddr_in6 *in = (void *)out;
   in->sin6_family = AF_INET6;
   in->sin6_port = htons(address->port);
@@ -79,6 +80,7 @@ static int open_udp(const struct bfd_local *local) {
   bool ipv4 = bfd_is_ipv4(local->at.ip);
   int fd = socket(ipv4 ? AF_INET : AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return -errno;
+
   if (set_options(fd, ipv4, local->ttl) && set_device(fd, local->device)) return fd;
   int error = -errno;
   close(fd);
@@ -111,14 +113,17 @@ int bfd_bind_source(struct bfd_fast_path *fast_path, struct bfd_session *session
   struct sock_filter drop_all = BPF_STMT(BPF_RET | BPF_K, 0);
   struct sock_fprog filter = {.len = 1, .filter = &drop_all};
   struct bfd_local at = *local;
+
   int fd = open_udp(&at);
   if (fd < 0) return fd;
+
   int error = setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) == 0 ? -EADDRINUSE : -errno;
   uint32_t start = (uint32_t)bfd_random(&fast_path->random) % PORTS;
   for (uint32_t i = 0; i < PORTS && error == -EADDRINUSE; i++) {
     at.at.port = (uint16_t)(FIRST_PORT + (start + i) % PORTS);
     if (!is_port_in_use(fast_path, at.at.port)) error = bind_to(fd, &at);
   }
+
   if (error != 0) return close(fd), error;
   session->fd = fd;
   session->port = at.at.port;
@@ -144,12 +149,14 @@ bool bfd_is_interface_deleted(struct bfd_fast_path *fast_path, int32_t id) {
   pthread_mutex_lock(&fast_path->lock);
   const struct bfd_session *session = bfd_find_session(fast_path, id);
   const struct bfd_socket *socket = session ? bfd_find_socket(fast_path, session->peer.socket) : NULL;
+
   bool result = false;
   if (socket) {
     struct ifreq name = {.ifr_ifindex = (int)session->scope};
     bool is_gone = session->scope != 0 && ioctl(socket->fd, SIOCGIFNAME, &name) != 0 && errno == ENODEV;
     result = is_gone || has_lost_device(socket->fd);
   }
+
   pthread_mutex_unlock(&fast_path->lock);
   return result;
 }
@@ -158,6 +165,7 @@ int bfd_add_socket(struct bfd_fast_path *fast_path, struct bfd_socket *socket) {
   socket->id = ++fast_path->last_id;
   struct epoll_event event = {.events = EPOLLIN, .data.u64 = (uint64_t)socket->id};
   if (epoll_ctl(fast_path->epoll, EPOLL_CTL_ADD, socket->fd, &event) != 0) return -errno;
+
   socket->next = fast_path->sockets;
   fast_path->sockets = socket;
   return 0;
@@ -192,12 +200,14 @@ int bfd_receive(struct bfd_fast_path *fast_path, const struct bfd_socket *socket
   struct msghdr message = {.msg_name = &source, .msg_namelen = sizeof source, .msg_iov = &part, .msg_iovlen = 1};
   message.msg_control = control;
   message.msg_controllen = sizeof control;
+
   ssize_t len = recvmsg(socket->fd, &message, MSG_DONTWAIT);
   if (len < 0) return errno == EAGAIN || errno == EWOULDBLOCK ? -1 : 0; /* the read clears a link-down error */
   if (message.msg_flags & MSG_TRUNC) {
     fast_path->counts[BFD_OVERSIZED]++;
     return 0;
   }
+
   *arrival = (struct bfd_arrival){.socket = socket->id, .ttl = -1, .bytes = bytes, .len = (size_t)len};
   read_control(&message, arrival);
   from_sockaddr(&source, &arrival->from);
@@ -224,6 +234,7 @@ static void write_control(struct msghdr *message, const struct bfd_route *route)
     memcpy(&info.ipi6_addr, route->source, IPV6_BYTES);
     memcpy(add_control(message, IPPROTO_IPV6, IPV6_PKTINFO, sizeof info), &info, sizeof info);
   }
+
   if (route->ttl == 0) return;
   void *ttl = add_control(message, ipv4 ? IPPROTO_IP : IPPROTO_IPV6, ipv4 ? IP_TTL : IPV6_HOPLIMIT, sizeof route->ttl);
   memcpy(ttl, &route->ttl, sizeof route->ttl);
@@ -237,6 +248,7 @@ int bfd_send_to(int fd, const struct bfd_route *route, const uint8_t *bytes, siz
   message.msg_namelen = to_sockaddr(&route->to, route->scope, &to);
   if (route->ifindex || route->ttl) write_control(&message, route);
   if (message.msg_controllen == 0) message.msg_control = NULL;
+
   int error = 0;
   /* Retry once: the first attempt may only have cleared an error that an earlier packet left on the socket. */
   for (int i = 0; i < 2; i++) {
@@ -258,6 +270,7 @@ static uint64_t next_sequence(struct bfd_fast_path *fast_path) {
 int bfd_transmit(struct bfd_fast_path *fast_path, struct bfd_session *session, const uint8_t *bytes, size_t len) {
   const struct bfd_socket *socket = session->fd < 0 ? bfd_find_socket(fast_path, session->peer.socket) : NULL;
   if (session->fd < 0 && !socket) return -ENOENT;
+
   uint8_t signed_packet[BFD_MAX_BYTES];
   if (session->peer.auth.is_enabled) {
     if (len > sizeof signed_packet - BFD_AUTH_BYTES) return -EMSGSIZE;
@@ -265,11 +278,13 @@ int bfd_transmit(struct bfd_fast_path *fast_path, struct bfd_session *session, c
     bytes = signed_packet;
     len = bfd_auth_sign(&session->peer.auth, next_sequence(fast_path), signed_packet, len);
   }
+
   struct bfd_route route = {.to = session->peer.to, .scope = session->scope};
-  if (socket) { /* a dedicated socket is already bound to both */
+  if (socket) { /* a dedicated socket is already bound to the interface and the source address */
     route.ifindex = session->scope;
     memcpy(route.source, socket->local.at.ip, sizeof route.source);
   }
+
   int error = bfd_send_to(socket ? socket->fd : session->fd, &route, bytes, len);
   if (error == 0) session->counts[BFD_CONTROL_OUT]++;
   /* Errors (full queue, no route, link down) are transient. */

@@ -17,6 +17,7 @@ bool bfd_matches_peer(const struct bfd_peer *peer, const struct bfd_arrival *arr
   if (arrival->socket != peer->socket || memcmp(arrival->from.ip, peer->to.ip, sizeof peer->to.ip) != 0) return false;
   if (peer->remote_port >= 0 && arrival->from.port != peer->remote_port) return false;
   if (arrival->len < YOUR_DISCRIMINATOR + sizeof(uint32_t)) return false;
+
   uint32_t discriminator = read32(arrival->bytes + YOUR_DISCRIMINATOR);
   return discriminator == 0 || discriminator == peer->discriminator;
 }

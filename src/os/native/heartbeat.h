@@ -19,7 +19,7 @@ void heartbeat_init(struct heartbeat *heartbeat);
 void heartbeat_destroy(struct heartbeat *heartbeat);
 
 /*
- * Records a heartbeat and expects the next within `within_ms` (0 for no limit). This and the functions below require
+ * Records a heartbeat and expects the next within `within_ms` (0 for no limit). This function and those below require
  * the fast path's lock.
  */
 void heartbeat_reset(struct heartbeat *heartbeat, uint32_t within_ms);
