@@ -18,6 +18,10 @@
 #define SECOND_NS 1000000000ull
 #define RETRY_NS (10 * MILLISECOND_NS)
 
+static uint64_t min_u64(uint64_t a, uint64_t b) {
+  return a < b ? a : b;
+}
+
 uint64_t bfd_now_ns(void) {
   struct timespec now;
   clock_gettime(CLOCK_BOOTTIME, &now); /* includes suspend */
@@ -30,6 +34,15 @@ void bfd_restart_timer(struct bfd_detect_timer *detect, uint64_t now_ns) {
   detect->expires_at_ns = detect->detect_ns ? now_ns + detect->detect_ns : BFD_NEVER;
 }
 
+/* Charges a packet to the quota of its session, or to that of unknown peers. Returns false if it is over a limit. */
+static bool admit_report(struct bfd_fast_path *fast_path, struct bfd_quota *quota, const struct bfd_address *from) {
+  uint64_t now = bfd_now_ns();
+  if (quota) {
+    return quota->pending < BFD_MAX_PENDING_PER_SESSION && bfd_allow(&quota->reported, BFD_REPORTS_PER_SECOND, now);
+  }
+  return fast_path->unknown_pending < BFD_MAX_PENDING_UNKNOWN && bfd_allow_source(&fast_path->unknown_peers, from, now);
+}
+
 /* Reports a packet to JavaScript, subject to the quota and rate limit of its source. */
 static void report_packet(struct bfd_fast_path *fast_path, struct bfd_session *session,
                           const struct bfd_arrival *arrival) {
@@ -38,16 +51,15 @@ static void report_packet(struct bfd_fast_path *fast_path, struct bfd_session *s
   event.from = arrival->from;
   event.len = (uint32_t)arrival->len;
   memcpy(event.bytes, arrival->bytes, arrival->len);
+
   struct bfd_quota *quota = session ? &session->quotas[bfd_has_discriminator(event.bytes)] : NULL;
-  uint32_t *pending = quota ? &quota->pending : &fast_path->unknown_pending;
-  uint64_t now = bfd_now_ns();
-  bool allowed = *pending < (quota ? BFD_MAX_PENDING_PER_SESSION : BFD_MAX_PENDING_UNKNOWN) &&
-                 (quota ? bfd_allow(&quota->reported, BFD_REPORTS_PER_SECOND, now)
-                        : bfd_allow_source(&fast_path->unknown_peers, &arrival->from, now));
-  if (!allowed || !fast_path->report(fast_path->context, &event)) {
+  bool is_reported = admit_report(fast_path, quota, &arrival->from) && fast_path->report(fast_path->context, &event);
+  if (!is_reported) {
     fast_path->counts[BFD_FLOOD]++;
     return;
   }
+
+  uint32_t *pending = quota ? &quota->pending : &fast_path->unknown_pending;
   *pending += 1;
   fast_path->counts[BFD_REPORTED]++;
 }
@@ -57,16 +69,18 @@ static bool authenticate(struct bfd_auth *auth, struct bfd_arrival *arrival) {
   if (!auth->is_enabled) return true;
 
   size_t len = bfd_auth_verify(auth, arrival->bytes, arrival->len);
-  if (len > 0) arrival->len = len;
-  return len > 0;
+  if (len == 0) return false;
+  arrival->len = len;
+  return true;
 }
 
 /*
- * Returns the session of a packet, or NULL. With NULL, `drop_reason` is the counter of the drop, or BFD_COUNTS if the
- * packet is from an unknown peer. A socket with authenticated sessions accepts no other packets.
+ * Returns the session that accepts a packet, and strips the packet's authentication trailer. If there is no such
+ * session, returns NULL and sets `drop_reason` to the counter of the drop, or to BFD_COUNTS if the packet is from an
+ * unknown peer. A socket with authenticated sessions accepts no other packets.
  */
-static struct bfd_session *find_packet_session(const struct bfd_fast_path *fast_path, struct bfd_arrival *arrival,
-                                               enum bfd_count *drop_reason) {
+static struct bfd_session *demultiplex(const struct bfd_fast_path *fast_path, struct bfd_arrival *arrival,
+                                       enum bfd_count *drop_reason) {
   *drop_reason = BFD_COUNTS;
   for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     if (session->peer.auth.is_enabled && session->peer.socket == arrival->socket) *drop_reason = BFD_AUTH_FAILED;
@@ -81,23 +95,26 @@ static struct bfd_session *find_packet_session(const struct bfd_fast_path *fast_
 
 static void handle_packet(struct bfd_fast_path *fast_path, struct bfd_arrival *arrival) {
   enum bfd_count drop_reason;
-  struct bfd_session *session = find_packet_session(fast_path, arrival, &drop_reason);
-  if (!session && drop_reason != BFD_COUNTS) {
-    fast_path->counts[drop_reason]++;
+  struct bfd_session *session = demultiplex(fast_path, arrival, &drop_reason);
+  if (!session) {
+    bool is_unknown_peer = drop_reason == BFD_COUNTS;
+    if (is_unknown_peer) {
+      report_packet(fast_path, NULL, arrival);
+    } else {
+      fast_path->counts[drop_reason]++;
+    }
     return;
   }
 
-  if (session && arrival->ttl < session->peer.min_ttl) {
+  if (arrival->ttl < session->peer.min_ttl) {
     fast_path->counts[BFD_TTL]++;
     return;
   }
 
-  if (session) {
-    session->ifindex = arrival->ifindex;
-    session->counts[BFD_CONTROL_IN] += bfd_has_discriminator(arrival->bytes);
-  }
+  session->ifindex = arrival->ifindex;
+  if (bfd_has_discriminator(arrival->bytes)) session->counts[BFD_CONTROL_IN]++;
 
-  if (session && bfd_is_expected(arrival, session->expected, session->expected_len)) {
+  if (bfd_is_expected(arrival, session->expected, session->expected_len)) {
     fast_path->counts[BFD_ACCEPTED]++;
     bfd_restart_timer(&session->detect, bfd_now_ns());
   } else {
@@ -141,10 +158,13 @@ void bfd_report_pause(struct bfd_fast_path *fast_path) {
  */
 static void extend_deadline(struct bfd_detect_timer *detect, uint64_t late_ns, uint64_t now_ns) {
   if (detect->expires_at_ns == BFD_NEVER) return;
-  if (late_ns >= detect->detect_ns) bfd_restart_timer(detect, now_ns);
-  uint64_t latest = detect->last_rx_ns + 2 * detect->detect_ns;
-  if (late_ns < detect->detect_ns)
-    detect->expires_at_ns = detect->expires_at_ns + late_ns < latest ? detect->expires_at_ns + late_ns : latest;
+  if (late_ns >= detect->detect_ns) {
+    bfd_restart_timer(detect, now_ns);
+    return;
+  }
+
+  uint64_t latest_ns = detect->last_rx_ns + 2 * detect->detect_ns;
+  detect->expires_at_ns = min_u64(detect->expires_at_ns + late_ns, latest_ns);
 }
 
 void bfd_detect_pause(struct bfd_fast_path *fast_path) {
@@ -166,10 +186,6 @@ void bfd_detect_pause(struct bfd_fast_path *fast_path) {
   bfd_report_pause(fast_path);
 }
 
-static uint64_t min_u64(uint64_t a, uint64_t b) {
-  return a < b ? a : b;
-}
-
 static uint64_t find_first_expiry(const struct bfd_fast_path *fast_path) {
   uint64_t first = BFD_NEVER;
   for (const struct bfd_session *session = fast_path->sessions; session; session = session->next)
@@ -180,8 +196,10 @@ static uint64_t find_first_expiry(const struct bfd_fast_path *fast_path) {
 static void report_if_expired(struct bfd_fast_path *fast_path, struct bfd_detect_timer *detect,
                               const struct bfd_event *event) {
   uint64_t now = bfd_now_ns();
-  if (detect->expires_at_ns <= now)
-    detect->expires_at_ns = fast_path->report(fast_path->context, event) ? BFD_NEVER : now + RETRY_NS;
+  if (detect->expires_at_ns > now) return;
+
+  bool is_reported = fast_path->report(fast_path->context, event);
+  detect->expires_at_ns = is_reported ? BFD_NEVER : now + RETRY_NS;
 }
 
 static void report_timeouts(struct bfd_fast_path *fast_path, uint64_t now) {
@@ -270,15 +288,18 @@ void *bfd_run(void *argument) {
   if (pthread_setschedparam(pthread_self(), SCHED_FIFO, &priority) != 0) time_slice_shorten();
 
   uint64_t last_iteration = 0;
-  for (bool stopping = false; !stopping;) {
+  bool stopping = false;
+  while (!stopping) {
     int ready = epoll_wait(fast_path->epoll, events, MAX_EVENTS, -1);
 
     pthread_mutex_lock(&fast_path->lock);
     heartbeat_await(&fast_path->heartbeat, &fast_path->lock);
     bfd_detect_pause(fast_path);
 
-    bool done = true;
-    for (int i = 0; i < ready; i++) done = handle(fast_path, &events[i]) && done;
+    bool is_drained = true;
+    for (int i = 0; i < ready; i++) {
+      if (!handle(fast_path, &events[i])) is_drained = false;
+    }
 
     uint64_t now = bfd_now_ns();
     report_timeouts(fast_path, now);
@@ -288,7 +309,7 @@ void *bfd_run(void *argument) {
     stopping = fast_path->stopping;
     pthread_mutex_unlock(&fast_path->lock);
 
-    if (done && !stopping) delay_next_batch(now, last_iteration);
+    if (is_drained && !stopping) delay_next_batch(now, last_iteration);
     last_iteration = now;
   }
   return NULL;

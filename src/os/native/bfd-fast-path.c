@@ -99,18 +99,21 @@ int bfd_open(struct bfd_fast_path **out, uint32_t late_ms, bfd_report report, vo
   fast_path->epoll = epoll_create1(EPOLL_CLOEXEC);
   fast_path->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   fast_path->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
-  int error = fast_path->epoll < 0 || fast_path->wake < 0 || fast_path->timer < 0 ? -errno : 0;
+
+  int error = 0;
+  if (fast_path->epoll < 0 || fast_path->wake < 0 || fast_path->timer < 0) error = -errno;
 
   if (error == 0) error = add_to_epoll(fast_path, fast_path->wake, BFD_WAKE);
   if (error == 0) error = add_to_epoll(fast_path, fast_path->timer, BFD_TIMER);
   if (error == 0) error = seed(fast_path);
   if (error == 0) error = thread_start(&fast_path->thread, "bfd-fast-path", bfd_run, fast_path);
-
-  if (error == 0)
-    *out = fast_path;
-  else
+  if (error != 0) {
     free_fast_path(fast_path);
-  return error;
+    return error;
+  }
+
+  *out = fast_path;
+  return 0;
 }
 
 void bfd_heartbeat(struct bfd_fast_path *fast_path, uint32_t within_ms) {
@@ -200,12 +203,16 @@ int bfd_open_session(struct bfd_fast_path *fast_path, const struct bfd_peer *pee
   if (!session) return -ENOMEM;
 
   *session = (struct bfd_session){.peer = *peer, .fd = -1, .send_at_ns = BFD_NEVER, .batch_at_ns = BFD_NEVER};
-  session->detect.expires_at_ns = session->echo.detect.expires_at_ns = session->echo.send_at_ns = BFD_NEVER;
+  session->detect.expires_at_ns = BFD_NEVER;
+  session->echo.detect.expires_at_ns = BFD_NEVER;
+  session->echo.send_at_ns = BFD_NEVER;
 
   pthread_mutex_lock(&fast_path->lock);
   int result = set_origin(fast_path, session, origin);
   if (result == 0) {
-    result = session->id = ++fast_path->last_id;
+    fast_path->last_id++;
+    session->id = fast_path->last_id;
+    result = session->id;
     session->next = fast_path->sessions;
     fast_path->sessions = session;
     bfd_prepare_echo(fast_path, session); /* needed to loop back the peer's echo packets */
@@ -256,31 +263,40 @@ int bfd_configure(struct bfd_fast_path *fast_path, int32_t id, const struct bfd_
   pthread_mutex_lock(&fast_path->lock);
   bfd_detect_pause(fast_path); /* this thread may resume first, and is about to change the deadlines */
   struct bfd_session *session = bfd_find_session(fast_path, id);
-  if (session) apply(fast_path, session, config);
-  if (session) bfd_prepare_echo(fast_path, session); /* the interface may be known by now */
+  if (session) {
+    apply(fast_path, session, config);
+    bfd_prepare_echo(fast_path, session); /* the interface may be known by now */
+  }
 
   bfd_set_alarm(fast_path);
   pthread_mutex_unlock(&fast_path->lock);
   return session ? 0 : -ENOENT;
 }
 
+/* Returns 0 or -errno. On error, echo is disabled. */
+static int apply_echo(struct bfd_fast_path *fast_path, struct bfd_session *session,
+                      const struct bfd_echo_config *config) {
+  struct bfd_echo *echo = &session->echo;
+  uint64_t now = bfd_now_ns();
+  echo->generation = config->generation;
+  echo->interval_ns = config->interval_ns;
+
+  int error = 0;
+  if (config->interval_ns != 0) error = bfd_prepare_echo(fast_path, session);
+  if (error != 0) echo->interval_ns = 0;
+
+  bool is_enabled = echo->interval_ns != 0;
+  echo->detect.detect_ns = is_enabled ? config->detect_ns : 0;
+  bfd_restart_timer(&echo->detect, now);
+  echo->send_at_ns = is_enabled ? now : BFD_NEVER;
+  return error;
+}
+
 int bfd_configure_echo(struct bfd_fast_path *fast_path, int32_t id, const struct bfd_echo_config *config) {
   pthread_mutex_lock(&fast_path->lock);
-
   bfd_detect_pause(fast_path);
   struct bfd_session *session = bfd_find_session(fast_path, id);
-  int error = session ? 0 : -ENOENT;
-  if (session) {
-    struct bfd_echo *echo = &session->echo;
-    uint64_t now = bfd_now_ns();
-    echo->generation = config->generation;
-    echo->interval_ns = config->interval_ns;
-    if (config->interval_ns) error = bfd_prepare_echo(fast_path, session);
-    if (error != 0) echo->interval_ns = 0;
-    echo->detect.detect_ns = echo->interval_ns ? config->detect_ns : 0;
-    bfd_restart_timer(&echo->detect, now);
-    echo->send_at_ns = echo->interval_ns ? now : BFD_NEVER;
-  }
+  int error = session ? apply_echo(fast_path, session, config) : -ENOENT;
 
   bfd_set_alarm(fast_path);
   pthread_mutex_unlock(&fast_path->lock);

@@ -95,11 +95,16 @@ static int bind_to(int fd, const struct bfd_local *local) {
 
 int bfd_bind_udp(const struct bfd_local *local) {
   int fd = open_udp(local);
-  int error = fd < 0 ? fd : bind_to(fd, local);
-  if (error == 0) set_int(fd, SOL_SOCKET, SO_RCVBUF, RECEIVE_BYTES);
-  if (error == 0) return fd;
-  if (fd >= 0) close(fd);
-  return error;
+  if (fd < 0) return fd;
+
+  int error = bind_to(fd, local);
+  if (error != 0) {
+    close(fd);
+    return error;
+  }
+
+  set_int(fd, SOL_SOCKET, SO_RCVBUF, RECEIVE_BYTES);
+  return fd;
 }
 
 static bool is_port_in_use(const struct bfd_fast_path *fast_path, uint16_t port) {
@@ -109,24 +114,28 @@ static bool is_port_in_use(const struct bfd_fast_path *fast_path, uint16_t port)
 }
 
 int bfd_bind_source(struct bfd_fast_path *fast_path, struct bfd_session *session, const struct bfd_local *local) {
+  struct bfd_local candidate = *local;
+  int fd = open_udp(&candidate);
+  if (fd < 0) return fd;
+
   /* This socket only sends, so drop all input instead of letting it fill kernel memory. */
   struct sock_filter drop_all = BPF_STMT(BPF_RET | BPF_K, 0);
   struct sock_fprog filter = {.len = 1, .filter = &drop_all};
-  struct bfd_local at = *local;
-
-  int fd = open_udp(&at);
-  if (fd < 0) return fd;
-
   int error = setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) == 0 ? -EADDRINUSE : -errno;
+
+  /* Try each port, starting at a random one. `error` stays -EADDRINUSE until a port is free or a call fails. */
   uint32_t start = (uint32_t)bfd_random(&fast_path->random) % PORTS;
   for (uint32_t i = 0; i < PORTS && error == -EADDRINUSE; i++) {
-    at.at.port = (uint16_t)(FIRST_PORT + (start + i) % PORTS);
-    if (!is_port_in_use(fast_path, at.at.port)) error = bind_to(fd, &at);
+    candidate.at.port = (uint16_t)(FIRST_PORT + (start + i) % PORTS);
+    if (!is_port_in_use(fast_path, candidate.at.port)) error = bind_to(fd, &candidate);
+  }
+  if (error != 0) {
+    close(fd);
+    return error;
   }
 
-  if (error != 0) return close(fd), error;
   session->fd = fd;
-  session->port = at.at.port;
+  session->port = candidate.at.port;
   return 0;
 }
 
@@ -162,7 +171,8 @@ bool bfd_is_interface_deleted(struct bfd_fast_path *fast_path, int32_t id) {
 }
 
 int bfd_add_socket(struct bfd_fast_path *fast_path, struct bfd_socket *socket) {
-  socket->id = ++fast_path->last_id;
+  fast_path->last_id++;
+  socket->id = fast_path->last_id;
   struct epoll_event event = {.events = EPOLLIN, .data.u64 = (uint64_t)socket->id};
   if (epoll_ctl(fast_path->epoll, EPOLL_CTL_ADD, socket->fd, &event) != 0) return -errno;
 
