@@ -60,13 +60,16 @@ static long read_options(const uint8_t *at, const uint8_t *end, uint8_t type, co
 static long parse(const struct neighbor_frame *frame, const uint8_t **mac) {
   const uint8_t *bytes = frame->bytes;
   if (frame->len < OPTIONS || memcmp(bytes + ETH_TYPE, HEADER, 2) != 0) return -DROP_MALFORMED;
+
   size_t length = read16(bytes + IP_LENGTH);
   if (bytes[IP_VERSION] >> 4 != 6 || bytes[NEXT_HEADER] != ICMPV6) return -DROP_MALFORMED;
   if (length < OPTIONS - TYPE || length > frame->len - TYPE) return -DROP_MALFORMED;
   if (bytes[TYPE] != SOLICITATION && bytes[TYPE] != ADVERTISEMENT) return -DROP_MALFORMED;
   if (bytes[CODE] != 0 || bytes[TARGET] == MULTICAST) return -DROP_MALFORMED;
+
   if (bytes[HOP_LIMIT] != ON_LINK_HOP_LIMIT) return -DROP_HOP_LIMIT;
   if (sum(bytes, length) != 0xffff) return -DROP_CHECKSUM;
+
   uint8_t wanted = bytes[TYPE] == SOLICITATION ? SOURCE_ADDRESS : TARGET_ADDRESS;
   return read_options(bytes + OPTIONS, bytes + TYPE + length, wanted, mac);
 }
@@ -106,16 +109,20 @@ static void write_advertisement(uint8_t *out, const uint8_t *request, const uint
   bool probe = has_unspecified_source(request);
   memcpy(out + ETH_DST, probe ? ALL_NODES_MAC : to, MAC_BYTES);
   memcpy(out + ETH_SRC, mac, MAC_BYTES);
+
   memcpy(out + ETH_TYPE, HEADER, sizeof HEADER);
   memcpy(out + IP_SRC, request + TARGET, IPV6_BYTES);
   memcpy(out + IP_DST, probe ? ALL_NODES : request + IP_SRC, IPV6_BYTES);
+
   memset(out + TYPE, 0, TARGET - TYPE);
   out[TYPE] = ADVERTISEMENT;
   out[FLAGS] = probe ? FLAG_OVERRIDE : FLAG_SOLICITED | FLAG_OVERRIDE;
   memcpy(out + TARGET, request + TARGET, IPV6_BYTES);
+
   out[OPTIONS] = TARGET_ADDRESS;
   out[OPTIONS + 1] = 1;
   memcpy(out + OPTIONS + 2, mac, MAC_BYTES);
+
   uint16_t checksum = (uint16_t)~sum(out, NDP_REPLY_BYTES - TYPE);
   out[CHECKSUM] = (uint8_t)(checksum >> 8);
   out[CHECKSUM + 1] = (uint8_t)checksum;
@@ -127,10 +134,12 @@ long ndp_build_reply(const struct neighbor_table *table, const struct neighbor_i
   const uint8_t *mac = NULL;
   long malformed = parse(frame, &mac);
   if (malformed != 0) return malformed;
+
   if (bytes[TYPE] != SOLICITATION) return -DROP_OPERATION;
   if (has_invalid_source(bytes, mac)) return -DROP_SOURCE;
   if (!is_addressed_to_us(bytes, interface->mac)) return -DROP_DESTINATION;
   if (frame->other_host) return -DROP_MALFORMED; /* our MAC address, but tagged for a VLAN */
+
   long index = neighbor_find_on(table, bytes + TARGET, interface->ifindex);
   if (index >= 0) write_advertisement(out, bytes, interface->mac, mac ? mac : bytes + ETH_SRC);
   return index;
@@ -141,9 +150,11 @@ long ndp_find_conflict(const struct neighbor_table *table, const struct neighbor
   const uint8_t *bytes = frame->bytes;
   const uint8_t *option = NULL;
   if (frame->other_host || parse(frame, &option) != 0) return -DROP_MALFORMED;
+
   bool advertised = bytes[TYPE] == ADVERTISEMENT;
   if (advertised && bytes[IP_DST] == MULTICAST && (bytes[FLAGS] & FLAG_SOLICITED)) return -DROP_MALFORMED; /* §7.1.2 */
   if (!advertised && has_invalid_source(bytes, option)) return -DROP_SOURCE;
+
   *mac = option ? option : bytes + ETH_SRC;
   return neighbor_find_on(table, bytes + (advertised || has_unspecified_source(bytes) ? TARGET : IP_SRC),
                           interface->ifindex);

@@ -51,17 +51,21 @@ static void check_conflict(struct fast_path *fast_path, const struct interface *
   const uint8_t *mac = NULL;
   long index = ops->find_conflict(table, &interface->id, frame, &mac);
   if (index < 0) return;
+
   for (struct interface *own = fast_path->interfaces; own; own = own->next)
     if (memcmp(own->id.mac, mac, MAC_BYTES) == 0) return;
+
   if (fast_path->suspended) {
     fast_path->replaced = true;
     return;
   }
+
   if (fast_path_now_ns() - fast_path->conflicts_since_ns > SECOND_NS) {
     fast_path->conflicts_since_ns = fast_path_now_ns();
     fast_path->conflicts = 0;
   }
   if (fast_path->conflicts++ >= CONFLICTS_PER_SECOND) return;
+
   struct fast_path_event event = {
       .kind = FAST_PATH_CONFLICT, .key_bytes = ops->key_bytes, .ifindex = interface->id.ifindex};
   memcpy(event.key, table->keys + (size_t)index * ops->key_bytes, ops->key_bytes);
@@ -72,6 +76,7 @@ static void check_conflict(struct fast_path *fast_path, const struct interface *
 /* Records a broadcast or multicast request, and returns whether its sender has just sent another. */
 static bool is_repeated(struct fast_path *fast_path, const uint8_t *request) {
   if (!(request[0] & 1)) return false; /* a reply to unicast would keep the client from looking for another node */
+
   const uint8_t *mac = request + ETH_ALEN;
   uint64_t now = fast_path_now_ns();
   struct requester *entry = NULL;
@@ -82,6 +87,7 @@ static bool is_repeated(struct fast_path *fast_path, const uint8_t *request) {
     known = !expired && memcmp(one->mac, mac, ETH_ALEN) == 0;
     if (expired || known) entry = one;
   }
+
   if (!entry) return false;
   memcpy(entry->mac, mac, ETH_ALEN);
   entry->until_ns = now + REPEAT_WITHIN_NS;
@@ -98,16 +104,19 @@ static bool read_frame(struct fast_path *fast_path, struct interface *interface)
   if (len < 0 && errno == ENETDOWN)
     interface->went_down = true; /* cleared by the read; the kernel rebinds on link up */
   if (len < 0) return errno == EINTR;
+
   struct neighbor_frame frame = {bytes, (size_t)len, from.sll_pkttype == PACKET_OTHERHOST};
   struct claims *claims = &fast_path->claims[interface->protocol];
   struct reply reply = {.interface = interface};
   reply.index = PROTOCOL_OPS[interface->protocol].build_reply(&claims->table, &interface->id, &frame, reply.bytes);
+
   if (reply.index < 0)
     claims->drops[-reply.index]++;
   else if (fast_path->replies_len == FAST_PATH_QUEUED_REPLIES || (fast_path->passive && !is_repeated(fast_path, bytes)))
     claims->drops[DROP_SUSPENDED]++;
   else
     fast_path->replies[fast_path->replies_len++] = reply;
+
   check_conflict(fast_path, interface, &frame);
   return true;
 }
@@ -121,10 +130,12 @@ static void send_replies(struct fast_path *fast_path) {
       claims->drops[DROP_SUSPENDED]++;
       continue;
     }
+
     claims->counts[reply->index].requests++;
     if (packet_send(reply->interface->fd, reply->bytes, PROTOCOL_OPS[protocol].reply_bytes) == 0)
       claims->counts[reply->index].replies++;
   }
+
   fast_path->replies_len = 0;
 }
 
@@ -137,16 +148,20 @@ static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
   bool was_replaced = fast_path->replaced;
   fast_path->suspended = true;
   fast_path->replaced = false;
+
   for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next)
     for (int i = 0; i < DRAIN_LIMIT && read_frame(fast_path, interface); i++) continue;
+
   /* If every pause invalidated the pending confirmation, a process that stalls again and again would never get one. */
   if (!was_suspended || fast_path->replaced) {
     fast_path->pauses++;
     fast_path->paused_ms = paused_ns / 1000000;
   }
+
   fast_path->replaced |= was_replaced;
   for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next)
     fast_path->replaced |= packet_has_dropped(interface->fd);
+
   send_replies(fast_path);
 }
 
@@ -157,6 +172,7 @@ bool fast_path_check_suspended(struct fast_path *fast_path) {
     fast_path->last_run_ns = now;
     resume(fast_path, gap);
   }
+
   if (fast_path->reported != fast_path->pauses) {
     struct fast_path_event event = {
         .kind = FAST_PATH_SUSPENDED, .paused_ms = fast_path->paused_ms, .pause = fast_path->pauses};
@@ -189,6 +205,7 @@ static void serve(struct fast_path *fast_path, struct interface *interface) {
 static void rebind(struct fast_path *fast_path, uint64_t *last_ns) {
   if (fast_path->last_run_ns - *last_ns < SECOND_NS) return;
   *last_ns = fast_path->last_run_ns;
+
   for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
     if (!packet_is_unbound(interface->fd)) continue;
     if (packet_bind(interface->fd, PROTOCOL_OPS[interface->protocol].ethertype, interface->id.ifindex) == 0)
@@ -200,31 +217,40 @@ static void rebind(struct fast_path *fast_path, uint64_t *last_ns) {
 static void await_heartbeat(struct fast_path *fast_path) {
   uint64_t overdue_ns = fast_path->pause_ns > 0 ? heartbeat_overdue(&fast_path->heartbeat) : 0;
   if (overdue_ns == 0) return;
+
   fast_path->last_run_ns = fast_path_now_ns() - overdue_ns; /* treat the time since the last heartbeat as a pause */
   heartbeat_await(&fast_path->heartbeat, &fast_path->lock);
 }
 
 void *fast_path_run(void *argument) {
   struct fast_path *fast_path = argument;
-  /* Wake up four times per pause threshold, so that an idle link is not mistaken for a pause. Without one, block. */
+  /*
+   * Wake up four times per pause threshold, so that an idle link is not mistaken for a pause. If pause detection is
+   * disabled, wait without a timeout.
+   */
   int wait_ms = fast_path->pause_ns > 0 ? (int)(fast_path->pause_ns / 4 / 1000000) + 1 : -1;
   struct epoll_event events[MAX_EVENTS];
   uint64_t rebound_ns = 0;
+
   time_slice_shorten();
   for (bool stopping = false; !stopping;) {
     int ready = epoll_wait(fast_path->epoll, events, MAX_EVENTS, wait_ms);
+
     pthread_mutex_lock(&fast_path->lock);
     await_heartbeat(fast_path);
     fast_path_check_suspended(fast_path);
     fast_path->last_run_ns = fast_path_now_ns();
+
     for (int i = 0; i < ready; i++) {
       if (events[i].data.u64 == FAST_PATH_WAKE) continue;
       /* NULL if detached meanwhile. */
       struct interface *interface = fast_path_find_interface(fast_path, events[i].data.u64);
       if (interface) serve(fast_path, interface);
     }
+
     rebind(fast_path, &rebound_ns);
     report_links_down(fast_path);
+
     stopping = fast_path->stopping;
     pthread_mutex_unlock(&fast_path->lock);
   }

@@ -24,9 +24,11 @@ static void free_fast_path(struct fast_path *fast_path) {
     close(interface->fd);
     free(interface);
   }
+
   if (fast_path->epoll >= 0) close(fast_path->epoll);
   if (fast_path->wake >= 0) close(fast_path->wake);
   for (int i = 0; i < FAST_PATH_PROTOCOLS; i++) free_claims(&fast_path->claims[i]);
+
   heartbeat_destroy(&fast_path->heartbeat);
   pthread_mutex_destroy(&fast_path->lock);
   free(fast_path);
@@ -35,12 +37,14 @@ static void free_fast_path(struct fast_path *fast_path) {
 int fast_path_open(struct fast_path **out, uint32_t pause_ms, fast_path_report report, void *context) {
   struct fast_path *fast_path = calloc(1, sizeof *fast_path);
   if (!fast_path) return -ENOMEM;
+
   pthread_mutex_init(&fast_path->lock, NULL);
   heartbeat_init(&fast_path->heartbeat);
   fast_path->pause_ns = (uint64_t)pause_ms * 1000000;
   fast_path->last_run_ns = fast_path_now_ns();
   fast_path->report = report;
   fast_path->context = context;
+
   fast_path->epoll = epoll_create1(EPOLL_CLOEXEC);
   fast_path->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   struct epoll_event event = {.events = EPOLLIN, .data.u64 = FAST_PATH_WAKE};
@@ -48,8 +52,10 @@ int fast_path_open(struct fast_path **out, uint32_t pause_ms, fast_path_report r
   if (fast_path->epoll < 0 || fast_path->wake < 0 ||
       epoll_ctl(fast_path->epoll, EPOLL_CTL_ADD, fast_path->wake, &event) != 0)
     error = -errno;
+
   if (error == 0) error = packet_permitted();
   if (error == 0) error = thread_start(&fast_path->thread, "l2-fast-path", fast_path_run, fast_path);
+
   if (error == 0)
     *out = fast_path;
   else
@@ -68,6 +74,7 @@ void fast_path_close(struct fast_path *fast_path) {
   fast_path->stopping = true;
   heartbeat_reset(&fast_path->heartbeat, 0); /* the thread may be waiting for a heartbeat */
   pthread_mutex_unlock(&fast_path->lock);
+
   eventfd_write(fast_path->wake, 1);
   pthread_join(fast_path->thread, NULL);
   free_fast_path(fast_path);
@@ -77,13 +84,16 @@ int fast_path_attach(struct fast_path *fast_path, enum fast_path_protocol protoc
                      const packet_filter *filter) {
   struct interface *interface = malloc(sizeof *interface);
   if (!interface) return -ENOMEM;
+
   int fd = packet_open(PROTOCOL_OPS[protocol].ethertype, id->ifindex, filter);
   if (fd < 0) {
     free(interface);
     return fd;
   }
+
   *interface = (struct interface){.id = *id, .protocol = protocol, .fd = fd};
   struct epoll_event event = {.events = EPOLLIN, .data.u64 = fast_path_epoll_tag(protocol, id->ifindex)};
+
   pthread_mutex_lock(&fast_path->lock);
   int error = fast_path_find_interface(fast_path, event.data.u64) ? -EEXIST : 0;
   if (error == 0 && epoll_ctl(fast_path->epoll, EPOLL_CTL_ADD, fd, &event) != 0) error = -errno;
@@ -92,6 +102,7 @@ int fast_path_attach(struct fast_path *fast_path, enum fast_path_protocol protoc
     fast_path->interfaces = interface;
   }
   pthread_mutex_unlock(&fast_path->lock);
+
   if (error == 0) return 0;
   close(fd);
   free(interface);
@@ -102,6 +113,7 @@ int fast_path_detach(struct fast_path *fast_path, enum fast_path_protocol protoc
   pthread_mutex_lock(&fast_path->lock);
   struct interface **at = &fast_path->interfaces;
   while (*at && ((*at)->protocol != protocol || (*at)->id.ifindex != ifindex)) at = &(*at)->next;
+
   struct interface *interface = *at;
   int fd = interface ? interface->fd : -ENODEV;
   if (interface) {
@@ -109,6 +121,7 @@ int fast_path_detach(struct fast_path *fast_path, enum fast_path_protocol protoc
     epoll_ctl(fast_path->epoll, EPOLL_CTL_DEL, fd, NULL);
   }
   pthread_mutex_unlock(&fast_path->lock);
+
   free(interface);
   return fd;
 }
@@ -135,6 +148,7 @@ static void copy_counts(const struct claims *from, const struct neighbor_table *
   }
 }
 
+/* Copies bytes to `*at`, advances `*at` past them, and returns the start of the copy. */
 static void *copy_to(uint8_t **at, const void *from, size_t bytes) {
   void *start = *at;
   if (bytes > 0) memcpy(start, from, bytes);
@@ -151,6 +165,7 @@ int fast_path_swap(struct fast_path *fast_path, enum fast_path_protocol protocol
   struct neighbor_table copy = *table;
   copy.key_bytes = PROTOCOL_OPS[protocol].key_bytes;
   if (!neighbor_table_valid(&copy)) return -EINVAL;
+
   size_t numbers = copy.len * sizeof(uint32_t);
   size_t indexes = copy.ifindexes_len * sizeof(int32_t);
   uint8_t *memory = malloc(copy.len * copy.key_bytes + 2 * numbers + indexes + 1);
@@ -160,10 +175,12 @@ int fast_path_swap(struct fast_path *fast_path, enum fast_path_protocol protocol
     free(counts);
     return -ENOMEM;
   }
+
   copy.keys = copy_to(&memory, table->keys, copy.len * copy.key_bytes); /* a multiple of 4, so the rest is aligned */
   copy.firsts = copy_to(&memory, table->firsts, numbers);
   copy.counts = copy_to(&memory, table->counts, numbers);
   copy.ifindexes = copy_to(&memory, table->ifindexes, indexes);
+
   pthread_mutex_lock(&fast_path->lock);
   copy_counts(claims, &copy, counts);
   free_claims(claims);

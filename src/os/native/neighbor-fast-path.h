@@ -76,8 +76,10 @@ void fast_path_confirm(struct fast_path *fast_path, uint64_t pause);
 /* Turns passive mode on or off. `setPassive` in src/net/neighbor-fast-path.ts defines it. */
 void fast_path_set_passive(struct fast_path *fast_path, bool passive);
 
-/* Copies the counters of the first `len` addresses, in the order of the table, and the protocol's drops. Returns the
- * number of addresses. */
+/*
+ * Copies the counters of the first `len` addresses, in the order of the table, and the protocol's drops. Returns the
+ * number of addresses.
+ */
 size_t fast_path_read(struct fast_path *fast_path, enum fast_path_protocol protocol, struct fast_path_count *counts,
                       size_t len, uint64_t drops[NEIGHBOR_DROPS]);
 

@@ -27,6 +27,7 @@ long neighbor_find(const struct neighbor_table *table, const uint8_t *key) {
     else
       high = middle;
   }
+
   return low < table->len && neighbor_compare(table, low, key) == 0 ? (long)low : -1;
 }
 
@@ -34,6 +35,7 @@ long neighbor_find_on(const struct neighbor_table *table, const uint8_t *key, in
   long index = neighbor_find(table, key);
   if (index < 0) return -DROP_NOT_ANNOUNCED;
   if (table->firsts[index] == NEIGHBOR_ALL_INTERFACES) return index;
+
   const int32_t *at = table->ifindexes + table->firsts[index];
   for (uint32_t i = 0; i < table->counts[index]; i++)
     if (at[i] == ifindex) return index;
