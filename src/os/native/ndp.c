@@ -3,10 +3,26 @@
 
 #include <string.h>
 
-enum { ETH_DST = 0, ETH_SRC = 6, ETH_TYPE = 12, IP_VERSION = 14, IP_LENGTH = 18, NEXT_HEADER = 20, HOP_LIMIT = 21 };
+/* Offsets of the Ethernet and IPv6 fields in a frame. */
+enum {
+  ETH_DST = 0,
+  ETH_SRC = 6,
+  ETH_TYPE = 12,
+  IP_VERSION = 14,
+  IP_LENGTH = 18,
+  NEXT_HEADER = 20,
+  HOP_LIMIT = 21,
+  IP_SRC = 22,
+  IP_DST = 38
+};
 
-enum { IP_SRC = 22, IP_DST = 38, TYPE = 54, CODE = 55, CHECKSUM = 56, FLAGS = 58, TARGET = 62, OPTIONS = 78 };
+/* Offsets of the ICMPv6 fields in a frame. */
+enum { TYPE = 54, CODE = 55, CHECKSUM = 56, FLAGS = 58, TARGET = 62, OPTIONS = 78 };
 
+/* Offsets in an option. */
+enum { OPTION_TYPE = 0, OPTION_LENGTH = 1, OPTION_VALUE = 2 };
+
+/* Values of those fields. */
 enum { ICMPV6 = 58, SOLICITATION = 135, ADVERTISEMENT = 136, SOURCE_ADDRESS = 1, TARGET_ADDRESS = 2 };
 
 enum { FLAG_SOLICITED = 0x40, FLAG_OVERRIDE = 0x20, MULTICAST = 0xff, OPTION_UNIT = 8, ON_LINK_HOP_LIMIT = 255 };
@@ -23,6 +39,10 @@ static const uint8_t HEADER[10] = {0x86, 0xdd, 0x60, 0, 0, 0, 0, NDP_REPLY_BYTES
 
 static uint16_t read16(const uint8_t *at) {
   return (uint16_t)(at[0] << 8 | at[1]);
+}
+
+static bool is_multicast_mac(const uint8_t *mac) {
+  return (mac[0] & 1) != 0;
 }
 
 /*
@@ -43,12 +63,16 @@ static long read_options(const uint8_t *at, const uint8_t *end, uint8_t type, co
   *mac = NULL;
   while (at < end) {
     size_t left = (size_t)(end - at);
-    if (left < OPTION_UNIT || at[1] == 0 || at[1] * (size_t)OPTION_UNIT > left) return -DROP_OPTION;
-    if (at[0] == type && !*mac) {
-      if (at[1] != 1 || (at[2] & 1) != 0) return -DROP_OPTION; /* must be a 6-byte unicast address */
-      *mac = at + 2;
+    if (left < OPTION_UNIT) return -DROP_OPTION;
+    size_t option_bytes = at[OPTION_LENGTH] * (size_t)OPTION_UNIT;
+    if (option_bytes == 0 || option_bytes > left) return -DROP_OPTION;
+
+    if (at[OPTION_TYPE] == type && !*mac) {
+      /* The value must be a 6-byte unicast address. */
+      if (option_bytes != OPTION_UNIT || is_multicast_mac(at + OPTION_VALUE)) return -DROP_OPTION;
+      *mac = at + OPTION_VALUE;
     }
-    at += at[1] * (size_t)OPTION_UNIT;
+    at += option_bytes;
   }
   return 0;
 }
@@ -80,7 +104,8 @@ static bool has_unspecified_source(const uint8_t *bytes) {
 
 /* Returns whether the source is invalid: multicast, or unspecified with a link-layer address (RFC 4861 §7.1.1). */
 static bool has_invalid_source(const uint8_t *request, const uint8_t *mac) {
-  return request[IP_SRC] == MULTICAST || (request[ETH_SRC] & 1) != 0 || (has_unspecified_source(request) && mac);
+  if (request[IP_SRC] == MULTICAST || is_multicast_mac(request + ETH_SRC)) return true;
+  return has_unspecified_source(request) && mac != NULL;
 }
 
 static bool is_to_solicited_node_group(const uint8_t *bytes) {
@@ -93,11 +118,14 @@ static bool is_to_solicited_node_group(const uint8_t *bytes) {
  * convert multicast to our unicast MAC. Only a sender with an address may solicit the target directly (§7.1.1).
  */
 static bool is_addressed_to_us(const uint8_t *bytes, const uint8_t *mac) {
-  bool group = is_to_solicited_node_group(bytes);
-  if (!group && (has_unspecified_source(bytes) || memcmp(bytes + IP_DST, bytes + TARGET, IPV6_BYTES) != 0))
-    return false;
+  bool is_to_group = is_to_solicited_node_group(bytes);
+  if (!is_to_group) {
+    if (has_unspecified_source(bytes)) return false;
+    if (memcmp(bytes + IP_DST, bytes + TARGET, IPV6_BYTES) != 0) return false;
+  }
+
   if (memcmp(bytes + ETH_DST, mac, MAC_BYTES) == 0) return true;
-  return group && memcmp(bytes + ETH_DST, GROUP_MAC, sizeof GROUP_MAC) == 0 &&
+  return is_to_group && memcmp(bytes + ETH_DST, GROUP_MAC, sizeof GROUP_MAC) == 0 &&
          memcmp(bytes + ETH_DST + sizeof GROUP_MAC, bytes + TARGET + sizeof GROUP, GROUP_SUFFIX_BYTES) == 0;
 }
 
@@ -119,9 +147,9 @@ static void write_advertisement(uint8_t *out, const uint8_t *request, const uint
   out[FLAGS] = probe ? FLAG_OVERRIDE : FLAG_SOLICITED | FLAG_OVERRIDE;
   memcpy(out + TARGET, request + TARGET, IPV6_BYTES);
 
-  out[OPTIONS] = TARGET_ADDRESS;
-  out[OPTIONS + 1] = 1;
-  memcpy(out + OPTIONS + 2, mac, MAC_BYTES);
+  out[OPTIONS + OPTION_TYPE] = TARGET_ADDRESS;
+  out[OPTIONS + OPTION_LENGTH] = 1;
+  memcpy(out + OPTIONS + OPTION_VALUE, mac, MAC_BYTES);
 
   uint16_t checksum = (uint16_t)~sum(out, NDP_REPLY_BYTES - TYPE);
   out[CHECKSUM] = (uint8_t)(checksum >> 8);
@@ -156,6 +184,7 @@ long ndp_find_conflict(const struct neighbor_table *table, const struct neighbor
   if (!advertised && has_invalid_source(bytes, option)) return -DROP_SOURCE;
 
   *mac = option ? option : bytes + ETH_SRC;
-  return neighbor_find_on(table, bytes + (advertised || has_unspecified_source(bytes) ? TARGET : IP_SRC),
-                          interface->ifindex);
+  bool claims_target = advertised || has_unspecified_source(bytes);
+  const uint8_t *claimed_address = bytes + (claims_target ? TARGET : IP_SRC);
+  return neighbor_find_on(table, claimed_address, interface->ifindex);
 }

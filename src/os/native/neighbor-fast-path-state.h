@@ -52,7 +52,8 @@ struct claims {
 /* A host whose next request counts as a repetition between the given times. */
 struct requester {
   uint8_t mac[MAC_BYTES];
-  uint64_t from_ns, until_ns;
+  uint64_t from_ns;
+  uint64_t until_ns;
 };
 
 struct fast_path {

@@ -20,8 +20,8 @@
 #define CONFLICTS_PER_SECOND 10 /* limits how often a flood can wake JavaScript */
 #define SECOND_NS 1000000000ull
 #define REPEAT_WITHIN_NS 1500000000ull /* hosts repeat an unanswered request after 1 s (RFC 4861 §10) */
-#define REPEAT_AFTER_NS \
-  150000000ull /* a host that asks sooner, as while it flushes its cache, has not waited for a reply */
+/* A host that asks again sooner than this, for example while it flushes its cache, has not waited for a reply. */
+#define REPEAT_AFTER_NS 150000000ull
 #define FRAME_BYTES 1514 /* longer frames are truncated: malformed for NDP, lost padding for ARP */
 
 const struct protocol_ops PROTOCOL_OPS[FAST_PATH_PROTOCOLS] = {
@@ -44,16 +44,20 @@ struct interface *fast_path_find_interface(struct fast_path *fast_path, uint64_t
   return NULL;
 }
 
-static void check_conflict(struct fast_path *fast_path, const struct interface *interface,
-                           const struct neighbor_frame *frame) {
+static bool is_local_mac(const struct fast_path *fast_path, const uint8_t *mac) {
+  for (const struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
+    if (memcmp(interface->id.mac, mac, MAC_BYTES) == 0) return true;
+  }
+  return false;
+}
+
+static void detect_conflict(struct fast_path *fast_path, const struct interface *interface,
+                            const struct neighbor_frame *frame) {
   const struct protocol_ops *ops = &PROTOCOL_OPS[interface->protocol];
   const struct neighbor_table *table = &fast_path->claims[interface->protocol].table;
   const uint8_t *mac = NULL;
   long index = ops->find_conflict(table, &interface->id, frame, &mac);
-  if (index < 0) return;
-
-  for (struct interface *own = fast_path->interfaces; own; own = own->next)
-    if (memcmp(own->id.mac, mac, MAC_BYTES) == 0) return;
+  if (index < 0 || is_local_mac(fast_path, mac)) return;
 
   if (fast_path->suspended) {
     fast_path->replaced = true;
@@ -64,7 +68,8 @@ static void check_conflict(struct fast_path *fast_path, const struct interface *
     fast_path->conflicts_since_ns = fast_path_now_ns();
     fast_path->conflicts = 0;
   }
-  if (fast_path->conflicts++ >= CONFLICTS_PER_SECOND) return;
+  fast_path->conflicts++;
+  if (fast_path->conflicts > CONFLICTS_PER_SECOND) return;
 
   struct fast_path_event event = {
       .kind = FAST_PATH_CONFLICT, .key_bytes = ops->key_bytes, .ifindex = interface->id.ifindex};
@@ -74,25 +79,42 @@ static void check_conflict(struct fast_path *fast_path, const struct interface *
 }
 
 /* Records a broadcast or multicast request, and returns whether its sender has just sent another. */
-static bool is_repeated(struct fast_path *fast_path, const uint8_t *request) {
-  if (!(request[0] & 1)) return false; /* a reply to unicast would keep the client from looking for another node */
+static bool record_request(struct fast_path *fast_path, const uint8_t *request) {
+  /* A reply to a unicast request would keep the client from looking for another node. */
+  bool is_unicast = (request[0] & 1) == 0;
+  if (is_unicast) return false;
 
+  /* Find the sender's entry, or else an expired entry to reuse. */
   const uint8_t *mac = request + ETH_ALEN;
   uint64_t now = fast_path_now_ns();
   struct requester *entry = NULL;
   bool known = false;
   for (size_t i = 0; i < FAST_PATH_REQUESTERS && !known; i++) {
-    struct requester *one = &fast_path->requesters[i];
-    bool expired = one->until_ns < now;
-    known = !expired && memcmp(one->mac, mac, ETH_ALEN) == 0;
-    if (expired || known) entry = one;
+    struct requester *candidate = &fast_path->requesters[i];
+    bool expired = candidate->until_ns < now;
+    known = !expired && memcmp(candidate->mac, mac, ETH_ALEN) == 0;
+    if (expired || known) entry = candidate;
   }
 
   if (!entry) return false;
+
   memcpy(entry->mac, mac, ETH_ALEN);
   entry->until_ns = now + REPEAT_WITHIN_NS;
   if (!known) entry->from_ns = now + REPEAT_AFTER_NS;
   return now >= entry->from_ns;
+}
+
+/* Queues a reply, unless the queue is full. In passive mode, only a repeated request is answered. */
+static bool queue_reply(struct fast_path *fast_path, const struct reply *reply, const uint8_t *request) {
+  if (fast_path->replies_len == FAST_PATH_QUEUED_REPLIES) return false;
+  if (fast_path->passive) {
+    bool is_repeated = record_request(fast_path, request);
+    if (!is_repeated) return false;
+  }
+
+  fast_path->replies[fast_path->replies_len] = *reply;
+  fast_path->replies_len++;
+  return true;
 }
 
 /* Reads one frame, and queues the reply for `send_replies`. Returns false if the socket is empty. */
@@ -101,23 +123,24 @@ static bool read_frame(struct fast_path *fast_path, struct interface *interface)
   struct sockaddr_ll from = {0};
   socklen_t from_len = sizeof from;
   ssize_t len = recvfrom(interface->fd, bytes, sizeof bytes, MSG_DONTWAIT, (struct sockaddr *)&from, &from_len);
-  if (len < 0 && errno == ENETDOWN)
-    interface->went_down = true; /* cleared by the read; the kernel rebinds on link up */
-  if (len < 0) return errno == EINTR;
+  if (len < 0) {
+    /* The read clears this error, and the kernel rebinds the socket when the link comes up. */
+    if (errno == ENETDOWN) interface->went_down = true;
+    return errno == EINTR;
+  }
 
   struct neighbor_frame frame = {bytes, (size_t)len, from.sll_pkttype == PACKET_OTHERHOST};
   struct claims *claims = &fast_path->claims[interface->protocol];
   struct reply reply = {.interface = interface};
   reply.index = PROTOCOL_OPS[interface->protocol].build_reply(&claims->table, &interface->id, &frame, reply.bytes);
 
-  if (reply.index < 0)
+  if (reply.index < 0) {
     claims->drops[-reply.index]++;
-  else if (fast_path->replies_len == FAST_PATH_QUEUED_REPLIES || (fast_path->passive && !is_repeated(fast_path, bytes)))
+  } else if (!queue_reply(fast_path, &reply, bytes)) {
     claims->drops[DROP_SUSPENDED]++;
-  else
-    fast_path->replies[fast_path->replies_len++] = reply;
+  }
 
-  check_conflict(fast_path, interface, &frame);
+  detect_conflict(fast_path, interface, &frame);
   return true;
 }
 
@@ -139,9 +162,16 @@ static void send_replies(struct fast_path *fast_path) {
   fast_path->replies_len = 0;
 }
 
+static void drain(struct fast_path *fast_path, struct interface *interface) {
+  for (int i = 0; i < DRAIN_LIMIT; i++) {
+    if (!read_frame(fast_path, interface)) return;
+  }
+}
+
 /*
- * Reads all frames that arrived during a pause before it answers any: a late reply would take a client back from a
- * successor, whose gratuitous packets are further back in the queue. If the queue has overflowed, they may be lost.
+ * Reads all frames that arrived during a pause before it answers any. A late reply would take a client back from a
+ * successor, whose gratuitous packets are further back in the queue. If the queue has overflowed, those packets may be
+ * lost.
  */
 static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
   bool was_suspended = fast_path->suspended;
@@ -150,7 +180,7 @@ static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
   fast_path->replaced = false;
 
   for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next)
-    for (int i = 0; i < DRAIN_LIMIT && read_frame(fast_path, interface); i++) continue;
+    drain(fast_path, interface);
 
   /* If every pause invalidated the pending confirmation, a process that stalls again and again would never get one. */
   if (!was_suspended || fast_path->replaced) {
@@ -190,7 +220,8 @@ static void report_links_down(struct fast_path *fast_path) {
 }
 
 static void serve(struct fast_path *fast_path, struct interface *interface) {
-  for (int i = 0; i < BATCH && read_frame(fast_path, interface); i++) {
+  for (int i = 0; i < BATCH; i++) {
+    if (!read_frame(fast_path, interface)) return;
     fast_path_check_suspended(fast_path);
     fast_path->last_run_ns = fast_path_now_ns();
     send_replies(fast_path);
@@ -233,7 +264,8 @@ void *fast_path_run(void *argument) {
   uint64_t rebound_ns = 0;
 
   time_slice_shorten();
-  for (bool stopping = false; !stopping;) {
+  bool stopping = false;
+  while (!stopping) {
     int ready = epoll_wait(fast_path->epoll, events, MAX_EVENTS, wait_ms);
 
     pthread_mutex_lock(&fast_path->lock);

@@ -47,20 +47,20 @@ int fast_path_open(struct fast_path **out, uint32_t pause_ms, fast_path_report r
 
   fast_path->epoll = epoll_create1(EPOLL_CLOEXEC);
   fast_path->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+
   struct epoll_event event = {.events = EPOLLIN, .data.u64 = FAST_PATH_WAKE};
   int error = 0;
-  if (fast_path->epoll < 0 || fast_path->wake < 0 ||
-      epoll_ctl(fast_path->epoll, EPOLL_CTL_ADD, fast_path->wake, &event) != 0)
-    error = -errno;
-
+  if (fast_path->epoll < 0 || fast_path->wake < 0) error = -errno;
+  if (error == 0 && epoll_ctl(fast_path->epoll, EPOLL_CTL_ADD, fast_path->wake, &event) != 0) error = -errno;
   if (error == 0) error = packet_permitted();
   if (error == 0) error = thread_start(&fast_path->thread, "l2-fast-path", fast_path_run, fast_path);
-
-  if (error == 0)
-    *out = fast_path;
-  else
+  if (error != 0) {
     free_fast_path(fast_path);
-  return error;
+    return error;
+  }
+
+  *out = fast_path;
+  return 0;
 }
 
 void fast_path_heartbeat(struct fast_path *fast_path, uint32_t within_ms) {
@@ -137,14 +137,19 @@ int fast_path_set_filter(struct fast_path *fast_path, enum fast_path_protocol pr
 
 /* Copies the counters of the addresses that are in both tables. Both are sorted, so one merge pass suffices. */
 static void copy_counts(const struct claims *from, const struct neighbor_table *table, struct fast_path_count *counts) {
-  for (size_t i = 0, j = 0; i < table->len && j < from->table.len;) {
-    int order = neighbor_compare(table, i, from->table.keys + j * table->key_bytes);
-    if (order == 0)
-      counts[i++] = from->counts[j++];
-    else if (order < 0)
-      i++;
-    else
-      j++;
+  size_t new_index = 0;
+  size_t old_index = 0;
+  while (new_index < table->len && old_index < from->table.len) {
+    int order = neighbor_compare(table, new_index, from->table.keys + old_index * table->key_bytes);
+    if (order == 0) {
+      counts[new_index] = from->counts[old_index];
+      new_index++;
+      old_index++;
+    } else if (order < 0) {
+      new_index++;
+    } else {
+      old_index++;
+    }
   }
 }
 
@@ -166,9 +171,11 @@ int fast_path_swap(struct fast_path *fast_path, enum fast_path_protocol protocol
   copy.key_bytes = PROTOCOL_OPS[protocol].key_bytes;
   if (!neighbor_table_valid(&copy)) return -EINVAL;
 
-  size_t numbers = copy.len * sizeof(uint32_t);
-  size_t indexes = copy.ifindexes_len * sizeof(int32_t);
-  uint8_t *memory = malloc(copy.len * copy.key_bytes + 2 * numbers + indexes + 1);
+  /* The additional byte and counter keep both allocations non-empty, so that NULL always means failure. */
+  size_t keys_bytes = copy.len * copy.key_bytes;
+  size_t column_bytes = copy.len * sizeof(uint32_t); /* of `firsts`, and of `counts` */
+  size_t ifindexes_bytes = copy.ifindexes_len * sizeof(int32_t);
+  uint8_t *memory = malloc(keys_bytes + 2 * column_bytes + ifindexes_bytes + 1);
   struct fast_path_count *counts = calloc(copy.len + 1, sizeof *counts);
   if (!memory || !counts) {
     free(memory);
@@ -176,10 +183,10 @@ int fast_path_swap(struct fast_path *fast_path, enum fast_path_protocol protocol
     return -ENOMEM;
   }
 
-  copy.keys = copy_to(&memory, table->keys, copy.len * copy.key_bytes); /* a multiple of 4, so the rest is aligned */
-  copy.firsts = copy_to(&memory, table->firsts, numbers);
-  copy.counts = copy_to(&memory, table->counts, numbers);
-  copy.ifindexes = copy_to(&memory, table->ifindexes, indexes);
+  copy.keys = copy_to(&memory, table->keys, keys_bytes); /* a multiple of 4, so the rest is aligned */
+  copy.firsts = copy_to(&memory, table->firsts, column_bytes);
+  copy.counts = copy_to(&memory, table->counts, column_bytes);
+  copy.ifindexes = copy_to(&memory, table->ifindexes, ifindexes_bytes);
 
   pthread_mutex_lock(&fast_path->lock);
   copy_counts(claims, &copy, counts);
@@ -205,7 +212,10 @@ int fast_path_send(struct fast_path *fast_path, enum fast_path_protocol protocol
 void fast_path_confirm(struct fast_path *fast_path, uint64_t pause) {
   pthread_mutex_lock(&fast_path->lock);
   fast_path_check_suspended(fast_path); /* this thread may be the first to resume after another pause */
-  if (pause == fast_path->pauses) fast_path->suspended = fast_path->replaced = false;
+  if (pause == fast_path->pauses) {
+    fast_path->suspended = false;
+    fast_path->replaced = false;
+  }
   pthread_mutex_unlock(&fast_path->lock);
 }
 
