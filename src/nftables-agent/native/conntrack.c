@@ -14,6 +14,7 @@ static bool has_status(struct span attributes, uint32_t bits) {
   struct span value = nft_find(attributes, CTA_STATUS);
   uint32_t status;
   if (value.length != sizeof status) return false;
+
   memcpy(&status, value.bytes, sizeof status);
   return (be32toh(status) & bits) == bits;
 }
@@ -48,6 +49,7 @@ static const struct list_entry *find_entry(struct span attributes, const struct 
   struct tuple original;
   if (!has_status(attributes, IPS_SEEN_REPLY) || !can_carry_data(attributes)) return NULL;
   if (!parse_tuple(attributes, CTA_TUPLE_ORIG, &original)) return NULL;
+
   struct key key = {.type = type};
   memcpy(key.address, original.destination, sizeof key.address);
   memcpy(key.port, original.destination_port, sizeof key.port);
@@ -63,6 +65,7 @@ bool conntrack_has_stale_target(struct span attributes, const struct list *list,
   const struct list_entry *entry = find_entry(attributes, list, CONTROL_PLANE_PORT);
   if (!entry || !parse_tuple(attributes, CTA_TUPLE_ORIG, original) || !parse_tuple(attributes, CTA_TUPLE_REPLY, reply))
     return false;
+
   return memcmp(reply->source, entry->desired.targets[0], sizeof reply->source) != 0 ||
          memcmp(reply->source_port, entry->desired.targets[1], sizeof reply->source_port) != 0;
 }

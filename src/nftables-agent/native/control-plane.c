@@ -76,10 +76,11 @@ static void add_entry_chain(const struct family *family, const char *chain, uint
 }
 
 /*
- * NAT applies only to new connections. One that this node opened before it had these rules, as its kubelet always does,
- * still goes to the owner. It would hang once this node became the owner, because a node does not answer its own ARP
- * requests. reset.c closes such connections at once if it can, and this rule ends the others when they next send.
- * A packet that conntrack finds invalid is not translated either, but must not end its connection.
+ * NAT applies only to new connections. A connection that this node opened before it had these rules, as its kubelet
+ * always does, still goes to the owner of the VIP. That connection would hang once this node became the owner, because
+ * a node does not answer its own ARP requests. reset.c closes such connections at once if it can, and this rule ends
+ * the others when they next send. A packet that conntrack finds invalid is not translated either, but must not end its
+ * connection.
  */
 static void reset_untranslated(const struct family *family) {
   add_hook(UNTRANSLATED, "filter", NF_INET_LOCAL_OUT, AFTER_NAT_PRIORITY);
@@ -106,6 +107,7 @@ static size_t list_sets(const struct family *family, struct entry_set sets[MAX_E
   const struct entry_set address = {.type = CONTROL_PLANE_ADDRESS};
   const struct entry_set port = {.type = CONTROL_PLANE_PORT, .has_port = true, .value_has_port = true};
   const struct entry_set proxy_port = {.type = CONTROL_PLANE_PROXY_PORT, .has_port = true};
+
   size_t count = 0;
   sets[count++] = name_entry_set(address, ADDRESSES, FIELD_LISTED);
   sets[count++] = name_entry_set(address, PING_TARGETS, FIELD_TARGET(0));

@@ -19,6 +19,7 @@
 static int netlink_open(int protocol, int flags, uint32_t groups) {
   int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | flags, protocol);
   if (fd < 0) return -errno;
+
   struct sockaddr_nl address = {.nl_family = AF_NETLINK, .nl_groups = groups};
   if (bind(fd, (struct sockaddr *)&address, sizeof address) == 0) return fd;
   int error = -errno;
@@ -67,6 +68,7 @@ static int is_direct_route(const struct nlmsghdr *message) {
   if (message->nlmsg_len < NLMSG_SPACE(sizeof(struct rtmsg))) return 0;
   const struct rtmsg *route = NLMSG_DATA(message);
   if (route->rtm_type != RTN_UNICAST || (route->rtm_flags & RTM_F_CLONED)) return 0;
+
   int left = (int)RTM_PAYLOAD(message);
   for (const struct rtattr *at = RTM_RTA(route); RTA_OK(at, left); at = RTA_NEXT(at, left)) {
     int type = at->rta_type & NLA_TYPE_MASK;
@@ -116,11 +118,13 @@ static int copy_messages(const uint8_t *datagram, int left, struct run *run, uin
   uint8_t *grown = realloc(*out, *out_len + (size_t)left + NLMSG_ALIGNTO);
   if (!grown) return -ENOMEM;
   *out = grown;
+
   for (const struct nlmsghdr *at = (const void *)datagram; NLMSG_OK(at, left); at = NLMSG_NEXT(at, left)) {
     if (at->nlmsg_type == NLMSG_DONE) return dump_result(at);
     if (at->nlmsg_type == NLMSG_ERROR) return ((const struct nlmsgerr *)NLMSG_DATA(at))->error;
     if ((at->nlmsg_type == RTM_NEWROUTE || at->nlmsg_type == RTM_NEWRULE) && ++run->routes > MAX_ROUTES) return -E2BIG;
     if (!is_wanted(at, run)) continue;
+
     memcpy(*out + *out_len, at, at->nlmsg_len);
     *out_len += NLMSG_ALIGN(at->nlmsg_len);
     if (!(at->nlmsg_flags & NLM_F_MULTI)) return 1; /* a request that is not a dump has only one reply */
@@ -131,6 +135,7 @@ static int copy_messages(const uint8_t *datagram, int left, struct run *run, uin
 static int read_replies(int fd, int protocol, uint8_t **out, size_t *len) {
   uint8_t *datagram = malloc(READ_BYTES);
   if (!datagram) return -ENOMEM;
+
   struct run run = {.protocol = protocol};
   int state = 0;
   while (state == 0) {
@@ -138,6 +143,7 @@ static int read_replies(int fd, int protocol, uint8_t **out, size_t *len) {
     if (got < 0 && errno == EINTR) continue;
     state = got < 0 ? -errno : copy_messages(datagram, (int)got, &run, out, len);
   }
+
   free(datagram);
   return state < 0 ? state : 0;
 }
@@ -145,13 +151,16 @@ static int read_replies(int fd, int protocol, uint8_t **out, size_t *len) {
 int netlink_dump_links(uint8_t **out, size_t *len) {
   *out = NULL;
   *len = 0;
+
   int fd = netlink_open(NETLINK_ROUTE, 0, 0);
   if (fd < 0) return fd;
+
   int error = request_links(fd);
   if (error == 0) error = read_replies(fd, NETLINK_ROUTE, out, len);
   if (error == 0) error = request_addresses(fd);
   if (error == 0) error = read_replies(fd, NETLINK_ROUTE, out, len);
   close(fd);
+
   if (error == 0) return 0;
   free(*out);
   *out = NULL;
@@ -161,13 +170,16 @@ int netlink_dump_links(uint8_t **out, size_t *len) {
 int netlink_request(int protocol, const uint8_t *request, size_t request_len, uint8_t **out, size_t *len) {
   *out = NULL;
   *len = 0;
+
   int fd = netlink_open(protocol, 0, 0);
   if (fd < 0) return fd;
+
   /* Makes the kernel apply the filter in the header of a dump request. Kernels before 4.20 send everything. */
   int on = 1;
   if (protocol == NETLINK_ROUTE) setsockopt(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, &on, sizeof on);
   int error = send(fd, request, request_len, 0) < 0 ? -errno : read_replies(fd, protocol, out, len);
   close(fd);
+
   if (error == 0) return 0;
   free(*out);
   *out = NULL;
@@ -183,6 +195,7 @@ int netlink_discard(int fd) {
   _Alignas(struct nlmsghdr) uint8_t datagram[1024];
   const struct nlmsghdr *message = (const void *)datagram;
   int has_changed = 0;
+
   for (int i = 0; i < DISCARD_LIMIT; i++) {
     ssize_t got = recv(fd, datagram, sizeof datagram, MSG_DONTWAIT);
     if (got < 0 && errno == EAGAIN) break;

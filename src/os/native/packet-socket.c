@@ -15,12 +15,14 @@ static const int RECEIVE_BYTES = 1 << 20;
 int packet_set_filter(int fd, const packet_filter *filter) {
   if (filter->len > 0 && setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, filter, sizeof *filter) == 0) return 0;
   int error = errno;
+
   /*
    * While one filter replaces another, both count towards net.core.optmem_max, so detach the old one first. All frames
    * pass between the two calls, which only costs CPU time, because the table decides what is answered.
    */
   int unused = 0;
   setsockopt(fd, SOL_SOCKET, SO_DETACH_FILTER, &unused, sizeof unused);
+
   if (filter->len == 0) return 0;
   if (error != ENOMEM) return -error;
   return setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, filter, sizeof *filter) == 0 ? 0 : -errno;
@@ -46,6 +48,7 @@ static int open_socket(int type, uint16_t ethertype, int32_t ifindex, const pack
   /* Protocol 0 receives nothing, so no frame arrives before the filter is attached. */
   int fd = socket(AF_PACKET, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return -errno;
+
   setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &RECEIVE_BYTES, sizeof RECEIVE_BYTES);
   int error = packet_set_filter(fd, filter);
   if (error == 0) error = packet_bind(fd, ethertype, ifindex);
@@ -61,6 +64,7 @@ int packet_open(uint16_t ethertype, int32_t ifindex, const packet_filter *filter
 int packet_open_datagram(uint16_t ethertype, bool bypasses_tc, const packet_filter *filter) {
   int fd = open_socket(SOCK_DGRAM, bypasses_tc ? ETH_P_ALL : ethertype, 0, filter);
   if (fd < 0 || !bypasses_tc) return fd;
+
   int on = 1;
   setsockopt(fd, SOL_PACKET, PACKET_QDISC_BYPASS, &on, sizeof on);
   /* Otherwise the kernel would clone every packet that the node sends for this socket. */

@@ -48,6 +48,7 @@ static int prepare(int fd, uint32_t index, const char *name) {
   uint8_t unused[1];
   if (set_filter(fd, 0) != 0 || bind_to(fd, index, name) != 0) return -1;
   while (recv(fd, unused, sizeof unused, MSG_DONTWAIT) >= 0) continue;
+
   if (set_number(fd, SOL_SOCKET, SO_RCVBUF, RECEIVE_BYTES) != 0) return -1;
   if (set_number(fd, IPPROTO_IPV6, IPV6_RECVHOPLIMIT, 1) != 0) return -1;
   if (set_number(fd, IPPROTO_IPV6, IPV6_MULTICAST_HOPS, HOP_LIMIT) != 0) return -1;
@@ -61,8 +62,10 @@ int router_socket_open(uint32_t index, const uint8_t *name, size_t name_len) {
   char text[IFNAMSIZ] = {0};
   if (name_len == 0 || name_len >= sizeof text || index == 0) return -ENODEV;
   memcpy(text, name, name_len);
+
   int fd = socket(AF_INET6, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, IPPROTO_ICMPV6);
   if (fd < 0) return -errno;
+
   if (prepare(fd, index, text) == 0) return fd;
   int error = -errno;
   close(fd);
@@ -95,10 +98,12 @@ int router_socket_read(int fd, struct router_message *message) {
       .msg_control = control.bytes,
       .msg_controllen = sizeof control.bytes,
   };
+
   ssize_t got;
   do got = recvmsg(fd, &header, MSG_DONTWAIT);
   while (got < 0 && errno == EINTR);
   if (got < 0) return errno == EAGAIN ? 0 : -errno;
+
   message->len = (size_t)got;
   memcpy(message->from, from.sin6_addr.s6_addr, sizeof message->from);
   message->hop_limit = get_hop_limit(&header);
@@ -121,12 +126,15 @@ int router_socket_send(int fd, const struct router_route *route, const uint8_t *
       .msg_control = control.bytes,
       .msg_controllen = sizeof control.bytes,
   };
+
   memcpy(to.sin6_addr.s6_addr, route->to, IPV6_BYTES);
   memcpy(source.ipi6_addr.s6_addr, route->from, IPV6_BYTES);
+
   struct cmsghdr *info = CMSG_FIRSTHDR(&header);
   info->cmsg_level = IPPROTO_IPV6;
   info->cmsg_type = IPV6_PKTINFO;
   info->cmsg_len = CMSG_LEN(sizeof source);
   memcpy(CMSG_DATA(info), &source, sizeof source);
+
   return sendmsg(fd, &header, MSG_DONTWAIT) == (ssize_t)len ? 0 : -errno;
 }

@@ -41,9 +41,11 @@ uint64_t siphash(const uint8_t key[SIPHASH_KEY_BYTES], const uint8_t *bytes, siz
   /* "somepseudorandomlygeneratedbytes" */
   uint64_t v[4] = {low ^ 0x736f6d6570736575, high ^ 0x646f72616e646f6d, low ^ 0x6c7967656e657261,
                    high ^ 0x7465646279746573};
+
   size_t whole = len - len % WORD_BYTES;
   for (size_t at = 0; at < whole; at += WORD_BYTES) compress(v, read_word(bytes + at, WORD_BYTES));
   compress(v, (uint64_t)len << 56 | read_word(bytes + whole, len - whole));
+
   v[2] ^= 0xff;
   mix(v, 4);
   return v[0] ^ v[1] ^ v[2] ^ v[3];

@@ -12,6 +12,7 @@ int thread_start(pthread_t *thread, const char *name, void *(*run)(void *), void
   pthread_sigmask(SIG_SETMASK, &all, &previous);
   int error = pthread_create(thread, NULL, run, argument);
   pthread_sigmask(SIG_SETMASK, &previous, NULL);
+
   if (error == 0) pthread_setname_np(*thread, name);
   return -error;
 }

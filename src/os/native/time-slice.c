@@ -27,6 +27,7 @@ void time_slice_shorten(void) {
   struct attributes attributes = {0};
   if (syscall(SYS_sched_getattr, 0, &attributes, sizeof attributes, 0) != 0) return;
   if (attributes.policy != SCHED_OTHER) return; /* keep a policy that was set explicitly */
+
   attributes.runtime_ns = SLICE_NS;
   syscall(SYS_sched_setattr, 0, &attributes, 0); /* best effort */
 }
