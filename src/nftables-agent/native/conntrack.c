@@ -35,8 +35,10 @@ static bool copy_value(struct span value, uint8_t *to, size_t max_length) {
 /* Parses the tuple of one direction (CTA_TUPLE_*). Returns false if it has no ports. */
 static bool parse_tuple(struct span attributes, int direction, struct tuple *tuple) {
   struct span nested = nft_find(attributes, direction);
-  struct span ips = nft_find(nested, CTA_TUPLE_IP), ports = nft_find(nested, CTA_TUPLE_PROTO);
+  struct span ips = nft_find(nested, CTA_TUPLE_IP);
+  struct span ports = nft_find(nested, CTA_TUPLE_PROTO);
   bool is_ipv4 = nft_find(ips, CTA_IP_V4_DST).length > 0;
+
   *tuple = (struct tuple){0};
   return copy_value(nft_find(ips, is_ipv4 ? CTA_IP_V4_SRC : CTA_IP_V6_SRC), tuple->source, ADDRESS_BYTES) &&
          copy_value(nft_find(ips, is_ipv4 ? CTA_IP_V4_DST : CTA_IP_V6_DST), tuple->destination, ADDRESS_BYTES) &&
@@ -63,11 +65,14 @@ bool conntrack_is_open(struct span attributes, const struct list *list) {
 bool conntrack_has_stale_target(struct span attributes, const struct list *list, struct tuple *original,
                                 struct tuple *reply) {
   const struct list_entry *entry = find_entry(attributes, list, CONTROL_PLANE_PORT);
-  if (!entry || !parse_tuple(attributes, CTA_TUPLE_ORIG, original) || !parse_tuple(attributes, CTA_TUPLE_REPLY, reply))
-    return false;
+  if (!entry) return false;
+  if (!parse_tuple(attributes, CTA_TUPLE_ORIG, original)) return false;
+  if (!parse_tuple(attributes, CTA_TUPLE_REPLY, reply)) return false;
 
-  return memcmp(reply->source, entry->desired.targets[0], sizeof reply->source) != 0 ||
-         memcmp(reply->source_port, entry->desired.targets[1], sizeof reply->source_port) != 0;
+  const uint8_t *target_address = entry->desired.targets[0];
+  const uint8_t *target_port = entry->desired.targets[1];
+  return memcmp(reply->source, target_address, sizeof reply->source) != 0 ||
+         memcmp(reply->source_port, target_port, sizeof reply->source_port) != 0;
 }
 
 struct counter {
@@ -77,7 +82,7 @@ struct counter {
 
 static void count_entry(struct span attributes, void *context) {
   const struct counter *counter = context;
-  *counter->count += conntrack_is_open(attributes, counter->list);
+  if (conntrack_is_open(attributes, counter->list)) *counter->count += 1;
 }
 
 int conntrack_count_open(uint8_t family, const struct list *list, uint32_t *count) {

@@ -20,7 +20,10 @@ int conntrack_count_open(uint8_t family, const struct list *list, uint32_t *coun
 
 /* One direction of a connection, in network byte order. An IPv4 address fills the first 4 bytes. */
 struct tuple {
-  uint8_t source[ADDRESS_BYTES], destination[ADDRESS_BYTES], source_port[PORT_BYTES], destination_port[PORT_BYTES];
+  uint8_t source[ADDRESS_BYTES];
+  uint8_t destination[ADDRESS_BYTES];
+  uint8_t source_port[PORT_BYTES];
+  uint8_t destination_port[PORT_BYTES];
 };
 
 /*

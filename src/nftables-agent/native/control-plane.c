@@ -28,8 +28,10 @@
 #define AFTER_NAT_PRIORITY -90
 
 static void add_sets(const struct family *family) {
-  uint32_t length = family->destination.length, type = family->address_type;
+  uint32_t length = family->destination.length;
+  uint32_t type = family->address_type;
   uint32_t with_port = CONCAT_TYPE(type, TYPE_PORT);
+
   add_set(ADDRESSES, type, length, 0);
   add_address_map(family, PING_TARGETS, type, length);
   add_set(PORTS, with_port, length + PADDED_PORT_BYTES, 0);

@@ -23,9 +23,13 @@ static void add_to_sum(struct span attributes, void *context) {
   const struct query *query = context;
   struct span name = nft_find(attributes, NFTA_OBJ_NAME);
   struct span value = nft_find(nft_find(attributes, NFTA_OBJ_DATA), NFTA_COUNTER_PACKETS);
-  for (size_t i = 0; i < query->count; i++)
-    if (name.length == strlen(query->names[i]) + 1 && memcmp(name.bytes, query->names[i], name.length) == 0)
+
+  for (size_t i = 0; i < query->count; i++) {
+    size_t length_with_nul = strlen(query->names[i]) + 1;
+    if (name.length == length_with_nul && memcmp(name.bytes, query->names[i], name.length) == 0) {
       query->sums[i] += nft_read_u64(value);
+    }
+  }
 }
 
 void read_counters(const struct table *table, const char *const *names, size_t count, uint64_t *sums) {

@@ -83,27 +83,45 @@ static int is_default_route(const struct nlmsghdr *message) {
   return route->rtm_type == RTN_UNICAST && route->rtm_dst_len == 0;
 }
 
+static int is_permanent_or_unresolved_neighbor(const struct nlmsghdr *message) {
+  if (message->nlmsg_len < NLMSG_LENGTH(sizeof(struct ndmsg))) return 0;
+  const struct ndmsg *neighbor = NLMSG_DATA(message);
+  return (neighbor->ndm_state & (NUD_PERMANENT | NUD_INCOMPLETE | NUD_FAILED)) != 0;
+}
+
 /*
- * Selects the messages to return. Only the first ADDRESS_LIMIT host addresses (/32, /128) of each link and family are
- * kept, except on lo or with link scope. Of the neighbor entries, only permanent and unresolved ones are kept.
+ * Counts an address and returns whether to keep it. Only the first ADDRESS_LIMIT host addresses (/32, /128) of each
+ * link and family are kept, except on lo or with link scope.
  */
-static int is_wanted(const struct nlmsghdr *message, struct run *run) {
-  if (message->nlmsg_type == RTM_NEWLINK) return 1;
-  if (run->protocol == NETLINK_SOCK_DIAG) return 1;
-  if (message->nlmsg_type == RTM_NEWRULE) return 1;
-  if (message->nlmsg_type == RTM_NEWROUTE)
-    return !(message->nlmsg_flags & NLM_F_MULTI) || is_direct_route(message) || is_default_route(message);
-  if (message->nlmsg_type == RTM_NEWNEIGH)
-    return message->nlmsg_len >= NLMSG_LENGTH(sizeof(struct ndmsg)) &&
-           (((const struct ndmsg *)NLMSG_DATA(message))->ndm_state & (NUD_PERMANENT | NUD_INCOMPLETE | NUD_FAILED));
-  if (message->nlmsg_type != RTM_NEWADDR || message->nlmsg_len < NLMSG_LENGTH(sizeof(struct ifaddrmsg))) return 0;
+static int admit_address(const struct nlmsghdr *message, struct run *run) {
+  if (message->nlmsg_len < NLMSG_LENGTH(sizeof(struct ifaddrmsg))) return 0;
   const struct ifaddrmsg *address = NLMSG_DATA(message);
   if (address->ifa_family != AF_INET && address->ifa_family != AF_INET6) return 0;
+
   int is_host = address->ifa_prefixlen == (address->ifa_family == AF_INET ? 32 : 128);
   if (!is_host || address->ifa_scope == RT_SCOPE_LINK || address->ifa_index == LOOPBACK) return 1;
-  if (address->ifa_index != run->index || address->ifa_family != run->family)
+
+  if (address->ifa_index != run->index || address->ifa_family != run->family) {
     *run = (struct run){.protocol = run->protocol, .index = address->ifa_index, .family = address->ifa_family};
-  return run->count < ADDRESS_LIMIT && ++run->count;
+  }
+  if (run->count >= ADDRESS_LIMIT) return 0;
+  run->count++;
+  return 1;
+}
+
+/* Decides whether a message is returned to the caller. Updates the count of addresses in `run`. */
+static int admit_message(const struct nlmsghdr *message, struct run *run) {
+  if (run->protocol == NETLINK_SOCK_DIAG) return 1;
+
+  int is_dump = message->nlmsg_flags & NLM_F_MULTI;
+  switch (message->nlmsg_type) {
+    case RTM_NEWLINK:
+    case RTM_NEWRULE: return 1;
+    case RTM_NEWROUTE: return !is_dump || is_direct_route(message) || is_default_route(message);
+    case RTM_NEWNEIGH: return is_permanent_or_unresolved_neighbor(message);
+    case RTM_NEWADDR: return admit_address(message, run);
+    default: return 0;
+  }
 }
 
 /* Returns 1 if a dump completed, or the -errno that interrupted it. */
@@ -122,8 +140,11 @@ static int copy_messages(const uint8_t *datagram, int left, struct run *run, uin
   for (const struct nlmsghdr *at = (const void *)datagram; NLMSG_OK(at, left); at = NLMSG_NEXT(at, left)) {
     if (at->nlmsg_type == NLMSG_DONE) return dump_result(at);
     if (at->nlmsg_type == NLMSG_ERROR) return ((const struct nlmsgerr *)NLMSG_DATA(at))->error;
-    if ((at->nlmsg_type == RTM_NEWROUTE || at->nlmsg_type == RTM_NEWRULE) && ++run->routes > MAX_ROUTES) return -E2BIG;
-    if (!is_wanted(at, run)) continue;
+    if (at->nlmsg_type == RTM_NEWROUTE || at->nlmsg_type == RTM_NEWRULE) {
+      run->routes++;
+      if (run->routes > MAX_ROUTES) return -E2BIG;
+    }
+    if (!admit_message(at, run)) continue;
 
     memcpy(*out + *out_len, at, at->nlmsg_len);
     *out_len += NLMSG_ALIGN(at->nlmsg_len);

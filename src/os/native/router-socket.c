@@ -20,8 +20,10 @@ static int set_number(int fd, int level, int option, int value) {
 static int set_filter(int fd, int passes) {
   struct icmp6_filter filter;
   ICMP6_FILTER_SETBLOCKALL(&filter);
-  if (passes) ICMP6_FILTER_SETPASS(ND_ROUTER_SOLICIT, &filter);
-  if (passes) ICMP6_FILTER_SETPASS(ND_ROUTER_ADVERT, &filter);
+  if (passes) {
+    ICMP6_FILTER_SETPASS(ND_ROUTER_SOLICIT, &filter);
+    ICMP6_FILTER_SETPASS(ND_ROUTER_ADVERT, &filter);
+  }
   return setsockopt(fd, IPPROTO_ICMPV6, ICMP6_FILTER, &filter, sizeof filter);
 }
 
@@ -100,8 +102,9 @@ int router_socket_read(int fd, struct router_message *message) {
   };
 
   ssize_t got;
-  do got = recvmsg(fd, &header, MSG_DONTWAIT);
-  while (got < 0 && errno == EINTR);
+  do {
+    got = recvmsg(fd, &header, MSG_DONTWAIT);
+  } while (got < 0 && errno == EINTR);
   if (got < 0) return errno == EAGAIN ? 0 : -errno;
 
   message->len = (size_t)got;
