@@ -15,7 +15,9 @@ static const struct entry_set ADDRESS_SETS[] = {
 };
 #define ADDRESS_SET_COUNT (sizeof ADDRESS_SETS / sizeof *ADDRESS_SETS)
 
-/* The user data of `nft` consists of attributes with one byte each for type and length. Our targets are little-endian.
+/*
+ * The user data of `nft` consists of attributes with one byte each for type and length. Numbers are written
+ * little-endian, like on all machines that we build for.
  */
 #define ATTRIBUTE(type, ...) type, sizeof((uint8_t[]){__VA_ARGS__}), __VA_ARGS__
 #define NUMBER(type, value) ATTRIBUTE(type, (value) & 0xff, (value) >> 8, 0, 0)
@@ -38,6 +40,7 @@ static void add_bucket_map(const struct family *family, const char *name) {
                  EXPRESSION(1, KIND_NUMGEN, NUMBER(0, NFT_NG_INCREMENTAL), NUMBER(1, BUCKETS), NUMBER(2, 0))),
       EXPRESSION(DATA_TYPEOF, KIND_PAYLOAD, NUMBER(0, header), NUMBER(1, field)),
   };
+
   add_address_map(family, name, CONCAT_TYPE(family->address_type, TYPE_INTEGER),
                   family->destination.length + sizeof(uint32_t));
   nft_bytes(NFTA_SET_USERDATA, user_data, sizeof user_data);
@@ -60,13 +63,17 @@ void add_forwarding_sets(const struct family *family) {
   uint32_t with_port = CONCAT_TYPE(family->address_type, TYPE_PORT);
   add_set(SERVICES, with_port, length + PADDED_PORT_BYTES, 0);
   add_set(ANY_SOURCE, with_port, length + PADDED_PORT_BYTES, 0);
+
   for (int target = 0; target < MAX_TARGETS; target++)
     add_address_map(family, ADDRESS_TARGETS[target], family->address_type, length);
   for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) add_set(ADDRESS_SETS[i].name, family->address_type, length, 0);
+
   for (int type = ENTRY_INGRESS; is_interface_type(type); type++)
     add_set(INTERFACES[type], CONCAT_TYPE(family->address_type, TYPE_INTERFACE_NAME), length + INTERFACE_NAME_BYTES, 0);
+
   for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS)
     add_set(format_source_set(bits), CONCAT_TYPE(with_port, family->address_type), 2 * length + PADDED_PORT_BYTES, 0);
+
   add_dynamic_set("leaving", TYPE_PROTOCOL, 1, /* size */ 1024, /* timeout_ms */ 1000);
   uint32_t connection = with_port << 2 * TYPE_BITS | with_port;
   add_dynamic_set("connections", connection, 2 * (length + PADDED_PORT_BYTES),
@@ -77,15 +84,19 @@ size_t list_forwarding_sets(const struct family *family, struct entry_set sets[M
   const struct entry_set bucket = {.type = ENTRY_BUCKET_ZERO}, port = {.type = ENTRY_PORT, .has_port = true};
   uint8_t length = (uint8_t)family->source.length;
   size_t count = 0;
+
   sets[count++] = name_entry_set(port, SERVICES, FIELD_LISTED);
   sets[count++] = name_entry_set(port, ANY_SOURCE, FIELD_EXTRA_SET(EXTRA_ANY_SOURCE));
+
   for (int target = 0; target < MAX_TARGETS; target++)
     sets[count++] = name_entry_set(bucket, ADDRESS_TARGETS[target], FIELD_TARGET(target));
   for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) sets[count++] = ADDRESS_SETS[i];
+
   for (uint8_t type = ENTRY_INGRESS; is_interface_type(type); type++) {
     const struct entry_set link = {.type = type, .match_bytes = INTERFACE_NAME_BYTES};
     sets[count++] = name_entry_set(link, INTERFACES[type], FIELD_LISTED);
   }
+
   for (uint8_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS) {
     const struct entry_set range = {.type = ENTRY_SOURCE, .prefix_bits = bits, .has_port = true, .match_bytes = length};
     sets[count++] = name_entry_set(range, format_source_set(bits), FIELD_LISTED);

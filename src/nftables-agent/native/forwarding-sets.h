@@ -8,16 +8,17 @@
 
 /* The sets of the Services' TCP ports, keyed by address and port. */
 #define SERVICES "services"
-#define ANY_SOURCE "any_source" /* those without source ranges; a missing element fails closed: less is forwarded */
+/* The ports without source ranges. If an element is missing, fewer packets are forwarded, so the set fails closed. */
+#define ANY_SOURCE "any_source"
 
 /* The maps from an address and a bucket to a node. forwarding-search.c explains them. */
 enum { TO_FIRST, TO_NEXT, TO_OWNER };
 
 extern const char *const TARGETS[MAX_TARGETS];
-/* The same for bucket 0, with the address alone as the key. */
+/* The corresponding maps for bucket 0, with the address alone as the key. */
 extern const char *const ADDRESS_TARGETS[MAX_TARGETS];
 
-/* Sets of addresses. ADDRESSES has all that have buckets, and ../agent-protocol.ts describes the others. */
+/* Sets of addresses. ADDRESSES holds every address that has buckets. ../agent-protocol.ts describes the other sets. */
 #define ADDRESSES "addresses"
 #define BALANCED "balanced"
 #define AFFINITY "affinity"

@@ -19,7 +19,8 @@
 #define MAX_ELEMENTS 65536
 /* Longer packets carry data, whatever their options. Keepalives and window probes are shorter, and have no PSH. */
 #define MAX_HEADER_BYTES 120
-/* kube-proxy's default. With another, the reset comes one retransmission later, from the chain `unclaimed`. */
+/* kube-proxy's default mark. With another mark, the reset comes one retransmission later, from the chain `unclaimed`.
+ */
 #define MASQUERADE_MARK 0x4000
 
 static const struct field SEQUENCE_NUMBER = {NFT_PAYLOAD_TRANSPORT_HEADER, 4, 4};
@@ -48,7 +49,7 @@ static void select_data_segments(const struct family *family) {
   if_u16(NFT_CMP_LTE, MAX_HEADER_BYTES);
   set_verdict(NFT_RETURN, NULL);
 
-  /* nft before 1.0.4 cannot load a key with a sequence number, so the priority holds it meanwhile. */
+  /* nft before 1.0.4 cannot load a key with a sequence number, so the number is kept in the packet's priority. */
   begin_rule("segment");
   if_tcp();
   load_client(family);
@@ -84,7 +85,9 @@ static void track_segments(const struct family *family, uint8_t returned_ttl) {
   store_byte(family->time_to_live, returned_ttl, family->checksum_offset);
 }
 
-/* No Pod can resume a masqueraded connection, and kube-proxy may have chosen one on a dead node, which sends no reset.
+/*
+ * No Pod can resume a masqueraded connection. kube-proxy may also have chosen a Pod on a dead node, which sends no
+ * reset.
  */
 static void reset_masqueraded(const struct family *family, uint8_t returned_ttl) {
   begin_rule("forward");
@@ -103,11 +106,14 @@ void write_timeout_rules(const struct family *family, uint8_t returned_ttl) {
   uint32_t client_bytes = family->source.length + PADDED_PORT_BYTES;
   uint32_t segment_type = CONCAT_TYPE(client_type, TYPE_PRIORITY),
            segment_bytes = client_bytes + SEQUENCE_NUMBER.length;
+
   add_dynamic_set("sending", client_type, client_bytes, MAX_ELEMENTS, PAUSE_MS);
   add_dynamic_set("recent", segment_type, segment_bytes, MAX_ELEMENTS, TIMEOUT_MS);
   add_dynamic_set("seen", segment_type, segment_bytes, MAX_ELEMENTS, SEEN_MS);
+
   add_chain("segment");
   add_chain("after_pause");
+
   select_data_segments(family);
   track_segments(family, returned_ttl);
   reset_masqueraded(family, returned_ttl);

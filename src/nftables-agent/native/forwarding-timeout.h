@@ -5,8 +5,10 @@
 
 #include "ruleset.h"
 
-/* Appends rules to `admit` that give such a segment `returned_ttl`, and one to `forward` that may then reset its
- * connection. */
+/*
+ * Appends rules to `admit` that give such a segment `returned_ttl`, and a rule to `forward` that may then reset the
+ * segment's connection.
+ */
 void write_timeout_rules(const struct family *family, uint8_t returned_ttl);
 
 #endif

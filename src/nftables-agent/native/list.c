@@ -45,6 +45,7 @@ struct list_entry *list_mark_dirty(struct list *list, const struct key *key) {
     }
     list->count++;
   }
+
   mark_dirty(list, entry);
   return entry;
 }
@@ -58,9 +59,11 @@ void list_mark_first_written(struct list *list) {
   struct list_entry *entry = list->dirty;
   list->dirty = entry->next_dirty;
   entry->dirty = false;
+
   entry->created_sets |= list_get_memberships(&entry->desired) & ~list_get_memberships(&entry->written);
   entry->written = entry->desired;
   if (entry->desired.listed) return;
+
   tdelete(entry, &list->tree, compare);
   list->count--;
   free(entry);
@@ -73,6 +76,7 @@ struct visitor {
 
 static void visit_node(const void *node, VISIT order, void *closure) {
   const struct visitor *visitor = closure;
+  // twalk visits an inner node three times and a leaf once. `postorder` is the visit between the two subtrees.
   if (order == postorder || order == leaf) visitor->visit(*(struct list_entry *const *)node, visitor->context);
 }
 

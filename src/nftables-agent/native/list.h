@@ -59,7 +59,7 @@ struct list_entry *list_mark_dirty(struct list *list, const struct key *key);
 /* Returns the entry, or NULL. */
 struct list_entry *list_find(const struct list *list, const struct key *key);
 
-/* Calls `visit` with each entry. It must not add or remove entries. */
+/* Calls `visit` with each entry. `visit` must not add or remove entries. */
 void list_for_each(struct list *list, void (*visit)(struct list_entry *entry, void *context), void *context);
 
 /* Returns a mask with bit 0 for `listed`, and the following bits for `in_extra_set`. */
