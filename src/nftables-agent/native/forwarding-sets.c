@@ -33,7 +33,10 @@ enum { NETWORK_ORDER = 2, KIND_PAYLOAD = 7, KIND_CONCATENATION = 13, KIND_NUMGEN
  */
 static void add_bucket_map(const struct family *family, const char *name) {
   /* The numbers that nft has for the IP header and its destination field. */
-  uint8_t header = family->number == NFPROTO_IPV4 ? 12 : 13, field = family->number == NFPROTO_IPV4 ? 12 : 9;
+  bool is_ipv4 = family->number == NFPROTO_IPV4;
+  uint8_t header = is_ipv4 ? 12 : 13;
+  uint8_t field = is_ipv4 ? 12 : 9;
+
   const uint8_t user_data[] = {
       NUMBER(DATA_BYTE_ORDER, NETWORK_ORDER),
       EXPRESSION(KEY_TYPEOF, KIND_CONCATENATION, EXPRESSION(0, KIND_PAYLOAD, NUMBER(0, header), NUMBER(1, field)),
@@ -75,13 +78,14 @@ void add_forwarding_sets(const struct family *family) {
     add_set(format_source_set(bits), CONCAT_TYPE(with_port, family->address_type), 2 * length + PADDED_PORT_BYTES, 0);
 
   add_dynamic_set("leaving", TYPE_PROTOCOL, 1, /* size */ 1024, /* timeout_ms */ 1000);
-  uint32_t connection = with_port << 2 * TYPE_BITS | with_port;
+  uint32_t connection = (with_port << (2 * TYPE_BITS)) | with_port; /* source and destination, each with its port */
   add_dynamic_set("connections", connection, 2 * (length + PADDED_PORT_BYTES),
                   /* size */ 65535, /* timeout_ms */ 900000);
 }
 
 size_t list_forwarding_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
-  const struct entry_set bucket = {.type = ENTRY_BUCKET_ZERO}, port = {.type = ENTRY_PORT, .has_port = true};
+  const struct entry_set bucket = {.type = ENTRY_BUCKET_ZERO};
+  const struct entry_set port = {.type = ENTRY_PORT, .has_port = true};
   uint8_t length = (uint8_t)family->source.length;
   size_t count = 0;
 

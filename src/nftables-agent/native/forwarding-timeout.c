@@ -30,7 +30,8 @@ static uint32_t load_client(const struct family *family) {
 }
 
 static void load_segment(const struct family *family) {
-  load_meta_at(NFT_META_PRIORITY, load_client(family));
+  uint32_t client_bytes = load_client(family);
+  load_meta_at(NFT_META_PRIORITY, client_bytes); /* holds the sequence number; see select_data_segments */
 }
 
 static void select_data_segments(const struct family *family) {
@@ -104,8 +105,8 @@ static void reset_masqueraded(const struct family *family, uint8_t returned_ttl)
 void write_timeout_rules(const struct family *family, uint8_t returned_ttl) {
   uint32_t client_type = CONCAT_TYPE(family->address_type, TYPE_PORT);
   uint32_t client_bytes = family->source.length + PADDED_PORT_BYTES;
-  uint32_t segment_type = CONCAT_TYPE(client_type, TYPE_PRIORITY),
-           segment_bytes = client_bytes + SEQUENCE_NUMBER.length;
+  uint32_t segment_type = CONCAT_TYPE(client_type, TYPE_PRIORITY);
+  uint32_t segment_bytes = client_bytes + SEQUENCE_NUMBER.length;
 
   add_dynamic_set("sending", client_type, client_bytes, MAX_ELEMENTS, PAUSE_MS);
   add_dynamic_set("recent", segment_type, segment_bytes, MAX_ELEMENTS, TIMEOUT_MS);

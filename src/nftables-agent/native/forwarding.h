@@ -13,7 +13,8 @@ enum { FOUND, PASSED, LIMITED, BLOCKED, COUNTERS };
 
 extern const char *const COUNTER[COUNTERS];
 
-/* The second adds the maps and rules for balanced addresses. nft before 1.0.4 cannot load its own listing of those. */
-extern const struct ruleset FORWARDING_RULESET, BALANCING_RULESET;
+extern const struct ruleset FORWARDING_RULESET;
+/* Also has the maps and rules for balanced addresses. nft before 1.0.4 cannot load its own listing of them. */
+extern const struct ruleset BALANCING_RULESET;
 
 #endif

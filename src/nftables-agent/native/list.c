@@ -34,19 +34,25 @@ uint8_t list_get_memberships(const struct value *value) {
   return mask;
 }
 
+/* Returns NULL if the list is full or memory is exhausted. */
+static struct list_entry *add_entry(struct list *list, const struct key *key) {
+  if (list->count == MAX_ENTRIES) return NULL;
+  struct list_entry *entry = calloc(1, sizeof *entry);
+  if (!entry) return NULL;
+
+  entry->key = *key;
+  if (!tsearch(entry, &list->tree, compare)) {
+    free(entry);
+    return NULL;
+  }
+  list->count++;
+  return entry;
+}
+
 struct list_entry *list_mark_dirty(struct list *list, const struct key *key) {
   struct list_entry *entry = list_find(list, key);
-  if (!entry) {
-    if (list->count == MAX_ENTRIES || !(entry = calloc(1, sizeof *entry))) return NULL;
-    entry->key = *key;
-    if (!tsearch(entry, &list->tree, compare)) {
-      free(entry);
-      return NULL;
-    }
-    list->count++;
-  }
-
-  mark_dirty(list, entry);
+  if (!entry) entry = add_entry(list, key);
+  if (entry) mark_dirty(list, entry);
   return entry;
 }
 

@@ -32,13 +32,14 @@ struct key {
 struct value {
   bool listed;
   bool in_extra_set[MAX_EXTRA_SETS]; /* membership in further sets that have the same key */
-  uint8_t targets[MAX_TARGETS]
-                 [ADDRESS_BYTES]; /* values in maps, such as the next nodes of a bucket; all zeros if none */
+  /* Values in maps, such as the next nodes of a bucket. A missing value is all zeros. */
+  uint8_t targets[MAX_TARGETS][ADDRESS_BYTES];
 };
 
 struct list_entry {
   struct key key; /* must be first, so that an entry pointer is also a key pointer */
-  struct value desired, written;
+  struct value desired;
+  struct value written;
   bool dirty;
   uint8_t created_sets; /* the sets (`list_get_memberships`) that we added it to since its counters were last read */
   struct list_entry *next_dirty;
