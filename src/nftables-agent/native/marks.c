@@ -4,8 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* With their default settings, kube-proxy masquerades packets with 0x4000, and older kubelets drop those with 0x8000.
- */
+/* By default, kube-proxy masquerades packets with the mark 0x4000, and older kubelets drop those with 0x8000. */
 #define KUBERNETES_MARK_BITS 0xc000
 #define MASK_BITS (SLOT_BITS + 2) /* with `option` and `flag` */
 
@@ -13,6 +12,7 @@ bool parse_mark_mask(const char *text, uint32_t *mask) {
   if (!text || strncmp(text, "0x", 2) != 0) return false;
   size_t digits = strspn(text + 2, "0123456789abcdefABCDEF");
   if (digits == 0 || digits > 8 || text[2 + digits] != '\0') return false;
+
   *mask = (uint32_t)strtoul(text, NULL, 16);
   return __builtin_popcount(*mask) == MASK_BITS && !(*mask & KUBERNETES_MARK_BITS);
 }

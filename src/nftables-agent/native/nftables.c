@@ -150,6 +150,7 @@ int nft_next(struct span *attributes, struct span *value) {
   if (attributes->length < sizeof head) return -1;
   memcpy(&head, attributes->bytes, sizeof head);
   if (head.nla_len < sizeof head || head.nla_len > attributes->length) return -1;
+
   *value = (struct span){attributes->bytes + sizeof head, head.nla_len - sizeof head};
   size_t padded = NLA_ALIGN(head.nla_len);
   size_t taken = padded < attributes->length ? padded : attributes->length;
@@ -180,10 +181,12 @@ static int receive(int netlink, void (*on_reply)(struct span, void *), void *con
     struct sockaddr_nl from = {0};
     socklen_t from_length = sizeof from;
     ssize_t length = recvfrom(netlink, in, sizeof in, MSG_DONTWAIT, (struct sockaddr *)&from, &from_length);
+
     /* Errors overflowed the buffer, but the first is still queued. */
     if (length < 0 && errno == ENOBUFS && !on_reply) continue;
     if (length < 0) return errno == EAGAIN && !on_reply ? 0 : errno;
-    if (from.nl_pid != 0) continue;
+    if (from.nl_pid != 0) continue; /* not from the kernel */
+
     struct nlmsghdr head;
     for (size_t at = 0; at + HEAD_BYTES <= (size_t)length; at += NLMSG_ALIGN(head.nlmsg_len)) {
       memcpy(&head, in + at, sizeof head);
@@ -202,6 +205,7 @@ static int receive(int netlink, void (*on_reply)(struct span, void *), void *con
 static int get_socket(void) {
   int *netlink = out.is_rtnetlink ? &route_socket : &netfilter_socket;
   if (*netlink >= 0) return *netlink;
+
   *netlink = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, out.is_rtnetlink ? NETLINK_ROUTE : NETLINK_NETFILTER);
   /* Without strict checking, the kernel ignores the filters of a dump request. */
   if (*netlink >= 0 && out.is_rtnetlink)
@@ -213,6 +217,7 @@ int nft_request(void (*on_reply)(struct span, void *), void *context) {
   end_message();
   int netlink = get_socket();
   if (netlink < 0) return errno;
+
   int error = send(netlink, out.bytes, out.length, 0) < 0 ? errno : receive(netlink, on_reply, context);
   /* Drain the remaining replies, so that they are not attributed to the next request. */
   while (error && (recv(netlink, in, sizeof in, MSG_DONTWAIT) > 0 || errno == ENOBUFS)) errno = 0;

@@ -39,6 +39,7 @@ static const struct {
 
 static void add_sets(const struct family *family) {
   uint32_t length = family->destination.length, type = family->address_type;
+
   add_set(ADDRESSES, type, length, 0);
   add_address_map(family, TARGETS, type, length);
   add_set(ANY_SOURCE, type, length, 0);
@@ -46,7 +47,9 @@ static void add_sets(const struct family *family) {
     add_set(format_source_set(bits), CONCAT_TYPE(type, type), 2 * length, 0);
 }
 
-/* Enforces loadBalancerSourceRanges. Other requests are dropped, as kube-proxy drops the connections of their sources.
+/*
+ * Enforces loadBalancerSourceRanges. Requests from other sources are dropped, just as kube-proxy drops connections from
+ * those sources.
  */
 static void check_source(const struct family *family) {
   uint32_t length = family->source.length;
@@ -73,10 +76,12 @@ static void limit_rates(const struct family *family, const struct settings *sett
   uint64_t packets = settings->pings_per_second;
   const struct rate rates[] = {make_rate(NFT_LIMIT_PKTS, packets),
                                make_rate(NFT_LIMIT_PKT_BYTES, packets * BYTES_PER_PACKET)};
+
   for (size_t i = 0; i < sizeof rates / sizeof *rates; i++) {
     const struct rate client_rate = make_rate(rates[i].unit, (rates[i].per_second + CLIENT_SHARES - 1) / CLIENT_SHARES);
     add_dynamic_set(CLIENT_SETS[i], TYPE_MARK, sizeof(uint32_t), /* size */ 4096, /* timeout_ms */ 60000);
     declare_set_rate(client_rate);
+
     begin_rule("admit");
     load_fields(&(struct field){NFT_PAYLOAD_NETWORK_HEADER, family->source.offset, family->client_bytes}, 1);
     load_hash_at(0, family->client_bytes, (struct hash){0, CLIENT_BUCKETS, settings->seed});
@@ -84,6 +89,7 @@ static void limit_rates(const struct family *family, const struct settings *sett
     increment_counter(PING_COUNTER[PING_LIMITED]);
     set_verdict(NF_DROP, NULL);
   }
+
   for (size_t i = 0; i < sizeof rates / sizeof *rates; i++) {
     begin_rule("admit");
     if_over_rate(rates[i]);
@@ -116,6 +122,7 @@ static void write_rules(const struct family *family, const struct settings *sett
   add_chain("check_source");
   add_chain("admit");
   add_chain("translate");
+
   for (size_t i = 0; i < sizeof HOOKS / sizeof *HOOKS; i++) {
     /* This is after reassembly (-400) and the raw tables of firewalls (-300), and before conntrack (-200). */
     add_hook(HOOKS[i].filter_chain, "filter", HOOKS[i].hook, -280);
@@ -132,6 +139,7 @@ static void write_rules(const struct family *family, const struct settings *sett
     if_original_zone(ZONE);
     set_verdict(NFT_GOTO, "translate");
   }
+
   check_source(family);
   admit(family, settings);
   translate(family);
@@ -141,6 +149,7 @@ static size_t list_sets(const struct family *family, struct entry_set sets[MAX_E
   const struct entry_set address = {.type = PING_ADDRESS};
   uint8_t length = (uint8_t)family->source.length;
   size_t count = 0;
+
   sets[count++] = name_entry_set(address, ADDRESSES, FIELD_LISTED);
   sets[count++] = name_entry_set(address, TARGETS, FIELD_TARGET(0));
   sets[count++] = name_entry_set((struct entry_set){.type = PING_ANY_SOURCE}, ANY_SOURCE, FIELD_LISTED);

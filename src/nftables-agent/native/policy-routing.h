@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/* Reconciles the routing rules, routes, neighbor entries and `src_valid_mark` that the return path's packet marks need.
- */
+/* Reconciles the routing rules, routes, neighbor entries and `src_valid_mark` for the return path's packet marks. */
 #ifndef METALLB_POLICY_ROUTING_H
 #define METALLB_POLICY_ROUTING_H
 
