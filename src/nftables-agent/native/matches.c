@@ -8,7 +8,8 @@
 enum { ECHO_REQUEST_IPV4 = 8, ECHO_REQUEST_IPV6 = 128 }; /* RFC 792, RFC 4443 §4.1 */
 
 /* Fields of the TCP header (RFC 9293 §3.1). */
-const struct field SOURCE_PORT = {NFT_PAYLOAD_TRANSPORT_HEADER, 0, 2}, PORT = {NFT_PAYLOAD_TRANSPORT_HEADER, 2, 2};
+const struct field SOURCE_PORT = {NFT_PAYLOAD_TRANSPORT_HEADER, 0, 2};
+const struct field PORT = {NFT_PAYLOAD_TRANSPORT_HEADER, 2, 2};
 static const struct field FLAGS = {NFT_PAYLOAD_TRANSPORT_HEADER, 13, 1};
 
 void if_conntrack(uint32_t key, uint32_t bits) {
@@ -36,7 +37,8 @@ void if_destination_in(const struct family *family, const char *set) {
 
 void if_echo_request(const struct family *family) {
   if_icmp(family);
-  load_fields(&(struct field){NFT_PAYLOAD_TRANSPORT_HEADER, 0, 1}, 1);
+  const struct field icmp_type = {NFT_PAYLOAD_TRANSPORT_HEADER, 0, 1};
+  load_fields(&icmp_type, 1);
   if_byte(NFT_CMP_EQ, family->number == NFPROTO_IPV4 ? ECHO_REQUEST_IPV4 : ECHO_REQUEST_IPV6);
 }
 

@@ -28,7 +28,8 @@ static struct {
 
 /* The kernel's datagrams have at most 32 KiB. */
 static uint8_t in[32 * 1024];
-static int netfilter_socket = -1, route_socket = -1;
+static int netfilter_socket = -1;
+static int route_socket = -1;
 static uint32_t own_commits;
 
 static void append(const void *bytes, size_t length) {
@@ -48,13 +49,17 @@ static void end_message(void) {
 static void begin_message(uint16_t type, uint16_t flags) {
   end_message();
   out.message = out.length;
-  append(&(struct nlmsghdr){.nlmsg_type = type, .nlmsg_flags = NLM_F_REQUEST | flags}, sizeof(struct nlmsghdr));
+
+  struct nlmsghdr head = {.nlmsg_type = type, .nlmsg_flags = NLM_F_REQUEST | flags};
+  append(&head, sizeof head);
   struct nfgenmsg general = {.nfgen_family = out.family, .res_id = htobe16(NFNL_SUBSYS_NFTABLES)};
   append(&general, sizeof general);
 }
 
 void nft_begin_query(uint8_t family, const char *table) {
-  out.length = out.message = out.depth = 0;
+  out.length = 0;
+  out.message = 0;
+  out.depth = 0;
   out.family = family;
   out.table = table;
   out.is_rtnetlink = false;
@@ -106,7 +111,8 @@ void nft_begin_element_lookup(const char *set) {
 }
 
 void nft_bytes(int type, const void *bytes, size_t length) {
-  append(&(struct nlattr){.nla_len = (uint16_t)(NLA_HDRLEN + length), .nla_type = (uint16_t)type}, NLA_HDRLEN);
+  struct nlattr head = {.nla_len = (uint16_t)(NLA_HDRLEN + length), .nla_type = (uint16_t)type};
+  append(&head, NLA_HDRLEN);
   append(bytes, length);
 }
 
@@ -130,13 +136,15 @@ void nft_data(int type, const void *bytes, size_t length) {
 
 void nft_nest(int type) {
   assert(out.depth < sizeof out.nests / sizeof *out.nests);
-  out.nests[out.depth++] = out.length;
+  out.nests[out.depth] = out.length;
+  out.depth++;
   nft_bytes(type | NLA_F_NESTED, "", 0);
 }
 
 void nft_close(void) {
   assert(out.depth > 0);
-  size_t start = out.nests[--out.depth];
+  out.depth--;
+  size_t start = out.nests[out.depth];
   uint16_t length = (uint16_t)(out.length - start);
   memcpy(out.bytes + start, &length, sizeof length);
 }
@@ -160,9 +168,11 @@ int nft_next(struct span *attributes, struct span *value) {
 
 struct span nft_find(struct span attributes, int type) {
   struct span value;
-  for (int found; (found = nft_next(&attributes, &value)) >= 0;)
+  for (;;) {
+    int found = nft_next(&attributes, &value);
+    if (found < 0) return (struct span){0};
     if (found == type) return value;
-  return (struct span){0};
+  }
 }
 
 uint64_t nft_read_u64(struct span value) {
@@ -182,9 +192,12 @@ static int receive(int netlink, void (*on_reply)(struct span, void *), void *con
     socklen_t from_length = sizeof from;
     ssize_t length = recvfrom(netlink, in, sizeof in, MSG_DONTWAIT, (struct sockaddr *)&from, &from_length);
 
-    /* Errors overflowed the buffer, but the first is still queued. */
-    if (length < 0 && errno == ENOBUFS && !on_reply) continue;
-    if (length < 0) return errno == EAGAIN && !on_reply ? 0 : errno;
+    if (length < 0) {
+      /* A request without a callback, such as a transaction, gets replies only for its errors. */
+      if (on_reply) return errno;
+      if (errno == ENOBUFS) continue; /* errors overflowed the buffer, but the first one is still queued */
+      return errno == EAGAIN ? 0 : errno;
+    }
     if (from.nl_pid != 0) continue; /* not from the kernel */
 
     struct nlmsghdr head;
@@ -219,8 +232,10 @@ int nft_request(void (*on_reply)(struct span, void *), void *context) {
   if (netlink < 0) return errno;
 
   int error = send(netlink, out.bytes, out.length, 0) < 0 ? errno : receive(netlink, on_reply, context);
+  if (error == 0) return 0;
+
   /* Drain the remaining replies, so that they are not attributed to the next request. */
-  while (error && (recv(netlink, in, sizeof in, MSG_DONTWAIT) > 0 || errno == ENOBUFS)) errno = 0;
+  while (recv(netlink, in, sizeof in, MSG_DONTWAIT) > 0 || errno == ENOBUFS) errno = 0;
   return error;
 }
 
@@ -228,7 +243,7 @@ int nft_commit(void) {
   if (out.message == 0) return 0; /* the batch is empty */
   begin_message(NFNL_MSG_BATCH_END, 0);
   int error = nft_request(NULL, NULL);
-  own_commits += !error;
+  if (error == 0) own_commits++;
   return error;
 }
 

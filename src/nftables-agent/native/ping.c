@@ -34,11 +34,13 @@ const char *const PING_COUNTER[PING_COUNTERS] = {"accepted", "denied", "limited"
 /* Requests from other hosts and from Pods pass prerouting, and those of the node itself pass output. */
 static const struct {
   uint32_t hook;
-  const char *filter_chain, *nat_chain;
+  const char *filter_chain;
+  const char *nat_chain;
 } HOOKS[] = {{NF_INET_PRE_ROUTING, "prerouting", "nat_prerouting"}, {NF_INET_LOCAL_OUT, "output", "nat_output"}};
 
 static void add_sets(const struct family *family) {
-  uint32_t length = family->destination.length, type = family->address_type;
+  uint32_t length = family->destination.length;
+  uint32_t type = family->address_type;
 
   add_set(ADDRESSES, type, length, 0);
   add_address_map(family, TARGETS, type, length);
@@ -83,8 +85,9 @@ static void limit_rates(const struct family *family, const struct settings *sett
     declare_set_rate(client_rate);
 
     begin_rule("admit");
-    load_fields(&(struct field){NFT_PAYLOAD_NETWORK_HEADER, family->source.offset, family->client_bytes}, 1);
-    load_hash_at(0, family->client_bytes, (struct hash){0, CLIENT_BUCKETS, settings->seed});
+    const struct field client = {NFT_PAYLOAD_NETWORK_HEADER, family->source.offset, family->client_bytes};
+    load_fields(&client, 1);
+    load_hash_at(0, family->client_bytes, (struct hash){.buckets = CLIENT_BUCKETS, .seed = settings->seed});
     if_over_rate_per_key(CLIENT_SETS[i], client_rate);
     increment_counter(PING_COUNTER[PING_LIMITED]);
     set_verdict(NF_DROP, NULL);
