@@ -110,6 +110,7 @@ static bool ensure_neighbor(struct pass *pass, struct next_hop key, const uint8_
   struct neighbor neighbor = {.key = key, .state = NUD_PERMANENT};
   memcpy(neighbor.mac, mac, MAC_BYTES);
   pass->neighbors.items[pass->neighbors.count++] = neighbor;
+
   for (size_t i = 0; i < pass->found_neighbors.count; i++)
     if (memcmp(&pass->found_neighbors.items[i], &neighbor, sizeof neighbor) == 0) return true;
   return check(pass, write_neighbor(RTM_NEWNEIGH, pass->family, &neighbor));
@@ -119,6 +120,7 @@ static bool ensure_neighbor(struct pass *pass, struct next_hop key, const uint8_
 static void ensure_src_valid_mark(struct pass *pass, struct state *state, const struct link *link) {
   struct routing_rule record = {PRIORITY_CHANGED_SYSCTL, FR_ACT_NOP, link->index, UINT32_MAX, 0, 0, ""};
   if (link->has_src_valid_mark && !has_rule(&state->changed_sysctls, &record)) return;
+
   if (!ensure_rule(pass, record)) return;
   include_rule(&state->changed_sysctls, record);
   if (!link->has_src_valid_mark) check(pass, write_src_valid_mark(link, true));
@@ -133,6 +135,7 @@ static void restore_src_valid_marks(struct pass *pass, struct state *state) {
       /* The kernel answers EINVAL to the index 0, which only a rule that another program has added can have. */
       int error = record.mark ? write_src_valid_mark(&(struct link){.index = record.mark}, false) : ENODEV;
       if (error == ENODEV || check(pass, error)) continue;
+      // The sysctl could not be restored, so keep its record for the next pass.
       include_rule(&pass->rules, record);
     }
     records->items[kept++] = record;
@@ -140,17 +143,21 @@ static void restore_src_valid_marks(struct pass *pass, struct state *state) {
   records->count = kept;
 }
 
-/* Prepares everything that the route of a gateway needs. Without its neighbor entry, the kernel would send ARP itself.
+/*
+ * Prepares everything that the route of a gateway needs. Without a neighbor entry for the gateway, the kernel would
+ * send ARP itself.
  */
 static void prepare_gateway(struct pass *pass, struct state *state, const struct marks *marks, int slot) {
   const struct gateway *gateway = &state->desired.gateways[slot];
   struct link link;
   int error = read_link(gateway->interface, &link);
   if (error == ENODEV || !check(pass, error) || !link.is_up) return;
+
   struct next_hop route = {.interface_index = link.index};
   memcpy(route.address, gateway->address, sizeof route.address);
   if (!is_zero(gateway->mac, MAC_BYTES) && !ensure_neighbor(pass, route, gateway->mac)) return;
   if (!ensure_gateway_rules(pass, marks, slot, gateway->interface)) return;
+
   if (pass->family->number == NFPROTO_IPV4) ensure_src_valid_mark(pass, state, &link);
   pass->routes[slot] = route;
 }
@@ -189,16 +196,20 @@ static int reconcile(const struct family *family, struct state *state, uint32_t 
   state->is_clean = false;
   if (!check(&pass, list_routing_rules(family, &pass.found_rules))) return pass.error;
   if (!check(&pass, list_neighbors(family, &pass.found_neighbors))) return pass.error;
+
   for (size_t i = 0; i < pass.found_rules.count; i++)
     if (pass.found_rules.items[i].priority == PRIORITY_CHANGED_SYSCTL)
       include_rule(&state->changed_sysctls, pass.found_rules.items[i]);
+
   const struct marks marks = split_mark_mask(mark_mask);
   for (int slot = 1; slot <= MAX_GATEWAYS; slot++)
     if (state->desired.gateways[slot].interface[0]) prepare_gateway(&pass, state, &marks, slot);
+
   write_routes(&pass);
   restore_src_valid_marks(&pass, state);
   delete_unused_rules(&pass);
   delete_unused_neighbors(&pass);
+
   state->is_clean = !pass.error && is_zero((const uint8_t *)&state->desired, sizeof state->desired);
   return pass.error;
 }
@@ -211,8 +222,10 @@ static struct desired read_desired(const struct table *table) {
     key.address[table->family->destination.length - 1] = (uint8_t)slot;
     const struct list_entry *route = list_find(table->list, &key);
     if (!route) continue;
+
     memcpy(gateway->address, route->desired.targets[0], sizeof gateway->address);
     memcpy(gateway->interface, route->desired.targets[1], sizeof gateway->interface);
+
     key.type = RETURN_NEIGHBOR;
     const struct list_entry *neighbor = list_find(table->list, &key);
     if (neighbor) memcpy(gateway->mac, neighbor->desired.targets[0], sizeof gateway->mac);
@@ -225,6 +238,7 @@ int policy_routing_write(const struct table *table, int64_t now_ms) {
   struct desired desired = read_desired(table);
   bool has_changed = memcmp(&desired, &state->desired, sizeof desired) != 0;
   if (!has_changed && (state->is_clean || now_ms < state->next_check_ms)) return state->error;
+
   state->desired = desired;
   state->next_check_ms = now_ms + MIN_CHECK_INTERVAL_MS;
   return state->error = reconcile(table->family, state, table->settings->mark_mask);

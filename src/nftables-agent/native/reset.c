@@ -36,10 +36,12 @@ struct reset {
 static int exchange(int netlink, struct nlmsghdr head, struct span body, struct inet_diag_msg *reply) {
   head.nlmsg_len = (uint32_t)(sizeof head + body.length);
   head.nlmsg_flags = NLM_F_REQUEST | (reply ? 0 : NLM_F_ACK);
+
   uint8_t bytes[1024] = {0};
   memcpy(bytes, &head, sizeof head);
   memcpy(bytes + sizeof head, body.bytes, body.length);
   if (send(netlink, bytes, head.nlmsg_len, 0) < 0 || recv(netlink, bytes, sizeof bytes, MSG_DONTWAIT) < 0) return errno;
+
   int32_t error;
   memcpy(&head, bytes, sizeof head);
   memcpy(&error, bytes + sizeof head, sizeof error);
@@ -56,12 +58,14 @@ static int destroy_socket(const struct reset *reset, const struct tuple *tuple) 
   memcpy(request.id.idiag_dst, tuple->destination, sizeof tuple->destination);
   memcpy(&request.id.idiag_sport, tuple->source_port, sizeof tuple->source_port);
   memcpy(&request.id.idiag_dport, tuple->destination_port, sizeof tuple->destination_port);
+
   struct span body = {(const uint8_t *)&request, sizeof request};
   /* If the connection is gone, the kernel's lookup finds the listening socket, which must survive. The cookie prevents
    * that. */
   struct inet_diag_msg found = {0};
   int error = exchange(reset->diag_socket, (struct nlmsghdr){.nlmsg_type = SOCK_DIAG_BY_FAMILY}, body, &found);
   if (error || found.idiag_state == STATE_LISTEN) return error;
+
   memcpy(request.id.idiag_cookie, found.id.idiag_cookie, sizeof request.id.idiag_cookie);
   return exchange(reset->diag_socket, (struct nlmsghdr){.nlmsg_type = SOCK_DESTROY}, body, NULL);
 }
@@ -84,7 +88,7 @@ static void delete_conntrack_entry(const struct reset *reset, struct span tuple)
 
 static void close_socket(struct reset *reset, const struct tuple *tuple) {
   int error = reset->diag_socket < 0 ? EOPNOTSUPP : destroy_socket(reset, tuple);
-  /* The other two errors mean that the socket is on another host, or that the connection has ended in the meantime. */
+  /* ENOENT and ESTALE mean that the socket is on another host, or that the connection has ended in the meantime. */
   if (error && error != ENOENT && error != ESTALE) reset->error = error;
 }
 
@@ -92,9 +96,12 @@ static void reset_if_stale(struct span attributes, void *context) {
   struct reset *reset = context;
   struct tuple original, reply;
   if (!conntrack_has_stale_target(attributes, reset->list, &original, &reply)) return;
+
   close_socket(reset, &reply);
-  /* No reset reaches a client on this node if its server is elsewhere, or if keepalived had given it the VIP as its
-   * source. */
+  /*
+   * Also close the client's socket. No reset reaches a client on this node if its server is elsewhere, or if keepalived
+   * had given the client the VIP as its source.
+   */
   close_socket(reset, &original);
   delete_conntrack_entry(reset, nft_find(attributes, CTA_TUPLE_ORIG));
 }
@@ -103,8 +110,10 @@ int reset_stale_connections(const struct family *family, const struct list *list
   if (list->count == 0) return 0;
   struct reset reset = {family, list, socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG),
                         socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER), 0};
+
   nft_begin_conntrack_dump(family->number);
   int error = nft_request(reset_if_stale, &reset);
+
   if (reset.diag_socket >= 0) close(reset.diag_socket);
   if (reset.conntrack_socket >= 0) close(reset.conntrack_socket);
   return error ? error : reset.error;

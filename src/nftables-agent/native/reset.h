@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/* Resets the connections that the control-plane table has sent to a failed API server, or that are older than the
- * table. */
+/*
+ * Resets the connections that the control-plane table has sent to a failed API server, and those that are older than
+ * the table.
+ */
 #ifndef METALLB_RESET_H
 #define METALLB_RESET_H
 
