@@ -37,7 +37,8 @@ enum { PRIORITY_REQUEST = 105, PRIORITY_SAME_INTERFACE, PRIORITY_GATEWAY, PRIORI
 
 /* A slot is unused if its interface name is empty. */
 struct gateway {
-  uint8_t address[ADDRESS_BYTES], mac[MAC_BYTES];
+  uint8_t address[ADDRESS_BYTES];
+  uint8_t mac[MAC_BYTES];
   char interface[NAME_BYTES];
 };
 
@@ -48,8 +49,10 @@ struct desired {
 /* What one reconciliation of an IP family has found and decided. */
 struct pass {
   const struct family *family;
-  struct routing_rules found_rules, rules;
-  struct neighbors found_neighbors, neighbors;
+  struct routing_rules found_rules; /* in the kernel at the start of the pass */
+  struct routing_rules rules; /* to keep */
+  struct neighbors found_neighbors; /* in the kernel at the start of the pass */
+  struct neighbors neighbors; /* to keep */
   struct next_hop routes[MAX_GATEWAYS + 1]; /* by slot; all zeros for none */
   int error;
 };
@@ -63,7 +66,8 @@ static struct state {
   struct routing_rules changed_sysctls;
 } states[FAMILIES];
 
-static bool check(struct pass *pass, int error) {
+/* Remembers the first error of the pass. Returns whether `error` is 0. */
+static bool record_result(struct pass *pass, int error) {
   if (!pass->error) pass->error = error;
   return !error;
 }
@@ -75,7 +79,8 @@ static bool has_rule(const struct routing_rules *rules, const struct routing_rul
 }
 
 static void include_rule(struct routing_rules *rules, struct routing_rule rule) {
-  if (rules->count < MAX_LISTED && !has_rule(rules, &rule)) rules->items[rules->count++] = rule;
+  if (rules->count >= MAX_LISTED || has_rule(rules, &rule)) return;
+  rules->items[rules->count++] = rule;
 }
 
 static struct routing_rule limit_to_interface(struct routing_rule rule, const char interface[NAME_BYTES]) {
@@ -85,25 +90,56 @@ static struct routing_rule limit_to_interface(struct routing_rule rule, const ch
 
 /* Adds a rule to the kernel unless it is there, and keeps it from being deleted at the end of the pass. */
 static bool ensure_rule(struct pass *pass, struct routing_rule rule) {
-  if (!has_rule(&pass->found_rules, &rule) && !has_rule(&pass->rules, &rule) &&
-      !check(pass, write_routing_rule(RTM_NEWRULE, pass->family, &rule)))
-    return false;
+  bool exists = has_rule(&pass->found_rules, &rule) || has_rule(&pass->rules, &rule);
+  if (!exists) {
+    int error = write_routing_rule(RTM_NEWRULE, pass->family, &rule);
+    if (!record_result(pass, error)) return false;
+  }
+
   include_rule(&pass->rules, rule);
   return true;
 }
 
 /* The rules 107 are added last, because without the others they would send requests back to the gateway. */
 static bool ensure_gateway_rules(struct pass *pass, const struct marks *marks, int slot, const char *interface) {
-  uint32_t mark = get_gateway_mark(marks, slot), table = TABLE_OF_SLOT_0 + (uint32_t)slot;
-  struct routing_rule request = {PRIORITY_REQUEST, FR_ACT_GOTO, mark | marks->option, marks->mask, PRIORITY_END, 0, ""};
+  uint32_t mark = get_gateway_mark(marks, slot);
+  uint32_t table = TABLE_OF_SLOT_0 + (uint32_t)slot;
+  struct routing_rule end = {.priority = PRIORITY_END, .action = FR_ACT_NOP};
+  struct routing_rule request = {
+      .priority = PRIORITY_REQUEST,
+      .action = FR_ACT_GOTO,
+      .mark = mark | marks->option,
+      .mask = marks->mask,
+      .target = PRIORITY_END,
+  };
   struct routing_rule same_interface = {
-      PRIORITY_SAME_INTERFACE, FR_ACT_TO_TBL, marks->flag, marks->mask, RT_TABLE_MAIN, 1, ""};
-  struct routing_rule reverse_path = {PRIORITY_GATEWAY, FR_ACT_TO_TBL, marks->flag, marks->mask, table, 0, ""};
-  struct routing_rule gateway = {PRIORITY_GATEWAY, FR_ACT_TO_TBL, mark, marks->mask & ~marks->option, table, 0, ""};
-  return ensure_rule(pass, (struct routing_rule){.priority = PRIORITY_END, .action = FR_ACT_NOP}) &&
-         ensure_rule(pass, limit_to_interface(request, interface)) &&
-         ensure_rule(pass, limit_to_interface(same_interface, interface)) &&
-         ensure_rule(pass, limit_to_interface(reverse_path, interface)) && ensure_rule(pass, gateway);
+      .priority = PRIORITY_SAME_INTERFACE,
+      .action = FR_ACT_TO_TBL,
+      .mark = marks->flag,
+      .mask = marks->mask,
+      .target = RT_TABLE_MAIN,
+      .skips_default = 1,
+  };
+  struct routing_rule reverse_path = {
+      .priority = PRIORITY_GATEWAY,
+      .action = FR_ACT_TO_TBL,
+      .mark = marks->flag,
+      .mask = marks->mask,
+      .target = table,
+  };
+  struct routing_rule gateway = {
+      .priority = PRIORITY_GATEWAY,
+      .action = FR_ACT_TO_TBL,
+      .mark = mark,
+      .mask = marks->mask & ~marks->option,
+      .target = table,
+  };
+
+  if (!ensure_rule(pass, end)) return false;
+  if (!ensure_rule(pass, limit_to_interface(request, interface))) return false;
+  if (!ensure_rule(pass, limit_to_interface(same_interface, interface))) return false;
+  if (!ensure_rule(pass, limit_to_interface(reverse_path, interface))) return false;
+  return ensure_rule(pass, gateway);
 }
 
 static bool ensure_neighbor(struct pass *pass, struct next_hop key, const uint8_t mac[MAC_BYTES]) {
@@ -113,17 +149,18 @@ static bool ensure_neighbor(struct pass *pass, struct next_hop key, const uint8_
 
   for (size_t i = 0; i < pass->found_neighbors.count; i++)
     if (memcmp(&pass->found_neighbors.items[i], &neighbor, sizeof neighbor) == 0) return true;
-  return check(pass, write_neighbor(RTM_NEWNEIGH, pass->family, &neighbor));
+  return record_result(pass, write_neighbor(RTM_NEWNEIGH, pass->family, &neighbor));
 }
 
 /* The change is recorded before it is made, so that a crash in between loses nothing. */
 static void ensure_src_valid_mark(struct pass *pass, struct state *state, const struct link *link) {
-  struct routing_rule record = {PRIORITY_CHANGED_SYSCTL, FR_ACT_NOP, link->index, UINT32_MAX, 0, 0, ""};
+  struct routing_rule record = {
+      .priority = PRIORITY_CHANGED_SYSCTL, .action = FR_ACT_NOP, .mark = link->index, .mask = UINT32_MAX};
   if (link->has_src_valid_mark && !has_rule(&state->changed_sysctls, &record)) return;
 
   if (!ensure_rule(pass, record)) return;
   include_rule(&state->changed_sysctls, record);
-  if (!link->has_src_valid_mark) check(pass, write_src_valid_mark(link, true));
+  if (!link->has_src_valid_mark) record_result(pass, write_src_valid_mark(link, true));
 }
 
 static void restore_src_valid_marks(struct pass *pass, struct state *state) {
@@ -134,7 +171,7 @@ static void restore_src_valid_marks(struct pass *pass, struct state *state) {
     if (!has_rule(&pass->rules, &record)) {
       /* The kernel answers EINVAL to the index 0, which only a rule that another program has added can have. */
       int error = record.mark ? write_src_valid_mark(&(struct link){.index = record.mark}, false) : ENODEV;
-      if (error == ENODEV || check(pass, error)) continue;
+      if (error == ENODEV || record_result(pass, error)) continue;
       // The sysctl could not be restored, so keep its record for the next pass.
       include_rule(&pass->rules, record);
     }
@@ -151,7 +188,7 @@ static void prepare_gateway(struct pass *pass, struct state *state, const struct
   const struct gateway *gateway = &state->desired.gateways[slot];
   struct link link;
   int error = read_link(gateway->interface, &link);
-  if (error == ENODEV || !check(pass, error) || !link.is_up) return;
+  if (error == ENODEV || !record_result(pass, error) || !link.is_up) return;
 
   struct next_hop route = {.interface_index = link.index};
   memcpy(route.address, gateway->address, sizeof route.address);
@@ -164,29 +201,38 @@ static void prepare_gateway(struct pass *pass, struct state *state, const struct
 
 static void write_routes(struct pass *pass) {
   for (uint32_t slot = 1; slot <= MAX_GATEWAYS; slot++) {
-    struct next_hop found, *route = &pass->routes[slot];
-    if (!check(pass, read_default_route(pass->family, TABLE_OF_SLOT_0 + slot, &found))) continue;
+    struct next_hop found;
+    if (!record_result(pass, read_default_route(pass->family, TABLE_OF_SLOT_0 + slot, &found))) continue;
+    const struct next_hop *route = &pass->routes[slot];
     if (memcmp(&found, route, sizeof found) == 0) continue;
+
     int type = route->interface_index ? RTM_NEWROUTE : RTM_DELROUTE;
-    check(pass, write_default_route(type, pass->family, TABLE_OF_SLOT_0 + slot, route));
+    record_result(pass, write_default_route(type, pass->family, TABLE_OF_SLOT_0 + slot, route));
   }
 }
 
 static void delete_unused_rules(struct pass *pass) {
-  for (size_t i = pass->found_rules.count; i-- > 0;) {
-    const struct routing_rule *rule = &pass->found_rules.items[i];
+  for (size_t left = pass->found_rules.count; left > 0; left--) {
+    const struct routing_rule *rule = &pass->found_rules.items[left - 1];
     bool is_ours = rule->priority >= PRIORITY_REQUEST && rule->priority <= PRIORITY_CHANGED_SYSCTL;
-    if (is_ours && !has_rule(&pass->rules, rule)) check(pass, write_routing_rule(RTM_DELRULE, pass->family, rule));
+    if (is_ours && !has_rule(&pass->rules, rule))
+      record_result(pass, write_routing_rule(RTM_DELRULE, pass->family, rule));
   }
+}
+
+static bool has_neighbor(const struct neighbors *neighbors, const struct next_hop *key) {
+  for (size_t i = 0; i < neighbors->count; i++) {
+    if (memcmp(&neighbors->items[i].key, key, sizeof *key) == 0) return true;
+  }
+  return false;
 }
 
 static void delete_unused_neighbors(struct pass *pass) {
   for (size_t i = 0; i < pass->found_neighbors.count; i++) {
     const struct neighbor *found = &pass->found_neighbors.items[i];
-    bool is_used = false;
-    for (size_t j = 0; j < pass->neighbors.count; j++)
-      is_used |= memcmp(&pass->neighbors.items[j].key, &found->key, sizeof found->key) == 0;
-    if (!is_used && found->state == NUD_PERMANENT) check(pass, write_neighbor(RTM_DELNEIGH, pass->family, found));
+    bool is_used = has_neighbor(&pass->neighbors, &found->key);
+    if (!is_used && found->state == NUD_PERMANENT)
+      record_result(pass, write_neighbor(RTM_DELNEIGH, pass->family, found));
   }
 }
 
@@ -194,8 +240,8 @@ static int reconcile(const struct family *family, struct state *state, uint32_t 
   static struct pass pass;
   pass = (struct pass){.family = family};
   state->is_clean = false;
-  if (!check(&pass, list_routing_rules(family, &pass.found_rules))) return pass.error;
-  if (!check(&pass, list_neighbors(family, &pass.found_neighbors))) return pass.error;
+  if (!record_result(&pass, list_routing_rules(family, &pass.found_rules))) return pass.error;
+  if (!record_result(&pass, list_neighbors(family, &pass.found_neighbors))) return pass.error;
 
   for (size_t i = 0; i < pass.found_rules.count; i++)
     if (pass.found_rules.items[i].priority == PRIORITY_CHANGED_SYSCTL)
@@ -241,11 +287,13 @@ int policy_routing_write(const struct table *table, int64_t now_ms) {
 
   state->desired = desired;
   state->next_check_ms = now_ms + MIN_CHECK_INTERVAL_MS;
-  return state->error = reconcile(table->family, state, table->settings->mark_mask);
+  state->error = reconcile(table->family, state, table->settings->mark_mask);
+  return state->error;
 }
 
 int policy_routing_remove(const struct family *family) {
   struct state *state = &states[family - FAMILY];
   state->desired = (struct desired){0};
-  return state->error = reconcile(family, state, DEFAULT_MARK_MASK);
+  state->error = reconcile(family, state, DEFAULT_MARK_MASK);
+  return state->error;
 }

@@ -28,7 +28,8 @@ enum { STATE_LISTEN = 10, PROTOCOL_TCP = 6 };
 struct reset {
   const struct family *family;
   const struct list *list;
-  int diag_socket, conntrack_socket;
+  int diag_socket;
+  int conntrack_socket;
   int error;
 };
 
@@ -40,7 +41,8 @@ static int exchange(int netlink, struct nlmsghdr head, struct span body, struct 
   uint8_t bytes[1024] = {0};
   memcpy(bytes, &head, sizeof head);
   memcpy(bytes + sizeof head, body.bytes, body.length);
-  if (send(netlink, bytes, head.nlmsg_len, 0) < 0 || recv(netlink, bytes, sizeof bytes, MSG_DONTWAIT) < 0) return errno;
+  if (send(netlink, bytes, head.nlmsg_len, 0) < 0) return errno;
+  if (recv(netlink, bytes, sizeof bytes, MSG_DONTWAIT) < 0) return errno;
 
   int32_t error;
   memcpy(&head, bytes, sizeof head);
@@ -53,15 +55,19 @@ static int exchange(int netlink, struct nlmsghdr head, struct span body, struct 
 /* Closes the socket of this node, if any, whose local address is the source of the tuple. */
 static int destroy_socket(const struct reset *reset, const struct tuple *tuple) {
   struct inet_diag_req_v2 request = {.sdiag_family = reset->family->number, .sdiag_protocol = PROTOCOL_TCP};
-  request.id.idiag_cookie[0] = request.id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
+  request.id.idiag_cookie[0] = INET_DIAG_NOCOOKIE;
+  request.id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
   memcpy(request.id.idiag_src, tuple->source, sizeof tuple->source);
   memcpy(request.id.idiag_dst, tuple->destination, sizeof tuple->destination);
   memcpy(&request.id.idiag_sport, tuple->source_port, sizeof tuple->source_port);
   memcpy(&request.id.idiag_dport, tuple->destination_port, sizeof tuple->destination_port);
 
   struct span body = {(const uint8_t *)&request, sizeof request};
-  /* If the connection is gone, the kernel's lookup finds the listening socket, which must survive. The cookie prevents
-   * that. */
+
+  /*
+   * If the connection is gone, the kernel's lookup finds the listening socket, which must survive. The socket is
+   * therefore looked up first, and then destroyed by its cookie.
+   */
   struct inet_diag_msg found = {0};
   int error = exchange(reset->diag_socket, (struct nlmsghdr){.nlmsg_type = SOCK_DIAG_BY_FAMILY}, body, &found);
   if (error || found.idiag_state == STATE_LISTEN) return error;
@@ -75,15 +81,17 @@ static void delete_conntrack_entry(const struct reset *reset, struct span tuple)
     struct nfgenmsg general;
     struct nlattr attribute;
     uint8_t tuple[MAX_TUPLE_BYTES];
-  } body = {{.nfgen_family = reset->family->number},
-            {(uint16_t)(NLA_HDRLEN + tuple.length), CTA_TUPLE_ORIG | NLA_F_NESTED},
-            {0}};
+  } body = {
+      .general = {.nfgen_family = reset->family->number},
+      .attribute = {.nla_len = (uint16_t)(NLA_HDRLEN + tuple.length), .nla_type = CTA_TUPLE_ORIG | NLA_F_NESTED},
+  };
 
   if (tuple.length > sizeof body.tuple) return;
   memcpy(body.tuple, tuple.bytes, tuple.length);
+
   struct nlmsghdr head = {.nlmsg_type = NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_DELETE};
-  exchange(reset->conntrack_socket, head,
-           (struct span){(const uint8_t *)&body, sizeof body.general + body.attribute.nla_len}, NULL);
+  struct span used_part = {(const uint8_t *)&body, sizeof body.general + body.attribute.nla_len};
+  exchange(reset->conntrack_socket, head, used_part, NULL);
 }
 
 static void close_socket(struct reset *reset, const struct tuple *tuple) {
@@ -94,7 +102,8 @@ static void close_socket(struct reset *reset, const struct tuple *tuple) {
 
 static void reset_if_stale(struct span attributes, void *context) {
   struct reset *reset = context;
-  struct tuple original, reply;
+  struct tuple original;
+  struct tuple reply;
   if (!conntrack_has_stale_target(attributes, reset->list, &original, &reply)) return;
 
   close_socket(reset, &reply);
@@ -108,8 +117,10 @@ static void reset_if_stale(struct span attributes, void *context) {
 
 int reset_stale_connections(const struct family *family, const struct list *list) {
   if (list->count == 0) return 0;
-  struct reset reset = {family, list, socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG),
-                        socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER), 0};
+
+  struct reset reset = {.family = family, .list = list};
+  reset.diag_socket = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+  reset.conntrack_socket = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_NETFILTER);
 
   nft_begin_conntrack_dump(family->number);
   int error = nft_request(reset_if_stale, &reset);
