@@ -33,8 +33,7 @@ static bool has_our_protocol(struct span attributes, int type) {
   return protocol == ROUTING_PROTOCOL;
 }
 
-/* Copies the fixed header of a reply and returns the attributes after it. A truncated reply leaves the header zeroed.
- */
+/* Copies the fixed header of a reply and returns the attributes after it. A truncated reply yields a zeroed header. */
 static struct span split_reply(struct span reply, void *header, size_t length) {
   memset(header, 0, length);
   if (reply.length < length) return (struct span){0};
@@ -56,6 +55,7 @@ static void parse_link(struct span reply, void *context) {
   struct ifinfomsg header;
   struct span attributes = split_reply(reply, &header, sizeof header);
   struct span settings = nft_find(nft_find(nft_find(attributes, IFLA_AF_SPEC), AF_INET), IFLA_INET_CONF);
+
   uint32_t value = 0;
   size_t at = (IPV4_DEVCONF_SRC_VMARK - 1) * sizeof value;
   if (settings.length >= at + sizeof value) memcpy(&value, settings.bytes + at, sizeof value);
@@ -85,6 +85,7 @@ static void parse_rule(struct span reply, void *context) {
   struct fib_rule_hdr header;
   struct span attributes = split_reply(reply, &header, sizeof header);
   if (!has_our_protocol(attributes, FRA_PROTOCOL) || rules->count == MAX_LISTED) return;
+
   struct routing_rule *rule = &rules->items[rules->count++];
   *rule = (struct routing_rule){
       .priority = read_number(attributes, FRA_PRIORITY, 0),
@@ -107,6 +108,7 @@ int list_routing_rules(const struct family *family, struct routing_rules *rules)
 int write_routing_rule(int type, const struct family *family, const struct routing_rule *rule) {
   struct fib_rule_hdr header = {.family = family->number, .action = (uint8_t)rule->action};
   nft_begin_route_request(type, NLM_F_ACK | (type == RTM_NEWRULE ? NLM_F_CREATE : 0), &header, sizeof header);
+
   nft_bytes(FRA_PROTOCOL, &(uint8_t){ROUTING_PROTOCOL}, 1);
   add_number(FRA_PRIORITY, rule->priority);
   if (rule->mask) add_number(FRA_FWMARK, rule->mark);
@@ -129,6 +131,7 @@ static void parse_route(struct span reply, void *context) {
   struct span attributes = split_reply(reply, &header, sizeof header);
   if (header.rtm_family != query->family || header.rtm_protocol != ROUTING_PROTOCOL || header.rtm_dst_len != 0) return;
   if (read_number(attributes, RTA_TABLE, 0) != query->table) return;
+
   read_value(attributes, RTA_GATEWAY, query->gateway->address, sizeof query->gateway->address);
   query->gateway->interface_index = read_number(attributes, RTA_OIF, 0);
 }
@@ -163,6 +166,7 @@ static void parse_neighbor(struct span reply, void *context) {
   struct span attributes = split_reply(reply, &header, sizeof header);
   if (header.ndm_family != query->family || !has_our_protocol(attributes, NDA_PROTOCOL)) return;
   if (query->neighbors->count == MAX_LISTED) return;
+
   struct neighbor *neighbor = &query->neighbors->items[query->neighbors->count++];
   *neighbor = (struct neighbor){.key.interface_index = (uint32_t)header.ndm_ifindex, .state = header.ndm_state};
   read_value(attributes, NDA_DST, neighbor->key.address, sizeof neighbor->key.address);
@@ -195,10 +199,12 @@ int write_neighbor(int type, const struct family *family, const struct neighbor 
     begin_neighbor_request(type, 0, family, neighbor);
     return nft_request(ignore_reply, NULL);
   }
+
   bool is_foreign = false;
   begin_neighbor_request(RTM_GETNEIGH, 0, family, neighbor);
   int error = nft_request(detect_foreign_static_entry, &is_foreign);
   if (is_foreign || (error && error != ENOENT)) return error;
+
   begin_neighbor_request(type, NLM_F_CREATE | NLM_F_REPLACE, family, neighbor);
   nft_bytes(NDA_LLADDR, neighbor->mac, sizeof neighbor->mac);
   nft_bytes(NDA_PROTOCOL, &(uint8_t){ROUTING_PROTOCOL}, 1);
