@@ -42,7 +42,8 @@ static struct span split_reply(struct span reply, void *header, size_t length) {
 }
 
 static void ignore_reply(struct span reply, void *context) {
-  (void)reply, (void)context;
+  (void)reply;
+  (void)context;
 }
 
 /* A kernel without IPv6 or without policy routing has nothing to list, and neither has a table that does not exist. */
@@ -54,12 +55,16 @@ static int request_dump(void (*on_reply)(struct span, void *), void *context) {
 static void parse_link(struct span reply, void *context) {
   struct ifinfomsg header;
   struct span attributes = split_reply(reply, &header, sizeof header);
-  struct span settings = nft_find(nft_find(nft_find(attributes, IFLA_AF_SPEC), AF_INET), IFLA_INET_CONF);
+  struct span ipv4 = nft_find(nft_find(attributes, IFLA_AF_SPEC), AF_INET);
+  struct span settings = nft_find(ipv4, IFLA_INET_CONF);
 
   uint32_t value = 0;
   size_t at = (IPV4_DEVCONF_SRC_VMARK - 1) * sizeof value;
   if (settings.length >= at + sizeof value) memcpy(&value, settings.bytes + at, sizeof value);
-  *(struct link *)context = (struct link){(uint32_t)header.ifi_index, header.ifi_flags & IFF_UP, value != 0};
+
+  struct link *link = context;
+  *link = (struct link){
+      .index = (uint32_t)header.ifi_index, .is_up = header.ifi_flags & IFF_UP, .has_src_valid_mark = value != 0};
 }
 
 int read_link(const char *name, struct link *link) {
@@ -71,8 +76,8 @@ int read_link(const char *name, struct link *link) {
 
 /* This sets the sysctl net.ipv4.conf.NAME.src_valid_mark, which is read-only in the container's /proc/sys. */
 int write_src_valid_mark(const struct link *link, bool value) {
-  nft_begin_route_request(RTM_SETLINK, NLM_F_ACK, &(struct ifinfomsg){.ifi_index = (int)link->index},
-                          sizeof(struct ifinfomsg));
+  struct ifinfomsg header = {.ifi_index = (int)link->index};
+  nft_begin_route_request(RTM_SETLINK, NLM_F_ACK, &header, sizeof header);
   nft_nest(IFLA_AF_SPEC);
   nft_nest(AF_INET);
   nft_nest(IFLA_INET_CONF);
@@ -111,8 +116,10 @@ int write_routing_rule(int type, const struct family *family, const struct routi
 
   nft_bytes(FRA_PROTOCOL, &(uint8_t){ROUTING_PROTOCOL}, 1);
   add_number(FRA_PRIORITY, rule->priority);
-  if (rule->mask) add_number(FRA_FWMARK, rule->mark);
-  if (rule->mask) add_number(FRA_FWMASK, rule->mask);
+  if (rule->mask) {
+    add_number(FRA_FWMARK, rule->mark);
+    add_number(FRA_FWMASK, rule->mask);
+  }
   if (rule->target) add_number(rule->action == FR_ACT_GOTO ? FRA_GOTO : FRA_TABLE, rule->target);
   if (rule->skips_default) add_number(FRA_SUPPRESS_PREFIXLEN, 0);
   if (rule->interface[0]) nft_name(FRA_IIFNAME, rule->interface);
@@ -138,8 +145,8 @@ static void parse_route(struct span reply, void *context) {
 
 int read_default_route(const struct family *family, uint32_t table, struct next_hop *gateway) {
   *gateway = (struct next_hop){0};
-  nft_begin_route_request(RTM_GETROUTE, NLM_F_DUMP, &(struct rtmsg){.rtm_family = family->number},
-                          sizeof(struct rtmsg));
+  struct rtmsg header = {.rtm_family = family->number};
+  nft_begin_route_request(RTM_GETROUTE, NLM_F_DUMP, &header, sizeof header);
   add_number(RTA_TABLE, table); /* The kernel applies this filter, so a large main table costs nothing. */
   return request_dump(parse_route, &(struct route_query){family->number, table, gateway});
 }
@@ -149,9 +156,12 @@ int write_default_route(int type, const struct family *family, uint32_t table, c
   struct rtmsg header = {.rtm_family = family->number, .rtm_protocol = ROUTING_PROTOCOL, .rtm_type = RTN_UNICAST};
   if (is_new) header.rtm_flags = RTNH_F_ONLINK; /* The interface may have no address in the gateway's network. */
   nft_begin_route_request(type, NLM_F_ACK | (is_new ? NLM_F_CREATE | NLM_F_REPLACE : 0), &header, sizeof header);
+
   add_number(RTA_TABLE, table);
-  if (is_new) nft_bytes(RTA_GATEWAY, gateway->address, family->destination.length);
-  if (is_new) add_number(RTA_OIF, gateway->interface_index);
+  if (is_new) {
+    nft_bytes(RTA_GATEWAY, gateway->address, family->destination.length);
+    add_number(RTA_OIF, gateway->interface_index);
+  }
   return nft_request(ignore_reply, NULL);
 }
 
@@ -175,8 +185,8 @@ static void parse_neighbor(struct span reply, void *context) {
 
 int list_neighbors(const struct family *family, struct neighbors *neighbors) {
   neighbors->count = 0;
-  nft_begin_route_request(RTM_GETNEIGH, NLM_F_DUMP, &(struct ndmsg){.ndm_family = family->number},
-                          sizeof(struct ndmsg));
+  struct ndmsg header = {.ndm_family = family->number};
+  nft_begin_route_request(RTM_GETNEIGH, NLM_F_DUMP, &header, sizeof header);
   return request_dump(parse_neighbor, &(struct neighbor_query){family->number, neighbors});
 }
 
@@ -190,7 +200,7 @@ static void begin_neighbor_request(int type, int flags, const struct family *fam
 static void detect_foreign_static_entry(struct span reply, void *is_foreign) {
   struct ndmsg header;
   struct span attributes = split_reply(reply, &header, sizeof header);
-  bool is_static = header.ndm_state & (NUD_PERMANENT | NUD_NOARP) || header.ndm_flags & NTF_EXT_LEARNED;
+  bool is_static = (header.ndm_state & (NUD_PERMANENT | NUD_NOARP)) || (header.ndm_flags & NTF_EXT_LEARNED);
   *(bool *)is_foreign = is_static && !has_our_protocol(attributes, NDA_PROTOCOL);
 }
 

@@ -15,8 +15,10 @@
 #define MAX_LISTED 128
 
 struct routing_rule {
-  uint32_t priority, action; /* FR_ACT_* */
-  uint32_t mark, mask;
+  uint32_t priority;
+  uint32_t action; /* FR_ACT_* */
+  uint32_t mark;
+  uint32_t mask;
   uint32_t target; /* the table, or the priority for FR_ACT_GOTO */
   uint32_t skips_default; /* 1 for `suppress_prefixlength 0` */
   char interface[NAME_BYTES]; /* the input interface; empty for any */
@@ -46,7 +48,8 @@ struct neighbors {
 
 struct link {
   uint32_t index;
-  bool is_up, has_src_valid_mark;
+  bool is_up;
+  bool has_src_valid_mark;
 };
 
 /* Returns ENODEV if the interface does not exist. */
