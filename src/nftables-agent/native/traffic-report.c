@@ -21,6 +21,7 @@ bool traffic_begin_report(struct traffic_report *report, struct list lists[FAMIL
   size_t capacity = lists[IPV4].count + lists[IPV6].count + 1;
   *report = (struct traffic_report){.messages = calloc(capacity, sizeof *report->messages)};
   if (!report->messages) return false;
+
   for (int family = 0; family < FAMILIES; family++) list_for_each(&lists[family], append_message, report);
   for (size_t i = 0; i < report->count; i++) report->messages[i].family = i < lists[IPV4].count ? 4 : 6;
   return true;
@@ -36,6 +37,7 @@ struct key traffic_get_key(const struct traffic_message *message) {
 void traffic_parse_element(struct span attributes, int set, struct traffic_message *message) {
   struct span element = nft_find(nft_find(attributes, NFTA_SET_ELEM_LIST_ELEMENTS), NFTA_LIST_ELEM);
   struct span counter = nft_find(nft_find(element, NFTA_SET_ELEM_EXPR), NFTA_EXPR_DATA);
+
   message->values[2 * set] = htobe64(nft_read_u64(nft_find(counter, NFTA_COUNTER_PACKETS)));
   if (set != TRAFFIC_CONNECTIONS)
     message->values[2 * set + 1] = htobe64(nft_read_u64(nft_find(counter, NFTA_COUNTER_BYTES)));
@@ -47,6 +49,7 @@ void traffic_finish_report(struct traffic_report *report, int error) {
     if (!is_zero((const uint8_t *)report->messages[i].values, sizeof end->values)) *end++ = report->messages[i];
   *end = (struct traffic_message){.type = MESSAGE_END, .error = htobe16((uint16_t)error)};
   for (int family = 0; family < FAMILIES; family++) end->values[family] = htobe64(report->table_handles[family]);
+
   report->count = (size_t)(end - report->messages) + 1;
   report->is_finished = true;
 }
