@@ -23,7 +23,10 @@ bool traffic_begin_report(struct traffic_report *report, struct list lists[FAMIL
   if (!report->messages) return false;
 
   for (int family = 0; family < FAMILIES; family++) list_for_each(&lists[family], append_message, report);
-  for (size_t i = 0; i < report->count; i++) report->messages[i].family = i < lists[IPV4].count ? 4 : 6;
+  for (size_t i = 0; i < report->count; i++) {
+    bool is_ipv4 = i < lists[IPV4].count;
+    report->messages[i].family = is_ipv4 ? 4 : 6;
+  }
   return true;
 }
 
@@ -44,13 +47,18 @@ void traffic_parse_element(struct span attributes, int set, struct traffic_messa
 }
 
 void traffic_finish_report(struct traffic_report *report, int error) {
-  struct traffic_message *end = report->messages;
-  for (size_t i = 0; i < report->count && !error; i++)
-    if (!is_zero((const uint8_t *)report->messages[i].values, sizeof end->values)) *end++ = report->messages[i];
+  size_t kept = 0;
+  if (!error) {
+    for (size_t i = 0; i < report->count; i++) {
+      const struct traffic_message *message = &report->messages[i];
+      if (!is_zero((const uint8_t *)message->values, sizeof message->values)) report->messages[kept++] = *message;
+    }
+  }
+
+  struct traffic_message *end = &report->messages[kept];
   *end = (struct traffic_message){.type = MESSAGE_END, .error = htobe16((uint16_t)error)};
   for (int family = 0; family < FAMILIES; family++) end->values[family] = htobe64(report->table_handles[family]);
-
-  report->count = (size_t)(end - report->messages) + 1;
+  report->count = kept + 1;
   report->is_finished = true;
 }
 

@@ -13,7 +13,10 @@ enum { TRAFFIC_IN, TRAFFIC_OUT, TRAFFIC_CONNECTIONS, TRAFFIC_SETS };
 
 /* Numbers are big-endian, and `family` is the IP version. */
 struct traffic_message {
-  uint8_t type, family, protocol, created_sets;
+  uint8_t type;
+  uint8_t family;
+  uint8_t protocol;
+  uint8_t created_sets;
   uint8_t address[ADDRESS_BYTES];
   uint8_t port[PORT_BYTES];
   uint16_t error;
