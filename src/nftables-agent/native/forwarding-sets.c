@@ -67,15 +67,18 @@ void add_forwarding_sets(const struct family *family) {
   add_set(SERVICES, with_port, length + PADDED_PORT_BYTES, 0);
   add_set(ANY_SOURCE, with_port, length + PADDED_PORT_BYTES, 0);
 
-  for (int target = 0; target < MAX_TARGETS; target++)
+  for (int target = 0; target < MAX_TARGETS; target++) {
     add_address_map(family, ADDRESS_TARGETS[target], family->address_type, length);
+  }
   for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) add_set(ADDRESS_SETS[i].name, family->address_type, length, 0);
 
-  for (int type = ENTRY_INGRESS; is_interface_type(type); type++)
+  for (int type = ENTRY_INGRESS; is_interface_type(type); type++) {
     add_set(INTERFACES[type], CONCAT_TYPE(family->address_type, TYPE_INTERFACE_NAME), length + INTERFACE_NAME_BYTES, 0);
+  }
 
-  for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS)
+  for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS) {
     add_set(format_source_set(bits), CONCAT_TYPE(with_port, family->address_type), 2 * length + PADDED_PORT_BYTES, 0);
+  }
 
   add_dynamic_set("leaving", TYPE_PROTOCOL, 1, /* size */ 1024, /* timeout_ms */ 1000);
   uint32_t connection = (with_port << (2 * TYPE_BITS)) | with_port; /* source and destination, each with its port */
@@ -92,8 +95,9 @@ size_t list_forwarding_sets(const struct family *family, struct entry_set sets[M
   sets[count++] = name_entry_set(port, SERVICES, FIELD_LISTED);
   sets[count++] = name_entry_set(port, ANY_SOURCE, FIELD_EXTRA_SET(EXTRA_ANY_SOURCE));
 
-  for (int target = 0; target < MAX_TARGETS; target++)
+  for (int target = 0; target < MAX_TARGETS; target++) {
     sets[count++] = name_entry_set(bucket, ADDRESS_TARGETS[target], FIELD_TARGET(target));
+  }
   for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) sets[count++] = ADDRESS_SETS[i];
 
   for (uint8_t type = ENTRY_INGRESS; is_interface_type(type); type++) {
@@ -111,7 +115,8 @@ size_t list_forwarding_sets(const struct family *family, struct entry_set sets[M
 size_t list_balancing_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
   const struct entry_set bucket = {.type = ENTRY_BUCKET, .match_bytes = sizeof(uint32_t)};
   size_t count = list_forwarding_sets(family, sets);
-  for (int target = 0; target < MAX_TARGETS; target++)
+  for (int target = 0; target < MAX_TARGETS; target++) {
     sets[count++] = name_entry_set(bucket, TARGETS[target], FIELD_TARGET(target));
+  }
   return count;
 }

@@ -7,8 +7,9 @@
 #include <string.h>
 
 bool is_zero(const uint8_t *bytes, size_t length) {
-  for (size_t i = 0; i < length; i++)
+  for (size_t i = 0; i < length; i++) {
     if (bytes[i]) return false;
+  }
   return true;
 }
 

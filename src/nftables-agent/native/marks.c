@@ -33,7 +33,8 @@ struct marks split_mark_mask(uint32_t mask) {
 
 uint32_t get_gateway_mark(const struct marks *marks, int slot) {
   uint32_t mark = marks->flag;
-  for (int bit = 0; bit < SLOT_BITS; bit++)
+  for (int bit = 0; bit < SLOT_BITS; bit++) {
     if (slot & (1 << bit)) mark |= marks->slot[bit];
+  }
   return mark;
 }

@@ -221,8 +221,9 @@ static int get_socket(void) {
 
   *netlink = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, out.is_rtnetlink ? NETLINK_ROUTE : NETLINK_NETFILTER);
   /* Without strict checking, the kernel ignores the filters of a dump request. */
-  if (*netlink >= 0 && out.is_rtnetlink)
+  if (*netlink >= 0 && out.is_rtnetlink) {
     setsockopt(*netlink, SOL_NETLINK, NETLINK_GET_STRICT_CHK, &(int){1}, sizeof(int));
+  }
   return *netlink;
 }
 

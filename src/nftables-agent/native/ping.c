@@ -45,8 +45,9 @@ static void add_sets(const struct family *family) {
   add_set(ADDRESSES, type, length, 0);
   add_address_map(family, TARGETS, type, length);
   add_set(ANY_SOURCE, type, length, 0);
-  for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS)
+  for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS) {
     add_set(format_source_set(bits), CONCAT_TYPE(type, type), 2 * length, 0);
+  }
 }
 
 /*

@@ -73,8 +73,9 @@ static bool record_result(struct pass *pass, int error) {
 }
 
 static bool has_rule(const struct routing_rules *rules, const struct routing_rule *rule) {
-  for (size_t i = 0; i < rules->count; i++)
+  for (size_t i = 0; i < rules->count; i++) {
     if (memcmp(&rules->items[i], rule, sizeof *rule) == 0) return true;
+  }
   return false;
 }
 
@@ -147,8 +148,9 @@ static bool ensure_neighbor(struct pass *pass, struct next_hop key, const uint8_
   memcpy(neighbor.mac, mac, MAC_BYTES);
   pass->neighbors.items[pass->neighbors.count++] = neighbor;
 
-  for (size_t i = 0; i < pass->found_neighbors.count; i++)
+  for (size_t i = 0; i < pass->found_neighbors.count; i++) {
     if (memcmp(&pass->found_neighbors.items[i], &neighbor, sizeof neighbor) == 0) return true;
+  }
   return record_result(pass, write_neighbor(RTM_NEWNEIGH, pass->family, &neighbor));
 }
 
@@ -215,8 +217,9 @@ static void delete_unused_rules(struct pass *pass) {
   for (size_t left = pass->found_rules.count; left > 0; left--) {
     const struct routing_rule *rule = &pass->found_rules.items[left - 1];
     bool is_ours = rule->priority >= PRIORITY_REQUEST && rule->priority <= PRIORITY_CHANGED_SYSCTL;
-    if (is_ours && !has_rule(&pass->rules, rule))
+    if (is_ours && !has_rule(&pass->rules, rule)) {
       record_result(pass, write_routing_rule(RTM_DELRULE, pass->family, rule));
+    }
   }
 }
 
@@ -231,8 +234,9 @@ static void delete_unused_neighbors(struct pass *pass) {
   for (size_t i = 0; i < pass->found_neighbors.count; i++) {
     const struct neighbor *found = &pass->found_neighbors.items[i];
     bool is_used = has_neighbor(&pass->neighbors, &found->key);
-    if (!is_used && found->state == NUD_PERMANENT)
+    if (!is_used && found->state == NUD_PERMANENT) {
       record_result(pass, write_neighbor(RTM_DELNEIGH, pass->family, found));
+    }
   }
 }
 
@@ -243,13 +247,16 @@ static int reconcile(const struct family *family, struct state *state, uint32_t 
   if (!record_result(&pass, list_routing_rules(family, &pass.found_rules))) return pass.error;
   if (!record_result(&pass, list_neighbors(family, &pass.found_neighbors))) return pass.error;
 
-  for (size_t i = 0; i < pass.found_rules.count; i++)
-    if (pass.found_rules.items[i].priority == PRIORITY_CHANGED_SYSCTL)
+  for (size_t i = 0; i < pass.found_rules.count; i++) {
+    if (pass.found_rules.items[i].priority == PRIORITY_CHANGED_SYSCTL) {
       include_rule(&state->changed_sysctls, pass.found_rules.items[i]);
+    }
+  }
 
   const struct marks marks = split_mark_mask(mark_mask);
-  for (int slot = 1; slot <= MAX_GATEWAYS; slot++)
+  for (int slot = 1; slot <= MAX_GATEWAYS; slot++) {
     if (state->desired.gateways[slot].interface[0]) prepare_gateway(&pass, state, &marks, slot);
+  }
 
   write_routes(&pass);
   restore_src_valid_marks(&pass, state);

@@ -42,8 +42,9 @@ void traffic_parse_element(struct span attributes, int set, struct traffic_messa
   struct span counter = nft_find(nft_find(element, NFTA_SET_ELEM_EXPR), NFTA_EXPR_DATA);
 
   message->values[2 * set] = htobe64(nft_read_u64(nft_find(counter, NFTA_COUNTER_PACKETS)));
-  if (set != TRAFFIC_CONNECTIONS)
+  if (set != TRAFFIC_CONNECTIONS) {
     message->values[2 * set + 1] = htobe64(nft_read_u64(nft_find(counter, NFTA_COUNTER_BYTES)));
+  }
 }
 
 void traffic_finish_report(struct traffic_report *report, int error) {

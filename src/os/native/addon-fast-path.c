@@ -21,8 +21,9 @@ static void call_listener(napi_env env, napi_value listener, void *context, void
   napi_value self = NULL;
   if (env && handle->fast_path) {
     size_t count = handle->kind->read(env, handle, event, arguments);
-    if (count > 0 && listener && napi_get_undefined(env, &self) == napi_ok)
+    if (count > 0 && listener && napi_get_undefined(env, &self) == napi_ok) {
       napi_call_function(env, self, listener, count, arguments, NULL);
+    }
   }
   free(event);
 }

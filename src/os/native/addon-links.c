@@ -55,10 +55,11 @@ static void on_readable(uv_poll_t *poll, int status, int events) {
   int has_changed = netlink_discard(watch->fd);
 
   /* Lost messages (ENOBUFS) surface as a socket error. They also indicate a change, but libuv has stopped polling. */
-  if (status < 0)
+  if (status < 0) {
     uv_poll_start(poll, UV_READABLE, on_readable);
-  else if (!has_changed)
+  } else if (!has_changed) {
     return;
+  }
 
   napi_handle_scope scope = NULL;
   napi_value listener = NULL;

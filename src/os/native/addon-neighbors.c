@@ -103,8 +103,9 @@ static napi_value neighbor_filter(napi_env env, napi_callback_info info) {
   enum fast_path_protocol protocol;
   packet_filter filter;
   struct fast_path *fast_path = addon_fast_path_arguments(env, info, 4, arguments);
-  if (!fast_path || !parse_protocol(env, arguments[1], &protocol) || !addon_filter(env, arguments[3], &filter))
+  if (!fast_path || !parse_protocol(env, arguments[1], &protocol) || !addon_filter(env, arguments[3], &filter)) {
     return NULL;
+  }
   return addon_number(env, fast_path_set_filter(fast_path, protocol, addon_int32(env, arguments[2]), &filter));
 }
 

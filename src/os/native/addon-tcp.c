@@ -185,8 +185,9 @@ static napi_value saved_syn(napi_env env, napi_callback_info info) {
   if (!addon_arguments(env, info, 2, arguments) || !addon_bytes(env, arguments[1], &out, &size)) return NULL;
 
   socklen_t len = (socklen_t)size;
-  if (getsockopt(addon_int32(env, arguments[0]), IPPROTO_TCP, TCP_SAVED_SYN, out, &len) != 0)
+  if (getsockopt(addon_int32(env, arguments[0]), IPPROTO_TCP, TCP_SAVED_SYN, out, &len) != 0) {
     return addon_number(env, -errno);
+  }
   return addon_number(env, len);
 }
 
@@ -209,8 +210,9 @@ static int open_sink(int listener) {
   if (result == 0) result = set_number(fd, SOL_SOCKET, SO_REUSEPORT, 1);
   if (result == 0) result = set_number(fd, SOL_SOCKET, SO_REUSEADDR, 1);
   if (result == 0 && device != 0) result = set_number(fd, SOL_SOCKET, SO_BINDTOIFINDEX, device);
-  if (result == 0 && address.ss_family == AF_INET6)
+  if (result == 0 && address.ss_family == AF_INET6) {
     result = set_number(fd, IPPROTO_IPV6, IPV6_V6ONLY, get_number(listener, IPPROTO_IPV6, IPV6_V6ONLY, 0));
+  }
 
   if (result == 0) result = limit_hops(fd, IPDEFTTL, /* min_ttl */ MAXTTL);
   if (result == 0 && (bind(fd, (struct sockaddr *)&address, len) != 0 || listen(fd, 0) != 0)) result = -errno;

@@ -13,8 +13,9 @@ bool addon_bytes(napi_env env, napi_value value, uint8_t **bytes, size_t *len) {
   bool is_array = false;
   napi_is_typedarray(env, value, &is_array);
   if (is_array && napi_get_typedarray_info(env, value, &type, len, (void **)bytes, NULL, NULL) == napi_ok &&
-      type == napi_uint8_array)
+      type == napi_uint8_array) {
     return true;
+  }
 
   napi_throw_type_error(env, NULL, "the native addon expects a Uint8Array");
   return false;
@@ -43,8 +44,9 @@ int32_t addon_int32(napi_env env, napi_value value) {
 
 void *addon_external(napi_env env, napi_value value) {
   void *pointer = NULL;
-  if (napi_get_value_external(env, value, &pointer) != napi_ok)
+  if (napi_get_value_external(env, value, &pointer) != napi_ok) {
     napi_throw_type_error(env, NULL, "the native addon expects a native handle");
+  }
   return pointer;
 }
 

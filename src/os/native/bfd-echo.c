@@ -111,8 +111,9 @@ static int open_echo(struct bfd_fast_path *fast_path, const struct bfd_socket *o
  */
 static bool kernel_forwards(struct bfd_session *session) {
   uint64_t now = bfd_now_ns();
-  if (session->echo.forwards_read_ns != 0 && now - session->echo.forwards_read_ns < FORWARDING_CACHE_NS)
+  if (session->echo.forwards_read_ns != 0 && now - session->echo.forwards_read_ns < FORWARDING_CACHE_NS) {
     return session->echo.forwards;
+  }
 
   struct ifreq name = {.ifr_ifindex = (int)session->ifindex};
   char path[64 + IFNAMSIZ];
@@ -367,8 +368,9 @@ static bool serve_tap(struct bfd_fast_path *fast_path, const struct bfd_socket *
     if (len < ETH_HLEN || is_oversized || source.sll_pkttype != PACKET_HOST) continue;
 
     struct bfd_echo_frame frame;
-    if (bfd_read_echo_frame(bytes + ETH_HLEN, (size_t)len - ETH_HLEN, &frame))
+    if (bfd_read_echo_frame(bytes + ETH_HLEN, (size_t)len - ETH_HLEN, &frame)) {
       handle_frame(fast_path, tap, bytes + MAC_BYTES, bytes + ETH_HLEN, &frame);
+    }
   }
   return false;
 }

@@ -85,10 +85,11 @@ static struct bfd_session *demultiplex(const struct bfd_fast_path *fast_path, st
   for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     if (session->peer.auth.is_enabled && session->peer.socket == arrival->socket) *drop_reason = BFD_AUTH_FAILED;
     if (!bfd_matches_peer(&session->peer, arrival)) continue;
-    if (!bfd_matches_interface(&session->peer, arrival->ifindex))
+    if (!bfd_matches_interface(&session->peer, arrival->ifindex)) {
       *drop_reason = BFD_INTERFACE;
-    else if (authenticate(&session->peer.auth, arrival))
+    } else if (authenticate(&session->peer.auth, arrival)) {
       return session;
+    }
   }
   return NULL;
 }
@@ -137,8 +138,9 @@ static bool serve(struct bfd_fast_path *fast_path, const struct bfd_socket *sock
 }
 
 static void drain(struct bfd_fast_path *fast_path) {
-  for (struct bfd_socket *socket = fast_path->sockets; socket; socket = socket->next)
+  for (struct bfd_socket *socket = fast_path->sockets; socket; socket = socket->next) {
     serve(fast_path, socket, DRAIN_LIMIT);
+  }
 }
 
 void bfd_report_pause(struct bfd_fast_path *fast_path) {
@@ -188,8 +190,9 @@ void bfd_detect_pause(struct bfd_fast_path *fast_path) {
 
 static uint64_t find_first_expiry(const struct bfd_fast_path *fast_path) {
   uint64_t first = BFD_NEVER;
-  for (const struct bfd_session *session = fast_path->sessions; session; session = session->next)
+  for (const struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     first = min_u64(first, min_u64(session->detect.expires_at_ns, session->echo.detect.expires_at_ns));
+  }
   return first;
 }
 
@@ -242,8 +245,9 @@ static void send_due(struct bfd_fast_path *fast_path, uint64_t now) {
 
 void bfd_set_alarm(struct bfd_fast_path *fast_path) {
   uint64_t first = find_first_expiry(fast_path);
-  for (const struct bfd_session *session = fast_path->sessions; session; session = session->next)
+  for (const struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     first = min_u64(first, min_u64(session->send_at_ns, session->echo.send_at_ns));
+  }
 
   if (first == fast_path->alarm_ns) return;
   fast_path->alarm_ns = first;

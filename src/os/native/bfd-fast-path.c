@@ -46,10 +46,11 @@ static void free_session(struct bfd_session **at) {
 
 static void free_socket_sessions(struct bfd_fast_path *fast_path, int32_t socket) {
   for (struct bfd_session **at = &fast_path->sessions; *at;) {
-    if ((*at)->peer.socket == socket)
+    if ((*at)->peer.socket == socket) {
       free_session(at);
-    else
+    } else {
       at = &(*at)->next;
+    }
   }
 }
 
@@ -248,13 +249,15 @@ static void apply(struct bfd_fast_path *fast_path, struct bfd_session *session, 
   uint64_t next =
       now + bfd_jitter_interval_ns(config->interval_ns, config->detect_mult, bfd_random(&fast_path->random));
   session->batch_at_ns = BFD_NEVER;
-  if (config->packet_len == 0 || config->interval_ns == 0)
+  if (config->packet_len == 0 || config->interval_ns == 0) {
     session->send_at_ns = BFD_NEVER;
-  else if (config->send_now || next < session->send_at_ns)
+  } else if (config->send_now || next < session->send_at_ns) {
     session->send_at_ns = next;
+  }
 
-  if (config->send_now && config->packet_len > 0)
+  if (config->send_now && config->packet_len > 0) {
     bfd_transmit(fast_path, session, session->packet, session->packet_len);
+  }
 }
 
 int bfd_configure(struct bfd_fast_path *fast_path, int32_t id, const struct bfd_config *config) {

@@ -61,9 +61,10 @@ static bool set_int(int fd, int level, int name, int value) {
 }
 
 static bool set_options(int fd, bool ipv4, int ttl) {
-  if (ipv4)
+  if (ipv4) {
     return set_int(fd, IPPROTO_IP, IP_TTL, ttl) && set_int(fd, IPPROTO_IP, IP_RECVTTL, 1) &&
            set_int(fd, IPPROTO_IP, IP_PKTINFO, 1) && set_int(fd, IPPROTO_IP, IP_TOS, NETWORK_CONTROL);
+  }
   return set_int(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1) && set_int(fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, ttl) &&
          set_int(fd, IPPROTO_IPV6, IPV6_RECVHOPLIMIT, 1) && set_int(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, 1) &&
          set_int(fd, IPPROTO_IPV6, IPV6_TCLASS, NETWORK_CONTROL);

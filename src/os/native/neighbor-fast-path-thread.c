@@ -39,8 +39,9 @@ uint64_t fast_path_now_ns(void) {
 }
 
 struct interface *fast_path_find_interface(struct fast_path *fast_path, uint64_t tag) {
-  for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next)
+  for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
     if (fast_path_epoll_tag(interface->protocol, interface->id.ifindex) == tag) return interface;
+  }
   return NULL;
 }
 
@@ -155,8 +156,9 @@ static void send_replies(struct fast_path *fast_path) {
     }
 
     claims->counts[reply->index].requests++;
-    if (packet_send(reply->interface->fd, reply->bytes, PROTOCOL_OPS[protocol].reply_bytes) == 0)
+    if (packet_send(reply->interface->fd, reply->bytes, PROTOCOL_OPS[protocol].reply_bytes) == 0) {
       claims->counts[reply->index].replies++;
+    }
   }
 
   fast_path->replies_len = 0;
@@ -179,8 +181,9 @@ static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
   fast_path->suspended = true;
   fast_path->replaced = false;
 
-  for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next)
+  for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
     drain(fast_path, interface);
+  }
 
   /* If every pause invalidated the pending confirmation, a process that stalls again and again would never get one. */
   if (!was_suspended || fast_path->replaced) {
@@ -189,8 +192,9 @@ static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
   }
 
   fast_path->replaced |= was_replaced;
-  for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next)
+  for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
     fast_path->replaced |= packet_has_dropped(interface->fd);
+  }
 
   send_replies(fast_path);
 }
@@ -239,8 +243,9 @@ static void rebind(struct fast_path *fast_path, uint64_t *last_ns) {
 
   for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
     if (!packet_is_unbound(interface->fd)) continue;
-    if (packet_bind(interface->fd, PROTOCOL_OPS[interface->protocol].ethertype, interface->id.ifindex) == 0)
+    if (packet_bind(interface->fd, PROTOCOL_OPS[interface->protocol].ethertype, interface->id.ifindex) == 0) {
       interface->went_down = true;
+    }
   }
 }
 

@@ -22,10 +22,11 @@ long neighbor_find(const struct neighbor_table *table, const uint8_t *key) {
   size_t high = table->len;
   while (low < high) {
     size_t middle = low + (high - low) / 2;
-    if (neighbor_compare(table, middle, key) < 0)
+    if (neighbor_compare(table, middle, key) < 0) {
       low = middle + 1;
-    else
+    } else {
       high = middle;
+    }
   }
 
   return low < table->len && neighbor_compare(table, low, key) == 0 ? (long)low : -1;
@@ -37,7 +38,8 @@ long neighbor_find_on(const struct neighbor_table *table, const uint8_t *key, in
   if (table->firsts[index] == NEIGHBOR_ALL_INTERFACES) return index;
 
   const int32_t *at = table->ifindexes + table->firsts[index];
-  for (uint32_t i = 0; i < table->counts[index]; i++)
+  for (uint32_t i = 0; i < table->counts[index]; i++) {
     if (at[i] == ifindex) return index;
+  }
   return -DROP_NOT_ON_INTERFACE;
 }
