@@ -5,7 +5,8 @@
 
 #include "family.h"
 
-extern const struct field SOURCE_PORT, PORT;
+extern const struct field SOURCE_PORT;
+extern const struct field PORT;
 
 /* The TCP flags. */
 enum { FIN = 1, SYN = 2, RST = 4, PSH = 8 };
