@@ -19,8 +19,7 @@
 #define MAX_ELEMENTS 65536
 /* Longer packets carry data, whatever their options. Keepalives and window probes are shorter, and have no PSH. */
 #define MAX_HEADER_BYTES 120
-/* kube-proxy's default mark. With another mark, the reset comes one retransmission later, from the chain `unclaimed`.
- */
+/* kube-proxy's default. With another mark, the reset comes one retransmission later, from the chain `unclaimed`. */
 #define MASQUERADE_MARK 0x4000
 
 static const struct field SEQUENCE_NUMBER = {NFT_PAYLOAD_TRANSPORT_HEADER, 4, 4};

@@ -83,7 +83,7 @@ struct visitor {
 
 static void visit_node(const void *node, VISIT order, void *closure) {
   const struct visitor *visitor = closure;
-  // twalk visits an inner node three times and a leaf once. `postorder` is the visit between the two subtrees.
+  /* twalk visits an inner node three times and a leaf once. `postorder` is the visit between the two subtrees. */
   if (order == postorder || order == leaf) visitor->visit(*(struct list_entry *const *)node, visitor->context);
 }
 

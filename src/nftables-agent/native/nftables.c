@@ -191,7 +191,6 @@ static int receive(int netlink, void (*on_reply)(struct span, void *), void *con
     struct sockaddr_nl from = {0};
     socklen_t from_length = sizeof from;
     ssize_t length = recvfrom(netlink, in, sizeof in, MSG_DONTWAIT, (struct sockaddr *)&from, &from_length);
-
     if (length < 0) {
       /* A request without a callback, such as a transaction, gets replies only for its errors. */
       if (on_reply) return errno;

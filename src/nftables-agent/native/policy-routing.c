@@ -174,7 +174,7 @@ static void restore_src_valid_marks(struct pass *pass, struct state *state) {
       /* The kernel answers EINVAL to the index 0, which only a rule that another program has added can have. */
       int error = record.mark ? write_src_valid_mark(&(struct link){.index = record.mark}, false) : ENODEV;
       if (error == ENODEV || record_result(pass, error)) continue;
-      // The sysctl could not be restored, so keep its record for the next pass.
+      /* The sysctl could not be restored, so keep its record for the next pass. */
       include_rule(&pass->rules, record);
     }
     records->items[kept++] = record;

@@ -61,7 +61,6 @@ static int destroy_socket(const struct reset *reset, const struct tuple *tuple) 
   memcpy(request.id.idiag_dst, tuple->destination, sizeof tuple->destination);
   memcpy(&request.id.idiag_sport, tuple->source_port, sizeof tuple->source_port);
   memcpy(&request.id.idiag_dport, tuple->destination_port, sizeof tuple->destination_port);
-
   struct span body = {(const uint8_t *)&request, sizeof request};
 
   /*

@@ -232,7 +232,6 @@ static int send_ipv4(const struct bfd_fast_path *fast_path, const struct bfd_ses
   if (error != 0) return error;
 
   uint8_t frame[BFD_ECHO_FRAME_BYTES];
-
   bfd_write_echo_frame(frame, session->source + MAPPED_PREFIX_BYTES, echo);
   return send_frame(tap, mac, frame, sizeof frame);
 }
@@ -289,8 +288,7 @@ static bool accept_returned_echo(struct bfd_session *session, const uint8_t *byt
   return false;
 }
 
-/* Charges one packet to the session's rate limit for looping back. Returns false, and counts a drop, above the limit.
- */
+/* Charges a packet to the session's rate limit for looping back. Above the limit, counts a drop and returns false. */
 static bool admit_loop(struct bfd_fast_path *fast_path, struct bfd_session *session) {
   if (bfd_allow(&session->echo.looped, LOOPED_PER_SECOND, bfd_now_ns())) return true;
   fast_path->counts[BFD_FLOOD]++;

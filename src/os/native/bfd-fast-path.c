@@ -103,7 +103,6 @@ int bfd_open(struct bfd_fast_path **out, uint32_t late_ms, bfd_report report, vo
 
   int error = 0;
   if (fast_path->epoll < 0 || fast_path->wake < 0 || fast_path->timer < 0) error = -errno;
-
   if (error == 0) error = add_to_epoll(fast_path, fast_path->wake, BFD_WAKE);
   if (error == 0) error = add_to_epoll(fast_path, fast_path->timer, BFD_TIMER);
   if (error == 0) error = seed(fast_path);

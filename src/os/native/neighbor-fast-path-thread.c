@@ -96,7 +96,6 @@ static bool record_request(struct fast_path *fast_path, const uint8_t *request) 
     known = !expired && memcmp(candidate->mac, mac, ETH_ALEN) == 0;
     if (expired || known) entry = candidate;
   }
-
   if (!entry) return false;
 
   memcpy(entry->mac, mac, ETH_ALEN);
