@@ -56,6 +56,7 @@ export class AdjRibOut {
   /** Schedules all routes of a family to be advertised again after a ROUTE-REFRESH (RFC 2918 §4). */
   refresh(family: AddressFamily): void {
     if (!this.#egress.codecOptions.families.has(family)) return
+
     this.#refreshed.add(family)
     this.#isAllDirty = true
   }
@@ -80,6 +81,7 @@ export class AdjRibOut {
   /** Returns the prefixes to evaluate now and clears the dirty set. Later changes belong to the next round. */
   beginRound(): PendingUpdatePrefixes {
     const round = { all: this.#isAllDirty, dirty: this.#dirty, refreshed: this.#refreshed }
+
     this.#isAllDirty = false
     this.#dirty = new Set()
     this.#refreshed = new Set()
@@ -97,6 +99,7 @@ export class AdjRibOut {
   getOutboundAttributes(path: BgpPath, family: AddressFamily): OutboundAttributes | RouteSuppressionReason {
     const cached = this.#attributeCache[family].get(path)
     if (cached !== undefined) return cached
+
     const outgoing = buildOutboundAttributes(path, family, this.#egress)
     this.#attributeCache[family].set(path, outgoing)
     return outgoing
@@ -113,9 +116,12 @@ export class AdjRibOut {
   ): OutboundAttributes | 'withdraw' | null {
     const { family } = entry.prefix
     const before = this.#sent.get(entry)
+
     const desired = path && this.getOutboundAttributes(path, family)
     const after = typeof desired === 'string' ? null : desired
+
     if (before && before.key === after?.key) return refreshed.has(family) ? before : null
+
     if (before) this.#interner.release(before)
     if (after) {
       const outgoing = this.#interner.intern(after)

@@ -100,6 +100,7 @@ export function buildLocalOpen(config: BgpSessionConfig, { restarting, fallback 
   const { localAsn, holdMs, routerId } = config
   const omitted = selectOmittedCapabilities(fallback, listLocalCapabilityNames(config))
   const isOffered = (one: BgpCapability) => !toCapabilityNames([one]).some((feature) => omitted.includes(feature))
+
   return {
     type: 'open',
     asn: localAsn > MAX_UINT16 ? AS_TRANS : localAsn,
@@ -129,6 +130,7 @@ export function listMissingCapabilityNames(
   const families = config.families
     .filter((family) => !codecOptions.families.has(family))
     .map((family): CapabilityName => (family === 'ipv4' ? 'IPv4' : 'IPv6'))
+
   return [
     ...families.filter((family) => !config.isAnyFamilyEnough || omitted.includes(family)),
     ...omitted.filter((feature) => feature === 'extended next hop'),
@@ -161,6 +163,7 @@ function buildRestartCapability(
   if (gracefulRestart === null) {
     return { type: 'gracefulRestart', restarting: false, notification: false, restartSeconds: 0, families: [] }
   }
+
   // Forwarding state is always preserved, because the kernel forwards independently of this process.
   const preserved = families.map((family) => ({ family, preserved: true }))
   const { restartSeconds } = gracefulRestart
@@ -180,17 +183,20 @@ export function negotiateOpen(config: BgpSessionConfig, sent: OpenMessage, recei
       `the peer's OPEN has AS ${peerAsn ?? received.asn}, expected ${describeExpectedAsn(config)}`,
     )
   }
+
   if (received.routerId === 0) return rejectOpen('identifier', 'the peer has no router ID')
   // RFC 6286 §2.2: a router ID must be unique within an AS.
   if (internal && received.routerId === config.routerId) {
     return rejectOpen('identifier', 'the peer has the same router ID as this node')
   }
+
   if (received.holdSeconds === 1 || received.holdSeconds === 2) {
     return rejectOpen(
       'holdTime',
       `the peer proposed a hold time of ${received.holdSeconds} s, expected 0 or at least 3 s`,
     )
   }
+
   const families = findCommonFamilies(sent, received, config.families)
   if (families.size === 0) {
     return {
@@ -198,6 +204,7 @@ export function negotiateOpen(config: BgpSessionConfig, sent: OpenMessage, recei
       data: encodeRequiredCapabilities(config),
     }
   }
+
   return { ok: true, negotiated: buildNegotiatedSession(config, { sent, received, families, peerAsn, internal }) }
 }
 
@@ -215,6 +222,7 @@ function buildNegotiatedSession(
     .intersection(getExtendedNextHopFamilies(received))
     .intersection(families)
   const maxBytes = bothSupport('extendedMessage') ? MAX_EXTENDED_MESSAGE_BYTES : MAX_STANDARD_MESSAGE_BYTES
+
   return {
     codecOptions: { fourOctetAs: bothSupport('fourOctetAs'), families, extendedNextHop, maxBytes, internal },
     peerAsn,

@@ -48,6 +48,7 @@ class BgpConnection {
     this.remote = stream.remote
     this.#stream = stream
     this.#deps = deps
+
     stream.listen({
       onData: (bytes) => this.#read(bytes),
       onEnd: () => this.#onLost('the peer has closed the connection'),
@@ -79,6 +80,7 @@ class BgpConnection {
   /** Sends one complete encoded message. Returns false if the send buffer is full or the connection is closed. */
   sendBytes(bytes: Uint8Array): boolean {
     if (this.#isClosed) return false
+
     this.#writtenBytes += bytes.length
     this.#deps.counters.sent(bytes)
     return this.#stream.write(bytes)
@@ -96,7 +98,10 @@ class BgpConnection {
     this.#stream.keepSource?.()
   }
 
-  /** Returns whether the peer's TCP stack has accepted data since the last call, or no data is queued. */
+  /**
+   * Returns whether the peer's TCP stack has accepted data since the last call, or no data is queued. Each call records
+   * the current position, which the next call compares with.
+   */
   hasMadeSendProgress(): boolean {
     const { bufferedBytes } = this.#stream
     const before = this.#flushedBytes
@@ -108,6 +113,7 @@ class BgpConnection {
   close({ abort = false } = {}): void {
     if (this.#isClosed) return
     this.#isClosed = true
+
     if (abort) this.#stream.destroy()
     else {
       this.#stream.end()
@@ -118,15 +124,19 @@ class BgpConnection {
 
   #read(bytes: Uint8Array): void {
     if (this.#isClosed) return
+
     const { id } = this
     const { counters, dispatch } = this.#deps
     this.#framer.push(bytes)
+
     // Decode one message at a time, because each may change how the next is decoded or close the connection.
     while (!this.#isClosed) {
       const next = this.#framer.next(this.codecOptions.maxBytes)
       if (next === null) return
+
       const decoded = next instanceof Uint8Array ? decodeBgpMessage(next, this.codecOptions) : next
       counters.received(decoded)
+
       // Stop here, because message boundaries are lost after a malformed message.
       if ('malformed' in decoded) return dispatch({ type: 'malformed', id, malformed: decoded.malformed })
       dispatch({ type: 'message', id, message: decoded })
@@ -135,6 +145,7 @@ class BgpConnection {
 
   #onLost(reason: string): void {
     if (this.#isClosed) return
+
     this.close()
     this.#deps.dispatch({ type: 'closed', id: this.id, reason })
   }

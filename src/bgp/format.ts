@@ -93,5 +93,6 @@ function formatGracefulRestart(restart: Extract<BgpCapability, { type: 'graceful
     ...(restarting ? ['restarting'] : []),
     ...(notification ? ['over notifications'] : []),
   ]
+
   return `graceful restart (${details.join(', ')})`
 }
