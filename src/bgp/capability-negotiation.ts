@@ -99,7 +99,8 @@ const NO_BYTES = new Uint8Array(0)
 export function buildLocalOpen(config: BgpSessionConfig, { restarting, fallback }: LocalOpenState): OpenMessage {
   const { localAsn, holdMs, routerId } = config
   const omitted = selectOmittedCapabilities(fallback, listLocalCapabilityNames(config))
-  const isOffered = (one: BgpCapability) => !toCapabilityNames([one]).some((feature) => omitted.includes(feature))
+  const isOffered = (capability: BgpCapability) =>
+    !toCapabilityNames([capability]).some((name) => omitted.includes(name))
 
   return {
     type: 'open',
@@ -127,16 +128,15 @@ export function listMissingCapabilityNames(
   { codecOptions, peerRestart, sent }: NegotiatedSession,
 ): CapabilityName[] {
   const omitted = listOmittedCapabilityNames(config, sent)
-  const families = config.families
+  const missingFamilies = config.families
     .filter((family) => !codecOptions.families.has(family))
     .map((family): CapabilityName => (family === 'ipv4' ? 'IPv4' : 'IPv6'))
 
-  return [
-    ...families.filter((family) => !config.isAnyFamilyEnough || omitted.includes(family)),
-    ...omitted.filter((feature) => feature === 'extended next hop'),
-    ...(config.gracefulRestart !== null && peerRestart === null ? ['graceful restart' as const] : []),
-    ...(config.localAsn > MAX_UINT16 && !codecOptions.fourOctetAs ? ['4-octet AS' as const] : []),
-  ]
+  const missing = missingFamilies.filter((family) => !config.isAnyFamilyEnough || omitted.includes(family))
+  missing.push(...omitted.filter((name) => name === 'extended next hop'))
+  if (config.gracefulRestart !== null && peerRestart === null) missing.push('graceful restart')
+  if (config.localAsn > MAX_UINT16 && !codecOptions.fourOctetAs) missing.push('4-octet AS')
+  return missing
 }
 
 function buildLocalCapabilities(config: BgpSessionConfig, { restarting = false } = {}): BgpCapability[] {
@@ -244,10 +244,9 @@ function buildNegotiatedSession(
  * contradicts the 4-octet capability (RFC 6793 §4.1, RFC 7607).
  */
 function getPeerAsn({ asn, capabilities }: OpenMessage): number | null {
-  const capability = capabilities.find((one) => one.type === 'fourOctetAs')
-  const real = capability?.asn ?? asn
-  if (real === 0 || real === AS_TRANS) return null
-  return asn === real || asn === AS_TRANS ? real : null
+  const realAsn = capabilities.find((capability) => capability.type === 'fourOctetAs')?.asn ?? asn
+  if (realAsn === 0 || realAsn === AS_TRANS) return null
+  return asn === realAsn || asn === AS_TRANS ? realAsn : null
 }
 
 function isExpectedAsn({ remoteAs, localAsn }: BgpSessionConfig, peerAsn: number): boolean {
@@ -269,27 +268,30 @@ function findCommonFamilies(
   received: OpenMessage,
   configured: readonly AddressFamily[],
 ): Set<AddressFamily> {
-  const [localFamilies, peerFamilies] = [getAdvertisedFamilies(sent), getAdvertisedFamilies(received)]
+  const localFamilies = getAdvertisedFamilies(sent)
+  const peerFamilies = getAdvertisedFamilies(received)
   return new Set(configured.filter((family) => localFamilies.has(family) && peerFamilies.has(family)))
 }
 
 function getAdvertisedFamilies({ capabilities }: OpenMessage): ReadonlySet<AddressFamily> {
   const named = capabilities.filter(({ type }) => type === 'multiprotocol' || type === 'otherFamily')
   if (named.length === 0) return new Set(['ipv4'])
-  return new Set(named.flatMap((one) => (one.type === 'multiprotocol' ? [one.family] : [])))
+  return new Set(named.flatMap((capability) => (capability.type === 'multiprotocol' ? [capability.family] : [])))
 }
 
 function getExtendedNextHopFamilies({ capabilities }: OpenMessage): Set<AddressFamily> {
-  return new Set(capabilities.flatMap((one) => (one.type === 'extendedNextHop' ? [one.family] : [])))
+  return new Set(
+    capabilities.flatMap((capability) => (capability.type === 'extendedNextHop' ? [capability.family] : [])),
+  )
 }
 
 function findRestartCapability({ capabilities }: OpenMessage): GracefulRestartCapability | null {
   // RFC 4724 §3: only the last instance of the capability applies.
-  return capabilities.findLast((one) => one.type === 'gracefulRestart') ?? null
+  return capabilities.findLast((capability) => capability.type === 'gracefulRestart') ?? null
 }
 
 function hasCapability({ capabilities }: OpenMessage, type: BgpCapability['type']): boolean {
-  return capabilities.some((one) => one.type === type)
+  return capabilities.some((capability) => capability.type === type)
 }
 
 /**

@@ -114,12 +114,14 @@ class BgpConnection {
     if (this.#isClosed) return
     this.#isClosed = true
 
-    if (abort) this.#stream.destroy()
-    else {
-      this.#stream.end()
-      const timer = this.#deps.clock.after(LINGER_MS, () => this.#stream.destroy())
-      void this.#socketClosed.promise.then(() => timer.cancel())
+    if (abort) {
+      this.#stream.destroy()
+      return
     }
+
+    this.#stream.end()
+    const timer = this.#deps.clock.after(LINGER_MS, () => this.#stream.destroy())
+    void this.#socketClosed.promise.then(() => timer.cancel())
   }
 
   #read(bytes: Uint8Array): void {
@@ -138,7 +140,10 @@ class BgpConnection {
       counters.received(decoded)
 
       // Stop here, because message boundaries are lost after a malformed message.
-      if ('malformed' in decoded) return dispatch({ type: 'malformed', id, malformed: decoded.malformed })
+      if ('malformed' in decoded) {
+        dispatch({ type: 'malformed', id, malformed: decoded.malformed })
+        return
+      }
       dispatch({ type: 'message', id, message: decoded })
     }
   }

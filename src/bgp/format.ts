@@ -19,8 +19,10 @@ const WELL_KNOWN_COMMUNITIES: ReadonlyMap<number, string> = new Map([
 
 /** Formats a BGP community as `65000:100`, or as its name if it is well known (RFC 1997). */
 export function formatCommunity(value: number): string {
-  const [high, low] = [value >>> 16, value & 0xffff]
-  return (high === 65_535 ? WELL_KNOWN_COMMUNITIES.get(low) : undefined) ?? `${high}:${low}`
+  const high = value >>> 16
+  const low = value & 0xffff
+  const wellKnownName = high === 65_535 ? WELL_KNOWN_COMMUNITIES.get(low) : undefined
+  return wellKnownName ?? `${high}:${low}`
 }
 
 /** Formats a BGP router ID in the dotted notation of an IPv4 address. */
@@ -88,11 +90,10 @@ export function formatCapability(capability: BgpCapability): string {
 function formatGracefulRestart(restart: Extract<BgpCapability, { type: 'gracefulRestart' }>): string {
   const { restarting, notification, restartSeconds, families } = restart
   const familyTexts = families.map(({ family, preserved }) => `${family}${preserved ? ' preserved' : ''}`)
-  const details = [
-    ...(families.length === 0 ? ['as helper'] : [`${restartSeconds} s`, ...familyTexts]),
-    ...(restarting ? ['restarting'] : []),
-    ...(notification ? ['over notifications'] : []),
-  ]
+
+  const details = families.length === 0 ? ['as helper'] : [`${restartSeconds} s`, ...familyTexts]
+  if (restarting) details.push('restarting')
+  if (notification) details.push('over notifications')
 
   return `graceful restart (${details.join(', ')})`
 }
