@@ -79,6 +79,7 @@ function buildHardCease({ negotiated, state }: BgpFsmState, subcode: number, tex
   if (state !== 'Established' || negotiated?.notificationRestart !== true) {
     return { ...buildNotification(CEASE.code, subcode), reason: text }
   }
+
   const inner = text === '' ? [] : encodeLengthPrefixedText(text, MAX_SHUTDOWN_COMMUNICATION_BYTES)
   return buildNotification(CEASE.code, CEASE.hardReset, Uint8Array.of(CEASE.code, subcode, ...inner))
 }

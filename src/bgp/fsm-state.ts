@@ -53,9 +53,10 @@ export type BgpFsmState = Readonly<{
   /** Address families whose routes a restarting peer has not re-advertised yet. */
   stale: readonly AddressFamily[]
   /**
-   * BFD status since the peer's graceful restart began. `noReport`: BFD has reported nothing. `recovered`: BFD is Up again,
-   * so a later loss indicates a path failure. `silent`: BFD went down on the re-established session, possibly because
-   * of the restart.
+   * BFD status since the peer's graceful restart began:
+   * - `noReport`: BFD has reported nothing.
+   * - `recovered`: BFD is Up again, so a later loss indicates a path failure.
+   * - `silent`: BFD went down on the re-established session, possibly because of the restart. The value is the reason.
    */
   bfd: 'noReport' | 'recovered' | Readonly<{ silent: string }>
 }>

@@ -67,6 +67,7 @@ export function transitionToIdle(session: BgpFsmState, closeReason: CloseReason)
   const wasUp = session.state === 'Established'
   const attempts = wasUp ? 0 : session.attempts + 1
   const flaps = wasUp ? session.flaps + 1 : session.flaps
+
   const [ended, actions] = closeAllConnections(session, closeReason)
   const backoffMs = Math.min(computeIdleHoldMs(attempts + flaps), getMaxFallbackDelayMs(session.fallback, attempts))
   return [{ ...ended, attempts, flaps }, [...actions, buildStartTimerAction('idleHold', backoffMs)]]
@@ -76,6 +77,7 @@ export function transitionToIdle(session: BgpFsmState, closeReason: CloseReason)
 export function handleSessionStop(session: BgpFsmState, stop: BgpStopReason): BgpFsmStep {
   const outgoing = session.primary === null ? null : buildStopNotification(session, stop)
   const reason = stop.text === '' ? STOP_MESSAGES[stop.kind] : `${STOP_MESSAGES[stop.kind]}: ${stop.text}`
+
   const [ended, actions] = closeAllConnections(session, { reason, notification: outgoing, isFinal: true })
   return [{ ...ended, enabled: false, attempts: 0, flaps: 0 }, actions]
 }
@@ -89,16 +91,18 @@ const STOP_MESSAGES: Readonly<Record<BgpStopReason['kind'], string>> = {
 
 /**
  * Handles a BFD down event by closing the BGP session, if it has a connection (RFC 9384). During a graceful restart of
- * the peer, the restart itself may have taken BFD down, so the restart continues (RFC 5882 §4.3). It is aborted if BFD
- * is control plane independent or has been Up again since the restart began.
+ * the peer, the restart itself may have taken BFD down, so the restart continues (RFC 5882 §4.3). The restart is
+ * aborted only if BFD is control plane independent or has been Up again since the restart began.
  */
 export function handleBfdDown(
   session: BgpFsmState,
   { reason, independent }: Readonly<{ reason: string; independent: boolean }>,
 ): BgpFsmStep {
   if (session.stale.length === 0) return closeOnBfdDown(session, reason)
+
   const hasBfdRecovered = session.state === 'Established' && session.bfd === 'recovered'
   if (!independent && !hasBfdRecovered) return onBfdDownDuringRestart(session, reason)
+
   const [lost, actions] = closeOnBfdDown({ ...session, stale: [] }, reason)
   return [lost, [buildStopTimersAction('stale'), ...actions]]
 }
@@ -119,8 +123,8 @@ function closeOnBfdDown(session: BgpFsmState, reason: string): BgpFsmStep {
 
 /**
  * Handles BFD going down during the peer's graceful restart, which must not abort the restart (RFC 5882 §4.3.2). Once
- * BGP is Established again, BFD gets a grace period to recover. A session that came up without BFD continues without
- * it, as usual.
+ * BGP is Established again, BFD gets a grace period to recover. As usual, a BGP session that came up while BFD was down
+ * continues without BFD.
  */
 function onBfdDownDuringRestart(session: BgpFsmState, reason: string): BgpFsmStep {
   if (session.state !== 'Established' || session.bfd !== 'noReport') return [session, []]
@@ -175,11 +179,13 @@ export function handleConnectionClosed(session: BgpFsmState, id: number, reason:
   const { primary: connection, colliding, state } = session
   if (id === colliding?.id) return [{ ...session, colliding: null }, [buildStopTimersAction('collisionHold')]]
   if (id !== connection?.id) return [session, []]
+
   // Record an OPEN rejection only if there is no collision. In a collision the peer closes one connection regardless of
   // our OPEN (RFC 4271 §6.8).
   if (state === 'OpenSent' && colliding === null) {
     return handlePrimaryConnectionLost(recordOpenRejection(session), reason)
   }
+
   if (state !== 'Established') return handlePrimaryConnectionLost(session, reason)
   return colliding === null
     ? transitionToIdle(session, { reason, notification: null, keepsRoutes: true })
@@ -199,6 +205,7 @@ export function replaceConnectionAfterPeerRestart(
     { ...session, colliding: null },
     { reason, notification: null, keepsRoutes: true },
   )
+
   const next: BgpFsmState = { ...idle, state: 'OpenSent', primary: replacement }
   return [next, [...actions, buildStopTimersAction('idleHold'), buildOpenTimerAction('hold', session)]]
 }
@@ -220,6 +227,7 @@ export function handlePrimaryConnectionLost(
   ]
   const failed = { type: 'failed', reason } as const
   const disconnected: BgpFsmState = { ...session, negotiated: null, primary: null, colliding: null }
+
   if (colliding !== null) {
     return [
       { ...disconnected, state: 'OpenSent', primary: colliding },
@@ -229,8 +237,10 @@ export function handlePrimaryConnectionLost(
   if (session.dialling !== null) {
     return [{ ...disconnected, state: 'Connect' }, [...teardown, failed, buildConnectRetryTimerAction(session)]]
   }
+
   // RFC 4271 §8.2.2, event 18: only OpenSent goes to Active without passing through Idle.
   if (state !== 'OpenSent' && !hasOtherSession) return transitionToIdle(session, { reason, notification: null })
+
   const [waiting, actions] = transitionToActive({ ...disconnected, attempts: session.attempts + 1 })
   return [waiting, [...teardown, failed, ...actions]]
 }
@@ -240,6 +250,7 @@ export function transitionToActive(session: BgpFsmState): BgpFsmStep {
   const { attempts, fallback } = session
   const { passive, connectMs } = session.config
   if (passive) return startConnecting(session)
+
   const waitMs = connectMs ?? Math.min(computeConnectRetryMs(attempts), getMaxFallbackDelayMs(fallback, attempts))
   return [{ ...session, state: 'Active', dialling: null }, [buildStartTimerAction('connectRetry', waitMs)]]
 }
@@ -251,6 +262,7 @@ export function closeCollidingConnection(
 ): BgpFsmStep {
   const { colliding } = session
   if (colliding === null) return [session, []]
+
   const sendActions = outgoing === null ? [] : [buildSendMessageAction(colliding, outgoing)]
   return [
     { ...session, colliding: null },
@@ -267,6 +279,7 @@ export function handleHoldTimerExpired(session: BgpFsmState): BgpFsmStep {
       { reason: `no OPEN within ${computeOpenTimeoutMs(session.openTimeouts) / 1000} s`, notification: outgoing },
     )
   }
+
   const { holdMs = 0, notificationRestart = false } = session.negotiated ?? {}
   if (holdMs === 0) {
     return transitionToIdle(session, {
@@ -274,6 +287,7 @@ export function handleHoldTimerExpired(session: BgpFsmState): BgpFsmStep {
       notification: outgoing,
     })
   }
+
   const reason = `hold time expired: no message received from the peer for ${holdMs / 1000} s`
   return transitionToIdle(session, { reason, notification: outgoing, keepsRoutes: notificationRestart })
 }
@@ -300,18 +314,22 @@ export function handleReceivedNotification(session: BgpFsmState, message: Notifi
     ? `; this node is AS ${session.config.localAsn}: correct spec.myASN, or the AS that the router expects`
     : ''
   const reason = `received NOTIFICATION: ${formatNotification(message)}${localAsHint}`
+
   const isOpening = session.state !== 'Established'
   if (isOpening && code === CEASE.code && subcode === CEASE.collision) {
     return handlePrimaryConnectionLost(session, reason, { hasOtherSession: true })
   }
-  // The peer is in Idle, so skip Idle here. If both sides alternated in Idle and rejected each other, they would never
-  // connect.
+
+  // The peer is in Idle, so this session skips Idle. If the two sides took turns in Idle and rejected each other, they
+  // would never connect.
   if (session.state === 'OpenSent' && code === CEASE.code && subcode === CEASE.rejected) {
     return handlePrimaryConnectionLost(session, reason)
   }
+
   if (isOpening && mayBeCapabilityRejection(message)) {
     return transitionToIdle(recordOpenRejection(session, message), { reason, notification: null })
   }
+
   const keepsRoutes = session.negotiated?.notificationRestart === true && !isHardReset(message)
   return transitionToIdle(session, { reason, notification: null, keepsRoutes })
 }
