@@ -116,9 +116,8 @@ export function handleLocalAddressLost(session: BgpFsmState, reason: string): Bg
 }
 
 function closeOnBfdDown(session: BgpFsmState, reason: string): BgpFsmStep {
-  return session.primary === null
-    ? [session, []]
-    : transitionToIdle(session, { reason, notification: buildBfdDownNotification(session) })
+  if (session.primary === null) return [session, []]
+  return transitionToIdle(session, { reason, notification: buildBfdDownNotification(session) })
 }
 
 /**
@@ -137,33 +136,46 @@ function onBfdDownDuringRestart(session: BgpFsmState, reason: string): BgpFsmSte
  */
 export function finishPeerGracefulRestart(session: BgpFsmState): BgpFsmStep {
   const finished: BgpFsmState = { ...session, stale: [], bfd: 'noReport' }
-  return typeof session.bfd === 'object' ? closeOnBfdDown(finished, session.bfd.silent) : [finished, []]
+  const { bfd } = session
+  const isBfdStillDown = typeof bfd === 'object'
+  return isBfdStillDown ? closeOnBfdDown(finished, bfd.silent) : [finished, []]
 }
 
-function closeAllConnections(
-  session: BgpFsmState,
-  { reason, notification: outgoing, abort = false, keepsRoutes = false, isFinal = false }: CloseReason,
-): BgpFsmStep {
-  const { primary: connection, colliding, dialling } = session
+function closeAllConnections(session: BgpFsmState, closeReason: CloseReason): BgpFsmStep {
+  const { reason, notification, abort = false, isFinal = false } = closeReason
+  const { primary, colliding, dialling } = session
   const wasUp = session.state === 'Established'
-  const stale = isFinal ? [] : wasUp ? (keepsRoutes ? getRestartFamilies(session) : []) : session.stale
-  const isNewlyStale = wasUp && stale.length > 0
-  const actions: BgpFsmAction[] = [
-    ...(connection === null || outgoing === null ? [] : [buildSendMessageAction(connection, outgoing)]),
-    ...(connection === null ? [] : [buildCloseConnectionAction(connection.id, abort)]),
-    ...(colliding === null ? [] : [buildCloseConnectionAction(colliding.id)]),
-    ...(dialling === null ? [] : [buildCloseConnectionAction(dialling)]),
-    buildStopTimersAction(...CONNECTION_TIMERS),
-    ...(isNewlyStale
-      ? [buildStartTimerAction('stale', 1000 * (session.negotiated?.peerRestart?.restartSeconds ?? 0))]
-      : []),
-    ...(stale.length === 0 && session.stale.length > 0 ? [buildStopTimersAction('stale')] : []),
-    ...(wasUp ? [{ type: 'down', reason } as const] : isFinal ? [] : [{ type: 'failed', reason } as const]),
-  ]
+  const stale = getStaleFamiliesAfterClose(session, closeReason)
+
+  const actions: BgpFsmAction[] = []
+  if (primary !== null) {
+    if (notification !== null) actions.push(buildSendMessageAction(primary, notification))
+    actions.push(buildCloseConnectionAction(primary.id, abort))
+  }
+  if (colliding !== null) actions.push(buildCloseConnectionAction(colliding.id))
+  if (dialling !== null) actions.push(buildCloseConnectionAction(dialling))
+
+  actions.push(buildStopTimersAction(...CONNECTION_TIMERS))
+  if (wasUp && stale.length > 0) {
+    const restartSeconds = session.negotiated?.peerRestart?.restartSeconds ?? 0
+    actions.push(buildStartTimerAction('stale', 1000 * restartSeconds))
+  }
+  if (stale.length === 0 && session.stale.length > 0) actions.push(buildStopTimersAction('stale'))
+
+  if (wasUp) actions.push({ type: 'down', reason })
+  else if (!isFinal) actions.push({ type: 'failed', reason })
+
   const cleared = { primary: null, negotiated: null, colliding: null, dialling: null } as const
   // Reset the BFD state, because BFD has reported nothing about the next restart yet.
   const bfd = wasUp ? 'noReport' : session.bfd
   return [{ ...session, ...cleared, state: 'Idle', stale, bfd }, actions]
+}
+
+/** Returns the address families whose routes are retained as stale once the connections have closed. */
+function getStaleFamiliesAfterClose(session: BgpFsmState, { keepsRoutes, isFinal }: CloseReason): BgpFsmState['stale'] {
+  if (isFinal) return []
+  if (session.state !== 'Established') return session.stale
+  return keepsRoutes ? getRestartFamilies(session) : []
 }
 
 /**
