@@ -80,12 +80,14 @@ export class BgpListener {
     const desired = new Map<string, Map<string, BgpPeerSecurity>>()
     for (const { name, transport } of peers) {
       if (transport.dial === null || !this.#validatePassword(name, transport.dial)) continue
+
       const device = getListenDevice(transport.dial)
       const peerAddress = getScopedPeerAddress(transport.dial)
       const access = desired.get(device) ?? new Map<string, BgpPeerSecurity>()
       access.set(peerAddress, mergePeerAccess(access.get(peerAddress), transport.dial))
       desired.set(device, access)
     }
+
     const before = this.#desired
     this.#desired = desired
     for (const [device, listener] of this.#open) {
@@ -94,6 +96,7 @@ export class BgpListener {
         this.#runReportingErrors(device, () => listener.setPeers(access))
       }
     }
+
     this.#reconcile()
   }
 
@@ -106,7 +109,7 @@ export class BgpListener {
     return access !== undefined && access.md5 === dial.md5 && (access.minTtl ?? 0) >= (dial.minTtl ?? 0)
   }
 
-  /** Replaces the socket of a device, if it has one. A device that does not exist is retried. */
+  /** Replaces the socket of a device, if it has one. If the device does not exist, listening is retried later. */
   reopen(device: string): void {
     this.#open.get(device)?.close()
     if (this.#open.delete(device)) this.#reconcile()
@@ -123,12 +126,14 @@ export class BgpListener {
   #reconcile(): void {
     const local = this.#local
     if (local === null || this.#isClosed || !this.#open.has(DEFAULT_DEVICE)) return
+
     const devices = new Set([DEFAULT_DEVICE, ...this.#desired.keys()])
     for (const [device, listener] of this.#open) {
       if (devices.has(device)) continue
       listener.close()
       this.#open.delete(device)
     }
+
     for (const device of devices) {
       if (!this.#open.has(device) && !this.#opening.has(device)) {
         runInBackground('listening', this.#tryListen(device, local))
@@ -150,6 +155,7 @@ export class BgpListener {
   async #openSocket(device: string, local: SocketAddress): Promise<void> {
     const { sockets, onStream, onError } = this.#options
     const peers = this.#getAccessList(device)
+
     this.#opening.add(device)
     try {
       const listener = await sockets.listen({
@@ -160,6 +166,7 @@ export class BgpListener {
         onError,
       })
       if (this.#isClosed) return listener.close()
+
       this.#open.set(device, listener)
       const current = this.#getAccessList(device)
       this.#lastErrors.delete(device)
@@ -181,6 +188,7 @@ export class BgpListener {
     const bytes = Buffer.byteLength(md5)
     if (bytes <= MAX_PASSWORD_BYTES) return true
     if (this.#local === null) return false // When not listening, the outbound dial reports the error.
+
     const reason = `its password is ${bytes} bytes long, but TCP MD5 allows at most ${MAX_PASSWORD_BYTES}`
     this.#reportOnce(
       `peer ${peer}`,

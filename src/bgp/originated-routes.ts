@@ -14,8 +14,8 @@ export type PeerRoute = Readonly<{ peer: string; route: BgpRoute }>
 type PathGroup = Readonly<{ key: string; peers: ReadonlySet<string>; path: BgpPath }>
 
 /**
- * A BGP prefix that this node originates, with its reference-counted paths. It is kept while a Service originates it or
- * it is advertised to a peer.
+ * A BGP prefix that this node originates, with its reference-counted paths. The entry is kept as long as a Service
+ * originates the prefix or the prefix is advertised to a peer.
  */
 export type OriginatedPrefix = Readonly<{
   key: string
@@ -38,11 +38,13 @@ export class OriginatedRouteTable {
   set(service: string, routes: readonly PeerRoute[]): readonly ServicePrefixPath[] {
     const before = this.#services.get(service) ?? []
     const after = this.#buildContributions(routes)
+
     for (const contribution of after) adjustRefCount(contribution, 1)
     for (const contribution of before) {
       adjustRefCount(contribution, -1)
       this.#pathGroups.release(contribution.pathGroup)
     }
+
     if (after.length > 0) this.#services.set(service, after)
     else this.#services.delete(service)
     return areContributionsEqual(before, after) ? [] : [...before, ...after]
@@ -80,6 +82,7 @@ export class OriginatedRouteTable {
   #getOrCreateEntry(key: string, prefix: Cidr): OriginatedPrefix {
     const existing = this.#entries.get(key)
     if (existing) return existing
+
     const entry: OriginatedPrefix = { key, prefix, pathGroups: [] }
     this.#entries.set(key, entry)
     return entry
@@ -97,6 +100,7 @@ function groupEqualRoutes(routes: readonly PeerRoute[]): readonly RouteGroup[] {
   const groups: RouteGroup[] = []
   const byKey = new Map<string, RouteGroup>()
   let next = 0
+
   for (const { peer, route } of routes) {
     let group = groups[next]
     if (group === undefined || !areRoutesEqual(group.route, route)) {
@@ -109,6 +113,7 @@ function groupEqualRoutes(routes: readonly PeerRoute[]): readonly RouteGroup[] {
         byKey.set(key, group)
       }
     }
+
     group.peers.push(peer)
     next = (group.index + 1) % groups.length
   }
@@ -122,6 +127,7 @@ function groupEqualRoutes(routes: readonly PeerRoute[]): readonly RouteGroup[] {
 export function getMergedPath({ pathGroups }: OriginatedPrefix, peer: string): BgpPath | null {
   const [first, second] = pathGroups
   if (first && !second) return first.pathGroup.peers.has(peer) ? first.pathGroup.path : null
+
   const paths = pathGroups.filter(({ pathGroup }) => pathGroup.peers.has(peer)).map(({ pathGroup }) => pathGroup.path)
   if (paths.length < 2) return paths[0] ?? null
   return mergePaths(paths)

@@ -53,6 +53,7 @@ export type RouteSuppressionReason = 'notEstablished' | 'familyNotNegotiated' | 
 const GRACEFUL_SHUTDOWN = 0xffff_0000
 /** Conventional LOCAL_PREF that routers assume, and other BGP speakers send, if none is configured. */
 const DEFAULT_LOCAL_PREF = 100
+
 /**
  * Returns the attributes and next hops that a BGP session advertises for prefixes of `family` with the given path, or
  * the reason why they are suppressed.
@@ -65,6 +66,7 @@ export function buildOutboundAttributes(
   if (!egress.codecOptions.families.has(family)) return 'familyNotNegotiated'
   const nextHops = selectNextHops(family, egress)
   if (nextHops.length === 0) return 'noNextHop'
+
   const attributes: PathAttributes = {
     origin: 'igp',
     asPath: buildAsPath(path, egress),
@@ -73,6 +75,7 @@ export function buildOutboundAttributes(
     ...(egress.codecOptions.internal ? { localPref: selectLocalPref(path, egress) } : {}),
     ...buildCommunities(path, egress),
   }
+
   if (!canAttributesFitInUpdate({ family, nextHops }, attributes, egress.codecOptions)) return 'attributesTooLong'
   return { key: formatAttributesKey(attributes, nextHops, family), family, attributes, nextHops }
 }
@@ -99,6 +102,7 @@ function buildCommunities(
   const communities = addGracefulShutdown
     ? [...path.communities, GRACEFUL_SHUTDOWN].toSorted((a, b) => a - b)
     : path.communities
+
   return {
     ...(communities.length === 0 ? {} : { communities }),
     ...(largeCommunities.length === 0 ? {} : { largeCommunities }),
@@ -116,6 +120,7 @@ function selectNextHops(
 ): readonly Ip[] {
   const overIpv6 = family === 'ipv4' && transport === 'ipv6' && codecOptions.extendedNextHop.has('ipv4')
   const ipv6NextHops = [localAddresses.ipv6, localAddresses.linkLocal].filter((ip) => ip !== null)
+
   if (family === 'ipv6' || (overIpv6 && ipv6NextHops.length > 0)) return ipv6NextHops
   return localAddresses.ipv4 === null ? [] : [localAddresses.ipv4]
 }
@@ -125,5 +130,6 @@ function formatAttributesKey(attributes: PathAttributes, nextHops: readonly Ip[]
   const asns = asPath.flatMap((segment) => segment.asns)
   const hops = nextHops.map(({ bits }) => bits.toString(16))
   const lists = [asns, communities, largeCommunities, hops].map((list) => list.join(' '))
+
   return [family, localPref ?? '', med ?? '', nextHops[0]?.family ?? '', ...lists].join('|')
 }

@@ -12,9 +12,10 @@ export class BgpPeerRenameTracker {
    */
   readonly #renamed = new Map<string, string>()
 
-  /** Returns the RIB key for a BGPPeer name or session name. */
+  /** Returns the RIB key for a BGPPeer name or session name. A name that has no key yet is assigned an unused one. */
   getKey(session: string): string {
     if (this.#renamed.size === 0) return session
+
     const name = getBgpPeerNameOfSession(session)
     let key = this.#renamed.get(name)
     if (key === undefined) {
@@ -22,6 +23,7 @@ export class BgpPeerRenameTracker {
       for (key = name; used.has(key); ) key += '~' // Kubernetes object names cannot contain this character.
       this.#renamed.set(name, key)
     }
+
     return key + session.slice(name.length)
   }
 

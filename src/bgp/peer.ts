@@ -37,7 +37,10 @@ export type BgpPeerDeps = Readonly<{
   isRestarting(restartSeconds: number): boolean
   /** Resolves to whether the peer has a session with another speaker whose OPEN had no capabilities. Never rejects. */
   acceptedOpenWithoutCapabilities?: ((peer: string) => Promise<boolean>) | undefined
-  /** Returns a clause for the failure of a connection from this source address, or '' if it is the expected one. */
+  /**
+   * Returns text to add to the failure message of a connection that used this source address. Returns '' if the address
+   * is the expected one.
+   */
   describeSource?: ((peer: string, address: string) => string) | undefined
   /** Optional observer that is called with every message of every peer. */
   onMessage?: (peer: string, ...message: Parameters<BgpMessageObserver>) => void
@@ -109,12 +112,15 @@ export class BgpPeerRunner {
     const before = this.#peerConfig
     const { dial } = peerConfig.transport
     this.#peerConfig = peerConfig
+
     const hasDialChanged = dial !== null && this.#dial !== null && !areDialOptionsEqual(this.#dial, dial)
     const isSameRouter = dial === null || dial.to.address === this.#dial?.to.address
     this.#dial = dial ?? this.#dial
+
     if (hasDialChanged || doesConfigChangeResetSession(before.config, peerConfig.config)) {
       return this.#replaceSession(isSameRouter)
     }
+
     const { keepaliveMs, connectMs, passive } = peerConfig.config
     if (!isDeepStrictEqual(peerConfig.config, before.config)) {
       this.#session.configure({ keepaliveMs, connectMs, passive })
@@ -145,10 +151,12 @@ export class BgpPeerRunner {
   onAddressesChanged(lost: ReadonlySet<string>): void {
     if (this.#session.onAddressesLost(lost)) this.#needsAddress = true
     if (this.#needsAddress) this.#session.retry()
+
     const established = this.#established
     if (!established) return
     const localAddresses = this.#resolveNextHops(established.local)
     if (isDeepStrictEqual(localAddresses, established.localAddresses)) return
+
     established.localAddresses = localAddresses
     this.#deps.rib.updateEgress(this.key, { localAddresses })
     this.#deps.triggerSend()
@@ -182,6 +190,7 @@ export class BgpPeerRunner {
     const { clock, random, onMessage } = this.#deps
     const { config } = this.#peerConfig
     const restartSeconds = config.gracefulRestart?.restartSeconds ?? 0
+
     return new BgpSession({
       config,
       fallback,
@@ -204,6 +213,7 @@ export class BgpPeerRunner {
 
   #startAfter(before: Promise<unknown> | null): void {
     this.#previousSessionsClosed = before
+
     const session = this.#session
     const begin = (): void => {
       if (this.#session !== session) return
@@ -211,6 +221,7 @@ export class BgpPeerRunner {
       this.#isReady = true
       this.#syncDialing()
     }
+
     this.#isReady = false
     if (before === null) begin()
     else runInBackground('ending a BGP session', before.then(begin))
@@ -221,6 +232,7 @@ export class BgpPeerRunner {
     const old = this.#session
     this.#isReady = false // Otherwise the old session's down event would restart it.
     old.stop(RECONFIGURED)
+
     this.#session = this.#createSession(isSameRouter ? old.fallback : undefined)
     this.#startAfter(Promise.all([this.#previousSessionsClosed, old.waitForClose()]))
   }
@@ -229,6 +241,7 @@ export class BgpPeerRunner {
   #syncDialing(): void {
     if (!this.#isReady || this.#isStopped) return
     if (this.#peerConfig.transport.dial !== null) return this.#session.start()
+
     const { state } = this.#session.getStatus()
     if (state === 'Idle' || state === 'Connect' || state === 'Active') this.#session.stop(RECONFIGURED)
   }
@@ -243,9 +256,11 @@ export class BgpPeerRunner {
     const { rib, clock, triggerSend, isDraining, onEvent } = this.#deps
     const session = this.#session
     const localAddresses = this.#resolveNextHops(local)
+
     this.#wasUp = true
     this.#needsAddress = false
     this.#received = { announced: 0, withdrawn: 0 }
+
     rib.establish(this.key, {
       asn: this.#peerConfig.config.localAsn,
       transport: (local ?? this.#dial?.to)?.address.includes(':') === true ? 'ipv6' : 'ipv4',
@@ -253,12 +268,14 @@ export class BgpPeerRunner {
       codecOptions: negotiated.codecOptions,
       draining: isDraining(),
     })
+
     const waitingBytes = (): number => session.getStatus().waitingBytes
     this.#established = {
       updateSender: new UpdateSender({ rib, peer: this.key, clock, send, waitingBytes, onReady: triggerSend }),
       local,
       localAddresses,
     }
+
     triggerSend()
     onEvent({ type: 'up', peer: this.name, local, ...buildCapabilityWarning(session.getStatus()) })
   }
@@ -267,6 +284,7 @@ export class BgpPeerRunner {
     this.#deps.rib.close(this.key)
     this.#established?.updateSender.close()
     this.#established = null
+
     this.#deps.onEvent({ type: 'down', peer: this.name, reason })
     this.#syncDialing()
   }
@@ -280,8 +298,8 @@ export class BgpPeerRunner {
   }
 
   /**
-   * Checks whether the peer accepted an OPEN without capabilities from another speaker. Only a speaker that has had no
-   * session with the peer needs this; afterwards it knows what the peer accepts.
+   * Checks whether the peer accepted an OPEN without capabilities from another speaker. The check is needed only before
+   * this speaker's first session with the peer, because that session shows what the peer accepts.
    */
   async #queryOtherSpeakers(): Promise<void> {
     this.#hasQueriedSpeakers = true
