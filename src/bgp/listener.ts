@@ -111,8 +111,12 @@ export class BgpListener {
 
   /** Replaces the socket of a device, if it has one. If the device does not exist, listening is retried later. */
   reopen(device: string): void {
-    this.#open.get(device)?.close()
-    if (this.#open.delete(device)) this.#reconcile()
+    const listener = this.#open.get(device)
+    if (listener === undefined) return
+
+    listener.close()
+    this.#open.delete(device)
+    this.#reconcile()
   }
 
   close(): void {
@@ -165,11 +169,16 @@ export class BgpListener {
         onStream: (stream) => onStream(stream, device),
         onError,
       })
-      if (this.#isClosed) return listener.close()
+      if (this.#isClosed) {
+        listener.close()
+        return
+      }
 
       this.#open.set(device, listener)
-      const current = this.#getAccessList(device)
       this.#lastErrors.delete(device)
+
+      // The peers may have changed while the socket was being opened.
+      const current = this.#getAccessList(device)
       if (!areAccessListsEqual(peers, current)) this.#runReportingErrors(device, () => listener.setPeers(current))
     } finally {
       this.#opening.delete(device)
@@ -228,11 +237,10 @@ function mergePeerAccess(
 }
 
 function areAccessListsEqual(a: AccessList, b: AccessList): boolean {
-  return (
-    a.size === b.size &&
-    [...b].every(([address, { md5, minTtl }]) => {
-      const one = a.get(address)
-      return one !== undefined && one.md5 === md5 && one.minTtl === minTtl
-    })
-  )
+  if (a.size !== b.size) return false
+
+  return [...b].every(([address, { md5, minTtl }]) => {
+    const security = a.get(address)
+    return security !== undefined && security.md5 === md5 && security.minTtl === minTtl
+  })
 }

@@ -143,19 +143,21 @@ function createPathGroup(key: string, peers: readonly string[], route: BgpRoute)
  * distinct advertisement rather than per Service.
  */
 function adjustRefCount({ entry: { pathGroups }, pathGroup }: ServicePrefixPath, delta: 1 | -1): void {
-  const at = pathGroups.findIndex((one) => one.pathGroup === pathGroup)
-  const existing = pathGroups[at]
-  if (!existing) pathGroups.push({ pathGroup, refCount: 1 })
-  else {
-    existing.refCount += delta
-    if (existing.refCount === 0) pathGroups.splice(at, 1)
+  const index = pathGroups.findIndex((reference) => reference.pathGroup === pathGroup)
+  const existing = pathGroups[index]
+  if (!existing) {
+    pathGroups.push({ pathGroup, refCount: 1 })
+    return
   }
+
+  existing.refCount += delta
+  if (existing.refCount === 0) pathGroups.splice(index, 1)
 }
 
 function areContributionsEqual(a: readonly ServicePrefixPath[], b: readonly ServicePrefixPath[]): boolean {
   return (
     a.length === b.length &&
-    a.every(({ entry, pathGroup }, at) => entry === b[at]?.entry && pathGroup === b[at]?.pathGroup)
+    a.every(({ entry, pathGroup }, index) => entry === b[index]?.entry && pathGroup === b[index]?.pathGroup)
   )
 }
 

@@ -35,9 +35,8 @@ export function findPeerMisconfiguration({
   dialBlocker,
   session,
 }: Pick<BgpPeerStatus, 'dialBlocker' | 'session'>): string | null {
-  return dialBlocker && PERSISTENT_BLOCKERS.has(dialBlocker.reason) && session.state !== 'Established'
-    ? dialBlocker.message
-    : null
+  if (!dialBlocker || session.state === 'Established') return null
+  return PERSISTENT_BLOCKERS.has(dialBlocker.reason) ? dialBlocker.message : null
 }
 
 export type BgpDialOptions = Omit<PeerDial, 'timeoutMs'>

@@ -20,7 +20,8 @@ export class BgpPeerRenameTracker {
     let key = this.#renamed.get(name)
     if (key === undefined) {
       const used = new Set(this.#renamed.values())
-      for (key = name; used.has(key); ) key += '~' // Kubernetes object names cannot contain this character.
+      key = name
+      while (used.has(key)) key += '~' // Kubernetes object names cannot contain this character.
       this.#renamed.set(name, key)
     }
 
@@ -40,7 +41,9 @@ export class BgpPeerRenameTracker {
   /** Removes the entries of BGPPeers that have none of the given sessions, and entries whose key equals the name. */
   retainOnly(sessions: Iterable<string>): void {
     const names = new Set(Array.from(sessions, getBgpPeerNameOfSession))
-    for (const [name, key] of this.#renamed) if (name === key || !names.has(name)) this.#renamed.delete(name)
+    for (const [name, key] of this.#renamed) {
+      if (name === key || !names.has(name)) this.#renamed.delete(name)
+    }
   }
 }
 
@@ -49,5 +52,6 @@ export class BgpPeerRenameTracker {
  * sessions named `NAME`, `NAME%2` and so on.
  */
 export function getBgpPeerNameOfSession(session: string): string {
-  return session.split('%', 1).join()
+  const separatorIndex = session.indexOf('%')
+  return separatorIndex === -1 ? session : session.slice(0, separatorIndex)
 }

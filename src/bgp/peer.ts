@@ -118,7 +118,8 @@ export class BgpPeerRunner {
     this.#dial = dial ?? this.#dial
 
     if (hasDialChanged || doesConfigChangeResetSession(before.config, peerConfig.config)) {
-      return this.#replaceSession(isSameRouter)
+      this.#replaceSession(isSameRouter)
+      return
     }
 
     const { keepaliveMs, connectMs, passive } = peerConfig.config
@@ -149,7 +150,8 @@ export class BgpPeerRunner {
    * re-advertises the routes if the next hops have changed.
    */
   onAddressesChanged(lost: ReadonlySet<string>): void {
-    if (this.#session.onAddressesLost(lost)) this.#needsAddress = true
+    const hasLostConnection = this.#session.onAddressesLost(lost)
+    if (hasLostConnection) this.#needsAddress = true
     if (this.#needsAddress) this.#session.retry()
 
     const established = this.#established
@@ -240,7 +242,10 @@ export class BgpPeerRunner {
   /** Starts or stops dialing according to the peer configuration. An established session is kept. */
   #syncDialing(): void {
     if (!this.#isReady || this.#isStopped) return
-    if (this.#peerConfig.transport.dial !== null) return this.#session.start()
+    if (this.#peerConfig.transport.dial !== null) {
+      this.#session.start()
+      return
+    }
 
     const { state } = this.#session.getStatus()
     if (state === 'Idle' || state === 'Connect' || state === 'Active') this.#session.stop(RECONFIGURED)
@@ -261,9 +266,10 @@ export class BgpPeerRunner {
     this.#needsAddress = false
     this.#received = { announced: 0, withdrawn: 0 }
 
+    const endpoint = local ?? this.#dial?.to
     rib.establish(this.key, {
       asn: this.#peerConfig.config.localAsn,
-      transport: (local ?? this.#dial?.to)?.address.includes(':') === true ? 'ipv6' : 'ipv4',
+      transport: endpoint?.address.includes(':') === true ? 'ipv6' : 'ipv4',
       localAddresses,
       codecOptions: negotiated.codecOptions,
       draining: isDraining(),
@@ -303,7 +309,10 @@ export class BgpPeerRunner {
    */
   async #queryOtherSpeakers(): Promise<void> {
     this.#hasQueriedSpeakers = true
-    if (!this.#wasUp && (await this.#deps.acceptedOpenWithoutCapabilities?.(this.name))) this.#session.confirmFallback()
+    if (this.#wasUp) return
+
+    const wasAccepted = await this.#deps.acceptedOpenWithoutCapabilities?.(this.name)
+    if (wasAccepted) this.#session.confirmFallback()
   }
 
   #resolveNextHops(local: SocketAddress | null): NextHopAddresses {
