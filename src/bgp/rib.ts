@@ -37,6 +37,7 @@ const PREFIXES_PER_YIELD = 256
 export class Rib {
   readonly #originated = new OriginatedRouteTable()
   readonly #adjRibsOut = new Map<string, AdjRibOut>()
+  // The Adj-RIBs-Out for which a round of UPDATEs is in progress.
   readonly #busy = new Set<AdjRibOut>()
   /** Number of rounds that are currently iterating over the prefixes. */
   #activeScans = 0
@@ -59,6 +60,7 @@ export class Rib {
         if (pathGroup.peers.has(getBgpPeerNameOfSession(peer))) out.markDirty(entry)
       }
     }
+
     for (const { entry } of changed) this.#removeIfUnused(entry)
   }
 
@@ -100,6 +102,7 @@ export class Rib {
   close(peer: string): void {
     const out = this.#adjRibsOut.get(peer)
     if (!out) return
+
     this.#adjRibsOut.delete(peer)
     for (const entry of out.sent.keys()) this.#removeIfUnused(entry)
   }
@@ -112,12 +115,13 @@ export class Rib {
 
   /**
    * Yields the encoded UPDATEs that bring a peer up to date, and null where the caller may yield to the event loop. The
-   * caller must send them in order, and either exhaust the generator before the next call or end the session. The
-   * generator stops when the session ends.
+   * caller must send the UPDATEs in order. Before the next call, it must either exhaust the generator or end the
+   * session. The generator stops when the session ends.
    */
   *generateUpdates(peer: string): Generator<Uint8Array | null, void> {
     const out = this.#adjRibsOut.get(peer)
     if (!out) return
+
     assert(!this.#busy.has(out), 'only one round of UPDATEs may run per session')
     this.#busy.add(out)
     try {
@@ -135,6 +139,7 @@ export class Rib {
   getCounts(peer: string): PeerRouteCounts {
     const out = this.#adjRibsOut.get(peer)
     if (!out) return { sent: 0, pending: 0, attributeSets: 0 }
+
     const pending = out.isAllDirty ? this.#originated.size : out.dirtyCount
     return { sent: out.sent.size, pending, attributeSets: out.attributeSets }
   }
@@ -151,6 +156,7 @@ export class Rib {
   *listSuppressed(peer: string): Generator<SuppressedRoute> {
     const out = this.#adjRibsOut.get(peer)
     const bgpPeer = getBgpPeerNameOfSession(peer)
+
     for (const entry of this.#originated.entries()) {
       const path = getMergedPath(entry, bgpPeer)
       if (!path) continue
@@ -173,6 +179,7 @@ export class Rib {
     const batch = new UpdateBatch()
     const [planned, bgpPeer] = [this.#planned, getBgpPeerNameOfSession(peer)]
     const { all, dirty, refreshed } = out.beginRound()
+
     let scanned = 0
     for (const entry of all ? this.#originated.entries() : dirty) {
       const change = out.updatePrefix(entry, getMergedPath(entry, bgpPeer), refreshed)
@@ -191,12 +198,14 @@ export class Rib {
   #removeIfUnused(entry: OriginatedPrefix): void {
     if (entry.pathGroups.length > 0) return
     for (const out of this.#adjRibsOut.values()) if (out.sent.has(entry)) return
+
     if (this.#activeScans > 0) this.#pendingRemoval.add(entry)
     else this.#originated.removePrefix(entry)
   }
 
   #flushPendingRemovals(): void {
     if (this.#activeScans > 0) return
+
     for (const entry of this.#pendingRemoval) this.#removeIfUnused(entry)
     this.#pendingRemoval.clear()
   }
@@ -238,10 +247,12 @@ export class UpdateBatch {
       const { family, nextHops, attributes } = outgoing
       yield* packAnnouncements({ family, nextHops, prefixes }, attributes, codecOptions)
     }
+
     for (const family of ['ipv4', 'ipv6'] as const) {
       const prefixes = this.#withdrawn[family]
       if (prefixes.length > 0) yield* packWithdrawals({ family, prefixes }, codecOptions)
     }
+
     for (const family of this.#endOfRibFamilies) {
       yield encodeBgpMessage(
         { type: 'update', reach: [], unreach: [], attributes: {}, endOfRib: family, updateError: null },

@@ -36,9 +36,11 @@ export function mergeRoutes(a: BgpRoute, b: BgpRoute): BgpRoute {
 export function mergePaths(paths: readonly BgpPath[]): BgpPath {
   const [first, ...others] = paths
   assert(first, 'cannot merge an empty list of paths')
+
   let { localPref, med, prepend } = first
   const communities = new Set(first.communities)
   const largeCommunities = new Set(first.largeCommunities)
+
   for (const path of others) {
     localPref = pickNonNull(localPref, path.localPref, Math.max)
     med = pickNonNull(med, path.med, Math.min)
@@ -46,6 +48,7 @@ export function mergePaths(paths: readonly BgpPath[]): BgpPath {
     for (const value of path.communities) communities.add(value)
     for (const value of path.largeCommunities) largeCommunities.add(value)
   }
+
   return {
     localPref,
     communities: [...communities].toSorted((one, other) => one - other),
@@ -92,6 +95,7 @@ function pickNonNull(a: number | null, b: number | null, better: (a: number, b: 
  */
 function pickLongerPrepend(a: readonly number[], b: readonly number[]): readonly number[] {
   if (a.length !== b.length) return a.length > b.length ? a : b
+
   const at = a.findIndex((asn, index) => asn !== b[index])
   return (a[at] ?? 0) <= (b[at] ?? 0) ? a : b
 }

@@ -57,6 +57,7 @@ export class BgpSessionCounters {
       this.lastDown = error
       this.#peerReason = this.#wasLastMessageNotification ? error.reason : ''
     }
+
     // A router that has shut a session down refuses further attempts without repeating why.
     const isFollowUp = this.#peerReason !== '' && this.#peerReason !== error.reason
     this.lastError = isFollowUp ? { ...error, afterNotification: this.#peerReason } : error
@@ -64,9 +65,11 @@ export class BgpSessionCounters {
 
   received(message: BgpMessage | MalformedMessage): void {
     this.#wasLastMessageNotification = !('malformed' in message) && message.type === 'notification'
+
     if ('malformed' in message) this.counters.malformed++
     else this.counters.received[message.type]++
     if ('updateError' in message && message.updateError !== null) this.counters.updateErrors++
+
     this.#onMessage?.('received', message)
   }
 

@@ -13,22 +13,20 @@ export type BgpMessageCounts = Record<BgpMessage['type'], number>
 export type BgpSessionCounts = Readonly<{
   sent: BgpMessageCounts
   received: BgpMessageCounts
-  /** Number of times the session became Established. `downs` counts how often it ended after that. */
+  /** Number of times the session became Established. */
   ups: number
   downs: number
   /** Number of failed connection attempts. */
   failures: number
-  /**
-   * Number of messages that could not be decoded. The next field counts UPDATEs with an error that does not reset the
-   * session (RFC 7606).
-   */
+  /** Number of messages that could not be decoded. */
   malformed: number
   updateErrors: number
 }>
 
 /**
- * An error message and its time in milliseconds since the Unix epoch. `source` is the local address, if known. A failed
- * attempt has `afterNotification` if the peer ended the last established session, with the reason for that.
+ * An error message and its time in milliseconds since the Unix epoch. `source` is the local address, if known.
+ * `afterNotification` is set on a failed attempt if the peer ended the last established session with a NOTIFICATION.
+ * It holds the reason why that session ended.
  */
 export type TimestampedError = Readonly<{ reason: string; atMs: number; source?: string; afterNotification?: string }>
 
@@ -43,7 +41,7 @@ export type BgpSessionStatus = Readonly<{
   remote: SocketAddress | null
   /** True if the peer initiated the connection. */
   isAccepted: boolean
-  /** The local OPEN as it was or will be sent. `received` is the peer's OPEN, or null until it arrives. */
+  /** The local OPEN as it was or will be sent. */
   sent: OpenMessage
   received: OpenMessage | null
   /** Capabilities omitted from `sent` because the peer rejected an earlier OPEN. */
@@ -63,7 +61,7 @@ export type BgpSessionStatus = Readonly<{
   lastError: TimestampedError | null
   /** Reason why the last Established session ended. Later failed attempts do not overwrite it. */
   lastDown: TimestampedError | null
-  /** Number of consecutive failed attempts. `flaps` is the number of consecutive short-lived sessions. */
+  /** Number of consecutive failed attempts. */
   attempts: number
   flaps: number
   /** Address families whose routes a restarting peer has not re-advertised yet (RFC 4724). */
@@ -80,6 +78,7 @@ type RuntimeStatusFields = Pick<
 export function buildBgpSessionStatus(session: BgpFsmState, runtime: RuntimeStatusFields): BgpSessionStatus {
   const { config, state, enabled, primary, negotiated, attempts, flaps, stale } = session
   const sent = negotiated?.sent ?? buildLocalOpen(config, session)
+
   return {
     state,
     enabled,

@@ -46,7 +46,7 @@ export type BgpSessionOptions = Readonly<{
   onDown(reason: string): void
   /** Called when a connection attempt fails. The session retries automatically. */
   onFailed(reason: string): void
-  /** Returns a clause that is appended to the reason if the peer sent no OPEN on a connection from this address. */
+  /** Returns text to append to the failure reason if the peer sent no OPEN on a connection from this source address. */
   describeSource?: ((address: string) => string) | undefined
   onUpdate(update: UpdateMessage): void
   /** Called when the peer requests all routes of a family again with a ROUTE-REFRESH. */
@@ -114,6 +114,7 @@ export class BgpSession {
     const connection = this.#connections.get(this.#machine.primary)
     const [address = ''] = connection?.local?.address.split('%') ?? []
     if (!connection || !lost.has(address)) return false
+
     // Keep sending from the lost address. Without our NOTIFICATION the peer would use the old next hop until its hold
     // time expires.
     connection.keepSource()
@@ -137,8 +138,8 @@ export class BgpSession {
   }
 
   /**
-   * Records that the peer accepted only an OPEN without capabilities from another speaker, so that this session can try
-   * one without waiting.
+   * Records that another speaker could connect to the peer only with an OPEN without capabilities. This session can
+   * then send such an OPEN without the usual wait.
    */
   confirmFallback(): void {
     this.#dispatch({ type: 'fallbackConfirmed' })
@@ -179,10 +180,12 @@ export class BgpSession {
   #dispatch(event: BgpFsmEvent): void {
     this.#events.push(event)
     if (this.#isBusy) return
+
     this.#isBusy = true
     for (let next = this.#events.shift(); next !== undefined; next = this.#events.shift()) {
       const [machine, actions] = stepBgpSession({ ...this.#machine, nowMs: this.#options.clock.monotonicMs() }, next)
       if (machine.state !== this.#machine.state) this.#sinceMs = this.#options.clock.wallMs()
+
       this.#machine = machine
       this.#connections.applyCodecOptions(machine.primary, machine.negotiated)
       for (const action of actions) this.#execute(action)
@@ -241,6 +244,7 @@ export class BgpSession {
     const { clock, describeSource, onFailed } = this.#options
     const attempt = this.#attempt
     this.#attempt = null
+
     const isRejected = attempt?.openCount === this.#counters.counters.received.open
     const reason = cause + ((attempt && isRejected && describeSource?.(attempt.source)) || '')
     this.#counters.recordEnd('failed', { reason, atMs: clock.wallMs(), ...(attempt && { source: attempt.source }) })
@@ -255,6 +259,7 @@ export class BgpSession {
       if (!(error instanceof OperationalError)) throw error
       return this.#dispatch({ type: 'connectFailed', id, reason: error.message })
     }
+
     const openCount = this.#counters.counters.received.open
     this.#attempt = stream.local ? { source: stream.local.address, openCount } : null
     this.#connections.add(id, stream)
@@ -276,9 +281,11 @@ class SessionTimers {
   /** Starts a timer with jitter, or restarts it if it is running. */
   arm(name: BgpTimerName, ms: number): void {
     const { clock, random, onExpired } = this.#options
+
     this.#armed.get(name)?.timer.cancel()
     const delayMs = applyTimerJitter(name, ms, random())
     const atMs = clock.monotonicMs() + delayMs
+
     const expire = (): void => {
       this.#armed.delete(name)
       onExpired(name)
