@@ -25,7 +25,9 @@ export class RefCountedInterner<T extends Readonly<{ key: string }>> {
   release({ key }: T): void {
     const entry = this.#entries.get(key)
     assert(entry, 'cannot release a value that is not interned')
-    if (--entry.refCount === 0) this.#entries.delete(key)
+
+    entry.refCount--
+    if (entry.refCount === 0) this.#entries.delete(key)
   }
 
   get size(): number {

@@ -110,7 +110,10 @@ export class Rib {
   /** Returns whether `generateUpdates` may have messages for the peer. */
   isPending(peer: string): boolean {
     const out = this.#adjRibsOut.get(peer)
-    return out !== undefined && (out.isAllDirty || out.dirtyCount > 0 || (this.#planned && out.hasPendingEndOfRib))
+    if (out === undefined) return false
+
+    const hasDirtyPrefixes = out.isAllDirty || out.dirtyCount > 0
+    return hasDirtyPrefixes || (this.#planned && out.hasPendingEndOfRib)
   }
 
   /**
@@ -177,7 +180,9 @@ export class Rib {
 
   *#buildBatch(peer: string, out: AdjRibOut): Generator<null, UpdateBatch> {
     const batch = new UpdateBatch()
-    const [planned, bgpPeer] = [this.#planned, getBgpPeerNameOfSession(peer)]
+    // Read before the scan yields, so that End-of-RIB follows only a round that began after all Services were planned.
+    const planned = this.#planned
+    const bgpPeer = getBgpPeerNameOfSession(peer)
     const { all, dirty, refreshed } = out.beginRound()
 
     let scanned = 0
@@ -186,18 +191,27 @@ export class Rib {
       if (change === 'withdraw') batch.withdraw(entry.prefix)
       else if (change) batch.announce(entry.prefix, change)
       this.#removeIfUnused(entry)
-      if (++scanned % this.#slicePrefixes !== 0) continue
-      yield null
-      if (this.#adjRibsOut.get(peer) !== out) return new UpdateBatch()
+
+      scanned++
+      if (scanned % this.#slicePrefixes === 0) {
+        yield null
+        const hasSessionEnded = this.#adjRibsOut.get(peer) !== out
+        if (hasSessionEnded) return new UpdateBatch()
+      }
     }
-    if (planned) for (const family of out.takeEndOfRib()) batch.addEndOfRib(family)
+
+    if (planned) {
+      for (const family of out.takeEndOfRib()) batch.addEndOfRib(family)
+    }
     return batch
   }
 
   /** Removes a prefix once no Service originates it, no peer has it advertised, and no scan is running. */
   #removeIfUnused(entry: OriginatedPrefix): void {
     if (entry.pathGroups.length > 0) return
-    for (const out of this.#adjRibsOut.values()) if (out.sent.has(entry)) return
+    for (const out of this.#adjRibsOut.values()) {
+      if (out.sent.has(entry)) return
+    }
 
     if (this.#activeScans > 0) this.#pendingRemoval.add(entry)
     else this.#originated.removePrefix(entry)

@@ -51,7 +51,7 @@ export function mergePaths(paths: readonly BgpPath[]): BgpPath {
 
   return {
     localPref,
-    communities: [...communities].toSorted((one, other) => one - other),
+    communities: [...communities].toSorted((a, b) => a - b),
     largeCommunities: [...largeCommunities].toSorted(compareLargeCommunities),
     med,
     prepend,
@@ -76,9 +76,9 @@ export function areRoutesEqual(a: BgpRoute, b: BgpRoute): boolean {
 }
 
 function compareLargeCommunities(a: string, b: string): number {
-  const right = b.split(':')
-  for (const [at, part] of a.split(':').entries()) {
-    const difference = Number(part) - Number(right[at])
+  const partsOfB = b.split(':')
+  for (const [index, part] of a.split(':').entries()) {
+    const difference = Number(part) - Number(partsOfB[index])
     if (difference !== 0) return difference
   }
   return 0
@@ -96,10 +96,10 @@ function pickNonNull(a: number | null, b: number | null, better: (a: number, b: 
 function pickLongerPrepend(a: readonly number[], b: readonly number[]): readonly number[] {
   if (a.length !== b.length) return a.length > b.length ? a : b
 
-  const at = a.findIndex((asn, index) => asn !== b[index])
-  return (a[at] ?? 0) <= (b[at] ?? 0) ? a : b
+  const firstDifference = a.findIndex((asn, index) => asn !== b[index])
+  return (a[firstDifference] ?? 0) <= (b[firstDifference] ?? 0) ? a : b
 }
 
 function areListsEqual<T>(a: readonly T[], b: readonly T[]): boolean {
-  return a.length === b.length && a.every((item, at) => item === b[at])
+  return a.length === b.length && a.every((item, index) => item === b[index])
 }

@@ -52,10 +52,12 @@ export class BgpSessionCounters {
   }
 
   recordEnd(type: 'down' | 'failed', error: TimestampedError): void {
-    this.counters[type === 'down' ? 'downs' : 'failures']++
     if (type === 'down') {
+      this.counters.downs++
       this.lastDown = error
       this.#peerReason = this.#wasLastMessageNotification ? error.reason : ''
+    } else {
+      this.counters.failures++
     }
 
     // A router that has shut a session down refuses further attempts without repeating why.
@@ -75,7 +77,8 @@ export class BgpSessionCounters {
 
   /** Counts one complete encoded message as sent. */
   sent(bytes: Uint8Array): void {
-    const type = MESSAGE_TYPES_BY_CODE[(bytes[BGP_TYPE_OFFSET] ?? 0) - 1]
+    const typeCode = bytes[BGP_TYPE_OFFSET] ?? 0
+    const type = MESSAGE_TYPES_BY_CODE[typeCode - 1]
     if (type !== undefined) this.counters.sent[type]++
     this.#onMessage?.('sent', bytes)
   }

@@ -15,11 +15,13 @@ export type BgpSessionCounts = Readonly<{
   received: BgpMessageCounts
   /** Number of times the session became Established. */
   ups: number
+  /** Number of times an Established session ended. */
   downs: number
   /** Number of failed connection attempts. */
   failures: number
   /** Number of messages that could not be decoded. */
   malformed: number
+  /** Number of UPDATEs with an error that does not reset the session (RFC 7606). */
   updateErrors: number
 }>
 
@@ -43,6 +45,7 @@ export type BgpSessionStatus = Readonly<{
   isAccepted: boolean
   /** The local OPEN as it was or will be sent. */
   sent: OpenMessage
+  /** The peer's OPEN, or null until it arrives. */
   received: OpenMessage | null
   /** Capabilities omitted from `sent` because the peer rejected an earlier OPEN. */
   omittedCapabilities: readonly CapabilityName[]
@@ -63,6 +66,7 @@ export type BgpSessionStatus = Readonly<{
   lastDown: TimestampedError | null
   /** Number of consecutive failed attempts. */
   attempts: number
+  /** Number of consecutive short-lived sessions. */
   flaps: number
   /** Address families whose routes a restarting peer has not re-advertised yet (RFC 4724). */
   stale: readonly AddressFamily[]
@@ -107,15 +111,17 @@ export function describeMissingCapabilities({
   omittedCapabilities,
   missingCapabilities,
 }: Pick<BgpSessionStatus, 'omittedCapabilities' | 'missingCapabilities'>): string {
-  const remediation = 'enable the missing capabilities on the router, or change the BGPPeer'
-  return [
-    ...(omittedCapabilities.length === 0
-      ? []
-      : [`the peer rejected the OPEN message, so the speaker no longer offers ${omittedCapabilities.join(', ')}`]),
-    ...(missingCapabilities.length === 0
-      ? []
-      : [`the session lacks ${missingCapabilities.join(', ')}, which the BGPPeer requests: ${remediation}`]),
-  ].join('; ')
+  const problems: string[] = []
+  if (omittedCapabilities.length > 0) {
+    problems.push(
+      `the peer rejected the OPEN message, so the speaker no longer offers ${omittedCapabilities.join(', ')}`,
+    )
+  }
+  if (missingCapabilities.length > 0) {
+    const remediation = 'enable the missing capabilities on the router, or change the BGPPeer'
+    problems.push(`the session lacks ${missingCapabilities.join(', ')}, which the BGPPeer requests: ${remediation}`)
+  }
+  return problems.join('; ')
 }
 
 /**

@@ -112,8 +112,10 @@ export class BgpSession {
    */
   onAddressesLost(lost: ReadonlySet<string>): boolean {
     const connection = this.#connections.get(this.#machine.primary)
-    const [address = ''] = connection?.local?.address.split('%') ?? []
-    if (!connection || !lost.has(address)) return false
+    if (!connection) return false
+
+    const [address = ''] = connection.local?.address.split('%') ?? [] // Strips the zone of a link-local address.
+    if (!lost.has(address)) return false
 
     // Keep sending from the lost address. Without our NOTIFICATION the peer would use the old next hop until its hold
     // time expires.
@@ -152,7 +154,11 @@ export class BgpSession {
 
   /** Handles an inbound connection from the peer. The session takes ownership of the stream. */
   accept(stream: BgpStream): void {
-    if (this.#connections.isFull) return stream.destroy()
+    if (this.#connections.isFull) {
+      stream.destroy()
+      return
+    }
+
     this.#pendingInbound.push(stream)
     this.#dispatch({ type: 'accepted' })
   }
@@ -182,20 +188,24 @@ export class BgpSession {
     if (this.#isBusy) return
 
     this.#isBusy = true
-    for (let next = this.#events.shift(); next !== undefined; next = this.#events.shift()) {
-      const [machine, actions] = stepBgpSession({ ...this.#machine, nowMs: this.#options.clock.monotonicMs() }, next)
-      if (machine.state !== this.#machine.state) this.#sinceMs = this.#options.clock.wallMs()
-
-      this.#machine = machine
-      this.#connections.applyCodecOptions(machine.primary, machine.negotiated)
-      for (const action of actions) this.#execute(action)
-    }
+    for (let next = this.#events.shift(); next !== undefined; next = this.#events.shift()) this.#process(next)
     this.#isBusy = false
+  }
+
+  /** Applies one event to the state machine and executes the resulting actions. */
+  #process(event: BgpFsmEvent): void {
+    const { clock } = this.#options
+    const [machine, actions] = stepBgpSession({ ...this.#machine, nowMs: clock.monotonicMs() }, event)
+    if (machine.state !== this.#machine.state) this.#sinceMs = clock.wallMs()
+    this.#machine = machine
+
+    this.#connections.applyCodecOptions(machine.primary, machine.negotiated)
+    for (const action of actions) this.#execute(action)
   }
 
   #onExpired(timer: BgpTimerName): void {
     // RFC 9687: a peer that is still reading is not stalled, however slow it is.
-    const isSendProgressing = this.#connections.get(this.#machine.primary)?.hasMadeSendProgress() === true
+    const isSendProgressing = this.#connections.get(this.#machine.primary)?.pollSendProgress() === true
     if (isSendProgressing) this.#dispatch({ type: 'sent' })
     if (timer !== 'sendHold' || !isSendProgressing) this.#dispatch({ type: 'expired', timer })
   }
@@ -203,50 +213,73 @@ export class BgpSession {
   #execute(action: BgpFsmAction): void {
     switch (action.type) {
       case 'connect':
-        return runInBackground('dialling a BGP peer', this.#dial(action.id))
+        runInBackground('dialling a BGP peer', this.#dial(action.id))
+        break
       case 'adopt':
-        return this.#connections.add(action.id, this.#pendingInbound.shift())
+        this.#connections.add(action.id, this.#pendingInbound.shift())
+        break
       case 'refuse':
-        return this.#connections.reject(this.#pendingInbound.shift(), action.message)
+        this.#connections.reject(this.#pendingInbound.shift(), action.message)
+        break
       case 'send':
-        return this.#connections.send(action.id, action.message)
+        this.#connections.send(action.id, action.message)
+        break
       case 'close':
-        return this.#connections.close(action.id, action.abort)
+        this.#connections.close(action.id, action.abort)
+        break
       case 'arm':
-        return this.#timers.arm(action.timer, action.ms)
+        this.#timers.arm(action.timer, action.ms)
+        break
       case 'disarm':
-        return action.timers.forEach((timer) => this.#timers.disarm(timer))
+        for (const timer of action.timers) this.#timers.disarm(timer)
+        break
       default:
         this.#report(action)
     }
   }
 
   #report(action: Extract<BgpFsmAction, { type: 'established' | 'down' | 'failed' | 'deliver' }>): void {
-    const { clock, onEstablished, onDown, onUpdate, onRefresh } = this.#options
-    if (action.type === 'established') {
-      this.#counters.recordUp()
-      this.#attempt = null
-      const connection = this.#connections.get(this.#machine.primary)
-      const send = (bytes: Uint8Array): boolean => connection?.sendBytes(bytes) ?? false
-      onEstablished(action.negotiated, send, connection?.local ?? null)
-    } else if (action.type === 'deliver') {
-      const { message } = action
-      if (message.type === 'update') onUpdate(message)
-      else if (message.family !== null) onRefresh(message.family)
-    } else if (action.type === 'down') {
-      this.#counters.recordEnd('down', { reason: action.reason, atMs: clock.wallMs() })
-      onDown(action.reason)
-    } else this.#reportFailure(action.reason)
+    const { clock, onDown, onUpdate, onRefresh } = this.#options
+    switch (action.type) {
+      case 'established':
+        this.#reportEstablished(action.negotiated)
+        break
+      case 'deliver': {
+        const { message } = action
+        if (message.type === 'update') onUpdate(message)
+        else if (message.family !== null) onRefresh(message.family)
+        break
+      }
+      case 'down':
+        this.#counters.recordEnd('down', { reason: action.reason, atMs: clock.wallMs() })
+        onDown(action.reason)
+        break
+      case 'failed':
+        this.#reportFailure(action.reason)
+        break
+    }
   }
 
-  /** A router that does not know the source address ends the connection before it sends an OPEN. */
+  #reportEstablished(negotiated: NegotiatedSession): void {
+    const { onEstablished } = this.#options
+    this.#counters.recordUp()
+    this.#attempt = null
+
+    const connection = this.#connections.get(this.#machine.primary)
+    const send = (bytes: Uint8Array): boolean => connection?.sendBytes(bytes) ?? false
+    onEstablished(negotiated, send, connection?.local ?? null)
+  }
+
   #reportFailure(cause: string): void {
     const { clock, describeSource, onFailed } = this.#options
     const attempt = this.#attempt
     this.#attempt = null
 
-    const isRejected = attempt?.openCount === this.#counters.counters.received.open
-    const reason = cause + ((attempt && isRejected && describeSource?.(attempt.source)) || '')
+    // A router that does not know the source address ends the connection before it sends an OPEN.
+    const endedWithoutOpen = attempt !== null && attempt.openCount === this.#counters.counters.received.open
+    const sourceHint = endedWithoutOpen ? (describeSource?.(attempt.source) ?? '') : ''
+    const reason = cause + sourceHint
+
     this.#counters.recordEnd('failed', { reason, atMs: clock.wallMs(), ...(attempt && { source: attempt.source }) })
     onFailed(reason)
   }
@@ -257,7 +290,8 @@ export class BgpSession {
       stream = await this.#options.connect()
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
-      return this.#dispatch({ type: 'connectFailed', id, reason: error.message })
+      this.#dispatch({ type: 'connectFailed', id, reason: error.message })
+      return
     }
 
     const openCount = this.#counters.counters.received.open
@@ -291,9 +325,12 @@ class SessionTimers {
       onExpired(name)
     }
     // After a process stall, the hold timer fires before buffered data is read, so it gets HOLD_TIMER_GRACE_MS extra.
-    const startGracePeriod = (): void =>
-      void this.#armed.set(name, { timer: clock.after(HOLD_TIMER_GRACE_MS, expire), atMs })
-    this.#armed.set(name, { timer: clock.after(delayMs, name === 'hold' ? startGracePeriod : expire), atMs })
+    const startGracePeriod = (): void => {
+      this.#armed.set(name, { timer: clock.after(HOLD_TIMER_GRACE_MS, expire), atMs })
+    }
+
+    const timer = clock.after(delayMs, name === 'hold' ? startGracePeriod : expire)
+    this.#armed.set(name, { timer, atMs })
   }
 
   disarm(name: BgpTimerName): void {
