@@ -102,7 +102,7 @@ class BgpConnection {
    * Returns whether the peer's TCP stack has accepted data since the last call, or no data is queued. Each call records
    * the current position, which the next call compares with.
    */
-  hasMadeSendProgress(): boolean {
+  pollSendProgress(): boolean {
     const { bufferedBytes } = this.#stream
     const before = this.#flushedBytes
     this.#flushedBytes = this.#writtenBytes - bufferedBytes

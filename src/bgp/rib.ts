@@ -37,7 +37,7 @@ const PREFIXES_PER_YIELD = 256
 export class Rib {
   readonly #originated = new OriginatedRouteTable()
   readonly #adjRibsOut = new Map<string, AdjRibOut>()
-  // The Adj-RIBs-Out for which a round of UPDATEs is in progress.
+  /** The Adj-RIBs-Out for which a round of UPDATEs is in progress. */
   readonly #busy = new Set<AdjRibOut>()
   /** Number of rounds that are currently iterating over the prefixes. */
   #activeScans = 0
