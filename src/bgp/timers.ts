@@ -113,9 +113,9 @@ export function computeConnectRetryMs(failures: number, connectMs: number | null
 }
 
 /**
- * Returns the time in milliseconds to wait for the peer's OPEN, after the given number of such timeouts. It starts
- * short, because a router that is reloading may never serve a connection that it has accepted, and doubles for a slow
- * router.
+ * Returns the time in milliseconds to wait for the peer's OPEN, after the given number of such timeouts. The first wait
+ * is short, because a router that is reloading may never serve a connection that it has accepted. The wait then doubles
+ * with each timeout, so that a slow router can still answer.
  */
 export function computeOpenTimeoutMs(timeouts: number): number {
   return computeBackoffMs(timeouts, { initialMs: INITIAL_OPEN_TIMEOUT_MS, maxMs: MAX_OPEN_TIMEOUT_MS })

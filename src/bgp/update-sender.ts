@@ -49,6 +49,7 @@ export class UpdateSender {
     while (!this.#isClosed && this.#pollTimer === null) {
       const round = this.#getOrStartRound()
       if (round === null) return this.#resolveFlushWaiters()
+
       const next = round.next()
       if (next.done === true) this.#round = null
       else if (next.value !== null && !send(next.value)) this.#pollSendBuffer(INITIAL_POLL_INTERVAL_MS)
@@ -59,6 +60,7 @@ export class UpdateSender {
   /** Stops sending because the session has ended, and releases callers of `waitForFlush`. */
   close(): void {
     if (this.#isClosed) return
+
     this.#isClosed = true
     this.#pollTimer?.cancel()
     this.#round?.return()
@@ -74,6 +76,7 @@ export class UpdateSender {
 
   #pollSendBuffer(ms: number): void {
     if (this.#isClosed) return // Sending may have ended the session.
+
     this.#pollTimer = this.#options.clock.after(ms, () => {
       this.#pollTimer = null
       if (this.#options.waitingBytes() < LOW_WATER_MARK_BYTES) this.#options.onReady()

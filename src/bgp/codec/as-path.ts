@@ -20,22 +20,27 @@ export function decodeAsPath(bytes: Uint8Array, asBytes: AsnWidthBytes): AsPathS
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const segments: AsPathSegment[] = []
   let total = 0
+
   for (let at = 0; at < bytes.length; ) {
     const type = SEGMENT_TYPES[view.getUint8(at) - 1]
     const count = bytes[at + 1] ?? 0
     const end = at + 2 + count * asBytes
     if (type === undefined) return `segment type ${view.getUint8(at)}`
     if (count === 0 || end > bytes.length) return 'empty or truncated segment'
+
     total += count
     if (total > MAX_PATH_ASNS) return `more than ${MAX_PATH_ASNS} AS numbers`
+
     const asns: number[] = []
     for (let from = at + 2; from < end; from += asBytes) {
       asns.push(asBytes === 2 ? view.getUint16(from) : view.getUint32(from))
     }
     if (asns.includes(0)) return 'AS number 0' // RFC 7607 reserves AS 0.
+
     segments.push({ type, asns })
     at = end
   }
+
   return segments
 }
 
@@ -59,6 +64,7 @@ function encodeSegment({ type, asns }: AsPathSegment, asBytes: AsnWidthBytes): U
   const view = new DataView(bytes.buffer)
   view.setUint8(0, SEGMENT_TYPES.indexOf(type) + 1)
   view.setUint8(1, asns.length)
+
   for (const [index, asn] of asns.entries()) {
     if (asBytes === 2) view.setUint16(2 + 2 * index, asn > 0xffff ? AS_TRANS : asn)
     else view.setUint32(2 + 4 * index, asn)
@@ -93,15 +99,18 @@ export function mergeAs4Path(
 ): readonly AsPathSegment[] {
   let missing = countHops(path) - countHops(as4Path)
   if (missing < 0) return path
+
   const leading: AsPathSegment[] = []
   for (const segment of path) {
     // Confederation segments add no hops and are kept with their adjacent segments (RFC 6793 §4.2.3).
     if (missing === 0 && !isConfederation(segment.type)) break
+
     const asns = segment.type === 'sequence' ? segment.asns.slice(0, missing) : segment.asns
     leading.push({ type: segment.type, asns })
     missing -= countHops([{ type: segment.type, asns }])
     if (asns.length < segment.asns.length) break
   }
+
   return concatSegments(leading, as4Path)
 }
 
@@ -122,6 +131,7 @@ function concatSegments(leading: readonly AsPathSegment[], rest: readonly AsPath
   const last = leading.at(-1)
   const first = rest[0]
   if (last?.type !== 'sequence' || first?.type !== 'sequence') return [...leading, ...rest]
+
   const asns = [...last.asns, ...first.asns]
   if (asns.length > MAX_SEGMENT_ASNS) return [...leading, ...rest]
   return [...leading.slice(0, -1), { type: 'sequence', asns }, ...rest.slice(1)]

@@ -40,9 +40,11 @@ export function encodePathAttributes(
       })
     }
   }
+
   for (const { flags, code, value } of attributes.unknown ?? []) {
     pieces.push({ code, bytes: encodeAttribute(code, flags, value) })
   }
+
   return Buffer.concat(pieces.toSorted((one, other) => one.code - other.code).map(({ bytes }) => bytes))
 }
 
@@ -79,6 +81,7 @@ function encodeKnownValues(
 function encodeAsPathValues(asPath: PathAttributes['asPath'], { fourOctetAs }: CodecOptions): readonly Value[] {
   if (asPath === undefined) return []
   if (fourOctetAs) return [['asPath', encodeAsPath(asPath, 4)]]
+
   const as4Path = buildAs4Path(asPath)
   return [
     ['asPath', encodeAsPath(asPath, 2)],
@@ -91,9 +94,11 @@ function encodeAggregatorValues(
   { fourOctetAs }: CodecOptions,
 ): readonly Value[] {
   if (aggregator === undefined) return []
+
   const { asn, address } = aggregator
   const long = encodeUint32List([asn, address])
   if (fourOctetAs) return [['aggregator', long]]
+
   const twoOctetAsn = asn > 0xffff ? AS_TRANS : asn
   return [
     ['aggregator', Uint8Array.of(twoOctetAsn >> 8, twoOctetAsn & 0xff, ...long.subarray(4))],

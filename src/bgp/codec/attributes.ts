@@ -42,6 +42,7 @@ export function decodePathAttributes(
   const draft: PartialAttributes = {}
   const unknown: Unknown[] = []
   const present = new Set<number>()
+
   for (const raw of splitAttributes(bytes, errors)) {
     if (present.has(raw.code)) errors.add(buildDuplicateError(raw))
     else {
@@ -51,6 +52,7 @@ export function decodePathAttributes(
       else handleKnownAttribute(raw, rule, { draft, unknown, codecOptions, errors })
     }
   }
+
   mergeAs4Attributes(draft)
   if (unknown.length > 0) draft.unknown = unknown.toSorted((one, other) => one.code - other.code)
   return { draft, present }
@@ -72,6 +74,7 @@ function* splitAttributes(bytes: Uint8Array, errors: UpdateErrorCollector): Gene
       errors.add({ treatment: 'treatAsWithdraw', subcode: UPDATE_ERROR_SUBCODES.malformedList, data, reason })
       return
     }
+
     yield { flags, code, value: bytes.subarray(start, end), whole: bytes.subarray(at, end) }
     at = end
   }
@@ -111,22 +114,27 @@ function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, contex
   if (rule.internal && !codecOptions.internal) {
     return errors.add(buildAttributeDiscardError(`${name} from an external peer`))
   }
+
   // RFC 6793 §4.1: these attributes are meaningless between two speakers that support 4-octet AS numbers.
   const isAs4Attribute = name === 'as4Path' || name === 'as4Aggregator'
   if (isAs4Attribute && codecOptions.fourOctetAs) {
     return errors.add(buildAttributeDiscardError(`${name} from a 4-octet AS speaker`))
   }
+
   const reportError = (subcode: number, reason: string, treatment: UpdateErrorTreatment = rule.treatment): void =>
     errors.add({ treatment, subcode, data: raw.whole, reason: `${name}: ${reason}` })
+
   // RFC 7606 §3 c: wrong flags always cause treat-as-withdraw. The prefixes are still decoded so that they can be
   // withdrawn.
   const flagsWrong = (raw.flags & ATTRIBUTE_CATEGORY_MASK) !== rule.flags
   if (flagsWrong) reportError(UPDATE_ERROR_SUBCODES.flags, `flags ${raw.flags.toString(16)}`, 'treatAsWithdraw')
   if (name === 'mpReach' || name === 'mpUnreach') return handleMultiprotocolAttribute(raw, name, context)
   if (flagsWrong) return
+
   if (!rule.isValidLength(raw.value.length, codecOptions.fourOctetAs)) {
     return reportError(UPDATE_ERROR_SUBCODES.length, `${raw.value.length} bytes`)
   }
+
   const read = decodeAttributeValue(name, raw.value, codecOptions)
   if (read === undefined) unknown.push({ flags: raw.flags, code: raw.code, value: raw.value.slice() })
   else if (typeof read === 'string') reportError(rule.subcode, read)
@@ -143,15 +151,18 @@ function handleMultiprotocolAttribute(
     if ('ignored' in undecoded) errors.add(buildAttributeDiscardError(`${name}: ${undecoded.ignored}`))
     else errors.add({ treatment: 'reset', ...errorFields, reason: `${name}: ${undecoded.unreadable}` })
   }
+
   if (name === 'mpUnreach') {
     const unreach = decodeMpUnreachNlri(raw.value, codecOptions)
     if ('family' in unreach) draft.mpUnreach = unreach
     else reportUndecoded(unreach)
     return
   }
+
   const reach = decodeMpReachNlri(raw.value, codecOptions)
   if (!('family' in reach)) return reportUndecoded(reach)
   draft.mpReach = reach
+
   if (reach.nextHops.some(isValidNextHop)) return
   errors.add({
     treatment: 'treatAsWithdraw',
@@ -168,9 +179,11 @@ function mergeAs4Attributes(draft: PartialAttributes): void {
   const { as4Path, as4Aggregator } = draft
   delete draft.as4Path
   delete draft.as4Aggregator
+
   if (draft.aggregator && as4Aggregator) {
     if (draft.aggregator.asn !== AS_TRANS) return
     draft.aggregator = as4Aggregator
   }
+
   if (draft.asPath && as4Path) draft.asPath = mergeAs4Path(draft.asPath, removeConfederationSegments(as4Path))
 }

@@ -87,6 +87,7 @@ function decodeOptional(code: number, value: Uint8Array): BgpCapability[] | null
 
 function decodeExtendedNextHop(value: Uint8Array): BgpCapability[] | null {
   if (value.length === 0 || value.length % EXTENDED_NEXT_HOP_BYTES !== 0) return null
+
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
   const found: BgpCapability[] = []
   for (let at = 0; at < value.length; at += EXTENDED_NEXT_HOP_BYTES) {
@@ -98,9 +99,11 @@ function decodeExtendedNextHop(value: Uint8Array): BgpCapability[] | null {
 }
 
 function decodeHostname(value: Uint8Array): BgpCapability[] | null {
+  // The host and the domain are each preceded by a length byte.
   const hostEnd = 1 + (value[0] ?? 0)
   const domainEnd = hostEnd + 1 + (value[hostEnd] ?? 0)
   if (domainEnd > value.length) return null
+
   const host = decodeSanitizedText(value.subarray(1, hostEnd))
   return [{ type: 'hostname', host, domain: decodeSanitizedText(value.subarray(hostEnd + 1, domainEnd)) }]
 }
@@ -179,12 +182,14 @@ function decodeGracefulRestart(value: Uint8Array): BgpCapability[] | null {
   if (value.length < RESTART_HEADER_BYTES || (value.length - RESTART_HEADER_BYTES) % RESTART_FAMILY_BYTES !== 0) {
     return null
   }
+
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
   const families: GracefulRestartCapability['families'][number][] = []
   for (let at = RESTART_HEADER_BYTES; at < value.length; at += RESTART_FAMILY_BYTES) {
     const family = toAddressFamily(view.getUint16(at), view.getUint8(at + 2))
     if (family !== null) families.push({ family, preserved: (view.getUint8(at + 3) & FORWARDING_STATE_BIT) !== 0 })
   }
+
   const restarting = (view.getUint8(0) & RESTART_STATE_BIT) !== 0
   const notification = (view.getUint8(0) & NOTIFICATION_BIT) !== 0
   const restartSeconds = view.getUint16(0) & MAX_RESTART_SECONDS

@@ -8,11 +8,13 @@
  * (graceful restart, End-of-RIB, Hard Reset), 8654 (extended messages), 9003 (shutdown communication), 1997 and 8092
  * (communities), 4456 (route reflection, as a client).
  *
- * Not implemented, because received routes are never used or propagated: 5291 (outbound route filtering) and 7911
- * (ADD-PATH) are never negotiated. Only the length of extended communities (4360, 5701) is validated. Attributes 23,
- * 26, 35, 40 and other optional ones are not decoded. The first AS of a path is not compared with the peer's AS (4271
- * §6.3). MP_REACH_NLRI for a family that was not negotiated is ignored. A path with more than 2,048 AS numbers is
- * treated as withdrawn.
+ * Not implemented, because received routes are never used or propagated:
+ * - 5291 (outbound route filtering) and 7911 (ADD-PATH) are never negotiated.
+ * - Only the length of extended communities (4360, 5701) is validated.
+ * - Attributes 23, 26, 35, 40 and other optional ones are not decoded.
+ * - The first AS of a path is not compared with the peer's AS (4271 §6.3).
+ * - MP_REACH_NLRI for a family that was not negotiated is ignored.
+ * - A path with more than 2,048 AS numbers is treated as withdrawn.
  *
  * `BgpMessageFramer` splits the stream into messages, `decodeBgpMessage` and `encodeBgpMessage` convert single
  * messages, and `packAnnouncements` and `packWithdrawals` fill UPDATEs up to the size limit.
@@ -42,10 +44,12 @@ export function decodeBgpMessage(bytes: Uint8Array, codecOptions: CodecOptions):
   if (bytes.length < BGP_HEADER_BYTES) return buildBadLengthError(bytes, `invalid message length ${bytes.length}`)
   const malformed = validateBgpHeader(bytes, codecOptions.maxBytes)
   if (malformed !== null) return malformed
+
   const length = readBgpMessageLength(bytes)
   if (length !== bytes.length) {
     return buildBadLengthError(bytes, `message has ${bytes.length} bytes, but its header specifies ${length}`)
   }
+
   switch (bytes[BGP_TYPE_OFFSET]) {
     case BGP_MESSAGE_TYPES.open:
       return decodeOpen(bytes)
