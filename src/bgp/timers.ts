@@ -74,10 +74,10 @@ export function negotiateHoldTimeMs(localSeconds: number, peerSeconds: number): 
  */
 export function computeKeepaliveMs(holdMs: number, configuredMs: number | null): number {
   if (holdMs === 0) return 0
-  return Math.max(
-    Math.min(configuredMs === null || configuredMs === 0 ? holdMs : configuredMs, holdMs / 3),
-    MIN_KEEPALIVE_MS,
-  )
+
+  const preferredMs = configuredMs === null || configuredMs === 0 ? holdMs : configuredMs
+  const cappedMs = Math.min(preferredMs, holdMs / 3)
+  return Math.max(cappedMs, MIN_KEEPALIVE_MS)
 }
 
 /**

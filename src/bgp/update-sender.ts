@@ -48,12 +48,21 @@ export class UpdateSender {
     const { send } = this.#options
     while (!this.#isClosed && this.#pollTimer === null) {
       const round = this.#getOrStartRound()
-      if (round === null) return this.#resolveFlushWaiters()
+      if (round === null) {
+        this.#resolveFlushWaiters()
+        return
+      }
 
       const next = round.next()
-      if (next.done === true) this.#round = null
-      else if (next.value !== null && !send(next.value)) this.#pollSendBuffer(INITIAL_POLL_INTERVAL_MS)
-      else yield
+      if (next.done === true) {
+        this.#round = null
+        continue
+      }
+
+      // A null value is only an opportunity to yield, and has nothing to send.
+      const canSendMore = next.value === null ? true : send(next.value)
+      if (canSendMore) yield
+      else this.#pollSendBuffer(INITIAL_POLL_INTERVAL_MS)
     }
   }
 

@@ -10,6 +10,8 @@ export const AS_TRANS = 23456
 /** Maximum number of AS numbers accepted in a path. Paths on the Internet are about a hundredth of this length. */
 export const MAX_PATH_ASNS = 2048
 const MAX_SEGMENT_ASNS = 255
+/** Size of the type and count fields that precede the AS numbers of a segment. */
+const SEGMENT_HEADER_BYTES = 2
 /** AS path segment types in the order of their codes, 1 to 4. RFC 5065 defines the last two. */
 const SEGMENT_TYPES = ['set', 'sequence', 'confedSequence', 'confedSet'] as const
 
@@ -24,7 +26,7 @@ export function decodeAsPath(bytes: Uint8Array, asBytes: AsnWidthBytes): AsPathS
   for (let at = 0; at < bytes.length; ) {
     const type = SEGMENT_TYPES[view.getUint8(at) - 1]
     const count = bytes[at + 1] ?? 0
-    const end = at + 2 + count * asBytes
+    const end = at + SEGMENT_HEADER_BYTES + count * asBytes
     if (type === undefined) return `segment type ${view.getUint8(at)}`
     if (count === 0 || end > bytes.length) return 'empty or truncated segment'
 
@@ -32,7 +34,7 @@ export function decodeAsPath(bytes: Uint8Array, asBytes: AsnWidthBytes): AsPathS
     if (total > MAX_PATH_ASNS) return `more than ${MAX_PATH_ASNS} AS numbers`
 
     const asns: number[] = []
-    for (let from = at + 2; from < end; from += asBytes) {
+    for (let from = at + SEGMENT_HEADER_BYTES; from < end; from += asBytes) {
       asns.push(asBytes === 2 ? view.getUint16(from) : view.getUint32(from))
     }
     if (asns.includes(0)) return 'AS number 0' // RFC 7607 reserves AS 0.
@@ -49,25 +51,25 @@ export function decodeAsPath(bytes: Uint8Array, asBytes: AsnWidthBytes): AsPathS
  * numbers with AS_TRANS.
  */
 export function encodeAsPath(segments: readonly AsPathSegment[], asBytes: AsnWidthBytes): Uint8Array {
-  const parts = segments.flatMap(({ type, asns }) => {
-    const pieces: AsPathSegment[] = []
+  const parts: Uint8Array[] = []
+  for (const { type, asns } of segments) {
     for (let from = 0; from < asns.length; from += MAX_SEGMENT_ASNS) {
-      pieces.push({ type, asns: asns.slice(from, from + MAX_SEGMENT_ASNS) })
+      parts.push(encodeSegment({ type, asns: asns.slice(from, from + MAX_SEGMENT_ASNS) }, asBytes))
     }
-    return pieces.map((piece) => encodeSegment(piece, asBytes))
-  })
+  }
   return Buffer.concat(parts)
 }
 
 function encodeSegment({ type, asns }: AsPathSegment, asBytes: AsnWidthBytes): Uint8Array {
-  const bytes = new Uint8Array(2 + asns.length * asBytes)
+  const bytes = new Uint8Array(SEGMENT_HEADER_BYTES + asns.length * asBytes)
   const view = new DataView(bytes.buffer)
   view.setUint8(0, SEGMENT_TYPES.indexOf(type) + 1)
   view.setUint8(1, asns.length)
 
   for (const [index, asn] of asns.entries()) {
-    if (asBytes === 2) view.setUint16(2 + 2 * index, asn > 0xffff ? AS_TRANS : asn)
-    else view.setUint32(2 + 4 * index, asn)
+    const offset = SEGMENT_HEADER_BYTES + index * asBytes
+    if (asBytes === 2) view.setUint16(offset, asn > 0xffff ? AS_TRANS : asn)
+    else view.setUint32(offset, asn)
   }
   return bytes
 }
@@ -127,6 +129,7 @@ function countHops(segments: readonly AsPathSegment[]): number {
   return hops
 }
 
+/** Concatenates two AS paths. Two sequences that meet at the joint become one, if the result fits in a segment. */
 function concatSegments(leading: readonly AsPathSegment[], rest: readonly AsPathSegment[]): readonly AsPathSegment[] {
   const last = leading.at(-1)
   const first = rest[0]

@@ -33,21 +33,20 @@ export function encodePathAttributes(
   const known = encodeKnownValues(attributes, nextHop, codecOptions)
   const pieces: EncodedAttribute[] = []
   for (const [name, value] of known) {
-    if (value !== null) {
-      pieces.push({
-        code: ATTRIBUTE_TYPE_CODES[name],
-        bytes: encodeAttribute(ATTRIBUTE_TYPE_CODES[name], getAttributeFlags(name), value),
-      })
-    }
+    if (value === null) continue
+    const code = ATTRIBUTE_TYPE_CODES[name]
+    pieces.push({ code, bytes: encodeAttribute(code, getAttributeFlags(name), value) })
   }
 
   for (const { flags, code, value } of attributes.unknown ?? []) {
     pieces.push({ code, bytes: encodeAttribute(code, flags, value) })
   }
 
-  return Buffer.concat(pieces.toSorted((one, other) => one.code - other.code).map(({ bytes }) => bytes))
+  const sorted = pieces.toSorted((a, b) => a.code - b.code)
+  return Buffer.concat(sorted.map(({ bytes }) => bytes))
 }
 
+/** The name of a path attribute and its encoded value, or null if the attribute is not sent. */
 type Value = readonly [PathAttributeName, Uint8Array | null]
 
 function encodeKnownValues(
@@ -96,13 +95,14 @@ function encodeAggregatorValues(
   if (aggregator === undefined) return []
 
   const { asn, address } = aggregator
-  const long = encodeUint32List([asn, address])
-  if (fourOctetAs) return [['aggregator', long]]
+  const fourOctetValue = encodeUint32List([asn, address])
+  if (fourOctetAs) return [['aggregator', fourOctetValue]]
 
   const twoOctetAsn = asn > 0xffff ? AS_TRANS : asn
+  const addressBytes = fourOctetValue.subarray(4)
   return [
-    ['aggregator', Uint8Array.of(twoOctetAsn >> 8, twoOctetAsn & 0xff, ...long.subarray(4))],
-    ['as4Aggregator', asn > 0xffff ? long : null],
+    ['aggregator', Uint8Array.of(twoOctetAsn >> 8, twoOctetAsn & 0xff, ...addressBytes)],
+    ['as4Aggregator', asn > 0xffff ? fourOctetValue : null],
   ]
 }
 
@@ -124,7 +124,7 @@ function encodeAttribute(code: number, flags: number, value: Uint8Array): Uint8A
 
 /** Encodes the flags, type code and length of a path attribute whose value has `length` bytes. */
 export function encodeAttributeHeader(code: number, flags: number, length: number): Uint8Array {
-  const kind = flags & ~ATTRIBUTE_FLAGS.extendedLength
-  if (length <= MAX_NON_EXTENDED_ATTRIBUTE_BYTES) return Uint8Array.of(kind, code, length)
-  return Uint8Array.of(kind | ATTRIBUTE_FLAGS.extendedLength, code, length >> 8, length & 0xff)
+  const baseFlags = flags & ~ATTRIBUTE_FLAGS.extendedLength
+  if (length <= MAX_NON_EXTENDED_ATTRIBUTE_BYTES) return Uint8Array.of(baseFlags, code, length)
+  return Uint8Array.of(baseFlags | ATTRIBUTE_FLAGS.extendedLength, code, length >> 8, length & 0xff)
 }

@@ -45,7 +45,7 @@ const DECODERS: Partial<Record<PathAttributeName, AttributeDecoder>> = {
     const aggregator = readAggregator(value)
     return typeof aggregator === 'string' ? aggregator : { aggregator }
   },
-  communities: (value) => ({ communities: [...new Set(readUint32List(value))].toSorted((one, other) => one - other) }),
+  communities: (value) => ({ communities: [...new Set(readUint32List(value))].toSorted((a, b) => a - b) }),
   originatorId: (value) => ({ originatorId: readUint32(value) }),
   clusterList: (value) => ({ clusterList: readUint32List(value) }),
   as4Path(value) {
@@ -92,9 +92,10 @@ function readAggregator(value: Uint8Array): Aggregator | string {
 function readLargeCommunities(value: Uint8Array): string[] {
   const parts = readUint32List(value)
   const triples = Array.from({ length: parts.length / 3 }, (_, index) => parts.slice(3 * index, 3 * index + 3))
-  const ascending = triples.toSorted((one, other) => {
-    const at = one.findIndex((part, index) => part !== other[index])
-    return (one[at] ?? 0) - (other[at] ?? 0)
+
+  const ascending = triples.toSorted((a, b) => {
+    const firstDifference = a.findIndex((part, index) => part !== b[index])
+    return (a[firstDifference] ?? 0) - (b[firstDifference] ?? 0)
   })
   return [...new Set(ascending.map((triple) => triple.join(':')))]
 }
@@ -104,7 +105,10 @@ function readLargeCommunities(value: Uint8Array): string[] {
  * §6.3).
  */
 export function isValidNextHop({ family, bits }: Ip): boolean {
+  // IPv6 excludes ::, ::1 and ff00::/8.
   if (family === 'ipv6') return bits > 1n && bits >> 120n !== 0xffn
-  const first = Number(bits >> 24n)
-  return first !== 0 && first !== 127 && first < 224
+
+  // IPv4 excludes 0.0.0.0/8, 127.0.0.0/8 and 224.0.0.0/3.
+  const firstOctet = Number(bits >> 24n)
+  return firstOctet !== 0 && firstOctet !== 127 && firstOctet < 224
 }

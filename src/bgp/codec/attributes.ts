@@ -44,17 +44,19 @@ export function decodePathAttributes(
   const present = new Set<number>()
 
   for (const raw of splitAttributes(bytes, errors)) {
-    if (present.has(raw.code)) errors.add(buildDuplicateError(raw))
-    else {
-      present.add(raw.code)
-      const rule = findAttributeRule(raw.code)
-      if (rule === undefined) handleUnknownAttribute(raw, unknown, errors)
-      else handleKnownAttribute(raw, rule, { draft, unknown, codecOptions, errors })
+    if (present.has(raw.code)) {
+      errors.add(buildDuplicateError(raw))
+      continue
     }
+    present.add(raw.code)
+
+    const rule = findAttributeRule(raw.code)
+    if (rule === undefined) handleUnknownAttribute(raw, unknown, errors)
+    else handleKnownAttribute(raw, rule, { draft, unknown, codecOptions, errors })
   }
 
   mergeAs4Attributes(draft)
-  if (unknown.length > 0) draft.unknown = unknown.toSorted((one, other) => one.code - other.code)
+  if (unknown.length > 0) draft.unknown = unknown.toSorted((a, b) => a.code - b.code)
   return { draft, present }
 }
 
@@ -64,10 +66,14 @@ export function decodePathAttributes(
  */
 function* splitAttributes(bytes: Uint8Array, errors: UpdateErrorCollector): Generator<RawAttribute> {
   for (let at = 0; at < bytes.length; ) {
-    const [flags, code, high, low] = [bytes[at] ?? 0, bytes[at + 1] ?? 0, bytes[at + 2] ?? 0, bytes[at + 3] ?? 0]
-    const extended = (flags & ATTRIBUTE_FLAGS.extendedLength) !== 0
-    const start = at + (extended ? 4 : 3)
-    const end = start + (extended ? (high << 8) | low : high)
+    const flags = bytes[at] ?? 0
+    const code = bytes[at + 1] ?? 0
+    const isExtended = (flags & ATTRIBUTE_FLAGS.extendedLength) !== 0
+    const firstLengthByte = bytes[at + 2] ?? 0
+    const length = isExtended ? (firstLengthByte << 8) | (bytes[at + 3] ?? 0) : firstLengthByte
+
+    const start = at + (isExtended ? 4 : 3)
+    const end = start + length
     if (end > bytes.length) {
       const data = bytes.subarray(at)
       const reason = `attribute ${code} overruns the attributes field`
@@ -85,8 +91,8 @@ function* splitAttributes(bytes: Uint8Array, errors: UpdateErrorCollector): Gene
  * MP_UNREACH_NLRI resets the session (RFC 7606 §3 g).
  */
 function buildDuplicateError({ code, whole }: RawAttribute): UpdateError {
-  const prefixes = code === ATTRIBUTE_TYPE_CODES.mpReach || code === ATTRIBUTE_TYPE_CODES.mpUnreach
-  const treatment = prefixes ? 'reset' : 'attributeDiscard'
+  const carriesPrefixes = code === ATTRIBUTE_TYPE_CODES.mpReach || code === ATTRIBUTE_TYPE_CODES.mpUnreach
+  const treatment = carriesPrefixes ? 'reset' : 'attributeDiscard'
   return { treatment, subcode: UPDATE_ERROR_SUBCODES.malformedList, data: whole, reason: `duplicate attribute ${code}` }
 }
 
@@ -98,7 +104,9 @@ function handleUnknownAttribute(
   if ((flags & ATTRIBUTE_FLAGS.optional) === 0) {
     const reason = `unrecognized well-known attribute ${code}`
     errors.add({ treatment: 'reset', subcode: UPDATE_ERROR_SUBCODES.unrecognizedWellKnown, data: whole, reason })
-  } else if ((flags & ATTRIBUTE_FLAGS.transitive) !== 0) unknown.push({ flags, code, value: value.slice() })
+  } else if ((flags & ATTRIBUTE_FLAGS.transitive) !== 0) {
+    unknown.push({ flags, code, value: value.slice() })
+  }
 }
 
 type DecodeContext = Readonly<{
@@ -112,13 +120,15 @@ function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, contex
   const { draft, unknown, codecOptions, errors } = context
   const { name } = rule
   if (rule.internal && !codecOptions.internal) {
-    return errors.add(buildAttributeDiscardError(`${name} from an external peer`))
+    errors.add(buildAttributeDiscardError(`${name} from an external peer`))
+    return
   }
 
   // RFC 6793 §4.1: these attributes are meaningless between two speakers that support 4-octet AS numbers.
   const isAs4Attribute = name === 'as4Path' || name === 'as4Aggregator'
   if (isAs4Attribute && codecOptions.fourOctetAs) {
-    return errors.add(buildAttributeDiscardError(`${name} from a 4-octet AS speaker`))
+    errors.add(buildAttributeDiscardError(`${name} from a 4-octet AS speaker`))
+    return
   }
 
   const reportError = (subcode: number, reason: string, treatment: UpdateErrorTreatment = rule.treatment): void =>
@@ -128,17 +138,21 @@ function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, contex
   // withdrawn.
   const flagsWrong = (raw.flags & ATTRIBUTE_CATEGORY_MASK) !== rule.flags
   if (flagsWrong) reportError(UPDATE_ERROR_SUBCODES.flags, `flags ${raw.flags.toString(16)}`, 'treatAsWithdraw')
-  if (name === 'mpReach' || name === 'mpUnreach') return handleMultiprotocolAttribute(raw, name, context)
+  if (name === 'mpReach' || name === 'mpUnreach') {
+    handleMultiprotocolAttribute(raw, name, context)
+    return
+  }
   if (flagsWrong) return
 
   if (!rule.isValidLength(raw.value.length, codecOptions.fourOctetAs)) {
-    return reportError(UPDATE_ERROR_SUBCODES.length, `${raw.value.length} bytes`)
+    reportError(UPDATE_ERROR_SUBCODES.length, `${raw.value.length} bytes`)
+    return
   }
 
-  const read = decodeAttributeValue(name, raw.value, codecOptions)
-  if (read === undefined) unknown.push({ flags: raw.flags, code: raw.code, value: raw.value.slice() })
-  else if (typeof read === 'string') reportError(rule.subcode, read)
-  else Object.assign(draft, read)
+  const decoded = decodeAttributeValue(name, raw.value, codecOptions)
+  if (decoded === undefined) unknown.push({ flags: raw.flags, code: raw.code, value: raw.value.slice() })
+  else if (typeof decoded === 'string') reportError(rule.subcode, decoded)
+  else Object.assign(draft, decoded)
 }
 
 function handleMultiprotocolAttribute(
@@ -160,7 +174,10 @@ function handleMultiprotocolAttribute(
   }
 
   const reach = decodeMpReachNlri(raw.value, codecOptions)
-  if (!('family' in reach)) return reportUndecoded(reach)
+  if (!('family' in reach)) {
+    reportUndecoded(reach)
+    return
+  }
   draft.mpReach = reach
 
   if (reach.nextHops.some(isValidNextHop)) return

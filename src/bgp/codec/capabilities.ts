@@ -49,11 +49,15 @@ export function decodeCapability(code: number, value: Uint8Array): BgpCapability
  */
 export function parseUnsupportedCapabilities(data: Uint8Array): string[] {
   const names = new Set<string>()
-  for (let at = 0; at < data.length; at += 2 + (data[at + 1] ?? 0)) {
-    const [code, length = 0, high = 0, low = 0, , safi = 0] = data.subarray(at, at + 6)
-    const [name] = Object.entries(CAPABILITY_CODES).find(([, known]) => known === code) ?? []
-    const found = name === 'multiprotocol' && length === 4 ? toAddressFamily((high << 8) | low, safi) : name
-    if (found) names.add(found)
+  for (let at = 0; at < data.length; ) {
+    // The value of a multiprotocol capability is: AFI 2 | reserved 1 | SAFI 1
+    const [code, length = 0, afiHigh = 0, afiLow = 0, , safi = 0] = data.subarray(at, at + 6)
+    const capability = Object.entries(CAPABILITY_CODES).find(([, knownCode]) => knownCode === code)?.[0]
+    const hasFamily = capability === 'multiprotocol' && length === 4
+    const name = hasFamily ? toAddressFamily((afiHigh << 8) | afiLow, safi) : capability
+    if (name) names.add(name)
+
+    at += 2 + length
   }
   return [...names]
 }
@@ -105,7 +109,8 @@ function decodeHostname(value: Uint8Array): BgpCapability[] | null {
   if (domainEnd > value.length) return null
 
   const host = decodeSanitizedText(value.subarray(1, hostEnd))
-  return [{ type: 'hostname', host, domain: decodeSanitizedText(value.subarray(hostEnd + 1, domainEnd)) }]
+  const domain = decodeSanitizedText(value.subarray(hostEnd + 1, domainEnd))
+  return [{ type: 'hostname', host, domain }]
 }
 
 function decodeVersion(value: Uint8Array): BgpCapability[] | null {
