@@ -22,6 +22,7 @@ export class BgpMessageFramer {
       this.#end = bytes.length
       return
     }
+
     if (this.#end + bytes.length > this.#buffer.length) this.#grow(pending + bytes.length)
     this.#buffer.set(bytes, this.#end)
     this.#end += bytes.length
@@ -42,8 +43,10 @@ export class BgpMessageFramer {
     if (pending.length < BGP_HEADER_BYTES) return null
     const malformed = validateBgpHeader(pending, maxBytes)
     if (malformed !== null) return malformed
+
     const length = readBgpMessageLength(pending)
     if (pending.length < length) return null
+
     this.#start += length
     // Release the buffer so that an idle connection holds no memory.
     if (this.#start === this.#end) this.#reset()
@@ -63,6 +66,7 @@ export class BgpMessageFramer {
   #grow(needed: number): void {
     const grown = new Uint8Array(needed * 2)
     grown.set(this.#buffer.subarray(this.#start, this.#end))
+
     this.#end -= this.#start
     this.#start = 0
     this.#buffer = grown

@@ -58,11 +58,13 @@ export function validateBgpHeader(bytes: Uint8Array, maxBytes: number): Malforme
       'the marker is not all ones',
     )
   }
+
   const length = readBgpMessageLength(bytes)
   const type = bytes[BGP_TYPE_OFFSET] ?? 0
   if (length < BGP_HEADER_BYTES || length > maxBytes) {
     return buildBadLengthError(bytes, `invalid message length ${length}`)
   }
+
   const minLength = MIN_BYTES_BY_TYPE[type] ?? 0
   if (minLength === 0) {
     const data = bytes.subarray(BGP_TYPE_OFFSET, BGP_HEADER_BYTES)
@@ -71,11 +73,13 @@ export function validateBgpHeader(bytes: Uint8Array, maxBytes: number): Malforme
       `unknown message type ${type}`,
     )
   }
+
   const maxLength =
     type === BGP_MESSAGE_TYPES.open || type === BGP_MESSAGE_TYPES.keepalive ? MAX_STANDARD_MESSAGE_BYTES : maxBytes
   if (length < minLength || length > maxLength) {
     return buildBadLengthError(bytes, `invalid length ${length} for message type ${type}`)
   }
+
   // RFC 4271 §4.4: a KEEPALIVE consists of the header only.
   if (type === BGP_MESSAGE_TYPES.keepalive && length !== BGP_HEADER_BYTES) {
     return buildBadLengthError(bytes, 'KEEPALIVE has a body')

@@ -80,9 +80,9 @@ export type WithdrawnNlri = Readonly<{ family: AddressFamily; prefixes: readonly
 
 /**
  * A BGP UPDATE message. `reach` and `unreach` cover both the IPv4 fields of RFC 4271 and the multiprotocol attributes
- * of RFC 4760: there is at most one `reach` entry from each, and one `unreach` entry per family. Every entry has
- * prefixes, and only negotiated families occur. A prefix in both lists is reachable, so apply `unreach` first (RFC 4271
- * §4.3). If `endOfRib` is set, everything else is empty (RFC 4724 §2).
+ * of RFC 4760. `reach` has at most one entry for the IPv4 NLRI field and one for MP_REACH_NLRI. `unreach` has at most
+ * one entry per family. Every entry has prefixes, and only negotiated families occur. A prefix in both lists is
+ * reachable, so apply `unreach` first (RFC 4271 §4.3). If `endOfRib` is set, everything else is empty (RFC 4724 §2).
  */
 export type UpdateMessage = Readonly<{
   type: 'update'
@@ -99,8 +99,8 @@ export type UpdateMessage = Readonly<{
 
 /**
  * A BGP NOTIFICATION message (RFC 4271 §4.5). `reason` is the shutdown communication of a Cease (RFC 9003, formerly
- * 8203), sanitized for printing on a terminal. It is sent only if `data` is empty and the subcode is Administrative
- * Shutdown or Administrative Reset, truncated to 255 bytes at a character boundary.
+ * 8203), sanitized for printing on a terminal. The reason is sent only if `data` is empty and the subcode is
+ * Administrative Shutdown or Administrative Reset. The encoder truncates it to 255 bytes at a character boundary.
  */
 export type NotificationMessage = Readonly<{
   type: 'notification'

@@ -22,6 +22,7 @@ export type MpNlriDecodeFailure = Readonly<{ ignored: string }> | Readonly<{ unr
 
 function decodeFamily(value: Uint8Array, { families }: CodecOptions): AddressFamily | MpNlriDecodeFailure {
   if (value.length < FAMILY_BYTES) return { unreadable: `${value.length} bytes` }
+
   const afi = ((value[0] ?? 0) << 8) | (value[1] ?? 0)
   const safi = value[2] ?? 0
   const family = toAddressFamily(afi, safi)
@@ -33,12 +34,14 @@ function decodeFamily(value: Uint8Array, { families }: CodecOptions): AddressFam
 export function decodeMpReachNlri(value: Uint8Array, codecOptions: CodecOptions): ReachableNlri | MpNlriDecodeFailure {
   const family = decodeFamily(value, codecOptions)
   if (typeof family !== 'string') return family
+
   const length = value[FAMILY_BYTES] ?? 0
   const start = FAMILY_BYTES + 1
   // The byte after the next hop is reserved and ignored. It formerly held the number of SNPAs (RFC 4760 §3).
   if (start + length + 1 > value.length) return { unreadable: 'next hop overruns the attribute' }
   const nextHops = readNextHops(value.subarray(start, start + length), family, codecOptions)
   if (nextHops === null) return { unreadable: `a next hop of ${length} bytes for ${family}` }
+
   const prefixes = decodeNlriPrefixes(value.subarray(start + length + 1), family)
   return prefixes === null
     ? { unreadable: 'invalid prefix length or truncated prefix' }
@@ -49,6 +52,8 @@ function readNextHops(bytes: Uint8Array, family: AddressFamily, { extendedNextHo
   if (bytes.length === 4 && family === 'ipv4') return [decodeIpFromBytes(bytes, 'ipv4')]
   if (family === 'ipv4' && !extendedNextHop.has(family)) return null
   if (bytes.length !== 16 && bytes.length !== 32) return null
+
+  // A next hop field of 32 bytes holds a global address followed by a link-local address.
   const nextHops = [decodeIpFromBytes(bytes, 'ipv6')]
   if (bytes.length === 32) nextHops.push(decodeIpFromBytes(bytes.subarray(16), 'ipv6'))
   return nextHops

@@ -23,6 +23,7 @@ export function decodeNlriPrefixes(bytes: Uint8Array, family: AddressFamily): Ci
     const prefixBits = bytes[at] ?? 0
     const end = at + 1 + ((prefixBits + 7) >> 3)
     if (prefixBits > ADDRESS_BITS[family] || end > bytes.length) return null
+
     prefixes.push({ family, first: readNetwork(bytes.subarray(at + 1, end), family, prefixBits), prefixBits })
     at = end
   }
@@ -37,6 +38,7 @@ function readNetwork(bytes: Uint8Array, family: AddressFamily, prefixBits: numbe
     // 0.
     return BigInt((value & (-1 << (32 - prefixBits))) >>> 0)
   }
+
   const hostBits = BigInt(128 - prefixBits)
   const whole = new Uint8Array(16)
   whole.set(bytes)
@@ -51,11 +53,13 @@ export function writeNlriPrefix(out: Uint8Array, at: number, cidr: Cidr): number
   const { family, first, prefixBits } = cidr
   const bytes = (prefixBits + 7) >> 3
   out[at] = prefixBits
+
   if (family === 'ipv4') {
     const value = Number(first)
     for (let index = 0; index < bytes; index++) out[at + 1 + index] = value >>> (24 - 8 * index)
     return at + 1 + bytes
   }
+
   // Work in 32-bit words, because bitwise operations on numbers are limited to 32 bits and every bigint operation
   // allocates.
   for (let quarter = 0; quarter * 4 < bytes; quarter++) {

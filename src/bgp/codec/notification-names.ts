@@ -89,6 +89,7 @@ export function formatNotification({ code, subcode, data, reason }: Omit<Notific
 function formatErrorCode(code: number, subcode: number): string {
   const names = ERROR_CODE_NAMES[code]
   if (names === undefined) return `error ${code}, subcode ${subcode}`
+
   const name = names.subcodes[subcode]
   if (name !== undefined) return `${names.name}: ${name}`
   return subcode === 0 ? names.name : `${names.name}, subcode ${subcode}`

@@ -32,12 +32,14 @@ export function decodeNotification(bytes: Uint8Array): NotificationMessage {
 
 function decodeShutdownCommunication(code: number, subcode: number, data: Uint8Array): string {
   if (code !== CEASE.code) return ''
+
   if (subcode === CEASE.hardReset) {
     const inner = decodeHardResetCause(data)
     return inner === null || inner.subcode === subcode
       ? ''
       : decodeShutdownCommunication(inner.code, inner.subcode, data.subarray(2))
   }
+
   const length = data[0] ?? 0
   // RFC 9003 §4: a shutdown communication with an invalid length is ignored.
   return SUBCODES_WITH_COMMUNICATION.has(subcode) && length < data.length

@@ -54,19 +54,23 @@ function buildOpenError(
 export function decodeOpen(bytes: Uint8Array): OpenMessage | MalformedMessage {
   const body = bytes.subarray(BGP_HEADER_BYTES)
   const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
+
   // The error data is the highest supported version, in two bytes.
   if (body[0] !== VERSION) return buildOpenError('version', `version ${body[0]}`, Uint8Array.of(0, VERSION))
+
   const asn = view.getUint16(1)
   const holdSeconds = view.getUint16(3)
   const routerId = view.getUint32(5)
   if (asn === 0) return buildOpenError('peerAs', 'AS number 0') // RFC 7607 reserves AS 0.
   if (holdSeconds === 1 || holdSeconds === 2) return buildOpenError('holdTime', `hold time ${holdSeconds} s`)
   if (routerId === 0) return buildOpenError('identifier', 'BGP identifier 0') // RFC 6286 §2.2 requires a non-zero identifier.
+
   const capabilities = decodeParameters(body)
   if ('malformed' in capabilities) return capabilities
   if (capabilities.some((found) => found.type === 'fourOctetAs' && found.asn === 0)) {
     return buildOpenError('peerAs', 'AS number 0 in the 4-octet AS capability') // RFC 7607 reserves AS 0.
   }
+
   return { type: 'open', asn, holdSeconds, routerId, capabilities: keepLastRestartCapability(capabilities) }
 }
 
@@ -86,6 +90,7 @@ function decodeParameters(body: Uint8Array): BgpCapability[] | MalformedMessage 
     }
     return readParameters(parameters, 'plain')
   }
+
   const parameters = body.subarray(FIXED_BYTES + 3)
   const extended = ((body[FIXED_BYTES + 1] ?? 0) << 8) | (body[FIXED_BYTES + 2] ?? 0)
   if (body.length < FIXED_BYTES + 3 || parameters.length !== extended) {
@@ -106,6 +111,7 @@ function readParameters(
     const end = start + (format === 'plain' ? high : (high << 8) | low)
     if (end > bytes.length) return buildOpenError('unspecific', 'truncated optional parameter')
     if (type !== CAPABILITIES_PARAMETER_TYPE) return buildOpenError('parameter', `optional parameter ${type}`)
+
     const error = readCapabilities(bytes.subarray(start, end), found)
     if (error !== null) return error
     at = end
@@ -118,6 +124,7 @@ function readCapabilities(bytes: Uint8Array, found: BgpCapability[]): MalformedM
     const [code, length] = [bytes[at] ?? 0, bytes[at + 1] ?? 0]
     const end = at + 2 + length
     if (end > bytes.length) return buildOpenError('unspecific', `truncated capability ${code}`)
+
     const capabilities = decodeCapability(code, bytes.subarray(at + 2, end))
     if (capabilities === null) return buildOpenError('unspecific', `capability ${code} with ${length} bytes`)
     found.push(...capabilities)
@@ -134,6 +141,7 @@ export function encodeOpen({ asn, holdSeconds, routerId, capabilities }: OpenMes
   const value = encodeCapabilities(capabilities)
   const head = encodeParametersHeader(value.length)
   const body = new Uint8Array(FIXED_BYTES - 1 + head.length + value.length)
+
   const view = new DataView(body.buffer)
   view.setUint8(0, VERSION)
   view.setUint16(1, asn)
@@ -141,14 +149,17 @@ export function encodeOpen({ asn, holdSeconds, routerId, capabilities }: OpenMes
   view.setUint32(5, routerId)
   body.set(head, FIXED_BYTES - 1)
   body.set(value, FIXED_BYTES - 1 + head.length)
+
   return prependBgpHeader(BGP_MESSAGE_TYPES.open, body)
 }
 
 /** Returns the bytes from the Optional Parameters Length field through the length field of the single parameter. */
 function encodeParametersHeader(length: number): readonly number[] {
   if (length === 0) return [0]
+
   const whole = PARAMETER_HEADER_BYTES.plain + length
   if (whole < EXTENDED_PARAMETERS_TYPE) return [whole, CAPABILITIES_PARAMETER_TYPE, length]
+
   const extended = PARAMETER_HEADER_BYTES.extended + length
   return [
     EXTENDED_PARAMETERS_TYPE,

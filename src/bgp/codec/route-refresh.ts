@@ -28,6 +28,7 @@ export function decodeRouteRefresh(bytes: Uint8Array): RouteRefreshMessage | Mal
   const subtype = view.getUint8(2)
   const safi = view.getUint8(3)
   const isMarker = subtype === ROUTE_REFRESH_SUBTYPES.begin || subtype === ROUTE_REFRESH_SUBTYPES.end
+
   // RFC 7313 §5: the NOTIFICATION data is the complete message.
   if (isMarker && view.byteLength !== BODY_BYTES) {
     const errorFields = { code: NOTIFICATION_ERROR_CODES.routeRefresh, subcode: INVALID_LENGTH, data: bytes }

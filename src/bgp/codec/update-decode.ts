@@ -46,10 +46,12 @@ export function decodeUpdate(bytes: Uint8Array, codecOptions: CodecOptions): Upd
   const body = bytes.subarray(BGP_HEADER_BYTES)
   const fields = splitUpdate(body)
   if ('malformed' in fields) return fields
+
   // RFC 4724 §2: an empty UPDATE is the End-of-RIB marker for IPv4.
   if (body.length === LENGTHS_BYTES) {
     return { ...EMPTY_UPDATE, endOfRib: codecOptions.families.has('ipv4') ? 'ipv4' : null }
   }
+
   const errors = new UpdateErrorCollector()
   const read = decodePathAttributes(fields.attributes, codecOptions, errors)
   const missing = findMissingAttribute(fields, read)
@@ -57,6 +59,7 @@ export function decodeUpdate(bytes: Uint8Array, codecOptions: CodecOptions): Upd
   if (!codecOptions.families.has('ipv4') && fields.withdrawn.length + fields.announced.length > 0) {
     errors.add(buildAttributeDiscardError('IPv4 prefixes, which were not negotiated'))
   }
+
   const worst = errors.worst
   if (worst !== null && requiresSessionReset(worst, fields, read)) return toSessionResetError(worst)
   return assembleUpdate(fields, read, { codecOptions, updateError: worst })
@@ -73,6 +76,7 @@ function splitUpdate(body: Uint8Array): UpdateFields | MalformedMessage {
       'field lengths exceed the UPDATE length',
     )
   }
+
   const withdrawn = decodeNlriPrefixes(body.subarray(2, withdrawnEnd), 'ipv4')
   const announced = decodeNlriPrefixes(body.subarray(attributesEnd), 'ipv4')
   // RFC 7606 §5.3: prefixes that cannot be parsed cannot be withdrawn, so the session is reset.
@@ -92,9 +96,11 @@ function splitUpdate(body: Uint8Array): UpdateFields | MalformedMessage {
  */
 function findMissingAttribute({ announced }: UpdateFields, { draft, present }: DecodedAttributes): UpdateError | null {
   if (announced.length === 0 && (draft.mpReach?.prefixes.length ?? 0) === 0) return null
+
   const mandatory = announced.length > 0 ? (['origin', 'asPath', 'nextHop'] as const) : (['origin', 'asPath'] as const)
   const missing = mandatory.find((name) => !present.has(ATTRIBUTE_TYPE_CODES[name]))
   if (missing === undefined) return null
+
   const data = Uint8Array.of(ATTRIBUTE_TYPE_CODES[missing])
   return {
     treatment: 'treatAsWithdraw',
@@ -106,8 +112,8 @@ function findMissingAttribute({ announced }: UpdateFields, { draft, present }: D
 
 /**
  * Returns whether an UPDATE error requires a session reset. If an UPDATE has attributes but no reachable prefixes, a
- * treat-as-withdraw error may have hidden some, so the session is reset (RFC 7606 §5.2). Prefixes of a family that was
- * not negotiated do not matter.
+ * treat-as-withdraw error may have hidden its prefixes, so the session is reset (RFC 7606 §5.2). An MP_REACH_NLRI for a
+ * family that was not negotiated counts as having reachable prefixes.
  */
 function requiresSessionReset(
   { treatment }: UpdateError,
@@ -115,6 +121,7 @@ function requiresSessionReset(
   { draft, present }: DecodedAttributes,
 ): boolean {
   if (treatment !== 'treatAsWithdraw') return treatment === 'reset'
+
   const otherFamily = present.has(ATTRIBUTE_TYPE_CODES.mpReach) && draft.mpReach === undefined
   const hasAnnouncements = announced.length > 0 || (draft.mpReach?.prefixes.length ?? 0) > 0 || otherFamily
   const onlyUnreach = present.size === 1 && draft.mpUnreach !== undefined

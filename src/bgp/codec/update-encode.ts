@@ -22,8 +22,8 @@ const NO_BYTES = new Uint8Array(0)
 type NextHops = Pick<ReachableNlri, 'family' | 'nextHops'>
 
 /**
- * Returns whether the prefixes go into the NLRI field of RFC 4271 instead of MP_REACH_NLRI, as IPv4 prefixes with an
- * IPv4 next hop do.
+ * Returns whether the prefixes go into the NLRI field of RFC 4271 instead of MP_REACH_NLRI. Only IPv4 prefixes with an
+ * IPv4 next hop use that field.
  */
 function usesIpv4NlriField({ family, nextHops }: NextHops): boolean {
   return family === 'ipv4' && nextHops.length === 1 && nextHops[0]?.family === 'ipv4'
@@ -60,12 +60,14 @@ export function* packAnnouncements(
 ): Generator<Uint8Array> {
   const fixed = encodeSharedAttributes(reach, attributes, codecOptions)
   const budgetBytes = codecOptions.maxBytes - EMPTY_UPDATE_BYTES - fixed.length
+
   if (usesIpv4NlriField(reach)) {
     for (const prefixes of encodePrefixChunks(reach.prefixes, budgetBytes)) {
       yield assembleUpdate(NO_BYTES, [fixed], prefixes)
     }
     return
   }
+
   const head = encodeMpReachHeader(reach)
   for (const prefixes of encodePrefixChunks(reach.prefixes, computeMultiprotocolBudget(budgetBytes, head))) {
     yield assembleUpdate(NO_BYTES, [...encodeMultiprotocolAttribute('mpReach', head, prefixes), fixed], NO_BYTES)
@@ -82,6 +84,7 @@ export function* packWithdrawals(
     for (const bytes of encodePrefixChunks(prefixes, budgetBytes)) yield assembleUpdate(bytes, [], NO_BYTES)
     return
   }
+
   const head = encodeMpUnreachHeader(family)
   for (const bytes of encodePrefixChunks(prefixes, computeMultiprotocolBudget(budgetBytes, head))) {
     yield assembleUpdate(NO_BYTES, encodeMultiprotocolAttribute('mpUnreach', head, bytes), NO_BYTES)
@@ -101,6 +104,7 @@ function computeMultiprotocolBudget(budgetBytes: number, head: Uint8Array): numb
 function* encodePrefixChunks(prefixes: readonly Cidr[], budgetBytes: number): Generator<Uint8Array> {
   const out = new Uint8Array(Math.max(0, Math.min(budgetBytes, sumPrefixBytes(prefixes))))
   let end = 0
+
   for (const prefix of prefixes) {
     const size = getEncodedPrefixSize(prefix)
     assert(size <= budgetBytes, 'the attributes leave no space for a prefix')
@@ -110,6 +114,7 @@ function* encodePrefixChunks(prefixes: readonly Cidr[], budgetBytes: number): Ge
     }
     end = writeNlriPrefix(out, end, prefix)
   }
+
   if (end > 0) yield out.slice(0, end)
 }
 
@@ -145,9 +150,11 @@ export function encodeUpdate(
   codecOptions: CodecOptions,
 ): Uint8Array {
   if (endOfRib !== null) return encodeEndOfRib(endOfRib)
+
   const ipv4Reach = reach.find(usesIpv4NlriField)
   const [mpReach, ...further] = reach.filter((entry) => entry !== ipv4Reach)
   assert(further.length === 0, 'an UPDATE can carry only one NEXT_HOP and one MP_REACH_NLRI')
+
   const listWithdrawn = (family: 'ipv4' | 'ipv6'): Cidr[] =>
     unreach.flatMap((entry) => (entry.family === family ? entry.prefixes : []))
   const [withdrawn4, withdrawn6] = [listWithdrawn('ipv4'), listWithdrawn('ipv6')]
@@ -174,5 +181,6 @@ function encodeEndOfRib(family: 'ipv4' | 'ipv6'): Uint8Array {
 }
 
 function encodePrefixes(prefixes: readonly Cidr[]): Uint8Array {
+  // Without a size limit there is at most one chunk.
   return encodePrefixChunks(prefixes, Infinity).next().value ?? NO_BYTES
 }
