@@ -52,11 +52,12 @@ export function readBgpMessageLength(bytes: Uint8Array): number {
  */
 export function validateBgpHeader(bytes: Uint8Array, maxBytes: number): MalformedMessage | null {
   for (let at = 0; at < MARKER_BYTES; at++) {
-    if (bytes[at] === 0xff) continue
-    return buildMalformedResult(
-      { code: NOTIFICATION_ERROR_CODES.header, subcode: NOT_SYNCHRONIZED },
-      'the marker is not all ones',
-    )
+    if (bytes[at] !== 0xff) {
+      return buildMalformedResult(
+        { code: NOTIFICATION_ERROR_CODES.header, subcode: NOT_SYNCHRONIZED },
+        'the marker is not all ones',
+      )
+    }
   }
 
   const length = readBgpMessageLength(bytes)

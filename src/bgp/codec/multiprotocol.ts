@@ -35,17 +35,19 @@ export function decodeMpReachNlri(value: Uint8Array, codecOptions: CodecOptions)
   const family = decodeFamily(value, codecOptions)
   if (typeof family !== 'string') return family
 
-  const length = value[FAMILY_BYTES] ?? 0
-  const start = FAMILY_BYTES + 1
+  const nextHopLength = value[FAMILY_BYTES] ?? 0
+  const nextHopStart = FAMILY_BYTES + 1
+  const nextHopEnd = nextHopStart + nextHopLength
   // The byte after the next hop is reserved and ignored. It formerly held the number of SNPAs (RFC 4760 §3).
-  if (start + length + 1 > value.length) return { unreadable: 'next hop overruns the attribute' }
-  const nextHops = readNextHops(value.subarray(start, start + length), family, codecOptions)
-  if (nextHops === null) return { unreadable: `a next hop of ${length} bytes for ${family}` }
+  const prefixesStart = nextHopEnd + 1
+  if (prefixesStart > value.length) return { unreadable: 'next hop overruns the attribute' }
 
-  const prefixes = decodeNlriPrefixes(value.subarray(start + length + 1), family)
-  return prefixes === null
-    ? { unreadable: 'invalid prefix length or truncated prefix' }
-    : { family, nextHops, prefixes }
+  const nextHops = readNextHops(value.subarray(nextHopStart, nextHopEnd), family, codecOptions)
+  if (nextHops === null) return { unreadable: `a next hop of ${nextHopLength} bytes for ${family}` }
+
+  const prefixes = decodeNlriPrefixes(value.subarray(prefixesStart), family)
+  if (prefixes === null) return { unreadable: 'invalid prefix length or truncated prefix' }
+  return { family, nextHops, prefixes }
 }
 
 function readNextHops(bytes: Uint8Array, family: AddressFamily, { extendedNextHop }: CodecOptions): Ip[] | null {

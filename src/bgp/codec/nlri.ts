@@ -30,19 +30,21 @@ export function decodeNlriPrefixes(bytes: Uint8Array, family: AddressFamily): Ci
   return prefixes
 }
 
+/** Reads the network address of an NLRI prefix. Missing bytes count as zero, and the host bits are cleared. */
 function readNetwork(bytes: Uint8Array, family: AddressFamily, prefixBits: number): bigint {
   if (family === 'ipv4') {
     let value = 0
     for (let at = 0; at < 4; at++) value = (value << 8) | (bytes[at] ?? 0)
     // JavaScript treats a shift by 32 as a shift by 0. That is harmless here: a /0 prefix has no bytes, so `value` is
     // 0.
-    return BigInt((value & (-1 << (32 - prefixBits))) >>> 0)
+    const netmask = -1 << (32 - prefixBits)
+    return BigInt((value & netmask) >>> 0)
   }
 
   const hostBits = BigInt(128 - prefixBits)
-  const whole = new Uint8Array(16)
-  whole.set(bytes)
-  return (decodeIpFromBytes(whole, 'ipv6').bits >> hostBits) << hostBits
+  const padded = new Uint8Array(16)
+  padded.set(bytes)
+  return (decodeIpFromBytes(padded, 'ipv6').bits >> hostBits) << hostBits
 }
 
 /**
@@ -62,10 +64,10 @@ export function writeNlriPrefix(out: Uint8Array, at: number, cidr: Cidr): number
 
   // Work in 32-bit words, because bitwise operations on numbers are limited to 32 bits and every bigint operation
   // allocates.
-  for (let quarter = 0; quarter * 4 < bytes; quarter++) {
-    const value = Number(BigInt.asUintN(32, first >> BigInt(96 - 32 * quarter)))
-    for (let index = 0; index < 4 && quarter * 4 + index < bytes; index++) {
-      out[at + 1 + quarter * 4 + index] = value >>> (24 - 8 * index)
+  for (let word = 0; word * 4 < bytes; word++) {
+    const value = Number(BigInt.asUintN(32, first >> BigInt(96 - 32 * word)))
+    for (let index = 0; index < 4 && word * 4 + index < bytes; index++) {
+      out[at + 1 + word * 4 + index] = value >>> (24 - 8 * index)
     }
   }
   return at + 1 + bytes

@@ -83,7 +83,8 @@ const ERROR_CODE_NAMES: readonly (ErrorCodeNames | undefined)[] = [
 export function formatNotification({ code, subcode, data, reason }: Omit<NotificationMessage, 'type'>): string {
   const cause = code === CEASE.code && subcode === CEASE.hardReset ? decodeHardResetCause(data) : null
   const causeText = cause === null ? '' : `, ${formatErrorCode(cause.code, cause.subcode)}`
-  return `${formatErrorCode(code, subcode)}${causeText}${reason === '' ? '' : ` ("${reason}")`}`
+  const reasonText = reason === '' ? '' : ` ("${reason}")`
+  return `${formatErrorCode(code, subcode)}${causeText}${reasonText}`
 }
 
 function formatErrorCode(code: number, subcode: number): string {

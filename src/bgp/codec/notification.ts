@@ -20,13 +20,15 @@ export const CEASE = {
   bfdDown: 10,
 } as const
 const SUBCODES_WITH_COMMUNICATION: ReadonlySet<number> = new Set([CEASE.shutdown, CEASE.reset])
+/** Size of the error code and subcode fields, which precede the data. */
+const ERROR_CODES_BYTES = 2
 /** Maximum length of a BGP shutdown communication in bytes (RFC 9003 §2). */
 export const MAX_SHUTDOWN_COMMUNICATION_BYTES = 255
 
 /** Decodes a NOTIFICATION message whose header is already validated, so that it has at least 21 bytes. */
 export function decodeNotification(bytes: Uint8Array): NotificationMessage {
   const [code = 0, subcode = 0] = bytes.subarray(BGP_HEADER_BYTES)
-  const data = bytes.slice(BGP_HEADER_BYTES + 2)
+  const data = bytes.slice(BGP_HEADER_BYTES + ERROR_CODES_BYTES)
   return { type: 'notification', code, subcode, data, reason: decodeShutdownCommunication(code, subcode, data) }
 }
 
@@ -35,16 +37,16 @@ function decodeShutdownCommunication(code: number, subcode: number, data: Uint8A
 
   if (subcode === CEASE.hardReset) {
     const inner = decodeHardResetCause(data)
-    return inner === null || inner.subcode === subcode
-      ? ''
-      : decodeShutdownCommunication(inner.code, inner.subcode, data.subarray(2))
+    if (inner === null || inner.subcode === CEASE.hardReset) return ''
+    return decodeShutdownCommunication(inner.code, inner.subcode, data.subarray(ERROR_CODES_BYTES))
   }
+
+  if (!SUBCODES_WITH_COMMUNICATION.has(subcode)) return ''
 
   const length = data[0] ?? 0
   // RFC 9003 §4: a shutdown communication with an invalid length is ignored.
-  return SUBCODES_WITH_COMMUNICATION.has(subcode) && length < data.length
-    ? decodeSanitizedText(data.subarray(1, 1 + length))
-    : ''
+  if (length >= data.length) return ''
+  return decodeSanitizedText(data.subarray(1, 1 + length))
 }
 
 /**
@@ -62,10 +64,11 @@ export function decodeHardResetCause(data: Uint8Array): Readonly<{ code: number;
  */
 export function encodeNotification(notification: NotificationMessage, { maxBytes }: CodecOptions): Uint8Array {
   const { code, subcode, data, reason } = notification
-  const sendsCommunication =
-    data.length === 0 && reason !== '' && code === CEASE.code && SUBCODES_WITH_COMMUNICATION.has(subcode)
-  const rest = sendsCommunication
+  const allowsCommunication = code === CEASE.code && SUBCODES_WITH_COMMUNICATION.has(subcode)
+  const sendsCommunication = allowsCommunication && data.length === 0 && reason !== ''
+
+  const payload = sendsCommunication
     ? encodeLengthPrefixedText(reason, MAX_SHUTDOWN_COMMUNICATION_BYTES)
-    : data.subarray(0, maxBytes - BGP_HEADER_BYTES - 2)
-  return prependBgpHeader(BGP_MESSAGE_TYPES.notification, Uint8Array.of(code, subcode, ...rest))
+    : data.subarray(0, maxBytes - BGP_HEADER_BYTES - ERROR_CODES_BYTES)
+  return prependBgpHeader(BGP_MESSAGE_TYPES.notification, Uint8Array.of(code, subcode, ...payload))
 }

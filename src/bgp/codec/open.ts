@@ -24,7 +24,11 @@ const CAPABILITIES_PARAMETER_TYPE = 2
 const EXTENDED_PARAMETERS_TYPE = 255
 /** Size in bytes of the type and length fields of an optional parameter, by format. */
 const PARAMETER_HEADER_BYTES = { plain: 2, extended: 3 } as const
+/** Size of the fields from the version through the Optional Parameters Length. */
 const FIXED_BYTES = 10
+const PARAMETERS_LENGTH_OFFSET = FIXED_BYTES - 1
+/** Offset of the first parameter in the extended format, after the type byte 255 and the 2-byte total length. */
+const EXTENDED_PARAMETERS_OFFSET = FIXED_BYTES + 3
 /** Subcodes of the OPEN Message Error NOTIFICATION (RFC 4271 §6.2, RFC 5492 §5). */
 export const OPEN_ERROR_SUBCODES = {
   unspecific: 0,
@@ -63,11 +67,12 @@ export function decodeOpen(bytes: Uint8Array): OpenMessage | MalformedMessage {
   const routerId = view.getUint32(5)
   if (asn === 0) return buildOpenError('peerAs', 'AS number 0') // RFC 7607 reserves AS 0.
   if (holdSeconds === 1 || holdSeconds === 2) return buildOpenError('holdTime', `hold time ${holdSeconds} s`)
-  if (routerId === 0) return buildOpenError('identifier', 'BGP identifier 0') // RFC 6286 §2.2 requires a non-zero identifier.
+  // RFC 6286 §2.2 requires a non-zero identifier.
+  if (routerId === 0) return buildOpenError('identifier', 'BGP identifier 0')
 
   const capabilities = decodeParameters(body)
   if ('malformed' in capabilities) return capabilities
-  if (capabilities.some((found) => found.type === 'fourOctetAs' && found.asn === 0)) {
+  if (capabilities.some((capability) => capability.type === 'fourOctetAs' && capability.asn === 0)) {
     return buildOpenError('peerAs', 'AS number 0 in the 4-octet AS capability') // RFC 7607 reserves AS 0.
   }
 
@@ -81,7 +86,7 @@ function keepLastRestartCapability(capabilities: readonly BgpCapability[]): BgpC
 }
 
 function decodeParameters(body: Uint8Array): BgpCapability[] | MalformedMessage {
-  const length = body[FIXED_BYTES - 1] ?? 0
+  const length = body[PARAMETERS_LENGTH_OFFSET] ?? 0
   // RFC 9072 §2: the type byte selects the format. The length byte before it only has to be non-zero.
   if (length === 0 || body[FIXED_BYTES] !== EXTENDED_PARAMETERS_TYPE) {
     const parameters = body.subarray(FIXED_BYTES)
@@ -91,9 +96,9 @@ function decodeParameters(body: Uint8Array): BgpCapability[] | MalformedMessage 
     return readParameters(parameters, 'plain')
   }
 
-  const parameters = body.subarray(FIXED_BYTES + 3)
-  const extended = ((body[FIXED_BYTES + 1] ?? 0) << 8) | (body[FIXED_BYTES + 2] ?? 0)
-  if (body.length < FIXED_BYTES + 3 || parameters.length !== extended) {
+  const parameters = body.subarray(EXTENDED_PARAMETERS_OFFSET)
+  const extendedLength = ((body[FIXED_BYTES + 1] ?? 0) << 8) | (body[FIXED_BYTES + 2] ?? 0)
+  if (body.length < EXTENDED_PARAMETERS_OFFSET || parameters.length !== extendedLength) {
     return buildOpenError('unspecific', 'extended optional parameters length does not match the message length')
   }
   return readParameters(parameters, 'extended')
@@ -104,11 +109,13 @@ function readParameters(
   format: keyof typeof PARAMETER_HEADER_BYTES,
 ): BgpCapability[] | MalformedMessage {
   const found: BgpCapability[] = []
-  const head = PARAMETER_HEADER_BYTES[format]
   for (let at = 0; at < bytes.length; ) {
-    const [type, high, low] = [bytes[at], bytes[at + 1] ?? 0, bytes[at + 2] ?? 0]
-    const start = at + head
-    const end = start + (format === 'plain' ? high : (high << 8) | low)
+    const type = bytes[at]
+    const firstLengthByte = bytes[at + 1] ?? 0
+    const length = format === 'plain' ? firstLengthByte : (firstLengthByte << 8) | (bytes[at + 2] ?? 0)
+
+    const start = at + PARAMETER_HEADER_BYTES[format]
+    const end = start + length
     if (end > bytes.length) return buildOpenError('unspecific', 'truncated optional parameter')
     if (type !== CAPABILITIES_PARAMETER_TYPE) return buildOpenError('parameter', `optional parameter ${type}`)
 
@@ -119,9 +126,11 @@ function readParameters(
   return found
 }
 
+/** Decodes the capabilities of one optional parameter and appends them to `found`. Returns the OPEN error, or null. */
 function readCapabilities(bytes: Uint8Array, found: BgpCapability[]): MalformedMessage | null {
   for (let at = 0; at < bytes.length; ) {
-    const [code, length] = [bytes[at] ?? 0, bytes[at + 1] ?? 0]
+    const code = bytes[at] ?? 0
+    const length = bytes[at + 1] ?? 0
     const end = at + 2 + length
     if (end > bytes.length) return buildOpenError('unspecific', `truncated capability ${code}`)
 
@@ -140,15 +149,15 @@ function readCapabilities(bytes: Uint8Array, found: BgpCapability[]): MalformedM
 export function encodeOpen({ asn, holdSeconds, routerId, capabilities }: OpenMessage): Uint8Array {
   const value = encodeCapabilities(capabilities)
   const head = encodeParametersHeader(value.length)
-  const body = new Uint8Array(FIXED_BYTES - 1 + head.length + value.length)
+  const body = new Uint8Array(PARAMETERS_LENGTH_OFFSET + head.length + value.length)
 
   const view = new DataView(body.buffer)
   view.setUint8(0, VERSION)
   view.setUint16(1, asn)
   view.setUint16(3, holdSeconds)
   view.setUint32(5, routerId)
-  body.set(head, FIXED_BYTES - 1)
-  body.set(value, FIXED_BYTES - 1 + head.length)
+  body.set(head, PARAMETERS_LENGTH_OFFSET)
+  body.set(value, PARAMETERS_LENGTH_OFFSET + head.length)
 
   return prependBgpHeader(BGP_MESSAGE_TYPES.open, body)
 }
@@ -157,15 +166,16 @@ export function encodeOpen({ asn, holdSeconds, routerId, capabilities }: OpenMes
 function encodeParametersHeader(length: number): readonly number[] {
   if (length === 0) return [0]
 
-  const whole = PARAMETER_HEADER_BYTES.plain + length
-  if (whole < EXTENDED_PARAMETERS_TYPE) return [whole, CAPABILITIES_PARAMETER_TYPE, length]
+  const plainLength = PARAMETER_HEADER_BYTES.plain + length
+  if (plainLength < EXTENDED_PARAMETERS_TYPE) return [plainLength, CAPABILITIES_PARAMETER_TYPE, length]
 
-  const extended = PARAMETER_HEADER_BYTES.extended + length
+  // RFC 9072 §2: 255 | 255 | total length 2 | parameter type 1 | parameter length 2
+  const extendedLength = PARAMETER_HEADER_BYTES.extended + length
   return [
     EXTENDED_PARAMETERS_TYPE,
     EXTENDED_PARAMETERS_TYPE,
-    extended >> 8,
-    extended & 0xff,
+    extendedLength >> 8,
+    extendedLength & 0xff,
     CAPABILITIES_PARAMETER_TYPE,
     length >> 8,
     length & 0xff,

@@ -26,6 +26,7 @@ import {
   UpdateErrorCollector,
 } from './update-errors.ts'
 
+/** Size of the two length fields that every UPDATE has. */
 const LENGTHS_BYTES = 4
 const EMPTY_UPDATE: Omit<UpdateMessage, 'endOfRib'> = {
   type: 'update',
@@ -53,16 +54,16 @@ export function decodeUpdate(bytes: Uint8Array, codecOptions: CodecOptions): Upd
   }
 
   const errors = new UpdateErrorCollector()
-  const read = decodePathAttributes(fields.attributes, codecOptions, errors)
-  const missing = findMissingAttribute(fields, read)
+  const decoded = decodePathAttributes(fields.attributes, codecOptions, errors)
+  const missing = findMissingAttribute(fields, decoded)
   if (missing !== null) errors.add(missing)
   if (!codecOptions.families.has('ipv4') && fields.withdrawn.length + fields.announced.length > 0) {
     errors.add(buildAttributeDiscardError('IPv4 prefixes, which were not negotiated'))
   }
 
   const worst = errors.worst
-  if (worst !== null && requiresSessionReset(worst, fields, read)) return toSessionResetError(worst)
-  return assembleUpdate(fields, read, { codecOptions, updateError: worst })
+  if (worst !== null && requiresSessionReset(worst, fields, decoded)) return toSessionResetError(worst)
+  return assembleUpdate(fields, decoded, { codecOptions, updateError: worst })
 }
 
 function splitUpdate(body: Uint8Array): UpdateFields | MalformedMessage {
@@ -122,8 +123,8 @@ function requiresSessionReset(
 ): boolean {
   if (treatment !== 'treatAsWithdraw') return treatment === 'reset'
 
-  const otherFamily = present.has(ATTRIBUTE_TYPE_CODES.mpReach) && draft.mpReach === undefined
-  const hasAnnouncements = announced.length > 0 || (draft.mpReach?.prefixes.length ?? 0) > 0 || otherFamily
+  const hasOtherFamily = present.has(ATTRIBUTE_TYPE_CODES.mpReach) && draft.mpReach === undefined
+  const hasAnnouncements = announced.length > 0 || (draft.mpReach?.prefixes.length ?? 0) > 0 || hasOtherFamily
   const onlyUnreach = present.size === 1 && draft.mpUnreach !== undefined
   return !hasAnnouncements && !onlyUnreach
 }
@@ -137,21 +138,28 @@ function assembleUpdate(
 ): UpdateMessage {
   const { nextHop, mpReach, mpUnreach, ...attributes } = draft
   const ipv4Fields = codecOptions.families.has('ipv4') ? fields : { withdrawn: [], announced: [] }
-  const withdraw = updateError?.treatment === 'treatAsWithdraw'
-  const withdrawals: WithdrawnNlri[] = [
-    { family: 'ipv4', prefixes: ipv4Fields.withdrawn },
-    ...(mpUnreach ? [mpUnreach] : []),
-  ]
-  if (withdraw) withdrawals.push({ family: 'ipv4', prefixes: ipv4Fields.announced }, ...(mpReach ? [mpReach] : []))
-  const unreach = byFamily(withdrawals)
-  const reach = withdraw ? [] : collectReachable(ipv4Fields.announced, { nextHop, mpReach })
-  const empty = mpUnreach !== undefined && present.size === 1 && unreach.length + reach.length === 0
+  const treatsAsWithdraw = updateError?.treatment === 'treatAsWithdraw'
+
+  const withdrawals: WithdrawnNlri[] = [{ family: 'ipv4', prefixes: ipv4Fields.withdrawn }]
+  if (mpUnreach) withdrawals.push(mpUnreach)
+  if (treatsAsWithdraw) {
+    withdrawals.push({ family: 'ipv4', prefixes: ipv4Fields.announced })
+    if (mpReach) withdrawals.push(mpReach)
+  }
+  const unreach = mergeWithdrawalsByFamily(withdrawals)
+  const reach = treatsAsWithdraw ? [] : collectReachable(ipv4Fields.announced, { nextHop, mpReach })
+
+  // RFC 4724 §2: an UPDATE with only an empty MP_UNREACH_NLRI is the End-of-RIB marker for that family.
+  const hasOnlyMpUnreach = mpUnreach !== undefined && present.size === 1
+  const hasPrefixes = unreach.length > 0 || reach.length > 0
+  const isEndOfRib = hasOnlyMpUnreach && !hasPrefixes && updateError === null
+
   return {
     type: 'update',
     reach,
     unreach,
-    attributes: withdraw ? {} : attributes,
-    endOfRib: empty && updateError === null ? mpUnreach.family : null,
+    attributes: treatsAsWithdraw ? {} : attributes,
+    endOfRib: isEndOfRib ? mpUnreach.family : null,
     updateError:
       updateError === null || updateError.treatment === 'reset'
         ? null
@@ -168,7 +176,7 @@ function collectReachable(announced: readonly Cidr[], { nextHop, mpReach }: Hops
   return reach
 }
 
-function byFamily(unreach: readonly WithdrawnNlri[]): WithdrawnNlri[] {
+function mergeWithdrawalsByFamily(unreach: readonly WithdrawnNlri[]): WithdrawnNlri[] {
   return (['ipv4', 'ipv6'] as const satisfies AddressFamily[])
     .map((family) => {
       const prefixes = unreach.flatMap((entry) => (entry.family === family ? entry.prefixes : []))

@@ -15,7 +15,9 @@ import { getEncodedPrefixSize, writeNlriPrefix } from './nlri.ts'
 
 /** Size in bytes of an UPDATE without prefixes or attributes. */
 const EMPTY_UPDATE_BYTES = BGP_HEADER_BYTES + 4
+/** Size in bytes of a path attribute header with a 1-byte length. */
 const SHORT_HEADER_BYTES = 3
+/** Size in bytes of a path attribute header with a 2-byte length. */
 const EXTENDED_HEADER_BYTES = 4
 const NO_BYTES = new Uint8Array(0)
 
@@ -31,7 +33,8 @@ function usesIpv4NlriField({ family, nextHops }: NextHops): boolean {
 
 /** Encodes the attributes that contain no prefixes and are therefore identical in every UPDATE. */
 function encodeSharedAttributes(reach: NextHops, attributes: PathAttributes, codecOptions: CodecOptions): Uint8Array {
-  return encodePathAttributes(attributes, usesIpv4NlriField(reach) ? (reach.nextHops[0] ?? null) : null, codecOptions)
+  const nextHop = usesIpv4NlriField(reach) ? (reach.nextHops[0] ?? null) : null
+  return encodePathAttributes(attributes, nextHop, codecOptions)
 }
 
 /**
@@ -43,10 +46,10 @@ export function canAttributesFitInUpdate(
   attributes: PathAttributes,
   codecOptions: CodecOptions,
 ): boolean {
-  const fixed = encodeSharedAttributes(reach, attributes, codecOptions).length
+  const sharedBytes = encodeSharedAttributes(reach, attributes, codecOptions).length
   const maxPrefixBytes = reach.family === 'ipv4' ? 5 : 17 // the prefix length and a whole address
-  const head = usesIpv4NlriField(reach) ? 0 : SHORT_HEADER_BYTES + encodeMpReachHeader(reach).length
-  return EMPTY_UPDATE_BYTES + fixed + head + maxPrefixBytes <= codecOptions.maxBytes
+  const mpReachHeaderBytes = usesIpv4NlriField(reach) ? 0 : SHORT_HEADER_BYTES + encodeMpReachHeader(reach).length
+  return EMPTY_UPDATE_BYTES + sharedBytes + mpReachHeaderBytes + maxPrefixBytes <= codecOptions.maxBytes
 }
 
 /**
@@ -58,19 +61,19 @@ export function* packAnnouncements(
   attributes: PathAttributes,
   codecOptions: CodecOptions,
 ): Generator<Uint8Array> {
-  const fixed = encodeSharedAttributes(reach, attributes, codecOptions)
-  const budgetBytes = codecOptions.maxBytes - EMPTY_UPDATE_BYTES - fixed.length
+  const shared = encodeSharedAttributes(reach, attributes, codecOptions)
+  const budgetBytes = codecOptions.maxBytes - EMPTY_UPDATE_BYTES - shared.length
 
   if (usesIpv4NlriField(reach)) {
     for (const prefixes of encodePrefixChunks(reach.prefixes, budgetBytes)) {
-      yield assembleUpdate(NO_BYTES, [fixed], prefixes)
+      yield assembleUpdate(NO_BYTES, [shared], prefixes)
     }
     return
   }
 
   const head = encodeMpReachHeader(reach)
   for (const prefixes of encodePrefixChunks(reach.prefixes, computeMultiprotocolBudget(budgetBytes, head))) {
-    yield assembleUpdate(NO_BYTES, [...encodeMultiprotocolAttribute('mpReach', head, prefixes), fixed], NO_BYTES)
+    yield assembleUpdate(NO_BYTES, [...encodeMultiprotocolAttribute('mpReach', head, prefixes), shared], NO_BYTES)
   }
 }
 
@@ -96,8 +99,9 @@ export function* packWithdrawals(
  * possible and two otherwise.
  */
 function computeMultiprotocolBudget(budgetBytes: number, head: Uint8Array): number {
-  const short = Math.min(budgetBytes - SHORT_HEADER_BYTES, MAX_NON_EXTENDED_ATTRIBUTE_BYTES)
-  return Math.max(budgetBytes - EXTENDED_HEADER_BYTES, short) - head.length
+  const withShortHeader = Math.min(budgetBytes - SHORT_HEADER_BYTES, MAX_NON_EXTENDED_ATTRIBUTE_BYTES)
+  const withExtendedHeader = budgetBytes - EXTENDED_HEADER_BYTES
+  return Math.max(withExtendedHeader, withShortHeader) - head.length
 }
 
 /** Encodes prefixes in chunks of at most `budgetBytes` bytes. */
@@ -137,11 +141,16 @@ function encodeMultiprotocolAttribute(
 }
 
 function assembleUpdate(withdrawn: Uint8Array, attributes: readonly Uint8Array[], announced: Uint8Array): Uint8Array {
-  const length = attributes.reduce((sum, bytes) => sum + bytes.length, 0)
-  const lengths = [withdrawn.length, length].map((value) => Uint8Array.of(value >> 8, value & 0xff))
-  const [withdrawnLength = NO_BYTES, attributesLength = NO_BYTES] = lengths
+  const attributeBytes = attributes.reduce((sum, bytes) => sum + bytes.length, 0)
+  const withdrawnLength = encodeUint16(withdrawn.length)
+  const attributesLength = encodeUint16(attributeBytes)
+
   const body = Buffer.concat([withdrawnLength, withdrawn, attributesLength, ...attributes, announced])
   return prependBgpHeader(BGP_MESSAGE_TYPES.update, body)
+}
+
+function encodeUint16(value: number): Uint8Array {
+  return Uint8Array.of(value >> 8, value & 0xff)
 }
 
 /** Encodes one UPDATE or End-of-RIB marker. Fails an assertion if `reach` cannot be represented in one UPDATE. */
@@ -157,16 +166,20 @@ export function encodeUpdate(
 
   const listWithdrawn = (family: 'ipv4' | 'ipv6'): Cidr[] =>
     unreach.flatMap((entry) => (entry.family === family ? entry.prefixes : []))
-  const [withdrawn4, withdrawn6] = [listWithdrawn('ipv4'), listWithdrawn('ipv6')]
-  const parts = [
-    ...(mpReach
-      ? encodeMultiprotocolAttribute('mpReach', encodeMpReachHeader(mpReach), encodePrefixes(mpReach.prefixes))
-      : []),
-    ...(withdrawn6.length > 0
-      ? encodeMultiprotocolAttribute('mpUnreach', encodeMpUnreachHeader('ipv6'), encodePrefixes(withdrawn6))
-      : []),
-    encodePathAttributes(attributes, ipv4Reach?.nextHops[0] ?? null, codecOptions),
-  ]
+  const withdrawn4 = listWithdrawn('ipv4')
+  const withdrawn6 = listWithdrawn('ipv6')
+
+  const parts: Uint8Array[] = []
+  if (mpReach) {
+    parts.push(
+      ...encodeMultiprotocolAttribute('mpReach', encodeMpReachHeader(mpReach), encodePrefixes(mpReach.prefixes)),
+    )
+  }
+  if (withdrawn6.length > 0) {
+    parts.push(...encodeMultiprotocolAttribute('mpUnreach', encodeMpUnreachHeader('ipv6'), encodePrefixes(withdrawn6)))
+  }
+  parts.push(encodePathAttributes(attributes, ipv4Reach?.nextHops[0] ?? null, codecOptions))
+
   return assembleUpdate(encodePrefixes(withdrawn4), parts, ipv4Reach ? encodePrefixes(ipv4Reach.prefixes) : NO_BYTES)
 }
 
