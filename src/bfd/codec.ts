@@ -84,6 +84,7 @@ type Malformed = Readonly<{ malformed: MalformedPacketReason }>
  */
 export function decodeControlPacket(bytes: Uint8Array): BfdControlPacket | Malformed {
   if (bytes.length < CONTROL_PACKET_BYTES) return { malformed: 'truncated' }
+
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const [first, second] = [view.getUint8(0), view.getUint8(1)]
   const packet: BfdControlPacket = {
@@ -100,6 +101,7 @@ export function decodeControlPacket(bytes: Uint8Array): BfdControlPacket | Malfo
     requiredMinRxUs: view.getUint32(16),
     requiredMinEchoRxUs: view.getUint32(20),
   }
+
   const malformed = validatePacket(packet, view)
   return malformed === null ? packet : { malformed }
 }
@@ -107,6 +109,7 @@ export function decodeControlPacket(bytes: Uint8Array): BfdControlPacket | Malfo
 /** Applies the reception checks of RFC 5880 §6.8.6 that need no session state. Returns the first failure, or null. */
 function validatePacket(packet: BfdControlPacket, view: DataView): MalformedPacketReason | null {
   const [flags, length] = [view.getUint8(1), view.getUint8(3)]
+
   if (view.getUint8(0) >> 5 !== VERSION) return 'version'
   const minLength = (flags & AUTHENTICATED) === 0 ? CONTROL_PACKET_BYTES : MIN_AUTHENTICATED_BYTES
   if (length < minLength || length > view.byteLength) return 'length'
@@ -123,6 +126,7 @@ function validatePacket(packet: BfdControlPacket, view: DataView): MalformedPack
 export function encodeControlPacket(packet: BfdControlPacket): Uint8Array {
   const bytes = new Uint8Array(CONTROL_PACKET_BYTES)
   const view = new DataView(bytes.buffer)
+
   const diag = packet.diag === 'reserved' ? 0 : DIAGNOSTICS.indexOf(packet.diag)
   view.setUint8(0, (VERSION << 5) | diag)
   const flags =
@@ -131,6 +135,7 @@ export function encodeControlPacket(packet: BfdControlPacket): Uint8Array {
     (packet.controlPlaneIndependent ? CONTROL_PLANE_INDEPENDENT : 0) |
     (packet.demand ? DEMAND : 0)
   view.setUint8(1, (STATES.indexOf(packet.state) << 6) | flags)
+
   view.setUint8(2, packet.detectMult)
   view.setUint8(3, CONTROL_PACKET_BYTES)
   const words = [packet.myId, packet.yourId, packet.desiredMinTxUs, packet.requiredMinRxUs, packet.requiredMinEchoRxUs]

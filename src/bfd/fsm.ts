@@ -71,7 +71,7 @@ export function stepBfdSession(session: BfdStateVariables, event: BfdEvent): [Bf
 
 /**
  * Returns false for a BFD control packet that may be spoofed and must be dropped. RFC 5880 §6.8.6 also accepts packets
- * without the local discriminator, but any host can forge those, so they may start a session and never end one.
+ * without the local discriminator. Because any host can forge such a packet, it may start a session but never end one.
  */
 export function passesBfdSpoofingCheck(
   { state, remoteId }: BfdStateVariables,
@@ -108,6 +108,7 @@ function onPacket(session: BfdStateVariables, packet: BfdControlPacket): BfdStat
     polling,
     previousTimers: polling ? session.previousTimers : null,
   }
+
   const to = TRANSITIONS[session.state][packet.state] ?? session.state
   return transition(updated, to, to === 'Down' ? 'neighborDown' : 'none')
 }

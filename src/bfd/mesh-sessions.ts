@@ -5,7 +5,7 @@
  * the other speaker may not run one.
  *
  * fsm.ts implements each session, and the fast path sends and receives packets and checks detection deadlines. The fast
- * path also authenticates packets and rejects replays, so this file trusts them.
+ * path also authenticates packets and rejects replays, so this file trusts every packet that it receives.
  */
 import { createHmac } from 'node:crypto'
 import { getErrorMessage } from '../lib/errors.ts'
@@ -25,7 +25,7 @@ import { computeDetectionTimeUs, computeTxIntervalUs } from './timing.ts'
 export type MeshPeer = Readonly<{ name: string; address: string; port: number; start: string }>
 
 export type MeshSessionsOptions = Readonly<{
-  /** BFD fast path. The mesh owns it: it subscribes to its events and closes it. */
+  /** BFD fast path. The mesh subscribes to its events and is responsible for closing it. */
   fastPath: BfdFastPath
   local: SocketAddress
   /** Random instance ID of this process, which all mesh peers know. */
@@ -102,6 +102,7 @@ export class BfdMeshSessions {
   /** Sets the speakers with which BFD mesh sessions run. Sessions with unchanged peers are left alone. */
   set(peers: readonly MeshPeer[]): void {
     if (this.#closed) return
+
     const desired = new Map(peers.map((peer) => [peer.name, peer]))
     for (const [name, { peer }] of this.#peers) {
       const updated = desired.get(name)
@@ -109,6 +110,7 @@ export class BfdMeshSessions {
         this.#closeSession(name)
       }
     }
+
     for (const peer of desired.values()) {
       if (!this.#peers.has(peer.name)) this.#peers.set(peer.name, { peer, runner: this.#openSession(peer) })
     }
@@ -143,6 +145,7 @@ export class BfdMeshSessions {
   *listStatuses(): Iterable<MeshSessionStatus> {
     for (const [name, { runner }] of this.#peers) {
       if (!runner) continue
+
       const { session } = runner
       const intervalMs = computeTxIntervalUs(session) / 1000
       const detectMs = computeDetectionTimeUs(session) / 1000
@@ -170,11 +173,13 @@ export class BfdMeshSessions {
     const { fastPath, intervalMs, multiplier, log, key, random } = this.#options
     const intervalInUs = Math.round(intervalMs * 1000)
     const timers = { desiredMinTxUs: intervalInUs, requiredMinRxUs: intervalInUs, detectMult: multiplier }
+
     const inUse = new Set([...this.#peers.values()].map((other) => other.runner?.session.localId))
     const localId = allocateDiscriminator(random(), inUse)
     const seal = deriveBfdAuthKeys(key, this.#options.instanceId, start)
     // The source port is not checked, because the address and the authentication tag are sufficient.
     const peer = { to: { address, port }, remotePort: null, discriminator: localId, minTtl: ANY_TTL, auth: seal }
+
     try {
       const runner = new BfdSessionRunner({
         fastPath,
@@ -197,6 +202,7 @@ export class BfdMeshSessions {
     const runner = this.#peers.get(name)?.runner
     this.#peers.delete(name)
     if (!runner) return
+
     this.#names.delete(runner.id)
     runner.shutdown()
   }
@@ -205,6 +211,7 @@ export class BfdMeshSessions {
     const [name, runner] = this.#findSession(session)
     const packet = decodeControlPacket(bytes)
     if (!runner || 'malformed' in packet) return
+
     const wasUp = this.isUp(name)
     runner.receive(packet, bytes)
     if (!wasUp && this.isUp(name)) this.#options.onUp(name)
@@ -242,6 +249,7 @@ export function deriveBfdAuthKeys(
       .update(`${KEY_DERIVATION_LABEL} ${from} ${to}`)
       .digest()
       .subarray(0, KEY_BYTES)
+
   return {
     sendKey: deriveKey(localInstanceId, remoteInstanceId),
     receiveKey: deriveKey(remoteInstanceId, localInstanceId),

@@ -64,6 +64,7 @@ export class BfdPortMismatchDetector {
     for (const peer of peers) {
       const { config, names } = peer.shared
       if (config.address !== sender || !isUnanswered(peer) || !this.#sockets.isOtherPort(config, socket)) continue
+
       const message = `BFD with ${describeBfdPeer(config)} stays down: ${describeMismatch(config)}`
       if (!this.#lastMismatchMs.has(peer)) this.#log.warn(message, { event: 'bfdPortMismatch', bgpPeers: names })
       this.#lastMismatchMs.set(peer, this.#clock.monotonicMs())
@@ -86,5 +87,6 @@ function describeMismatch(config: BfdSessionConfig): string {
   const fix = isMultihop
     ? 'configure multihop BFD on the router, or remove spec.ebgpMultiHop and give this node a route to the peer without a gateway'
     : 'configure single-hop BFD on the router, or set spec.ebgpMultiHop if it is an eBGP peer'
+
   return `the peer sends ${remoteMode} BFD to port ${getOtherBfdPort(config)}, but this node expects ${localMode} BFD on port ${getBfdPort(config)}; ${fix}`
 }

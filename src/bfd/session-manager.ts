@@ -35,7 +35,7 @@ export type { BfdProfileTimers, BfdSessionConfig } from './session-config.ts'
 export type { BfdSessionStatus } from './session-status.ts'
 
 export type BfdSessionManagerOptions = Readonly<{
-  /** BFD fast path. The manager owns it: it subscribes to its events and closes it. */
+  /** BFD fast path. The manager subscribes to its events and is responsible for closing it. */
   fastPath: BfdFastPath
   clock: Clock
   /** Returns an unpredictable number in [0, 1), used to generate session discriminators. */
@@ -66,8 +66,8 @@ export type BfdDropReason = MalformedPacketReason | 'unknownSession' | 'authFail
 const RETRY_MS = 5000
 /**
  * Grace period for a restarted BFD session to come Up again before it is reported as down. FRR replaces its session
- * when BGP comes up, and any implementation does so when it restarts. A system in state Down sends once per second (RFC
- * 5880 §6.8.3), so a working path is Up again after two packets from each side.
+ * when BGP comes up, and every implementation replaces its sessions when it restarts. A system in state Down sends once
+ * per second (RFC 5880 §6.8.3), so a working path is Up again after two packets from each side.
  */
 const RESTART_GRACE_MS = 3000
 /** Minimum interval between log messages about process stalls. Stalls in between are aggregated. */
@@ -95,7 +95,7 @@ export class BfdSessionManager {
   readonly #pendingRestarts = new Map<string, Readonly<{ timer: Timer; config: BfdSessionConfig; expire(): void }>>()
   #retry: Timer | null = null
   #closed = false
-  /** Stall time not yet logged, and the earliest monotonic time for the next log message. */
+  /** Stall time that has not been logged yet. */
   #unreportedStallMs = 0
   #nextStallLogMs = Number.NEGATIVE_INFINITY
 
@@ -118,21 +118,25 @@ export class BfdSessionManager {
    */
   configure(configs: readonly BfdSessionConfig[]): void {
     if (this.#closed) return
+
     const desired = groupConfigsBySession(configs)
     for (const [key, peer] of this.#sessionsByKey) {
       if (desired.has(key)) continue
       this.#sessionsByKey.delete(key)
       this.#beginClose(peer)
     }
+
     for (const [key, shared] of desired) {
       const existing = this.#sessionsByKey.get(key)
       if (existing) this.#reconfigure(existing, shared)
       else this.#sessionsByKey.set(key, this.#createSession(shared))
     }
+
     this.#sessionsByPeerName.clear()
     for (const peer of this.#sessionsByKey.values()) {
       for (const name of peer.shared.names) this.#sessionsByPeerName.set(name, peer)
     }
+
     this.#cancelRestartGrace([...this.#pendingRestarts.keys()].filter((name) => !this.#isRestartGraceValid(name)))
     this.#openMissing()
     this.#closeUnneeded()
@@ -174,9 +178,11 @@ export class BfdSessionManager {
   close(): void {
     if (this.#closed) return
     this.#closed = true
+
     this.#retry?.cancel()
     for (const timer of this.#closing.values()) timer.cancel()
     this.#cancelRestartGrace([...this.#pendingRestarts.keys()])
+
     for (const peer of this.#sessionsByKey.values()) peer.shutdown()
     this.#sessionsByKey.clear()
     this.#sessionsByPeerName.clear()
@@ -191,9 +197,11 @@ export class BfdSessionManager {
         this.#finishClose(closing)
       }
     }
+
     const { fastPath, clock, log, random } = this.#options
     const inUse = new Set([...this.#sessionsByKey.values(), ...this.#closing.keys()].map(({ localId }) => localId))
     const localId = allocateDiscriminator(random(), inUse)
+
     const onEchoUnavailable = (reason: string) => {
       const message = `BFD echo with ${describeBfdPeer(shared.config)} is disabled: ${reason}; using control packets for failure detection`
       log.warn(message, { event: 'bfdNoEcho', bgpPeers: shared.names })
@@ -218,6 +226,7 @@ export class BfdSessionManager {
   #openMissing(): void {
     this.#retry?.cancel()
     this.#retry = null
+
     const peers = [...this.#sessionsByKey.values()]
     this.#closeOnLostInterface(peers.filter(({ hasLostInterface }) => hasLostInterface))
     for (const peer of peers) if (peer.id === null) this.#open(peer)
@@ -238,12 +247,14 @@ export class BfdSessionManager {
    */
   #closeOnLostInterface(peers: readonly SharedBfdSession[]): void {
     if (peers.length === 0) return
+
     for (const peer of peers) {
       const { config, names } = peer.shared
       const message = `reopening the BFD session with ${describeBfdPeer(config)}: its interface was removed`
       this.#options.log.info(message, { event: 'bfdReopened', bgpPeers: names })
       peer.close()
     }
+
     const open = [...this.#sessionsByKey.values()].filter(({ id }) => id !== null)
     this.#sockets.closeUnused([...open, ...this.#closing.keys()].map(({ shared }) => shared.config))
   }
@@ -252,6 +263,7 @@ export class BfdSessionManager {
     const { log } = this.#options
     const { config, names } = peer.shared
     const logFields = { event: 'bfdNotOpened', bgpPeers: names }
+
     try {
       peer.open(this.#sockets.getOrOpen(config))
       if (peer.lastError !== null) {
@@ -299,12 +311,14 @@ export class BfdSessionManager {
     const { session, bytes } = arrival
     const packet = decodeControlPacket(bytes)
     if ('malformed' in packet) return this.#drop(packet.malformed)
+
     const matched = session === null ? undefined : this.#findSession(session)
     if (!matched) {
       this.#mismatches.record(arrival, this.#sessionsByKey.values())
       if (!this.#isClosing(session)) this.#drop('unknownSession')
       return
     }
+
     const peer = this.#resolveSession(matched, packet)
     if (!passesBfdSpoofingCheck(peer.session, packet)) {
       if (packet.state !== 'AdminDown' && packet.diag === 'none') peer.onLivenessHint()
@@ -320,10 +334,12 @@ export class BfdSessionManager {
    */
   #resolveSession(matched: SharedBfdSession, packet: BfdControlPacket): SharedBfdSession {
     if (packet.yourId !== 0 || matched.session.remoteId === packet.myId) return matched
+
     const endpointKey = formatRemoteEndpointKey(matched.shared.config)
     const all = [...this.#sessionsByKey.values()].filter(
       ({ shared }) => formatRemoteEndpointKey(shared.config) === endpointKey,
     )
+
     const existing = all.find(({ session }) => session.remoteId === packet.myId)
     if (existing) return existing
     if (matched.session.remoteId === 0) return matched
@@ -332,6 +348,7 @@ export class BfdSessionManager {
 
   #reportTransition(peer: SharedBfdSession, transition: BfdSessionTransition | null): void {
     if (!transition) return
+
     const { names, config } = peer.shared
     const { log, onUp, onDown } = this.#options
     const peerLabel = describeBfdPeer(config)
@@ -341,18 +358,20 @@ export class BfdSessionManager {
       onUp(names)
       return
     }
+
     this.#scheduleRetry()
     const { reason, diag, isAdminDown, isRestart, peerIndependent } = transition
     // Debug level is enough: a BGP session that ends as a result is logged separately.
     log.debug?.(`BFD with ${peerLabel} is down: ${reason}`, { event: 'bfdDown', bgpPeers: names })
+
     const reportDown = (peerNames: readonly string[]) => onDown(peerNames, `BFD: ${reason}`, { diag, peerIndependent })
     if (isRestart) for (const name of names) this.#startRestartGrace(name, config, () => reportDown([name]))
     else if (!isAdminDown) reportDown(names)
   }
 
   /**
-   * Starts the grace period after a peer restarted BFD, which does not indicate a path failure if the session recovers
-   * soon. Calls `reportDown` if it does not.
+   * Starts the grace period after a peer restarted BFD. A restart does not indicate a path failure if the session
+   * recovers soon. Calls `reportDown` if the session does not recover in time.
    */
   #startRestartGrace(name: string, config: BfdSessionConfig, reportDown: () => void): void {
     const expire = () => {
@@ -361,6 +380,7 @@ export class BfdSessionManager {
       this.#cancelRestartGrace([name])
       reportDown()
     }
+
     this.#cancelRestartGrace([name])
     this.#pendingRestarts.set(name, { timer: this.#options.clock.after(RESTART_GRACE_MS, expire), config, expire })
     this.#options.onPeerRestart?.(name, expire)
@@ -398,8 +418,8 @@ export class BfdSessionManager {
   }
 
   /**
-   * Returns whether the ID belongs to a removed session that is still sending AdminDown. Its peer may not have received
-   * that yet, or may send AdminDown too.
+   * Returns whether the ID belongs to a removed session that is still sending AdminDown. Packets for such a session are
+   * expected, because its peer may not have received the AdminDown yet, or may be sending AdminDown too.
    */
   #isClosing(id: FastPathId | null): boolean {
     return this.#closing.keys().some((peer) => id !== null && peer.id === id)
@@ -410,12 +430,14 @@ export class BfdSessionManager {
     const { clock, log } = this.#options
     this.#unreportedStallMs += pausedMs
     if (clock.monotonicMs() < this.#nextStallLogMs) return
+
     log.warn(
       `BFD processing stalled for ${this.#unreportedStallMs} ms; no session is marked down because of the stall`,
       {
         event: 'bfdStalled',
       },
     )
+
     this.#unreportedStallMs = 0
     this.#nextStallLogMs = clock.monotonicMs() + STALL_LOG_INTERVAL_MS
   }
