@@ -86,14 +86,15 @@ export function decodeControlPacket(bytes: Uint8Array): BfdControlPacket | Malfo
   if (bytes.length < CONTROL_PACKET_BYTES) return { malformed: 'truncated' }
 
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const [first, second] = [view.getUint8(0), view.getUint8(1)]
+  const versionAndDiag = view.getUint8(0)
+  const stateAndFlags = view.getUint8(1)
   const packet: BfdControlPacket = {
-    state: STATES[second >> 6] ?? 'AdminDown',
-    diag: DIAGNOSTICS[first & 0x1f] ?? 'reserved',
-    poll: (second & POLL) !== 0,
-    final: (second & FINAL) !== 0,
-    controlPlaneIndependent: (second & CONTROL_PLANE_INDEPENDENT) !== 0,
-    demand: (second & DEMAND) !== 0,
+    state: STATES[stateAndFlags >> 6] ?? 'AdminDown',
+    diag: DIAGNOSTICS[versionAndDiag & 0x1f] ?? 'reserved',
+    poll: (stateAndFlags & POLL) !== 0,
+    final: (stateAndFlags & FINAL) !== 0,
+    controlPlaneIndependent: (stateAndFlags & CONTROL_PLANE_INDEPENDENT) !== 0,
+    demand: (stateAndFlags & DEMAND) !== 0,
     detectMult: view.getUint8(2),
     myId: view.getUint32(4),
     yourId: view.getUint32(8),
@@ -108,7 +109,8 @@ export function decodeControlPacket(bytes: Uint8Array): BfdControlPacket | Malfo
 
 /** Applies the reception checks of RFC 5880 §6.8.6 that need no session state. Returns the first failure, or null. */
 function validatePacket(packet: BfdControlPacket, view: DataView): MalformedPacketReason | null {
-  const [flags, length] = [view.getUint8(1), view.getUint8(3)]
+  const flags = view.getUint8(1)
+  const length = view.getUint8(3)
 
   if (view.getUint8(0) >> 5 !== VERSION) return 'version'
   const minLength = (flags & AUTHENTICATED) === 0 ? CONTROL_PACKET_BYTES : MIN_AUTHENTICATED_BYTES
@@ -128,18 +130,22 @@ export function encodeControlPacket(packet: BfdControlPacket): Uint8Array {
   const view = new DataView(bytes.buffer)
 
   const diag = packet.diag === 'reserved' ? 0 : DIAGNOSTICS.indexOf(packet.diag)
-  view.setUint8(0, (VERSION << 5) | diag)
   const flags =
     (packet.poll ? POLL : 0) |
     (packet.final ? FINAL : 0) |
     (packet.controlPlaneIndependent ? CONTROL_PLANE_INDEPENDENT : 0) |
     (packet.demand ? DEMAND : 0)
+  view.setUint8(0, (VERSION << 5) | diag)
   view.setUint8(1, (STATES.indexOf(packet.state) << 6) | flags)
 
   view.setUint8(2, packet.detectMult)
   view.setUint8(3, CONTROL_PACKET_BYTES)
-  const words = [packet.myId, packet.yourId, packet.desiredMinTxUs, packet.requiredMinRxUs, packet.requiredMinEchoRxUs]
-  for (const [index, word] of words.entries()) view.setUint32(4 + 4 * index, word)
+
+  view.setUint32(4, packet.myId)
+  view.setUint32(8, packet.yourId)
+  view.setUint32(12, packet.desiredMinTxUs)
+  view.setUint32(16, packet.requiredMinRxUs)
+  view.setUint32(20, packet.requiredMinEchoRxUs)
   return bytes
 }
 

@@ -129,13 +129,13 @@ function onDetectExpired(session: BfdStateVariables): BfdStateVariables {
 /** Starts a poll sequence if the advertised intervals changed while the session is Up (RFC 5880 §6.8.3). */
 function pollIfTimersChanged(before: BfdStateVariables, next: BfdStateVariables): BfdStateVariables {
   if (before.state !== 'Up' || next.state !== 'Up') return next
-  const [oldTimers, newTimers] = [getAdvertisedTimers(before), getAdvertisedTimers(next)]
-  if (
-    oldTimers.desiredMinTxUs === newTimers.desiredMinTxUs &&
-    oldTimers.requiredMinRxUs === newTimers.requiredMinRxUs
-  ) {
-    return next
-  }
+
+  const oldTimers = getAdvertisedTimers(before)
+  const newTimers = getAdvertisedTimers(next)
+  const hasChanged =
+    oldTimers.desiredMinTxUs !== newTimers.desiredMinTxUs || oldTimers.requiredMinRxUs !== newTimers.requiredMinRxUs
+  if (!hasChanged) return next
+
   return { ...next, polling: true, previousTimers: next.previousTimers ?? oldTimers }
 }
 

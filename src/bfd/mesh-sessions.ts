@@ -112,7 +112,9 @@ export class BfdMeshSessions {
     }
 
     for (const peer of desired.values()) {
-      if (!this.#peers.has(peer.name)) this.#peers.set(peer.name, { peer, runner: this.#openSession(peer) })
+      if (this.#peers.has(peer.name)) continue
+      const runner = this.#openSession(peer)
+      this.#peers.set(peer.name, { peer, runner })
     }
   }
 
@@ -125,7 +127,9 @@ export class BfdMeshSessions {
   isSteady(name: string): boolean {
     const runner = this.#peers.get(name)?.runner
     if (runner?.session.state !== 'Up') return false
-    return this.#options.fastPath.readSilenceMs(runner.id) <= computeDetectionTimeUs(runner.session) / 2 / 1000
+
+    const detectMs = computeDetectionTimeUs(runner.session) / 1000
+    return this.#options.fastPath.readSilenceMs(runner.id) <= detectMs / 2
   }
 
   /** Returns the state of the BFD session with the named speaker, or undefined if there is no session. */
@@ -171,14 +175,14 @@ export class BfdMeshSessions {
 
   #openSession({ name, address, port, start }: MeshPeer): BfdSessionRunner | null {
     const { fastPath, intervalMs, multiplier, log, key, random } = this.#options
-    const intervalInUs = Math.round(intervalMs * 1000)
-    const timers = { desiredMinTxUs: intervalInUs, requiredMinRxUs: intervalInUs, detectMult: multiplier }
+    const intervalUs = Math.round(intervalMs * 1000)
+    const timers = { desiredMinTxUs: intervalUs, requiredMinRxUs: intervalUs, detectMult: multiplier }
 
     const inUse = new Set([...this.#peers.values()].map((other) => other.runner?.session.localId))
     const localId = allocateDiscriminator(random(), inUse)
-    const seal = deriveBfdAuthKeys(key, this.#options.instanceId, start)
+    const auth = deriveBfdAuthKeys(key, this.#options.instanceId, start)
     // The source port is not checked, because the address and the authentication tag are sufficient.
-    const peer = { to: { address, port }, remotePort: null, discriminator: localId, minTtl: ANY_TTL, auth: seal }
+    const peer = { to: { address, port }, remotePort: null, discriminator: localId, minTtl: ANY_TTL, auth }
 
     try {
       const runner = new BfdSessionRunner({
@@ -208,10 +212,11 @@ export class BfdMeshSessions {
   }
 
   #onPacket({ session, bytes }: BfdReceivedPacket): void {
-    const [name, runner] = this.#findSession(session)
+    const found = this.#findSession(session)
     const packet = decodeControlPacket(bytes)
-    if (!runner || 'malformed' in packet) return
+    if (!found || 'malformed' in packet) return
 
+    const { name, runner } = found
     const wasUp = this.isUp(name)
     runner.receive(packet, bytes)
     if (!wasUp && this.isUp(name)) this.#options.onUp(name)
@@ -219,15 +224,21 @@ export class BfdMeshSessions {
   }
 
   #onDetectTimeout(session: FastPathId): void {
-    const [name, runner] = this.#findSession(session)
+    const found = this.#findSession(session)
+    if (!found) return
+
+    const { name, runner } = found
     const wasUp = this.isUp(name)
-    runner?.dispatch({ type: 'detectExpired' })
+    runner.dispatch({ type: 'detectExpired' })
     if (wasUp) this.#options.onLost(name)
   }
 
-  #findSession(session: FastPathId | null): [string, BfdSessionRunner | null] {
+  #findSession(session: FastPathId | null): Readonly<{ name: string; runner: BfdSessionRunner }> | null {
     const name = session === null ? undefined : this.#names.get(session)
-    return [name ?? '', this.#peers.get(name ?? '')?.runner ?? null]
+    if (name === undefined) return null
+
+    const runner = this.#peers.get(name)?.runner
+    return runner ? { name, runner } : null
   }
 }
 

@@ -83,7 +83,8 @@ export class BfdPortMismatchDetector {
 
 function describeMismatch(config: BfdSessionConfig): string {
   const isMultihop = config.link === null
-  const [localMode, remoteMode] = isMultihop ? ['multihop', 'single-hop'] : ['single-hop', 'multihop']
+  const localMode = isMultihop ? 'multihop' : 'single-hop'
+  const remoteMode = isMultihop ? 'single-hop' : 'multihop'
   const fix = isMultihop
     ? 'configure multihop BFD on the router, or remove spec.ebgpMultiHop and give this node a route to the peer without a gateway'
     : 'configure single-hop BFD on the router, or set spec.ebgpMultiHop if it is an eBGP peer'

@@ -46,12 +46,19 @@ const SINGLE_HOP_TTL = 255
  * sorts first takes precedence.
  */
 export function groupConfigsBySession(configs: readonly BfdSessionConfig[]): ReadonlyMap<string, SharedBfdConfig> {
-  const sorted = configs.toSorted((left, right) => (left.name < right.name ? -1 : left.name > right.name ? 1 : 0))
+  const sorted = configs.toSorted(compareByName)
+
   const shared = new Map<string, SharedBfdConfig>()
-  for (const [key, [config, ...others]] of Map.groupBy(sorted, formatBfdSessionKey)) {
-    if (config) shared.set(key, { config, names: [config.name, ...others.map(({ name }) => name)] })
+  for (const [key, group] of Map.groupBy(sorted, formatBfdSessionKey)) {
+    const [config] = group
+    if (config) shared.set(key, { config, names: group.map(({ name }) => name) })
   }
   return shared
+}
+
+function compareByName(a: BfdSessionConfig, b: BfdSessionConfig): number {
+  if (a.name === b.name) return 0
+  return a.name < b.name ? -1 : 1
 }
 
 /** Returns the key that identifies a BFD session. Configs with equal keys share one session. */

@@ -97,6 +97,7 @@ export class BfdSessionManager {
   #closed = false
   /** Stall time that has not been logged yet. */
   #unreportedStallMs = 0
+  /** Earliest monotonic time for the next log message about a stall. */
   #nextStallLogMs = Number.NEGATIVE_INFINITY
 
   constructor(options: BfdSessionManagerOptions) {
@@ -137,7 +138,8 @@ export class BfdSessionManager {
       for (const name of peer.shared.names) this.#sessionsByPeerName.set(name, peer)
     }
 
-    this.#cancelRestartGrace([...this.#pendingRestarts.keys()].filter((name) => !this.#isRestartGraceValid(name)))
+    const obsoleteRestarts = [...this.#pendingRestarts.keys()].filter((name) => !this.#isRestartGraceValid(name))
+    this.#cancelRestartGrace(obsoleteRestarts)
     this.#openMissing()
     this.#closeUnneeded()
   }
@@ -229,7 +231,10 @@ export class BfdSessionManager {
 
     const peers = [...this.#sessionsByKey.values()]
     this.#closeOnLostInterface(peers.filter(({ hasLostInterface }) => hasLostInterface))
-    for (const peer of peers) if (peer.id === null) this.#open(peer)
+    for (const peer of peers) {
+      if (peer.id === null) this.#open(peer)
+    }
+
     if (!peers.every(({ isUp }) => isUp)) this.#scheduleRetry()
   }
 
@@ -286,13 +291,12 @@ export class BfdSessionManager {
 
   #beginClose(peer: SharedBfdSession): void {
     peer.signalAdminDown()
-    this.#closing.set(
-      peer,
-      this.#options.clock.after(ADMIN_DOWN_LINGER_MS, () => {
-        this.#finishClose(peer)
-        this.#closeUnneeded()
-      }),
-    )
+
+    const timer = this.#options.clock.after(ADMIN_DOWN_LINGER_MS, () => {
+      this.#finishClose(peer)
+      this.#closeUnneeded()
+    })
+    this.#closing.set(peer, timer)
   }
 
   #finishClose(peer: SharedBfdSession): void {
@@ -310,7 +314,10 @@ export class BfdSessionManager {
   #onPacket(arrival: BfdReceivedPacket): void {
     const { session, bytes } = arrival
     const packet = decodeControlPacket(bytes)
-    if ('malformed' in packet) return this.#drop(packet.malformed)
+    if ('malformed' in packet) {
+      this.#drop(packet.malformed)
+      return
+    }
 
     const matched = session === null ? undefined : this.#findSession(session)
     if (!matched) {
@@ -322,8 +329,10 @@ export class BfdSessionManager {
     const peer = this.#resolveSession(matched, packet)
     if (!passesBfdSpoofingCheck(peer.session, packet)) {
       if (packet.state !== 'AdminDown' && packet.diag === 'none') peer.onLivenessHint()
-      return this.#drop('authFailed')
+      this.#drop('authFailed')
+      return
     }
+
     this.#reportTransition(peer, peer.onPacket(packet, bytes))
   }
 
@@ -336,14 +345,14 @@ export class BfdSessionManager {
     if (packet.yourId !== 0 || matched.session.remoteId === packet.myId) return matched
 
     const endpointKey = formatRemoteEndpointKey(matched.shared.config)
-    const all = [...this.#sessionsByKey.values()].filter(
+    const candidates = [...this.#sessionsByKey.values()].filter(
       ({ shared }) => formatRemoteEndpointKey(shared.config) === endpointKey,
     )
 
-    const existing = all.find(({ session }) => session.remoteId === packet.myId)
+    const existing = candidates.find(({ session }) => session.remoteId === packet.myId)
     if (existing) return existing
     if (matched.session.remoteId === 0) return matched
-    return all.find(({ session }) => session.remoteId === 0) ?? matched
+    return candidates.find(({ session }) => session.remoteId === 0) ?? matched
   }
 
   #reportTransition(peer: SharedBfdSession, transition: BfdSessionTransition | null): void {
@@ -365,8 +374,11 @@ export class BfdSessionManager {
     log.debug?.(`BFD with ${peerLabel} is down: ${reason}`, { event: 'bfdDown', bgpPeers: names })
 
     const reportDown = (peerNames: readonly string[]) => onDown(peerNames, `BFD: ${reason}`, { diag, peerIndependent })
-    if (isRestart) for (const name of names) this.#startRestartGrace(name, config, () => reportDown([name]))
-    else if (!isAdminDown) reportDown(names)
+    if (isRestart) {
+      for (const name of names) this.#startRestartGrace(name, config, () => reportDown([name]))
+    } else if (!isAdminDown) {
+      reportDown(names)
+    }
   }
 
   /**
@@ -382,7 +394,8 @@ export class BfdSessionManager {
     }
 
     this.#cancelRestartGrace([name])
-    this.#pendingRestarts.set(name, { timer: this.#options.clock.after(RESTART_GRACE_MS, expire), config, expire })
+    const timer = this.#options.clock.after(RESTART_GRACE_MS, expire)
+    this.#pendingRestarts.set(name, { timer, config, expire })
     this.#options.onPeerRestart?.(name, expire)
   }
 
@@ -391,9 +404,11 @@ export class BfdSessionManager {
    * the same router and that session is not Up.
    */
   #isRestartGraceValid(name: string): boolean {
-    const [before, now] = [this.#pendingRestarts.get(name)?.config, this.#sessionsByPeerName.get(name)]
-    if (!before || !now || now.isUp) return false
-    const { address, device } = now.shared.config
+    const before = this.#pendingRestarts.get(name)?.config
+    const current = this.#sessionsByPeerName.get(name)
+    if (!before || !current || current.isUp) return false
+
+    const { address, device } = current.shared.config
     return address === before.address && device === before.device
   }
 
@@ -431,12 +446,8 @@ export class BfdSessionManager {
     this.#unreportedStallMs += pausedMs
     if (clock.monotonicMs() < this.#nextStallLogMs) return
 
-    log.warn(
-      `BFD processing stalled for ${this.#unreportedStallMs} ms; no session is marked down because of the stall`,
-      {
-        event: 'bfdStalled',
-      },
-    )
+    const message = `BFD processing stalled for ${this.#unreportedStallMs} ms; no session is marked down because of the stall`
+    log.warn(message, { event: 'bfdStalled' })
 
     this.#unreportedStallMs = 0
     this.#nextStallLogMs = clock.monotonicMs() + STALL_LOG_INTERVAL_MS
