@@ -83,13 +83,15 @@ export class BfdSessionRunner {
 
   /**
    * Sends a BFD Poll (RFC 5880 §6.5), three times to tolerate packet loss, and returns whether the peer answered the
-   * previous one. The Polls are sent in addition to the periodic packets, because changing those would restart the
-   * detection time and delay a failover.
+   * previous Poll. The Polls are sent in addition to the periodic packets, because changing the periodic packets would
+   * restart the detection time and delay a failover.
    */
   poll(): boolean {
     if (this.#session.state !== 'Up') return false
+
     const hasAnswered = !this.#awaitsFinal
     this.#awaitsFinal = true
+
     const packet = encodeControlPacket({ ...buildControlPacket(this.#session), poll: true })
     for (let sent = 0; sent < POLL_REPEATS; sent++) this.#options.fastPath.send(this.#id, packet)
     return hasAnswered
@@ -103,6 +105,7 @@ export class BfdSessionRunner {
     const { fastPath, socket } = this.#options
     const id = fastPath.openSession(socket, peer)
     fastPath.closeSession(this.#id)
+
     this.#id = id
     this.#echo = null
     this.#lastSent = NO_BYTES // Forces immediate transmission of the packet.
@@ -123,6 +126,7 @@ export class BfdSessionRunner {
     for (let sent = 1; sent < ADMIN_DOWN_REPEATS && this.#lastSent.length > 0; sent++) {
       this.#options.fastPath.send(this.#id, this.#lastSent)
     }
+
     this.close()
   }
 
@@ -134,6 +138,7 @@ export class BfdSessionRunner {
   dispatch(event: BfdEvent): void {
     const [next, isPolled] = stepBfdSession(this.#session, event)
     this.#session = next
+
     if (isPolled) {
       this.#options.fastPath.send(
         this.#id,
@@ -151,6 +156,7 @@ export class BfdSessionRunner {
     const packet = mayTransmit(this.#session) ? encodeControlPacket(buildControlPacket(this.#session)) : NO_BYTES
     const hasChanged = packet.length > 0 && Buffer.compare(packet, this.#lastSent) !== 0
     this.#lastSent = packet
+
     const state: BfdFastPathSession = {
       packet,
       intervalUs: computeTxIntervalUs(this.#session),
@@ -169,6 +175,7 @@ export class BfdSessionRunner {
   #syncEcho(echo: BfdEchoConfig | null): void {
     if (echo?.intervalUs === this.#echo?.intervalUs && echo?.detectUs === this.#echo?.detectUs) return
     this.#echo = echo
+
     try {
       this.#options.fastPath.setEcho(this.#id, echo)
     } catch (error) {

@@ -53,6 +53,7 @@ export function buildBfdSessionStatus(peer: SharedBfdSession, portMismatch: stri
   const { session } = peer
   const { state, diag, remoteState, localId, remoteId, remote } = session
   const echo = computeEchoTimers(session)
+
   return {
     names,
     address,

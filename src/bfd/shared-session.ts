@@ -36,10 +36,7 @@ export type BfdSessionTransition =
 export type BfdSessionHistory = {
   /** Time at which the current state was entered, in milliseconds since the Unix epoch. */
   sinceMs: number
-  /**
-   * Number of transitions to Up. `downEvents` counts transitions out of Up, including those caused by the peer's
-   * AdminDown.
-   */
+  /** Number of transitions to Up. */
   upEvents: number
   downEvents: number
   /** Reason and time of the most recent transition out of Up, or null if there was none. */
@@ -97,8 +94,8 @@ export class SharedBfdSession {
   }
 
   /**
-   * True if the session is down and cannot recover because its interface is gone (see `BfdFastPath.isCutOff`). A session
-   * that is Up detects the loss by timeout.
+   * True if the session is down and cannot recover because its interface is gone (see `BfdFastPath.isDeviceDeleted`). A
+   * session that is Up detects the loss by timeout.
    */
   get hasLostInterface(): boolean {
     return this.#running !== null && !this.isUp && this.#options.fastPath.isDeviceDeleted(this.#running.id)
@@ -132,8 +129,10 @@ export class SharedBfdSession {
     this.#shared = shared
     const { timers, role } = toFsmSettings(shared.config)
     if (!this.#running) return
+
     const hasChanged = JSON.stringify(before) !== JSON.stringify({ timers, role })
     if (hasChanged) this.#running.dispatch({ type: 'configure', timers, role })
+
     if (getMinReceiveTtl(shared.config) === this.#minTtl) return
     this.#running.reopen(this.#buildPeerOptions())
     this.#minTtl = getMinReceiveTtl(shared.config)
@@ -146,7 +145,7 @@ export class SharedBfdSession {
 
   /**
    * Records a hint that the peer is alive: BGP came up, or a packet arrived that may belong to a new BFD session of the
-   * peer. If this session then receives nothing more, or only a Down, the peer has probably replaced it.
+   * peer. If this session then receives nothing more, or only a Down, the peer has probably replaced its session.
    */
   onLivenessHint(): void {
     this.#packetsAtLivenessHint = this.counters.controlIn
@@ -185,6 +184,7 @@ export class SharedBfdSession {
   #buildPeerOptions(): BfdFastPathPeer {
     const { config } = this.#shared
     const device = config.link ?? config.device
+
     return {
       to: { address: config.address, port: getBfdPort(config) },
       remotePort: null, // RFC 5881 §4 requires a source port from 49152 to 65535, but not all peers comply.
@@ -198,10 +198,12 @@ export class SharedBfdSession {
   #applyAndDetectTransition(apply: (running: BfdSessionRunner) => void): BfdSessionTransition | null {
     const running = this.#running
     if (!running) return null
+
     const before = running.session
     apply(running)
     const after = running.session
     if (after.state === before.state) return null
+
     this.history.sinceMs = this.#options.clock.wallMs()
     if (after.state === 'Up') return this.#recordUp()
     return before.state === 'Up' ? this.#recordDown(before, after) : null
@@ -217,6 +219,7 @@ export class SharedBfdSession {
     this.history.downEvents++
     const reason = describeDownReason(before, after)
     this.history.lastDown = { reason, atMs: this.history.sinceMs }
+
     const peerIndependent = before.remote?.controlPlaneIndependent ?? false
     const isAdminDown = after.diag === 'neighborDown' && after.remoteState === 'AdminDown'
     const isSignaled = after.diag === 'neighborDown'
@@ -225,6 +228,7 @@ export class SharedBfdSession {
     const isUnsolicitedDown = isSignaled && after.remoteState === 'Down' && after.remote?.diag === 'neighborDown'
     const isReplaced = this.#packetsAtLivenessHint === this.counters.controlIn - (isSignaled ? 1 : 0)
     const isRestart = isUnsolicitedDown || isReplaced
+
     return { type: 'down', reason, diag: after.diag, isAdminDown, isRestart, peerIndependent }
   }
 }
@@ -254,6 +258,7 @@ export function describeDownReason(before: BfdStateVariables, after: BfdStateVar
   if (after.diag === 'echoFailed') {
     return `no echo packet returned for ${formatMs(computeEchoTimers(before)?.detectUs ?? 0)} (${diagnostic})`
   }
+
   if (after.remoteState === 'AdminDown') return 'the peer has disabled BFD (Administratively Down)'
   const remoteDiag = after.remote?.diag ?? 'none'
   if (remoteDiag === 'none') return 'the peer signaled Down without a diagnostic, as it does after a restart'

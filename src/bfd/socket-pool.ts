@@ -26,6 +26,7 @@ export class BfdSocketPool {
     const key = formatSocketKey(config, port)
     const existing = this.#sockets.get(key)
     if (existing !== undefined) return existing
+
     const local = { address: isIpv6(config) ? '::' : '0.0.0.0', port }
     const device = config.device === null ? {} : { device: config.device }
     const socket = this.#fastPath.openSocket(local, { ttl: SEND_TTL, ...device })
@@ -47,6 +48,7 @@ export class BfdSocketPool {
   closeUnused(configs: readonly BfdSessionConfig[], onBothPorts: readonly BfdSessionConfig[] = []): void {
     const others = onBothPorts.map((config) => formatSocketKey(config, getOtherBfdPort(config)))
     const inUse = new Set([...configs.map((config) => formatSocketKey(config, getBfdPort(config))), ...others])
+
     for (const [key, socket] of this.#sockets) {
       if (inUse.has(key)) continue
       this.#sockets.delete(key)

@@ -29,7 +29,10 @@ export type BfdStateVariables = Readonly<{
   /** The configured timers, which apply while the session is Up. */
   timers: BfdTimers
   role: BfdRole
-  /** Whether the peer accepts Echo packets but loops none back. No more are sent until the session comes Up again. */
+  /**
+   * Whether the peer accepts Echo packets but loops none back. If so, no more Echo packets are sent until the session
+   * comes Up again.
+   */
   echoUnsupported: boolean
   /** Whether a Poll Sequence is in progress (§6.5). */
   polling: boolean

@@ -5,14 +5,17 @@
 import type { BfdEchoConfig } from '../net/bfd-fast-path.ts'
 import type { BfdStateVariables, BfdTimers } from './state-variables.ts'
 
-/** Minimum BFD transmit interval while a session is not Up, which keeps an absent peer cheap (RFC 5880 §6.8.3). */
+/**
+ * Minimum BFD transmit interval while a session is not Up, so that an absent peer causes little traffic (RFC 5880
+ * §6.8.3).
+ */
 export const SLOW_TX_INTERVAL_US = 1_000_000
 
 /**
  * Returns the timers to advertise in BFD control packets (RFC 5880 §6.8.3). The transmit interval is at least one
- * second while the session is not Up. While the echo function is active, so is the required receive interval, because
- * echo packets detect the peer's failure. Our transmit rate stays unchanged then, because the peer may depend on
- * control packets to detect our failure.
+ * second while the session is not Up. The required receive interval is at least one second while the echo function is
+ * active, because echo packets then detect the peer's failure. Echo does not change our transmit rate, because the peer
+ * may depend on control packets to detect our failure.
  */
 export function getAdvertisedTimers(session: BfdStateVariables): BfdTimers {
   const { desiredMinTxUs, requiredMinRxUs, detectMult } = session.timers
@@ -38,6 +41,7 @@ export function mayTransmit({ role, remoteId }: BfdStateVariables): boolean {
 export function computeTxIntervalUs(session: BfdStateVariables): number {
   const { remote, previousTimers } = session
   if (remote?.requiredMinRxUs === 0 || isRemoteDemandActive(session) || !mayTransmit(session)) return 0
+
   const advertised = getAdvertisedTimers(session).desiredMinTxUs
   // RFC 5880 §6.8.3: slow down only after the peer has acknowledged the change.
   const desired = previousTimers ? Math.min(advertised, previousTimers.desiredMinTxUs) : advertised
@@ -59,6 +63,7 @@ function isRemoteDemandActive({ state, remoteState, remote, polling }: BfdStateV
 export function computeDetectionTimeUs(session: BfdStateVariables): number {
   const { state, remote, previousTimers } = session
   if (!remote || state === 'AdminDown') return 0
+
   // RFC 5880 §6.8.3: expect a higher packet rate only after the peer has acknowledged the change.
   const required = Math.max(getAdvertisedTimers(session).requiredMinRxUs, previousTimers?.requiredMinRxUs ?? 0)
   return remote.detectMult * Math.max(required, remote.desiredMinTxUs)

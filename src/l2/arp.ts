@@ -52,11 +52,15 @@ const OPERATIONS = { request: 1, reply: 2 } as const
 /** Decodes an ARP frame, including its Ethernet header. Trailing bytes are ignored as padding. */
 export function decodeArpFrame(bytes: Uint8Array): ArpFrame | MalformedArp {
   if (bytes.length < FRAME_BYTES) return { malformed: 'truncated' }
+
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (view.getUint16(AT.etherType) !== ETHER_TYPE) return { malformed: 'etherType' }
+  // The address types take six bytes, so the last two of the eight bytes are shifted out.
   if (view.getBigUint64(AT.addressTypes) >> 16n !== ADDRESS_TYPES) return { malformed: 'addressTypes' }
+
   const code = view.getUint16(AT.operation)
   if (code !== OPERATIONS.request && code !== OPERATIONS.reply) return { malformed: 'operation' }
+
   const readMac = (at: number) => formatMac(bytes.subarray(at, at + MAC_BYTES))
   return {
     destination: readMac(AT.destination),
@@ -74,9 +78,12 @@ export function encodeArpFrame(frame: ArpFrame): Uint8Array {
   const bytes = new Uint8Array(FRAME_BYTES)
   const view = new DataView(bytes.buffer)
   const putMac = (at: number, mac: string) => bytes.set(parseMac(mac) ?? [], at)
+
+  // This writes eight bytes. The last two overlap the operation field, which must therefore be written afterwards.
   view.setBigUint64(AT.addressTypes, ADDRESS_TYPES << 16n)
   view.setUint16(AT.etherType, ETHER_TYPE)
   view.setUint16(AT.operation, OPERATIONS[frame.operation])
+
   putMac(AT.destination, frame.destination)
   putMac(AT.source, frame.source)
   putMac(AT.senderMac, frame.senderMac)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tracks the addresses that this node announces in layer 2 mode, across all Services. Services may share an address. It
- * stays announced until the last of them releases it, on the union of their interfaces.
+ * Tracks the addresses that this node announces in layer 2 mode, across all Services. Services may share an address. A
+ * shared address is announced on the union of the Services' interfaces, until the last Service releases it.
  */
 
 /** An IP address that this node announces with ARP or NDP, and the interfaces on which it does so. */
@@ -25,18 +25,21 @@ export class ClaimedAddressTable {
   set(service: string, claims: readonly AddressClaim[]): AddressClaimChange[] {
     const old = this.#services.get(service) ?? []
     const before = new Map([...old, ...claims].map(({ ip }) => [ip, this.get(ip)]))
+
     for (const claim of claims) this.#adjustRefCounts(claim, 1)
     for (const claim of old) this.#adjustRefCounts(claim, -1)
     if (claims.length > 0) this.#services.set(service, claims)
     else this.#services.delete(service)
+
     return [...before]
       .map(([ip, was]) => ({ ip, before: was, after: this.get(ip) }))
       .filter((change) => !isSameClaim(change.before, change.after))
   }
 
   /**
-   * Replaces the restrictions of a Service: while an address (in canonical form) is claimed, it is announced only on
-   * these interfaces, also for the Services that share it. Returns the changes like `set`.
+   * Replaces the restrictions of a Service. A restriction names an address in canonical form and a list of interfaces.
+   * While the address is claimed, it is announced only on those interfaces, even for other Services that share it.
+   * Returns the changes like `set`.
    */
   restrict(service: string, restrictions: readonly AddressClaim[]): AddressClaimChange[] {
     this.#restrictions ??= new ClaimedAddressTable()
@@ -85,6 +88,7 @@ export class ClaimedAddressTable {
   #adjustRefCounts({ ip, interfaces }: AddressClaim, delta: 1 | -1): void {
     const refCounts = this.#refCounts.get(ip) ?? { allInterfaces: 0, interfaces: new Map<string, number>() }
     this.#refCounts.set(ip, refCounts)
+
     if (interfaces === 'all') refCounts.allInterfaces += delta
     else {
       for (const name of interfaces) {
@@ -93,6 +97,7 @@ export class ClaimedAddressTable {
         else refCounts.interfaces.delete(name)
       }
     }
+
     if (refCounts.allInterfaces === 0 && refCounts.interfaces.size === 0) this.#refCounts.delete(ip)
   }
 }

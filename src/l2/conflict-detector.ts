@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Address conflict detection (RFC 5227 §2.4): detects that another host uses an address that this node announces. It
- * never triggers any frames, because two hosts that both defend an address flood the network.
+ * Address conflict detection (RFC 5227 §2.4): detects that another host uses an address that this node announces. The
+ * detector never causes any frames to be sent, because two hosts that both defend an address flood the network.
  *
  * A conflict must persist for more than 2 s while this node owns the address, because the previous owner may briefly
  * keep sending after a failover. Frames from memberlist members, which are such previous owners, are always ignored.
@@ -10,9 +10,10 @@
 import type { L2AddressConflict } from './responder.ts'
 
 /**
- * Result of observing an ARP or NDP frame in which another host uses an address. `ignored`: this node does not own the
- * address, or the sender is a memberlist member. `noted`: the conflict is too recent or was reported recently.
- * `report`: the caller should report it.
+ * Result of observing an ARP or NDP frame in which another host uses an address:
+ * - `ignored`: this node does not own the address, or the sender is a memberlist member.
+ * - `noted`: the conflict is too recent or was reported recently.
+ * - `report`: the caller should report the conflict.
  */
 export type ConflictDetectionResult = 'ignored' | 'noted' | 'report'
 
@@ -67,9 +68,11 @@ export class AddressConflictDetector {
   observe(conflict: L2AddressConflict, nowMs: number): ConflictDetectionResult {
     const record = this.#owned.get(conflict.ip)
     if (!record || this.#isMember(conflict.mac)) return 'ignored'
+
     if (nowMs - record.lastMs > CONFLICT_EXPIRY_MS) record.sinceMs = nowMs
     Object.assign(record, { conflict, lastMs: nowMs })
     if (nowMs - record.sinceMs <= MIN_CONFLICT_DURATION_MS) return 'noted'
+
     record.count++
     if (nowMs - record.reportedMs < REPORT_INTERVAL_MS) return 'noted'
     record.reportedMs = nowMs
