@@ -123,8 +123,10 @@ export class BfdSessionRunner {
    */
   shutdown(): void {
     this.dispatch({ type: 'admin', enabled: false })
-    for (let sent = 1; sent < ADMIN_DOWN_REPEATS && this.#lastSent.length > 0; sent++) {
-      this.#options.fastPath.send(this.#id, this.#lastSent)
+
+    // The dispatch has sent the first copy. `#lastSent` is empty if the session may not transmit.
+    if (this.#lastSent.length > 0) {
+      for (let sent = 1; sent < ADMIN_DOWN_REPEATS; sent++) this.#options.fastPath.send(this.#id, this.#lastSent)
     }
 
     this.close()
@@ -140,10 +142,8 @@ export class BfdSessionRunner {
     this.#session = next
 
     if (isPolled) {
-      this.#options.fastPath.send(
-        this.#id,
-        encodeControlPacket({ ...buildControlPacket(next), poll: false, final: true }),
-      )
+      const final = encodeControlPacket({ ...buildControlPacket(next), poll: false, final: true })
+      this.#options.fastPath.send(this.#id, final)
     }
     this.#syncFastPath()
   }

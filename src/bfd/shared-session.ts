@@ -4,6 +4,7 @@
  * transitions.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../lib/clock.ts'
 import type { BfdFastPath, BfdFastPathPeer, FastPathId } from '../net/bfd-fast-path.ts'
 import type { BfdControlPacket, BfdDiagnostic } from './codec.ts'
@@ -38,6 +39,7 @@ export type BfdSessionHistory = {
   sinceMs: number
   /** Number of transitions to Up. */
   upEvents: number
+  /** Number of transitions out of Up, including those caused by the peer's AdminDown. */
   downEvents: number
   /** Reason and time of the most recent transition out of Up, or null if there was none. */
   lastDown: Readonly<{ reason: string; atMs: number }> | null
@@ -130,12 +132,13 @@ export class SharedBfdSession {
     const { timers, role } = toFsmSettings(shared.config)
     if (!this.#running) return
 
-    const hasChanged = JSON.stringify(before) !== JSON.stringify({ timers, role })
+    const hasChanged = !isDeepStrictEqual(before, { timers, role })
     if (hasChanged) this.#running.dispatch({ type: 'configure', timers, role })
 
-    if (getMinReceiveTtl(shared.config) === this.#minTtl) return
+    const minTtl = getMinReceiveTtl(shared.config)
+    if (minTtl === this.#minTtl) return
     this.#running.reopen(this.#buildPeerOptions())
-    this.#minTtl = getMinReceiveTtl(shared.config)
+    this.#minTtl = minTtl
     this.#echoesAtUp = 0
   }
 
@@ -221,12 +224,16 @@ export class SharedBfdSession {
     this.history.lastDown = { reason, atMs: this.history.sinceMs }
 
     const peerIndependent = before.remote?.controlPlaneIndependent ?? false
-    const isAdminDown = after.diag === 'neighborDown' && after.remoteState === 'AdminDown'
     const isSignaled = after.diag === 'neighborDown'
+    const isAdminDown = isSignaled && after.remoteState === 'AdminDown'
+
     // The peer reports Neighbor Signaled Session Down although we never signaled Down. FRR does this when it replaces a
     // session.
     const isUnsolicitedDown = isSignaled && after.remoteState === 'Down' && after.remote?.diag === 'neighborDown'
-    const isReplaced = this.#packetsAtLivenessHint === this.counters.controlIn - (isSignaled ? 1 : 0)
+    // The session also counts as replaced if nothing has arrived since the liveness hint, except for the Down itself.
+    const { controlIn } = this.counters
+    const packetsBeforeDown = isSignaled ? controlIn - 1 : controlIn
+    const isReplaced = this.#packetsAtLivenessHint === packetsBeforeDown
     const isRestart = isUnsolicitedDown || isReplaced
 
     return { type: 'down', reason, diag: after.diag, isAdminDown, isRestart, peerIndependent }

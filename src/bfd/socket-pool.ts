@@ -46,8 +46,10 @@ export class BfdSocketPool {
    * open.
    */
   closeUnused(configs: readonly BfdSessionConfig[], onBothPorts: readonly BfdSessionConfig[] = []): void {
-    const others = onBothPorts.map((config) => formatSocketKey(config, getOtherBfdPort(config)))
-    const inUse = new Set([...configs.map((config) => formatSocketKey(config, getBfdPort(config))), ...others])
+    const inUse = new Set([
+      ...configs.map((config) => formatSocketKey(config, getBfdPort(config))),
+      ...onBothPorts.map((config) => formatSocketKey(config, getOtherBfdPort(config))),
+    ])
 
     for (const [key, socket] of this.#sockets) {
       if (inUse.has(key)) continue

@@ -53,7 +53,8 @@ export function computeTxIntervalUs(session: BfdStateVariables): number {
  * sent (RFC 5880 §6.8.7).
  */
 function isRemoteDemandActive({ state, remoteState, remote, polling }: BfdStateVariables): boolean {
-  return remote?.demand === true && state === 'Up' && remoteState === 'Up' && !polling
+  const areBothUp = state === 'Up' && remoteState === 'Up'
+  return remote?.demand === true && areBothUp && !polling
 }
 
 /**
@@ -82,7 +83,11 @@ export function computeEchoTimers({
   echoUnsupported,
 }: BfdStateVariables): BfdEchoConfig | null {
   const remoteMinEchoRxUs = remote?.requiredMinEchoRxUs ?? 0
-  if (state !== 'Up' || role.echoUs === 0 || remoteMinEchoRxUs === 0 || echoUnsupported) return null
+
+  const isEchoConfigured = role.echoUs !== 0
+  const doesPeerSupportEcho = remoteMinEchoRxUs !== 0 && !echoUnsupported
+  if (state !== 'Up' || !isEchoConfigured || !doesPeerSupportEcho) return null
+
   const echoIntervalUs = Math.max(role.echoUs, remoteMinEchoRxUs)
   return { intervalUs: echoIntervalUs, detectUs: timers.detectMult * echoIntervalUs }
 }

@@ -33,6 +33,7 @@ export type MalformedArp = Readonly<{ malformed: 'truncated' | 'etherType' | 'ad
 export const BROADCAST_MAC = 'ff:ff:ff:ff:ff:ff'
 const FRAME_BYTES = 42
 const MAC_BYTES = 6
+/** Byte offset of each field in the frame. */
 const AT = {
   destination: 0,
   source: 6,

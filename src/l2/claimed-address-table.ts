@@ -32,7 +32,7 @@ export class ClaimedAddressTable {
     else this.#services.delete(service)
 
     return [...before]
-      .map(([ip, was]) => ({ ip, before: was, after: this.get(ip) }))
+      .map(([ip, claim]) => ({ ip, before: claim, after: this.get(ip) }))
       .filter((change) => !isSameClaim(change.before, change.after))
   }
 
@@ -43,7 +43,10 @@ export class ClaimedAddressTable {
    */
   restrict(service: string, restrictions: readonly AddressClaim[]): AddressClaimChange[] {
     this.#restrictions ??= new ClaimedAddressTable()
-    return this.#restrictions.set(service, restrictions).flatMap(({ ip, before, after }) => {
+    const changes = this.#restrictions.set(service, restrictions)
+
+    // A changed restriction matters only for a claimed address. Without a restriction, the claim itself applies.
+    return changes.flatMap(({ ip, before, after }) => {
       const claim = this.#merge(ip)
       return claim ? { ip, before: before ?? claim, after: after ?? claim } : []
     })
@@ -64,7 +67,8 @@ export class ClaimedAddressTable {
    */
   get(ip: string): AddressClaim | null {
     const claim = this.#merge(ip)
-    return claim && (this.#restrictions?.get(ip) ?? claim)
+    if (!claim) return null
+    return this.#restrictions?.get(ip) ?? claim
   }
 
   #merge(ip: string): AddressClaim | null {
@@ -89,8 +93,9 @@ export class ClaimedAddressTable {
     const refCounts = this.#refCounts.get(ip) ?? { allInterfaces: 0, interfaces: new Map<string, number>() }
     this.#refCounts.set(ip, refCounts)
 
-    if (interfaces === 'all') refCounts.allInterfaces += delta
-    else {
+    if (interfaces === 'all') {
+      refCounts.allInterfaces += delta
+    } else {
       for (const name of interfaces) {
         const count = (refCounts.interfaces.get(name) ?? 0) + delta
         if (count > 0) refCounts.interfaces.set(name, count)

@@ -70,7 +70,8 @@ export class AddressConflictDetector {
     if (!record || this.#isMember(conflict.mac)) return 'ignored'
 
     if (nowMs - record.lastMs > CONFLICT_EXPIRY_MS) record.sinceMs = nowMs
-    Object.assign(record, { conflict, lastMs: nowMs })
+    record.conflict = conflict
+    record.lastMs = nowMs
     if (nowMs - record.sinceMs <= MIN_CONFLICT_DURATION_MS) return 'noted'
 
     record.count++
