@@ -3,6 +3,7 @@
  * Defines the BFD session configuration that a BGP peer requests, and groups peers with the same address into one
  * shared session. Performs no I/O.
  */
+import { compareStrings } from '../lib/compare.ts'
 import type { BfdRole, BfdTimers } from './state-variables.ts'
 
 export type BfdProfileTimers = Readonly<{
@@ -46,7 +47,7 @@ const SINGLE_HOP_TTL = 255
  * sorts first takes precedence.
  */
 export function groupConfigsBySession(configs: readonly BfdSessionConfig[]): ReadonlyMap<string, SharedBfdConfig> {
-  const sorted = configs.toSorted(compareByName)
+  const sorted = configs.toSorted((a, b) => compareStrings(a.name, b.name))
 
   const shared = new Map<string, SharedBfdConfig>()
   for (const [key, group] of Map.groupBy(sorted, formatBfdSessionKey)) {
@@ -54,11 +55,6 @@ export function groupConfigsBySession(configs: readonly BfdSessionConfig[]): Rea
     if (config) shared.set(key, { config, names: group.map(({ name }) => name) })
   }
   return shared
-}
-
-function compareByName(a: BfdSessionConfig, b: BfdSessionConfig): number {
-  if (a.name === b.name) return 0
-  return a.name < b.name ? -1 : 1
 }
 
 /** Returns the key that identifies a BFD session. Configs with equal keys share one session. */
