@@ -39,6 +39,7 @@ export function applyProbeResult(
   const next = result.ok
     ? Math.min(Math.max(streak, 0) + 1, SUCCESS_THRESHOLD)
     : Math.max(Math.min(streak, 0) - 1, -FAILURE_THRESHOLD)
+
   if (next === SUCCESS_THRESHOLD && state !== 'passing') {
     return [{ state: 'passing', streak: next }, `${SUCCESS_THRESHOLD} consecutive successful probes`]
   }

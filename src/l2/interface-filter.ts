@@ -29,8 +29,8 @@ function checkExclusion(link: Link, exclude: readonly InterfaceNamePattern[]): U
  * responder and the election use this definition of a usable interface.
  *
  * The link must be an Ethernet interface that is up. For a port of a bridge or bond, the master interface replies
- * instead, but a VRF device has no link layer, so its members reply themselves. ARP needs no address on the link, but
- * neighbor advertisements are sent from its link-local address.
+ * instead. A VRF device has no link layer, so its members reply themselves. ARP needs no address on the link. NDP needs
+ * a link-local address, because neighbor advertisements are sent from that address.
  */
 export function explainUnusableLink(
   link: Link,
@@ -72,9 +72,9 @@ type ResponderLinks = Readonly<{
 }>
 
 /**
- * Returns those of the named interfaces on which this node cannot answer ARP or NDP. If 'all' interfaces are requested,
- * it returns nothing as long as any interface is usable. Otherwise it returns one entry, for the interface that the
- * user most likely expected to work.
+ * Returns the named interfaces on which this node cannot answer ARP or NDP. If `names` is 'all', the result is empty as
+ * long as any interface is usable. If none is usable, the result has one entry, for the interface that the user most
+ * likely expected to work.
  */
 export function findUnusableInterfaces(
   protocol: NeighborProtocol,
@@ -82,6 +82,7 @@ export function findUnusableInterfaces(
   { links, exclude, hasSocket }: ResponderLinks,
 ): readonly UnusableInterface[] {
   const findMaster = (link: Link | undefined) => links.find(({ index }) => index === link?.master)
+
   const explain = (name: string): UnusableInterface => {
     const link = links.find((one) => one.name === name)
     const reason = link ? (explainUnusableLink(link, protocol, exclude) ?? 'socketFailed') : 'missing'
@@ -90,6 +91,7 @@ export function findUnusableInterfaces(
     const replacement = [master, findMaster(master)].find((one) => one && hasSocket(one.name))?.name ?? ''
     return { protocol, name, reason, master: master?.name ?? '', replacement, isNodeWide: names === 'all' }
   }
+
   if (names !== 'all') return names.filter((name) => !hasSocket(name)).map(explain)
   if (links.some(({ name }) => hasSocket(name))) return []
   const ethernet = links.filter(({ name, mac }) => mac !== null && name !== 'lo')

@@ -75,13 +75,16 @@ const ALL_NODES = { destination: '33:33:00:00:00:01', destinationIp: 'ff02::1' }
  */
 export function decodeNdpFrame(bytes: Uint8Array): NdpFrame | MalformedNdp {
   if (bytes.length < OPTIONS_OFFSET) return { malformed: 'truncated' }
+
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const length = view.getUint16(LENGTH_OFFSET)
   const malformed = validateFrame(view, length)
   if (malformed) return { malformed }
+
   const type = bytes[ICMP_OFFSET] === TYPES.solicitation ? 'solicitation' : 'advertisement'
   const linkLayer = readOption(bytes.subarray(OPTIONS_OFFSET, ICMP_OFFSET + length), OPTIONS[type])
   if (linkLayer === undefined) return { malformed: 'option' }
+
   const addresses: NdpAddresses = {
     destination: formatMac(bytes.subarray(0, SOURCE_OFFSET)),
     source: formatMac(bytes.subarray(SOURCE_OFFSET, ETHER_TYPE_OFFSET)),
@@ -90,6 +93,7 @@ export function decodeNdpFrame(bytes: Uint8Array): NdpFrame | MalformedNdp {
     target: readIpText(bytes, TARGET_OFFSET),
     linkLayer,
   }
+
   if (type === 'solicitation') return { type, ...addresses }
   const flags = view.getUint8(FLAGS_OFFSET)
   const has = (flag: number) => (flags & flag) !== 0
@@ -98,6 +102,7 @@ export function decodeNdpFrame(bytes: Uint8Array): NdpFrame | MalformedNdp {
 
 function validateFrame(view: DataView, length: number): MalformedNdp['malformed'] | undefined {
   const type = view.getUint8(ICMP_OFFSET)
+
   if (view.getUint16(ETHER_TYPE_OFFSET) !== ETHER_TYPE) return 'etherType'
   if (view.getUint8(IP_OFFSET) >> 4 !== 6 || view.getUint8(NEXT_HEADER_OFFSET) !== ICMPV6) return 'packet'
   if (length < OPTIONS_OFFSET - ICMP_OFFSET || length > view.byteLength - ICMP_OFFSET) return 'truncated'
@@ -118,6 +123,7 @@ function readOption(bytes: Uint8Array, optionType: number): string | null | unde
   for (let at = 0; at < bytes.length; ) {
     const length = (bytes[at + 1] ?? 0) * OPTION_BYTES
     if (length === 0 || at + length > bytes.length) return undefined
+
     if (bytes[at] === optionType && found === null) {
       if (length !== OPTION_BYTES || ((bytes[at + 2] ?? 0) & 1) !== 0) return undefined
       found = formatMac(bytes.subarray(at + 2, at + OPTION_BYTES))
@@ -135,22 +141,27 @@ export function encodeNdpFrame(frame: NdpFrame): Uint8Array {
   const putMac = (at: number, mac: string) => bytes.set(parseMac(mac) ?? [], at)
   const putIp = (at: number, text: string) =>
     bytes.set(encodeIpToBytes(mapToIpv6(parseIp(text) ?? IPV6_UNSPECIFIED)), at)
+
   putMac(0, frame.destination)
   putMac(SOURCE_OFFSET, frame.source)
   view.setUint16(ETHER_TYPE_OFFSET, ETHER_TYPE)
+
   view.setUint8(IP_OFFSET, 6 << 4)
   view.setUint16(LENGTH_OFFSET, length)
   view.setUint8(NEXT_HEADER_OFFSET, ICMPV6)
   view.setUint8(HOP_LIMIT_OFFSET, HOP_LIMIT)
   putIp(IP_SOURCE_OFFSET, frame.sourceIp)
   putIp(IP_DESTINATION_OFFSET, frame.destinationIp)
+
   view.setUint8(ICMP_OFFSET, TYPES[frame.type])
   if (frame.type === 'advertisement') view.setUint8(FLAGS_OFFSET, encodeFlags(frame))
   putIp(TARGET_OFFSET, frame.target)
+
   if (frame.linkLayer !== null) {
     bytes.set([OPTIONS[frame.type], 1], OPTIONS_OFFSET)
     putMac(OPTIONS_OFFSET + 2, frame.linkLayer)
   }
+
   view.setUint16(CHECKSUM_OFFSET, ~computeChecksum(view, length) & 0xffff)
   return bytes
 }
@@ -165,6 +176,7 @@ function encodeFlags({ router, solicited, override }: NeighborAdvertisement): nu
  */
 function computeChecksum(view: DataView, length: number): number {
   let total = length + ICMPV6
+  // The pseudo-header consists of the length, the next header, and the source and destination addresses.
   for (let at = IP_SOURCE_OFFSET; at < ICMP_OFFSET; at += 2) total += view.getUint16(at)
   for (let at = 0; at + 1 < length; at += 2) total += view.getUint16(ICMP_OFFSET + at)
   if (length % 2 === 1) total += view.getUint8(ICMP_OFFSET + length - 1) << 8

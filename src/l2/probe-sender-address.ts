@@ -4,8 +4,8 @@
  *
  * - A request from 0.0.0.0 or `::` means that the sender is about to take the target address (RFC 5227 §2.1.1, RFC 4862
  *   §5.4.3). dhcpcd gives up its address after two of them, and Linux never answers them by proxy.
- * - Any other request updates the receivers' entry for the sender address (RFC 826, RFC 4861 §7.2.3). If that address has
- *   just moved to another machine, the request draws its traffic to this node.
+ * - Any other request updates the receivers' entry for the sender address (RFC 826, RFC 4861 §7.2.3). If that address
+ *   has just moved to another machine, the request draws the address's traffic to this node.
  */
 import { ADDRESS_BITS, parseIp } from '../net/ip.ts'
 import type { Link, LinkAddress } from '../net/links.ts'
@@ -33,20 +33,22 @@ type Candidate = LinkAddress & Readonly<{ subnet: Cidr }>
 const cache = new WeakMap<Link, Readonly<{ nodeAddress: string | null; permanent: readonly Candidate[] }>>()
 
 /**
- * Returns a permanent address of an interface to use as the sender of an ARP or NDP probe, or null if it has none
- * besides the probed address. For IPv6 that is the link-local address. For IPv4 an address in the subnet of the probed
- * address comes first, since many hosts ignore senders from other subnets. Tentative addresses are not part of a
- * `Link`.
+ * Returns a permanent address of an interface to use as the sender of an ARP or NDP probe. Returns null if the
+ * interface has no permanent address besides the probed one. For IPv6 the sender is the link-local address. For IPv4 an
+ * address in the subnet of the probed address is preferred, since many hosts ignore senders from other subnets.
+ * Tentative addresses are not part of a `Link`.
  */
 export function selectProbeSource(link: Link, target: string, roles: PermanentAddressHints): string | null {
   if (getNeighborProtocol(target) === 'ndp') {
     return link.linkLocalMayFloat || link.linkLocal === target ? null : link.linkLocal
   }
+
   let cached = cache.get(link)
   if (cached?.nodeAddress !== roles.nodeAddress) {
     cached = { nodeAddress: roles.nodeAddress, permanent: listPermanentAddresses(link, roles.nodeAddress) }
     cache.set(link, cached)
   }
+
   const usable = cached.permanent.filter(({ address }) => address !== target && !roles.isServiceAddress(address))
   const targetIp = usable.length > 1 ? parseIp(target) : undefined
   return (usable.find(({ subnet }) => targetIp && isIpInCidrPrefix(subnet, targetIp)) ?? usable[0])?.address ?? null
@@ -59,7 +61,7 @@ export function selectProbeSource(link: Link, target: string, roles: PermanentAd
  * subnet that the link already has.
  *
  * A kubelet without --node-ip may mistake a floating address for the Node's. The Node's address is therefore skipped if
- * it appears to be floating and lies in the subnet of an address that does not.
+ * it appears to be floating and lies in the subnet of an address that appears to be fixed.
  */
 function listPermanentAddresses({ addresses }: Link, nodeAddress: string | null): readonly Candidate[] {
   const candidates = addresses.flatMap((one) => {
@@ -67,6 +69,7 @@ function listPermanentAddresses({ addresses }: Link, nodeAddress: string | null)
       getNeighborProtocol(one.address) === 'arp' ? parseCidr(`${one.address}/${one.prefixBits}`) : undefined
     return subnet ? { ...one, subnet } : []
   })
+
   const fixed = candidates.filter(({ mayFloat, prefixBits }) => !mayFloat && prefixBits < ADDRESS_BITS.ipv4)
   const permanent = candidates.filter(
     (one) => one.address === nodeAddress && (fixed.includes(one) || !overlapsAny(one, fixed)),
