@@ -36,15 +36,24 @@ export function applyProbeResult(
   { state, streak }: HealthCheckState,
   result: HealthProbeResult,
 ): [HealthCheckState, reason: string | null] {
-  const next = result.ok
-    ? Math.min(Math.max(streak, 0) + 1, SUCCESS_THRESHOLD)
-    : Math.max(Math.min(streak, 0) - 1, -FAILURE_THRESHOLD)
+  const nextStreak = computeNextStreak(streak, result)
 
-  if (next === SUCCESS_THRESHOLD && state !== 'passing') {
-    return [{ state: 'passing', streak: next }, `${SUCCESS_THRESHOLD} consecutive successful probes`]
+  if (nextStreak === SUCCESS_THRESHOLD && state !== 'passing') {
+    return [{ state: 'passing', streak: nextStreak }, `${SUCCESS_THRESHOLD} consecutive successful probes`]
   }
-  if (!result.ok && next === -FAILURE_THRESHOLD && state !== 'failing') {
-    return [{ state: 'failing', streak: next }, result.reason]
+  if (!result.ok && nextStreak === -FAILURE_THRESHOLD && state !== 'failing') {
+    return [{ state: 'failing', streak: nextStreak }, result.reason]
   }
-  return [{ state, streak: next }, null]
+  return [{ state, streak: nextStreak }, null]
+}
+
+/** Extends the streak by one probe, up to the threshold. A probe with the opposite result starts a new streak. */
+function computeNextStreak(streak: number, { ok }: HealthProbeResult): number {
+  if (ok) {
+    const successes = Math.max(streak, 0) + 1
+    return Math.min(successes, SUCCESS_THRESHOLD)
+  }
+
+  const failures = Math.max(-streak, 0) + 1
+  return -Math.min(failures, FAILURE_THRESHOLD)
 }

@@ -84,18 +84,22 @@ export function findUnusableInterfaces(
   const findMaster = (link: Link | undefined) => links.find(({ index }) => index === link?.master)
 
   const explain = (name: string): UnusableInterface => {
-    const link = links.find((one) => one.name === name)
+    const link = links.find((candidate) => candidate.name === name)
     const reason = link ? (explainUnusableLink(link, protocol, exclude) ?? 'socketFailed') : 'missing'
+
     const master = findMaster(link)
     // A bond is often a port of a bridge itself.
-    const replacement = [master, findMaster(master)].find((one) => one && hasSocket(one.name))?.name ?? ''
+    const masters = [master, findMaster(master)]
+    const replacement = masters.find((candidate) => candidate && hasSocket(candidate.name))?.name ?? ''
     return { protocol, name, reason, master: master?.name ?? '', replacement, isNodeWide: names === 'all' }
   }
 
   if (names !== 'all') return names.filter((name) => !hasSocket(name)).map(explain)
   if (links.some(({ name }) => hasSocket(name))) return []
+
   const ethernet = links.filter(({ name, mac }) => mac !== null && name !== 'lo')
-  return [explain((ethernet.find(({ addresses }) => addresses.length > 0) ?? ethernet[0])?.name ?? '')]
+  const expected = ethernet.find(({ addresses }) => addresses.length > 0) ?? ethernet[0]
+  return [explain(expected?.name ?? '')]
 }
 
 /** Returns whether clients can currently reach this node over a link, which requires carrier and ARP support. */

@@ -45,6 +45,7 @@ export type MalformedNdp = Readonly<{
 }>
 
 const ETHER_TYPE = 0x86dd
+const IP_VERSION = 6
 const ICMPV6 = 58
 const HOP_LIMIT = 255
 const TYPES = { solicitation: 135, advertisement: 136 } as const
@@ -104,7 +105,7 @@ function validateFrame(view: DataView, length: number): MalformedNdp['malformed'
   const type = view.getUint8(ICMP_OFFSET)
 
   if (view.getUint16(ETHER_TYPE_OFFSET) !== ETHER_TYPE) return 'etherType'
-  if (view.getUint8(IP_OFFSET) >> 4 !== 6 || view.getUint8(NEXT_HEADER_OFFSET) !== ICMPV6) return 'packet'
+  if (view.getUint8(IP_OFFSET) >> 4 !== IP_VERSION || view.getUint8(NEXT_HEADER_OFFSET) !== ICMPV6) return 'packet'
   if (length < OPTIONS_OFFSET - ICMP_OFFSET || length > view.byteLength - ICMP_OFFSET) return 'truncated'
   if (type !== TYPES.solicitation && type !== TYPES.advertisement) return 'type'
   if (view.getUint8(ICMP_OFFSET + 1) !== 0) return 'code'
@@ -125,7 +126,8 @@ function readOption(bytes: Uint8Array, optionType: number): string | null | unde
     if (length === 0 || at + length > bytes.length) return undefined
 
     if (bytes[at] === optionType && found === null) {
-      if (length !== OPTION_BYTES || ((bytes[at + 2] ?? 0) & 1) !== 0) return undefined
+      const isMulticastMac = ((bytes[at + 2] ?? 0) & 1) !== 0
+      if (length !== OPTION_BYTES || isMulticastMac) return undefined
       found = formatMac(bytes.subarray(at + 2, at + OPTION_BYTES))
     }
     at += length
@@ -146,7 +148,7 @@ export function encodeNdpFrame(frame: NdpFrame): Uint8Array {
   putMac(SOURCE_OFFSET, frame.source)
   view.setUint16(ETHER_TYPE_OFFSET, ETHER_TYPE)
 
-  view.setUint8(IP_OFFSET, 6 << 4)
+  view.setUint8(IP_OFFSET, IP_VERSION << 4)
   view.setUint16(LENGTH_OFFSET, length)
   view.setUint8(NEXT_HEADER_OFFSET, ICMPV6)
   view.setUint8(HOP_LIMIT_OFFSET, HOP_LIMIT)
@@ -208,8 +210,10 @@ export function buildUnsolicitedAdvertisement(target: string, mac: string, linkL
 
 /** Returns the solicited-node multicast group of an IPv6 address (RFC 4291 §2.7.1) and the group's MAC address. */
 export function getSolicitedNodeGroup(target: string): Pick<NdpAddresses, 'destination' | 'destinationIp'> {
-  const low = (parseIp(target)?.bits ?? 0n) & 0xff_ffffn
-  const pairs = [low >> 16n, (low >> 8n) & 0xffn, low & 0xffn].map((byte) => byte.toString(16).padStart(2, '0'))
-  const destinationIp = formatIp({ family: 'ipv6', bits: 0xff02_0000_0000_0000_0000_0001_ff00_0000n | low })
+  const low24Bits = (parseIp(target)?.bits ?? 0n) & 0xff_ffffn
+  const destinationIp = formatIp({ family: 'ipv6', bits: 0xff02_0000_0000_0000_0000_0001_ff00_0000n | low24Bits })
+
+  const lowBytes = [low24Bits >> 16n, (low24Bits >> 8n) & 0xffn, low24Bits & 0xffn]
+  const pairs = lowBytes.map((byte) => byte.toString(16).padStart(2, '0'))
   return { destination: `33:33:ff:${pairs.join(':')}`, destinationIp }
 }

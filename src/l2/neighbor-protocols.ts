@@ -37,9 +37,9 @@ export const NEIGHBOR_PROTOCOL_OPS: Readonly<Record<NeighborProtocol, NeighborPr
   ndp: {
     name: 'NDP',
     supportsLink: supportsNdp,
-    createRoundBuilder:
-      ({ mac, linkLocal }) =>
-      (ip) => [encodeNdp(buildUnsolicitedAdvertisement(ip, mac ?? '', linkLocal ?? ''))],
+    createRoundBuilder({ mac, linkLocal }) {
+      return (ip) => [encodeNdp(buildUnsolicitedAdvertisement(ip, mac ?? '', linkLocal ?? ''))]
+    },
   },
 }
 

@@ -51,7 +51,8 @@ export function selectProbeSource(link: Link, target: string, roles: PermanentAd
 
   const usable = cached.permanent.filter(({ address }) => address !== target && !roles.isServiceAddress(address))
   const targetIp = usable.length > 1 ? parseIp(target) : undefined
-  return (usable.find(({ subnet }) => targetIp && isIpInCidrPrefix(subnet, targetIp)) ?? usable[0])?.address ?? null
+  const inTargetSubnet = usable.find(({ subnet }) => targetIp && isIpInCidrPrefix(subnet, targetIp))
+  return (inTargetSubnet ?? usable[0])?.address ?? null
 }
 
 /**
@@ -64,20 +65,22 @@ export function selectProbeSource(link: Link, target: string, roles: PermanentAd
  * it appears to be floating and lies in the subnet of an address that appears to be fixed.
  */
 function listPermanentAddresses({ addresses }: Link, nodeAddress: string | null): readonly Candidate[] {
-  const candidates = addresses.flatMap((one) => {
-    const subnet =
-      getNeighborProtocol(one.address) === 'arp' ? parseCidr(`${one.address}/${one.prefixBits}`) : undefined
-    return subnet ? { ...one, subnet } : []
+  const candidates = addresses.flatMap((linkAddress) => {
+    const { address, prefixBits } = linkAddress
+    const subnet = getNeighborProtocol(address) === 'arp' ? parseCidr(`${address}/${prefixBits}`) : undefined
+    return subnet ? { ...linkAddress, subnet } : []
   })
 
   const fixed = candidates.filter(({ mayFloat, prefixBits }) => !mayFloat && prefixBits < ADDRESS_BITS.ipv4)
   const permanent = candidates.filter(
-    (one) => one.address === nodeAddress && (fixed.includes(one) || !overlapsAny(one, fixed)),
+    (candidate) => candidate.address === nodeAddress && (fixed.includes(candidate) || !overlapsAny(candidate, fixed)),
   )
-  for (const candidate of fixed) if (!overlapsAny(candidate, permanent)) permanent.push(candidate)
+  for (const candidate of fixed) {
+    if (!overlapsAny(candidate, permanent)) permanent.push(candidate)
+  }
   return permanent
 }
 
-function overlapsAny(one: Candidate, others: readonly Candidate[]): boolean {
-  return others.some(({ subnet }) => doRangesOverlap(convertCidrToRange(subnet), convertCidrToRange(one.subnet)))
+function overlapsAny(candidate: Candidate, others: readonly Candidate[]): boolean {
+  return others.some(({ subnet }) => doRangesOverlap(convertCidrToRange(subnet), convertCidrToRange(candidate.subnet)))
 }
