@@ -49,6 +49,7 @@ export function createHttpProbe({
   return async ({ port, path }) => {
     const host = address()
     if (host === null) return { ok: false, reason: 'the address of this node is not known yet' }
+
     const { reason } = await new Promise<HealthProbeOutcome>((resolve) =>
       sendHealthProbe({ host, port, path, timeoutMs: HEALTH_PROBE_TIMEOUT_MS }, resolve),
     )
@@ -58,9 +59,10 @@ export function createHttpProbe({
 
 /**
  * Probes a server with one request on a new connection. The probe succeeds only if the headers of a response with
- * status 200 arrive in time. The body is ignored, but is read up to a limit so that the server can finish. Anything
- * else fails: another status (redirects are not followed; kube-proxy sends 503 without local endpoints), no response, a
- * non-HTTP response, or no connection.
+ * status 200 arrive in time. The body is ignored, but is read up to a limit so that the server can finish.
+ *
+ * The probe fails if there is no connection, no response, a non-HTTP response, or another status. Redirects are not
+ * followed. kube-proxy sends status 503 if the node has no local endpoints.
  *
  * When the connection has closed, `onEnd` receives the outcome. A probe never keeps the process alive.
  */
@@ -68,23 +70,28 @@ export function sendHealthProbe(server: HealthProbeRequestConfig, onEnd: (outcom
   const { host, path, timeoutMs } = server
   // Reject host names, so that a probe never triggers a DNS lookup.
   if (isIP(host) === 0) return onEnd({ reason: `'${host}' is not an IP address`, isUnresponsive: false })
+
   let failure: string | null = null
   const parser = new HttpStatusParser()
   let bytes = 0
   let isUnresponsive = true
   const socket = dial(server, read).unref()
+
   function finish(reason: string): void {
     failure ??= reason
     socket.destroy()
   }
+
   function read(length: number): boolean {
     const head = failure === null ? parser.read(READ_BUFFER.subarray(0, length)) : null
     if (typeof head === 'number') failure = head === 200 ? '' : `HTTP status ${head}`
     else if (head !== null) finish(HEADER_ERRORS[head])
+
     bytes += length
     if (bytes > MAX_PROBE_RESPONSE_BYTES) socket.destroy()
     return true
   }
+
   const timer = setTimeout(() => finish(`no response within ${timeoutMs} ms`), timeoutMs).unref()
   socket.on('connect', () => {
     isUnresponsive = false
@@ -115,6 +122,7 @@ function dial(
 ): Socket {
   const options = { host, port, onread: { buffer: READ_BUFFER, callback: read } }
   if (!isHttps) return connect(options)
+
   tlsContext ??= createSecureContext({ ca: [] })
   // SNI does not allow IP addresses (RFC 6066 §3).
   const servername = serverName && isIP(serverName) === 0 ? serverName : ''
@@ -147,6 +155,7 @@ const TLS_REASONS: Readonly<Record<string, string>> = {
 function formatSocketError(error: Error): string {
   const code: unknown = Reflect.get(error, 'code')
   if (typeof code !== 'string') return error.message
+
   // A TLS error during a write has the code EPROTO, and its reason appears only in the message.
   const [, tlsReason] = /:SSL routines:[^:]*:([^:]+)/.exec(error.message) ?? []
   if (tlsReason !== undefined) return TLS_REASONS[tlsReason] ?? `TLS error: ${tlsReason}`
@@ -187,10 +196,12 @@ export class HttpStatusParser {
   read(bytes: Uint8Array): number | HttpHeaderError | null {
     for (const byte of bytes) {
       if (++this.#bytes > MAX_HEADER_BYTES) return 'tooLarge'
+
       if (this.#start.length < STATUS_CHARACTERS) {
         this.#start += String.fromCharCode(byte)
         if (!this.#isHttp()) return 'notHttp'
       }
+
       if (byte === LF) {
         if (this.#lineBytes === 0) {
           const status = Number(STATUS.exec(this.#start)?.[1] ?? 0)

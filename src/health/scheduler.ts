@@ -56,8 +56,8 @@ type ScheduledCheck = {
 }
 
 /**
- * One probe of a health check. `begun` is null while it waits for a slot, and afterwards names the tenant whose slot it
- * uses.
+ * One probe of a health check. `started` is null while the probe waits for a slot. Afterwards it has the start time and
+ * the tenant whose slot the probe uses.
  */
 type ProbeAttempt = { started: Readonly<{ sinceMs: number; tenant: string }> | null }
 
@@ -84,6 +84,7 @@ export class HealthCheckScheduler {
       if (check) check.target = target
       else this.#add(key, target)
     }
+
     this.#startWaitingProbes()
   }
 
@@ -102,6 +103,7 @@ export class HealthCheckScheduler {
     const atMs = this.#phases.allocate(phaseMs)
     const check: ScheduledCheck = { target, atMs, session: INITIAL_HEALTH_CHECK_STATE, timer: null, attempt: null }
     this.#checks.set(key, check)
+
     this.#arm(check, (atMs - phaseMs + HEALTH_CHECK_INTERVAL_MS) % HEALTH_CHECK_INTERVAL_MS)
   }
 
@@ -124,10 +126,12 @@ export class HealthCheckScheduler {
     // Re-arm for the check's own phase in the interval, regardless of how late or early this timer fired.
     const untilMs = (check.atMs - this.#getPhaseMs() + HEALTH_CHECK_INTERVAL_MS) % HEALTH_CHECK_INTERVAL_MS
     this.#arm(check, untilMs < HEALTH_CHECK_INTERVAL_MS / 2 ? untilMs + HEALTH_CHECK_INTERVAL_MS : untilMs)
+
     if (check.attempt && !this.#isHung(check.attempt)) return
     if (check.attempt) {
       this.#finish(check, { ok: false, reason: `the probe did not finish within ${HUNG_PROBE_TIMEOUT_MS} ms` })
     }
+
     // `onChange` may have removed the health check.
     if (this.#checks.get(formatTargetKey(check.target)) === check) {
       check.attempt = { started: null }
@@ -147,6 +151,7 @@ export class HealthCheckScheduler {
       if (tenant === undefined) continue
       this.#waiting.delete(check)
       if (!check.attempt) continue
+
       check.attempt.started = { sinceMs: this.#options.clock.monotonicMs(), tenant }
       this.#slotsInUse.set(tenant, this.#countSlotsInUse(tenant) + 1)
       runInBackground('health probe', this.#probe(check, check.attempt))
@@ -166,6 +171,7 @@ export class HealthCheckScheduler {
 
   #finish(check: ScheduledCheck, result: HealthProbeResult): void {
     this.#endAttempt(check)
+
     const [session, reason] = applyProbeResult(check.session, result)
     check.session = session
     if (reason !== null) this.#options.onChange(check.target, session.state, reason)
@@ -178,6 +184,7 @@ export class HealthCheckScheduler {
       if (slotsInUse > 0) this.#slotsInUse.set(tenant, slotsInUse)
       else this.#slotsInUse.delete(tenant)
     }
+
     check.attempt = null
     this.#waiting.delete(check)
   }
@@ -210,6 +217,7 @@ export class IntervalOffsetAllocator {
     const minEvents = Math.min(...this.#eventsPerPhase)
     let phase = Math.ceil(phaseMs / this.#stepMs) % count
     while (this.#eventsPerPhase[phase] !== minEvents) phase = (phase + 1) % count
+
     this.#eventsPerPhase[phase] = minEvents + 1
     return phase * this.#stepMs
   }
