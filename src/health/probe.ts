@@ -37,6 +37,8 @@ type HealthProbeOutcome = Readonly<{
 export const HEALTH_PROBE_TIMEOUT_MS = 1000
 /** Maximum number of response bytes that a health probe reads. */
 export const MAX_PROBE_RESPONSE_BYTES = 64 * 1024
+/** Value of `HealthProbeOutcome.reason` for a successful probe. */
+const NO_FAILURE = ''
 /** Read buffer shared by all probes. Response data is parsed on arrival and not retained. */
 const READ_BUFFER = Buffer.alloc(16 * 1024)
 
@@ -53,7 +55,7 @@ export function createHttpProbe({
     const { reason } = await new Promise<HealthProbeOutcome>((resolve) =>
       sendHealthProbe({ host, port, path, timeoutMs: HEALTH_PROBE_TIMEOUT_MS }, resolve),
     )
-    return reason === '' ? { ok: true } : { ok: false, reason }
+    return reason === NO_FAILURE ? { ok: true } : { ok: false, reason }
   }
 }
 
@@ -69,11 +71,15 @@ export function createHttpProbe({
 export function sendHealthProbe(server: HealthProbeRequestConfig, onEnd: (outcome: HealthProbeOutcome) => void): void {
   const { host, path, timeoutMs } = server
   // Reject host names, so that a probe never triggers a DNS lookup.
-  if (isIP(host) === 0) return onEnd({ reason: `'${host}' is not an IP address`, isUnresponsive: false })
+  if (isIP(host) === 0) {
+    onEnd({ reason: `'${host}' is not an IP address`, isUnresponsive: false })
+    return
+  }
 
+  // Null while the outcome is undecided. The first outcome applies.
   let failure: string | null = null
   const parser = new HttpStatusParser()
-  let bytes = 0
+  let receivedBytes = 0
   let isUnresponsive = true
   const socket = dial(server, read).unref()
 
@@ -83,19 +89,22 @@ export function sendHealthProbe(server: HealthProbeRequestConfig, onEnd: (outcom
   }
 
   function read(length: number): boolean {
-    const head = failure === null ? parser.read(READ_BUFFER.subarray(0, length)) : null
-    if (typeof head === 'number') failure = head === 200 ? '' : `HTTP status ${head}`
-    else if (head !== null) finish(HEADER_ERRORS[head])
+    if (failure === null) {
+      const statusOrError = parser.read(READ_BUFFER.subarray(0, length))
+      if (statusOrError === 200) failure = NO_FAILURE
+      else if (typeof statusOrError === 'number') failure = `HTTP status ${statusOrError}`
+      else if (statusOrError !== null) finish(HEADER_ERRORS[statusOrError])
+    }
 
-    bytes += length
-    if (bytes > MAX_PROBE_RESPONSE_BYTES) socket.destroy()
+    receivedBytes += length
+    if (receivedBytes > MAX_PROBE_RESPONSE_BYTES) socket.destroy()
     return true
   }
 
   const timer = setTimeout(() => finish(`no response within ${timeoutMs} ms`), timeoutMs).unref()
   socket.on('connect', () => {
     isUnresponsive = false
-    if (path === null) finish('')
+    if (path === null) finish(NO_FAILURE)
     else socket.write(formatRequest(server, path), 'latin1')
   })
   socket.on('error', (error: NodeJS.ErrnoException) => {
@@ -130,7 +139,8 @@ function dial(
 }
 
 function formatRequest({ host, port, serverName }: HealthProbeRequestConfig, path: string): string {
-  const authority = serverName ?? `${isIPv6(host) ? `[${host}]` : host}:${port}`
+  const uriHost = isIPv6(host) ? `[${host}]` : host
+  const authority = serverName ?? `${uriHost}:${port}`
   // Escape the path, because a line break would end the request line and inject a header.
   const target = path.replaceAll(/[^!-~]+/g, (text) => encodeURIComponent(text.toWellFormed()))
   return `GET ${target} HTTP/1.1\r\nHost: ${authority}\r\nUser-Agent: metallb\r\nConnection: close\r\n\r\n`
@@ -185,8 +195,10 @@ export type HttpHeaderError = 'notHttp' | 'tooLarge'
  * Regardless of the input, it stores only a few characters and examines each byte once.
  */
 export class HttpStatusParser {
+  /** The first characters of the current response, up to the end of its status code. */
   #start = ''
   #bytes = 0
+  /** Length of the current line so far, without CR. */
   #lineBytes = 0
 
   /**
@@ -195,22 +207,27 @@ export class HttpStatusParser {
    */
   read(bytes: Uint8Array): number | HttpHeaderError | null {
     for (const byte of bytes) {
-      if (++this.#bytes > MAX_HEADER_BYTES) return 'tooLarge'
+      this.#bytes++
+      if (this.#bytes > MAX_HEADER_BYTES) return 'tooLarge'
 
       if (this.#start.length < STATUS_CHARACTERS) {
         this.#start += String.fromCharCode(byte)
         if (!this.#isHttp()) return 'notHttp'
       }
 
-      if (byte === LF) {
-        if (this.#lineBytes === 0) {
-          const status = Number(STATUS.exec(this.#start)?.[1] ?? 0)
-          if (status === 0) return 'notHttp'
-          if (status >= 200 || status === SWITCHING_PROTOCOLS) return status
-          this.#start = ''
-        }
-        this.#lineBytes = 0
-      } else if (byte !== CR) this.#lineBytes++
+      if (byte !== LF) {
+        if (byte !== CR) this.#lineBytes++
+        continue
+      }
+
+      // An empty line ends the headers.
+      if (this.#lineBytes === 0) {
+        const status = Number(STATUS.exec(this.#start)?.[1] ?? 0)
+        if (status === 0) return 'notHttp'
+        if (status >= 200 || status === SWITCHING_PROTOCOLS) return status
+        this.#start = '' // This was an interim response, so another one follows.
+      }
+      this.#lineBytes = 0
     }
     return null
   }

@@ -48,6 +48,7 @@ const HUNG_PROBE_TIMEOUT_MS = 1500
 
 type ScheduledCheck = {
   target: DesiredHealthCheck
+  /** Offset within the interval at which the check is probed. */
   readonly atMs: number
   session: HealthCheckState
   timer: Timer | null
@@ -78,7 +79,10 @@ export class HealthCheckScheduler {
   /** Replaces the set of health checks. New checks start as `unknown`, and the state of removed checks is discarded. */
   set(targets: readonly DesiredHealthCheck[]): void {
     const desired = new Map(targets.map((target) => [formatTargetKey(target), target]))
-    for (const [key, check] of this.#checks) if (!desired.has(key)) this.#remove(key, check)
+    for (const [key, check] of this.#checks) {
+      if (!desired.has(key)) this.#remove(key, check)
+    }
+
     for (const [key, target] of desired) {
       const check = this.#checks.get(key)
       if (check) check.target = target
@@ -125,10 +129,11 @@ export class HealthCheckScheduler {
   #onDue(check: ScheduledCheck): void {
     // Re-arm for the check's own phase in the interval, regardless of how late or early this timer fired.
     const untilMs = (check.atMs - this.#getPhaseMs() + HEALTH_CHECK_INTERVAL_MS) % HEALTH_CHECK_INTERVAL_MS
-    this.#arm(check, untilMs < HEALTH_CHECK_INTERVAL_MS / 2 ? untilMs + HEALTH_CHECK_INTERVAL_MS : untilMs)
+    const hasFiredEarly = untilMs < HEALTH_CHECK_INTERVAL_MS / 2
+    this.#arm(check, hasFiredEarly ? untilMs + HEALTH_CHECK_INTERVAL_MS : untilMs)
 
-    if (check.attempt && !this.#isHung(check.attempt)) return
     if (check.attempt) {
+      if (!this.#isHung(check.attempt)) return
       this.#finish(check, { ok: false, reason: `the probe did not finish within ${HUNG_PROBE_TIMEOUT_MS} ms` })
     }
 
@@ -147,7 +152,7 @@ export class HealthCheckScheduler {
   /** Starts waiting probes in first-in, first-out order, as far as their tenants have free slots. */
   #startWaitingProbes(): void {
     for (const check of this.#waiting) {
-      const tenant = check.target.tenants.find((each) => this.#countSlotsInUse(each) < MAX_CONCURRENT_PROBES_PER_TENANT)
+      const tenant = check.target.tenants.find((name) => this.#countSlotsInUse(name) < MAX_CONCURRENT_PROBES_PER_TENANT)
       if (tenant === undefined) continue
       this.#waiting.delete(check)
       if (!check.attempt) continue
