@@ -137,7 +137,6 @@ export function encodeControlPacket(packet: BfdControlPacket): Uint8Array {
     (packet.demand ? DEMAND : 0)
   view.setUint8(0, (VERSION << 5) | diag)
   view.setUint8(1, (STATES.indexOf(packet.state) << 6) | flags)
-
   view.setUint8(2, packet.detectMult)
   view.setUint8(3, CONTROL_PACKET_BYTES)
 
