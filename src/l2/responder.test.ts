@@ -130,6 +130,16 @@ test('L2Responder starts serving a new address at the end of the tick, replies t
   assert.deepEqual(addresses, [{ ip: VIP, sinceMs: 0, requests: 1, replies: 1, gratuitous: 10 }])
 })
 
+test('L2Responder announces a new address on all its interfaces if two Services add it in the same tick', async () => {
+  const { responder, sent, nextTick } = setUp([link(1), link(2)])
+
+  responder.set('ns/s', [buildClaim(['eth1'])])
+  responder.set('ns/t', [buildClaim(['eth2'])])
+  await nextTick()
+
+  assert.deepEqual(sent().toSorted(), ['eth1 reply', 'eth1 request', 'eth2 reply', 'eth2 request'])
+})
+
 test('L2Responder announces a shared address again when one of its Services leaves', async () => {
   const { responder, sent, nextTick, clock } = setUp([link(1)])
   for (const service of ['ns/s', 'ns/t']) responder.set(service, [buildClaim()])
