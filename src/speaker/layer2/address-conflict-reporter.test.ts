@@ -159,7 +159,7 @@ test('AddressConflictReporter only notes an unknown host during a migration, and
     lines.map((line) => JSON.parse(line).level),
     ['info'],
   )
-  const [note] = conflicts.listNotes()
+  const [note] = conflicts.refreshNotes()
   assert.equal(note?.severity, 'note')
   assert.match(
     note.message,
@@ -167,7 +167,7 @@ test('AddressConflictReporter only notes an unknown host during a migration, and
   )
   isMigrating = false
   injectConflict(7000)
-  assert.deepEqual([events, conflicts.listNotes()], [[], []])
+  assert.deepEqual([events, conflicts.refreshNotes()], [[], []])
   injectConflict(10_000)
   assert.equal(events.length, 1)
 })
@@ -179,5 +179,5 @@ test('AddressConflictReporter has no note about a MAC address that is known to b
   assert.deepEqual(lines, [])
   injectConflict(0)
   conflicts.suppressReports((mac) => mac === EXTERNAL_MAC)
-  assert.deepEqual(conflicts.listNotes(), [])
+  assert.deepEqual(conflicts.refreshNotes(), [])
 })

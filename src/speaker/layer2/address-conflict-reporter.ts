@@ -78,7 +78,7 @@ export class AddressConflictReporter implements AddressConflictStats {
     this.#recordEvent = listener
   }
 
-  /** Sets the listener that is called when `listNotes` has a new note. */
+  /** Sets the listener that is called when `refreshNotes` has a new note. */
   onNote(listener: () => void): void {
     this.#onNote = listener
   }
@@ -151,7 +151,7 @@ export class AddressConflictReporter implements AddressConflictStats {
   }
 
   /** Returns the last noted claim. The note is discarded once its sender is identified or the migration has ended. */
-  listNotes(): readonly Finding[] {
+  refreshNotes(): readonly Finding[] {
     this.#discardObsoleteNote()
     return this.#note ? [createFinding('unidentifiedResponder', this.#note.message)] : []
   }

@@ -71,10 +71,12 @@ test('PossiblyPartitionedMemberTracker keeps only the latest lost memberlist mem
   const lost = new PossiblyPartitionedMemberTracker()
   updateMember(lost, { ...buildMember(1, 'dead'), sinceMs: 5 })
   updateMember(lost, { ...buildMember(2, 'dead'), address: '10.0.0.1', sinceMs: 4 })
+  lost.forgetReplaced(new Map())
   assert.deepEqual(
     lost.listMeshPeers('node0', new Map()).map(({ name }) => name),
     ['node1'],
   )
+  lost.forgetReplaced(new Map([['node3', { address: '10.0.0.1' }]]))
   assert.deepEqual(lost.listMeshPeers('node0', new Map([['node3', { address: '10.0.0.1' }]])), [])
   assert.equal(lost.get('node1'), undefined)
 })

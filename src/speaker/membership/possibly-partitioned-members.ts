@@ -18,6 +18,9 @@ type LostMember = SocketAddress & Readonly<{ meshPeer: MeshPeer; sinceMs: number
 /** Maximum number of lost members to track: half of a 2,000-member cluster. Any more must be forged. */
 const MAX_LOST_MEMBERS = 1024
 
+/** The live members, by name. */
+type LiveMembers = ReadonlyMap<string, Readonly<{ address: string }>>
+
 /** Remembers dead members, so that BFD sessions to them can detect when a partition heals. */
 export class PossiblyPartitionedMemberTracker {
   readonly #members = new Map<string, LostMember>()
@@ -42,12 +45,11 @@ export class PossiblyPartitionedMemberTracker {
   }
 
   /**
-   * Returns the lost members with which `self` should keep a BFD session in addition to the live ones. Of several
-   * members at one address, only the most recent is kept and the others are forgotten, because a crashed machine is
-   * often replaced under another name.
+   * Forgets each lost member whose address now belongs to a live member, or to a member that was lost later. A crashed
+   * machine is often replaced under another name.
    */
-  listMeshPeers(self: string, live: ReadonlyMap<string, Readonly<{ address: string }>>): MeshPeer[] {
-    if (this.#members.size === 0) return []
+  forgetReplaced(live: LiveMembers): void {
+    if (this.#members.size === 0) return
 
     const usedAddresses = new Set(Array.from(live.values(), ({ address }) => address))
     const newestFirst = [...this.#members].toSorted(([, a], [, b]) => b.sinceMs - a.sinceMs)
@@ -55,6 +57,11 @@ export class PossiblyPartitionedMemberTracker {
       if (usedAddresses.has(address)) this.#members.delete(name)
       usedAddresses.add(address)
     }
+  }
+
+  /** Returns the lost members with which `self` should keep a BFD session in addition to the live ones. */
+  listMeshPeers(self: string, live: LiveMembers): MeshPeer[] {
+    if (this.#members.size === 0) return []
 
     const names = selectBfdMeshPeers(self, [...live.keys(), ...this.#members.keys()])
     return names.flatMap((name) => this.#members.get(name)?.meshPeer ?? [])

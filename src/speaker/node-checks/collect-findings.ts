@@ -42,7 +42,7 @@ export function collectNodeFindings(
     portConflicts: [...listenerConflicts, ...(membership?.portConflicts ?? [])],
   })
 
-  return [...findings, ...parts.conflicts.listNotes(), ...extensions.nodeChecks.flatMap((check) => check())]
+  return [...findings, ...parts.conflicts.refreshNotes(), ...extensions.nodeChecks.flatMap((check) => check())]
 }
 
 function buildMemberlistInput({

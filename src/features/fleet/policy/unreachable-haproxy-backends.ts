@@ -56,7 +56,7 @@ export class UnreachableHaproxyBackendTracker {
    * Returns why the balancer exposed by this GlobalService should receive no clients, or '' if it is healthy or the
    * GlobalService does not expose a balancer. Also registers the balancer, so that `update` returns it from now on.
    */
-  checkBalancer(key: string, { metadata }: KubeObject): string {
+  registerAndCheckBalancer(key: string, { metadata }: KubeObject): string {
     const services = metadata.annotations[BACKEND_GLOBAL_SERVICES_ANNOTATION]?.split(',')
     if (services) this.#balancers.add(key)
 
