@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Parses a ConfigurationState, and ties the writers and readers of its status to the type that is generated from its CRD. */
+/**
+ * Parses a ConfigurationState. The types in this file make the code that writes or reads its status follow the type
+ * that is generated from the CRD.
+ */
 import type { V1ObjectMeta } from '@kubernetes/client-node'
 import * as v from 'valibot'
 import { type Json } from '../lib/kube-json.ts'
@@ -42,11 +45,11 @@ const NO_CONDITION: Condition = { type: '', status: '', message: '', lastTransit
 /** A ConfigurationState as the diagnostics read it. A compromised speaker may have written its status. */
 export type ConfigurationState = Readonly<{
   metadata: Json<V1ObjectMeta>
-  /** The node whose speaker has written it, or '' if it is not a speaker's. */
+  /** The node whose speaker has written this object, or '' if no speaker has. */
   node: string
   isInvalid: boolean
   conditions: readonly Condition[]
-  /** The unvalidated fields. The reader of each one has its schema and bounds. */
+  /** The unvalidated status fields. The code that reads a field validates it and bounds its size. */
   status: Readonly<Partial<Record<keyof ConfigurationStateStatus, unknown>>>
 }>
 
@@ -56,6 +59,7 @@ export function parseConfigurationState(
 ): ConfigurationState {
   const { metadata = {} } = object
   const status: ConfigurationState['status'] = asRecord(object.status)
+
   return {
     metadata,
     node: /^speaker-(.+)/.exec(metadata.name ?? '')?.[1] ?? '',

@@ -61,6 +61,7 @@ export function joinClauses(clauses: readonly string[], separator: string): stri
 export function formatDidYouMeanHint(name: string, names: readonly string[], what: string): string {
   const closest = findClosestMatch(name, names.slice(0, MAX_SUGGESTION_CANDIDATES))
   if (closest !== undefined) return `Did you mean ${closest}?`
+
   return names.length === 0
     ? `No ${what} exist yet. Create one.`
     : `Use one of the available ${what}: ${formatList(names)}.`

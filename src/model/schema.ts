@@ -10,13 +10,17 @@ import { formatIp, parseIp } from '../net/ip.ts'
 
 export type Schema<T> = v.GenericSchema<unknown, T>
 
-/** Returns a schema whose output is the result of `parse`, which gets null for a missing field and rejects with undefined. */
+/**
+ * Returns a schema whose output is the result of `parse`. For a missing field, `parse` is called with null. It returns
+ * undefined to reject a value.
+ */
 export function parsedBy<T>(parse: (value: unknown) => T | undefined) {
   return v.pipe(
     v.optional(v.unknown(), null),
     v.rawTransform<unknown, T>(({ dataset, addIssue, NEVER }) => {
       const parsed = parse(dataset.value)
       if (parsed !== undefined) return parsed
+
       addIssue()
       return NEVER
     }),
@@ -39,6 +43,7 @@ export function boundedList<T>(item: Schema<T>, maxItems: number, compare?: (a: 
   return parsedBy((value): readonly T[] => {
     const items = (Array.isArray(value) ? value : []).slice(0, maxItems).map((one) => parseOrNull(item, one))
     const valid = items.filter((one) => one !== null)
+
     return compare ? valid.toSorted(compare) : valid
   })
 }
@@ -48,7 +53,7 @@ export function boundedText(maxLength?: number) {
   return parsedBy((value) => (typeof value === 'string' ? sanitizeStatusMessage(value.slice(0, maxLength)) : ''))
 }
 
-/** False unless it is true. */
+/** A boolean. Any value other than `true` is false. */
 export const Flag = parsedBy((value) => value === true)
 
 /** The name of an object, or `namespace/name`. */
@@ -65,7 +70,10 @@ export function lenientObject<const Entries extends v.ObjectEntries>(entries: En
   return v.pipe(v.optional(v.unknown(), null), v.transform<unknown, unknown>(asRecord), v.object(entries))
 }
 
-/** A string that is neither truncated nor sanitized, for a caller that does so or only compares it. Anything else is ''. */
+/**
+ * A string that is neither truncated nor sanitized. The caller must do that itself, unless it only compares the string.
+ * Anything else is ''.
+ */
 export const RawText = parsedBy((value) => (typeof value === 'string' ? value : ''))
 
 /**
@@ -101,7 +109,7 @@ export function listOf<T>(item: Schema<T>) {
   return boundedList(item, Number.POSITIVE_INFINITY)
 }
 
-/** The strings of a list, under the conditions of `listOf`. */
+/** The strings of a list that is already bounded, or whose author is trusted. */
 export const Strings = listOf(v.string())
 
 /** An object whose fields are not checked yet. Anything else is empty. */
@@ -110,5 +118,5 @@ export const RawObject = parsedBy(asRecord)
 /** A field that may be missing and is passed on or compared as it is. */
 export const RawValue = v.optional(v.unknown())
 
-/** A number, also in a string. A missing value is NaN. */
+/** A number, or a string that contains one. A missing value is NaN. */
 export const Numeric = parsedBy((value) => (typeof value === 'object' ? Number.NaN : Number(value)))

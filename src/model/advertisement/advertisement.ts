@@ -74,6 +74,7 @@ function groupByPool<A>(
   identity: (advertisement: A) => string,
 ): ByPool<A> {
   const pools = new Map<string, Map<string, A>>()
+
   for (const { advertisement, pools: chosen } of attachments) {
     const key = identity(advertisement)
     for (const { name } of chosen) {
@@ -82,6 +83,7 @@ function groupByPool<A>(
       pools.set(name, attached)
     }
   }
+
   return new Map([...pools].map(([name, attached]) => [name, [...attached.values()]]))
 }
 

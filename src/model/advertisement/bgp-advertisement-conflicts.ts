@@ -26,8 +26,10 @@ export function reportAdvertisementPeerConflicts(
 ): void {
   for (const { advertisement, pools } of attachments) {
     const reporter = context.report.forName('BGPAdvertisement', advertisement.name)
+
     const named = context.peers.filter(({ name }) => advertisement.peers.size === 0 || advertisement.peers.has(name))
     const peersOnNodes = named.filter((peer) => haveCommonNode(peer, advertisement, context.nodes))
+
     checkPrepend(advertisement, { peers: peersOnNodes, nodes: context.nodes }, reporter)
     checkLocalPref(advertisement, peersOnNodes, reporter)
     // Like MetalLB, this check ignores whether the peer and the advertisement share a node.
@@ -49,6 +51,7 @@ function checkPrepend(
   const asn = asPrepend?.asn
   const loopingPeers = peers.filter((peer) => !isIbgpPeer(peer) && peer.remoteAs === asn)
   if (!asn || loopingPeers.length === 0) return
+
   const names = formatList(loopingPeers.map(({ name }) => name))
   const message =
     `asPrepend.asn ${asn} is the AS number of BGPPeer ${names}. A router treats a route with its own AS number as a loop, and drops the route. ` +
@@ -66,6 +69,7 @@ function checkPrepend(
  */
 function checkLocalPref({ localPref }: BgpAdvertisement, peers: readonly Peer[], reporter: ProblemReporter): void {
   if (localPref === null || peers.length === 0 || peers.some(isIbgpPeer)) return
+
   const names = formatList(peers.map(({ name }) => name))
   const message =
     `localPref ${localPref} has no effect. It is sent only to iBGP peers, and all selected peers use eBGP (BGPPeer ${names}). ` +
@@ -76,6 +80,7 @@ function checkLocalPref({ localPref }: BgpAdvertisement, peers: readonly Peer[],
 function checkEcho(pools: readonly Pool[], peers: readonly Peer[], reporter: ProblemReporter): void {
   const pool = pools.find(({ blocks }) => blocks.some(({ range }) => range.family === 'ipv6'))
   if (!pool || peers.length === 0) return
+
   const names = formatList(peers.map(({ name, bfdProfile }) => `${name} (BFDProfile ${bfdProfile})`))
   const message =
     `Pool ${pool.name} has IPv6 addresses, but BFD echo mode works only with IPv4. Echo mode is on for BGPPeer ${names}. ` +
@@ -116,16 +121,19 @@ export function reportOversizedAggregates(
 }
 
 /**
- * Returns the pool without the blocks that lie inside a sufficiently wide block of a pool that it overlaps through
- * metallb.io/replaces. A part that is split off a /24 may stay in the route for that /24.
+ * Returns the pool without the blocks that another pool covers. A block is covered if it lies inside a block that is
+ * wide enough for a prefix of `length` bits, and the two pools overlap through metallb.io/replaces. Thus, addresses
+ * that are split off a /24 may stay in the route for that /24.
  */
 function removeCoveredBlocks(pool: Pool, pools: readonly Pool[], length: number): Pool {
   const { overlapsWith, blocks } = pool
   if (!overlapsWith) return pool
+
   const overlappingBlocks = pools.flatMap((other) => (overlapsWith.includes(other.name) ? other.blocks : []))
   const wide = overlappingBlocks.map(({ range }) => range).filter((range) => findWidestPrefixLength(range) <= length)
   const isCovered = ({ family, first, last }: IpRange) =>
     wide.some((range) => range.family === family && range.first <= first && last <= range.last)
+
   return { ...pool, blocks: blocks.filter(({ range }) => !isCovered(range)) }
 }
 
@@ -138,6 +146,7 @@ function checkAggregationLength(length: number, family: IpFamily, pool: Pool): s
     .filter(({ range }) => range.family === family)
     .map(({ text, range }) => ({ text, bits: findWidestPrefixLength(range) }))
     .reduce<{ text: string; bits: number } | null>((worst, at) => (worst && worst.bits >= at.bits ? worst : at), null)
+
   if (!narrowest || length >= narrowest.bits) return null
   const { text, bits } = narrowest
   return (

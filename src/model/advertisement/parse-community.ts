@@ -15,6 +15,7 @@ const MAX_32 = 0xffff_ffff
 export function parseCommunityAliases(objects: readonly KubeObject[], report: ProblemCollector): CommunityAliases {
   const aliases = new Map<string, BgpCommunity | null>()
   const definedAt = new Map<string, string>()
+
   for (const { kind, metadata, spec } of objects) {
     const reporter = report.forName(kind, metadata.name)
     for (const [index, { name = '', value = '' }] of ((spec ?? {}) as CommunitySpec).communities?.entries() ?? []) {
@@ -27,16 +28,19 @@ export function parseCommunityAliases(objects: readonly KubeObject[], report: Pr
           `The community ${quoteUserString(name)} has the invalid value ${quoteUserString(value)}. ${BGP_COMMUNITY_ERROR_HINTS[community]}`,
         )
       }
+
       const first = definedAt.get(name)
       if (first !== undefined) {
         const message = `The community ${quoteUserString(name)} is defined here and by ${first}. Remove one of the two.`
         reporter.error('duplicateCommunity', `${field}.name`, message)
         continue
       }
+
       definedAt.set(name, `Community ${metadata.name} (${field})`)
       aliases.set(name, typeof community === 'string' ? null : community)
     }
   }
+
   return aliases
 }
 
@@ -71,6 +75,7 @@ function parseCommunity(text: string): BgpCommunity | 'format' | 'value' {
     if (high === undefined || low === undefined) return 'value'
     return { type: 'standard', value: high * (MAX_16 + 1) + low, text: `${high}:${low}` }
   }
+
   if (fields.length !== 4) return 'format'
   const [global, local1, local2] = fields.slice(1).map((field) => parseNumber(field, MAX_32))
   if (fields[0] !== 'large' || global === undefined || local1 === undefined || local2 === undefined) return 'value'

@@ -23,10 +23,12 @@ export function parseL2Advertisement(
 ): AdvertisementWithPools<L2Advertisement> {
   const spec = (object.spec ?? {}) as L2AdvertisementSpec
   const selection = resolveNodeSelection(parseLabelSelectors(spec.nodeSelectors, 'spec.nodeSelectors', reporter), nodes)
+
   const preferences = (spec.preferredNodeSelectors ?? []).map(({ weight, preference }, index) => {
     const field = `spec.preferredNodeSelectors[${index}].preference`
     return { weight, selector: parseLabelSelector(preference, field, reporter) }
   })
+
   const advertisement = {
     name: object.metadata.name,
     ...selection,
@@ -45,6 +47,7 @@ function scoreNodes(
 ): ReadonlyMap<string, number> {
   const scores = new Map<string, number>()
   if (preferences.length === 0) return scores
+
   for (const name of eligible) {
     const labels = nodes.get(name)?.labels ?? {}
     const sum = preferences.reduce(
@@ -53,5 +56,6 @@ function scoreNodes(
     )
     if (sum > 0) scores.set(name, sum)
   }
+
   return scores
 }

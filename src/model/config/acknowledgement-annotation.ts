@@ -16,7 +16,10 @@ export function listAcknowledgedCodes({
   return value?.slice(0, MAX_VALUE_LENGTH).match(/[^\s,]+/g) ?? []
 }
 
-/** Reports whether a pool declares that another program advertises it. No other acknowledgement affects the daemons. */
+/**
+ * Reports whether a pool declares that another program advertises the pool. This is the only acknowledgement that
+ * affects the daemons.
+ */
 export function acknowledgesUnadvertisedPool(annotations: Annotations): boolean {
   return listAcknowledgedCodes({ metadata: { annotations } }).includes('unadvertisedPool')
 }

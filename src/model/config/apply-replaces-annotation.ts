@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Applies the metallb.io/replaces annotation (replaces-annotation.ts): addresses or BGP sessions that two objects have in common
- * go to the replacing object.
+ * Applies the metallb.io/replaces annotation (replaces-annotation.ts): addresses or BGP sessions that two objects have
+ * in common go to the replacing object.
  */
 import { doRangesOverlap, formatRange, subtractRanges } from '../../net/prefix.ts'
 import type { Node } from '../node/node.ts'
@@ -23,8 +23,10 @@ export function applyPoolReplacements(
     const rest = subtractPools(older.blocks, [newer])
     return rest.length !== older.blocks.length || rest.some(({ entry }) => entry !== undefined)
   })
+
   const full = addReplacementOverlaps(pools, pairs)
   const byOlder = Map.groupBy(pairs, ({ older }) => older.name)
+
   const inUse = full.map((pool) => {
     const replacing = byOlder.get(pool.name)?.map(({ newer }) => newer)
     return replacing ? { ...pool, blocks: subtractPools(pool.blocks, replacing) } : pool
@@ -36,6 +38,7 @@ export function applyPoolReplacements(
 function subtractPools(blocks: readonly AddressBlock[], pools: readonly Pool[]): readonly AddressBlock[] {
   const ranges = pools.flatMap((pool) => pool.blocks.map(({ range }) => range))
   const replaced = ranges.toSorted((a, b) => (a.first < b.first ? -1 : 1))
+
   return blocks.flatMap((block) => {
     const inside = replaced.filter((range) => doRangesOverlap(range, block.range))
     if (inside.length === 0) return block
@@ -52,6 +55,7 @@ export function applyPeerReplacements(
   const pairs = replacements.listPairs(peers).filter(({ newer, older }) => {
     return describePeerEndpoint(newer) === describePeerEndpoint(older) && haveCommonNode(newer, older, nodes)
   })
+
   const byOlder = Map.groupBy(pairs, ({ older }) => older.name)
   return addReplacementOverlaps(peers, pairs).map((peer) => {
     const replaced = byOlder.get(peer.name)?.flatMap(({ newer }) => [...newer.nodes])

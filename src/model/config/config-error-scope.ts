@@ -51,6 +51,7 @@ export function findInvalidObjects(
 ): readonly KubeObject[] {
   const errors = problems.filter(({ severity }) => severity === 'error')
   if (errors.length === 0) return []
+
   const names = new Set(errors.map(({ object }) => getObjectRefKey(object)))
   return objects.filter((object) => names.has(getObjectKey(object)))
 }
@@ -66,5 +67,6 @@ export function getNodesMatchingObjectSelectors(
   const problems = new ProblemCollector(object.metadata.namespace)
   const { nodeSelectors }: Partial<BGPPeerSpec> = object.spec ?? {}
   const selectors = parseLabelSelectors(nodeSelectors, 'spec.nodeSelectors', problems.forObject(toObjectRef(object)))
+
   return problems.list().length === 0 ? selectNodes(selectors, nodes) : new Set(nodes.keys())
 }
