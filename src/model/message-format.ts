@@ -40,9 +40,10 @@ export function getNames(items: Iterable<Readonly<{ name: string }>>): readonly 
 
 /** Formats names as an English list of at most three: `a`, `a and b`, `a, b and c`, or `a, b, c and 4 more`. */
 export function formatList(names: readonly string[]): string {
-  const first = names.slice(0, MAX_LIST_ITEMS).map(truncateName)
-  if (names.length > MAX_LIST_ITEMS) return `${first.join(', ')} and ${names.length - MAX_LIST_ITEMS} more`
-  return first.length < 2 ? first.join('') : `${first.slice(0, -1).join(', ')} and ${first.at(-1)}`
+  const shown = names.slice(0, MAX_LIST_ITEMS).map(truncateName)
+  if (names.length > MAX_LIST_ITEMS) return `${shown.join(', ')} and ${names.length - MAX_LIST_ITEMS} more`
+  if (shown.length < 2) return shown.join('')
+  return `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`
 }
 
 /**
@@ -50,8 +51,10 @@ export function formatList(names: readonly string[]): string {
  * `a; b; c; 4 more`.
  */
 export function joinClauses(clauses: readonly string[], separator: string): string {
-  const rest = clauses.length - MAX_LIST_ITEMS
-  return [...clauses.slice(0, MAX_LIST_ITEMS), ...(rest > 0 ? [`${rest} more`] : [])].join(separator)
+  const shown = clauses.slice(0, MAX_LIST_ITEMS)
+  const omittedCount = clauses.length - MAX_LIST_ITEMS
+  if (omittedCount > 0) shown.push(`${omittedCount} more`)
+  return shown.join(separator)
 }
 
 /**

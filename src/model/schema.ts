@@ -41,9 +41,8 @@ export function orElse<T, const Fallback>(schema: Schema<T>, fallback: Fallback)
 /** Returns a schema that reads the first `maxItems` items of a list and drops the invalid ones. Anything else is empty. */
 export function boundedList<T>(item: Schema<T>, maxItems: number, compare?: (a: NoInfer<T>, b: NoInfer<T>) => number) {
   return parsedBy((value): readonly T[] => {
-    const items = (Array.isArray(value) ? value : []).slice(0, maxItems).map((one) => parseOrNull(item, one))
-    const valid = items.filter((one) => one !== null)
-
+    const rawItems = Array.isArray(value) ? value.slice(0, maxItems) : []
+    const valid = rawItems.map((rawItem) => parseOrNull(item, rawItem)).filter((parsed) => parsed !== null)
     return compare ? valid.toSorted(compare) : valid
   })
 }

@@ -73,18 +73,17 @@ function groupByPool<A>(
   attachments: readonly AdvertisementWithPools<A>[],
   identity: (advertisement: A) => string,
 ): ByPool<A> {
-  const pools = new Map<string, Map<string, A>>()
-
-  for (const { advertisement, pools: chosen } of attachments) {
+  const byPoolAndKey = new Map<string, Map<string, A>>()
+  for (const { advertisement, pools } of attachments) {
     const key = identity(advertisement)
-    for (const { name } of chosen) {
-      const attached = pools.get(name) ?? new Map<string, A>()
+    for (const { name } of pools) {
+      const attached = byPoolAndKey.get(name) ?? new Map<string, A>()
       if (!attached.has(key)) attached.set(key, advertisement)
-      pools.set(name, attached)
+      byPoolAndKey.set(name, attached)
     }
   }
 
-  return new Map([...pools].map(([name, attached]) => [name, [...attached.values()]]))
+  return new Map([...byPoolAndKey].map(([name, attached]) => [name, [...attached.values()]]))
 }
 
 /**
@@ -92,6 +91,8 @@ function groupByPool<A>(
  * object name.
  */
 function getEquivalenceKey({ nodes, unresolvedSelectors, interfaces, serviceSelectors }: L2Advertisement): string {
-  const selectors = serviceSelectors.map((selector) => JSON.stringify(selector)).toSorted()
-  return JSON.stringify([unresolvedSelectors ?? [...nodes].toSorted(), [...new Set(interfaces)].toSorted(), selectors])
+  const nodesKey = unresolvedSelectors ?? [...nodes].toSorted()
+  const interfacesKey = [...new Set(interfaces)].toSorted()
+  const servicesKey = serviceSelectors.map((selector) => JSON.stringify(selector)).toSorted()
+  return JSON.stringify([nodesKey, interfacesKey, servicesKey])
 }

@@ -27,17 +27,17 @@ export function reportAdvertisementPeerConflicts(
   for (const { advertisement, pools } of attachments) {
     const reporter = context.report.forName('BGPAdvertisement', advertisement.name)
 
-    const named = context.peers.filter(({ name }) => advertisement.peers.size === 0 || advertisement.peers.has(name))
-    const peersOnNodes = named.filter((peer) => haveCommonNode(peer, advertisement, context.nodes))
+    const selectedPeers = context.peers.filter(
+      ({ name }) => advertisement.peers.size === 0 || advertisement.peers.has(name),
+    )
 
+    const peersOnNodes = selectedPeers.filter((peer) => haveCommonNode(peer, advertisement, context.nodes))
     checkPrepend(advertisement, { peers: peersOnNodes, nodes: context.nodes }, reporter)
     checkLocalPref(advertisement, peersOnNodes, reporter)
+
     // Like MetalLB, this check ignores whether the peer and the advertisement share a node.
-    checkEcho(
-      pools,
-      named.filter(({ bfd }) => bfd?.echoMode),
-      reporter,
-    )
+    const echoPeers = selectedPeers.filter(({ bfd }) => bfd?.echoMode)
+    checkEcho(pools, echoPeers, reporter)
   }
 }
 
@@ -56,11 +56,8 @@ function checkPrepend(
   const message =
     `asPrepend.asn ${asn} is the AS number of BGPPeer ${names}. A router treats a route with its own AS number as a loop, and drops the route. ` +
     'Prepend the local AS number, or leave that peer out of spec.peers.'
-  selectConflictReporter(reporter, { object, others: loopingPeers, nodes })(
-    'prependsPeerAsn',
-    'spec.asPrepend.asn',
-    message,
-  )
+  const reportConflict = selectConflictReporter(reporter, { object, others: loopingPeers, nodes })
+  reportConflict('prependsPeerAsn', 'spec.asPrepend.asn', message)
 }
 
 /**
@@ -105,16 +102,15 @@ export function reportOversizedAggregates(
   for (const { advertisement, pools } of attachments) {
     const reporter = report.forName('BGPAdvertisement', advertisement.name)
     for (const family of ['ipv4', 'ipv6'] as const) {
-      const errors = pools.flatMap(
-        (pool) =>
-          checkAggregationLength(
-            advertisement[AGGREGATION_FIELDS[family]],
-            family,
-            removeCoveredBlocks(pool, pools, advertisement[AGGREGATION_FIELDS[family]]),
-          ) ?? [],
-      )
+      const field = AGGREGATION_FIELDS[family]
+      const length = advertisement[field]
+      const errors = pools.flatMap((pool) => {
+        const uncovered = removeCoveredBlocks(pool, pools, length)
+        return checkAggregationLength(length, family, uncovered) ?? []
+      })
+
       for (const error of errors.slice(0, MAX_REPORTED_POOLS)) {
-        reporter.error('aggregationExceedsPool', `spec.${AGGREGATION_FIELDS[family]}`, error)
+        reporter.error('aggregationExceedsPool', `spec.${field}`, error)
       }
     }
   }
@@ -142,12 +138,14 @@ function removeCoveredBlocks(pool: Pool, pools: readonly Pool[], length: number)
  * pool. Returns null otherwise.
  */
 function checkAggregationLength(length: number, family: IpFamily, pool: Pool): string | null {
-  const narrowest = pool.blocks
-    .filter(({ range }) => range.family === family)
-    .map(({ text, range }) => ({ text, bits: findWidestPrefixLength(range) }))
-    .reduce<{ text: string; bits: number } | null>((worst, at) => (worst && worst.bits >= at.bits ? worst : at), null)
-
+  let narrowest: { text: string; bits: number } | null = null
+  for (const { text, range } of pool.blocks) {
+    if (range.family !== family) continue
+    const bits = findWidestPrefixLength(range)
+    if (!narrowest || bits > narrowest.bits) narrowest = { text, bits }
+  }
   if (!narrowest || length >= narrowest.bits) return null
+
   const { text, bits } = narrowest
   return (
     `${AGGREGATION_FIELDS[family]} ${length} would announce addresses outside pool ${pool.name}. The largest prefix in the pool's entry ${quoteUserString(text)} is a /${bits}. ` +

@@ -18,7 +18,9 @@ export function parseCommunityAliases(objects: readonly KubeObject[], report: Pr
 
   for (const { kind, metadata, spec } of objects) {
     const reporter = report.forName(kind, metadata.name)
-    for (const [index, { name = '', value = '' }] of ((spec ?? {}) as CommunitySpec).communities?.entries() ?? []) {
+    const entries = ((spec ?? {}) as CommunitySpec).communities ?? []
+
+    for (const [index, { name = '', value = '' }] of entries.entries()) {
       const field = `spec.communities[${index}]`
       const community = parseCommunity(value)
       if (typeof community === 'string') {
@@ -77,12 +79,15 @@ function parseCommunity(text: string): BgpCommunity | 'format' | 'value' {
   }
 
   if (fields.length !== 4) return 'format'
+  if (fields[0] !== 'large') return 'value'
+
   const [global, local1, local2] = fields.slice(1).map((field) => parseNumber(field, MAX_32))
-  if (fields[0] !== 'large' || global === undefined || local1 === undefined || local2 === undefined) return 'value'
+  if (global === undefined || local1 === undefined || local2 === undefined) return 'value'
   return { type: 'large', global, local1, local2, text: `${global}:${local1}:${local2}` }
 }
 
 function parseNumber(text: string, max: number): number | undefined {
-  const value = /^\d+$/.test(text) ? Number(text) : Number.NaN
+  if (!/^\d+$/.test(text)) return undefined
+  const value = Number(text)
   return value <= max ? value : undefined
 }

@@ -50,10 +50,8 @@ function scoreNodes(
 
   for (const name of eligible) {
     const labels = nodes.get(name)?.labels ?? {}
-    const sum = preferences.reduce(
-      (total, { weight, selector }) => total + (matchesSelector(selector, labels) ? weight : 0),
-      0,
-    )
+    const matching = preferences.filter(({ selector }) => matchesSelector(selector, labels))
+    const sum = matching.reduce((total, { weight }) => total + weight, 0)
     if (sum > 0) scores.set(name, sum)
   }
 

@@ -20,8 +20,10 @@ export function applyPoolReplacements(
   replacements: ReplacementGraph,
 ): Readonly<{ full: readonly Pool[]; inUse: readonly Pool[] }> {
   const pairs = replacements.listPairs(pools).filter(({ newer, older }) => {
-    const rest = subtractPools(older.blocks, [newer])
-    return rest.length !== older.blocks.length || rest.some(({ entry }) => entry !== undefined)
+    const remaining = subtractPools(older.blocks, [newer])
+    // Only a block that has been cut has an `entry`.
+    const hasCutBlock = remaining.some(({ entry }) => entry !== undefined)
+    return remaining.length !== older.blocks.length || hasCutBlock
   })
 
   const full = addReplacementOverlaps(pools, pairs)

@@ -13,8 +13,9 @@ export function reportDuplicateListEntries(
   const firstIndexes = new Map<string, number>()
   for (const [index, key] of keys.entries()) {
     const first = firstIndexes.get(key)
-    if (first === undefined) firstIndexes.set(key, index)
-    else {
+    if (first === undefined) {
+      firstIndexes.set(key, index)
+    } else {
       const message = `This ${options.what} is the same as ${field}[${first}]. Remove one of the two.`
       options.reporter.error('duplicateEntry', `${field}[${index}]`, message)
     }
