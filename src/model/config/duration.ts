@@ -13,9 +13,9 @@ const MS_PER_UNIT: Readonly<Record<string, number>> = {
 /** Maximum duration in milliseconds: the limit of an int64 of nanoseconds, about 292 years. */
 const MAX_DURATION_MS = 2 ** 63 / 1e6
 /**
- * Matches one number with its unit. Digits can be split in only one way, because backtracking over a long run of them
- * would take minutes. The micro signs are escaped, because a single character beyond Latin-1 makes V8 store the whole
- * bundle with two bytes per character.
+ * Matches one number with its unit. The pattern can split a run of digits in only one way. Otherwise, backtracking over
+ * a long run would take minutes. The micro signs are escaped, because a single character beyond Latin-1 makes V8 store
+ * the whole bundle with two bytes per character.
  */
 const TERM = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/y
 

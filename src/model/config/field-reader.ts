@@ -20,6 +20,7 @@ export class FieldReader<Section> {
     this.#fields = isRecord(value) ? value : {}
     this.#path = path
     this.#errors = errors
+
     if (!isRecord(value) && value !== undefined && value !== null) errors.add(path, 'an object', value)
   }
 
@@ -52,6 +53,7 @@ export class FieldReader<Section> {
   ): number | undefined {
     const value = this.#get(key)
     if (value === undefined) return undefined
+
     const valid = typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max
     return valid ? value : this.#reportField(key, `${what} from ${min} to ${max}`, value)
   }
@@ -76,6 +78,7 @@ export class FieldReader<Section> {
     const value = this.#get(key)
     if (value === undefined) return {}
     if (isLabels(value)) return value
+
     this.#reportField(key, 'a map of strings', value)
     return {}
   }

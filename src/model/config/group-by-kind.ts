@@ -40,10 +40,12 @@ export function groupObjectsByKind(
       reportWrongNamespace(object, namespace, report)
       continue
     }
+
     const byName = kinds.get(kind)
     if (byName) byName.set(metadata.name, object)
     else kinds.set(kind, new Map([[metadata.name, object]]))
   }
+
   const sorted = new Map([...kinds].map(([kind, byName]) => [kind, [...byName.values()].toSorted(compareByName)]))
   return {
     list: (kind) => sorted.get(kind) ?? [],

@@ -44,8 +44,8 @@ import { ProblemCollector, type ProblemReporter } from './problem-collector.ts'
 import { type AdmissionContext, ReplacementGraph } from './replaces-annotation.ts'
 
 /**
- * A configuration as far as it could be parsed, with its problems. merge-last-good.ts decides what takes effect if it has
- * errors.
+ * A configuration as far as it could be parsed, with its problems. If the configuration has errors, merge-last-good.ts
+ * decides what takes effect.
  */
 export type LoadedConfig = Readonly<{
   /** The parsed configuration. Objects with errors are omitted, or included as far as they could be parsed. */
@@ -79,26 +79,31 @@ export function loadConfig(
   rejectBgpExtras(index, report)
   const nodes = new Map(index.list('Node').map((object) => [object.metadata.name, parseNode(object)]))
   reportExcludeLabels(nodes, report)
+
   const namespaces = new Map(
     index
       .list('Namespace')
       .map(({ metadata }) => [metadata.name, findTruncatedField(metadata, 'metadata.labels') ? null : metadata.labels]),
   )
   const profiles = new Map(index.list('BFDProfile').map((object) => [object.metadata.name, parseBfdProfile(object)]))
+
   const parsedPools = parseAll('IPAddressPool', (object, reporter) => parsePool(object, namespaces, reporter))
   const poolReplacements = new ReplacementGraph(index.list('IPAddressPool'), report, admission)
   const { full: pools, inUse } = applyPoolReplacements(
     parsedPools.map(({ pool }) => pool),
     poolReplacements,
   )
+
   const findSecret = (name: string) => index.get('Secret', name)
-  // The webhook lists the Nodes only after an error, so without them it needs every possible conflict as one.
+  // The webhook lists the Nodes only after it has found an error. Without the Nodes, every possible conflict must
+  // therefore count as an error.
   const widen = <T extends NodeSelection>(object: T): T => (admission ? assumeAllNodes(object) : object)
   const parsedPeers = parseAll('BGPPeer', (object, reporter) => {
     return parseBgpPeer(object, { nodes, profiles, findSecret, listens }, reporter)
   }).flatMap((peer) => (peer ? widen(peer) : []))
   const peerReplacements = new ReplacementGraph(index.list('BGPPeer'), report, admission)
   const peers = applyPeerReplacements(parsedPeers, peerReplacements, nodes)
+
   const aliases = parseCommunityAliases(index.list('Community'), report)
   const peerNames = new Set(index.list('BGPPeer').map(({ metadata }) => metadata.name))
   const l2 = parseAll('L2Advertisement', (object, reporter) => parseL2Advertisement(object, { pools, nodes }, reporter))
@@ -129,6 +134,7 @@ export function loadConfig(
 function reportExcludeLabels(nodes: ReadonlyMap<string, Node>, report: ProblemCollector): void {
   const [name] = [...nodes.keys()].toSorted()
   if (name === undefined || !nodes.values().every((node) => isNodeExcluded(node))) return
+
   const reporter = report.forObject({ kind: 'Node', namespace: '', name })
   const field = 'metadata.labels["node.kubernetes.io/exclude-from-external-load-balancers"]'
   const message =
@@ -143,6 +149,7 @@ function reportExcludeLabels(nodes: ReadonlyMap<string, Node>, report: ProblemCo
 function rejectBgpExtras(index: ObjectsByKind, report: ProblemCollector): void {
   const extras = getNestedField(index.get('ConfigMap', 'bgpextras')?.data, 'extras')
   if (extras === undefined || extras === null || extras === '') return
+
   const message =
     'This ConfigMap configures FRR, which the speakers do not use. Move the settings to BGPPeers, and delete the ConfigMap.'
   report.forName('ConfigMap', 'bgpextras').error('bgpExtrasUnsupported', 'data.extras', message)
@@ -170,10 +177,12 @@ function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementG
       if (found) found.push(earlier)
       else overlaps.set(later, [earlier])
     }
+
     furthest = [...furthest.filter(({ range }) => doRangesOverlap(range, entry.range)), entry]
       .toSorted((a, b) => (a.range.last < b.range.last ? 1 : -1))
       .slice(0, MAX_REPORTED_OVERLAPS + replacements.size)
   }
+
   for (const [later, earlier] of [...overlaps].toSorted(([a], [b]) => a.order - b.order)) {
     report
       .forName('IPAddressPool', later.pool)
@@ -202,6 +211,7 @@ function describeOverlap(later: Entry, earlier: readonly Entry[], replacements: 
     .map(({ text, pool }) =>
       pool === later.pool ? `${quoteUserString(text)} of the same pool` : `${quoteUserString(text)} of pool ${pool}`,
     )
+
   const pools = [later, ...earlier].map(({ pool }) => pool)
   const remediation = new Set(pools).size === 1 ? '' : ` ${replacements.formatRemediation(pools)}`
   return `${quoteUserString(later.text)} of pool ${later.pool} overlaps ${formatList(others)}. Change the ranges so that each address is listed only once.${remediation}`

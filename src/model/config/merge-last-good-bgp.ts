@@ -62,6 +62,7 @@ export function mergeLastGoodBgp(
   if (first.isValid) {
     return { config: first.config, staleParts: [], history: { partiallyValid: [], lastValid: current } }
   }
+
   const all: NodeNames = new Set(nodes.keys())
   const configs = [restrictToNodes(first.config, first.nodes)]
   const staleNodes = all.difference(first.nodes)
@@ -77,6 +78,7 @@ export function mergeLastGoodBgp(
     }
     if (unresolved.size < before.size && snapshot !== lastValid) needed.push(snapshot)
   }
+
   return {
     config: mergeConfigs(configs),
     staleParts: [
@@ -106,6 +108,7 @@ function evaluateSnapshot(
 ): SnapshotEvaluation {
   const { model, problems } = loadConfig([...clusterObjects, ...objects], options)
   const { peers, bgpByPool, nodes } = model
+
   const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
   const affected = new Set(invalidObjects.flatMap((object) => [...getNodesMatchingObjectSelectors(object, nodes)]))
   const others = new Set(nodes.keys()).difference(affected)
@@ -129,9 +132,11 @@ function filterByNodes<T extends Readonly<{ nodes: NodeNames }>>(all: readonly T
  */
 function mergeConfigs(configs: readonly BgpConfig[]): BgpConfig {
   const bgpByPool = new Map<string, readonly BgpAdvertisement[]>()
+
   for (const config of configs) {
     for (const [pool, ads] of config.bgpByPool) bgpByPool.set(pool, [...(bgpByPool.get(pool) ?? []), ...ads])
   }
+
   const peers = configs.flatMap((config) => config.peers).toSorted((a, b) => (a.name < b.name ? -1 : 1))
   return { peers, bgpByPool }
 }

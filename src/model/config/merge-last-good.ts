@@ -3,8 +3,8 @@
  * Builds the configuration in effect from the current objects and the last known good ones. An error affects only the
  * part of the configuration that its object belongs to.
  *
- * Pools and Layer 2 advertisements follow their current objects unless one of these has an error, in which case that
- * part stays at its last known good state. For BGP, each node decides separately (merge-last-good-bgp.ts).
+ * The pools, and likewise the Layer 2 advertisements, follow their current objects. If one of these objects has an
+ * error, its part stays at the last known good state. For BGP, each node decides separately (merge-last-good-bgp.ts).
  *
  * The last known good objects are stored rather than the model built from them, so that an advertisement for all pools
  * also applies to a new pool.
@@ -76,11 +76,13 @@ export function mergeWithLastGoodConfig(
 ): ConfigWithLastGoodFallback {
   const { model: current, problems } = loadConfig(objects, options)
   const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
+
   // An object of an unknown kind may have been intended for any part.
   const listInvalidInPart = (part: ConfigPart) =>
     invalidObjects.filter((object) => (getConfigPart(object) ?? part) === part)
   const selectObjects = (part: 'pools' | 'layer2') =>
     listInvalidInPart(part).length > 0 ? lastGood[part] : objects.filter((object) => getConfigPart(object) === part)
+
   const [pools, layer2] = [selectObjects('pools'), selectObjects('layer2')]
   const clusterObjects = [...objects.filter(({ kind }) => CLUSTER_KINDS.has(kind)), ...(pools ?? [])]
   const snapshot = {
@@ -88,6 +90,7 @@ export function mergeWithLastGoodConfig(
     unparsable: unparsable.filter((object) => (getConfigPart(object) ?? 'bgp') === 'bgp'),
     clusterObjects,
   }
+
   if (invalidObjects.length === 0) {
     return {
       model: current,
@@ -109,9 +112,11 @@ export function mergeWithLastGoodConfig(
       : mergeLastGoodBgp({ ...snapshot, objects: speakerObjects }, lastGood.bgp, context).history
 
   const bgp = mergeLastGoodBgp(snapshot, history, context)
+
   const staleParts = (['pools', 'layer2'] as const).flatMap((part): StaleConfigPart[] =>
     listInvalidInPart(part).length === 0 ? [] : [{ part, nodes: null, hasFallback: lastGood[part] !== null }],
   )
+
   const inUse = new Map(model.pools.map((pool) => [pool.name, pool]))
   const placeholders = unparsable
     .filter(({ kind }) => kind === 'IPAddressPool')
@@ -119,6 +124,7 @@ export function mergeWithLastGoodConfig(
   const pendingPools = [...current.pools, ...placeholders].filter(
     (pool) => !isDeepStrictEqual(pool, inUse.get(pool.name)),
   )
+
   return {
     model: pools && { ...model, ...bgp.config, pendingPools },
     problems,

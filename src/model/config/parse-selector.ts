@@ -21,24 +21,28 @@ export function parseLabelSelectors(
   const all = selectors ?? []
   reportDuplicateListEntries(all.map(getSelectorKey), field, { reporter, what: 'selector' })
   for (const [index, selector] of all.entries()) reportDuplicateExpressions(selector, `${field}[${index}]`, reporter)
+
   return all.map((selector, index) => parseLabelSelector(selector, `${field}[${index}]`, reporter))
 }
 
 /** Parses one label selector. Invalid requirements are reported and omitted. */
 export function parseLabelSelector(selector: LabelSelector, field: string, reporter: ProblemReporter): Selector {
   const requirements: LabelRequirement[] = []
+
   for (const [key, value] of Object.entries(selector.matchLabels ?? {})) {
     const path = `${field}.matchLabels${/^[\w-]{1,64}$/.test(key) ? `.${key}` : `[${quoteUserString(key)}]`}`
     const error = validateLabelKey(key) ?? validateLabelValue(value)
     if (error === null) requirements.push({ key, operator: 'In', values: [value] })
     else reporter.error('invalidSelector', path, error)
   }
+
   for (const [index, expression] of (selector.matchExpressions ?? []).entries()) {
     const requirement = parseExpression(expression)
     if (typeof requirement === 'string') {
       reporter.error('invalidSelector', `${field}.matchExpressions[${index}]`, requirement)
     } else requirements.push(requirement)
   }
+
   return { requirements }
 }
 
@@ -48,9 +52,11 @@ function parseExpression({ key, operator: rawOperator, values = [] }: Expression
   if (operator === undefined) {
     return `The operator ${quoteUserString(rawOperator)} is unknown. Use one of ${OPERATORS.join(', ')}.`
   }
+
   const takesValues = operator === 'In' || operator === 'NotIn'
   if (takesValues && values.length === 0) return `The operator ${operator} needs at least one value. Add one to values.`
   if (!takesValues && values.length > 0) return `The operator ${operator} takes no values. Remove them.`
+
   const error = validateLabelKey(key) ?? values.map(validateLabelValue).find((found) => found !== null)
   return error ?? { key, operator, values }
 }
@@ -86,6 +92,7 @@ function reportDuplicateExpressions(
 ): void {
   const field = `${path}.matchExpressions`
   reportDuplicateListEntries(matchExpressions.map(getExpressionKey), field, { reporter, what: 'expression' })
+
   for (const [index, { values = [] }] of matchExpressions.entries()) {
     reportDuplicateListEntries(values, `${field}[${index}].values`, { reporter, what: 'value' })
   }

@@ -59,16 +59,20 @@ export class ReplacementGraph {
    */
   constructor(objects: readonly KubeObject[], report: ProblemCollector, admission?: AdmissionContext) {
     this.#admission = admission
+
     const known = new Set(objects.map(({ metadata }) => metadata.name))
     for (const object of objects) {
       const older = new Set(parseReplacedNames(object)).intersection(known)
       if (older.size > 0) this.#older.set(object.metadata.name, older)
     }
+
+    // All objects are validated before any is removed, so that every member of a cycle is reported.
     const invalid = objects.flatMap((object) => this.#validate(object).map((error) => ({ object, error })))
     for (const { object, error } of invalid) {
       report.forName(object.kind, object.metadata.name).error('invalidReplaces', FIELD, error)
       this.#older.delete(object.metadata.name)
     }
+
     for (const name of this.#older.keys()) this.#older.set(name, this.#collectReplaced(name))
     if (admission?.metallbNodes.length) this.#older.clear()
   }
@@ -98,9 +102,11 @@ export class ReplacementGraph {
     if (metallbNodes.length > 0) {
       return `The annotation ${REPLACED_OBJECTS_ANNOTATION} cannot permit this overlap while the original MetalLB's speakers run on ${formatList(metallbNodes)}.`
     }
+
     if (!names.includes(name)) {
       return `If one of these objects replaces the other, give the new object the annotation "${REPLACED_OBJECTS_ANNOTATION}: OLD-NAME".`
     }
+
     const others = [...new Set(names)].filter((other) => other !== name)
     const all = [...(this.#older.get(name) ?? []), ...others].join(',')
     return `If ${name} replaces ${formatList(others)}, give ${name} the annotation "${REPLACED_OBJECTS_ANNOTATION}: ${all}".`
@@ -119,6 +125,7 @@ export class ReplacementGraph {
         `This list has more than ${MAX_ANNOTATION_LENGTH} characters. Remove the names of objects that no longer exist.`,
       ]
     }
+
     const last = [...this.#collectReplaced(name)].find((item) => this.#older.get(item)?.has(name))
     if (last === undefined) return []
     return [
@@ -137,6 +144,7 @@ export function addReplacementOverlaps<T extends ReplaceablePoolOrPeer>(
 ): readonly T[] {
   const ends = pairs.flatMap(({ newer, older }) => [[newer, older] as const, [older, newer] as const])
   const byItem = Map.groupBy(ends, ([item]) => item)
+
   return items.map((item) => {
     const overlapsWith = byItem.get(item)?.map(([, { name }]) => name)
     return overlapsWith ? { ...item, overlapsWith: overlapsWith.toSorted() } : item
