@@ -27,13 +27,19 @@ export function parseDuration(text: string): number | undefined {
   const sign = text.startsWith('-') ? -1 : 1
   const terms = /^[+-]/.test(text) ? text.slice(1) : text
   if (terms === '0') return 0
-  let total = 0
+
+  // TERM is sticky, so each match starts where the previous one ended.
+  let totalMs = 0
   TERM.lastIndex = 0
-  for (let at = 0; at < terms.length || at === 0; at = TERM.lastIndex) {
+  do {
     const term = TERM.exec(terms)
     if (!term) return undefined
-    total += Number(term[1]) * (MS_PER_UNIT[term[2] ?? ''] ?? 0)
-  }
-  // Round to whole nanoseconds to remove floating-point errors.
-  return total > MAX_DURATION_MS ? undefined : (sign * Math.round(total * 1e6)) / 1e6 || 0
+    const [, amount, unit = ''] = term
+    totalMs += Number(amount) * (MS_PER_UNIT[unit] ?? 0)
+  } while (TERM.lastIndex < terms.length)
+  if (totalMs > MAX_DURATION_MS) return undefined
+
+  // Round to whole nanoseconds to remove floating-point errors, and never return -0.
+  const roundedMs = Math.round(totalMs * 1e6) / 1e6
+  return roundedMs === 0 ? 0 : sign * roundedMs
 }

@@ -21,24 +21,32 @@ export class FieldReader<Section> {
     this.#path = path
     this.#errors = errors
 
-    if (!isRecord(value) && value !== undefined && value !== null) errors.add(path, 'an object', value)
+    const isAbsent = value === undefined || value === null
+    if (!isAbsent && !isRecord(value)) errors.add(path, 'an object', value)
   }
 
   getString(key: Field<Section>): string | undefined {
     const value = this.#get(key)
-    return value === undefined || typeof value === 'string' ? value : this.#reportField(key, 'text', value)
+    if (value === undefined || typeof value === 'string') return value
+    this.#reportField(key, 'text', value)
+    return undefined
   }
 
   getBoolean(key: Field<Section>): boolean | undefined {
     const value = this.#get(key)
-    return value === undefined || typeof value === 'boolean' ? value : this.#reportField(key, 'true or false', value)
+    if (value === undefined || typeof value === 'boolean') return value
+    this.#reportField(key, 'true or false', value)
+    return undefined
   }
 
   /** Reads an enum field. An empty string is treated as absent, as in Kubernetes. */
   getEnum<T extends string>(key: Field<Section>, allowed: readonly T[]): T | undefined {
     const value = this.#get(key)
     if (value === undefined || value === '') return undefined
-    return allowed.find((candidate) => candidate === value) ?? this.#reportField(key, allowed.join(' or '), value)
+
+    const match = allowed.find((candidate) => candidate === value)
+    if (match === undefined) this.#reportField(key, allowed.join(' or '), value)
+    return match
   }
 
   /** Reads a TCP or UDP port from 1 to 65535. */
@@ -54,8 +62,11 @@ export class FieldReader<Section> {
     const value = this.#get(key)
     if (value === undefined) return undefined
 
-    const valid = typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max
-    return valid ? value : this.#reportField(key, `${what} from ${min} to ${max}`, value)
+    const isInteger = typeof value === 'number' && Number.isInteger(value)
+    if (isInteger && value >= min && value <= max) return value
+
+    this.#reportField(key, `${what} from ${min} to ${max}`, value)
+    return undefined
   }
 
   /** Reads a port, returning null if the field is absent or 0, which Kubernetes uses for unset. */
@@ -112,7 +123,10 @@ export class FieldReader<Section> {
   #getItems(key: string): readonly unknown[] {
     const value = this.#get(key)
     if (value === undefined) return []
-    return Array.isArray(value) ? value : (this.#reportField(key, 'a list', value) ?? [])
+    if (Array.isArray(value)) return value
+
+    this.#reportField(key, 'a list', value)
+    return []
   }
 
   /**
@@ -123,7 +137,7 @@ export class FieldReader<Section> {
     return Object.hasOwn(this.#fields, key) ? (this.#fields[key] ?? undefined) : undefined
   }
 
-  #reportField(key: string, expected: string, value: unknown): undefined {
+  #reportField(key: string, expected: string, value: unknown): void {
     this.#errors.add(`${this.#path}.${key}`, expected, value)
   }
 }
@@ -149,7 +163,9 @@ export class FieldErrorCollector<Code extends string = string> {
 
 function isLabels(value: unknown): value is Labels {
   if (!isRecord(value)) return false
-  for (const key in value) if (typeof value[key] !== 'string') return false
+  for (const key in value) {
+    if (typeof value[key] !== 'string') return false
+  }
   return true
 }
 

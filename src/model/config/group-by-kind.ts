@@ -59,9 +59,9 @@ export function groupObjectsByKind(
 export function isConfigObject(object: KubeObject, namespace: string): boolean {
   const { apiVersion, kind, metadata } = object
   if (isApprovedAddressesConfigMap(object)) return false
-  return apiVersion === 'v1'
-    ? CORE_KINDS.has(kind) && (!NAMESPACED.has(kind) || metadata.namespace === namespace)
-    : apiVersion.startsWith('metallb.io/') && CONFIGURATION_KINDS.has(kind)
+  if (apiVersion !== 'v1') return apiVersion.startsWith('metallb.io/') && CONFIGURATION_KINDS.has(kind)
+  if (!CORE_KINDS.has(kind)) return false
+  return !NAMESPACED.has(kind) || metadata.namespace === namespace
 }
 
 function reportWrongNamespace({ kind, metadata }: KubeObject, namespace: string, report: ProblemCollector): void {

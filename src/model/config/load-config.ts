@@ -28,6 +28,7 @@ import { reportLocalPrefConflicts } from '../advertisement/local-pref-conflicts.
 import { parseBgpAdvertisement } from '../advertisement/parse-bgp-advertisement.ts'
 import { parseCommunityAliases } from '../advertisement/parse-community.ts'
 import { parseL2Advertisement } from '../advertisement/parse-l2-advertisement.ts'
+import type { Labels } from '../label-selector.ts'
 import { formatList, quoteUserString } from '../message-format.ts'
 import { isNodeExcluded, type Node, parseNode } from '../node/node.ts'
 import { assumeAllNodes, type NodeSelection } from '../node/node-overlap.ts'
@@ -81,9 +82,7 @@ export function loadConfig(
   reportExcludeLabels(nodes, report)
 
   const namespaces = new Map(
-    index
-      .list('Namespace')
-      .map(({ metadata }) => [metadata.name, findTruncatedField(metadata, 'metadata.labels') ? null : metadata.labels]),
+    index.list('Namespace').map((object) => [object.metadata.name, getUntruncatedLabels(object)]),
   )
   const profiles = new Map(index.list('BFDProfile').map((object) => [object.metadata.name, parseBfdProfile(object)]))
 
@@ -125,6 +124,11 @@ export function loadConfig(
   const bgpByPool = groupBgpAdvertisementsByPool(bgp)
   const model = { pools: inUse, poolIndex, pendingPools: [], l2ByPool, bgpByPool, peers, nodes }
   return { model, l2, bgp, problems: report.list() }
+}
+
+/** Returns the labels of an object, or null if they have been truncated. */
+function getUntruncatedLabels({ metadata }: KubeObject): Labels | null {
+  return findTruncatedField(metadata, 'metadata.labels') ? null : metadata.labels
 }
 
 /**
@@ -172,10 +176,11 @@ function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementG
     for (const other of furthest) {
       if (other.range.family !== entry.range.family || other.range.last < entry.range.first) continue
       if (replacements.mayOverlap(other.pool, entry.pool)) continue
+
       const [earlier, later] = other.order < entry.order ? [other, entry] : [entry, other]
-      const found = overlaps.get(later)
-      if (found) found.push(earlier)
-      else overlaps.set(later, [earlier])
+      const earlierEntries = overlaps.get(later) ?? []
+      earlierEntries.push(earlier)
+      overlaps.set(later, earlierEntries)
     }
 
     furthest = [...furthest.filter(({ range }) => doRangesOverlap(range, entry.range)), entry]
@@ -184,19 +189,20 @@ function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementG
   }
 
   for (const [later, earlier] of [...overlaps].toSorted(([a], [b]) => a.order - b.order)) {
-    report
-      .forName('IPAddressPool', later.pool)
-      .error('poolOverlap', later.field, describeOverlap(later, earlier, replacements))
+    const reporter = report.forName('IPAddressPool', later.pool)
+    reporter.error('poolOverlap', later.field, describeOverlap(later, earlier, replacements))
   }
 }
 
 function listEntries(pools: readonly ParsedPool[]): Entry[] {
-  let order = 0
-  return pools.flatMap(({ pool, positions }) =>
-    pool.blocks.map(({ range, text }, index) => {
-      return { range, text, pool: pool.name, field: `spec.addresses[${positions[index]}]`, order: order++ }
-    }),
-  )
+  const entries: Entry[] = []
+  for (const { pool, positions } of pools) {
+    for (const [index, { range, text }] of pool.blocks.entries()) {
+      const field = `spec.addresses[${positions[index]}]`
+      entries.push({ range, text, pool: pool.name, field, order: entries.length })
+    }
+  }
+  return entries
 }
 
 function compareByRange(a: Entry, b: Entry): number {

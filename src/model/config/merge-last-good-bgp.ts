@@ -58,34 +58,39 @@ export function mergeLastGoodBgp(
   { partiallyValid, lastValid }: BgpConfigHistory,
   { nodes, scope: options }: Readonly<{ nodes: ReadonlyMap<string, Node>; scope: LoadConfigOptions }>,
 ): MergedBgpConfig {
-  const first = evaluateSnapshot(current, current.clusterObjects, options)
-  if (first.isValid) {
-    return { config: first.config, staleParts: [], history: { partiallyValid: [], lastValid: current } }
+  const latest = evaluateSnapshot(current, current.clusterObjects, options)
+  if (latest.isValid) {
+    return { config: latest.config, staleParts: [], history: { partiallyValid: [], lastValid: current } }
   }
 
-  const all: NodeNames = new Set(nodes.keys())
-  const configs = [restrictToNodes(first.config, first.nodes)]
-  const staleNodes = all.difference(first.nodes)
+  const allNodes: NodeNames = new Set(nodes.keys())
+  const configs = [restrictToNodes(latest.config, latest.nodes)]
+  const staleNodes = allNodes.difference(latest.nodes)
+
+  // Go back through the history until each stale node has a configuration.
+  const olderSnapshots = lastValid ? [...partiallyValid, lastValid] : partiallyValid
+  const snapshotsInUse: BgpConfigSnapshot[] = []
   let unresolved = staleNodes
-  const needed: BgpConfigSnapshot[] = []
-  for (const snapshot of lastValid ? [...partiallyValid, lastValid] : partiallyValid) {
-    const before = unresolved
+  for (const snapshot of olderSnapshots) {
+    const unresolvedCountBefore = unresolved.size
     for (const clusterObjects of [current.clusterObjects, snapshot.clusterObjects]) {
       if (unresolved.size === 0) break
       const evaluation = evaluateSnapshot(snapshot, clusterObjects, options)
       configs.push(restrictToNodes(evaluation.config, unresolved.intersection(evaluation.nodes)))
       unresolved = unresolved.difference(evaluation.nodes)
     }
-    if (unresolved.size < before.size && snapshot !== lastValid) needed.push(snapshot)
+
+    const isInUse = unresolved.size < unresolvedCountBefore
+    if (isInUse && snapshot !== lastValid) snapshotsInUse.push(snapshot)
   }
 
   return {
     config: mergeConfigs(configs),
     staleParts: [
-      ...buildStaleParts(staleNodes.difference(unresolved), all, { hasFallback: true }),
-      ...buildStaleParts(unresolved, all, { hasFallback: false }),
+      ...buildStaleParts(staleNodes.difference(unresolved), allNodes, { hasFallback: true }),
+      ...buildStaleParts(unresolved, allNodes, { hasFallback: false }),
     ],
-    history: { partiallyValid: [current, ...needed].slice(0, MAX_PARTIAL_SNAPSHOTS), lastValid },
+    history: { partiallyValid: [current, ...snapshotsInUse].slice(0, MAX_PARTIAL_SNAPSHOTS), lastValid },
   }
 }
 
@@ -111,8 +116,8 @@ function evaluateSnapshot(
 
   const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
   const affected = new Set(invalidObjects.flatMap((object) => [...getNodesMatchingObjectSelectors(object, nodes)]))
-  const others = new Set(nodes.keys()).difference(affected)
-  return { config: { peers, bgpByPool }, nodes: others, isValid: invalidObjects.length === 0 }
+  const unaffected = new Set(nodes.keys()).difference(affected)
+  return { config: { peers, bgpByPool }, nodes: unaffected, isValid: invalidObjects.length === 0 }
 }
 
 function restrictToNodes({ peers, bgpByPool }: BgpConfig, nodes: NodeNames): BgpConfig {
@@ -134,7 +139,10 @@ function mergeConfigs(configs: readonly BgpConfig[]): BgpConfig {
   const bgpByPool = new Map<string, readonly BgpAdvertisement[]>()
 
   for (const config of configs) {
-    for (const [pool, ads] of config.bgpByPool) bgpByPool.set(pool, [...(bgpByPool.get(pool) ?? []), ...ads])
+    for (const [pool, advertisements] of config.bgpByPool) {
+      const merged = bgpByPool.get(pool) ?? []
+      bgpByPool.set(pool, [...merged, ...advertisements])
+    }
   }
 
   const peers = configs.flatMap((config) => config.peers).toSorted((a, b) => (a.name < b.name ? -1 : 1))

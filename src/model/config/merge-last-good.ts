@@ -83,7 +83,8 @@ export function mergeWithLastGoodConfig(
   const selectObjects = (part: 'pools' | 'layer2') =>
     listInvalidInPart(part).length > 0 ? lastGood[part] : objects.filter((object) => getConfigPart(object) === part)
 
-  const [pools, layer2] = [selectObjects('pools'), selectObjects('layer2')]
+  const pools = selectObjects('pools')
+  const layer2 = selectObjects('layer2')
   const clusterObjects = [...objects.filter(({ kind }) => CLUSTER_KINDS.has(kind)), ...(pools ?? [])]
   const snapshot = {
     objects: objects.filter((object) => getConfigPart(object) === 'bgp'),
@@ -126,7 +127,7 @@ export function mergeWithLastGoodConfig(
   )
 
   return {
-    model: pools && { ...model, ...bgp.config, pendingPools },
+    model: pools ? { ...model, ...bgp.config, pendingPools } : null,
     problems,
     staleParts: [...staleParts, ...bgp.staleParts],
     lastGood: { pools, layer2, bgp: bgp.history },

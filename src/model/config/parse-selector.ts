@@ -30,7 +30,8 @@ export function parseLabelSelector(selector: LabelSelector, field: string, repor
   const requirements: LabelRequirement[] = []
 
   for (const [key, value] of Object.entries(selector.matchLabels ?? {})) {
-    const path = `${field}.matchLabels${/^[\w-]{1,64}$/.test(key) ? `.${key}` : `[${quoteUserString(key)}]`}`
+    const isPlainKey = /^[\w-]{1,64}$/.test(key)
+    const path = isPlainKey ? `${field}.matchLabels.${key}` : `${field}.matchLabels[${quoteUserString(key)}]`
     const error = validateLabelKey(key) ?? validateLabelValue(value)
     if (error === null) requirements.push({ key, operator: 'In', values: [value] })
     else reporter.error('invalidSelector', path, error)
@@ -40,7 +41,9 @@ export function parseLabelSelector(selector: LabelSelector, field: string, repor
     const requirement = parseExpression(expression)
     if (typeof requirement === 'string') {
       reporter.error('invalidSelector', `${field}.matchExpressions[${index}]`, requirement)
-    } else requirements.push(requirement)
+    } else {
+      requirements.push(requirement)
+    }
   }
 
   return { requirements }

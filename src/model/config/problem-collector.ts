@@ -27,11 +27,12 @@ export class ProblemCollector {
   }
 
   forObject(object: ObjectRef): ProblemReporter {
-    const add =
-      (severity: Problem['severity'], { transient = false } = {}): ProblemReporter['error'] =>
-      (code, field, message) => {
+    const add = (severity: Problem['severity'], { transient = false } = {}): ProblemReporter['error'] => {
+      return (code, field, message) => {
         this.#problems.push({ severity, object, field, code, message, transient })
       }
+    }
+
     return { error: add('error'), transient: add('error', { transient: true }), warning: add('warning') }
   }
 

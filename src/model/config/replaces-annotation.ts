@@ -74,7 +74,9 @@ export class ReplacementGraph {
     }
 
     for (const name of this.#older.keys()) this.#older.set(name, this.#collectReplaced(name))
-    if (admission?.metallbNodes.length) this.#older.clear()
+
+    const hasMetallbSpeakers = admission !== undefined && admission.metallbNodes.length > 0
+    if (hasMetallbSpeakers) this.#older.clear()
   }
 
   /** Returns each pair of a replacing and a replaced object among the parsed `items`. */
@@ -108,14 +110,17 @@ export class ReplacementGraph {
     }
 
     const others = [...new Set(names)].filter((other) => other !== name)
-    const all = [...(this.#older.get(name) ?? []), ...others].join(',')
-    return `If ${name} replaces ${formatList(others)}, give ${name} the annotation "${REPLACED_OBJECTS_ANNOTATION}: ${all}".`
+    const annotationValue = [...(this.#older.get(name) ?? []), ...others].join(',')
+    return `If ${name} replaces ${formatList(others)}, give ${name} the annotation "${REPLACED_OBJECTS_ANNOTATION}: ${annotationValue}".`
   }
 
   /** Returns the names of all objects that this object replaces, directly or transitively. */
   #collectReplaced(name: string): ReadonlySet<string> {
     const reached = new Set(this.#older.get(name))
-    for (const item of reached) for (const older of this.#older.get(item) ?? []) reached.add(older)
+    // The iteration also visits the names that are added to the set on the way.
+    for (const item of reached) {
+      for (const older of this.#older.get(item) ?? []) reached.add(older)
+    }
     return reached
   }
 
@@ -126,10 +131,10 @@ export class ReplacementGraph {
       ]
     }
 
-    const last = [...this.#collectReplaced(name)].find((item) => this.#older.get(item)?.has(name))
-    if (last === undefined) return []
+    const lastInCycle = [...this.#collectReplaced(name)].find((item) => this.#older.get(item)?.has(name))
+    if (lastInCycle === undefined) return []
     return [
-      `${kind}s ${name} and ${last} replace each other. Remove the annotation from the object that will be deleted.`,
+      `${kind}s ${name} and ${lastInCycle} replace each other. Remove the annotation from the object that will be deleted.`,
     ]
   }
 }
@@ -142,11 +147,14 @@ export function addReplacementOverlaps<T extends ReplaceablePoolOrPeer>(
   items: readonly T[],
   pairs: readonly Readonly<{ newer: T; older: T }>[],
 ): readonly T[] {
-  const ends = pairs.flatMap(({ newer, older }) => [[newer, older] as const, [older, newer] as const])
-  const byItem = Map.groupBy(ends, ([item]) => item)
+  const bothDirections = pairs.flatMap(({ newer, older }) => [
+    { item: newer, other: older },
+    { item: older, other: newer },
+  ])
+  const overlapsByItem = Map.groupBy(bothDirections, ({ item }) => item)
 
   return items.map((item) => {
-    const overlapsWith = byItem.get(item)?.map(([, { name }]) => name)
+    const overlapsWith = overlapsByItem.get(item)?.map(({ other }) => other.name)
     return overlapsWith ? { ...item, overlapsWith: overlapsWith.toSorted() } : item
   })
 }
