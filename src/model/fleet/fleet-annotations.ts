@@ -29,8 +29,8 @@ export const MULTI_CLUSTER_POOL_ANNOTATION = `${PREFIX}shared`
  */
 export const DRAIN_ANNOTATION = `${PREFIX}drain`
 /**
- * Annotation on a GlobalService that is itself a load balancer in front of other GlobalServices. It lists those to
- * which it sends clients, such as `default/shop,default/wiki`.
+ * Annotation on a GlobalService that is itself a load balancer in front of other GlobalServices. The value lists the
+ * GlobalServices to which it sends clients, such as `default/shop,default/wiki`.
  */
 export const BACKEND_GLOBAL_SERVICES_ANNOTATION = `${PREFIX}leads-to`
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the VIP of the API server, and where its status is served, from the Pod of a control-plane speaker. */
+/** Reads the VIP of the API server and the address of the status endpoint from the Pod of a control-plane speaker. */
 
 import * as v from 'valibot'
 import type { AnyObject } from '../../lib/kube-json.ts'
@@ -22,7 +22,7 @@ export type ControlPlanePod = Readonly<{
   /** The port of /status, or 0 if there is none. */
   statusPort: number
   isReady: boolean
-  /** Whether it is the mirror of a static Pod, which the kubelet of any node can create. */
+  /** Whether the Pod is the mirror of a static Pod. The kubelet of any node can create such a mirror. */
   isMirror: boolean
 }>
 
@@ -39,12 +39,14 @@ export function parseControlPlanePod(object: KubeObject, ownNamespace: string): 
   const { kind, metadata } = object
   if (kind !== 'Pod' || !hasControlPlaneLabel(object)) return null
   if (metadata.namespace !== STATIC_POD_NAMESPACE && metadata.namespace !== ownNamespace) return null
+
   const [spec, status] = [v.parse(PodSpecFields, object['spec']), v.parse(PodStatusFields, object['status'])]
   const words = spec.containers
     .map(({ command, args }) => [...command, ...args].map(String))
     .find((commandLine) => commandLine.includes(CONTROL_PLANE_COMMAND))
   const ip = words && parseIp(findFlagValue(words, 'address') ?? '')
   if (!ip) return null
+
   const port = Number(findFlagValue(words, 'port') ?? CONTROL_PLANE_PORTS.metrics)
   return {
     address: formatIp(ip),
@@ -56,7 +58,7 @@ export function parseControlPlanePod(object: KubeObject, ownNamespace: string): 
   }
 }
 
-/** Returns the last value of a flag, in any of the four forms that the daemons accept. */
+/** Returns the last value of a flag. Like the daemons, it accepts `-name value`, `-name=value`, and both with `--`. */
 function findFlagValue(words: readonly string[], name: string): string | undefined {
   const pattern = new RegExp(`^--?${name}(?:=(.*))?$`)
   const at = words.findLastIndex((word) => pattern.test(word))

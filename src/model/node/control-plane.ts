@@ -32,7 +32,7 @@ export type ControlPlaneSettings = Readonly<{
   address: Ip
   /** The addresses of the control-plane nodes, without duplicates. Further nodes can join without being listed. */
   peers: readonly Ip[]
-  /** The first port is the API server's. The health of its server also selects the backend for the other ports. */
+  /** The first port is the API server's. The health of the API server also selects the backend for the other ports. */
   ports: readonly [ControlPlanePort, ...ControlPlanePort[]]
 }>
 
@@ -50,8 +50,10 @@ const UNUSABLE_NETWORKS = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.
 export function parseControlPlaneSettings(given: ControlPlaneArguments): ControlPlaneSettingsResult {
   const address = parseHostAddress(given.address)
   if (!address) return fail(describeBadAddress('--address', given.address, 'an unused address in the nodes’ network'))
+
   const peers = parsePeers(given.peers, address)
   if (typeof peers === 'string') return fail(peers)
+
   const ports = parsePorts(given.ports)
   return typeof ports === 'string' ? fail(ports) : { ok: true, settings: { address, peers, ports } }
 }
@@ -83,10 +85,12 @@ function parsePeers(texts: readonly string[], address: Ip): readonly Ip[] | stri
   if (texts.length > MAX_CONTROL_PLANE_PEERS) {
     return `--peers has ${texts.length} addresses; expected at most ${MAX_CONTROL_PLANE_PEERS}, since it lists only the control-plane nodes`
   }
+
   const peers = new Map<bigint, Ip>()
   for (const text of texts) {
     const peer = parseHostAddress(text)
     if (!peer) return describeBadAddress('--peers', text, expected)
+
     if (peer.family !== address.family) {
       return `--peers: ${text} is not an ${IP_FAMILY_NAMES[address.family]} address; list the nodes’ addresses in the family of --address`
     }
@@ -96,6 +100,7 @@ function parsePeers(texts: readonly string[], address: Ip): readonly Ip[] | stri
     if (peers.has(peer.bits)) return `--peers lists ${formatIp(peer)} twice; list each control-plane node once`
     peers.set(peer.bits, peer)
   }
+
   return [...peers.values()]
 }
 
@@ -107,9 +112,11 @@ function parsePorts(texts: readonly string[]): ControlPlaneSettings['ports'] | s
     if ([port, targetPort].some((number) => number < 1 || number > 65_535)) {
       return `--ports: ${JSON.stringify(text.slice(0, 64))} is not a port; expected PORT or PORT:TARGET_PORT from 1 to 65535, such as 6443 or 8443:6443`
     }
+
     if (ports.some((one) => one.port === port)) return `--ports lists ${port} twice; list each port of the VIP once`
     ports.push({ port, targetPort })
   }
+
   const [apiServer, ...others] = ports
   if (!apiServer || ports.length > MAX_CONTROL_PLANE_PORTS) {
     return `--ports has ${ports.length} ports; expected 1 to ${MAX_CONTROL_PLANE_PORTS}, starting with the API server’s, such as 6443,9345`

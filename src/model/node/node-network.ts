@@ -42,8 +42,8 @@ export type NodeNetworkInfo = Readonly<{
   /** Prefixes of the networks in which this speaker probes the first free addresses of each new Layer 2 pool. */
   probedNetworks: readonly string[]
   /**
-   * IDs (see `formatPoolNameWithRangeHash`) of the IPAddressPools whose first free addresses this speaker has probed with ARP or
-   * NDP, most recent first.
+   * IDs (see `formatPoolNameWithRangeHash`) of the IPAddressPools whose first free addresses this speaker has probed
+   * with ARP or NDP, most recent first.
    */
   probedPools: readonly string[]
 }>
@@ -88,6 +88,7 @@ export function buildReportedNetwork(
     const inside = [...new Set(ips.filter((ip) => isIpInCidrPrefix(network, ip)).map(formatIp))]
     return inside.length === 0 ? [] : [[role, inside.slice(0, MAX_ADDRESSES_PER_ROLE)] as const]
   })
+
   return { prefix: formatCidr(network), ...Object.fromEntries(lists) }
 }
 

@@ -55,11 +55,14 @@ export function selectConflictReporter(
 
 function findNodeOverlap(a: NodeSelection, b: NodeSelection, nodes: Nodes): NodeOverlap {
   if (nodes.size > 0) return a.nodes.isDisjointFrom(b.nodes) ? 'disjoint' : 'shared'
+
   const [first, second] = [listSelectors(a), listSelectors(b)]
   if (countTerms(first) + countTerms(second) > MAX_COMPARED_TERMS) return 'unknown'
+
   const pairs = first.flatMap((one) => second.map((other) => [one, other] as const))
   const compatible = pairs.filter(([one, other]) => isSatisfiable([...one.requirements, ...other.requirements]))
   if (compatible.length === 0) return 'disjoint'
+
   // Each selector is assumed to match some Node, because it would be a mistake otherwise.
   return compatible.some(([one, other]) => implies(one, other) || implies(other, one)) ? 'shared' : 'unknown'
 }
