@@ -40,7 +40,8 @@ export function parseControlPlanePod(object: KubeObject, ownNamespace: string): 
   if (kind !== 'Pod' || !hasControlPlaneLabel(object)) return null
   if (metadata.namespace !== STATIC_POD_NAMESPACE && metadata.namespace !== ownNamespace) return null
 
-  const [spec, status] = [v.parse(PodSpecFields, object['spec']), v.parse(PodStatusFields, object['status'])]
+  const spec = v.parse(PodSpecFields, object['spec'])
+  const status = v.parse(PodStatusFields, object['status'])
   const words = spec.containers
     .map(({ command, args }) => [...command, ...args].map(String))
     .find((commandLine) => commandLine.includes(CONTROL_PLANE_COMMAND))
@@ -61,6 +62,9 @@ export function parseControlPlanePod(object: KubeObject, ownNamespace: string): 
 /** Returns the last value of a flag. Like the daemons, it accepts `-name value`, `-name=value`, and both with `--`. */
 function findFlagValue(words: readonly string[], name: string): string | undefined {
   const pattern = new RegExp(`^--?${name}(?:=(.*))?$`)
-  const at = words.findLastIndex((word) => pattern.test(word))
-  return at < 0 ? undefined : (pattern.exec(words[at] ?? '')?.[1] ?? words[at + 1])
+  const index = words.findLastIndex((word) => pattern.test(word))
+  if (index < 0) return undefined
+
+  const inlineValue = pattern.exec(words[index] ?? '')?.[1]
+  return inlineValue ?? words[index + 1]
 }

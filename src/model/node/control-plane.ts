@@ -55,7 +55,9 @@ export function parseControlPlaneSettings(given: ControlPlaneArguments): Control
   if (typeof peers === 'string') return fail(peers)
 
   const ports = parsePorts(given.ports)
-  return typeof ports === 'string' ? fail(ports) : { ok: true, settings: { address, peers, ports } }
+  if (typeof ports === 'string') return fail(ports)
+
+  return { ok: true, settings: { address, peers, ports } }
 }
 
 /** Formats a port as --ports accepts it: `6443`, or `8443:6443` if the target port differs. */
@@ -107,13 +109,16 @@ function parsePeers(texts: readonly string[], address: Ip): readonly Ip[] | stri
 function parsePorts(texts: readonly string[]): ControlPlaneSettings['ports'] | string {
   const ports: ControlPlanePort[] = []
   for (const text of texts) {
-    const [, first = '0', second = first] = /^(\d{1,5})(?::(\d{1,5}))?$/.exec(text) ?? []
-    const [port, targetPort] = [Number(first), Number(second)]
+    // Text that does not match counts as port 0, which is rejected below.
+    const match = /^(\d{1,5})(?::(\d{1,5}))?$/.exec(text)
+    const port = Number(match?.[1] ?? 0)
+    const targetPort = Number(match?.[2] ?? port)
     if ([port, targetPort].some((number) => number < 1 || number > 65_535)) {
       return `--ports: ${JSON.stringify(text.slice(0, 64))} is not a port; expected PORT or PORT:TARGET_PORT from 1 to 65535, such as 6443 or 8443:6443`
     }
 
-    if (ports.some((one) => one.port === port)) return `--ports lists ${port} twice; list each port of the VIP once`
+    if (ports.some((earlier) => earlier.port === port))
+      return `--ports lists ${port} twice; list each port of the VIP once`
     ports.push({ port, targetPort })
   }
 

@@ -84,7 +84,8 @@ export function buildReportedNetwork(
   getAddresses: (role: (typeof ROLES)[number]) => readonly unknown[],
 ): ReportedNetwork {
   const lists = ROLES.flatMap((role) => {
-    const ips = getAddresses(role).flatMap((text) => (typeof text === 'string' && parseIp(text)) || [])
+    const texts = getAddresses(role).filter((text) => typeof text === 'string')
+    const ips = texts.flatMap((text) => parseIp(text) ?? [])
     const inside = [...new Set(ips.filter((ip) => isIpInCidrPrefix(network, ip)).map(formatIp))]
     return inside.length === 0 ? [] : [[role, inside.slice(0, MAX_ADDRESSES_PER_ROLE)] as const]
   })
@@ -95,7 +96,7 @@ export function buildReportedNetwork(
 const ReportedName = v.pipe(v.string(), v.nonEmpty(), v.maxLength(MAX_NAME_LENGTH))
 
 const Network = v.object({
-  prefix: parsedBy((value) => (typeof value === 'string' && parseCidr(value)) || undefined),
+  prefix: parsedBy((value) => (typeof value === 'string' ? parseCidr(value) : undefined)),
   nodeAddresses: RawList,
   gateways: RawList,
   nameServers: RawList,

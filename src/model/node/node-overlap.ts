@@ -56,15 +56,16 @@ export function selectConflictReporter(
 function findNodeOverlap(a: NodeSelection, b: NodeSelection, nodes: Nodes): NodeOverlap {
   if (nodes.size > 0) return a.nodes.isDisjointFrom(b.nodes) ? 'disjoint' : 'shared'
 
-  const [first, second] = [listSelectors(a), listSelectors(b)]
-  if (countTerms(first) + countTerms(second) > MAX_COMPARED_TERMS) return 'unknown'
+  const selectorsOfA = listSelectors(a)
+  const selectorsOfB = listSelectors(b)
+  if (countTerms(selectorsOfA) + countTerms(selectorsOfB) > MAX_COMPARED_TERMS) return 'unknown'
 
-  const pairs = first.flatMap((one) => second.map((other) => [one, other] as const))
-  const compatible = pairs.filter(([one, other]) => isSatisfiable([...one.requirements, ...other.requirements]))
+  const pairs = selectorsOfA.flatMap((left) => selectorsOfB.map((right) => [left, right] as const))
+  const compatible = pairs.filter(([left, right]) => isSatisfiable([...left.requirements, ...right.requirements]))
   if (compatible.length === 0) return 'disjoint'
 
   // Each selector is assumed to match some Node, because it would be a mistake otherwise.
-  return compatible.some(([one, other]) => implies(one, other) || implies(other, one)) ? 'shared' : 'unknown'
+  return compatible.some(([left, right]) => implies(left, right) || implies(right, left)) ? 'shared' : 'unknown'
 }
 
 function listSelectors({ unresolvedSelectors }: NodeSelection): readonly Selector[] {
@@ -77,11 +78,12 @@ function countTerms(selectors: readonly Selector[]): number {
 
 /** Returns whether some set of labels meets all requirements. Different keys do not constrain each other. */
 function isSatisfiable(all: readonly LabelRequirement[]): boolean {
-  return [...Map.groupBy(all, ({ key }) => key)].every(([key, requirements]) => {
+  const requirementsByKey = Map.groupBy(all, ({ key }) => key)
+  return [...requirementsByKey].every(([key, requirements]) => {
+    // The label can be absent, have a value that a requirement names, or have any other value.
     const values = [OTHER_VALUE, ...requirements.flatMap((requirement) => requirement.values)]
-    return [{}, ...values.map((value) => ({ [key]: value }))].some((labels) =>
-      matchesSelector({ requirements }, labels),
-    )
+    const candidates = [{}, ...values.map((value) => ({ [key]: value }))]
+    return candidates.some((labels) => matchesSelector({ requirements }, labels))
   })
 }
 
@@ -89,8 +91,8 @@ const NEGATED_OPERATORS = { In: 'NotIn', NotIn: 'In', Exists: 'DoesNotExist', Do
 
 /** Returns whether every node that matches `narrow` also matches `wide`. */
 function implies(narrow: Selector, wide: Selector): boolean {
-  return wide.requirements.every(
-    (requirement) =>
-      !isSatisfiable([...narrow.requirements, { ...requirement, operator: NEGATED_OPERATORS[requirement.operator] }]),
-  )
+  return wide.requirements.every((requirement) => {
+    const negated = { ...requirement, operator: NEGATED_OPERATORS[requirement.operator] }
+    return !isSatisfiable([...narrow.requirements, negated])
+  })
 }
