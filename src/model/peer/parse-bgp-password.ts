@@ -34,10 +34,12 @@ export function parseBgpPassword(
 ): string | null {
   const { name = '', key = DEFAULT_PASSWORD_SECRET_KEY } = spec.passwordSecret ?? {}
   if (name === '') return trimPassword(spec.password ?? '') || null
+
   if (spec.password) {
     const message = `Both password and passwordSecret ${truncateName(name)} are set. Remove password.`
     reporter.error('conflictingPassword', 'spec.password', message)
   }
+
   const secret = findSecret(name)
   if (!secret) {
     const message = `There is no Secret ${truncateName(name)} in the namespace of this BGPPeer. Create it with the key ${truncateName(key)}.`
@@ -49,12 +51,14 @@ export function parseBgpPassword(
     reporter.transient('secretPending', 'spec.passwordSecret.name', message)
     return null
   }
+
   const { type } = secret
   if (!isPasswordSecretType(type)) {
     const found = typeof type === 'string' ? type : JSON.stringify(type)
     const message = `Secret ${name} is of type ${quoteUserString(found)}. Recreate it with the type kubernetes.io/basic-auth or Opaque.`
     reporter.error('invalidSecret', 'spec.passwordSecret.name', message)
   }
+
   const value = readKey(secret, key)
   if (value.ok) return trimPassword(value.password) || null
   reporter.error('invalidSecret', 'spec.passwordSecret.key', `Secret ${name} ${value.error}`)
@@ -76,6 +80,7 @@ function readKey(secret: KubeObject, key: string): PasswordResult {
       error: `has a value that is not a string under the stringData key ${quoteUserString(key)}. Put the value in quotes.`,
     }
   }
+
   const value = getNestedField(secret.data, key)
   if (value === undefined) {
     const keys = Object.keys({ ...asRecord(secret.stringData), ...asRecord(secret.data) }).toSorted()
@@ -85,6 +90,7 @@ function readKey(secret: KubeObject, key: string): PasswordResult {
       error: `has no key ${quoteUserString(key)}. ${others} Add the key, or set passwordSecret.key to the key that holds the password.`,
     }
   }
+
   // The API server accepts line breaks in base64, and a YAML block ends with one.
   const encoded = typeof value === 'string' ? value.replace(/[\r\n]/g, '') : '!'
   if (encoded.length % 4 !== 0 || !BASE64.test(encoded)) {
@@ -93,5 +99,6 @@ function readKey(secret: KubeObject, key: string): PasswordResult {
       error: `has a value that is not base64 under the data key ${quoteUserString(key)}. Encode the value as base64.`,
     }
   }
+
   return { ok: true, password: Buffer.from(encoded, 'base64').toString('utf8') }
 }

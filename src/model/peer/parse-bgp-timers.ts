@@ -25,9 +25,11 @@ export function parseBgpTimers(spec: Partial<BGPPeerSpec>, reporter: ProblemRepo
   const hold = readDuration(spec.holdTime, 'spec.holdTime', reporter)
   const keepalive = readDuration(spec.keepaliveTime, 'spec.keepaliveTime', reporter)
   const connectMs = parseConnectTime(spec.connectTime, reporter)
+
   const exactHold = hold ?? (keepalive === null ? null : keepalive * 3)
   const keepaliveMs = keepalive ?? (hold === null ? null : hold / 3)
   if (exactHold === null || keepaliveMs === null) return { holdMs: null, keepaliveMs: null, connectMs }
+
   const holdMs = Math.trunc(exactHold / 1000) * 1000
   if (exactHold < 0 || (holdMs !== 0 && holdMs < MIN_HOLD_TIME_MS) || holdMs > MAX_HOLD_TIME_MS) {
     const [field, given] = hold === null ? ['keepaliveTime', spec.keepaliveTime] : ['holdTime', spec.holdTime]
@@ -39,6 +41,7 @@ export function parseBgpTimers(spec: Partial<BGPPeerSpec>, reporter: ProblemRepo
     const message = `keepaliveTime ${formatDurationText(spec.keepaliveTime)} is not between 0s and holdTime ${formatDurationText(spec.holdTime)}. Set keepaliveTime to a value in that range, usually a third of holdTime.`
     reporter.error('invalidKeepaliveTime', 'spec.keepaliveTime', message)
   }
+
   // No KEEPALIVE is sent if the hold time is zero (RFC 4271 §4.4).
   return { holdMs, keepaliveMs: holdMs === 0 ? 0 : keepaliveMs, connectMs }
 }
@@ -53,6 +56,7 @@ export function parseGracefulRestart(spec: Partial<BGPPeerSpec>, reporter: Probl
     const message = `enableGracefulRestart is ${legacyFlag} but gracefulRestart.enabled is ${section.enabled}. Remove one of the two.`
     reporter.error('conflictingGracefulRestart', 'spec.gracefulRestart.enabled', message)
   }
+
   const field = 'spec.gracefulRestart.restartTime'
   const restartMs = readDuration(section?.restartTime ?? DEFAULT_RESTART, field, reporter)
   if (restartMs !== null && (restartMs < 1000 || restartMs > MAX_RESTART_TIME_MS)) {
@@ -62,17 +66,20 @@ export function parseGracefulRestart(spec: Partial<BGPPeerSpec>, reporter: Probl
       `restartTime ${formatDurationText(section?.restartTime)} is out of range. Use a value from 1s to 4095s.`,
     )
   }
+
   return (section?.enabled ?? legacyFlag) && restartMs !== null ? { restartMs } : null
 }
 
 function parseConnectTime(text: string | undefined, reporter: ProblemReporter): number | null {
   const connectMs = readDuration(text, 'spec.connectTime', reporter)
+
   // The CRD's validation rule uses whole milliseconds and ignores the remainder.
   const countedMs = Math.trunc(connectMs ?? 1000)
   if (countedMs < 1000 || countedMs > MAX_CONNECT_TIME_MS || countedMs % 1000 !== 0) {
     const message = `connectTime ${formatDurationText(text)} is not valid. Use a whole number of seconds from 1s to 65535s.`
     reporter.error('invalidConnectTime', 'spec.connectTime', message)
   }
+
   return connectMs
 }
 

@@ -42,6 +42,7 @@ export function parseBgpPeer(object: KubeObject, context: BgpPeerContext, report
   const hasEndpoint = checkEndpoint(spec, reporter)
   const address = spec.peerAddress ? readIp(spec.peerAddress, 'peerAddress', reporter) : null
   checkProfile(spec, context, reporter)
+
   const peer = {
     name: object.metadata.name,
     myAsn: spec.myASN ?? 0,
@@ -63,6 +64,7 @@ export function parseBgpPeer(object: KubeObject, context: BgpPeerContext, report
     passive: spec.passive ?? false,
     ttlSecurityHops: spec.ttlSecurityHops ?? null,
   }
+
   checkSession(spec, { password: peer.password, listens: context.listens }, reporter)
   const comparable = hasEndpoint && (address !== null || peer.interface !== null)
   return remoteAs !== null && comparable ? { ...peer, remoteAs } : null
@@ -76,6 +78,7 @@ function parseRemoteAs(
   if (!myASN) {
     reporter.error('missingMyAsn', 'spec.myASN', 'myASN is 0 or missing. Set it to the AS number of the cluster.')
   }
+
   if (!peerASN && !dynamicASN) {
     reporter.error('missingPeerAsn', 'spec.peerASN', 'Neither peerASN nor dynamicASN is set. Set one of them.')
   } else if (peerASN && dynamicASN) {
@@ -85,6 +88,7 @@ function parseRemoteAs(
     const message = `ebgpMultiHop is for peers of another AS, but peerASN and myASN are both ${peerASN}. Remove ebgpMultiHop.`
     reporter.error('multihopToInternalPeer', 'spec.ebgpMultiHop', message)
   }
+
   return myASN ? peerASN || dynamicASN || null : null
 }
 
@@ -114,6 +118,7 @@ function checkSession(
     const message = `The password is longer than the TCP MD5 limit of ${MAX_BGP_PASSWORD_BYTES} bytes, so it cannot be used. Choose a shorter one, here and on the router.`
     reporter.warning('passwordTooLong', field, message)
   }
+
   if (passive && !listens) {
     const message = `${PASSIVE_PEER_NO_LISTENER_MESSAGE}. Start the speakers with --bgp-listen=:1179, or remove passive.`
     reporter.warning('notListening', 'spec.passive', message)
@@ -122,6 +127,7 @@ function checkSession(
 
 function checkProfile({ bfdProfile }: Spec, { profiles }: BgpPeerContext, reporter: ProblemReporter): void {
   if (!bfdProfile || profiles.has(bfdProfile)) return
+
   const message = `There is no BFDProfile ${truncateName(bfdProfile)}. ${formatDidYouMeanHint(bfdProfile, [...profiles.keys()], 'BFDProfiles')}`
   reporter.transient('unknownBfdProfile', 'spec.bfdProfile', message)
 }
@@ -129,6 +135,7 @@ function checkProfile({ bfdProfile }: Spec, { profiles }: BgpPeerContext, report
 function readIp(text: string, key: keyof Spec, reporter: ProblemReporter): Ip | null {
   const ip = parseIp(text)
   if (ip) return ip
+
   const message = `${quoteUserString(text)} is not an IP address. Write an address without a prefix length, port or zone.`
   reporter.error('invalidIp', `spec.${key}`, message)
   return null
@@ -138,6 +145,7 @@ function readIp(text: string, key: keyof Spec, reporter: ProblemReporter): Ip | 
 function readRouterId(text: string, reporter: ProblemReporter): Ip | null {
   const ip = readIp(text, 'routerID', reporter)
   if (ip?.family !== 'ipv6') return ip
+
   const message = `${quoteUserString(text)} is an IPv6 address. Write the router ID as an IPv4 address.`
   reporter.error('invalidIp', 'spec.routerID', message)
   return null

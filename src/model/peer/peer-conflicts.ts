@@ -22,12 +22,14 @@ export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacement
         .filter(({ name }) => !replacements.mayOverlap(name, later.name))
         .filter((peer) => haveCommonNode(peer, later, nodes))
       if (earlier.length === 0) continue
+
       const shared = [...later.nodes].filter((node) => earlier.some((peer) => peer.nodes.has(node)))
       const where = shared.length === 0 ? 'the same nodes' : `node ${formatList(shared)}`
       const names = formatList(earlier.map(({ name }) => name))
       const message =
         `BGPPeer ${later.name} connects to ${endpoint} from ${where}, and so does BGPPeer ${names}. ` +
         `Keep only one of them, or give them nodeSelectors that share no node. ${replacements.formatRemediation(getNames([later, ...earlier]))}`
+
       const field = later.address ? 'spec.peerAddress' : 'spec.interface'
       const reporter = report.forName('BGPPeer', later.name)
       selectConflictReporter(reporter, { object: later, others: earlier, nodes })('peersShareAddress', field, message)
@@ -51,6 +53,7 @@ export function reportBfdConflicts(
   report: ProblemCollector,
 ): void {
   const bfdPeers = peers.filter(({ bfdProfile }) => bfdProfile !== null)
+
   for (const conflicting of Map.groupBy(bfdPeers, getBfdSessionKey).values()) {
     for (const [index, later] of conflicting.entries()) {
       const others = conflicting.slice(0, index).filter(({ bfdProfile }) => bfdProfile !== later.bfdProfile)
@@ -67,6 +70,7 @@ function reportBfdConflict(later: Peer, earlier: Peer, { nodes, report }: Omit<C
   const message =
     `BGPPeer ${later.name} and BGPPeer ${earlier.name} share one BFD session with ${endpoint}, but use the different BFDProfiles ` +
     `${formatList([later.bfdProfile ?? '', earlier.bfdProfile ?? ''])}. Set the same bfdProfile in both.`
+
   const reportConflict = selectConflictReporter(report.forName('BGPPeer', later.name), {
     object: later,
     others: [earlier],

@@ -22,6 +22,7 @@ export function redactBgpPasswords(
     const secret = findSecret(name)
     return secret ? redactSecret(secret, keys) : []
   })
+
   return [...peers.map(redactPeer), ...secrets]
 }
 
@@ -41,14 +42,19 @@ function redactPeer({ apiVersion, kind, metadata, spec }: KubeObject): KubeObjec
   return { apiVersion, kind, metadata: { name, namespace, labels, annotations }, spec: redacted }
 }
 
-/** Keeps the names of unreferenced keys only if a referenced key is missing, because that error lists them. */
+/**
+ * Returns a Secret with placeholders for the referenced `keys`. The names of its other keys are kept only if a
+ * referenced key is missing, because the error about a missing key lists the existing keys.
+ */
 function redactSecret({ metadata, type, data }: KubeObject, keys: ReadonlySet<string>): KubeObject {
   const values = asRecord(data)
   const isComplete = [...keys].every((key) => Object.hasOwn(values, key))
+
   const entries = Object.keys(values).flatMap((key) => {
     if (!keys.has(key)) return isComplete ? [] : [[key, '']]
     return [[key, btoa(redactPassword(Buffer.from(getNestedString(values, key), 'base64').toString()))]]
   })
+
   return {
     ...buildPlaceholderSecret(metadata, []),
     ...(type !== undefined && { type }),

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The ConfigMap in which the leading controller lists the addresses that speakers may announce for Services of other classes
- * (spec.announceClasses). Speakers may not read AddressReservations, because those contain the sharing keys of tenants.
+ * The ConfigMap in which the leading controller lists the addresses that speakers may announce for Services of other
+ * classes (spec.announceClasses). Speakers may not read AddressReservations, which contain the sharing keys of tenants.
  *
- * It is an allowlist, so an address that the controller has not checked, or that does not fit, is not announced. Each line of
- * `data.addresses` is one approval: `namespace/name address`.
+ * The list is an allowlist, so an address is not announced if the controller has not checked it, or if it does not fit
+ * into the list. Each line of `data.addresses` is one approval: `namespace/name address`.
  */
 import type { KubeObject } from '../../lib/kube-object.ts'
 import { getNestedString } from '../../lib/unstructured.ts'
@@ -30,8 +30,8 @@ export function formatApprovedAddressEntry(service: string, address: string): st
 }
 
 /**
- * Parses the first MAX_APPROVED_ADDRESSES lines of the ConfigMap that lists which addresses are approved for which Services. A
- * malformed line matches no Service, so it approves nothing.
+ * Parses the first MAX_APPROVED_ADDRESSES lines of the ConfigMap that lists which addresses are approved for which
+ * Services. A malformed line matches no Service, so it approves nothing.
  */
 export function parseApprovedAddresses(object: KubeObject): ReadonlySet<string> {
   const lines = getNestedString(object['data'], 'addresses').split('\n', MAX_APPROVED_ADDRESSES)

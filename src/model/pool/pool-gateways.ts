@@ -52,6 +52,7 @@ export function parseGateways(
       reporter.error('invalidGateway', field, `${quoteUserString(text)} ${ip}`)
       continue
     }
+
     const family = IP_FAMILY_NAMES[ip.family]
     const earlier = entries.find((entry) => entry.ip.family === ip.family)
     if (families && !families.has(ip.family)) {
@@ -62,6 +63,7 @@ export function parseGateways(
       reporter.error('duplicateGateway', field, message)
     } else entries.push({ ip, field })
   }
+
   return entries
 }
 
@@ -72,6 +74,7 @@ function parseGateway(text: string): Ip | string {
     const problem = parseCidr(text) ? 'is a prefix' : 'is not an IP address'
     return `${problem}. Write the address of the router without a prefix length, such as 192.0.2.1.`
   }
+
   if (ip.family === 'ipv4' && text.includes(':')) return `is an IPv4-mapped address. Write ${formatIp(ip)}.`
   const description = describeUnusableGateway(ip)
   return description === null
@@ -89,6 +92,7 @@ export function reportGatewayConflicts(
   report: ProblemCollector,
 ): void {
   const accepted = { ipv4: new Set<bigint>(), ipv6: new Set<bigint>() }
+
   for (const { pool, gateways } of pools) {
     const reporter = report.forName('IPAddressPool', pool.name)
     for (const { ip, field } of gateways) {

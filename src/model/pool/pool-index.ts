@@ -16,12 +16,15 @@ export class PoolIndex {
     for (const pool of pools) {
       for (const { range } of pool.blocks) entries[range.family].push({ first: range.first, last: range.last, pool })
     }
+
     for (const family of ['ipv4', 'ipv6'] as const) entries[family].sort((a, b) => (a.first < b.first ? -1 : 1))
     this.#entries = entries
   }
 
   find({ family, bits }: Ip): Pool | undefined {
     const entries = this.#entries[family]
+
+    // Find the last entry that starts at or before the address.
     let low = 0
     let high = entries.length
     while (low < high) {
@@ -29,6 +32,7 @@ export class PoolIndex {
       if ((entries[middle]?.first ?? 0n) <= bits) low = middle + 1
       else high = middle
     }
+
     const entry = entries[low - 1]
     return entry && bits <= entry.last ? entry.pool : undefined
   }
