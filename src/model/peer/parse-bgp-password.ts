@@ -92,8 +92,8 @@ function readKey(secret: KubeObject, key: string): PasswordResult {
   }
 
   // The API server accepts line breaks in base64, and a YAML block ends with one.
-  const encoded = typeof value === 'string' ? value.replace(/[\r\n]/g, '') : '!'
-  if (encoded.length % 4 !== 0 || !BASE64.test(encoded)) {
+  const encoded = typeof value === 'string' ? value.replace(/[\r\n]/g, '') : null
+  if (encoded === null || encoded.length % 4 !== 0 || !BASE64.test(encoded)) {
     return {
       ok: false,
       error: `has a value that is not base64 under the data key ${quoteUserString(key)}. Encode the value as base64.`,

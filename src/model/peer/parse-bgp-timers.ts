@@ -31,10 +31,11 @@ export function parseBgpTimers(spec: Partial<BGPPeerSpec>, reporter: ProblemRepo
   if (exactHold === null || keepaliveMs === null) return { holdMs: null, keepaliveMs: null, connectMs }
 
   const holdMs = Math.trunc(exactHold / 1000) * 1000
-  if (exactHold < 0 || (holdMs !== 0 && holdMs < MIN_HOLD_TIME_MS) || holdMs > MAX_HOLD_TIME_MS) {
-    const [field, given] = hold === null ? ['keepaliveTime', spec.keepaliveTime] : ['holdTime', spec.holdTime]
-    const origin =
-      hold === null ? `(three times keepaliveTime ${formatDurationText(given)})` : formatDurationText(given)
+  const isHoldTooShort = exactHold < 0 || (holdMs !== 0 && holdMs < MIN_HOLD_TIME_MS)
+  if (isHoldTooShort || holdMs > MAX_HOLD_TIME_MS) {
+    const field = hold === null ? 'keepaliveTime' : 'holdTime'
+    const given = formatDurationText(spec[field])
+    const origin = hold === null ? `(three times keepaliveTime ${given})` : given
     const message = `The hold time ${origin} is out of range. Change spec.${field} so that the hold time is 0s, or from 3s to 65535s.`
     reporter.error('invalidHoldTime', `spec.${field}`, message)
   } else if (keepaliveMs > exactHold || keepaliveMs < 0) {
@@ -67,14 +68,17 @@ export function parseGracefulRestart(spec: Partial<BGPPeerSpec>, reporter: Probl
     )
   }
 
-  return (section?.enabled ?? legacyFlag) && restartMs !== null ? { restartMs } : null
+  const isEnabled = section?.enabled ?? legacyFlag
+  return isEnabled && restartMs !== null ? { restartMs } : null
 }
 
 function parseConnectTime(text: string | undefined, reporter: ProblemReporter): number | null {
   const connectMs = readDuration(text, 'spec.connectTime', reporter)
 
+  if (connectMs === null) return null
+
   // The CRD's validation rule uses whole milliseconds and ignores the remainder.
-  const countedMs = Math.trunc(connectMs ?? 1000)
+  const countedMs = Math.trunc(connectMs)
   if (countedMs < 1000 || countedMs > MAX_CONNECT_TIME_MS || countedMs % 1000 !== 0) {
     const message = `connectTime ${formatDurationText(text)} is not valid. Use a whole number of seconds from 1s to 65535s.`
     reporter.error('invalidConnectTime', 'spec.connectTime', message)

@@ -89,7 +89,8 @@ function parseRemoteAs(
     reporter.error('multihopToInternalPeer', 'spec.ebgpMultiHop', message)
   }
 
-  return myASN ? peerASN || dynamicASN || null : null
+  if (!myASN) return null
+  return peerASN || dynamicASN || null
 }
 
 /** Returns whether exactly one of peerAddress and interface is set, and reports an error otherwise. */
@@ -128,7 +129,8 @@ function checkSession(
 function checkProfile({ bfdProfile }: Spec, { profiles }: BgpPeerContext, reporter: ProblemReporter): void {
   if (!bfdProfile || profiles.has(bfdProfile)) return
 
-  const message = `There is no BFDProfile ${truncateName(bfdProfile)}. ${formatDidYouMeanHint(bfdProfile, [...profiles.keys()], 'BFDProfiles')}`
+  const hint = formatDidYouMeanHint(bfdProfile, [...profiles.keys()], 'BFDProfiles')
+  const message = `There is no BFDProfile ${truncateName(bfdProfile)}. ${hint}`
   reporter.transient('unknownBfdProfile', 'spec.bfdProfile', message)
 }
 

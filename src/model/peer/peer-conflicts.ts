@@ -32,7 +32,8 @@ export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacement
 
       const field = later.address ? 'spec.peerAddress' : 'spec.interface'
       const reporter = report.forName('BGPPeer', later.name)
-      selectConflictReporter(reporter, { object: later, others: earlier, nodes })('peersShareAddress', field, message)
+      const reportConflict = selectConflictReporter(reporter, { object: later, others: earlier, nodes })
+      reportConflict('peersShareAddress', field, message)
     }
   }
 }
@@ -40,7 +41,8 @@ export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacement
 /** Describes a peer's endpoint: its address or interface, port and VRF. A node has one BGP session per endpoint. */
 export function describePeerEndpoint({ address, interface: device, port, vrf }: Peer): string {
   const endpoint = address ? formatIp(address) : `interface ${truncateName(device ?? '')}`
-  return `${endpoint} port ${port}${vrf === null ? '' : ` in VRF ${truncateName(vrf)}`}`
+  const vrfSuffix = vrf === null ? '' : ` in VRF ${truncateName(vrf)}`
+  return `${endpoint} port ${port}${vrfSuffix}`
 }
 
 /**

@@ -52,7 +52,8 @@ function redactSecret({ metadata, type, data }: KubeObject, keys: ReadonlySet<st
 
   const entries = Object.keys(values).flatMap((key) => {
     if (!keys.has(key)) return isComplete ? [] : [[key, '']]
-    return [[key, btoa(redactPassword(Buffer.from(getNestedString(values, key), 'base64').toString()))]]
+    const password = Buffer.from(getNestedString(values, key), 'base64').toString()
+    return [[key, btoa(redactPassword(password))]]
   })
 
   return {

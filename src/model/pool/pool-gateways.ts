@@ -61,7 +61,9 @@ export function parseGateways(
     } else if (earlier) {
       const message = `${text} is a second ${family} gateway after ${formatIp(earlier.ip)}. Keep one gateway for each IP family. With redundant routers, use their virtual address.`
       reporter.error('duplicateGateway', field, message)
-    } else entries.push({ ip, field })
+    } else {
+      entries.push({ ip, field })
+    }
   }
 
   return entries
@@ -77,9 +79,8 @@ function parseGateway(text: string): Ip | string {
 
   if (ip.family === 'ipv4' && text.includes(':')) return `is an IPv4-mapped address. Write ${formatIp(ip)}.`
   const description = describeUnusableGateway(ip)
-  return description === null
-    ? ip
-    : `is ${description}. Write the address that the router has in the network of the pool.`
+  if (description === null) return ip
+  return `is ${description}. Write the address that the router has in the network of the pool.`
 }
 
 /**
@@ -101,8 +102,9 @@ export function reportGatewayConflicts(
       if (owner) {
         const message = `The gateway ${formatIp(ip)} is an address of pool ${owner.name}, so a Service could get it. Remove the address from spec.addresses of pool ${owner.name}, or correct the gateway.`
         reporter.error('gatewayInPool', field, message)
-      } else if (distinct.size < MAX_DISTINCT_GATEWAYS_PER_FAMILY) distinct.add(ip.bits)
-      else if (!distinct.has(ip.bits)) {
+      } else if (distinct.size < MAX_DISTINCT_GATEWAYS_PER_FAMILY) {
+        distinct.add(ip.bits)
+      } else if (!distinct.has(ip.bits)) {
         const message = `The pools have more than ${MAX_DISTINCT_GATEWAYS_PER_FAMILY} different ${IP_FAMILY_NAMES[ip.family]} gateways. Remove one, or use the same gateway for the pools of one network.`
         reporter.error('tooManyGateways', field, message)
       }
