@@ -59,8 +59,9 @@ export type RetentionRecord = Readonly<{
   service: string
   addresses: readonly string[]
   /**
-   * `InUse` means that the Service has the addresses, `ConversionData` that they are retained for it, and `Remembered` that it
-   * gets them again if they are still free.
+   * - `InUse`: the Service has the addresses.
+   * - `Retained`: the addresses are retained for the Service.
+   * - `Remembered`: the Service gets the addresses again if they are still free.
    */
   state: 'InUse' | 'Retained' | 'Remembered'
   /** Time at which the current state began, in milliseconds since the Unix epoch. */
@@ -126,8 +127,10 @@ export function parseReservation(object: KubeObject): Reservation {
   const spec = v.parse(ReservationSpec, object['spec'])
   const chosen = v.parse(ReservationStatus, status).addresses
   const addresses = pickOnePerFamily(spec.addresses.length > 0 ? spec.addresses : chosen)
+
   // The history no longer applies once the administrator has replaced an address.
   const isHistoryCurrent = chosen.every((address) => addresses.includes(address))
+
   return {
     ...parseReservationMoveAndBindStatus(isHistoryCurrent ? status : {}, spec.moveId),
     moveId: spec.moveId,
@@ -152,16 +155,16 @@ export type ReservationMoveAndBindStatus = Pick<Reservation, 'movedFrom' | 'move
 export type ReservationRejectionReason = 'Unusable' | 'ServiceNotHandled' | 'AllocationFailed' | 'NotAllocated'
 
 /**
- * Returns whether an AddressReservation's status describes the request with this spec.moveId. metadata.generation cannot
- * tell, because this kind has no status subresource, so that status writes increment it too.
+ * Returns whether an AddressReservation's status describes the request with this spec.moveId. metadata.generation is of
+ * no use here: this kind has no status subresource, so status writes also increment the generation.
  */
 export function isStatusOfMove(status: unknown, moveId: string): boolean {
   return v.parse(ReservationStatus, status).observedMoveId === moveId
 }
 
 /**
- * Parses the history fields of an AddressReservation's status. Missing fields are returned as empty, and so is a move
- * that was completed for another spec.moveId.
+ * Parses the history fields of an AddressReservation's status. Missing fields are returned as empty. `movedFrom` and
+ * `movedTo` are also empty if the move was completed for another spec.moveId.
  */
 export function parseReservationMoveAndBindStatus(status: unknown, moveId: string): ReservationMoveAndBindStatus {
   const { movedFrom, movedTo, boundServices } = v.parse(ReservationStatus, status)
@@ -192,12 +195,14 @@ function validateSpec(spec: v.InferOutput<typeof ReservationSpec>): Reservation[
   if (given.length === 0 && spec.pool === '') {
     return createSpecError('addresses', 'The reservation names no address. Set spec.addresses or spec.pool.')
   }
+
   for (const field of ['service', 'takeFrom'] as const) {
     const key = spec[field]
     if (key !== '' && !SERVICE_KEY.test(key)) {
       return createSpecError(field, `${quoteUserString(key)} is not a valid Service reference. Write NAMESPACE/NAME.`)
     }
   }
+
   const from = spec.takeFrom
   if (from !== '' && (given.length === 0 || ['', from].includes(spec.service))) {
     return createSpecError(
@@ -205,6 +210,7 @@ function validateSpec(spec: v.InferOutput<typeof ReservationSpec>): Reservation[
       'spec.takeFrom requires spec.addresses and spec.service. List the address to move in spec.addresses. Name the Service that receives it in spec.service, which must differ from spec.takeFrom.',
     )
   }
+
   return null
 }
 
@@ -217,6 +223,7 @@ export function validateReservationObject(object: KubeObject, namespace: string)
   const toProblems = (code: string, field: string, message: string): Problem[] => [
     { severity: 'error', object: ref, field, code, message, transient: false },
   ]
+
   if (ref.namespace !== namespace) {
     return toProblems(
       'wrongNamespace',
@@ -224,10 +231,12 @@ export function validateReservationObject(object: KubeObject, namespace: string)
       `An ${ref.kind} only takes effect in namespace ${namespace}. Create it there.`,
     )
   }
+
   if (!isAddressRetentionRecord(ref)) {
     const specError = validateSpec(v.parse(ReservationSpec, object['spec']))
     return specError ? toProblems('invalidReservation', specError.field, specError.message) : []
   }
+
   if (object['spec'] === undefined) return []
   return toProblems(
     'invalidReservation',
@@ -245,8 +254,10 @@ export function parseRetentionRecord(name: string, status: unknown): RetentionRe
   const service = parseRetentionRecordName(name)
   const addresses = pickOnePerFamily(stored.addresses)
   const sinceMs = Date.parse(since)
+
   if (state !== 'InUse' && state !== 'Retained' && state !== 'Remembered') return null
   if (!SERVICE_KEY.test(service) || addresses.length === 0 || !(sinceMs >= 0 && sinceMs < MAX_TIME_MS)) return null
+
   return {
     service,
     addresses,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Reads the Service annotations and load balancer classes of Cilium LB-IPAM and kube-vip, which --compatibility makes
- * this load balancer honor. Only `metallb import` also interprets them.
+ * this load balancer honor. The only other code that interprets them is `metallb import`.
  */
 import { formatIp, type Ip, isSameIp, parseIp } from '../../net/ip.ts'
 import { FLEET_ADDRESS_ANNOTATION, isFleetManaged } from '../fleet/fleet-annotations.ts'
@@ -54,8 +54,8 @@ export function formatCompatibilityHint(mode: CompatibilityMode): string {
 }
 
 /**
- * Returns whether other Services may have the Service's address. Speakers cache no sharing annotation of another load
- * balancer, so they assume this of every Service while a mode is on.
+ * Returns whether other Services may have the Service's address. Speakers do not cache the sharing annotations of other
+ * load balancers. While a compatibility mode is on, they therefore assume that every Service may share its address.
  */
 export function mayShareAddress(service: Pick<SpeakerCachedService, 'annotations' | 'compatibility'>): boolean {
   return service.compatibility !== undefined || hasAnnotation(service, 'allow-shared-ip')
@@ -75,7 +75,7 @@ export function isAnnouncedWithoutEndpoints(
   return value?.toLowerCase() === 'true' && service.externalTrafficPolicy === 'Cluster' && !isFleetManaged(service)
 }
 
-/** Returns the first of the annotations that the Service has, or null if it has none or that one is empty. */
+/** Returns the first of the annotations that the Service has. Returns null if there is none, or if its value is empty. */
 function readAnnotation({ annotations }: Annotated, keys: readonly string[]): Annotation | null {
   const key = keys.find((known) => Object.hasOwn(annotations, known))
   const value = key && annotations[key]
@@ -93,6 +93,7 @@ export type CiliumSharing = Annotation & Readonly<{ namespaces: readonly string[
 export function readCiliumSharing(service: Annotated): CiliumSharing | null {
   const sharingKey = readAnnotation(service, CILIUM_SHARING_KEY_ANNOTATIONS)
   if (!sharingKey) return null
+
   const list = `${readAnnotation(service, CILIUM_CROSS_NAMESPACE_ANNOTATIONS)?.value ?? ''},`
   const namespaces = splitList(list.slice(0, list.lastIndexOf(',', MAX_NAMESPACE_LIST_CHARS) + 1))
   return { ...sharingKey, namespaces: namespaces.includes('*') ? ['*'] : namespaces }
@@ -106,9 +107,9 @@ export function findCiliumSharing(service: Service): CiliumSharing | null {
 }
 
 /**
- * Returns whether kube-vip's rule applies to the Service: it requests an address, and shares that address without a key
- * with the Services of its namespace that request it too. Every way to write the request counts, so that replacing
- * kube-vip's annotation on one Service does not separate it from the others.
+ * Returns whether kube-vip's sharing rule applies to the Service. By that rule, Services of one namespace that request
+ * the same address share it without a key. Every way to write the request counts, so that a Service is not separated
+ * from the others when its kube-vip annotation is replaced.
  */
 export function sharesImplicitly(service: Service): boolean {
   if (!service.compatibility?.includes('kube-vip') || isIgnoredByKubeVip(service)) return false
@@ -133,6 +134,7 @@ export function readAddressAnnotation(service: Annotated, mode: CompatibilityMod
   const annotation = readAnnotation(service, ADDRESS_ANNOTATIONS[mode])
   const entries = annotation ? splitList(annotation.value, MAX_LISTED_ADDRESSES) : []
   if (!annotation || entries.length === 0 || (mode === 'kube-vip' && isIgnoredByKubeVip(service))) return null
+
   // With the unspecified address, a Service asks kube-vip for a DHCP lease.
   const unusable = entries.filter((entry) => !parseIp(entry)?.bits)
   return { ...annotation, mode, ips: parseIps(entries).filter(({ bits }) => bits !== 0n), unusable }
@@ -153,7 +155,7 @@ function hasSameAddresses(a: readonly Ip[], b: readonly Ip[]): boolean {
 /** The outcome of an address request in the annotation `key` of a tool whose mode is on. */
 export type ForeignRequest = Readonly<{
   key: string
-  /** Whether the annotation contains spec.loadBalancerIP, which is then no request of its own. */
+  /** Whether the annotation includes the address in spec.loadBalancerIP. That field is then not a separate request. */
   coversSpec: boolean
   /** Describes the part of the request that has no effect, or is null. */
   warning: string | null
@@ -174,10 +176,12 @@ export type PoolFinder = (ip: Ip) => Pick<Pool, 'name' | 'overlapsWith'> | undef
  */
 export function resolveForeignRequest(service: Service, findPool?: PoolFinder): ForeignRequest | null {
   if (!service.compatibility) return null
+
   const all = service.compatibility.flatMap((mode) => readAddressAnnotation(service, mode) ?? [])
   const ofClass = all.find(({ mode }) => mode === findModeOfClass(service.loadBalancerClass))
   const annotation = ofClass ?? all[0]
   if (!annotation) return null
+
   const { key, mode } = annotation
   const specIp = parseIp(service.loadBalancerIp)
   const coversSpec = specIp !== undefined && containsIp(annotation.ips, specIp)
@@ -185,17 +189,20 @@ export function resolveForeignRequest(service: Service, findPool?: PoolFinder): 
   // Cilium assigns the addresses of both fields, whereas kube-vip reads only its annotation.
   const named = mode === 'cilium' ? [...annotation.ips, ...otherSpec] : annotation.ips
   const common = { key, coversSpec, warning: null }
+
   const override = findOverride(service, annotation.ips, findPool)
   if (override) {
     const warning = `The annotation ${key} requests ${quoteUserString(annotation.value)}, but the annotation ${override.key} takes precedence. Remove one of them.`
     return { ...common, type: 'overridden', warning: override.agrees ? null : warning }
   }
+
   const differing = ofClass ? undefined : all.find(({ ips }) => !hasSameAddresses(ips, annotation.ips))
   if (differing) {
     const message = `The annotations ${key} and ${differing.key} request different addresses. Remove one of them.`
     return { ...common, type: 'conflictingRequest', message }
   }
   if (named.length === 0) return { ...common, type: 'invalidRequest', message: describeUnusable(annotation) }
+
   const ips = selectAddresses(service, named)
   const dropped = [...new Set([...named, ...otherSpec].filter((ip) => !containsIp(ips, ip)).map(formatIp))]
   const source = `The annotation ${key}${otherSpec.length > 0 ? ' and spec.loadBalancerIP request' : ' requests'}`
@@ -214,9 +221,11 @@ function findOverride(
   if (own) {
     return { key: `${ANNOTATION_PREFIX}loadBalancerIPs`, agrees: hasSameAddresses(ips, parseIps(splitList(own))) }
   }
+
   const key = [RESERVATION_ANNOTATION, FLEET_ADDRESS_ANNOTATION].find((known) => service.annotations[known])
   const held = listHeldIps(service)
   if (key) return { key, agrees: held.length === 0 || ips.every((ip) => containsIp(held, ip)) }
+
   const wanted = getAnnotation(service, 'address-pool')
   if (!wanted || !findPool) return null
   const isInPool = ips.map(findPool).every((pool) => pool?.name === wanted || pool?.overlapsWith?.includes(wanted))
@@ -228,8 +237,9 @@ function listHeldIps({ ingress }: Service): readonly Ip[] {
 }
 
 /**
- * Both tools assign any number of addresses of any family. Rejecting such a request would take every address from the
- * Service, so it gets one for each of its families, preferably one that it has.
+ * Selects one address for each IP family of the Service, preferably an address that the Service already has. Cilium and
+ * kube-vip assign any number of addresses of any family, and rejecting such a request would take every address from the
+ * Service.
  */
 function selectAddresses(service: Service, named: readonly Ip[]): readonly Ip[] {
   const held = listHeldIps(service)

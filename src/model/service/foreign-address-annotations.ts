@@ -33,7 +33,7 @@ export const FOREIGN_ADDRESS_ANNOTATIONS: readonly string[] = [
   ...UNSUPPORTED_ADDRESS_ANNOTATIONS,
 ]
 
-/** A tenant writes the value. Two IPv6 addresses in a JSON list fit. */
+/** Limits how much of an annotation is read, because a tenant writes it. A JSON list of two IPv6 addresses fits. */
 const MAX_VALUE_CHARS = 128
 
 /** A warning about the annotation `key`. Its message never contains a sharing key. */
@@ -66,6 +66,7 @@ export function checkCompatibleAnnotations(
   const warnings: ForeignAnnotationWarning[] = request?.warning
     ? [{ key: request.key, code, message: request.warning }]
     : []
+
   const sharing = service.compatibility?.includes('cilium') ? readCiliumSharing(service) : null
   if (!sharing || (getAnnotation(service, 'allow-shared-ip') ?? sharing.value) === sharing.value) return warnings
   const message = `The annotation ${sharing.key} differs from the annotation ${ANNOTATION_PREFIX}allow-shared-ip, which takes precedence. Remove one of them.`
@@ -76,16 +77,20 @@ function findIgnoredRequests(service: Service, findPool?: PoolFinder): readonly 
   const { annotations, compatibility, loadBalancerIp } = service
   const own = [annotations[RESERVATION_ANNOTATION], annotations[FLEET_ADDRESS_ANNOTATION]]
   if ([...own, getAnnotation(service, 'loadBalancerIPs')].some(Boolean) || resolveForeignRequest(service)) return []
-  // spec.loadBalancerIP is no substitute here: kube-vip's cloud provider wrote it, so a recreated Service lacks it.
+
+  // These warnings apply even if spec.loadBalancerIP is set. kube-vip's cloud provider has written that field, so a
+  // recreated Service would lack it.
   const supported = COMPATIBILITY_MODES.flatMap((mode) => {
     const found = compatibility?.includes(mode) ? null : readAddressAnnotation(service, mode)
     if (!found) return []
+
     const addresses = found.ips.map(formatIp).join(',') || 'ADDRESS'
     const removal = loadBalancerIp === '' ? '' : ' and remove spec.loadBalancerIP'
     const alternative = `set the annotation "${ANNOTATION_PREFIX}loadBalancerIPs: ${addresses}"${removal}`
     return buildModeOffWarning(found.key, mode, alternative)
   })
   if (supported.length > 0 || loadBalancerIp !== '') return supported
+
   return UNSUPPORTED_ADDRESS_ANNOTATIONS.flatMap((key) => {
     const words = annotations[key]?.slice(0, MAX_VALUE_CHARS).split(/[\s,"[\]]+/) ?? []
     const ips = words.flatMap((word) => parseIp(word) ?? []).filter((ip) => findPool?.(ip))
@@ -100,6 +105,7 @@ function findIgnoredRequests(service: Service, findPool?: PoolFinder): readonly 
 function findIgnoredSharing(service: Service): readonly ForeignAnnotationWarning[] {
   const sharing = readCiliumSharing(service)
   if (!sharing || service.compatibility?.includes('cilium') || hasAnnotation(service, 'allow-shared-ip')) return []
+
   const alternative = `copy its value to the annotation ${ANNOTATION_PREFIX}allow-shared-ip`
   return [buildModeOffWarning(sharing.key, 'cilium', alternative)]
 }
@@ -123,6 +129,7 @@ function findIgnoredOptIn(service: Service): readonly ForeignAnnotationWarning[]
 function checkDifferentBackends(service: Service): readonly ForeignAnnotationWarning[] {
   const value = getAnnotation(service, 'allow-different-backends')?.toLowerCase() ?? 'false'
   if (value === 'false' || (value === 'true' && mayShareAddress(service))) return []
+
   const key = `${ANNOTATION_PREFIX}allow-different-backends`
   const message = `The annotation ${key} has no effect. Set it to "true", and set a sharing key in the annotation ${ANNOTATION_PREFIX}allow-shared-ip.`
   return [{ key, code: 'annotationNotHonored', message }]

@@ -105,11 +105,13 @@ export function findUnknownAnnotations(
       ? key !== RESERVATION_ANNOTATION && suggestAnnotation(key) !== undefined
       : name !== ALLOCATED_FROM_POOL_ANNOTATION_NAME && !NAMES.some((known) => known === name)
   })
+
   const misplaced = listSimilarKeys(labels).filter((key) => {
     const suggestion = suggestAnnotation(key)
     if (suggestion === RESERVATION_ANNOTATION) return !Object.hasOwn(annotations, RESERVATION_ANNOTATION)
     return NAMES.some((name) => ANNOTATION_PREFIX + name === suggestion && !hasAnnotation(service, name))
   })
+
   return [
     ...misspelt.slice(0, limit).map((key) => {
       const message =
@@ -143,22 +145,24 @@ export function stripAnnotationPrefix(key: string): string | null {
   return prefix === undefined ? null : key.slice(prefix.length)
 }
 
-/** A shorter name is not taken for the start of a known one. */
+/** Minimum length of an unknown name that may be treated as the beginning of a known name. */
 const MIN_TRUNCATED_NAME_CHARS = 4
 
 /**
- * Returns the known annotation that an unknown key was probably meant to be, or undefined. A truncated name may differ
- * more than a misspelled one.
+ * Returns the known annotation that an unknown key was probably meant to be, or undefined. The key may be misspelled or
+ * truncated. A truncated name may lack more characters than a misspelling would explain.
  */
 export function suggestAnnotation(key: string): string | undefined {
   const name = key.slice(key.indexOf('/') + 1)
   const completed = name.length < MIN_TRUNCATED_NAME_CHARS ? undefined : NAMES.find((known) => known.startsWith(name))
   const suggestion =
     completed === undefined ? findClosestMatch(ANNOTATION_PREFIX + name, KEYS) : ANNOTATION_PREFIX + completed
+
   // No other annotation has the prefix of `RESERVATION_ANNOTATION`.
   const isBinding =
     key.startsWith(RESERVATION_PREFIX) ||
     findClosestMatch(RESERVATION_PREFIX + name, [RESERVATION_ANNOTATION]) !== undefined
+
   return suggestion ?? (isBinding ? RESERVATION_ANNOTATION : undefined)
 }
 

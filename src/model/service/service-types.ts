@@ -18,7 +18,7 @@ export type ServicePort = Readonly<{ protocol: string; port: number }>
 export type SpeakerCachedService = Readonly<{
   /** `namespace/name`, as in MetalLB. Also used as a tie-breaker. */
   key: string
-  /** What the messages of plans say instead of the key and the first address, so that they can serve as templates. */
+  /** Texts that replace the key and the first address in the messages of plans, so that plans can serve as templates. */
   placeholders?: Readonly<{ key: string; ip: string }>
   namespace: string
   name: string
@@ -64,9 +64,7 @@ export type Service = SpeakerCachedService &
     clusterFamilies: readonly IpFamily[]
     /** Whether spec.clusterIP is `None`. */
     headless: boolean
-    /**
-     * spec.selector. It limits with which Services a Service with externalTrafficPolicy Local may share an address.
-     */
+    /** spec.selector. With externalTrafficPolicy Local, it limits which Services may share an address with this one. */
     podSelector: Labels
     /** The deprecated spec.loadBalancerIP; '' if unset. */
     loadBalancerIp: string
