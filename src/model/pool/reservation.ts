@@ -186,7 +186,9 @@ function validateSpec(spec: v.InferOutput<typeof ReservationSpec>): Reservation[
       `${quoteUserString(invalid)} is not an IP address. Write an address such as 192.0.2.10.`,
     )
   }
-  if (new Set(given.map((text) => parseIp(text)?.family)).size < given.length) {
+
+  const families = new Set(given.map((text) => parseIp(text)?.family))
+  if (families.size < given.length) {
     return createSpecError(
       'addresses',
       'Two addresses are of the same IP family. Write one address, or one of each family.',
@@ -203,8 +205,8 @@ function validateSpec(spec: v.InferOutput<typeof ReservationSpec>): Reservation[
     }
   }
 
-  const from = spec.takeFrom
-  if (from !== '' && (given.length === 0 || ['', from].includes(spec.service))) {
+  const hasOtherReceiver = spec.service !== '' && spec.service !== spec.takeFrom
+  if (spec.takeFrom !== '' && (given.length === 0 || !hasOtherReceiver)) {
     return createSpecError(
       'takeFrom',
       'spec.takeFrom requires spec.addresses and spec.service. List the address to move in spec.addresses. Name the Service that receives it in spec.service, which must differ from spec.takeFrom.',
@@ -255,8 +257,9 @@ export function parseRetentionRecord(name: string, status: unknown): RetentionRe
   const addresses = pickOnePerFamily(stored.addresses)
   const sinceMs = Date.parse(since)
 
+  const isTimeValid = sinceMs >= 0 && sinceMs < MAX_TIME_MS
   if (state !== 'InUse' && state !== 'Retained' && state !== 'Remembered') return null
-  if (!SERVICE_KEY.test(service) || addresses.length === 0 || !(sinceMs >= 0 && sinceMs < MAX_TIME_MS)) return null
+  if (!SERVICE_KEY.test(service) || addresses.length === 0 || !isTimeValid) return null
 
   return {
     service,

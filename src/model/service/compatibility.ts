@@ -78,12 +78,17 @@ export function isAnnouncedWithoutEndpoints(
 /** Returns the first of the annotations that the Service has. Returns null if there is none, or if its value is empty. */
 function readAnnotation({ annotations }: Annotated, keys: readonly string[]): Annotation | null {
   const key = keys.find((known) => Object.hasOwn(annotations, known))
-  const value = key && annotations[key]
-  return key && value ? { key, value } : null
+  if (!key) return null
+
+  const value = annotations[key]
+  return value ? { key, value } : null
 }
 
 function splitList(value: string, limit?: number): readonly string[] {
-  return value.split(',', limit).flatMap((item) => item.trim() || [])
+  return value
+    .split(',', limit)
+    .map((item) => item.trim())
+    .filter((item) => item !== '')
 }
 
 /** Cilium's sharing key, and the other namespaces with which the Service agrees to share; `*` stands for all. */
@@ -94,8 +99,10 @@ export function readCiliumSharing(service: Annotated): CiliumSharing | null {
   const sharingKey = readAnnotation(service, CILIUM_SHARING_KEY_ANNOTATIONS)
   if (!sharingKey) return null
 
+  // Cut the list after the last complete entry within the limit. The added comma completes the final entry.
   const list = `${readAnnotation(service, CILIUM_CROSS_NAMESPACE_ANNOTATIONS)?.value ?? ''},`
-  const namespaces = splitList(list.slice(0, list.lastIndexOf(',', MAX_NAMESPACE_LIST_CHARS) + 1))
+  const lastComma = list.lastIndexOf(',', MAX_NAMESPACE_LIST_CHARS)
+  const namespaces = splitList(list.slice(0, lastComma + 1))
   return { ...sharingKey, namespaces: namespaces.includes('*') ? ['*'] : namespaces }
 }
 
@@ -132,8 +139,11 @@ export type AddressAnnotation = Annotation &
  */
 export function readAddressAnnotation(service: Annotated, mode: CompatibilityMode): AddressAnnotation | null {
   const annotation = readAnnotation(service, ADDRESS_ANNOTATIONS[mode])
-  const entries = annotation ? splitList(annotation.value, MAX_LISTED_ADDRESSES) : []
-  if (!annotation || entries.length === 0 || (mode === 'kube-vip' && isIgnoredByKubeVip(service))) return null
+  if (!annotation) return null
+  if (mode === 'kube-vip' && isIgnoredByKubeVip(service)) return null
+
+  const entries = splitList(annotation.value, MAX_LISTED_ADDRESSES)
+  if (entries.length === 0) return null
 
   // With the unspecified address, a Service asks kube-vip for a DHCP lease.
   const unusable = entries.filter((entry) => !parseIp(entry)?.bits)
@@ -177,17 +187,14 @@ export type PoolFinder = (ip: Ip) => Pick<Pool, 'name' | 'overlapsWith'> | undef
 export function resolveForeignRequest(service: Service, findPool?: PoolFinder): ForeignRequest | null {
   if (!service.compatibility) return null
 
-  const all = service.compatibility.flatMap((mode) => readAddressAnnotation(service, mode) ?? [])
-  const ofClass = all.find(({ mode }) => mode === findModeOfClass(service.loadBalancerClass))
-  const annotation = ofClass ?? all[0]
+  const annotations = service.compatibility.flatMap((mode) => readAddressAnnotation(service, mode) ?? [])
+  const annotationOfClass = annotations.find(({ mode }) => mode === findModeOfClass(service.loadBalancerClass))
+  const annotation = annotationOfClass ?? annotations[0]
   if (!annotation) return null
 
   const { key, mode } = annotation
   const specIp = parseIp(service.loadBalancerIp)
   const coversSpec = specIp !== undefined && containsIp(annotation.ips, specIp)
-  const otherSpec = specIp?.bits && !coversSpec ? [specIp] : []
-  // Cilium assigns the addresses of both fields, whereas kube-vip reads only its annotation.
-  const named = mode === 'cilium' ? [...annotation.ips, ...otherSpec] : annotation.ips
   const common = { key, coversSpec, warning: null }
 
   const override = findOverride(service, annotation.ips, findPool)
@@ -196,19 +203,40 @@ export function resolveForeignRequest(service: Service, findPool?: PoolFinder): 
     return { ...common, type: 'overridden', warning: override.agrees ? null : warning }
   }
 
-  const differing = ofClass ? undefined : all.find(({ ips }) => !hasSameAddresses(ips, annotation.ips))
+  const differing = annotationOfClass
+    ? undefined
+    : annotations.find(({ ips }) => !hasSameAddresses(ips, annotation.ips))
   if (differing) {
     const message = `The annotations ${key} and ${differing.key} request different addresses. Remove one of them.`
     return { ...common, type: 'conflictingRequest', message }
   }
-  if (named.length === 0) return { ...common, type: 'invalidRequest', message: describeUnusable(annotation) }
 
-  const ips = selectAddresses(service, named)
-  const dropped = [...new Set([...named, ...otherSpec].filter((ip) => !containsIp(ips, ip)).map(formatIp))]
-  const source = `The annotation ${key}${otherSpec.length > 0 ? ' and spec.loadBalancerIP request' : ' requests'}`
-  const surplus = `${source} more than one address for each IP family of the Service. The Service does not get ${formatList(dropped)}. Create another Service for each extra address, or remove the extra addresses from the request.`
-  const warning = annotation.unusable.length > 0 ? describeUnusable(annotation) : dropped.length > 0 ? surplus : null
-  return { ...common, type: 'honored', ips, warning }
+  // Cilium assigns the addresses of both fields, whereas kube-vip reads only its annotation.
+  const extraSpecIps = specIp && specIp.bits !== 0n && !coversSpec ? [specIp] : []
+  const requested = mode === 'cilium' ? [...annotation.ips, ...extraSpecIps] : annotation.ips
+  if (requested.length === 0) return { ...common, type: 'invalidRequest', message: describeUnusable(annotation) }
+
+  const ips = selectAddresses(service, requested)
+  return { ...common, type: 'honored', ips, warning: describeIgnoredAddresses(annotation, extraSpecIps, ips) }
+}
+
+/**
+ * Describes the part of an honored request that has no effect, or returns null if there is none. `extraSpecIps` holds
+ * spec.loadBalancerIP if the annotation does not include that address.
+ */
+function describeIgnoredAddresses(
+  annotation: AddressAnnotation,
+  extraSpecIps: readonly Ip[],
+  selected: readonly Ip[],
+): string | null {
+  if (annotation.unusable.length > 0) return describeUnusable(annotation)
+
+  const droppedIps = [...annotation.ips, ...extraSpecIps].filter((ip) => !containsIp(selected, ip))
+  if (droppedIps.length === 0) return null
+
+  const dropped = [...new Set(droppedIps.map(formatIp))]
+  const source = `The annotation ${annotation.key}${extraSpecIps.length > 0 ? ' and spec.loadBalancerIP request' : ' requests'}`
+  return `${source} more than one address for each IP family of the Service. The Service does not get ${formatList(dropped)}. Create another Service for each extra address, or remove the extra addresses from the request.`
 }
 
 /** Returns this load balancer's annotation that decides the Service's addresses, and whether they match `ips`. */
@@ -217,18 +245,19 @@ function findOverride(
   ips: readonly Ip[],
   findPool?: PoolFinder,
 ): Readonly<{ key: string; agrees: boolean }> | null {
-  const own = getAnnotation(service, 'loadBalancerIPs')
-  if (own) {
-    return { key: `${ANNOTATION_PREFIX}loadBalancerIPs`, agrees: hasSameAddresses(ips, parseIps(splitList(own))) }
+  const requestedList = getAnnotation(service, 'loadBalancerIPs')
+  if (requestedList) {
+    const agrees = hasSameAddresses(ips, parseIps(splitList(requestedList)))
+    return { key: `${ANNOTATION_PREFIX}loadBalancerIPs`, agrees }
   }
 
   const key = [RESERVATION_ANNOTATION, FLEET_ADDRESS_ANNOTATION].find((known) => service.annotations[known])
   const held = listHeldIps(service)
   if (key) return { key, agrees: held.length === 0 || ips.every((ip) => containsIp(held, ip)) }
 
-  const wanted = getAnnotation(service, 'address-pool')
-  if (!wanted || !findPool) return null
-  const isInPool = ips.map(findPool).every((pool) => pool?.name === wanted || pool?.overlapsWith?.includes(wanted))
+  const poolName = getAnnotation(service, 'address-pool')
+  if (!poolName || !findPool) return null
+  const isInPool = ips.map(findPool).every((pool) => pool?.name === poolName || pool?.overlapsWith?.includes(poolName))
   return isInPool ? null : { key: `${ANNOTATION_PREFIX}address-pool`, agrees: false }
 }
 
@@ -245,10 +274,11 @@ function selectAddresses(service: Service, named: readonly Ip[]): readonly Ip[] 
   const held = listHeldIps(service)
   const fitting = named.filter(({ family }) => service.clusterFamilies.includes(family))
   const byFamily = Map.groupBy(fitting.length > 0 ? fitting : named, ({ family }) => family)
-  return [...byFamily.values()].flatMap((ips) => ips.find((ip) => containsIp(held, ip)) ?? ips.slice(0, 1))
+  return [...byFamily.values()].flatMap((ips) => ips.find((ip) => containsIp(held, ip)) ?? ips[0] ?? [])
 }
 
-function describeUnusable({ key, mode, unusable: [entry = ''] }: AddressAnnotation): string {
+function describeUnusable({ key, mode, unusable }: AddressAnnotation): string {
+  const entry = unusable[0] ?? ''
   const isDhcp = mode === 'kube-vip' && parseIp(entry) !== undefined
   const problem = isDhcp ? 'asks for DHCP, which is not supported' : 'is not an IP address that a Service can have'
   return `${quoteUserString(entry)} in the annotation ${key} ${problem}. Request an address of a pool instead.`

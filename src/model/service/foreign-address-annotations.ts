@@ -62,21 +62,28 @@ export function checkCompatibleAnnotations(
   findPool?: PoolFinder,
 ): readonly ForeignAnnotationWarning[] {
   const code = 'annotationNotHonored'
+  const warnings: ForeignAnnotationWarning[] = []
+
   const request = resolveForeignRequest(service, findPool)
-  const warnings: ForeignAnnotationWarning[] = request?.warning
-    ? [{ key: request.key, code, message: request.warning }]
-    : []
+  if (request?.warning) warnings.push({ key: request.key, code, message: request.warning })
 
   const sharing = service.compatibility?.includes('cilium') ? readCiliumSharing(service) : null
-  if (!sharing || (getAnnotation(service, 'allow-shared-ip') ?? sharing.value) === sharing.value) return warnings
-  const message = `The annotation ${sharing.key} differs from the annotation ${ANNOTATION_PREFIX}allow-shared-ip, which takes precedence. Remove one of them.`
-  return [...warnings, { key: sharing.key, code, message }]
+  const metallbSharingKey = getAnnotation(service, 'allow-shared-ip')
+  if (sharing && metallbSharingKey !== undefined && metallbSharingKey !== sharing.value) {
+    const message = `The annotation ${sharing.key} differs from the annotation ${ANNOTATION_PREFIX}allow-shared-ip, which takes precedence. Remove one of them.`
+    warnings.push({ key: sharing.key, code, message })
+  }
+
+  return warnings
 }
 
 function findIgnoredRequests(service: Service, findPool?: PoolFinder): readonly ForeignAnnotationWarning[] {
   const { annotations, compatibility, loadBalancerIp } = service
-  const own = [annotations[RESERVATION_ANNOTATION], annotations[FLEET_ADDRESS_ANNOTATION]]
-  if ([...own, getAnnotation(service, 'loadBalancerIPs')].some(Boolean) || resolveForeignRequest(service)) return []
+  const hasMetallbRequest =
+    annotations[RESERVATION_ANNOTATION] ||
+    annotations[FLEET_ADDRESS_ANNOTATION] ||
+    getAnnotation(service, 'loadBalancerIPs')
+  if (hasMetallbRequest || resolveForeignRequest(service)) return []
 
   // These warnings apply even if spec.loadBalancerIP is set. kube-vip's cloud provider has written that field, so a
   // recreated Service would lack it.
@@ -111,12 +118,10 @@ function findIgnoredSharing(service: Service): readonly ForeignAnnotationWarning
 }
 
 function findIgnoredOptIn(service: Service): readonly ForeignAnnotationWarning[] {
-  if (
-    isAnnouncedWithoutEndpoints(service) ||
-    !isAnnouncedWithoutEndpoints({ ...service, compatibility: ['kube-vip'] })
-  ) {
-    return []
-  }
+  if (isAnnouncedWithoutEndpoints(service)) return []
+  const wouldModeApply = isAnnouncedWithoutEndpoints({ ...service, compatibility: ['kube-vip'] })
+  if (!wouldModeApply) return []
+
   return [
     buildModeOffWarning(
       KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION,

@@ -99,32 +99,34 @@ export function findUnknownAnnotations(
   limit = Infinity,
 ): readonly UnknownAnnotation[] {
   const { annotations, labels = {} } = service
-  const misspelt = listSimilarKeys(annotations).filter((key) => {
-    const name = stripAnnotationPrefix(key)
-    return name === null
-      ? key !== RESERVATION_ANNOTATION && suggestAnnotation(key) !== undefined
-      : name !== ALLOCATED_FROM_POOL_ANNOTATION_NAME && !NAMES.some((known) => known === name)
-  })
-
+  const misspelled = listSimilarKeys(annotations).filter(isMisspelledAnnotation)
   const misplaced = listSimilarKeys(labels).filter((key) => {
     const suggestion = suggestAnnotation(key)
     if (suggestion === RESERVATION_ANNOTATION) return !Object.hasOwn(annotations, RESERVATION_ANNOTATION)
     return NAMES.some((name) => ANNOTATION_PREFIX + name === suggestion && !hasAnnotation(service, name))
   })
 
-  return [
-    ...misspelt.slice(0, limit).map((key) => {
-      const message =
-        key === ACKNOWLEDGED_WARNINGS_ANNOTATION
-          ? `The annotation ${key} has no effect on a Service. Ask an administrator to set the annotation on the IPAddressPool.`
-          : `The annotation ${quoteUserString(key)} is unknown and has no effect. ${formatSuggestion(key)}`
-      return { field: 'annotations', key, message } as const
-    }),
-    ...misplaced.map((key) => {
-      const message = `The label ${quoteUserString(key)} has no effect. Did you mean the annotation ${suggestAnnotation(key)}?`
-      return { field: 'labels', key, message } as const
-    }),
-  ].slice(0, limit)
+  const unknownAnnotations = misspelled.slice(0, limit).map((key): UnknownAnnotation => {
+    return { field: 'annotations', key, message: describeMisspelledAnnotation(key) }
+  })
+  const unknownLabels = misplaced.map((key): UnknownAnnotation => {
+    const message = `The label ${quoteUserString(key)} has no effect. Did you mean the annotation ${suggestAnnotation(key)}?`
+    return { field: 'labels', key, message }
+  })
+  return [...unknownAnnotations, ...unknownLabels].slice(0, limit)
+}
+
+function isMisspelledAnnotation(key: string): boolean {
+  const name = stripAnnotationPrefix(key)
+  if (name === null) return key !== RESERVATION_ANNOTATION && suggestAnnotation(key) !== undefined
+  return name !== ALLOCATED_FROM_POOL_ANNOTATION_NAME && !NAMES.some((known) => known === name)
+}
+
+function describeMisspelledAnnotation(key: string): string {
+  if (key === ACKNOWLEDGED_WARNINGS_ANNOTATION) {
+    return `The annotation ${key} has no effect on a Service. Ask an administrator to set the annotation on the IPAddressPool.`
+  }
+  return `The annotation ${quoteUserString(key)} is unknown and has no effect. ${formatSuggestion(key)}`
 }
 
 function listSimilarKeys(map: Annotated['annotations']): readonly string[] {
