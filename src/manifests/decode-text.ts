@@ -18,14 +18,17 @@ export function decodeManifestText(bytes: Uint8Array): Readonly<{ text: string; 
       diagnostic: createNotTextError('The file is encoded as UTF-16. Save it as UTF-8.', 0),
     }
   }
+
   const text = new TextDecoder('utf-8').decode(bytes)
   // Valid UTF-8 may also contain U+FFFD, so the bytes are checked as well.
   const replaced = text.indexOf('\ufffd')
   if (replaced >= 0 && !isUtf8(bytes)) {
     return { text, diagnostic: createNotTextError('These bytes are not UTF-8. Save the file as UTF-8.', replaced) }
   }
+
   const control = CONTROL_CHARACTER_PATTERN.exec(text)
   if (!control) return { text }
+
   const code = control[0].charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')
   return {
     text,
@@ -36,6 +39,7 @@ export function decodeManifestText(bytes: Uint8Array): Readonly<{ text: string; 
   }
 }
 
+/** Detects UTF-16 by its byte order mark. */
 function detectUtf16(bytes: Uint8Array): 'utf-16le' | 'utf-16be' | null {
   if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
   return bytes[0] === 0xfe && bytes[1] === 0xff ? 'utf-16be' : null

@@ -23,13 +23,14 @@ const REQUEST_PATTERN =
   /^ *(?:(?:service)?type: ["']?LoadBalancer["']?$|(?:[\w./-]{0,40}loadBalancerIPs?|lbipam\.cilium\.io\/ips|io\.cilium\/lb-ipam-ips|gatewayClassName): ["']?[\w$])/im
 
 /**
- * Returns the annotation maps in an object of another kind that have a key like ours, and an empty map for each other
- * field that asks for a LoadBalancer Service. The parser limits the depth.
+ * Searches an object of another kind. Returns each annotation map that has a key like ours, and an empty map for each
+ * other field that asks for a LoadBalancer Service. The recursion is bounded, because the parser limits the depth.
  */
 export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnotations[] {
   const { kind, namespace, name } = getUnvalidatedRef(object)
   const ref = { kind, namespace: namespace || 'default', name }
   const found: EmbeddedAnnotations[] = []
+
   const visit = (value: unknown, path: FieldPath): void => {
     const children = Array.isArray(value) ? [...value.entries()] : isRecord(value) ? Object.entries(value) : []
     for (const [key, child] of children) {
@@ -42,6 +43,7 @@ export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnot
       } else visit(child, [...path, key])
     }
   }
+
   visit(object, [])
   return found
 }

@@ -71,15 +71,19 @@ function extractItem(
       ? NESTED_LIST_RESULT
       : { foreign: NON_KUBERNETES_DOCUMENTS_LABEL }
   }
+
   const foreignKind = isRelevantKind ? getForeignKind(item, isRelevantKind) : undefined
   if (foreignKind !== undefined) {
     return { foreign: foreignKind, embeddedAnnotations: allowForeignDocuments ? findEmbeddedAnnotations(item) : [] }
   }
+
   const isRelevant = !allowForeignDocuments || isMetallbRelated(item)
   const unrenderedReason = allowForeignDocuments && isRelevant && isRecord(item) ? checkForPlaceholders(item) : null
   const parsed = parseKubeObject(item, namespace)
   if (unrenderedReason !== null) return { problems: [createUnrenderedProblem(item, parsed, unrenderedReason)] }
-  // Helm values may ask for a Service too. Their annotations are left out, because a problem with one needs an object.
+
+  // Helm values may ask for a Service too. Their annotations are left out, because a problem with an annotation can
+  // only be reported for an object.
   if (!parsed.ok && !isRelevant && !matchesObjectText(item, relevantTextPattern)) {
     return {
       foreign: NON_KUBERNETES_DOCUMENTS_LABEL,
@@ -87,8 +91,10 @@ function extractItem(
     }
   }
   if (!parsed.ok) return { broken: true, problems: [{ severity: 'error', transient: false, ...parsed.error }] }
+
   const namespaceProblem = checkNamespace(parsed.object, namespace)
   if (namespaceProblem) return { problems: [namespaceProblem] }
+
   const ref = toObjectRef(parsed.object)
   const { problems, ...checked } = validateAgainstCrdSchema(parsed.object, ref, { dropStatus: true })
   const usable = checked.ok ? { object: checked.object } : { object: null, rest: checked.rest }
@@ -96,7 +102,10 @@ function extractItem(
   return { extracted, problems: [...problems, ...checkUnknownServiceFields(item, ref)] }
 }
 
-/** Requires `metadata` or `spec`, because Helm values and Kustomizations may mention the same words. */
+/**
+ * Reports whether an item looks like a Kubernetes object and its JSON matches the pattern. The item must have `metadata`
+ * or `spec`, because Helm values and Kustomizations may mention the same words.
+ */
 function matchesObjectText(item: unknown, pattern: RegExp | undefined): boolean {
   if (!pattern || !isRecord(item) || !('kind' in item) || !('metadata' in item || 'spec' in item)) return false
   return pattern.test(JSON.stringify(item))
@@ -139,6 +148,7 @@ function* flattenList(value: unknown): Generator<{ item: unknown; path: FieldPat
     yield { item: value, path: [] }
     return
   }
+
   const { apiVersion } = value
   const kind = value.kind.slice(0, -'List'.length)
   const defaults = kind === '' ? {} : { apiVersion, kind }
@@ -159,6 +169,7 @@ function checkUnknownServiceFields(item: unknown, ref: ObjectRef): readonly Prob
   if (!isRecord(item) || ref.kind !== 'Service' || !isRecord(item['spec']) || item['spec']['type'] !== 'LoadBalancer') {
     return []
   }
+
   const unknown: UnknownField[] = []
   pruneAndDefault(item, SERVICE_SCHEMA, { path: [], onUnknown: (field) => unknown.push(field) })
   return toUnknownFieldProblems(unknown, ref, () => undefined)

@@ -33,12 +33,14 @@ export function readFileIfChanged(path: string, knownId?: string): FileReadResul
     const id = [stat.dev, stat.ino, stat.size, stat.mtimeNs, stat.ctimeNs].join('.')
     if (id === knownId) return { type: 'unchanged' }
     if (stat.isDirectory()) return { type: 'gone' }
+
     // Reading a pipe that has no writer would block.
     if (!stat.isFile()) return { type: 'refused', id, code: 'unreadable', message: `${path} is not a regular file` }
     if (stat.size > MAX_MANIFEST_BYTES) {
       const message = `${path} has ${stat.size} bytes, which exceeds the limit of ${MAX_MANIFEST_BYTES}. Split it into several files.`
       return { type: 'refused', id, code: 'tooLarge', message }
     }
+
     return { type: 'read', id, bytes: readFileSync(path) }
   } catch (thrown) {
     if (['ENOENT', 'ENOTDIR'].includes(getErrorCode(thrown))) return { type: 'gone' }
@@ -70,10 +72,12 @@ export function* walkManifestFiles(
   const { dev, ino } = statSync(dir, { bigint: true })
   const id = `/${dev}.${ino}/`
   if (ancestorIds.includes(id)) return
+
   visitor.enter?.(dir)
   for (const entry of readdirSync(dir, { withFileTypes: true })) {
     if (entry.name.startsWith('.')) continue
     const path = join(dir, entry.name)
+
     try {
       const isDirectory = entry.isSymbolicLink() ? statSync(path).isDirectory() : entry.isDirectory()
       if (!isDirectory && !/\.(?:ya?ml|json)$/.test(entry.name)) continue
@@ -82,9 +86,11 @@ export function* walkManifestFiles(
           `it contains more than ${MAX_VISITED_PATHS} manifests, including those reached through symbolic links`,
         )
       }
+
       if (isDirectory) yield* walkManifestFiles(path, visitor, ancestorIds + id, seen)
       else yield path
     } catch (thrown) {
+      // Exceeding the limit ends the whole walk, whereas any other error affects only this path.
       if (seen.paths > MAX_VISITED_PATHS) throw thrown
       visitor.fail(path, thrown)
     }

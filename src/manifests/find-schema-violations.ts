@@ -25,8 +25,10 @@ export function findSchemaViolations(
   validate: CompiledValidator,
 ): SchemaViolation[] {
   if (validate(value)) return []
+
   const pointers = (validate.errors ?? []).map(toJsonPointer)
   validate.errors = null // An object can have 100,000 errors, which would otherwise stay in memory.
+
   return pointers
     .filter((pointer, index) => pointer !== pointers[index - 1]) // The errors of one field are consecutive.
     .map((pointer) => resolveJsonPointer(pointer, value, schema))
@@ -44,6 +46,7 @@ function resolveJsonPointer(pointer: string, root: unknown, rootSchema: Structur
   const path: (string | number)[] = []
   let value = root
   let schema = rootSchema
+
   for (const token of pointer.split('/').slice(1)) {
     if (Array.isArray(value)) {
       path.push(Number(token))
@@ -56,5 +59,6 @@ function resolveJsonPointer(pointer: string, root: unknown, rootSchema: Structur
       schema = getFieldSchema(schema, key) ?? schema
     }
   }
+
   return { path, value, schema }
 }

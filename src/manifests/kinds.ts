@@ -40,6 +40,7 @@ const OPERATOR_KIND = 'MetalLB'
 export function isKindReadByMetallb(apiVersion: string, kind: string): boolean {
   if (isMetallbIoGroup(apiVersion)) return kind !== OPERATOR_KIND
   if (isMetallbCrdGroup(apiVersion)) return true
+
   const group = getApiGroup(apiVersion)
   return group === '' ? CORE_KINDS.has(kind) : group === 'discovery.k8s.io' && kind === 'EndpointSlice'
 }

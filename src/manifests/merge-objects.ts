@@ -29,21 +29,23 @@ export type ManifestObjects = Readonly<{
   getLine(file: string, line: number): string | undefined
 }>
 
-/** Returns what of a definition can change the caller's result, or null if nothing can. */
+/** Returns the part of a definition that can change the caller's result, or null if no part can. */
 type SelectRelevantFn = (object: KubeObject) => unknown
 
 /**
  * Merges the objects and problems of several manifest files, and reports duplicate definitions. With `selectRelevant`,
- * it reports only those that differ in what that returns.
+ * duplicates are reported only if that function returns different values for them.
  */
 export function mergeManifestFiles(files: readonly ManifestFile[], selectRelevant?: SelectRelevantFn): ManifestObjects {
   const texts = new Map(files.map(({ file, text }) => [file, text]))
   const occurrences = groupDefinitionsByObjectKey(files)
   const winners = new Map([...occurrences].map(([key, group]) => [key, selectEffective(group)]))
+
   const locateOccurrence = ({ file, entry }: Occurrence, field: string) => ({
     file,
     ...texts.get(file)?.locateField(entry.location, field),
   })
+
   const conflicts = [...occurrences.values()].filter((group) => isInvalidDuplicate(group, selectRelevant))
   const duplicates = conflicts.map((group) => {
     return createDuplicateProblem(
@@ -51,8 +53,10 @@ export function mergeManifestFiles(files: readonly ManifestFile[], selectRelevan
       group.map((occurrence) => locateOccurrence(occurrence, '')),
     )
   })
+
   const ignored = new Map<string, number>()
   for (const kind of files.flatMap(({ foreign }) => foreign)) ignored.set(kind, (ignored.get(kind) ?? 0) + 1)
+
   return {
     entries: Array.from(winners.values(), ({ entry }) => entry),
     problems: [...collapseUnrendered(files.flatMap(({ problems }) => problems)), ...duplicates],
@@ -83,6 +87,7 @@ function groupDefinitionsByObjectKey(files: readonly ManifestFile[]): ReadonlyMa
       else occurrences.set(entry.key, [{ file, entry }])
     }
   }
+
   return occurrences
 }
 
@@ -99,8 +104,10 @@ function selectEffective(occurrences: readonly Occurrence[]): Occurrence {
 function isInvalidDuplicate(occurrences: readonly Occurrence[], selectRelevant?: SelectRelevantFn): boolean {
   const [first, ...others] = occurrences
   if (!first || others.length === 0) return false
+
   const { kind } = first.entry.ref
   if (!selectRelevant && (kind === 'Service' || METALLB_KINDS.has(kind))) return true
+
   const values = occurrences.map(({ entry: { object } }) =>
     object && selectRelevant ? selectRelevant(omitToolAnnotations(object)) : object,
   )
@@ -121,6 +128,7 @@ function createDuplicateProblem(
   const locations = positions.map(({ file, line }) => (line === undefined ? file : `${file}:${line}`))
   const name = [object.kind, object.namespace, object.name].filter((part) => part !== '').join('/')
   const message = `${name} is defined at ${locations.join(' and ')}. Only the last definition takes effect. Remove the others.`
+
   return {
     severity: 'error',
     object,
@@ -141,6 +149,7 @@ function collapseUnrendered(problems: readonly Problem[]): readonly Problem[] {
     if (code !== 'unrendered') return ''
     return object.kind === '' ? file.replace(/(^|[/\\])templates[/\\].*/, '$1templates') : `values ${object.kind}`
   })
+
   const others = groups.get('') ?? []
   groups.delete('')
   const collapsed = [...groups.values()].flatMap(([first, ...more]) => {

@@ -40,12 +40,14 @@ export function parseService(
   const collector = new FieldErrorCollector(toObjectRef(object))
   const spec = new FieldReader<V1ServiceSpec>(object.spec, 'spec', collector)
   const status = new FieldReader<V1ServiceStatus>(object.status, 'status', collector)
+
   const ports = spec.getSections('ports').map((port) => {
     return { protocol: port.getEnum('protocol', PROTOCOLS) ?? 'TCP', port: port.getRequiredPort('port') }
   })
   const sourceRanges = getRawList(object.spec, 'loadBalancerSourceRanges').map((range) =>
     typeof range === 'string' ? range : '',
   )
+
   const service: Service = {
     key: `${metadata.namespace}/${metadata.name}`,
     namespace: metadata.namespace,
@@ -72,6 +74,7 @@ export function parseService(
     ...(metadata.truncated && { truncated: metadata.truncated }),
     ...(compatibility && compatibility.length > 0 && { compatibility }),
   }
+
   return collector.problems.length === 0 ? { ok: true, service } : { ok: false, problems: collector.problems }
 }
 
@@ -105,7 +108,8 @@ export type ServiceTrimOptions = Readonly<{
 
 /**
  * Returns the part of a Service that a speaker caches, both in memory and for a restart without the API server. Every
- * node caches every Service, so this removes the fields that only the controller reads and the annotations of other programs.
+ * node caches every Service, so this function removes the fields that only the controller reads, and the annotations of
+ * other programs.
  */
 export function trimServiceForSpeaker(object: KubeObject, options: ServiceTrimOptions = {}): KubeObject {
   const { metadata, spec, status } = object
@@ -117,6 +121,7 @@ export function trimServiceForSpeaker(object: KubeObject, options: ServiceTrimOp
       isSpeakerAnnotation(key),
   )
   const annotations = speakerAnnotations.length === 0 ? NO_ANNOTATIONS : Object.fromEntries(speakerAnnotations)
+
   return {
     ...object,
     metadata: { ...metadata, annotations },
@@ -142,13 +147,16 @@ function selectPortFields(spec: unknown, { keepsPorts, keepsAllProtocols }: Serv
   const ranges = getRawList(spec, 'loadBalancerSourceRanges')
   const all: readonly RawPort[] = getRawList(spec, 'ports').map(asRecord)
   const needed = new Set(keepsPorts ? selectConnectionForwardingPorts(all) : selectDataPathProbePorts(all))
-  // A refused probe is judged by whether the Service has another port.
+
+  // One other port is kept, because the meaning of a refused probe depends on whether the Service has another port.
   const other = all.find((port) => !needed.has(port))
   if (other) needed.add(other)
+
   // One port beyond the limit is kept, so that the speaker can report that some are not counted.
   const ports = all
     .filter((port, index) => needed.has(port) || (keepsAllProtocols && index <= MAX_TRAFFIC_METRICS_PORTS))
     .map(({ port, protocol }) => (protocol && protocol !== 'TCP' ? { port, protocol } : { port }))
+
   return { ...(ports.length > 0 && { ports }), ...(ranges.length > 0 && { loadBalancerSourceRanges: ranges }) }
 }
 
@@ -221,6 +229,7 @@ export function selectOtherClassAddressesToAnnounce<T extends SpeakerCachedServi
     const ip = parseIp(text)
     return ip && !isProtected(formatIp(ip)) ? pools.find(ip) : undefined
   })
+
   const announcingPool = addressPools.find((pool) =>
     pool?.announceClasses.includes(service.loadBalancerClass ?? NO_LB_CLASS),
   )
@@ -242,10 +251,12 @@ function readFamilies(spec: FieldReader<V1ServiceSpec>, fillDefaults: boolean): 
     if (!family) spec.reportInvalid(`ipFamilies[${index}]`, 'IPv4 or IPv6', value)
     return family ?? []
   })
+
   const { clusterFamilies, headless } = readClusterIps(spec)
   const dual = ipFamilies.length > 1 || clusterFamilies.length > 1
   const ipFamilyPolicy = spec.getEnum('ipFamilyPolicy', POLICIES) ?? (dual ? 'RequireDualStack' : 'SingleStack')
   if (headless || !fillDefaults) return { ipFamilyPolicy, ipFamilies, clusterFamilies, headless }
+
   const given = [ipFamilies, clusterFamilies].find((families) => families.length > 0) ?? ['ipv4']
   const [only] = given
   const needsSecondFamily = ipFamilyPolicy === 'RequireDualStack' && clusterFamilies.length === 0 && given.length === 1
@@ -258,6 +269,7 @@ function readClusterIps(spec: FieldReader<V1ServiceSpec>): Pick<Service, 'cluste
   const listed = spec.getStrings('clusterIPs')
   const texts = listed.length > 0 ? listed : first === '' ? [] : [first]
   if (texts[0] === 'None') return { clusterFamilies: [], headless: true }
+
   const clusterFamilies = texts.flatMap((text, index) => {
     const ip = parseIp(text)
     const key = listed.length > 0 ? (`clusterIPs[${index}]` as const) : 'clusterIP'

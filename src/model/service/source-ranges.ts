@@ -12,12 +12,13 @@ const MAX_RANGES = CACHED_FIELD_SIZE_LIMITS['spec.loadBalancerSourceRanges'].ite
 
 /**
  * Returns spec.loadBalancerSourceRanges or, if that is empty, the ranges in `SOURCE_RANGES_ANNOTATION`. They are not
- * trimmed or validated. If the annotation has more ranges than the cache keeps of the field, one invalid entry
- * replaces the rest.
+ * trimmed or validated. The cache keeps only `MAX_RANGES` entries of the spec field. If the annotation has more ranges
+ * than that, one invalid entry replaces the rest.
  */
 export function listSourceRanges({ sourceRanges, annotations }: SpeakerCachedService): readonly string[] {
   if (sourceRanges) return sourceRanges
   const text = annotations[SOURCE_RANGES_ANNOTATION]?.trim()
+
   return text ? text.split(',', MAX_RANGES + 1).map((range, at) => (at < MAX_RANGES ? range : '…')) : []
 }
 
@@ -35,6 +36,7 @@ export function findSourceRestriction(
   const parsed = texts.map((text) => parseCidr(text.trim()))
   const ranges = parsed.filter((range): range is Cidr => range?.family === family)
   if (ranges.some(({ prefixBits }) => prefixBits === 0)) return undefined
+
   const isIncomplete = parsed.includes(undefined) || findTruncatedField(service, 'spec.loadBalancerSourceRanges')
   return ranges.length > 0 || isIncomplete ? ranges : undefined
 }
