@@ -42,7 +42,8 @@ export function decodeManifestText(bytes: Uint8Array): Readonly<{ text: string; 
 /** Detects UTF-16 by its byte order mark. */
 function detectUtf16(bytes: Uint8Array): 'utf-16le' | 'utf-16be' | null {
   if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
-  return bytes[0] === 0xfe && bytes[1] === 0xff ? 'utf-16be' : null
+  if (bytes[0] === 0xfe && bytes[1] === 0xff) return 'utf-16be'
+  return null
 }
 
 function createNotTextError(message: string, offset: number): TextDiagnostic {

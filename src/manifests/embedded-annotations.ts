@@ -32,18 +32,27 @@ export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnot
   const found: EmbeddedAnnotations[] = []
 
   const visit = (value: unknown, path: FieldPath): void => {
-    const children = Array.isArray(value) ? [...value.entries()] : isRecord(value) ? Object.entries(value) : []
-    for (const [key, child] of children) {
+    for (const [key, child] of listChildren(value)) {
       if (typeof child === 'string' && REQUEST_PATTERN.test(`${key}: ${child}\n${child}`)) {
         found.push({ ref, path: [...path, key], annotations: {} })
       }
       if (typeof child !== 'object' || child === null) continue
-      if (/annotations$/i.test(String(key)) && Object.keys(child).some((annotation) => KEY_PATTERN.test(annotation))) {
+
+      const isAnnotationMap = /annotations$/i.test(String(key))
+      if (isAnnotationMap && Object.keys(child).some((annotation) => KEY_PATTERN.test(annotation))) {
         found.push({ ref, path: [...path, key], annotations: toStringMap(child) })
-      } else visit(child, [...path, key])
+      } else {
+        visit(child, [...path, key])
+      }
     }
   }
 
   visit(object, [])
   return found
+}
+
+/** Returns the items of a list with their indexes, or the fields of a map with their keys. */
+function listChildren(value: unknown): readonly (readonly [string | number, unknown])[] {
+  if (Array.isArray(value)) return [...value.entries()]
+  return isRecord(value) ? Object.entries(value) : []
 }

@@ -67,9 +67,8 @@ function extractItem(
   { namespace, isRelevantKind, allowForeignDocuments = false, relevantTextPattern }: ExtractOptions,
 ): ExtractionResult {
   if (isList(item)) {
-    return !allowForeignDocuments || item.items.some(isMetallbRelated)
-      ? NESTED_LIST_RESULT
-      : { foreign: NON_KUBERNETES_DOCUMENTS_LABEL }
+    if (!allowForeignDocuments || item.items.some(isMetallbRelated)) return NESTED_LIST_RESULT
+    return { foreign: NON_KUBERNETES_DOCUMENTS_LABEL }
   }
 
   const foreignKind = isRelevantKind ? getForeignKind(item, isRelevantKind) : undefined
@@ -87,7 +86,7 @@ function extractItem(
   if (!parsed.ok && !isRelevant && !matchesObjectText(item, relevantTextPattern)) {
     return {
       foreign: NON_KUBERNETES_DOCUMENTS_LABEL,
-      embeddedAnnotations: findEmbeddedAnnotations(item).map((one) => ({ ...one, annotations: {} })),
+      embeddedAnnotations: findEmbeddedAnnotations(item).map((embedded) => ({ ...embedded, annotations: {} })),
     }
   }
   if (!parsed.ok) return { broken: true, problems: [{ severity: 'error', transient: false, ...parsed.error }] }
@@ -107,8 +106,9 @@ function extractItem(
  * or `spec`, because Helm values and Kustomizations may mention the same words.
  */
 function matchesObjectText(item: unknown, pattern: RegExp | undefined): boolean {
-  if (!pattern || !isRecord(item) || !('kind' in item) || !('metadata' in item || 'spec' in item)) return false
-  return pattern.test(JSON.stringify(item))
+  if (!pattern || !isRecord(item)) return false
+  const looksLikeObject = 'kind' in item && ('metadata' in item || 'spec' in item)
+  return looksLikeObject && pattern.test(JSON.stringify(item))
 }
 
 function createUnrenderedProblem(item: unknown, parsed: ParseObjectResult, message: string): Problem {
@@ -122,8 +122,11 @@ function getForeignKind(
   isRelevantKind: NonNullable<ExtractOptions['isRelevantKind']>,
 ): string | undefined {
   if (!isRecord(item)) return undefined
+
   const { apiVersion, kind } = item
-  if (typeof apiVersion !== 'string' || typeof kind !== 'string' || apiVersion === '' || kind === '') return undefined
+  if (typeof apiVersion !== 'string' || apiVersion === '') return undefined
+  if (typeof kind !== 'string' || kind === '') return undefined
+
   return isRelevantKind(apiVersion, kind) ? undefined : `${apiVersion} ${kind}`
 }
 
@@ -131,12 +134,9 @@ type ListObject = Readonly<Record<string, unknown>> & Readonly<{ kind: string; i
 
 /** Reports whether a value is a `kind: List` or a typed list response such as ServiceList. */
 function isList(value: unknown): value is ListObject {
-  return (
-    isRecord(value) &&
-    typeof value['kind'] === 'string' &&
-    value['kind'].endsWith('List') &&
-    Array.isArray(value['items'])
-  )
+  if (!isRecord(value)) return false
+  const { kind, items } = value
+  return typeof kind === 'string' && kind.endsWith('List') && Array.isArray(items)
 }
 
 /**
@@ -166,9 +166,8 @@ const NESTED_LIST_RESULT: ExtractionResult = {
 
 /** Reports unknown fields of a LoadBalancer Service, such as `annotations` outside of metadata. */
 function checkUnknownServiceFields(item: unknown, ref: ObjectRef): readonly Problem[] {
-  if (!isRecord(item) || ref.kind !== 'Service' || !isRecord(item['spec']) || item['spec']['type'] !== 'LoadBalancer') {
-    return []
-  }
+  if (!isRecord(item) || ref.kind !== 'Service') return []
+  if (!isRecord(item['spec']) || item['spec']['type'] !== 'LoadBalancer') return []
 
   const unknown: UnknownField[] = []
   pruneAndDefault(item, SERVICE_SCHEMA, { path: [], onUnknown: (field) => unknown.push(field) })

@@ -81,7 +81,9 @@ export function* walkManifestFiles(
     try {
       const isDirectory = entry.isSymbolicLink() ? statSync(path).isDirectory() : entry.isDirectory()
       if (!isDirectory && !/\.(?:ya?ml|json)$/.test(entry.name)) continue
-      if (++seen.paths > MAX_VISITED_PATHS) {
+
+      seen.paths++
+      if (seen.paths > MAX_VISITED_PATHS) {
         throw new Error(
           `it contains more than ${MAX_VISITED_PATHS} manifests, including those reached through symbolic links`,
         )

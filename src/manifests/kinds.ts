@@ -42,5 +42,6 @@ export function isKindReadByMetallb(apiVersion: string, kind: string): boolean {
   if (isMetallbCrdGroup(apiVersion)) return true
 
   const group = getApiGroup(apiVersion)
-  return group === '' ? CORE_KINDS.has(kind) : group === 'discovery.k8s.io' && kind === 'EndpointSlice'
+  if (group === '') return CORE_KINDS.has(kind)
+  return group === 'discovery.k8s.io' && kind === 'EndpointSlice'
 }

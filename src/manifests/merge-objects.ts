@@ -48,10 +48,8 @@ export function mergeManifestFiles(files: readonly ManifestFile[], selectRelevan
 
   const conflicts = [...occurrences.values()].filter((group) => isInvalidDuplicate(group, selectRelevant))
   const duplicates = conflicts.map((group) => {
-    return createDuplicateProblem(
-      selectEffective(group).entry.ref,
-      group.map((occurrence) => locateOccurrence(occurrence, '')),
-    )
+    const positions = group.map((occurrence) => locateOccurrence(occurrence, ''))
+    return createDuplicateProblem(selectEffective(group).entry.ref, positions)
   })
 
   const ignored = new Map<string, number>()
@@ -147,13 +145,17 @@ function createDuplicateProblem(
 function collapseUnrendered(problems: readonly Problem[]): readonly Problem[] {
   const groups = Map.groupBy(problems, ({ code, file = '', object }) => {
     if (code !== 'unrendered') return ''
-    return object.kind === '' ? file.replace(/(^|[/\\])templates[/\\].*/, '$1templates') : `values ${object.kind}`
+    if (object.kind !== '') return `values ${object.kind}`
+    // All files below the `templates` directory of a chart form one group.
+    return file.replace(/(^|[/\\])templates[/\\].*/, '$1templates')
   })
 
   const others = groups.get('') ?? []
   groups.delete('')
+
   const collapsed = [...groups.values()].flatMap(([first, ...more]) => {
-    if (!first || more.length === 0) return first ?? []
+    if (!first) return []
+    if (more.length === 0) return first
     return {
       ...first,
       message: `${first.message} The same applies to ${formatPluralizedCount(more.length, 'other document')}.`,

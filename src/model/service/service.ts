@@ -113,13 +113,7 @@ export type ServiceTrimOptions = Readonly<{
  */
 export function trimServiceForSpeaker(object: KubeObject, options: ServiceTrimOptions = {}): KubeObject {
   const { metadata, spec, status } = object
-  const speakerAnnotations = Object.entries(metadata.annotations).filter(
-    ([key]) =>
-      FLEET_ANNOTATIONS.includes(key) ||
-      key === KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION ||
-      key === SOURCE_RANGES_ANNOTATION ||
-      isSpeakerAnnotation(key),
-  )
+  const speakerAnnotations = Object.entries(metadata.annotations).filter(([key]) => isSpeakerAnnotation(key))
   const annotations = speakerAnnotations.length === 0 ? NO_ANNOTATIONS : Object.fromEntries(speakerAnnotations)
 
   return {
@@ -131,6 +125,9 @@ export function trimServiceForSpeaker(object: KubeObject, options: ServiceTrimOp
 }
 
 function isSpeakerAnnotation(key: string): boolean {
+  if (FLEET_ANNOTATIONS.includes(key)) return true
+  if (key === KUBE_VIP_WITHOUT_ENDPOINTS_ANNOTATION || key === SOURCE_RANGES_ANNOTATION) return true
+
   const name = stripAnnotationPrefix(key)
   return name !== null && !CONTROLLER_ANNOTATIONS.has(name)
 }
@@ -233,9 +230,9 @@ export function selectOtherClassAddressesToAnnounce<T extends SpeakerCachedServi
   const announcingPool = addressPools.find((pool) =>
     pool?.announceClasses.includes(service.loadBalancerClass ?? NO_LB_CLASS),
   )
-  return announcingPool
-    ? { ...service, ingress: service.ingress.filter((_, at) => addressPools[at] === announcingPool) }
-    : null
+  if (!announcingPool) return null
+
+  return { ...service, ingress: service.ingress.filter((_, index) => addressPools[index] === announcingPool) }
 }
 
 /** Describes a Service's loadBalancerClass for a message: `class example.com/lb`, or `no class`. */
@@ -247,27 +244,29 @@ type Families = Pick<Service, 'ipFamilyPolicy' | 'ipFamilies' | 'clusterFamilies
 
 function readFamilies(spec: FieldReader<V1ServiceSpec>, fillDefaults: boolean): Families {
   const ipFamilies = spec.getStrings('ipFamilies').flatMap((value, index) => {
-    const family = value === 'IPv4' ? 'ipv4' : value === 'IPv6' ? 'ipv6' : undefined
-    if (!family) spec.reportInvalid(`ipFamilies[${index}]`, 'IPv4 or IPv6', value)
-    return family ?? []
+    if (value === 'IPv4') return 'ipv4'
+    if (value === 'IPv6') return 'ipv6'
+    spec.reportInvalid(`ipFamilies[${index}]`, 'IPv4 or IPv6', value)
+    return []
   })
 
   const { clusterFamilies, headless } = readClusterIps(spec)
-  const dual = ipFamilies.length > 1 || clusterFamilies.length > 1
-  const ipFamilyPolicy = spec.getEnum('ipFamilyPolicy', POLICIES) ?? (dual ? 'RequireDualStack' : 'SingleStack')
+  const isDualStack = ipFamilies.length > 1 || clusterFamilies.length > 1
+  const ipFamilyPolicy = spec.getEnum('ipFamilyPolicy', POLICIES) ?? (isDualStack ? 'RequireDualStack' : 'SingleStack')
   if (headless || !fillDefaults) return { ipFamilyPolicy, ipFamilies, clusterFamilies, headless }
 
+  // Fill in the families that the API server would assign.
   const given = [ipFamilies, clusterFamilies].find((families) => families.length > 0) ?? ['ipv4']
-  const [only] = given
+  const [primary] = given
   const needsSecondFamily = ipFamilyPolicy === 'RequireDualStack' && clusterFamilies.length === 0 && given.length === 1
-  const filled: readonly IpFamily[] = needsSecondFamily && only ? [only, getOtherFamily(only)] : given
+  const filled: readonly IpFamily[] = needsSecondFamily && primary ? [primary, getOtherFamily(primary)] : given
   return { ipFamilyPolicy, ipFamilies, clusterFamilies: filled, headless }
 }
 
 function readClusterIps(spec: FieldReader<V1ServiceSpec>): Pick<Service, 'clusterFamilies' | 'headless'> {
-  const first = spec.getString('clusterIP') ?? ''
+  const clusterIp = spec.getString('clusterIP') ?? ''
   const listed = spec.getStrings('clusterIPs')
-  const texts = listed.length > 0 ? listed : first === '' ? [] : [first]
+  const texts = listed.length === 0 && clusterIp !== '' ? [clusterIp] : listed
   if (texts[0] === 'None') return { clusterFamilies: [], headless: true }
 
   const clusterFamilies = texts.flatMap((text, index) => {

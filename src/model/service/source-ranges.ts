@@ -17,9 +17,10 @@ const MAX_RANGES = CACHED_FIELD_SIZE_LIMITS['spec.loadBalancerSourceRanges'].ite
  */
 export function listSourceRanges({ sourceRanges, annotations }: SpeakerCachedService): readonly string[] {
   if (sourceRanges) return sourceRanges
-  const text = annotations[SOURCE_RANGES_ANNOTATION]?.trim()
 
-  return text ? text.split(',', MAX_RANGES + 1).map((range, at) => (at < MAX_RANGES ? range : '…')) : []
+  const text = annotations[SOURCE_RANGES_ANNOTATION]?.trim()
+  if (!text) return []
+  return text.split(',', MAX_RANGES + 1).map((range, index) => (index < MAX_RANGES ? range : '…'))
 }
 
 /**
