@@ -72,12 +72,14 @@ const OPTIONS = { schema: SCHEMA, uniqueKeys: false, strict: false, prettyErrors
 export function parseYamlDocument(text: string, tokenBudget = getYamlTokenBudget(text.length)): YamlParseResult {
   const directive = checkForDirective(text)
   if (directive) return { value: null, diagnostics: [directive], contents: null, tokens: TOKENS_PER_DOCUMENT }
+
   const stackTraceLimit = Error.stackTraceLimit
   // The library creates an Error for each syntax error, up to one per character. Capturing their stack traces would
   // take seconds.
   Error.stackTraceLimit = 0
   const { documents, tokens, limitError } = compose(text, Math.min(tokenBudget, MAX_TOKENS))
   Error.stackTraceLimit = stackTraceLimit
+
   const contents = documents[0]?.contents ?? null
   const diagnostic = limitError ?? findSyntaxError(documents)
   if (diagnostic) return { value: null, diagnostics: [diagnostic], contents, tokens }
@@ -91,9 +93,11 @@ function compose(text: string, tokenBudget: number): Composed {
   const composer = new Composer(OPTIONS)
   const documents: Document.Parsed[] = []
   let tokens = TOKENS_PER_DOCUMENT
+
   for (const lexeme of new Lexer().lex(text)) {
     for (const token of parser.next(lexeme)) documents.push(...composer.next(token))
     tokens++
+
     // The parser stack holds the document, its open collections and the current scalar.
     if (parser.stack.length > MAX_YAML_DEPTH + 2) {
       return { documents: [], tokens, limitError: createError('tooDeep', YAML_TOO_DEEP_MESSAGE, parser.offset) }
@@ -102,6 +106,7 @@ function compose(text: string, tokenBudget: number): Composed {
       return { documents: [], tokens, limitError: createError('tooLarge', TOO_LARGE_MESSAGE, parser.offset) }
     }
   }
+
   for (const token of parser.end()) documents.push(...composer.next(token))
   documents.push(...composer.end())
   return { documents, tokens }
@@ -122,6 +127,7 @@ function findSyntaxError([first, second]: readonly Document.Parsed[]): TextDiagn
   if (syntaxError) {
     return createError('notYaml', `This is not valid YAML: ${describeSyntaxError(syntaxError)}.`, syntaxError.pos[0])
   }
+
   const message = 'Another document begins here. Write its `---` on a line of its own.'
   return second && createError('notYaml', message, second.range[0])
 }
@@ -135,6 +141,7 @@ function describeSyntaxError({ code, message }: YAMLError): string {
   if (code === 'BAD_DQ_ESCAPE') {
     return 'invalid escape sequence. If a value contains backslashes, put it in single quotes'
   }
+
   const [summary = ''] = message.split(/(?<=\w): /, 1)
   return `${summary.charAt(0).toLowerCase()}${summary.slice(1)}`
 }

@@ -50,6 +50,7 @@ export function pruneAndDefault(
   }
   if (schema.type !== 'object' || !isRecord(value)) return value
   const copy: Record<string, unknown> = {}
+
   for (const key of Object.keys(value)) {
     const field = getFieldSchema(schema, key)
     if (!field) onUnknown({ path: [...path, key], known: Object.keys(schema.properties ?? {}) })
@@ -58,9 +59,11 @@ export function pruneAndDefault(
       setField(copy, key, pruneAndDefault(value[key], field, { path: [...path, key], onUnknown }))
     }
   }
+
   for (const [key, field] of Object.entries(schema.properties ?? {})) {
     if (field.default !== undefined && !Object.hasOwn(copy, key)) copy[key] = field.default
   }
+
   return copy
 }
 

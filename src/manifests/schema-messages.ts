@@ -19,6 +19,7 @@ export function describeActualValue(value: unknown, secret: boolean): string {
   if (isRecord(value)) return 'a map'
   if (!secret && (typeof value === 'number' || typeof value === 'boolean')) return `the ${typeof value} ${value}`
   if (secret || typeof value !== 'string') return `a ${typeof value}`
+
   return `the string ${JSON.stringify(value.length > MAX_QUOTED_CHARS ? `${value.slice(0, MAX_QUOTED_CHARS)}…` : value)}`
 }
 

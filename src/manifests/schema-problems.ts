@@ -29,6 +29,7 @@ function toLimitedProblems<T extends Readonly<{ path: FieldPath }>>(
   const problems = all
     .slice(0, MAX_LISTED_PROBLEMS)
     .map((one) => createProblem(formatFieldPath(one.path), formatMessage(one)))
+
   const { kind, name } = base.object
   const more = `${kind} ${name} has ${all.length - MAX_LISTED_PROBLEMS} more problems of this type. Fix the listed ones first.`
   return all.length <= MAX_LISTED_PROBLEMS ? problems : [...problems, createProblem('', more)]
@@ -60,8 +61,10 @@ const METADATA_FIELDS: ReadonlySet<string | number> = new Set(['annotations', 'l
 
 function suggestUnknownFieldFix(path: FieldPath, known: readonly string[], version: string | undefined): string {
   if (version !== undefined) return `The field belongs to ${version}. Change apiVersion, or remove the field.`
+
   const [first = '', ...deeper] = path
   if (deeper.length === 0 && METADATA_FIELDS.has(first)) return 'Move the field into metadata.'
+
   const suggestion = findClosestMatch(String(path.at(-1)), known)
   if (suggestion !== undefined) return `Did you mean ${suggestion}?`
   return known.length === 0 ? 'Remove the field.' : `Remove the field, or use one of ${known.join(', ')}.`

@@ -38,6 +38,8 @@ export class ManifestPositionIndex {
   /** Returns the line and column of a character offset. */
   getPosition(offset: number): SourcePosition {
     this.#lineStarts ??= findLineStarts(this.text)
+
+    // Binary search for the last line that starts at or before the offset.
     let low = 0
     let high = this.#lineStarts.length
     while (high - low > 1) {
@@ -45,6 +47,7 @@ export class ManifestPositionIndex {
       if ((this.#lineStarts[middle] ?? 0) <= offset) low = middle
       else high = middle
     }
+
     return { line: low + 1, column: offset - (this.#lineStarts[low] ?? 0) + 1 }
   }
 
@@ -66,6 +69,7 @@ export class ManifestPositionIndex {
       const isAffordable = this.#reparsedStarts.has(start) && isCheapToReparse(document)
       this.cacheDocument(start, isAffordable ? parseYamlDocument(document).contents : null)
     }
+
     const contents = this.#lastDocument?.contents
     const offset = contents
       ? findFieldOffset(contents, [...path, ...parseFieldPath(field)])
@@ -90,6 +94,7 @@ const MAX_REPARSED_TOKENS = 300_000
  */
 function isCheapToReparse(document: string): boolean {
   if (document.length < SMALL_DOCUMENT_CHARS) return true
+
   // Hand-written manifests have fewer than 0.6 tokens per character; see `getYamlTokenBudget`.
   let tokenBudget = Math.min(MAX_REPARSED_TOKENS, 500 + document.length * 0.6)
   for (const _ of new Lexer().lex(document)) if (--tokenBudget < 0) return false
@@ -126,6 +131,7 @@ function findChild(node: unknown, path: FieldPath): ChildMatch | undefined {
     const child = node.items[Number(path[0])]
     return child === undefined ? undefined : { node: child, offset: getYamlNodeOffset(child), consumed: 1 }
   }
+
   if (!isMap(node)) return undefined
   for (let consumed = 1; consumed <= path.length; consumed++) {
     const name = path.slice(0, consumed).join('.')

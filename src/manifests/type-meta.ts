@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Describes why a manifest lacks a valid apiVersion, kind or metadata, which every Kubernetes object must have. */
+/** Validates the apiVersion, kind and metadata of a manifest, which every Kubernetes object must have. */
 
 import type { ObjectRef } from '../lib/config-problem.ts'
 import type { Diagnostic } from '../lib/diagnostic.ts'
@@ -23,6 +23,7 @@ export function parseKubeObject(value: unknown, namespace: string): ParseObjectR
   if (!isRecord(value)) {
     return createNotAnObjectError('', `This document is ${describeType(value)}, but must be a Kubernetes object.`)
   }
+
   const { apiVersion, kind, metadata } = value
   if (!isNonEmptyString(apiVersion)) {
     return createNotAnObjectError(
@@ -39,11 +40,14 @@ export function parseKubeObject(value: unknown, namespace: string): ParseObjectR
       `${describeMissingField('metadata', value)} Write a map that contains the name of this ${kind}.`,
     )
   }
+
   const identity = parseObjectRef({ apiVersion, kind, metadata }, namespace)
   if (!identity.ok) return identity
+
   const rest = parseOptionalMetadata(identity.ref, metadata)
   if (!rest.ok) return rest
-  // The remaining metadata of a MetalLB object is kept for schema validation. That of other objects is never read.
+
+  // The remaining metadata of a MetalLB object is kept for schema validation. For other objects, it is never read.
   const extraMetadata = isMetallbCrdGroup(apiVersion) ? metadata : {}
   const meta: ObjectMeta = {
     ...extraMetadata,
@@ -85,9 +89,11 @@ function parseObjectRef(
   const namespace = clusterScoped ? '' : (metadata['namespace'] ?? fallback)
   const name = metadata['name'] ?? ''
   const ref = { kind, namespace: toDisplayString(namespace), name: toDisplayString(name) }
+
   const fail = (field: string, code: ManifestProblemCode, message: string): ParseFailure => {
     return { ok: false, error: { object: ref, field: `metadata.${field}`, code, message } }
   }
+
   if (name === '' && isNonEmptyString(metadata['generateName'])) {
     return fail(
       'generateName',
@@ -99,9 +105,11 @@ function parseObjectRef(
   if (!isNonEmptyString(name) || !isValidName(name, kind)) {
     return fail('name', 'invalidName', describeInvalidName(name, kind))
   }
+
   if (!clusterScoped && (!isNonEmptyString(namespace) || !DNS_LABEL.test(namespace))) {
     return fail('namespace', 'invalidName', describeInvalidName(namespace, 'Namespace'))
   }
+
   return { ok: true, ref: { kind, namespace: ref.namespace, name } }
 }
 
@@ -139,12 +147,15 @@ function parseOptionalMetadata(
         `metadata.${field} is ${describeType(map)}, but must be a map of strings.`,
       )
     }
+
     const invalidEntry = Object.entries(map).find(([, value]) => typeof value !== 'string')
     if (!invalidEntry) continue
+
     const [key, value] = invalidEntry
     const message = `The value of ${quoteForMessage(key)} is ${JSON.stringify(value)?.slice(0, MAX_QUOTED_CHARS)}, but must be a string. Put it in quotes.`
     return createMetadataError(object, `${field}[${JSON.stringify(key)}]`, message)
   }
+
   return {
     ok: true,
     meta: {
