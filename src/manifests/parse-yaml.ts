@@ -128,8 +128,9 @@ function findSyntaxError([first, second]: readonly Document.Parsed[]): TextDiagn
     return createError('notYaml', `This is not valid YAML: ${describeSyntaxError(syntaxError)}.`, syntaxError.pos[0])
   }
 
+  if (!second) return undefined
   const message = 'Another document begins here. Write its `---` on a line of its own.'
-  return second && createError('notYaml', message, second.range[0])
+  return createError('notYaml', message, second.range[0])
 }
 
 /**

@@ -49,14 +49,17 @@ export function pruneAndDefault(
     )
   }
   if (schema.type !== 'object' || !isRecord(value)) return value
-  const copy: Record<string, unknown> = {}
 
+  const copy: Record<string, unknown> = {}
   for (const key of Object.keys(value)) {
     const field = getFieldSchema(schema, key)
-    if (!field) onUnknown({ path: [...path, key], known: Object.keys(schema.properties ?? {}) })
-    else if (isScalar(value[key])) setField(copy, key, value[key])
-    else if (value[key] !== null || field.nullable) {
-      setField(copy, key, pruneAndDefault(value[key], field, { path: [...path, key], onUnknown }))
+    const child = value[key]
+    if (!field) {
+      onUnknown({ path: [...path, key], known: Object.keys(schema.properties ?? {}) })
+    } else if (isScalar(child)) {
+      setField(copy, key, child)
+    } else if (child !== null || field.nullable) {
+      setField(copy, key, pruneAndDefault(child, field, { path: [...path, key], onUnknown }))
     }
   }
 
@@ -87,7 +90,8 @@ export function getFieldSchema(
 export function findSchemaAtPath(root: StructuralSchema, path: FieldPath): StructuralSchema | undefined {
   let current: StructuralSchema | undefined = root
   for (const part of path) {
-    current = current && (typeof part === 'number' ? current.items : getFieldSchema(current, part))
+    if (!current) return undefined
+    current = typeof part === 'number' ? current.items : getFieldSchema(current, part)
   }
   return current
 }
@@ -96,5 +100,7 @@ export function findSchemaAtPath(root: StructuralSchema, path: FieldPath): Struc
 function setField(target: Record<string, unknown>, key: string, value: unknown): void {
   if (key === '__proto__') {
     Object.defineProperty(target, key, { value, enumerable: true, writable: true, configurable: true })
-  } else target[key] = value
+  } else {
+    target[key] = value
+  }
 }

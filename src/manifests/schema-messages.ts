@@ -17,10 +17,12 @@ export function describeActualValue(value: unknown, secret: boolean): string {
   if (value === null) return 'empty (null)'
   if (Array.isArray(value)) return 'a list'
   if (isRecord(value)) return 'a map'
-  if (!secret && (typeof value === 'number' || typeof value === 'boolean')) return `the ${typeof value} ${value}`
-  if (secret || typeof value !== 'string') return `a ${typeof value}`
+  if (secret) return `a ${typeof value}`
+  if (typeof value === 'number' || typeof value === 'boolean') return `the ${typeof value} ${value}`
+  if (typeof value !== 'string') return `a ${typeof value}`
 
-  return `the string ${JSON.stringify(value.length > MAX_QUOTED_CHARS ? `${value.slice(0, MAX_QUOTED_CHARS)}…` : value)}`
+  const shortened = value.length > MAX_QUOTED_CHARS ? `${value.slice(0, MAX_QUOTED_CHARS)}…` : value
+  return `the string ${JSON.stringify(shortened)}`
 }
 
 /** Describes the values that a schema accepts, such as "a whole number from 1 to 16384", for an error message. */
@@ -34,7 +36,7 @@ export function describeExpectedValue(schema: StructuralSchema): string {
     case 'string':
       return describeExpectedString(schema)
     case 'array':
-      return `a ${schema.minItems ? 'non-empty ' : ''}list of ${schema.maxItems ? `at most ${schema.maxItems} ` : ''}${schema.items?.type === 'string' ? 'strings' : 'maps'}`
+      return describeExpectedList(schema)
     case 'object':
       if (schema.properties) return `a map with the fields ${Object.keys(schema.properties).join(', ')}`
       return schema.additionalProperties ? 'a map of strings' : 'an empty map'
@@ -44,6 +46,13 @@ export function describeExpectedValue(schema: StructuralSchema): string {
 function describeRange({ minimum, maximum }: Readonly<{ minimum?: number; maximum?: number }>): string {
   if (minimum === undefined) return maximum === undefined ? '' : ` of at most ${maximum}`
   return maximum === undefined ? ` of at least ${minimum}` : ` from ${minimum} to ${maximum}`
+}
+
+function describeExpectedList({ minItems, maxItems, items }: StructuralSchema): string {
+  const list = minItems ? 'a non-empty list' : 'a list'
+  const entries = items?.type === 'string' ? 'strings' : 'maps'
+  if (maxItems) return `${list} of at most ${maxItems} ${entries}`
+  return `${list} of ${entries}`
 }
 
 function describeExpectedString({

@@ -23,16 +23,17 @@ type ProblemBase = Pick<Problem, 'severity' | 'code' | 'object'>
 function toLimitedProblems<T extends Readonly<{ path: FieldPath }>>(
   all: readonly T[],
   base: ProblemBase,
-  formatMessage: (one: T) => string,
+  formatMessage: (finding: T) => string,
 ) {
   const createProblem = (field: string, message: string): Problem => ({ ...base, field, message, transient: false })
   const problems = all
     .slice(0, MAX_LISTED_PROBLEMS)
-    .map((one) => createProblem(formatFieldPath(one.path), formatMessage(one)))
+    .map((finding) => createProblem(formatFieldPath(finding.path), formatMessage(finding)))
+  if (all.length <= MAX_LISTED_PROBLEMS) return problems
 
   const { kind, name } = base.object
   const more = `${kind} ${name} has ${all.length - MAX_LISTED_PROBLEMS} more problems of this type. Fix the listed ones first.`
-  return all.length <= MAX_LISTED_PROBLEMS ? problems : [...problems, createProblem('', more)]
+  return [...problems, createProblem('', more)]
 }
 
 function formatViolation({ path, value, schema }: SchemaViolation): string {

@@ -79,7 +79,11 @@ export class ManifestPositionIndex {
 
   /** Caches the syntax tree of a document that was just parsed, because its problems may be located next. */
   cacheDocument(start: number, contents: ParsedNode | null): void {
-    if (!this.#lastDocument) setImmediate(() => (this.#lastDocument = null))
+    if (!this.#lastDocument) {
+      setImmediate(() => {
+        this.#lastDocument = null
+      })
+    }
     this.#lastDocument = { start, contents }
   }
 }
@@ -97,7 +101,10 @@ function isCheapToReparse(document: string): boolean {
 
   // Hand-written manifests have fewer than 0.6 tokens per character; see `getYamlTokenBudget`.
   let tokenBudget = Math.min(MAX_REPARSED_TOKENS, 500 + document.length * 0.6)
-  for (const _ of new Lexer().lex(document)) if (--tokenBudget < 0) return false
+  for (const _ of new Lexer().lex(document)) {
+    tokenBudget--
+    if (tokenBudget < 0) return false
+  }
   return true
 }
 
@@ -110,10 +117,11 @@ function findLineStarts(text: string): number[] {
 function findFieldOffset(root: ParsedNode, path: FieldPath): number {
   let node: unknown = root
   let offset = root.range[0]
-  for (let at = 0; at < path.length; ) {
-    const step = findChild(node, path.slice(at))
+  let consumed = 0
+  while (consumed < path.length) {
+    const step = findChild(node, path.slice(consumed))
     if (!step) return offset
-    at += step.consumed
+    consumed += step.consumed
     node = step.node
     offset = step.offset
   }
@@ -141,14 +149,16 @@ function findChild(node: unknown, path: FieldPath): ChildMatch | undefined {
   return undefined
 }
 
+/** Matches one step of a field path, and captures it as the first to fourth group: `key`, `[1]`, `["key"]` or `[key]`. */
+const FIELD_PATH_STEP_PATTERN = /([^.[\]]+)|\[(?:(\d+)|"((?:[^"\\]|\\.)*)"|([^\]]*))\]/g
+
 /** Parses a field path such as `spec.addresses[1]` or `metadata.labels["a.b/c"]` into keys and indexes. */
 export function parseFieldPath(field: string): FieldPath {
   const steps: (string | number)[] = []
-  for (const [, plain, index, quoted, bare] of field.matchAll(
-    /([^.[\]]+)|\[(?:(\d+)|"((?:[^"\\]|\\.)*)"|([^\]]*))\]/g,
-  )) {
+  for (const [, plain, index, quoted, bare] of field.matchAll(FIELD_PATH_STEP_PATTERN)) {
     if (index !== undefined) steps.push(Number(index))
-    else steps.push(plain ?? (quoted === undefined ? (bare ?? '') : quoted.replaceAll(/\\(.)/g, '$1')))
+    else if (quoted !== undefined) steps.push(quoted.replaceAll(/\\(.)/g, '$1'))
+    else steps.push(plain ?? bare ?? '')
   }
   return steps
 }

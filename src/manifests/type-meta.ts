@@ -123,13 +123,11 @@ function isValidName(name: string, kind: string): boolean {
 }
 
 function describeInvalidName(name: unknown, kind: string): string {
-  const quote =
-    typeof name === 'number' || typeof name === 'boolean' ? ' Put the name in quotes to make it a string.' : ''
-  const found = JSON.stringify(typeof name === 'string' ? name.slice(0, MAX_QUOTED_CHARS) : name).slice(
-    0,
-    MAX_QUOTED_CHARS + '""'.length,
-  )
-  return `${found} is not a valid ${kind} name. Use lower-case letters, digits and hyphens.${quote}`
+  const shortened = typeof name === 'string' ? name.slice(0, MAX_QUOTED_CHARS) : name
+  const found = JSON.stringify(shortened).slice(0, MAX_QUOTED_CHARS + '""'.length)
+  const needsQuotes = typeof name === 'number' || typeof name === 'boolean'
+  const hint = needsQuotes ? ' Put the name in quotes to make it a string.' : ''
+  return `${found} is not a valid ${kind} name. Use lower-case letters, digits and hyphens.${hint}`
 }
 
 type OptionalMetadata = Omit<ObjectMeta, 'name' | 'namespace'>
