@@ -50,6 +50,7 @@ export function validateAgainstCrdSchema(
   { dropStatus = false }: Readonly<{ dropStatus?: boolean }> = {},
 ): SchemaValidationResult {
   if (!isMetallbCrdGroup(object.apiVersion)) return { ok: true, object, problems: [] }
+
   const [group = '', version = ''] = object.apiVersion.split('/', 2)
   const kindProblem = checkKindAndVersion(object.kind, { group, version }, ref)
   if (kindProblem) return { ok: false, rest: buildStubObject(object, ref), problems: [kindProblem] }
@@ -59,9 +60,11 @@ export function validateAgainstCrdSchema(
   const unknown: UnknownField[] = []
   const pruned = pruneAndDefault(object, schema, { path: [], onUnknown: (field) => unknown.push(field) })
   const copy = dropStatus && isRecord(pruned) ? withoutStatus(pruned) : pruned
+
   const warnings = toUnknownFieldProblems(unknown, ref, (path) =>
     findVersionWithField(versions, { group, version }, path),
   )
+
   const violations = findSchemaViolations(copy, schema, getValidator(`${group}/${version}/${object.kind}`))
   if (isValidated(copy, violations)) return { ok: true, object: withMetadata(copy), problems: warnings }
   const rest = { ...buildStubObject(object, ref), ...extractNodeSelectors(copy, violations) }
@@ -84,6 +87,7 @@ function buildStubObject({ apiVersion }: KubeObject, { kind, namespace, name }: 
 
 function extractNodeSelectors(copy: unknown, violations: readonly SchemaViolation[]): Readonly<{ spec?: unknown }> {
   const spec = isRecord(copy) && isRecord(copy['spec']) ? copy['spec'] : {}
+  // A violation at the root or at `spec` also makes the selectors invalid, which the defaults in the pattern express.
   const hasInvalidSelectors = violations.some(({ path: [section = 'spec', field = 'nodeSelectors'] }) => {
     return section === 'spec' && field === 'nodeSelectors'
   })
@@ -107,15 +111,18 @@ function checkKindAndVersion(kind: string, { group, version }: GroupVersion, obj
   const createProblem = (field: string, message: string): Problem => {
     return { severity: 'error', object, field, code: 'unknownKind', message, transient: false }
   }
+
   const groups = Object.entries(CRD_SCHEMAS).filter(([, kinds]) => Object.hasOwn(kinds, kind))
   const versions = groups.flatMap(([groupName, kinds]) =>
     Object.keys(kinds[kind] ?? {}).map((name) => `${groupName}/${name}`),
   )
   if (versions.includes(`${group}/${version}`)) return undefined
+
   if (versions.length > 0) {
     const supported = versions.join(' or ')
     return createProblem('apiVersion', `${kind} has no version ${group}/${version}. Use ${supported}.`)
   }
+
   if (kind === 'AddressPool') return createProblem('kind', ADDRESS_POOL_MESSAGE)
   const kinds = Object.keys(CRD_SCHEMAS[group] ?? {})
   const suggestion = findClosestMatch(kind, kinds)

@@ -82,6 +82,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   #listener: ObjectWatchListener | null = null
   #problems: readonly Problem[] = []
   #isFirst = true
+  // Whether the status files left over from earlier runs have been removed.
   #isSwept = false
   /** Whether the manifests have changed and the debounce delay has elapsed. */
   #needsManifestReload = false
@@ -100,11 +101,13 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   async start(listener: ObjectWatchListener): Promise<void> {
     assert(!this.#listener, 'a directory store can be started only once')
     requireDirectory(this.#dir)
+
     if (this.#options.role === 'controller') {
       this.#files.createDirectories()
       acquireLock(this.#files.root)
       this.#files.removeTemporaryFiles()
     }
+
     this.#listener = listener
     await this.refresh()
     const error = this.#manifests.readErrors.get(this.#dir)
@@ -133,10 +136,12 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
 
   async writeStatus(write: StatusWrite): Promise<StatusWriteOutcome> {
     this.#assertWriter()
+
     const { kind, namespace, name } = write.object
     const key = buildObjectKey(kind, namespace, name)
     const manifest = this.#delivered.get(key)?.manifest
     const isWritten = this.#statuses.write(write, manifest)
+
     // No event is emitted, because the listener made this write itself.
     if (manifest) this.#deliver(key, manifest)
     return { type: isWritten ? 'written' : 'gone' }
@@ -155,6 +160,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     const nowMs = this.#clock.monotonicMs()
     const sinceMs = this.#debounce?.sinceMs ?? nowMs
     this.#debounce?.timer.cancel()
+
     const delayMs = Math.max(0, Math.min(DEBOUNCE_MS, sinceMs + MAX_DEBOUNCE_MS - nowMs))
     this.#debounce = { timer: this.#clock.after(delayMs, () => this.#reloadNow()), sinceMs }
   }
@@ -171,9 +177,11 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
       this.#needsManifestReload = false
       yield* this.#readManifests()
     }
+
     for (const folder of ['', ...this.#statuses.folders]) this.#statusWatcher.add(join(this.#files.root, folder))
     yield* this.#statuses.refresh()
     this.#statusWatcher.sweep()
+
     this.#publish(yield* this.#computeChanges())
   }
 
@@ -184,6 +192,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     } catch {
       // The parent directory's watch is needed only to notice that the whole directory was replaced.
     }
+
     yield* this.#manifests.refresh()
     this.#manifestWatcher.sweep()
   }
@@ -198,10 +207,12 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
       .map((object) => ({ key: getObjectKey(object), object }))
     const entries = [...this.#manifests.objects.entries, ...retentionRecords]
     const keys = new Set(entries.map(({ key }) => key))
+
     const events: ObjectWatchEvent[] = []
     for (const [key, { object }] of this.#delivered) {
       if (!keys.has(key) && this.#delivered.delete(key)) events.push({ type: 'deleted', object })
     }
+
     for (const { key, object } of entries) {
       // An object that became invalid keeps its last valid version.
       const manifest = object ?? this.#delivered.get(key)?.manifest
@@ -213,13 +224,14 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   }
 
   /**
-   * Merges a manifest with its written status and records the result as delivered. Returns it, or null if it is
-   * unchanged.
+   * Merges a manifest with its written status and records the result as delivered. Returns the result, or null if it
+   * equals the object that was delivered before.
    */
   #deliver(key: string, manifest: KubeObject): KubeObject | null {
     const before = this.#delivered.get(key)
     const written = this.#statuses.getStatus(manifest)
     if (before?.manifest === manifest && before.written === written) return null
+
     const object = applyStatusOverlay(manifest, written)
     this.#delivered.set(key, { object, manifest, written })
     return isDeepStrictEqual(before?.object, object) ? null : object
@@ -228,13 +240,16 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   #publish(changes: readonly ObjectWatchEvent[]): void {
     const isController = this.#options.role === 'controller'
     if (isController) this.#removeStaleStatuses(changes)
+
     const retained = isController && this.#isFirst ? this.#statuses.readStoredReservations() : []
     const events = [...retained.map((object) => ({ type: 'applied', object }) as const), ...changes]
+
     const problems = this.#collectProblems()
     if (!isDeepStrictEqual(problems, this.#problems)) {
       this.#problems = problems
       this.#listener?.onProblems(problems)
     }
+
     if (events.length > 0 || this.#isFirst) this.#listener?.onEvents(events)
     this.#isFirst = false
   }
@@ -253,6 +268,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   #removeStaleStatuses(events: readonly ObjectWatchEvent[]): void {
     try {
       for (const { type, object } of events) if (type === 'deleted') this.#statuses.forget(object)
+
       if (this.#isSwept || !this.#manifests.isComplete) return
       this.#statuses.sweep(this.#manifests.objects.entries.map(({ ref }) => ref))
       this.#isSwept = true
@@ -272,6 +288,7 @@ function requireDirectory(dir: string): void {
       cause,
     )
   }
+
   try {
     if (!statSync(dir).isDirectory()) fail('it is not a directory')
   } catch (thrown) {
@@ -295,9 +312,11 @@ function acquireLock(dir: string): void {
   const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').slice(0, 8)
   const lockName = `controller.${process.pid}.${getProcessStartTime(process.pid)}.${bootId}.lock`
   runFileWriteWrappingErrors(join(dir, lockName), (path) => writeFileSync(path, ''))
+
   for (const name of readdirSync(dir)) {
     const [, pid = '', start, lockBootId] = LOCK_FILE_PATTERN.exec(name) ?? []
     if (pid === '' || name === lockName) continue
+
     if (lockBootId === bootId && getProcessStartTime(Number(pid)) === start) {
       rmSync(join(dir, lockName))
       throw createLockedError(dir, Number(pid))

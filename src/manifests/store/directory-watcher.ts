@@ -26,10 +26,12 @@ export class DirectoryWatcher {
     const stat = statSync(dir, { throwIfNoEntry: false })
     if (!stat) return
     this.#wanted.add(dir)
+
     // A directory that was replaced at the same path needs a new watch.
     const id = `${stat.dev}.${stat.ino}`
     if (this.#watches.get(dir)?.id === id) return
     this.#close(dir)
+
     try {
       const watcher = watch(dir, (_event, name) => {
         if (fileName === undefined || name === null || name === fileName) this.#onChange()

@@ -42,8 +42,8 @@ export function runFileWriteWrappingErrors(path: string, action: (path: string) 
 }
 
 /**
- * Creates the error for a failed directory watch. It names the inotify limit, because inotify reports it as ENOSPC,
- * which suggests a full disk.
+ * Creates the error for a failed directory watch. If the inotify limit is reached, the message says so, because the
+ * error code ENOSPC would suggest a full disk.
  */
 export function createFileWatchError(path: string, cause: unknown): OperationalError<DirectoryErrorDetails> {
   const isLimitReached = ['ENOSPC', 'EMFILE'].includes(getErrorCode(cause))

@@ -34,6 +34,7 @@ export class EventFileStore {
     const identity = JSON.stringify([kind, namespace, name, type, reason, message])
     const path = join('events', buildStatusFileName(object, `.${hash('sha256', identity).slice(0, 16)}`))
     const { count, firstTimestamp = now } = this.#read(path)
+
     this.#files.write(path, {
       apiVersion: 'v1',
       kind: 'Event',
@@ -47,6 +48,7 @@ export class EventFileStore {
       lastTimestamp: now,
       source: { component: 'metallb-controller' },
     })
+
     this.#evictOldest(path)
   }
 
@@ -61,8 +63,10 @@ export class EventFileStore {
 
   #evictOldest(written: string): void {
     this.#paths ??= new Set(this.#listByAge())
+    // Adding the path again moves it to the end of the set.
     this.#paths.delete(written)
     this.#paths.add(written)
+
     for (const path of this.#paths) {
       if (this.#paths.size <= MAX_EVENT_FILES) return
       this.#files.remove(path)

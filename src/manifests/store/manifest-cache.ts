@@ -48,10 +48,12 @@ export class ManifestCache {
   /** Reloads the files that have changed on disk. */
   *refresh(): Generator<void> {
     const paths = yield* this.#list()
+
     let isChanged = false
     for (const path of this.#files.keys()) {
       if (!paths.has(path) && !this.#isUnderUnreadablePath(path)) isChanged = this.#files.delete(path)
     }
+
     for (const path of paths) {
       const cached = yield* this.#read(path, this.#files.get(path))
       if (cached === this.#files.get(path)) continue
@@ -59,6 +61,7 @@ export class ManifestCache {
       if (cached) this.#files.set(path, cached)
       else this.#files.delete(path)
     }
+
     if (!isChanged) return
     const files = Array.from(this.#files.values(), ({ file }) => file)
     this.#objects = mergeManifestFiles(files.toSorted((a, b) => comparePaths(a.file, b.file)))
@@ -74,6 +77,7 @@ export class ManifestCache {
     const { root, watcher } = this.#options
     const paths = new Set<string>()
     this.#readErrors.clear()
+
     const fail = (path: string, thrown: unknown): void => {
       // Ignore dangling symbolic links and entries that were deleted during the walk.
       if (path !== root && ['ENOENT', 'ENOTDIR'].includes(getErrorCode(thrown))) return
@@ -82,6 +86,7 @@ export class ManifestCache {
         thrown instanceof OperationalError ? thrown.message : `cannot read ${path}: ${describeFileError(thrown)}`,
       )
     }
+
     try {
       for (const path of walkManifestFiles(root, { enter: (dir) => watcher.add(dir), fail })) {
         paths.add(path)
@@ -99,6 +104,7 @@ export class ManifestCache {
     yield
     if (result.type === 'unchanged') return before
     if (result.type === 'gone') return undefined
+
     const file = yield* this.#parseFile(path, result)
     const keepLastGood = before !== undefined && file.broken
     return { id: result.id, file: keepLastGood ? { ...before.file, problems: file.problems, broken: true } : file }
@@ -106,12 +112,14 @@ export class ManifestCache {
 
   *#parseFile(path: string, result: Extract<FileReadResult, { id: string }>): Generator<void, ManifestFile> {
     if (result.type === 'refused') return createUnreadableManifest(path, { severity: 'error', ...result })
+
     // A shell redirection such as `generate > file` leaves the file empty until the first output, which must not delete
     // all of its objects.
     if (result.bytes.length === 0) {
       const message = `${path} is empty. Its previous objects stay in use until the file has content again or is deleted.`
       return createUnreadableManifest(path, { severity: 'warning', code: 'emptyFile', message })
     }
+
     return yield* parseManifestFile(
       { file: path, bytes: result.bytes },
       { namespace: this.#options.namespace, isRelevantKind: isKindReadByMetallb },

@@ -41,12 +41,14 @@ export class StatusFileStore {
   write(path: string, content: unknown): void {
     const text = `${JSON.stringify(content, null, 2)}\n`
     const temporary = join(this.root, '.tmp', `${process.pid}-${this.#counter++}`)
+
     runFileWriteWrappingErrors(join(this.root, path), (target) => {
       try {
         writeFileSync(temporary, text)
         renameSync(temporary, target)
       } catch (thrown) {
         if (getErrorCode(thrown) !== 'ENOENT') throw thrown
+
         // Either .status was deleted, or this is the first object of its kind.
         mkdir(dirname(target))
         mkdir(dirname(temporary))
@@ -108,6 +110,7 @@ const TRUNCATED_NAME_CHARS = 120
 export function buildStatusFileName({ namespace, name }: Pick<ObjectRef, 'namespace' | 'name'>, suffix = ''): string {
   const full = `${namespace}.${name}${suffix}.json`
   if (Buffer.byteLength(full) <= MAX_NAME_BYTES) return full
+
   const digest = hash('sha256', `${namespace}.${name}`).slice(0, 16)
   return `${namespace}.${name.slice(0, TRUNCATED_NAME_CHARS)}-${digest}${suffix}.json`
 }
