@@ -182,7 +182,8 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     yield* this.#statuses.refresh()
     this.#statusWatcher.sweep()
 
-    this.#publish(yield* this.#computeChanges())
+    const changes = yield* this.#computeChanges()
+    this.#publish(changes)
   }
 
   *#readManifests(): Generator<void> {
@@ -210,7 +211,9 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
 
     const events: ObjectWatchEvent[] = []
     for (const [key, { object }] of this.#delivered) {
-      if (!keys.has(key) && this.#delivered.delete(key)) events.push({ type: 'deleted', object })
+      if (keys.has(key)) continue
+      this.#delivered.delete(key)
+      events.push({ type: 'deleted', object })
     }
 
     for (const { key, object } of entries) {
@@ -267,7 +270,9 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
    */
   #removeStaleStatuses(events: readonly ObjectWatchEvent[]): void {
     try {
-      for (const { type, object } of events) if (type === 'deleted') this.#statuses.forget(object)
+      for (const { type, object } of events) {
+        if (type === 'deleted') this.#statuses.forget(object)
+      }
 
       if (this.#isSwept || !this.#manifests.isComplete) return
       this.#statuses.sweep(this.#manifests.objects.entries.map(({ ref }) => ref))

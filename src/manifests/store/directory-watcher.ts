@@ -45,7 +45,9 @@ export class DirectoryWatcher {
 
   /** Closes the watches that have not been added again since the previous call. */
   sweep(): void {
-    for (const dir of this.#watches.keys()) if (!this.#wanted.has(dir)) this.#close(dir)
+    for (const dir of this.#watches.keys()) {
+      if (!this.#wanted.has(dir)) this.#close(dir)
+    }
     this.#wanted.clear()
   }
 

@@ -51,7 +51,9 @@ export class ManifestCache {
 
     let isChanged = false
     for (const path of this.#files.keys()) {
-      if (!paths.has(path) && !this.#isUnderUnreadablePath(path)) isChanged = this.#files.delete(path)
+      if (paths.has(path) || this.#isUnderUnreadablePath(path)) continue
+      this.#files.delete(path)
+      isChanged = true
     }
 
     for (const path of paths) {
@@ -81,10 +83,9 @@ export class ManifestCache {
     const fail = (path: string, thrown: unknown): void => {
       // Ignore dangling symbolic links and entries that were deleted during the walk.
       if (path !== root && ['ENOENT', 'ENOTDIR'].includes(getErrorCode(thrown))) return
-      this.#readErrors.set(
-        path,
-        thrown instanceof OperationalError ? thrown.message : `cannot read ${path}: ${describeFileError(thrown)}`,
-      )
+      const message =
+        thrown instanceof OperationalError ? thrown.message : `cannot read ${path}: ${describeFileError(thrown)}`
+      this.#readErrors.set(path, message)
     }
 
     try {

@@ -40,7 +40,8 @@ export class StatusFileStore {
 
   write(path: string, content: unknown): void {
     const text = `${JSON.stringify(content, null, 2)}\n`
-    const temporary = join(this.root, '.tmp', `${process.pid}-${this.#counter++}`)
+    const temporary = join(this.root, '.tmp', `${process.pid}-${this.#counter}`)
+    this.#counter++
 
     runFileWriteWrappingErrors(join(this.root, path), (target) => {
       try {
