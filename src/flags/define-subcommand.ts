@@ -38,6 +38,7 @@ export function defineCommand<F extends FlagSet>(spec: CommandSpec<F>): DaemonCo
       writeTerminalSafeOutput(formatHelp(spec))
       return
     }
+
     try {
       await run(parseFlags(flags, args, process.env))
     } catch (error) {
@@ -48,6 +49,7 @@ export function defineCommand<F extends FlagSet>(spec: CommandSpec<F>): DaemonCo
       process.exitCode = isFlagError ? EXIT_USAGE : EXIT_FAILURE
     }
   }
+
   return { name, description, flags, start }
 }
 

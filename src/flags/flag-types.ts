@@ -73,6 +73,7 @@ export function defineDurationFlag(
     const ms = parseDuration(value)
     return ms === undefined || (ms !== 0 && (ms < minMs || ms > maxMs)) ? undefined : ms
   }
+
   const expected = `0 or a duration from ${min} to ${max}, such as ${defaultValue}`
   return { ...rest, defaultValue: defaultMs, defaultText: defaultValue, parse, expected, isBoolean: false }
 }
@@ -151,10 +152,12 @@ export function defineRemoteEndpointFlag(options: Readonly<{ help: string; port:
   const parse = (value: string): RemoteEndpoint | undefined => {
     const bareAddress = parseIp(value)
     if (bareAddress) return { address: bareAddress, port: defaultPort }
+
     const endpoint = parseListenAddress(value)
     if (endpoint === null) return null
     return endpoint?.address ? { address: endpoint.address, port: endpoint.port } : undefined
   }
+
   const expected = 'an IP address, or one with a port, such as 192.0.2.1, 192.0.2.1:179 or [2001:db8::1]:179'
   return { ...rest, defaultValue: null, parse, expected, isBoolean: false }
 }

@@ -33,6 +33,7 @@ export function readLeaderElectionTiming(flags: FlagValues<typeof LEADER_ELECTIO
   const leaseDurationMs = flags['leader-elect-lease-duration']
   const renewDeadlineMs = flags['leader-elect-renew-deadline']
   const retryPeriodMs = flags['leader-elect-retry-period']
+
   if (retryPeriodMs === 0) throw createFlagError('--leader-elect-retry-period must be greater than 0')
   if (renewDeadlineMs <= 1.2 * retryPeriodMs) {
     throw createFlagError(
@@ -44,5 +45,6 @@ export function readLeaderElectionTiming(flags: FlagValues<typeof LEADER_ELECTIO
       `--leader-elect-lease-duration (${leaseDurationMs / 1000}s) must be greater than --leader-elect-renew-deadline (${renewDeadlineMs / 1000}s)`,
     )
   }
+
   return { leaseDurationMs, renewDeadlineMs, retryPeriodMs }
 }

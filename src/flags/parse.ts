@@ -42,16 +42,19 @@ export function parseFlags(flags: FlagSet, argv: readonly string[], env: Environ
       given.set(name, parseFlagValue(flag, { name, text: text ?? (flag.isBoolean ? 'true' : rest.shift()) }))
       continue
     }
+
     checkUnknownFlag(arg, name, flags)
     unknown.add(name)
     // An unknown flag may or may not take a value. A daemon has no positional arguments, so a following non-flag
     // argument must be its value.
     if (text === undefined && rest[0]?.startsWith('-') === false) rest.shift()
   }
+
   const warnings = [
     ...[...unknown].map((name) => `ignoring unknown flag --${name}`),
     ...[...given.keys()].flatMap((name) => buildNoEffectWarning(`--${name}`, flags[name])),
   ]
+
   const values = Object.entries(flags).map(([name, flag]): [string, unknown] => {
     return [name, given.has(name) ? given.get(name) : readFromEnvironment(flag, env, warnings)]
   })
@@ -88,12 +91,15 @@ export function createFlagError(message: string): OperationalError<{ code: 'badF
   return new OperationalError({ code: 'badFlag' }, message)
 }
 
+/** Returns the flag's value from its environment variable, or else its default. Appends any warnings to `warnings`. */
 function readFromEnvironment(flag: Flag<unknown>, env: Environment, warnings: string[]): unknown {
   const text = flag.env === undefined ? undefined : env[flag.env]
   if (flag.env === undefined || text === undefined || text === '') return flag.defaultValue
+
   warnings.push(...buildNoEffectWarning(flag.env, flag))
   const parsed = flag.parse(text)
   if (parsed !== undefined) return parsed
+
   warnings.push(
     `${formatInvalidValue(flag.env, text, flag)}; using ${flag.defaultText ?? JSON.stringify(flag.defaultValue)}`,
   )

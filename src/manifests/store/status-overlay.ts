@@ -94,6 +94,7 @@ export class StatusOverlay {
       const { namespace, name } = getUnvalidatedRef(object)
       const { status } = object
       if (getStatusFilePath({ kind: RESERVATION_KIND, namespace, name }) !== path || !isRecord(status)) return []
+
       return {
         apiVersion: RESERVATION_API_VERSION,
         kind: RESERVATION_KIND,
@@ -113,19 +114,23 @@ export class StatusOverlay {
    */
   write(write: StatusWrite, manifest: KubeObject | undefined): boolean {
     const { kind, namespace, name } = write.object
+
     // The Service was deleted in the meantime. A status file would hand its address to a later Service with the same
     // name.
     if (kind === 'Service' && !manifest) return false
+
     const path = getStatusFilePath(write.object)
     if (isAddressRetentionRecord(write.object) && Object.keys(write.status).length === 0) {
       this.#files.remove(path)
       return true
     }
+
     const written = applyStatusWrite(this.#cache.get(path)?.written, write, manifest)
     const { status, annotations } = written
     const apiVersion =
       manifest?.apiVersion ?? (kind === RESERVATION_KIND ? RESERVATION_API_VERSION : 'metallb.io/v1beta1')
     this.#files.write(path, { apiVersion, kind, metadata: { name, namespace, annotations }, status })
+
     // Caching the write keeps the next refresh from reporting it as a change.
     if (kind === 'Service') this.#cache.set(path, { id: '', written })
     return true
@@ -158,6 +163,7 @@ export class StatusOverlay {
     const listed = this.folders.flatMap((folder) => this.#files.list(folder))
     const paths = new Set(listed.filter((path) => path.endsWith('.json')))
     for (const path of this.#cache.keys()) if (!paths.has(path)) this.#cache.delete(path)
+
     for (const path of paths) {
       const before = this.#cache.get(path)
       const result = readFileIfChanged(join(this.#files.root, path), before?.id)
@@ -182,6 +188,7 @@ export class StatusOverlay {
       }
       return { id, written: isDeepStrictEqual(written, before) ? before : written, ...retentionRecord }
     }
+
     const file = join(this.#files.root, path)
     const message = `${file} is not a valid status file. Delete it, and the controller will recreate it.`
     const object = { kind: 'Service', namespace: '', name: '' }
@@ -196,6 +203,7 @@ export class StatusOverlay {
 /** Merges an object's manifest with the status and annotations that the controller wrote, which take precedence. */
 export function applyStatusOverlay(manifest: KubeObject, written: WrittenStatus | undefined): KubeObject {
   if (!written) return manifest
+
   const annotations = { ...manifest.metadata.annotations, ...written.annotations }
   const kept = Object.entries(annotations).filter((entry): entry is [string, string] => entry[1] !== null)
   return {
@@ -228,6 +236,7 @@ export function applyStatusWrite(
 function parseStatusFile(text: string, path: string): Readonly<{ ref: ObjectRef; written: WrittenStatus }> | null {
   const { status, metadata } = asRecord(tryParseJson(text))
   const { annotations = {} } = asRecord(metadata)
+
   const kind = path.startsWith(getKindDirectory(RESERVATION_KIND)) ? RESERVATION_KIND : 'Service'
   const ref = { ...getUnvalidatedRef({ metadata }), kind }
   if (getStatusFilePath(ref) !== path || !isRecord(status) || !isAnnotations(annotations)) return null
