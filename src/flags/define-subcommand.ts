@@ -77,14 +77,13 @@ function formatFlagSyntax(name: string, { isBoolean }: Flag<unknown>): string {
 }
 
 function describeFlag({ help, defaultValue, env, noEffectReason, defaultText }: Flag<unknown>): string {
-  const showsDefault =
-    (typeof defaultValue === 'string' && defaultValue !== '') ||
-    typeof defaultValue === 'number' ||
-    defaultValue === true
-  const annotations = [
-    ...(noEffectReason === undefined ? [] : ['no effect here']),
-    ...(showsDefault ? [`default ${defaultText ?? defaultValue}`] : []),
-    ...(env === undefined ? [] : [`env ${env}`]),
-  ]
+  const isNonEmptyText = typeof defaultValue === 'string' && defaultValue !== ''
+  const showsDefault = isNonEmptyText || typeof defaultValue === 'number' || defaultValue === true
+
+  const annotations: string[] = []
+  if (noEffectReason !== undefined) annotations.push('no effect here')
+  if (showsDefault) annotations.push(`default ${defaultText ?? defaultValue}`)
+  if (env !== undefined) annotations.push(`env ${env}`)
+
   return annotations.length === 0 ? help : `${help} (${annotations.join(', ')})`
 }

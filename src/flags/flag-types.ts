@@ -39,7 +39,8 @@ export function defineStringFlag(options: FlagOptions<string>): Flag<string> {
 export function defineIntegerFlag(options: FlagOptions<number> & Readonly<{ min: number; max: number }>): Flag<number> {
   const { min, max, ...rest } = options
   const parse = (value: string) => {
-    const number = /^-?\d{1,10}$/.test(value) ? Number(value) : Number.NaN
+    if (!/^-?\d{1,10}$/.test(value)) return undefined
+    const number = Number(value)
     return number >= min && number <= max ? number : undefined
   }
   return { ...rest, parse, expected: `an integer from ${min} to ${max}`, isBoolean: false }
@@ -55,7 +56,9 @@ export function defineFailbackFlag(options: Readonly<{ help: string }>): Flag<nu
 }
 
 function parseFailback(value: string): number | 'manual' | undefined {
-  if (value === 'immediate' || value === 'manual') return value === 'manual' ? value : 0
+  if (value === 'immediate') return 0
+  if (value === 'manual') return value
+
   const ms = parseDuration(value) ?? 0
   return ms >= 1000 && ms <= MAX_FAILBACK_MS ? ms : undefined
 }
@@ -68,10 +71,14 @@ export function defineDurationFlag(
   options: Readonly<{ help: string; defaultValue: string; min: string; max: string; env?: string }>,
 ): Flag<number> {
   const { defaultValue, min, max, ...rest } = options
-  const [defaultMs = 0, minMs = 0, maxMs = 0] = [defaultValue, min, max].map(parseDuration)
+  const defaultMs = parseDuration(defaultValue) ?? 0
+  const minMs = parseDuration(min) ?? 0
+  const maxMs = parseDuration(max) ?? 0
+
   const parse = (value: string) => {
     const ms = parseDuration(value)
-    return ms === undefined || (ms !== 0 && (ms < minMs || ms > maxMs)) ? undefined : ms
+    if (ms === undefined || ms === 0) return ms
+    return ms >= minMs && ms <= maxMs ? ms : undefined
   }
 
   const expected = `0 or a duration from ${min} to ${max}, such as ${defaultValue}`
@@ -131,13 +138,16 @@ export function defineListenAddressFlag(options: Readonly<{ help: string; env?: 
  */
 export function parseListenAddress(value: string): ListenAddress | undefined {
   if (value === '') return null
+
   const [, bracketed, plain = '', digits = ''] = /^(?:\[([^\]]+)\]:|([^:[\]]*):)?(\d{1,5})$/.exec(value) ?? []
-  const number = Number(digits)
-  if (number < 1 || number > 65_535) return undefined
-  if (bracketed === undefined && plain === '') return { address: null, port: number }
+  const port = Number(digits)
+  if (port < 1 || port > 65_535) return undefined
+  if (bracketed === undefined && plain === '') return { address: null, port }
+
+  // An IPv6 address must be in brackets, and an IPv4 address must not.
   const address = parseIp(bracketed ?? plain)
-  const isBracketed = bracketed !== undefined
-  return address && isBracketed === (address.family === 'ipv6') ? { address, port: number } : undefined
+  const expectedFamily = bracketed === undefined ? 'ipv4' : 'ipv6'
+  return address?.family === expectedFamily ? { address, port } : undefined
 }
 
 /** The IP address and TCP port of a remote host; null if none is configured. */

@@ -36,10 +36,13 @@ export function parseFlags(flags: FlagSet, argv: readonly string[], env: Environ
   const given = new Map<string, unknown>()
   const rest = [...argv]
   for (let arg = rest.shift(); arg !== undefined; arg = rest.shift()) {
-    const [name, text] = splitFlagArgument(arg)
+    const [name, inlineText] = splitFlagArgument(arg)
     const flag = Object.hasOwn(flags, name) ? flags[name] : undefined
     if (flag) {
-      given.set(name, parseFlagValue(flag, { name, text: text ?? (flag.isBoolean ? 'true' : rest.shift()) }))
+      // Without `=value`, a boolean flag is true, and any other flag takes the next argument as its value.
+      let text = inlineText
+      if (text === undefined) text = flag.isBoolean ? 'true' : rest.shift()
+      given.set(name, parseFlagValue(flag, { name, text }))
       continue
     }
 
@@ -47,7 +50,8 @@ export function parseFlags(flags: FlagSet, argv: readonly string[], env: Environ
     unknown.add(name)
     // An unknown flag may or may not take a value. A daemon has no positional arguments, so a following non-flag
     // argument must be its value.
-    if (text === undefined && rest[0]?.startsWith('-') === false) rest.shift()
+    const isFollowedByValue = rest[0] !== undefined && !rest[0].startsWith('-')
+    if (inlineText === undefined && isFollowedByValue) rest.shift()
   }
 
   const warnings = [
@@ -93,16 +97,16 @@ export function createFlagError(message: string): OperationalError<{ code: 'badF
 
 /** Returns the flag's value from its environment variable, or else its default. Appends any warnings to `warnings`. */
 function readFromEnvironment(flag: Flag<unknown>, env: Environment, warnings: string[]): unknown {
-  const text = flag.env === undefined ? undefined : env[flag.env]
-  if (flag.env === undefined || text === undefined || text === '') return flag.defaultValue
+  if (flag.env === undefined) return flag.defaultValue
+  const text = env[flag.env]
+  if (text === undefined || text === '') return flag.defaultValue
 
   warnings.push(...buildNoEffectWarning(flag.env, flag))
   const parsed = flag.parse(text)
   if (parsed !== undefined) return parsed
 
-  warnings.push(
-    `${formatInvalidValue(flag.env, text, flag)}; using ${flag.defaultText ?? JSON.stringify(flag.defaultValue)}`,
-  )
+  const defaultText = flag.defaultText ?? JSON.stringify(flag.defaultValue)
+  warnings.push(`${formatInvalidValue(flag.env, text, flag)}; using ${defaultText}`)
   return flag.defaultValue
 }
 

@@ -88,9 +88,8 @@ export class StatusOverlay {
   readStoredReservations(): readonly KubeObject[] {
     return this.#files.list(getKindDirectory(RESERVATION_KIND)).flatMap((path) => {
       const result = readFileIfChanged(join(this.#files.root, path), undefined)
-      const object: Pick<KubeObject, 'status'> = asRecord(
-        result.type === 'read' ? tryParseJson(String(result.bytes)) : null,
-      )
+      const content = result.type === 'read' ? tryParseJson(String(result.bytes)) : null
+      const object: Pick<KubeObject, 'status'> = asRecord(content)
       const { namespace, name } = getUnvalidatedRef(object)
       const { status } = object
       if (getStatusFilePath({ kind: RESERVATION_KIND, namespace, name }) !== path || !isRecord(status)) return []
@@ -148,12 +147,11 @@ export class StatusOverlay {
    * failure.
    */
   sweep(existing: readonly ObjectRef[]): void {
-    const wanted = new Set(
-      [...existing, ...this.readStoredReservations().map(toObjectRef).filter(isAddressRetentionRecord)].map(
-        getStatusFilePath,
-      ),
-    )
-    for (const path of KINDS_WITH_STATUS.flatMap((kind) => this.#files.list(getKindDirectory(kind)))) {
+    const retentionRecords = this.readStoredReservations().map(toObjectRef).filter(isAddressRetentionRecord)
+    const wanted = new Set([...existing, ...retentionRecords].map(getStatusFilePath))
+
+    const stored = KINDS_WITH_STATUS.flatMap((kind) => this.#files.list(getKindDirectory(kind)))
+    for (const path of stored) {
       if (!wanted.has(path)) this.#files.remove(path)
     }
   }
@@ -162,7 +160,9 @@ export class StatusOverlay {
   *refresh(): Generator<void> {
     const listed = this.folders.flatMap((folder) => this.#files.list(folder))
     const paths = new Set(listed.filter((path) => path.endsWith('.json')))
-    for (const path of this.#cache.keys()) if (!paths.has(path)) this.#cache.delete(path)
+    for (const path of this.#cache.keys()) {
+      if (!paths.has(path)) this.#cache.delete(path)
+    }
 
     for (const path of paths) {
       const before = this.#cache.get(path)
@@ -182,11 +182,11 @@ export class StatusOverlay {
     const parsed = result.type === 'read' ? parseStatusFile(String(result.bytes), path) : null
     if (parsed) {
       const { ref, written } = parsed
+      const cached = { id, written: isDeepStrictEqual(written, before) ? before : written }
+      if (!isAddressRetentionRecord(ref)) return cached
+
       const metadata = { namespace: ref.namespace, name: ref.name, labels: {}, annotations: {} }
-      const retentionRecord = isAddressRetentionRecord(ref) && {
-        retentionRecord: { apiVersion: RESERVATION_API_VERSION, kind: RESERVATION_KIND, metadata },
-      }
-      return { id, written: isDeepStrictEqual(written, before) ? before : written, ...retentionRecord }
+      return { ...cached, retentionRecord: { apiVersion: RESERVATION_API_VERSION, kind: RESERVATION_KIND, metadata } }
     }
 
     const file = join(this.#files.root, path)
@@ -224,12 +224,9 @@ export function applyStatusWrite(
 ): WrittenStatus {
   const manifestAnnotations = manifest?.metadata.annotations ?? {}
   const all = Object.entries({ ...before?.annotations, ...annotations })
-  return {
-    status,
-    annotations: Object.fromEntries(
-      all.filter(([key, value]) => value !== null || Object.hasOwn(manifestAnnotations, key)),
-    ),
-  }
+  // A null is needed only to hide an annotation of the manifest.
+  const kept = all.filter(([key, value]) => value !== null || Object.hasOwn(manifestAnnotations, key))
+  return { status, annotations: Object.fromEntries(kept) }
 }
 
 /** Parses a status file. Returns null if it is malformed or describes an object that does not belong at this path. */
