@@ -20,9 +20,9 @@ import {
 export const MAX_ENTRIES_PER_NAMESPACE = 60_000
 
 /**
- * Holds the encoded entries of all Services for one table of the nftables agent, and tracks their changes. Several Services may
- * reference one entry, because they share an address or the address is moving between them. The entry remains until the
- * last of them releases it.
+ * Holds the encoded entries of all Services for one table of the nftables agent, and tracks their changes. Several
+ * Services may reference one entry, because they share an address or the address is moving between them. The entry
+ * remains until the last of these Services releases it.
  */
 export class EntryTable {
   /** Records by Service. They are stored as latin1 strings, which need less memory than Buffers. */
@@ -72,34 +72,39 @@ export class EntryTable {
     const before = this.#lists.get(service) ?? []
     let records = puts.map((put) => put.toString('latin1'))
     const growth = records.length - before.length
+
     this.overQuota.delete(service)
     if (getFallback && growth > 0 && !this.#quota.allows(namespace, growth)) {
       this.overQuota.add(service)
       records = getFallback().map((put) => put.toString('latin1'))
     }
     this.#quota.charge(namespace, records.length - before.length)
+
     if (before.length === records.length && before.every((record, index) => record === records[index])) return false
     if (records.length === 0) this.#lists.delete(service)
     else this.#lists.set(service, records)
+
     // A retained copy precedes a Service's equal record, and must keep that position when the Service is removed.
     const find = (all: readonly string[], record: string) =>
       this.#copies.has(service) ? all.indexOf(record) : all.lastIndexOf(record)
     for (const record of before) this.#updateEntry(record, (all) => all.toSpliced(find(all, record), 1))
     this.#copies.delete(service)
+
     // Unlike a spread, `concat` reserves no spare capacity, which would cost 130 bytes per entry.
     for (const record of records) this.#updateEntry(record, (all) => all.concat(record))
     return true
   }
 
   /**
-   * Copies the forwarding entries of a Service to the unused name `copy`, where they stay until that name is set to an empty
-   * list. The entries of any Service take precedence over them, so the kernel's rules do not change.
+   * Copies the forwarding entries of a Service to the unused name `copy`, where they stay until that name is set to an
+   * empty list. The entries of any Service take precedence over the copies, so the kernel's rules do not change.
    */
   retain(service: string, copy: string): void {
     const records = (this.#lists.get(service) ?? []).filter((record) =>
       isRetainableRecord(Buffer.from(record, 'latin1')),
     )
     if (records.length === 0 || !this.#quota.allows(getTenantOfKey(copy), records.length)) return
+
     this.#quota.charge(getTenantOfKey(copy), records.length)
     this.#lists.set(copy, records)
     this.#copies.add(copy)
@@ -137,9 +142,11 @@ export class EntryTable {
     const key = getEntryKey(put)
     const all = change(this.#records.get(key) ?? [])
     const last = all.at(-1)
+
     if (last === undefined) this.#records.delete(key)
     else this.#records.set(key, all)
     this.#changes.set(key, last === undefined ? encodeDeleteEntryRecord(put) : Buffer.from(last, 'latin1'))
+
     if (isLooseReversePathRecord(put)) {
       const addressKey = getBucketZeroKey(put)
       const others = (this.#looseRecords.get(addressKey) ?? []).filter((other) => other !== record)
@@ -147,6 +154,7 @@ export class EntryTable {
       if (others.length > 0) this.#looseRecords.set(addressKey, others)
       else this.#looseRecords.delete(addressKey)
     }
+
     // Only the key of a bucket 0 can be found in `#looseRecords`.
     for (const loose of isLooseReversePathRecord(put) ? [record] : (this.#looseRecords.get(key) ?? [])) {
       const loosePut = Buffer.from(loose, 'latin1')
@@ -160,6 +168,7 @@ export class EntryTable {
 
 function encodeList({ forwards, rejects }: ServiceForwardingRules): readonly Buffer[] {
   const puts = [...forwards, ...rejects.map((ip) => ({ ip, port: 0 }))].map(encodePortRecord)
+
   const byAddress = new Map(forwards.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
   for (const entry of byAddress.values()) {
     const { ip, targets, buckets, links = [] } = entry
@@ -168,6 +177,7 @@ function encodeList({ forwards, rejects }: ServiceForwardingRules): readonly Buf
     // A list without targets does not constrain where copies go, so it must not relax the check for another list.
     puts.push(...linkPuts.filter((put) => targets.length > 0 || buckets || !isLooseReversePathRecord(put)))
   }
+
   for (const { ip, port, sourceRanges = [] } of forwards) {
     puts.push(...sourceRanges.map((range) => encodeAllowedSourceRangeRecord(ip, port, range)))
   }

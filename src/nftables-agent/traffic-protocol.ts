@@ -36,7 +36,10 @@ const PORT_OFFSET = 20
 const ERRNO_OFFSET = 22
 const VALUES_OFFSET = 24
 
-/** Identifies an address, protocol and port. It is a short binary string, because the speaker keeps one for each port. */
+/**
+ * Identifies an address, protocol and port. It is a short binary string, because the speaker keeps one for each port:
+ * one byte for the protocol number, two for the port, and then the address.
+ */
 export type TrafficKey = string
 
 /** The kernel's counters of one address, protocol and port. */
@@ -89,6 +92,7 @@ export class TrafficReadingDecoder {
       this.#length += TRAFFIC_MESSAGE_BYTES
       return undefined
     }
+
     const errno = bytes.readUInt16BE(ERRNO_OFFSET)
     if (errno !== 0) return { ok: false, reason: getSystemErrorName(-errno) }
     const tableHandles = { ipv4: readValue(bytes, 0), ipv6: readValue(bytes, 1) }
@@ -113,6 +117,7 @@ function decodePortCounters(message: Buffer): PortCounters {
   const family = message[FAMILY_OFFSET] === 4 ? 'ipv4' : 'ipv6'
   const address = message.toString('latin1', ADDRESS_OFFSET, ADDRESS_OFFSET + (family === 'ipv4' ? 4 : 16))
   const port = message.readUInt16BE(PORT_OFFSET)
+
   return {
     key: String.fromCharCode(message.readUInt8(PROTOCOL_OFFSET), port >> 8, port & 0xff) + address,
     family,
