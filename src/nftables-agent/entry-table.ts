@@ -80,7 +80,8 @@ export class EntryTable {
     }
     this.#quota.charge(namespace, records.length - before.length)
 
-    if (before.length === records.length && before.every((record, index) => record === records[index])) return false
+    const isUnchanged = before.length === records.length && before.every((record, index) => record === records[index])
+    if (isUnchanged) return false
     if (records.length === 0) this.#lists.delete(service)
     else this.#lists.set(service, records)
 
@@ -108,7 +109,10 @@ export class EntryTable {
     this.#quota.charge(getTenantOfKey(copy), records.length)
     this.#lists.set(copy, records)
     this.#copies.add(copy)
-    for (const record of records) this.#records.get(getEntryKey(Buffer.from(record, 'latin1')))?.unshift(record)
+    for (const record of records) {
+      const key = getEntryKey(Buffer.from(record, 'latin1'))
+      this.#records.get(key)?.unshift(record)
+    }
   }
 
   /** Returns a `put` or `delete` record for each entry modified since the last call, and clears the pending changes. */
@@ -156,18 +160,18 @@ export class EntryTable {
     }
 
     // Only the key of a bucket 0 can be found in `#looseRecords`.
-    for (const loose of isLooseReversePathRecord(put) ? [record] : (this.#looseRecords.get(key) ?? [])) {
+    const affectedLooseRecords = isLooseReversePathRecord(put) ? [record] : (this.#looseRecords.get(key) ?? [])
+    for (const loose of affectedLooseRecords) {
       const loosePut = Buffer.from(loose, 'latin1')
-      this.#changes.set(
-        getEntryKey(loosePut),
-        this.#isUnanimous(loosePut) ? loosePut : encodeDeleteEntryRecord(loosePut),
-      )
+      const update = this.#isUnanimous(loosePut) ? loosePut : encodeDeleteEntryRecord(loosePut)
+      this.#changes.set(getEntryKey(loosePut), update)
     }
   }
 }
 
 function encodeList({ forwards, rejects }: ServiceForwardingRules): readonly Buffer[] {
-  const puts = [...forwards, ...rejects.map((ip) => ({ ip, port: 0 }))].map(encodePortRecord)
+  const rejectRules = rejects.map((ip) => ({ ip, port: 0 }))
+  const puts = [...forwards, ...rejectRules].map(encodePortRecord)
 
   const byAddress = new Map(forwards.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
   for (const entry of byAddress.values()) {

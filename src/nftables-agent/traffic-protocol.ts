@@ -118,11 +118,16 @@ function decodePortCounters(message: Buffer): PortCounters {
   const address = message.toString('latin1', ADDRESS_OFFSET, ADDRESS_OFFSET + (family === 'ipv4' ? 4 : 16))
   const port = message.readUInt16BE(PORT_OFFSET)
 
+  const createdSets = message.readUInt8(CREATED_SETS_OFFSET)
+
   return {
     key: String.fromCharCode(message.readUInt8(PROTOCOL_OFFSET), port >> 8, port & 0xff) + address,
     family,
     values: TRAFFIC_COUNTERS.map((_, index) => readValue(message, index)),
-    // Each set holds two of the counters, its packets and its bytes.
-    isNew: TRAFFIC_COUNTERS.map((_, index) => (message.readUInt8(CREATED_SETS_OFFSET) & (1 << (index >> 1))) !== 0),
+    isNew: TRAFFIC_COUNTERS.map((_, index) => {
+      // Each set holds two of the counters, its packets and its bytes.
+      const setIndex = Math.floor(index / 2)
+      return (createdSets & (1 << setIndex)) !== 0
+    }),
   }
 }
