@@ -81,7 +81,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   readonly #delivered = new Map<string, DeliveredObject>()
   #listener: ObjectWatchListener | null = null
   #problems: readonly Problem[] = []
-  #isFirst = true
+  #isFirstSync = true
   // Whether the status files left over from earlier runs have been removed.
   #isSwept = false
   /** Whether the manifests have changed and the debounce delay has elapsed. */
@@ -244,7 +244,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     const isController = this.#options.role === 'controller'
     if (isController) this.#removeStaleStatuses(changes)
 
-    const retained = isController && this.#isFirst ? this.#statuses.readStoredReservations() : []
+    const retained = isController && this.#isFirstSync ? this.#statuses.readStoredReservations() : []
     const events = [...retained.map((object) => ({ type: 'applied', object }) as const), ...changes]
 
     const problems = this.#collectProblems()
@@ -253,8 +253,8 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
       this.#listener?.onProblems(problems)
     }
 
-    if (events.length > 0 || this.#isFirst) this.#listener?.onEvents(events)
-    this.#isFirst = false
+    if (events.length > 0 || this.#isFirstSync) this.#listener?.onEvents(events)
+    this.#isFirstSync = false
   }
 
   #collectProblems(): Problem[] {
