@@ -102,8 +102,8 @@ function extractItem(
 }
 
 /**
- * Reports whether an item looks like a Kubernetes object and its JSON matches the pattern. The item must have `metadata`
- * or `spec`, because Helm values and Kustomizations may mention the same words.
+ * Reports whether an item looks like a Kubernetes object and its JSON matches the pattern. The item must have
+ * `metadata` or `spec`, because Helm values and Kustomizations may mention the same words.
  */
 function matchesObjectText(item: unknown, pattern: RegExp | undefined): boolean {
   if (!pattern || !isRecord(item)) return false

@@ -149,7 +149,7 @@ function findChild(node: unknown, path: FieldPath): ChildMatch | undefined {
   return undefined
 }
 
-/** Matches one step of a field path, and captures it as the first to fourth group: `key`, `[1]`, `["key"]` or `[key]`. */
+/** Matches one step of a field path. Each form has its own capture group: `key`, `[1]`, `["key"]` or `[key]`. */
 const FIELD_PATH_STEP_PATTERN = /([^.[\]]+)|\[(?:(\d+)|"((?:[^"\\]|\\.)*)"|([^\]]*))\]/g
 
 /** Parses a field path such as `spec.addresses[1]` or `metadata.labels["a.b/c"]` into keys and indexes. */

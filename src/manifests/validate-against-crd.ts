@@ -87,7 +87,7 @@ function buildStubObject({ apiVersion }: KubeObject, { kind, namespace, name }: 
 
 function extractNodeSelectors(copy: unknown, violations: readonly SchemaViolation[]): Readonly<{ spec?: unknown }> {
   const spec = isRecord(copy) && isRecord(copy['spec']) ? copy['spec'] : {}
-  // A violation at the root or at `spec` also makes the selectors invalid, which the defaults in the pattern express.
+  // A violation at the root or at `spec` also makes the selectors invalid.
   const hasInvalidSelectors = violations.some(({ path }) => {
     const [section = 'spec', field = 'nodeSelectors'] = path
     return section === 'spec' && field === 'nodeSelectors'

@@ -117,8 +117,9 @@ function parsePorts(texts: readonly string[]): ControlPlaneSettings['ports'] | s
       return `--ports: ${JSON.stringify(text.slice(0, 64))} is not a port; expected PORT or PORT:TARGET_PORT from 1 to 65535, such as 6443 or 8443:6443`
     }
 
-    if (ports.some((earlier) => earlier.port === port))
+    if (ports.some((earlier) => earlier.port === port)) {
       return `--ports lists ${port} twice; list each port of the VIP once`
+    }
     ports.push({ port, targetPort })
   }
 

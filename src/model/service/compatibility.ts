@@ -75,7 +75,7 @@ export function isAnnouncedWithoutEndpoints(
   return value?.toLowerCase() === 'true' && service.externalTrafficPolicy === 'Cluster' && !isFleetManaged(service)
 }
 
-/** Returns the first of the annotations that the Service has. Returns null if there is none, or if its value is empty. */
+/** Returns the first of the annotations that the Service has. Returns null if there is none or its value is empty. */
 function readAnnotation({ annotations }: Annotated, keys: readonly string[]): Annotation | null {
   const key = keys.find((known) => Object.hasOwn(annotations, known))
   if (!key) return null

@@ -18,7 +18,7 @@ export type ServicePort = Readonly<{ protocol: string; port: number }>
 export type SpeakerCachedService = Readonly<{
   /** `namespace/name`, as in MetalLB. Also used as a tie-breaker. */
   key: string
-  /** Texts that replace the key and the first address in the messages of plans, so that plans can serve as templates. */
+  /** Texts that replace the key and the first address in a plan's messages, so that these can serve as templates. */
   placeholders?: Readonly<{ key: string; ip: string }>
   namespace: string
   name: string
