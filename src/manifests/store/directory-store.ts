@@ -82,7 +82,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   #listener: ObjectWatchListener | null = null
   #problems: readonly Problem[] = []
   #isFirstSync = true
-  // Whether the status files left over from earlier runs have been removed.
+  /** Whether the status files left over from earlier runs have been removed. */
   #isSwept = false
   /** Whether the manifests have changed and the debounce delay has elapsed. */
   #needsManifestReload = false
