@@ -84,7 +84,7 @@ export function parseAccessProblems(entries: unknown): readonly AccessProblem[] 
   return v.parse(Problems, entries)
 }
 
-/** Parses the Events with the reason ACCESS_EVENT_REASON. It skips those that their daemon has stopped renewing. */
+/** Parses the Events with the reason ACCESS_EVENT_REASON. Skips Events that their daemon has stopped renewing. */
 export function parseAccessEvents(events: readonly AnyObject[], nowMs: number): readonly AccessReport[] {
   return events.flatMap((event) => {
     const { lastTimestamp, metadata, source } = parseWithFallbacks(AccessEvent, event)
@@ -130,8 +130,10 @@ function describeProblems(code: AccessProblemCode, entries: readonly Entry[]): s
   const subjects = [...new Set(entries.map(({ subject }) => subject))].toSorted()
   const omitted = subjects.length - MAX_LISTED_SUBJECTS
   const list = `${subjects.slice(0, MAX_LISTED_SUBJECTS).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`
+
   const daemon = DAEMON_TITLES[entries[0]?.component ?? 'controller']
   const waiting = describeWaiting(entries)
+
   switch (code) {
     case 'crdMissing': {
       const missing = subjects.length === 1 ? `The CRD ${list} is missing.` : `The CRDs ${list} are missing.`
@@ -153,6 +155,7 @@ function describeProblems(code: AccessProblemCode, entries: readonly Entry[]): s
 function describeWaiting(entries: readonly Entry[]): string {
   const blocked = new Set(entries.flatMap(({ blocksStartup, component }) => (blocksStartup ? component : [])))
   if (blocked.size === 0) return ''
+
   const daemons = [...blocked].toSorted().map((component) => `a ${DAEMON_TITLES[component]}`)
   return ` Until this is fixed, ${daemons.join(' and ')} cannot finish starting.`
 }

@@ -31,17 +31,21 @@ export class Acknowledgements {
   constructor(objects: readonly KubeObject[], namespace: string, findPool: (service: string) => string | null) {
     const trusted = objects.filter((object) => canAcknowledge(object, namespace))
     this.#objects = new Map(trusted.map((object) => [formatObject(object), object]))
+
     const pools = trusted.filter(({ kind }) => kind === 'IPAddressPool')
     this.#firstPool = pools[0]
+    // A later entry of a Map replaces an earlier one, so the reversal lets the first pool win.
     this.#poolByCode = new Map(
       pools.toReversed().flatMap((pool) => listAcknowledgedCodes(pool).map((code) => [code, pool] as const)),
     )
+
     this.#findPool = findPool
   }
 
   /** Returns the objects that acknowledge a warning, as `Kind name`. Returns undefined for errors and notes. */
   find(warning: Warning): string | undefined {
     if (warning.severity !== 'warning') return undefined
+
     const isSet = (object: KubeObject) => listAcknowledgedCodes(object).includes(warning.code)
     return this.#listOptions(warning)
       .find((objects) => objects.every(isSet))

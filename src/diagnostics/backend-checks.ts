@@ -28,7 +28,7 @@ export type PodSummary = Readonly<{
   nodeSelector: Labels
   /** The TCP ports that the Pod's containers declare. */
   ports: readonly ContainerPort[]
-  /** The UDP ports that they declare. Absent if there are too many to keep. */
+  /** The UDP ports that the Pod's containers declare. Absent if there are too many to keep. */
   udpPorts?: readonly ContainerPort[]
 }>
 
@@ -38,11 +38,12 @@ type ContainerPort = Readonly<{ name: string; port: number }>
 export type UdpTargetPort = Readonly<{ target: number | string; isUndeclared: boolean }>
 
 /**
- * Result of a TCP probe of a targetPort on the ready Pods of a Service. `undeclared` means that no container has a port
- * with this name. `timeout` is inconclusive, because a policy may drop the probe; it also stands for a refusal
- * that other evidence outranks. `openPort` is another
- * port on which a refusing Pod accepts connections. `refusingPod` names a Pod that refuses them although the port is
- * `open` on another.
+ * Result of a TCP probe of a targetPort on the ready Pods of a Service.
+ * - `undeclared` means that no container has a port with this name.
+ * - `timeout` is inconclusive, because a policy may drop the probe. A refusal that other evidence outranks is also
+ *   reported as `timeout`.
+ * - `openPort` is another port on which a refusing Pod accepts connections.
+ * - `refusingPod` names a Pod that refuses connections although the port is `open` on another Pod.
  */
 export type TargetPortProbe = Readonly<{
   target: number | string
@@ -68,7 +69,7 @@ const MAX_PORTS = 16
 const MAX_NODE_SELECTOR_LABELS = 8
 const MAX_REASON_LENGTH = 200
 
-/** Ends the advice for a port that refuses connections. A correct targetPort is refused too if it is bound to loopback. */
+/** Ends the advice for a refused port. Even a correct targetPort is refused if the application binds it to loopback. */
 const LOOPBACK_HINT = 'If the application listens only on 127.0.0.1, make it listen on all addresses.'
 
 /** Extracts the fields that the checks of a Service's backends need from a Pod. */
@@ -77,6 +78,7 @@ export function parsePodSummary(pod: Json<V1Pod>): PodSummary {
   const scheduled = findPodCondition(pod, 'PodScheduled')
   const isReady = isPodReady(pod) && !pod.metadata?.deletionTimestamp
   const readySinceMs = Date.parse(findPodCondition(pod, 'Ready')?.lastTransitionTime ?? '')
+
   return {
     name: pod.metadata?.name ?? '',
     address: pod.status?.podIP ?? '',
@@ -103,8 +105,8 @@ function findWaitingReason({ status }: Json<V1Pod>): string {
 }
 
 /**
- * Compares the UDP target ports of a Service with its ready Pods. A Pod need not declare the ports on which it listens, so a
- * number counts as undeclared only if each Pod declares another UDP port instead, which the Service does not use.
+ * Compares the UDP target ports of a Service with its ready Pods. A Pod need not declare the ports on which it listens.
+ * A port number therefore counts as undeclared only if each Pod declares another UDP port that the Service does not use.
  */
 export function checkUdpTargetPorts(
   targets: readonly (number | string)[],
@@ -112,11 +114,13 @@ export function checkUdpTargetPorts(
 ): readonly UdpTargetPort[] {
   const ready = pods.filter(({ isReady }) => isReady)
   if (ready.length === 0) return []
+
   const isUnused = ({ name, port }: ContainerPort) => !targets.includes(name) && !targets.includes(port)
   const isLacking = ({ ports, udpPorts }: PodSummary, target: number | string) =>
     typeof target === 'string'
       ? udpPorts?.every(({ name }) => name !== target)
       : udpPorts?.some(isUnused) && [...udpPorts, ...ports].every(({ port }) => port !== target)
+
   return targets
     .slice(0, MAX_PORTS)
     .map((target) => ({ target, isUndeclared: ready.every((pod) => isLacking(pod, target)) }))
@@ -137,6 +141,7 @@ export function diagnoseUnreadyPods(
   namespace: string,
 ): Remediation {
   if (!isComplete || pods.some(({ isReady }) => isReady)) return { message: '', fix: '' }
+
   const pod = findPodToDiagnose(pods)
   if (!pod) {
     const labels = formatList(Object.entries(selector).map(([key, value]) => `${key}=${value}`))
@@ -145,11 +150,13 @@ export function diagnoseUnreadyPods(
       fix: '',
     }
   }
+
   const name = `Its Pod ${truncateName(pod.name)}`
   if (pod.schedulingError === '') {
     const state = pod.waitingReason === '' ? 'not ready. Check its readiness probe' : `in ${pod.waitingReason}`
     return { message: `${name} is ${state}. Use "kubectl describe pod" to see the cause.`, fix: '' }
   }
+
   const requiredLabels = Object.entries(pod.nodeSelector)
   const cordoned = [...nodes].flatMap(({ name: node, cordoned: isCordoned, labels }) => {
     return isCordoned && requiredLabels.every(([key, value]) => labels[key] === value) ? node : []
@@ -158,6 +165,7 @@ export function diagnoseUnreadyPods(
   if (cordoned.length === 0 || !pod.schedulingError.includes('unschedulable')) {
     return { message: `${name} is Pending. The scheduler says ${JSON.stringify(pod.schedulingError)}.`, fix: '' }
   }
+
   const verb = cordoned.length === 1 ? 'is' : 'are'
   return {
     message: `${name} is Pending, because ${formatList(cordoned)} ${verb} cordoned.`,
@@ -177,6 +185,7 @@ export function addPodDiagnosis(
     backends && (row.code === 'noEndpoints' || row.code === 'noLocalEndpoints')
       ? diagnoseUnreadyPods(backends, nodes, getTenantOfKey(row.service))
       : null
+
   if (!diagnosis || diagnosis.message === '') return row
   const remediation = { ...diagnosis, message: `${endSentence(row.cause ?? row.message)} ${diagnosis.message}` }
   return { ...row, message: formatRemediation(remediation), ...(remediation.fix !== '' && { remediation }) }
@@ -189,22 +198,26 @@ function buildPortFact({ target, result, openPort, refusingPod }: TargetPortProb
       `Pod ${truncateName(refusingPod)} is ready, but refuses connections on port ${target}. The Service's other Pods accept connections. If this Pod does not belong to the Service, narrow spec.selector. Otherwise, give the Pod a readiness probe. ${LOOPBACK_HINT}`,
     )
   }
+
   if (result === 'open') return buildFact('ok', `a Pod answers on port ${target}`)
   if (result === 'timeout') {
     return buildFact('note', `port ${target} is not checked, because the controller cannot connect to the Pods`)
   }
+
   if (result === 'undeclared') {
     return buildFact(
       'problem',
       `No Pod has a port named ${quoteUserString(String(target))}. Correct the Service's targetPort.`,
     )
   }
+
   if (openPort !== undefined) {
     return buildFact(
       'problem',
       `No Pod answers on port ${target}, but one answers on port ${openPort}. Check the Service's targetPort. ${LOOPBACK_HINT}`,
     )
   }
+
   return buildFact(
     'note',
     `No Pod answers the controller on port ${target}. A firewall or a NetworkPolicy may reject only the controller. If clients are refused too, check the Service's targetPort. ${LOOPBACK_HINT}`,
@@ -229,8 +242,8 @@ export function explainsFailedConnections(backends: ServiceBackends): boolean {
 }
 
 /**
- * Returns a fact for each target port, with a severity if it is a finding. Only some Pods refusing a port is a warning,
- * because a NetworkPolicy may reject the controller for just those.
+ * Returns a fact for each target port, with a severity if the fact is a finding. A port that only some Pods refuse is a
+ * warning, because a NetworkPolicy may reject the controller for just those Pods.
  */
 function assessTargetPorts(backends: ServiceBackends): readonly (ExplainFact & { severity?: Finding['severity'] })[] {
   const tcp = backends.ports.map((port) => {
@@ -238,13 +251,16 @@ function assessTargetPorts(backends: ServiceBackends): readonly (ExplainFact & {
     if (!isIdlePort(port, backends)) {
       return fact.ok === false ? ({ ...fact, severity: port.result === 'open' ? 'warning' : 'error' } as const) : fact
     }
+
     const text = `No Pod answers on port ${formatTarget(port.target)}, which is one of several ports of the Service. If clients need this port, check its targetPort.${port.result === 'refused' ? ` ${LOOPBACK_HINT}` : ''}`
     return { ...buildFact('note', text), severity: 'warning' } as const
   })
+
   const udp = (backends.udpPorts ?? []).flatMap(({ target, isUndeclared }) => {
     const text = `No Pod declares port ${formatTarget(target)}/UDP. Set the Service's targetPort to a port that the Pods declare.`
     return isUndeclared ? ({ ...buildFact('problem', text), severity: 'warning' } as const) : []
   })
+
   return [...tcp, ...udp]
 }
 
@@ -277,10 +293,12 @@ export function explainBackendPods(
   const diagnosis = formatRemediation(diagnoseUnreadyPods(backends, nodes, namespace))
   const count = `${ready} of ${isComplete ? '' : 'the first '}${pods.length} ${ready === 1 ? 'is' : 'are'} ready`
   const limit = clusterFamilies.length > 1 ? ' (only its primary IP family is checked)' : ''
+
   const portFacts = assessTargetPorts(backends).map(({ severity, ...fact }): ExplainFact => {
     if (severity) return { ...fact, restates: 'targetPortClosed' }
     return fact.ok ? buildFact('ok', fact.text + limit) : fact
   })
+
   const podFact: ExplainFact =
     diagnosis === ''
       ? buildFact(ready > 0 ? 'ok' : 'note', count)

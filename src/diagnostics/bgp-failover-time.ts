@@ -8,18 +8,21 @@ type Session = Pick<BgpSessionStatusRow, 'bfd' | 'isLocal' | 'holdTime' | 'grace
 
 /**
  * States how long a router without BFD may keep the routes of a dead node: for the hold time (RFC 4271 §6.5) and then
- * the restart time (RFC 4724 §4.2). It uses the timers that the peer's `sessions` have negotiated, or else the configured
- * ones. Returns no fact with BFD, or for a daemon on the node, which dies with it.
+ * the restart time (RFC 4724 §4.2). Uses the timers that the peer's `sessions` have negotiated, or else the configured
+ * timers. Returns no fact with BFD, or if the peer is a daemon on the node, because that daemon dies with the node.
  */
 export function explainBgpFailoverTime(peer: Peer, sessions: readonly Session[]): readonly ExplainFact[] {
   if (sessions.some(({ isLocal }) => isLocal)) return []
+
   const texts = sessions.flatMap(({ bfd, holdTime = '', gracefulRestartTime = '' }) => {
     const holdMs = parseDuration(holdTime)
     return holdMs === undefined || bfd === 'up' ? [] : formatTime(holdMs, parseDuration(gracefulRestartTime))
   })
+
   if (texts.length === 0 && peer.bfdProfile === null) {
     texts.push(formatTime(peer.holdMs ?? DEFAULT_HOLD_TIME_MS, peer.gracefulRestart?.restartMs))
   }
+
   return [...new Set(texts)].map((text) =>
     buildFact('note', `without BFD, peer ${peer.name} may keep sending traffic to a dead node ${text}`),
   )
@@ -27,6 +30,7 @@ export function explainBgpFailoverTime(peer: Peer, sessions: readonly Session[])
 
 function formatTime(holdMs: number, restartMs = 0): string {
   if (holdMs === 0) return 'indefinitely (the hold time is 0)'
+
   const restart = restartMs > 0 ? ` plus ${restartMs / 1000} s of graceful restart` : ''
   return `for up to ${(holdMs + restartMs) / 1000} s (the hold time${restart})`
 }

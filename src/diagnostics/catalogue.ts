@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Describes each code of a finding once. docs/reference/errors.md explains the codes to users. Those of configuration problems,
- * allocation errors and plans belong to lower layers, and have an entry only if a rule applies to them. Every speaker
- * loads this file, so it imports only the types of those layers.
+ * Describes each code of a finding once. docs/reference/errors.md explains the codes to users.
+ *
+ * The codes of configuration problems, allocation errors and plans belong to lower layers. They have an entry here only
+ * if a rule applies to them. Every speaker loads this file, so the file imports only the types of those layers.
  */
 
 import type { AllocationErrorCode } from '../ipam/allocation-error.ts'
@@ -167,7 +168,7 @@ export type FixedSeverityCode = {
   [Code in keyof Entries]: Entries[Code] extends { severity: Severity } ? Code : never
 }[keyof Entries]
 
-/** The entries by code. Its type makes the compiler check the codes that they name as causes. */
+/** The entries by code. The type annotation makes the compiler check the codes that the entries name as causes. */
 export const CATALOGUE: ReadonlyMap<string, CodeDescription<FindingCode>> = new Map(Object.entries(ENTRIES))
 
 /** Returns the entry of a code, which is empty if there is none. */

@@ -9,7 +9,10 @@ export type Severity = 'error' | 'warning' | 'note'
 
 /** An entry of the catalogue: what holds for all findings with one code. */
 export type CodeDescription<Code extends string = string> = Readonly<{
-  /** The severity that `createFinding` gives it. Absent if it depends on the case, or comes with a configuration problem. */
+  /**
+   * The severity that `createFinding` gives the finding. Absent if the severity depends on the case, or comes with a
+   * configuration problem.
+   */
   severity?: Severity
   /** The codes of findings anywhere in the cluster that explain this one. See `Finding.causedBy`. */
   causedBy?: readonly Code[]
