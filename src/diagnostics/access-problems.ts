@@ -88,9 +88,13 @@ export function parseAccessProblems(entries: unknown): readonly AccessProblem[] 
 export function parseAccessEvents(events: readonly AnyObject[], nowMs: number): readonly AccessReport[] {
   return events.flatMap((event) => {
     const { lastTimestamp, metadata, source } = parseWithFallbacks(AccessEvent, event)
-    if (!(nowMs - readServerTimeMs(event, 'lastTimestamp', lastTimestamp) < MAX_EVENT_AGE_MS)) return []
+    const ageMs = nowMs - readServerTimeMs(event, 'lastTimestamp', lastTimestamp)
+    const isRenewed = ageMs < MAX_EVENT_AGE_MS
+    if (!isRenewed) return []
+
+    const daemon = (['speaker', 'fleet'] as const).find((name) => source.component === `metallb-${name}`)
     return {
-      component: (['speaker', 'fleet'] as const).find((one) => source.component === `metallb-${one}`) ?? 'controller',
+      component: daemon ?? 'controller',
       node: source.host,
       problems: parseAccessProblems(tryParseJson(metadata?.annotations[ACCESS_EVENT_ANNOTATION] ?? '')),
     } as const
@@ -106,17 +110,21 @@ export function buildAccessFindings(
   missingCrds: readonly string[] = [],
 ): readonly Finding[] {
   const observed = missingCrds.map((subject): AccessProblem => ({ code: 'crdMissing', subject }))
-  const entries = [...reports, { component: 'controller', node: '', problems: observed } as const].flatMap(
-    ({ problems, ...reporter }) => problems.map((problem): Entry => ({ ...reporter, ...problem })),
+  const allReports: readonly AccessReport[] = [...reports, { component: 'controller', node: '', problems: observed }]
+  const entries = allReports.flatMap(({ problems, ...reporter }) =>
+    problems.map((problem): Entry => ({ ...reporter, ...problem })),
   )
-  // The advice for a missing CRD includes applying its objects again.
   const isCrdMissing = entries.some(({ code, subject }) => code === 'crdMissing' && CONFIG_CRD_PATTERN.test(subject))
+
   return ACCESS_PROBLEM_CODES.flatMap((code) => {
-    const matching = entries.filter(
-      (entry) => entry.code === code && !(isCrdMissing && code === 'configurationDeleted'),
-    )
+    // The advice for a missing CRD includes applying its objects again.
+    if (isCrdMissing && code === 'configurationDeleted') return []
+
+    const matching = entries.filter((entry) => entry.code === code)
     const isShared = code === 'crdMissing' || code === 'configurationDeleted'
-    return Array.from(Map.groupBy(matching, ({ component }) => isShared || component).values(), (group): Finding => {
+    const groups = Map.groupBy(matching, ({ component }) => (isShared ? 'all' : component))
+
+    return Array.from(groups.values(), (group): Finding => {
       const nodes = new Set(isShared ? [] : group.flatMap(({ node }) => node || []))
       const concerns = [...nodes].toSorted().map((node) => `Node ${node}` as const)
       return createFinding(code, describeProblems(code, group), { concerns })
@@ -129,7 +137,8 @@ type Entry = AccessProblem & Omit<AccessReport, 'problems'>
 function describeProblems(code: AccessProblemCode, entries: readonly Entry[]): string {
   const subjects = [...new Set(entries.map(({ subject }) => subject))].toSorted()
   const omitted = subjects.length - MAX_LISTED_SUBJECTS
-  const list = `${subjects.slice(0, MAX_LISTED_SUBJECTS).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`
+  const andMore = omitted > 0 ? ` and ${omitted} more` : ''
+  const list = `${subjects.slice(0, MAX_LISTED_SUBJECTS).join(', ')}${andMore}`
 
   const daemon = DAEMON_TITLES[entries[0]?.component ?? 'controller']
   const waiting = describeWaiting(entries)

@@ -46,32 +46,34 @@ export class Acknowledgements {
   find(warning: Warning): string | undefined {
     if (warning.severity !== 'warning') return undefined
 
-    const isSet = (object: KubeObject) => listAcknowledgedCodes(object).includes(warning.code)
-    return this.#listOptions(warning)
-      .find((objects) => objects.every(isSet))
-      ?.map(formatObject)
-      .join(', ')
+    const isAcknowledgedBy = (object: KubeObject) => listAcknowledgedCodes(object).includes(warning.code)
+    const acknowledging = this.#listOptions(warning).find((objects) => objects.every(isAcknowledgedBy))
+    return acknowledging?.map(formatObject).join(', ')
   }
 
   /** Returns the command that acknowledges all of these warnings, which have one code, or '' if no object can. */
   buildCommand(warnings: readonly Warning[]): string {
     const code = warnings[0]?.code ?? ''
-    const targets = [...new Set(warnings.flatMap((warning) => this.#listOptions(warning)[0] ?? []))]
+    const suggested = new Set(warnings.flatMap((warning) => this.#listOptions(warning)[0] ?? []))
+    const targets = [...suggested]
       .filter((object) => !listAcknowledgedCodes(object).includes(code))
       .slice(0, MAX_ANNOTATED_OBJECTS)
+
+    // One kubectl command annotates objects of one kind with one value.
     const formatValue = (object: KubeObject) => [...listAcknowledgedCodes(object), code].join(',')
     const groups = Map.groupBy(targets, (object) => `${object.kind} ${formatValue(object)}`)
-    return [...groups.values()]
-      .flatMap((objects) => {
-        const [first] = objects
-        if (!first) return []
-        const scope = first.kind === 'Node' ? [] : ['-n', first.metadata.namespace]
-        const names = objects.map(({ metadata }) => metadata.name)
-        const annotation = `${ACKNOWLEDGED_WARNINGS_ANNOTATION}=${formatValue(first)}`
-        const args = [...scope, 'annotate', '--overwrite', first.kind.toLowerCase(), ...names, annotation]
-        return `kubectl ${args.map(quoteShellArgument).join(' ')}`
-      })
-      .join(' && ')
+
+    const commands = [...groups.values()].flatMap((objects) => {
+      const [first] = objects
+      if (!first) return []
+
+      const scope = first.kind === 'Node' ? [] : ['-n', first.metadata.namespace]
+      const names = objects.map(({ metadata }) => metadata.name)
+      const annotation = `${ACKNOWLEDGED_WARNINGS_ANNOTATION}=${formatValue(first)}`
+      const args = [...scope, 'annotate', '--overwrite', first.kind.toLowerCase(), ...names, annotation]
+      return `kubectl ${args.map(quoteShellArgument).join(' ')}`
+    })
+    return commands.join(' && ')
   }
 
   /**
@@ -81,17 +83,17 @@ export class Acknowledgements {
   #listOptions(warning: Warning): readonly (readonly KubeObject[])[] {
     const { concerns = [], pools = [] } = warning
     const lookUp = (keys: readonly string[]) => keys.flatMap((key) => this.#objects.get(key) ?? [])
+    const lookUpPools = (names: readonly string[]) => lookUp([...new Set(names)].map((name) => `IPAddressPool ${name}`))
+
     const servicePools = getAffectedObjectNames(warning, 'Service').flatMap((key) => this.#findPool(key) ?? [])
-    const [ofFinding = [], ofServices = []] = [pools, servicePools].map((names) =>
-      lookUp([...new Set(names)].map((name) => `IPAddressPool ${name}`)),
-    )
-    const byKind = [...Map.groupBy(lookUp(concerns), ({ kind }) => kind).values()]
-    const options = [
-      ofFinding,
-      ...byKind.toSorted((a, b) => Number(a[0]?.kind === 'Node') - Number(b[0]?.kind === 'Node')),
-      ofServices,
-    ].filter(({ length }) => length > 0)
+    const affectedByKind = [...Map.groupBy(lookUp(concerns), ({ kind }) => kind).values()]
+    const configObjects = affectedByKind.filter((objects) => objects[0]?.kind !== 'Node')
+    const nodes = affectedByKind.filter((objects) => objects[0]?.kind === 'Node')
+
+    const candidates = [lookUpPools(pools), ...configObjects, ...nodes, lookUpPools(servicePools)]
+    const options = candidates.filter((objects) => objects.length > 0)
     if (options.length > 0) return options
+
     // A warning about the installation, or about a Service without a pool, has no object of its own. Any pool will do.
     const pool = this.#poolByCode.get(warning.code) ?? this.#firstPool
     return pool ? [[pool]] : []

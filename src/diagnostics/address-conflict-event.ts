@@ -29,7 +29,12 @@ export function buildConflictAnnotations(conflict: ObservedAddressConflict): Rea
 export function parseConflictEvent({ metadata }: AnyObject): ObservedAddressConflict | null {
   const read = (field: keyof ObservedAddressConflict, pattern: RegExp) =>
     pattern.exec(metadata?.annotations?.[`${ANNOTATION_PREFIX}${field}`] ?? '')?.[0]
-  const [address, mac] = [read('address', /^[\da-f.:]{2,45}$/), read('mac', /^[\da-f:]{17}$/)]
-  const [link, node] = [read('interface', /^\S{1,15}$/), read('node', /^[\w.-]{1,253}$/)]
-  return address && mac && link && node ? { address, mac, interface: link, node } : null
+
+  const address = read('address', /^[\da-f.:]{2,45}$/)
+  const mac = read('mac', /^[\da-f:]{17}$/)
+  const link = read('interface', /^\S{1,15}$/)
+  const node = read('node', /^[\w.-]{1,253}$/)
+  if (!address || !mac || !link || !node) return null
+
+  return { address, mac, interface: link, node }
 }

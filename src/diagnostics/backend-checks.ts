@@ -101,7 +101,8 @@ function listContainerPorts({ spec }: Json<V1Pod>, protocol: 'TCP' | 'UDP'): rea
 /** Keeps only the first word of the reason, because a node can write any text there. */
 function findWaitingReason({ status }: Json<V1Pod>): string {
   const containers = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]
-  return containers.map(({ state }) => /^\w{0,40}/.exec(state?.waiting?.reason ?? '')?.[0]).find(Boolean) ?? ''
+  const reasons = containers.map(({ state }) => /^\w{0,40}/.exec(state?.waiting?.reason ?? '')?.[0])
+  return reasons.find(Boolean) ?? ''
 }
 
 /**
@@ -116,10 +117,11 @@ export function checkUdpTargetPorts(
   if (ready.length === 0) return []
 
   const isUnused = ({ name, port }: ContainerPort) => !targets.includes(name) && !targets.includes(port)
-  const isLacking = ({ ports, udpPorts }: PodSummary, target: number | string) =>
-    typeof target === 'string'
-      ? udpPorts?.every(({ name }) => name !== target)
-      : udpPorts?.some(isUnused) && [...udpPorts, ...ports].every(({ port }) => port !== target)
+  const isLacking = ({ ports, udpPorts }: PodSummary, target: number | string) => {
+    if (!udpPorts) return false
+    if (typeof target === 'string') return udpPorts.every(({ name }) => name !== target)
+    return udpPorts.some(isUnused) && [...udpPorts, ...ports].every(({ port }) => port !== target)
+  }
 
   return targets
     .slice(0, MAX_PORTS)
@@ -128,7 +130,7 @@ export function checkUdpTargetPorts(
 
 /** Returns the unready Pod that best explains why a Service has no endpoints. */
 export function findPodToDiagnose(pods: readonly PodSummary[]): PodSummary | undefined {
-  return pods.find(({ schedulingError, waitingReason }) => schedulingError + waitingReason !== '') ?? pods[0]
+  return pods.find(({ schedulingError, waitingReason }) => schedulingError !== '' || waitingReason !== '') ?? pods[0]
 }
 
 /**
@@ -158,9 +160,9 @@ export function diagnoseUnreadyPods(
   }
 
   const requiredLabels = Object.entries(pod.nodeSelector)
-  const cordoned = [...nodes].flatMap(({ name: node, cordoned: isCordoned, labels }) => {
-    return isCordoned && requiredLabels.every(([key, value]) => labels[key] === value) ? node : []
-  })
+  const cordoned = [...nodes]
+    .filter((node) => node.cordoned && requiredLabels.every(([key, value]) => node.labels[key] === value))
+    .map((node) => node.name)
   // Only the scheduler's message says which of its filters has rejected the nodes.
   if (cordoned.length === 0 || !pod.schedulingError.includes('unschedulable')) {
     return { message: `${name} is Pending. The scheduler says ${JSON.stringify(pod.schedulingError)}.`, fix: '' }
@@ -181,12 +183,12 @@ export function addPodDiagnosis(
   backends: ServiceBackends | undefined,
   nodes: Iterable<Node>,
 ): ServiceStatusRow {
-  const diagnosis =
-    backends && (row.code === 'noEndpoints' || row.code === 'noLocalEndpoints')
-      ? diagnoseUnreadyPods(backends, nodes, getTenantOfKey(row.service))
-      : null
+  const lacksEndpoints = row.code === 'noEndpoints' || row.code === 'noLocalEndpoints'
+  if (!backends || !lacksEndpoints) return row
 
-  if (!diagnosis || diagnosis.message === '') return row
+  const diagnosis = diagnoseUnreadyPods(backends, nodes, getTenantOfKey(row.service))
+  if (diagnosis.message === '') return row
+
   const remediation = { ...diagnosis, message: `${endSentence(row.cause ?? row.message)} ${diagnosis.message}` }
   return { ...row, message: formatRemediation(remediation), ...(remediation.fix !== '' && { remediation }) }
 }
@@ -230,10 +232,14 @@ function formatTarget(target: number | string): string {
 
 /** A port that no Pod serves is idle if the Service may work without it, as with an HTTPS port while TLS is off. */
 function isIdlePort(port: TargetPortProbe, { ports, udpPorts = [] }: ServiceBackends): boolean {
-  const mayWork =
-    udpPorts.some(({ isUndeclared }) => !isUndeclared) ||
-    ports.some(({ result }) => result === 'open' || (result === 'timeout' && buildPortFact(port).ok === false))
-  return mayWork && (port.result === 'refused' || port.result === 'undeclared')
+  const isUnserved = port.result === 'refused' || port.result === 'undeclared'
+  if (!isUnserved) return false
+
+  // A port whose probe timed out may be the working one. That is assumed only to excuse a port that would be a problem.
+  const isProblem = buildPortFact(port).ok === false
+  const mayTcpWork = ports.some(({ result }) => result === 'open' || (result === 'timeout' && isProblem))
+  const mayUdpWork = udpPorts.some(({ isUndeclared }) => !isUndeclared)
+  return mayTcpWork || mayUdpWork
 }
 
 /** Reports whether the Pods refuse so many connections that a failed data path probe needs no other explanation. */
@@ -249,10 +255,12 @@ function assessTargetPorts(backends: ServiceBackends): readonly (ExplainFact & {
   const tcp = backends.ports.map((port) => {
     const fact = buildPortFact(port)
     if (!isIdlePort(port, backends)) {
-      return fact.ok === false ? ({ ...fact, severity: port.result === 'open' ? 'warning' : 'error' } as const) : fact
+      if (fact.ok !== false) return fact
+      return { ...fact, severity: port.result === 'open' ? 'warning' : 'error' } as const
     }
 
-    const text = `No Pod answers on port ${formatTarget(port.target)}, which is one of several ports of the Service. If clients need this port, check its targetPort.${port.result === 'refused' ? ` ${LOOPBACK_HINT}` : ''}`
+    const hint = port.result === 'refused' ? ` ${LOOPBACK_HINT}` : ''
+    const text = `No Pod answers on port ${formatTarget(port.target)}, which is one of several ports of the Service. If clients need this port, check its targetPort.${hint}`
     return { ...buildFact('note', text), severity: 'warning' } as const
   })
 
@@ -291,17 +299,18 @@ export function explainBackendPods(
   const { pods, isComplete } = backends
   const ready = pods.filter(({ isReady }) => isReady).length
   const diagnosis = formatRemediation(diagnoseUnreadyPods(backends, nodes, namespace))
-  const count = `${ready} of ${isComplete ? '' : 'the first '}${pods.length} ${ready === 1 ? 'is' : 'are'} ready`
-  const limit = clusterFamilies.length > 1 ? ' (only its primary IP family is checked)' : ''
+  const total = isComplete ? `${pods.length}` : `the first ${pods.length}`
+  const verb = ready === 1 ? 'is' : 'are'
+  const podFact: ExplainFact =
+    diagnosis === ''
+      ? buildFact(ready > 0 ? 'ok' : 'note', `${ready} of ${total} ${verb} ready`)
+      : { ...buildFact('problem', diagnosis), restates: 'noEndpoints' }
 
+  const limit = clusterFamilies.length > 1 ? ' (only its primary IP family is checked)' : ''
   const portFacts = assessTargetPorts(backends).map(({ severity, ...fact }): ExplainFact => {
     if (severity) return { ...fact, restates: 'targetPortClosed' }
     return fact.ok ? buildFact('ok', fact.text + limit) : fact
   })
 
-  const podFact: ExplainFact =
-    diagnosis === ''
-      ? buildFact(ready > 0 ? 'ok' : 'note', count)
-      : { ...buildFact('problem', diagnosis), restates: 'noEndpoints' }
   return [podFact, ...portFacts]
 }

@@ -71,7 +71,10 @@ function buildRemediation({ name, hint, fix }: Pick<KnownLoadBalancer, 'name' | 
  * that has or lacks a loadBalancerClass.
  */
 export function describeCompetingLoadBalancer(manager: string, hasClass: boolean): Remediation {
-  const known = KNOWN_LOAD_BALANCERS.find((one) => one.manager.test(manager) && (one.hasClass ?? hasClass) === hasClass)
+  const known = KNOWN_LOAD_BALANCERS.find((entry) => {
+    const matchesClass = entry.hasClass === undefined || entry.hasClass === hasClass
+    return entry.manager.test(manager) && matchesClass
+  })
   return buildRemediation(known ?? { name: manager || 'Another controller', hint: DEFAULT_HINT, fix: '' })
 }
 
@@ -90,10 +93,11 @@ const ManagedObject = lenientObject({ metadata: lenientObject({ managedFields: l
  * there is none.
  */
 export function findStatusFieldManager(service: unknown): string {
-  const others = v
-    .parse(ManagedObject, service)
-    .metadata.managedFields.filter(
-      ({ manager, fieldsV1 }) => fieldsV1['f:status']['f:loadBalancer'] !== undefined && manager !== FIELD_MANAGER,
-    )
-  return others.toSorted((a, b) => b.time.localeCompare(a.time))[0]?.manager ?? ''
+  const { managedFields } = v.parse(ManagedObject, service).metadata
+  const otherWriters = managedFields.filter(
+    ({ manager, fieldsV1 }) => fieldsV1['f:status']['f:loadBalancer'] !== undefined && manager !== FIELD_MANAGER,
+  )
+
+  const [latest] = otherWriters.toSorted((a, b) => b.time.localeCompare(a.time))
+  return latest?.manager ?? ''
 }
