@@ -28,6 +28,7 @@ export function configProblemsToFindings(problems: Iterable<Problem>, context: L
       fix: buildFixCommand(problem, context),
       concerns,
     }
+
     if (code === 'unadvertisedPool') return { ...finding, causedBy: listAdvertisementCauses(object.name, context) }
     return code === 'ineffectiveRestriction' ? { ...finding, pools: listAdvertisedPools(object, context) } : finding
   })
@@ -53,6 +54,7 @@ export function listAdvertisementCauses(pool: string, context: LintContext): rea
 function indexAdvertisementCauses(context: LintContext): ReadonlyMap<string, readonly CauseReference[]> {
   const { l2, bgp, model } = context.draft
   const causes = new Map<string, readonly CauseReference[]>()
+
   for (const [kind, parsed] of [['L2Advertisement', l2] as const, ['BGPAdvertisement', bgp] as const]) {
     for (const object of listMetallbObjects(context, kind)) {
       const found = parsed.find(({ advertisement }) => advertisement.name === object.metadata.name)
@@ -79,6 +81,7 @@ function buildFixCommand(problem: Problem, context: LintContext): string {
     case 'poolOverlapsNode': {
       const object = findObject(problem, context)
       if (object && isManagedByController(object)) return ''
+
       const pool = context.draft.model.pools.find(({ name }) => name === problem.object.name)
       const addresses = pool
         ? excludeInfrastructureAddresses(pool, [...context.taken, ...(context.answered ?? [])])
@@ -124,6 +127,7 @@ function mergeExclusions(selectors: readonly LabelSelector[]): readonly LabelSel
   const excluding = selectors.filter(isExclusionOnly)
   const others = selectors.filter((selector) => !isExclusionOnly(selector))
   const conditions = excluding.flatMap(({ matchExpressions = [] }) => matchExpressions)
+
   return (others.length === 0 ? [{}] : others).map((selector: LabelSelector) => {
     return { ...selector, matchExpressions: [...(selector.matchExpressions ?? []), ...conditions] }
   })

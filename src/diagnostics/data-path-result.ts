@@ -12,8 +12,8 @@ export const DATA_PATH_REPORT_INTERVAL_MS = 300_000
 export const DATA_PATH_EVENT_INTERVAL_MS = 1_800_000
 
 /**
- * How probes can fail: no reply, a TCP reset, or an ICMP destination unreachable message. `intermittent` means that they
- * keep alternating between one of these and success.
+ * How probes can fail: no reply, a TCP reset, or an ICMP destination unreachable message. `intermittent` means that the
+ * probes keep alternating between failure and success.
  */
 export const DATA_PATH_FAILURES = ['timeout', 'reset', 'unreachable', 'intermittent'] as const
 
@@ -21,7 +21,7 @@ export type DataPathFailure = (typeof DATA_PATH_FAILURES)[number]
 
 /**
  * Why a data path is not checked. `turnedOff` stands for both the annotation of the Service and the flag of the speaker.
- * Only with `noReplyWithEbpf` has a probe been sent.
+ * `noReplyWithEbpf` is the only reason for which a probe has been sent.
  */
 export const DATA_PATH_SKIP_REASONS = [
   'noTcpPort',
@@ -35,8 +35,9 @@ export const DATA_PATH_SKIP_REASONS = [
 export type DataPathSkipReason = (typeof DATA_PATH_SKIP_REASONS)[number]
 
 /**
- * `ok` means that a SYN-ACK arrived, and `pending` that there is no result yet. A failure has been confirmed. `closed` is
- * no failure: the port refuses connections, but another port of the Service works through the same node, or is not probed.
+ * `ok` means that a SYN-ACK arrived, and `pending` that there is no result yet. A `DataPathFailure` is always confirmed.
+ * `closed` is not a failure: the port refuses connections, but another port of the Service either works through the same
+ * node or is not probed.
  */
 export type DataPathOutcome = 'ok' | 'pending' | 'closed' | DataPathFailure | DataPathSkipReason
 
@@ -48,7 +49,7 @@ export type DataPathResult = Readonly<{
   /** The TCP port, or 0 if no probe is sent. */
   port: number
   protocol: 'layer2' | 'bgp'
-  /** The announcing node through which the probe is sent. The result no longer applies once it stops announcing. */
+  /** The announcing node through which the probe is sent. The result applies only while this node announces. */
   node: string
   outcome: DataPathOutcome
   /** Wall-clock time of the probe in milliseconds since the epoch, or 0 if none was sent. */

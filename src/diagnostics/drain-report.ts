@@ -39,8 +39,8 @@ export function readUncordonTime(state: ConfigurationState): string | null {
 }
 
 /**
- * Returns when the speaker of a node that is not drained ended its last drain, in milliseconds since the epoch. That is
- * `nowMs` if it has not reported the end yet, and NaN if there was no drain.
+ * Returns when the speaker of a node that is not drained ended its last drain, in milliseconds since the epoch. Returns
+ * `nowMs` if the speaker has not reported the end yet, and NaN if there was no drain.
  */
 export function readUndrainTimeMs(state: ConfigurationState, nowMs: number): number {
   if (hasFinding(state, 'nodeDrained')) return nowMs

@@ -45,7 +45,7 @@ export type ExplainResponse = Readonly<{
   remediation: (Remediation & Readonly<{ addresses: readonly string[] }>) | null
 }>
 
-/** One titled section in the output of `metallb explain`. One with `isLimit` is printed only with `-v`. */
+/** One titled section in the output of `metallb explain`. A section with `isLimit` is printed only with `-v`. */
 export type ExplainStep = Readonly<{ title: string; facts: readonly ExplainFact[]; isLimit?: true }>
 
 /** One line of a `metallb explain` section, marked as good, bad or neutral. */

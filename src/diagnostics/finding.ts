@@ -13,7 +13,7 @@ import type { Severity } from './code-description.ts'
 
 /**
  * Passes on a code that is not checked at compile time, such as the reason of a condition. Another version may have
- * written it, and an unknown code is still shown, so never assume that a lookup by `FindingCode` succeeds.
+ * written the code, and an unknown code is still shown. Never assume that a lookup by `FindingCode` succeeds.
  */
 export function adoptFindingCode(code: string): FindingCode {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- unknown codes must pass
@@ -50,7 +50,7 @@ type ObjectKind =
 /** An object as kind and name: `Service shop/web`, `Node node-1`, `BGPPeer tor`. */
 export type ObjectLabel = `${ObjectKind} ${string}`
 
-/** Formats the object of a configuration problem, whose kind was read from a manifest and may be any. */
+/** Formats the object of a configuration problem. Its kind was read from a manifest, so it can be any string. */
 export function formatObjectLabel({ kind, name }: Pick<ObjectRef, 'kind' | 'name'>): ObjectLabel {
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- unknown kinds must pass
   return `${kind as ObjectKind} ${name}`
@@ -78,8 +78,8 @@ export type Finding = Diagnostic<FindingCode> &
     /** The objects whose annotation acknowledges this warning, such as `IPAddressPool lan`. */
     acknowledgedBy?: string
     /**
-     * The possible causes of this finding. If some of them are found, this finding is omitted and they list the objects
-     * that it concerns.
+     * The possible causes of this finding. If any cause is found, this finding is omitted, and the findings of the
+     * causes list its affected objects instead.
      */
     causedBy?: readonly CauseReference[]
     /**

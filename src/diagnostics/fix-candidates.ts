@@ -36,8 +36,8 @@ import type { ObjectEdit } from './suggested-object-edit.ts'
 import { buildTypoPatch } from './typo-corrections.ts'
 
 /**
- * An object edit that may fix a Service. `caution` is a message about what the user must check before applying it.
- * `prerequisites` are the edits of other objects without which it does not help.
+ * An object edit that may fix a Service. `caution` says what the user must check before applying the edit.
+ * `prerequisites` are edits of other objects that the fix also needs.
  */
 export type FixCandidate = ObjectEdit & Readonly<{ caution?: string; prerequisites?: readonly ObjectEdit[] }>
 
@@ -48,7 +48,7 @@ export type FixCandidateInput = Readonly<{
   table: AllocationTable
   /** The Service object as stored in the API server. */
   object: KubeObject
-  /** The configuration objects, followed by their namespace. */
+  /** The configuration objects. The next field is their namespace. */
   objects: readonly KubeObject[]
   namespace: string
   endpoints: readonly Endpoint[]
@@ -106,19 +106,23 @@ function* generateServiceFixes(input: FixCandidateInput): Generator<FixCandidate
   const { object, service, model, table } = input
   const patchService = (patch: UnstructuredObject, caution = ''): FixCandidate => ({ object, patch, caution })
   const annotate = (annotations: Annotations, caution = '') => patchService({ metadata: { annotations } }, caution)
+
   yield* generateAnnotationTypoFixes({ object, service })
   const requestedIps = getAnnotation(service, 'loadBalancerIPs') ?? ''
   const withoutPrefixLength = requestedIps.replaceAll(/\/\d+/g, '')
   if (withoutPrefixLength !== requestedIps) {
     yield annotate({ [`${ANNOTATION_PREFIX}loadBalancerIPs`]: withoutPrefixLength })
   }
+
   const { pool: requestedPool, foreignAnnotation } = parseAllocationRequest(service)
   const suggestion = table.pool(requestedPool) ? undefined : findClosestMatch(requestedPool, getNames(model.pools))
   if (suggestion !== undefined) yield annotate({ [`${ANNOTATION_PREFIX}address-pool`]: suggestion })
+
   const shared = findSharingKey(service, table)
   if (shared !== '') {
     yield annotate({ [`${ANNOTATION_PREFIX}allow-shared-ip`]: shared }, 'Both Services then share one address.')
   } else yield* generateSharingFixes(input)
+
   const dropsRequest =
     'With this fix, the Service no longer requests its address or pool. Check who can reach the new address.'
   if (foreignAnnotation) yield annotate({ [foreignAnnotation]: null }, dropsRequest)
@@ -126,10 +130,12 @@ function* generateServiceFixes(input: FixCandidateInput): Generator<FixCandidate
   for (const name of ['loadBalancerIPs', 'address-pool'] as const) {
     if (hasAnnotation(service, name)) yield annotate(buildAnnotationRemoval(service, name), dropsRequest)
   }
+
   for (const { name, autoAssign } of model.pools) {
     const caution = autoAssign ? '' : `Pool ${name} has autoAssign: false, so it may be meant for other Services.`
     if (name !== requestedPool) yield annotate({ [`${ANNOTATION_PREFIX}address-pool`]: name }, caution)
   }
+
   if (hasAnnotation(service, 'allow-shared-ip')) yield annotate(buildAnnotationRemoval(service, 'allow-shared-ip'))
   if (service.ipFamilyPolicy === 'RequireDualStack') yield patchService({ spec: { ipFamilyPolicy: 'PreferDualStack' } })
 }
@@ -142,6 +148,7 @@ export function* generateAnnotationTypoFixes({
   for (const { field, key } of findUnknownAnnotations(service, MAX_MISSPELLED_ANNOTATIONS)) {
     const suggestion = suggestAnnotation(key)
     if (suggestion === undefined) continue
+
     const annotations = { ...(field === 'annotations' && { [key]: null }), [suggestion]: service[field][key] ?? '' }
     yield { object, patch: { metadata: { annotations } } }
   }
@@ -161,15 +168,17 @@ function buildAnnotationRemoval({ annotations }: Service, name: ServiceAnnotatio
 }
 
 /**
- * Returns the sharing key of the Services that use the requested address, or '' if they do not share it. A key from
- * another namespace is never suggested: the tenant would see it in the annotation, and only its owners can agree to
- * share.
+ * Returns the sharing key of the Services that use the requested address, or '' if they do not share the address. A key
+ * from another namespace is never suggested. The tenant would see that key in the annotation, and only the owners of a
+ * key can agree to share.
  */
 function findSharingKey(service: Service, table: AllocationTable): string {
   const { requested, sharing } = parseAllocationRequest(service, table)
   const [ip] = requested.ok ? requested.ips : []
+
   const pool = ip && table.findPool(ip)
   const conflict = pool ? table.findConflict(service.key, { pool: pool.name, ips: [ip], sharing }) : null
+
   const isKnown = conflict?.type === 'key' && conflict.users.some((user) => isInSameNamespace(service.key, user))
   return isKnown ? conflict.existing.sharingKey : ''
 }
@@ -203,6 +212,7 @@ function* generateNodeFixes({ objects, model, endpoints }: FixCandidateInput): G
   const excluded = objects
     .filter(({ kind, metadata }) => kind === 'Node' && model.nodes.get(metadata.name)?.excluded)
     .toSorted((a, b) => Number(serving.has(b.metadata.name)) - Number(serving.has(a.metadata.name)))
+
   for (const object of excluded.slice(0, MAX_NODE_CANDIDATES)) {
     const isFalse = object.metadata.labels[EXCLUDE_FROM_LB_LABEL] === 'false'
     const caution = isFalse ? 'The label excludes the node even with the value false.' : ''
@@ -215,11 +225,13 @@ function* generateAdvertisementFixes(input: FixCandidateInput): Generator<FixCan
   const { service, model } = input
   const currentPool = model.poolIndex.findAll(service.ingress.flatMap(({ ip }) => parseIp(ip) ?? []))
   if (!currentPool || model.l2ByPool.has(currentPool.name) || model.bgpByPool.has(currentPool.name)) return
+
   const templates = listAdvertisementTemplates(input).slice(0, MAX_TEMPLATES)
   if (templates.length === 0) {
     const kind = model.peers.length > 0 ? 'BGPAdvertisement' : 'L2Advertisement'
     yield { object: buildAdvertisement(currentPool.name, { kind, restrictions: {} }, input), isNew: true }
   }
+
   for (const template of templates) {
     const { kind, metadata } = template
     const restrictions = getRestrictions(template)
@@ -235,9 +247,11 @@ function buildAdvertisement(
   { objects, namespace }: FixCandidateInput,
 ): KubeObject {
   const usedNames = new Set(objects.filter((object) => object.kind === kind).map(({ metadata }) => metadata.name))
+
   let name = pool
   // kubectl apply would overwrite an existing object.
   for (let suffix = 2; usedNames.has(name); suffix++) name = `${pool}-${suffix}`
+
   return buildObject(kind, name, { namespace, spec: { ipAddressPools: [pool], ...restrictions } })
 }
 
@@ -255,12 +269,15 @@ function* generatePoolFixes({ service, objects, model, namespace, table }: FixCa
     const caution = `Replace ${EXAMPLE_RANGE} with free addresses of your own network.`
     yield { object: buildObject('IPAddressPool', 'first', { namespace, spec }), isNew: true, caution }
   }
+
   const { pool: requestedPool } = parseAllocationRequest(service)
   for (const pool of model.pools.filter(({ name }) => requestedPool === '' || name === requestedPool)) {
     const object = objects.find(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === pool.name)
     if (!object || isManagedByController(object)) continue
+
     const range = findRangeAfterPool(pool, table)
     if (range === null) continue
+
     const caution = `Check first that no host or DHCP server uses ${range}.`
     yield {
       object,
@@ -271,8 +288,8 @@ function* generatePoolFixes({ service, objects, model, namespace, table }: FixCa
 }
 
 /**
- * Returns the address range that directly follows a pool. Returns null if it is public, leaves the pool's /24 (or /120),
- * or has an address that belongs to another pool or host.
+ * Returns the address range that directly follows a pool. Returns null if that range is public, leaves the pool's /24
+ * (or /120), or has an address that belongs to another pool or host.
  */
 function findRangeAfterPool({ blocks }: Pool, table: AllocationTable): string | null {
   const last = blocks.at(-1)?.range

@@ -37,11 +37,13 @@ export function keepsRestrictions(edit: ObjectEdit, context: FixPolicyContext): 
   const { object } = edit
   if ('isNew' in edit) {
     if (object.kind === 'IPAddressPool') return context.objects.every(({ kind }) => kind !== object.kind)
+
     const templates = listAdvertisementTemplates(context)
     const hasSameRestrictions = (other: KubeObject) =>
       other.kind === object.kind && isDeepStrictEqual(getRestrictions(other), getRestrictions(object))
     return templates.length === 0 || templates.some(hasSameRestrictions)
   }
+
   const { patch } = edit
   if (object.kind === 'Service') {
     return hasOnlyFields(patch['metadata'], ['annotations']) && hasOnlyFields(patch['spec'], EDITABLE_SERVICE_FIELDS)
@@ -56,16 +58,19 @@ export function keepsRestrictions(edit: ObjectEdit, context: FixPolicyContext): 
   ) {
     return true
   }
+
   return isDeepStrictEqual(patch, buildTypoPatch(object, context.objects))
 }
 
 /**
- * Returns the advertisements of which a new one must copy the restrictions. One that names an unknown pool or selects
- * none was probably meant for the pool that lacks one, so the others do not count then.
+ * Returns the advertisements whose restrictions a new advertisement must copy. An advertisement that names an unknown
+ * pool or selects no pool was probably meant for the unadvertised pool. If there are such advertisements, only they are
+ * returned.
  */
 export function listAdvertisementTemplates({ objects, namespace }: FixPolicyContext): readonly KubeObject[] {
   const { l2, bgp, problems } = loadConfig(objects, { namespace })
   const all = objects.filter(({ kind, metadata }) => kind.endsWith('Advertisement') && metadata.namespace === namespace)
+
   const dangling = all.filter(({ kind, metadata: { name } }) => {
     const parsed = kind === 'L2Advertisement' ? l2 : bgp
     return (
@@ -75,6 +80,7 @@ export function listAdvertisementTemplates({ objects, namespace }: FixPolicyCont
       )
     )
   })
+
   return dangling.length > 0 ? dangling : all
 }
 
@@ -95,6 +101,7 @@ function hasOnlyFields(section: unknown, fields: readonly string[]): boolean {
 export function staysInRequestedPool({ service, model }: ServiceState, after: ServiceState): boolean {
   const findPool = model.poolIndex.find.bind(model.poolIndex)
   const { pool, requested } = parseAllocationRequest(service, { findPool })
+
   const wanted = [
     ...model.pools.filter(({ name }) => name === pool),
     ...(requested.ok ? requested.ips.flatMap((ip) => findPool(ip) ?? []) : []),
@@ -102,12 +109,13 @@ export function staysInRequestedPool({ service, model }: ServiceState, after: Se
   return wanted.length === 0 || wanted.some(({ name }) => name === findAssignedPool(after))
 }
 
-/** Returns a caution for each finding about the pool in which a fix leaves the Service, other than those it resolves. */
+/** Returns a caution for each finding about the pool that the Service has after a fix, unless the fix resolves it. */
 export function listPoolCautions(after: ServiceState, findings: readonly Finding[]): readonly string[] {
   const pool = findAssignedPool(after) ?? ''
   const concernsPool = (finding: Finding) =>
     finding.pools?.includes(pool) || getAffectedObjectNames(finding, 'IPAddressPool').includes(pool)
   const isAdvertised = after.model.l2ByPool.has(pool) || after.model.bgpByPool.has(pool)
+
   const codes = findings.filter(concernsPool).map(({ code }) => code)
   return [...new Set(codes)]
     .filter((code) => code !== 'unadvertisedPool' || !isAdvertised)
