@@ -30,14 +30,14 @@ export function configProblemsToFindings(problems: Iterable<Problem>, context: L
     }
 
     if (code === 'unadvertisedPool') return { ...finding, causedBy: listAdvertisementCauses(object.name, context) }
-    return code === 'ineffectiveRestriction' ? { ...finding, pools: listAdvertisedPools(object, context) } : finding
+    if (code === 'ineffectiveRestriction') return { ...finding, pools: listAdvertisedPools(object, context) }
+    return finding
   })
 }
 
 function listAdvertisedPools({ kind, name }: Problem['object'], { draft }: LintContext): readonly string[] {
-  const found = (kind === 'L2Advertisement' ? draft.l2 : draft.bgp).find(
-    ({ advertisement }) => advertisement.name === name,
-  )
+  const parsed = kind === 'L2Advertisement' ? draft.l2 : draft.bgp
+  const found = parsed.find(({ advertisement }) => advertisement.name === name)
   return getNames(found?.pools ?? [])
 }
 
@@ -58,12 +58,15 @@ function indexAdvertisementCauses(context: LintContext): ReadonlyMap<string, rea
   for (const [kind, parsed] of [['L2Advertisement', l2] as const, ['BGPAdvertisement', bgp] as const]) {
     for (const object of listMetallbObjects(context, kind)) {
       const found = parsed.find(({ advertisement }) => advertisement.name === object.metadata.name)
-      const { spec } = applyObjectEdit({ object, patch: buildTypoPatch(object, context.objects) ?? {} })
-      for (const { name } of selectPools(asRecord(spec), model.pools, NOOP_PROBLEM_REPORTER)) {
-        const codes = [
-          ...(found?.pools.some((pool) => pool.name === name) ? [] : (['unknownPool', 'advertisesNoPool'] as const)),
-          ...(found?.advertisement.nodes.size === 0 ? (['unknownLabel', 'selectsNoNode'] as const) : []),
-        ]
+      const typoPatch = buildTypoPatch(object, context.objects) ?? {}
+      const { spec: correctedSpec } = applyObjectEdit({ object, patch: typoPatch })
+
+      for (const { name } of selectPools(asRecord(correctedSpec), model.pools, NOOP_PROBLEM_REPORTER)) {
+        const codes: CauseReference['code'][] = []
+        const isAlreadySelected = found?.pools.some((pool) => pool.name === name)
+        if (!isAlreadySelected) codes.push('unknownPool', 'advertisesNoPool')
+        if (found?.advertisement.nodes.size === 0) codes.push('unknownLabel', 'selectsNoNode')
+
         const objects = [`${kind} ${object.metadata.name}`] as const
         causes.set(name, [...(causes.get(name) ?? []), ...codes.map((code) => ({ code, objects }))])
       }
@@ -83,9 +86,9 @@ function buildFixCommand(problem: Problem, context: LintContext): string {
       if (object && isManagedByController(object)) return ''
 
       const pool = context.draft.model.pools.find(({ name }) => name === problem.object.name)
-      const addresses = pool
-        ? excludeInfrastructureAddresses(pool, [...context.taken, ...(context.answered ?? [])])
-        : []
+      if (!pool) return ''
+
+      const addresses = excludeInfrastructureAddresses(pool, [...context.taken, ...(context.answered ?? [])])
       return addresses.length === 0 ? '' : formatPatchCommand(problem, { addresses })
     }
     case 'unknownPool':
@@ -128,7 +131,8 @@ function mergeExclusions(selectors: readonly LabelSelector[]): readonly LabelSel
   const others = selectors.filter((selector) => !isExclusionOnly(selector))
   const conditions = excluding.flatMap(({ matchExpressions = [] }) => matchExpressions)
 
-  return (others.length === 0 ? [{}] : others).map((selector: LabelSelector) => {
+  const targets: readonly LabelSelector[] = others.length === 0 ? [{}] : others
+  return targets.map((selector) => {
     return { ...selector, matchExpressions: [...(selector.matchExpressions ?? []), ...conditions] }
   })
 }

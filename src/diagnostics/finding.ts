@@ -140,7 +140,8 @@ export function getAffectedObjectNames(
   { concerns = [] }: Pick<Finding, 'concerns'>,
   kind: ObjectKind,
 ): readonly string[] {
-  return concerns.flatMap((item) => (item.startsWith(`${kind} `) ? item.slice(kind.length + 1) : []))
+  const prefix = `${kind} `
+  return concerns.flatMap((label) => (label.startsWith(prefix) ? label.slice(prefix.length) : []))
 }
 
 /** The parts of a finding that the terminal and the UI show on separate lines. */

@@ -118,10 +118,12 @@ function* generateServiceFixes(input: FixCandidateInput): Generator<FixCandidate
   const suggestion = table.pool(requestedPool) ? undefined : findClosestMatch(requestedPool, getNames(model.pools))
   if (suggestion !== undefined) yield annotate({ [`${ANNOTATION_PREFIX}address-pool`]: suggestion })
 
-  const shared = findSharingKey(service, table)
-  if (shared !== '') {
-    yield annotate({ [`${ANNOTATION_PREFIX}allow-shared-ip`]: shared }, 'Both Services then share one address.')
-  } else yield* generateSharingFixes(input)
+  const sharingKey = findSharingKey(service, table)
+  if (sharingKey !== '') {
+    yield annotate({ [`${ANNOTATION_PREFIX}allow-shared-ip`]: sharingKey }, 'Both Services then share one address.')
+  } else {
+    yield* generateSharingFixes(input)
+  }
 
   const dropsRequest =
     'With this fix, the Service no longer requests its address or pool. Check who can reach the new address.'
@@ -209,11 +211,11 @@ function* generateSharingFixes(input: FixCandidateInput): Generator<FixCandidate
 /** Yields the removal of the exclude label, first for the nodes that run a Pod of the Service. */
 function* generateNodeFixes({ objects, model, endpoints }: FixCandidateInput): Generator<FixCandidate> {
   const serving = new Set(endpoints.flatMap(({ nodeName, canServe }) => (canServe ? nodeName : [])))
-  const excluded = objects
-    .filter(({ kind, metadata }) => kind === 'Node' && model.nodes.get(metadata.name)?.excluded)
-    .toSorted((a, b) => Number(serving.has(b.metadata.name)) - Number(serving.has(a.metadata.name)))
+  const excluded = objects.filter(({ kind, metadata }) => kind === 'Node' && model.nodes.get(metadata.name)?.excluded)
+  const withPods = excluded.filter(({ metadata }) => serving.has(metadata.name))
+  const withoutPods = excluded.filter(({ metadata }) => !serving.has(metadata.name))
 
-  for (const object of excluded.slice(0, MAX_NODE_CANDIDATES)) {
+  for (const object of [...withPods, ...withoutPods].slice(0, MAX_NODE_CANDIDATES)) {
     const isFalse = object.metadata.labels[EXCLUDE_FROM_LB_LABEL] === 'false'
     const caution = isFalse ? 'The label excludes the node even with the value false.' : ''
     yield { object, patch: { metadata: { labels: { [EXCLUDE_FROM_LB_LABEL]: null } } }, caution }
@@ -279,11 +281,8 @@ function* generatePoolFixes({ service, objects, model, namespace, table }: FixCa
     if (range === null) continue
 
     const caution = `Check first that no host or DHCP server uses ${range}.`
-    yield {
-      object,
-      patch: { spec: { addresses: [...v.parse(PoolSpecFields, object['spec']).addresses, range] } },
-      caution,
-    }
+    const addresses = [...v.parse(PoolSpecFields, object['spec']).addresses, range]
+    yield { object, patch: { spec: { addresses } }, caution }
   }
 }
 
@@ -292,14 +291,21 @@ function* generatePoolFixes({ service, objects, model, namespace, table }: FixCa
  * (or /120), or has an address that belongs to another pool or host.
  */
 function findRangeAfterPool({ blocks }: Pool, table: AllocationTable): string | null {
-  const last = blocks.at(-1)?.range
-  if (!last) return null
-  const { family } = last
-  const ips = Array.from({ length: POOL_EXTENSION_SIZE }, (_, at) => ({ family, bits: last.last + 1n + BigInt(at) }))
-  const isAvailable = (ip: Ip) =>
-    ip.bits >> 8n === last.last >> 8n &&
-    UNOWNED_NETWORKS.some((network) => isIpInCidrPrefix(network, ip)) &&
-    !table.findPool(ip) &&
-    !table.getExcluded(ip)
-  return ips.every(isAvailable) ? [ips[0], ips.at(-1)].map((ip) => (ip ? formatIp(ip) : '')).join('-') : null
+  const lastRange = blocks.at(-1)?.range
+  if (!lastRange) return null
+
+  const { family, last: poolEnd } = lastRange
+  const ips = Array.from({ length: POOL_EXTENSION_SIZE }, (_, index) => ({
+    family,
+    bits: poolEnd + 1n + BigInt(index),
+  }))
+
+  const differsOnlyInLastByte = (ip: Ip) => ip.bits >> 8n === poolEnd >> 8n
+  const isUnowned = (ip: Ip) => UNOWNED_NETWORKS.some((network) => isIpInCidrPrefix(network, ip))
+  const isUnused = (ip: Ip) => !table.findPool(ip) && !table.getExcluded(ip)
+  if (!ips.every((ip) => differsOnlyInLastByte(ip) && isUnowned(ip) && isUnused(ip))) return null
+
+  const first = formatIp({ family, bits: poolEnd + 1n })
+  const last = formatIp({ family, bits: poolEnd + BigInt(POOL_EXTENSION_SIZE) })
+  return `${first}-${last}`
 }

@@ -51,12 +51,9 @@ export function keepsRestrictions(edit: ObjectEdit, context: FixPolicyContext): 
   if (object.kind === 'Node') {
     return isDeepStrictEqual(patch, { metadata: { labels: { [EXCLUDE_FROM_LB_LABEL]: null } } })
   }
-  if (
-    object.kind === 'IPAddressPool' &&
-    hasOnlyFields(patch, ['spec']) &&
-    hasOnlyFields(patch['spec'], ['addresses'])
-  ) {
-    return true
+  if (object.kind === 'IPAddressPool') {
+    const changesOnlyAddresses = hasOnlyFields(patch, ['spec']) && hasOnlyFields(patch['spec'], ['addresses'])
+    if (changesOnlyAddresses) return true
   }
 
   return isDeepStrictEqual(patch, buildTypoPatch(object, context.objects))
@@ -73,11 +70,11 @@ export function listAdvertisementTemplates({ objects, namespace }: FixPolicyCont
 
   const dangling = all.filter(({ kind, metadata: { name } }) => {
     const parsed = kind === 'L2Advertisement' ? l2 : bgp
-    return (
-      !parsed.some(({ advertisement, pools }) => advertisement.name === name && pools.length > 0) ||
-      problems.some(
-        ({ code, object }) => adoptFindingCode(code) === 'unknownPool' && object.kind === kind && object.name === name,
-      )
+    const selectsPool = parsed.some(({ advertisement, pools }) => advertisement.name === name && pools.length > 0)
+    if (!selectsPool) return true
+
+    return problems.some(
+      ({ code, object }) => adoptFindingCode(code) === 'unknownPool' && object.kind === kind && object.name === name,
     )
   })
 
@@ -102,10 +99,9 @@ export function staysInRequestedPool({ service, model }: ServiceState, after: Se
   const findPool = model.poolIndex.find.bind(model.poolIndex)
   const { pool, requested } = parseAllocationRequest(service, { findPool })
 
-  const wanted = [
-    ...model.pools.filter(({ name }) => name === pool),
-    ...(requested.ok ? requested.ips.flatMap((ip) => findPool(ip) ?? []) : []),
-  ]
+  const namedPools = model.pools.filter(({ name }) => name === pool)
+  const poolsOfAddresses = requested.ok ? requested.ips.flatMap((ip) => findPool(ip) ?? []) : []
+  const wanted = [...namedPools, ...poolsOfAddresses]
   return wanted.length === 0 || wanted.some(({ name }) => name === findAssignedPool(after))
 }
 
