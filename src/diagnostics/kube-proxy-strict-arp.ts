@@ -31,6 +31,7 @@ const STRICT_ARP_MESSAGE =
 export function checkStrictArp(text: string): Remediation | null {
   if (readYamlScalar('mode', text) !== 'ipvs' || readYamlScalar('strictARP', text) === 'true') return null
   if (text.includes('strictARP: false')) return { message: STRICT_ARP_MESSAGE, fix: FIX_COMMAND }
+
   const message = `${STRICT_ARP_MESSAGE} Set ipvs.strictARP to true in the ConfigMap kube-system/kube-proxy, and restart kube-proxy.`
   return { message, fix: '' }
 }

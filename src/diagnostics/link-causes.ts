@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Adds to findings the typed fields that say which of them have the same cause. */
+/** Adds typed fields to findings, which say which findings have the same cause. */
 
 import { describeCode, type FindingCode } from './catalogue.ts'
 import type { FullSnapshot } from './checks/check.ts'
@@ -13,7 +13,10 @@ import type { ServiceStatusRow } from './status-response.ts'
 
 type CauseFields = Pick<Finding, 'causedBy' | 'sharedMessage' | 'mergeKey'>
 
-/** Kubernetes still sends connections to the Pods of an unresponsive node, so they also fail through healthy nodes. */
+/**
+ * Kubernetes still sends connections to the Pods of an unresponsive node, so connections also fail through healthy
+ * nodes.
+ */
 const UNRESPONSIVE_NODE_SYMPTOMS: ReadonlySet<FindingCode | typeof DATA_PATH_FAILED_CODE> = new Set([
   'dataPathFailed',
   'webhookUnreachable',
@@ -30,17 +33,19 @@ export class CauseLinker {
   constructor(snapshot: FullSnapshot) {
     this.#snapshot = snapshot
     this.#rows = new Map(snapshot.overview.services.map((row) => [row.service, row]))
+
     const nodes = listUnresponsiveNodes(snapshot.overview.nodes).map((node) => `Node ${node}` as const)
     this.#unresponsive = referTo(['speakerUnreachable'], nodes)
   }
 
-  /** Returns the finding with its cause fields. Those that a check has set are kept, unless a node is unresponsive. */
+  /** Returns the finding with its cause fields. Fields that a check has set are kept, unless a node is unresponsive. */
   link(finding: Finding): Finding {
     const row = this.#rows.get(getAffectedObjectNames(finding, 'Service')[0] ?? '')
     const { code, concerns = [] } = finding
     if (this.#unresponsive.length > 0 && UNRESPONSIVE_NODE_SYMPTOMS.has(code)) {
       return { ...finding, causedBy: this.#unresponsive, concerns: concerns.filter((one) => !one.startsWith('Node ')) }
     }
+
     const { causedBy = [], causedOnSameObjectBy = [], mergeBy } = describeCode(code)
     const causes = [...causedBy.map((cause) => ({ code: cause })), ...referTo(causedOnSameObjectBy, concerns)]
     const fields = row?.code === code && mergeBy !== 'cause' ? this.#linkService(row, code) : buildMergeKey(finding)
@@ -59,12 +64,15 @@ export class CauseLinker {
       )
       return { sharedMessage: probed.message, causedBy }
     }
+
     const { hasPodDiagnosis } = describeCode(code)
     if (row.state !== 'NotAnnounced' || (hasPodDiagnosis && this.#snapshot.backends.has(row.service))) return {}
+
     const entry = this.#snapshot.notAnnounced?.get(row.service)
     const key = `${code} ${row.pool} ${entry ? `node ${entry.node}` : ''}`
     const causedBy = this.#causes.get(key) ?? this.#listCauses(code, row.pool ?? '', entry)
     this.#causes.set(key, causedBy)
+
     if (!entry) return { causedBy, ...(!hasPodDiagnosis && { mergeKey: row.pool ?? '' }) }
     const message = fillPlaceholders(entry, { key: 'the Service', ip: 'its address' })
     return { causedBy, sharedMessage: buildNotAnnouncedRemediation({ reason: entry.reason, message }).message }
@@ -75,6 +83,7 @@ export class CauseLinker {
     const { overview, lintContext } = this.#snapshot
     const { l2ByPool, bgpByPool } = lintContext.draft.model
     const [l2, bgp] = [l2ByPool.get(pool) ?? [], bgpByPool.get(pool) ?? []]
+
     switch (reason) {
       case 'speakersForbidden':
         return [{ code: reason }]

@@ -13,7 +13,7 @@ import {
   needsAttention,
 } from './finding.ts'
 
-/** One cause. `members` are the findings that report it, and `symptoms` those that it explains. */
+/** One cause. `members` are the findings that report the cause, and `symptoms` are the findings that it explains. */
 export type MergedFinding = Readonly<{ finding: Finding; members: readonly Finding[]; symptoms: readonly Finding[] }>
 
 type Group = Readonly<{ members: [Finding, ...Finding[]]; symptoms: Finding[] }>
@@ -24,6 +24,7 @@ export function mergeFindings(findings: readonly Finding[]): readonly MergedFind
   // A symptom is attributed only to findings that are not symptoms themselves, so a cycle cannot hide its findings.
   const roots = new Set(findings.filter(({ causedBy }) => findAny(causedBy).length === 0))
   const findRoots = createCauseFinder([...roots])
+
   const groups = new Map<string, Group>()
   const groupOf = new Map<Finding, Group>()
   // Who acknowledges a warning has not accepted an outage, so an error then keeps its own message.
@@ -40,25 +41,30 @@ export function mergeFindings(findings: readonly Finding[]): readonly MergedFind
     groups.set(key, group)
     groupOf.set(finding, group)
   }
+
   for (const [causedBy, alike] of Map.groupBy(symptoms, (symptom) => symptom.causedBy)) {
     for (const group of new Set(findRoots(causedBy).map((cause) => groupOf.get(cause)))) {
       for (const symptom of alike) group?.symptoms.push(symptom)
     }
   }
+
   return Array.from(groups.values(), (group) => ({ ...group, finding: combine(group) }))
 }
 
 /** Indexes findings by code and object. Results are cached by list, which thousands of Services may share. */
 function createCauseFinder(findings: readonly Finding[]): (causes?: readonly CauseReference[]) => readonly Finding[] {
+  // The entry with the empty object serves the references that name only a code.
   const entries = findings.flatMap((finding) =>
     ['', ...(finding.concerns ?? [])].map((object) => ({ key: `${finding.code} ${object}`, finding })),
   )
   const index = Map.groupBy(entries, ({ key }) => key)
   const cache = new Map<readonly CauseReference[], readonly Finding[]>()
+
   const lookUp = ({ code, objects: [first, ...others] = [] }: CauseReference) =>
     (index.get(`${code} ${first ?? ''}`) ?? [])
       .map(({ finding }) => finding)
       .filter(({ concerns = [] }) => others.every((object) => concerns.includes(object)))
+
   return (causes) => {
     if (!causes) return []
     const found = cache.get(causes) ?? causes.flatMap(lookUp)
@@ -76,6 +82,7 @@ function combine({ members, symptoms }: Group): Finding {
     ...new Set(from.flatMap((finding) => select(finding) ?? [])),
   ]
   const acknowledgers = collect(({ acknowledgedBy }) => (acknowledgedBy === undefined ? [] : [acknowledgedBy]), all)
+
   return {
     ...first,
     message: describeMembers(members),
@@ -93,11 +100,13 @@ function describeMembers(members: Group['members']): string {
   const variants = [...Map.groupBy(members, (member) => member.message)]
   if (variants.length === 1) return message
   if (sharedMessage !== undefined) return sharedMessage
+
   const shown = variants.toSorted(([, a], [, b]) => b.length - a.length).slice(0, describeCode(code).maxMessages ?? 1)
   const texts = shown.map(([text, reporters]) => {
     const nodes = [...new Set(reporters.flatMap((finding) => getAffectedObjectNames(finding, 'Node')))]
     return nodes.length === 0 ? endSentence(text) : `${endSentence(text)} This applies to ${formatList(nodes)}.`
   })
+
   const others = members.length - shown.flatMap(([, reporters]) => reporters).length
   const remainder =
     others > 0 ? [`${formatPluralizedCount(others, 'more report is', 'more reports are')} similar.`] : []

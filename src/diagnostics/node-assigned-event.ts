@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Writes and reads the annotations of the Event `nodeAssigned`. Tenants can create Events about their Services, so the
- * reader validates them.
+ * reader validates the annotations.
  */
 import type { CoreV1Event } from '@kubernetes/client-node'
 import * as v from 'valibot'
@@ -23,12 +23,14 @@ export function buildNodeAssignedAnnotations({ node, protocol }: Announcer): v.I
 
 /**
  * Parses an untrusted Event into its moves, the latest first. A repeated Event keeps only the times of the first and the
- * last one. Returns none without a time or valid annotations, which MetalLB's speakers do not write.
+ * last move. Returns no moves if the Event lacks a time or valid annotations. MetalLB's speakers do not write the
+ * annotations.
  */
 export function parseNodeAssignedEvent(event: Json<CoreV1Event>): readonly AnnouncerChangeRow[] {
   const { metadata, involvedObject, firstTimestamp, lastTimestamp, count = 1 } = event
   const annotations = parseOrNull(Annotations, metadata?.annotations)
   if (!annotations || !lastTimestamp) return []
+
   const service = `${involvedObject?.namespace ?? ''}/${involvedObject?.name ?? ''}`
   const move = { service, node: annotations[NODE_ANNOTATION], protocol: annotations[PROTOCOL_ANNOTATION] }
   const last = { ...move, at: lastTimestamp }

@@ -34,7 +34,7 @@ const Entry = v.pipe(
  */
 export type NotAnnouncedEntry = Readonly<{ reason: NotAnnouncedStatus['reason']; message: string; node?: string }>
 
-/** As `placeholders` of a Service, it makes its plans write their messages in the form of an entry. */
+/** If a Service has these as its `placeholders`, its plans write their messages in the form of an entry. */
 export const ENTRY_PLACEHOLDERS = { key: '<service>', ip: '<address>' } as const
 
 /** Converts the reason why a Service with `ENTRY_PLACEHOLDERS` is not announced to a `status.notAnnounced` entry. */

@@ -48,6 +48,7 @@ export function runDoctorChecks(snapshot: FullSnapshot, checks: readonly DoctorC
   const acknowledgements = new Acknowledgements(lintContext.objects, namespace, (key) => pools.get(key) ?? null)
   const linker = new CauseLinker(snapshot)
   const installed = checks.filter((check) => check.isInstalled?.(snapshot) ?? true)
+
   const runs = installed.map((check) => {
     const outcome = runCheck(check, snapshot)
     const found = ('findings' in outcome ? outcome.findings : []).map((finding): Finding => {
@@ -56,10 +57,12 @@ export function runDoctorChecks(snapshot: FullSnapshot, checks: readonly DoctorC
     })
     return { check, outcome, found: new Set(found) }
   })
+
   const merged = mergeFindings(runs.flatMap(({ found }) => [...found])).toSorted(
     (a, b) => Number(namesUnresponsiveNode(b.finding)) - Number(namesUnresponsiveNode(a.finding)),
   )
   const findings = merged.map((one) => addAcknowledgeCommand(one, acknowledgements))
+
   const results = runs.map(({ check: { group, subject, inputs = [] }, outcome, found }): DoctorCheckResult => {
     const isOwn = (finding: Finding) => found.has(finding)
     const indexes = merged.flatMap(({ members, symptoms }, at) =>
@@ -73,6 +76,7 @@ export function runDoctorChecks(snapshot: FullSnapshot, checks: readonly DoctorC
     const { notChecked = [], limits = [], verified } = outcome
     return { group, subject, ...verdict, findings: indexes, notChecked, limits, ...(verified && { verified }) }
   })
+
   return { findings, checks: results }
 }
 
@@ -82,9 +86,11 @@ function addAcknowledgeCommand({ finding, members, symptoms }: MergedFinding, fr
   if (finding.code === 'unknownAcknowledgement') return finding
   // The command would annotate a pool, which has nothing to do with the state of other clusters.
   if (getAffectedObjectNames(finding, 'GlobalService').length > 0) return finding
+
   const byCode = Map.groupBy([...members, ...symptoms].filter(needsAttention), ({ code }) => code)
   // One code at a time, because two commands for one object would overwrite each other.
   const [warnings = []] = byCode.values()
+
   const acknowledgeCommand = from.buildCommand(warnings)
   return acknowledgeCommand === '' ? finding : { ...finding, acknowledgeCommand }
 }

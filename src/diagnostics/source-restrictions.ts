@@ -14,17 +14,23 @@ export function describeSourceRestrictions(service: Service): readonly string[] 
     const family = parseIp(ip)?.family
     const ranges = family && findSourceRestriction(service, family)
     if (!family || !ranges?.length) return []
+
     const scope = service.ingress.length > 1 ? `over ${IP_FAMILY_NAMES[family]}, ` : ''
     return `${scope}only clients from ${formatList(ranges.map(formatCidr))} can connect, because of spec.loadBalancerSourceRanges`
   })
 }
 
-/** Returns a warning for each address that is open because all ranges are of the other IP family. A /0 is intended. */
+/**
+ * Returns a warning for each address that is open because all source ranges are of the other IP family. If one range is
+ * a /0, the Service is meant to be open.
+ */
 export function findUnrestrictedAddresses(service: Service): readonly Finding[] {
   if (service.sourceRanges?.some((range) => range.trim().endsWith('/0')) !== false) return []
+
   return service.ingress.flatMap(({ ip }) => {
     const family = parseIp(ip)?.family
     if (!family || findSourceRestriction(service, family)) return []
+
     const message = `The address ${ip} is open to all clients. The Service's spec.loadBalancerSourceRanges has no ${IP_FAMILY_NAMES[family]} range. Add one, or add ${family === 'ipv4' ? '0.0.0.0/0' : '::/0'} if all clients should be able to connect.`
     return createFinding('unrestrictedAddress', message, { concerns: [`Service ${service.key}`] })
   })

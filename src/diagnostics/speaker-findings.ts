@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes and reads the findings of a speaker. Each is a condition `metallb.io/<code>` of its ConfigurationState, whose message is
- * only for display. A finding that has a command or names other objects also has an entry in `status.findings`.
+ * Writes and reads the findings of a speaker. Each finding is a condition `metallb.io/<code>` of the speaker's
+ * ConfigurationState. The message of the condition is only for display. A finding that has a command or names other
+ * objects also has an entry in `status.findings`.
  */
 
 import * as v from 'valibot'
@@ -71,8 +72,10 @@ const Code = v.object({ code: RawText } satisfies EntriesOf<StatusField<'finding
 export function parseSpeakerFinding(state: ConfigurationState, code: FixedSeverityCode): Finding | null {
   const condition = getCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
   if (condition.status !== 'True') return null
+
   const entry = v.parse(RawList, state.status.findings).find((one) => parseOrNull(Code, one)?.code === code)
   const { message, command, cause, services, pools, peerNodes } = parseWithFallbacks(Details, entry ?? condition)
+
   return createFinding(code, message, {
     fix: filterSuggestedCommand(code, command),
     ...(code === 'healthCheckNeverPassed' &&
