@@ -40,8 +40,10 @@ export function checkStrictArp(text: string): Remediation | null {
 export function extractStrictArpSettings(text: string): string {
   if (text === '') return ''
   const quote = (field: string) => JSON.stringify(readYamlScalar(field, text).slice(0, MAX_VALUE_CHARS))
+
   // The suggested command applies only to kubeadm's exact spelling.
-  return `mode: ${quote('mode')}\nstrictARP: ${text.includes('strictARP: false') ? 'false' : quote('strictARP')}\n`
+  const strictArp = text.includes('strictARP: false') ? 'false' : quote('strictARP')
+  return `mode: ${quote('mode')}\nstrictARP: ${strictArp}\n`
 }
 
 /**

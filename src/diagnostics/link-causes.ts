@@ -43,7 +43,8 @@ export class CauseLinker {
     const row = this.#rows.get(getAffectedObjectNames(finding, 'Service')[0] ?? '')
     const { code, concerns = [] } = finding
     if (this.#unresponsive.length > 0 && UNRESPONSIVE_NODE_SYMPTOMS.has(code)) {
-      return { ...finding, causedBy: this.#unresponsive, concerns: concerns.filter((one) => !one.startsWith('Node ')) }
+      const concernsWithoutNodes = concerns.filter((label) => !label.startsWith('Node '))
+      return { ...finding, causedBy: this.#unresponsive, concerns: concernsWithoutNodes }
     }
 
     const { causedBy = [], causedOnSameObjectBy = [], mergeBy } = describeCode(code)
@@ -58,18 +59,16 @@ export class CauseLinker {
       // Packet loss at either end explains a missing reply, but not an extra one.
       const owners = row.announcers?.flatMap(({ protocol, node }) => (protocol === 'layer2' ? node : [])) ?? []
       const ends = row.state === 'NotAnnounced' ? [probed.from, ...owners] : []
-      const causedBy = referTo(
-        ['packetLoss'],
-        ends.map((node) => `Node ${node}` as const),
-      )
-      return { sharedMessage: probed.message, causedBy }
+      const endLabels = ends.map((node) => `Node ${node}` as const)
+      return { sharedMessage: probed.message, causedBy: referTo(['packetLoss'], endLabels) }
     }
 
     const { hasPodDiagnosis } = describeCode(code)
     if (row.state !== 'NotAnnounced' || (hasPodDiagnosis && this.#snapshot.backends.has(row.service))) return {}
 
     const entry = this.#snapshot.notAnnounced?.get(row.service)
-    const key = `${code} ${row.pool} ${entry ? `node ${entry.node}` : ''}`
+    const nodeKey = entry ? `node ${entry.node}` : ''
+    const key = `${code} ${row.pool} ${nodeKey}`
     const causedBy = this.#causes.get(key) ?? this.#listCauses(code, row.pool ?? '', entry)
     this.#causes.set(key, causedBy)
 
@@ -82,24 +81,25 @@ export class CauseLinker {
   #listCauses(reason: FindingCode, pool: string, entry: NotAnnouncedEntry | undefined): readonly CauseReference[] {
     const { overview, lintContext } = this.#snapshot
     const { l2ByPool, bgpByPool } = lintContext.draft.model
-    const [l2, bgp] = [l2ByPool.get(pool) ?? [], bgpByPool.get(pool) ?? []]
+    const l2 = l2ByPool.get(pool) ?? []
+    const bgp = bgpByPool.get(pool) ?? []
 
     switch (reason) {
       case 'speakersForbidden':
         return [{ code: reason }]
       case 'noSpeakerOnEligibleNodes': {
         const reported = entry?.node === undefined ? [] : [`Node ${entry.node}` as const]
-        return referTo(['speakerMissing', 'nodeLost'], entry ? reported : listNodes([...l2, ...bgp]))
+        const nodes = entry ? reported : listNodes([...l2, ...bgp])
+        return referTo(['speakerMissing', 'nodeLost'], nodes)
       }
       case 'noSession': {
-        const sessions = (overview.sessions ?? []).filter(({ node, peer }) =>
-          bgp.some(({ nodes, peers }) => nodes.has(node) && (peers.size === 0 || peers.has(peer))),
-        )
+        const isAdvertisedOver = (node: string, peer: string) =>
+          bgp.some(({ nodes, peers }) => nodes.has(node) && (peers.size === 0 || peers.has(peer)))
+        const sessions = (overview.sessions ?? []).filter(({ node, peer }) => isAdvertisedOver(node, peer))
+
+        const codes = ['noSession', 'nodeLost', 'speakerMissing'] as const
         return sessions.flatMap(({ node, peer }) =>
-          (['noSession', 'nodeLost', 'speakerMissing'] as const).map((code) => ({
-            code,
-            objects: [`Node ${node}`, `BGPPeer ${peer}`],
-          })),
+          codes.map((code) => ({ code, objects: [`Node ${node}`, `BGPPeer ${peer}`] })),
         )
       }
       case 'noMatchingAdvertisement':
@@ -123,7 +123,8 @@ export class CauseLinker {
 function buildMergeKey(finding: Finding): CauseFields {
   const { mergeBy } = describeCode(finding.code)
   if (mergeBy === 'cause') return { mergeKey: JSON.stringify([finding.cause, finding.pools]) }
-  return mergeBy === 'peer' ? { mergeKey: getAffectedObjectNames(finding, 'BGPPeer').join() } : {}
+  if (mergeBy === 'peer') return { mergeKey: getAffectedObjectNames(finding, 'BGPPeer').join() }
+  return {}
 }
 
 function referTo(codes: readonly FindingCode[], objects: readonly ObjectLabel[]): readonly CauseReference[] {

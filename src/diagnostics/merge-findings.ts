@@ -20,35 +20,48 @@ type Group = Readonly<{ members: [Finding, ...Finding[]]; symptoms: Finding[] }>
 
 /** Groups findings by cause, in the order of their first report. A symptom whose cause is not found is kept. */
 export function mergeFindings(findings: readonly Finding[]): readonly MergedFinding[] {
-  const findAny = createCauseFinder(findings)
   // A symptom is attributed only to findings that are not symptoms themselves, so a cycle cannot hide its findings.
+  const findAny = createCauseFinder(findings)
   const roots = new Set(findings.filter(({ causedBy }) => findAny(causedBy).length === 0))
   const findRoots = createCauseFinder([...roots])
 
+  // To acknowledge a warning is not to accept an outage, so an error that such a warning causes keeps its own message.
+  const findUnacknowledged = createCauseFinder([...roots].filter(({ acknowledgedBy }) => acknowledgedBy === undefined))
+  const isExplained = ({ severity, causedBy }: Finding) => {
+    const causes = severity === 'error' ? findUnacknowledged(causedBy) : findRoots(causedBy)
+    return causes.length > 0
+  }
+  const symptoms = new Set(findings.filter((finding) => !roots.has(finding) && isExplained(finding)))
+
   const groups = new Map<string, Group>()
   const groupOf = new Map<Finding, Group>()
-  // Who acknowledges a warning has not accepted an outage, so an error then keeps its own message.
-  const findUnacknowledged = createCauseFinder([...roots].filter(({ acknowledgedBy }) => acknowledgedBy === undefined))
-  const isExplained = ({ severity, causedBy }: Finding) =>
-    (severity === 'error' ? findUnacknowledged : findRoots)(causedBy).length > 0
-  const symptoms = new Set(findings.filter((finding) => !roots.has(finding) && isExplained(finding)))
-  for (const finding of findings.filter((one) => !symptoms.has(one))) {
-    const { code, fix, acknowledgedBy, mergeKey, sharedMessage, message } = finding
-    const key = JSON.stringify([code, fix, acknowledgedBy !== undefined, mergeKey ?? sharedMessage ?? message])
-    const existing = groups.get(key)
-    existing?.members.push(finding)
-    const group: Group = existing ?? { members: [finding], symptoms: [] }
-    groups.set(key, group)
+  for (const finding of findings) {
+    if (symptoms.has(finding)) continue
+
+    const key = formatGroupKey(finding)
+    let group = groups.get(key)
+    if (group) {
+      group.members.push(finding)
+    } else {
+      group = { members: [finding], symptoms: [] }
+      groups.set(key, group)
+    }
     groupOf.set(finding, group)
   }
 
   for (const [causedBy, alike] of Map.groupBy(symptoms, (symptom) => symptom.causedBy)) {
-    for (const group of new Set(findRoots(causedBy).map((cause) => groupOf.get(cause)))) {
+    const causeGroups = new Set(findRoots(causedBy).map((cause) => groupOf.get(cause)))
+    for (const group of causeGroups) {
       for (const symptom of alike) group?.symptoms.push(symptom)
     }
   }
 
   return Array.from(groups.values(), (group) => ({ ...group, finding: combine(group) }))
+}
+
+/** Findings with the same key report the same cause. */
+function formatGroupKey({ code, fix, acknowledgedBy, mergeKey, sharedMessage, message }: Finding): string {
+  return JSON.stringify([code, fix, acknowledgedBy !== undefined, mergeKey ?? sharedMessage ?? message])
 }
 
 /** Indexes findings by code and object. Results are cached by list, which thousands of Services may share. */
@@ -60,10 +73,11 @@ function createCauseFinder(findings: readonly Finding[]): (causes?: readonly Cau
   const index = Map.groupBy(entries, ({ key }) => key)
   const cache = new Map<readonly CauseReference[], readonly Finding[]>()
 
-  const lookUp = ({ code, objects: [first, ...others] = [] }: CauseReference) =>
-    (index.get(`${code} ${first ?? ''}`) ?? [])
-      .map(({ finding }) => finding)
-      .filter(({ concerns = [] }) => others.every((object) => concerns.includes(object)))
+  const lookUp = ({ code, objects = [] }: CauseReference) => {
+    const [first = '', ...others] = objects
+    const candidates = (index.get(`${code} ${first}`) ?? []).map(({ finding }) => finding)
+    return candidates.filter(({ concerns = [] }) => others.every((object) => concerns.includes(object)))
+  }
 
   return (causes) => {
     if (!causes) return []
@@ -78,10 +92,12 @@ function combine({ members, symptoms }: Group): Finding {
   const all = [...members, ...symptoms]
   const worst = all.reduce((a, b) => (compareFindings(b, a) < 0 ? b : a))
   const { causedBy: _causes, sharedMessage: _shared, mergeKey: _key, acknowledgedBy: _by, ...first } = members[0]
+
   const collect = <T>(select: (finding: Finding) => readonly T[] | undefined, from: readonly Finding[] = members) => [
     ...new Set(from.flatMap((finding) => select(finding) ?? [])),
   ]
   const acknowledgers = collect(({ acknowledgedBy }) => (acknowledgedBy === undefined ? [] : [acknowledgedBy]), all)
+  const isAcknowledged = worst.severity === 'warning' && !needsAttention(worst)
 
   return {
     ...first,
@@ -90,7 +106,7 @@ function combine({ members, symptoms }: Group): Finding {
     concerns: collect(({ concerns }) => concerns, all),
     ...(first.pools && { pools: collect(({ pools }) => pools) }),
     ...(first.peerNodes && { peerNodes: collect(({ peerNodes }) => peerNodes) }),
-    ...(worst.severity === 'warning' && !needsAttention(worst) && { acknowledgedBy: formatList(acknowledgers) }),
+    ...(isAcknowledged && { acknowledgedBy: formatList(acknowledgers) }),
   }
 }
 
@@ -101,16 +117,16 @@ function describeMembers(members: Group['members']): string {
   if (variants.length === 1) return message
   if (sharedMessage !== undefined) return sharedMessage
 
-  const shown = variants.toSorted(([, a], [, b]) => b.length - a.length).slice(0, describeCode(code).maxMessages ?? 1)
+  const mostFrequentFirst = variants.toSorted(([, a], [, b]) => b.length - a.length)
+  const shown = mostFrequentFirst.slice(0, describeCode(code).maxMessages ?? 1)
   const texts = shown.map(([text, reporters]) => {
     const nodes = [...new Set(reporters.flatMap((finding) => getAffectedObjectNames(finding, 'Node')))]
     return nodes.length === 0 ? endSentence(text) : `${endSentence(text)} This applies to ${formatList(nodes)}.`
   })
 
   const others = members.length - shown.flatMap(([, reporters]) => reporters).length
-  const remainder =
-    others > 0 ? [`${formatPluralizedCount(others, 'more report is', 'more reports are')} similar.`] : []
-  return [...texts, ...remainder].join(' ')
+  if (others > 0) texts.push(`${formatPluralizedCount(others, 'more report is', 'more reports are')} similar.`)
+  return texts.join(' ')
 }
 
 /**

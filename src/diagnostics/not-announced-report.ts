@@ -38,7 +38,8 @@ export type NotAnnouncedEntry = Readonly<{ reason: NotAnnouncedStatus['reason'];
 export const ENTRY_PLACEHOLDERS = { key: '<service>', ip: '<address>' } as const
 
 /** Converts the reason why a Service with `ENTRY_PLACEHOLDERS` is not announced to a `status.notAnnounced` entry. */
-export function toNotAnnouncedEntry({ reason, message, nodes: [node] = [] }: NotAnnouncedStatus): NotAnnouncedEntry {
+export function toNotAnnouncedEntry({ reason, message, nodes }: NotAnnouncedStatus): NotAnnouncedEntry {
+  const node = nodes?.[0]
   const entry = { reason, message: sanitizeStatusMessage(message) }
   return node === undefined ? entry : { ...entry, node }
 }

@@ -41,6 +41,9 @@ export type DoctorResponse = Readonly<{
 /** Inputs of every check of Services: which Services are ours, and a leader that keeps their status current. */
 const SERVICE_INPUTS: readonly DiagnosticInput[] = ['Leader', 'LoadBalancerClasses']
 
+/** One check with its outcome, and its findings before they are merged. */
+type CheckRun = Readonly<{ check: DoctorCheck; outcome: CheckOutcome; found: ReadonlySet<Finding> }>
+
 /** Runs the doctor checks on a cluster snapshot, and returns their results and one finding for each cause. */
 export function runDoctorChecks(snapshot: FullSnapshot, checks: readonly DoctorCheck[]): DoctorResponse {
   const { overview, lintContext, namespace } = snapshot
@@ -49,35 +52,47 @@ export function runDoctorChecks(snapshot: FullSnapshot, checks: readonly DoctorC
   const linker = new CauseLinker(snapshot)
   const installed = checks.filter((check) => check.isInstalled?.(snapshot) ?? true)
 
-  const runs = installed.map((check) => {
+  const runs = installed.map((check): CheckRun => {
     const outcome = runCheck(check, snapshot)
-    const found = ('findings' in outcome ? outcome.findings : []).map((finding): Finding => {
+    const reported = 'findings' in outcome ? outcome.findings : []
+    const found = reported.map((finding): Finding => {
       const acknowledgedBy = acknowledgements.find(finding)
       return { ...linker.link(finding), group: check.group, ...(acknowledgedBy !== undefined && { acknowledgedBy }) }
     })
     return { check, outcome, found: new Set(found) }
   })
 
-  const merged = mergeFindings(runs.flatMap(({ found }) => [...found])).toSorted(
-    (a, b) => Number(namesUnresponsiveNode(b.finding)) - Number(namesUnresponsiveNode(a.finding)),
+  const unordered = mergeFindings(runs.flatMap(({ found }) => [...found]))
+  const merged = [
+    ...unordered.filter(({ finding }) => namesUnresponsiveNode(finding)),
+    ...unordered.filter(({ finding }) => !namesUnresponsiveNode(finding)),
+  ]
+
+  return {
+    findings: merged.map((cause) => addAcknowledgeCommand(cause, acknowledgements)),
+    checks: runs.map((run) => buildCheckResult(run, merged, snapshot)),
+  }
+}
+
+function buildCheckResult(
+  { check, outcome, found }: CheckRun,
+  merged: readonly MergedFinding[],
+  { overview }: FullSnapshot,
+): DoctorCheckResult {
+  const isFromCheck = (finding: Finding) => found.has(finding)
+  const indexes = merged.flatMap(({ members, symptoms }, index) =>
+    members.some(isFromCheck) || symptoms.some(isFromCheck) ? index : [],
   )
-  const findings = merged.map((one) => addAcknowledgeCommand(one, acknowledgements))
+  const hasFailed =
+    found.values().some(needsAttention) ||
+    merged.some(({ finding, members }) => needsAttention(finding) && members.some(isFromCheck))
 
-  const results = runs.map(({ check: { group, subject, inputs = [] }, outcome, found }): DoctorCheckResult => {
-    const isOwn = (finding: Finding) => found.has(finding)
-    const indexes = merged.flatMap(({ members, symptoms }, at) =>
-      members.some(isOwn) || symptoms.some(isOwn) ? at : [],
-    )
-    const hasFailed =
-      found.values().some(needsAttention) ||
-      merged.some((one) => needsAttention(one.finding) && one.members.some(isOwn))
-    const groupInputs = group === 'services' ? SERVICE_INPUTS : []
-    const verdict = decideResult(outcome, hasFailed, findUnreadableReason(overview, ...inputs, ...groupInputs))
-    const { notChecked = [], limits = [], verified } = outcome
-    return { group, subject, ...verdict, findings: indexes, notChecked, limits, ...(verified && { verified }) }
-  })
+  const { group, subject, inputs = [] } = check
+  const groupInputs = group === 'services' ? SERVICE_INPUTS : []
+  const verdict = decideResult(outcome, hasFailed, findUnreadableReason(overview, ...inputs, ...groupInputs))
 
-  return { findings, checks: results }
+  const { notChecked = [], limits = [], verified } = outcome
+  return { group, subject, ...verdict, findings: indexes, notChecked, limits, ...(verified && { verified }) }
 }
 
 function addAcknowledgeCommand({ finding, members, symptoms }: MergedFinding, from: Acknowledgements): Finding {
@@ -107,12 +122,12 @@ export function listUnknownReasons(checks: readonly DoctorCheckResult[]): readon
 }
 
 function runCheck(check: DoctorCheck, snapshot: FullSnapshot): CheckOutcome {
-  // A partial configuration would produce false findings, so only the checks that ignore it run.
-  const partial =
-    check.group === 'cluster' || check.group === 'control plane'
-      ? undefined
-      : findUnreadableReason(snapshot.overview, 'Configuration')
-  return partial === undefined ? check.run(snapshot) : { unknown: partial }
+  // A partial configuration would produce false findings, so only the checks that ignore the configuration run then.
+  const ignoresConfiguration = check.group === 'cluster' || check.group === 'control plane'
+  if (ignoresConfiguration) return check.run(snapshot)
+
+  const unreadable = findUnreadableReason(snapshot.overview, 'Configuration')
+  return unreadable === undefined ? check.run(snapshot) : { unknown: unreadable }
 }
 
 function decideResult(

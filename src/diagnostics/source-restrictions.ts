@@ -25,13 +25,15 @@ export function describeSourceRestrictions(service: Service): readonly string[] 
  * a /0, the Service is meant to be open.
  */
 export function findUnrestrictedAddresses(service: Service): readonly Finding[] {
-  if (service.sourceRanges?.some((range) => range.trim().endsWith('/0')) !== false) return []
+  const { sourceRanges } = service
+  if (!sourceRanges || sourceRanges.some((range) => range.trim().endsWith('/0'))) return []
 
   return service.ingress.flatMap(({ ip }) => {
     const family = parseIp(ip)?.family
     if (!family || findSourceRestriction(service, family)) return []
 
-    const message = `The address ${ip} is open to all clients. The Service's spec.loadBalancerSourceRanges has no ${IP_FAMILY_NAMES[family]} range. Add one, or add ${family === 'ipv4' ? '0.0.0.0/0' : '::/0'} if all clients should be able to connect.`
+    const allClients = family === 'ipv4' ? '0.0.0.0/0' : '::/0'
+    const message = `The address ${ip} is open to all clients. The Service's spec.loadBalancerSourceRanges has no ${IP_FAMILY_NAMES[family]} range. Add one, or add ${allClients} if all clients should be able to connect.`
     return createFinding('unrestrictedAddress', message, { concerns: [`Service ${service.key}`] })
   })
 }

@@ -73,15 +73,14 @@ export function parseSpeakerFinding(state: ConfigurationState, code: FixedSeveri
   const condition = getCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
   if (condition.status !== 'True') return null
 
-  const entry = v.parse(RawList, state.status.findings).find((one) => parseOrNull(Code, one)?.code === code)
+  const entry = v.parse(RawList, state.status.findings).find((item) => parseOrNull(Code, item)?.code === code)
   const { message, command, cause, services, pools, peerNodes } = parseWithFallbacks(Details, entry ?? condition)
+  const affectedServices = code === 'healthCheckNeverPassed' ? services.slice(0, MAX_AFFECTED_SERVICES) : []
+  const concerns = affectedServices.map((key) => `Service ${key}` as const)
 
   return createFinding(code, message, {
     fix: filterSuggestedCommand(code, command),
-    ...(code === 'healthCheckNeverPassed' &&
-      services.length > 0 && {
-        concerns: services.slice(0, MAX_AFFECTED_SERVICES).map((key) => `Service ${key}` as const),
-      }),
+    ...(concerns.length > 0 && { concerns }),
     ...(pools.length > 0 && { pools }),
     ...(peerNodes.length > 0 && { peerNodes }),
     ...(cause && { cause }),
