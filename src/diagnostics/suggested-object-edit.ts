@@ -25,6 +25,7 @@ function applyMergePatch<T extends UnstructuredObject>(target: T, patch: Unstruc
     const before = target[key]
     return [key, isRecord(value) ? applyMergePatch(isRecord(before) ? before : {}, value) : value]
   })
+
   const changed: T = { ...target, ...Object.fromEntries(entries) }
   for (const [key, value] of Object.entries(patch)) if (value === null) Reflect.deleteProperty(changed, key)
   return changed
@@ -34,6 +35,7 @@ function applyMergePatch<T extends UnstructuredObject>(target: T, patch: Unstruc
 export function formatKubectlCommand(edit: ObjectEdit): string {
   const { kind, metadata } = edit.object
   if ('isNew' in edit) return `kubectl apply -f - <<'END'\n${formatManifest(edit.object)}END`
+
   const namespaceFlag = metadata.namespace === '' ? '' : ` -n ${metadata.namespace}`
   const resource = `${kind.toLowerCase()} ${metadata.name}`
   const metadataPatch =
@@ -49,6 +51,7 @@ export function formatKubectlCommand(edit: ObjectEdit): string {
     )
     return `kubectl ${verb}${namespaceFlag} ${resource} --overwrite ${args.join(' ')}`
   }
+
   return `kubectl patch${namespaceFlag} ${resource} --type merge -p ${quoteShellArgument(JSON.stringify(edit.patch))}`
 }
 

@@ -21,8 +21,8 @@ const SELECTOR_FIELDS = { ipAddressPoolSelectors: 'IPAddressPool', nodeSelectors
 const MAX_LIST_LENGTH = 32
 
 /**
- * Returns the merge patch that replaces each name or label in an object that matches nothing by the one that was
- * probably meant, or null if there is none. `objects` are all configuration objects, Nodes and Namespaces.
+ * Returns a merge patch that corrects the names and labels in `object` that match nothing, or null if there is nothing to
+ * correct. `objects` are all configuration objects, Nodes and Namespaces.
  */
 export function buildTypoPatch(
   object: KubeObject,
@@ -40,6 +40,7 @@ function correctFields(section: UnstructuredObject, objects: readonly KubeObject
   for (const [field, kind] of Object.entries({ ...NAME_FIELDS, ...SELECTOR_FIELDS })) {
     const given = getNestedList(section, field)
     if (given.length === 0 || given.length > MAX_LIST_LENGTH) continue
+
     const targets = objects.filter((object) => object.kind === kind).map(({ metadata }) => metadata)
     const [names, labels] = [targets.map(({ name }) => name), targets.map((target) => target.labels)]
     const corrected =
@@ -55,6 +56,7 @@ function correctSelector(selector: LabelSelector, labels: readonly Labels[]): La
   const { matchLabels, matchExpressions } = selector
   const keys = [...new Set(labels.flatMap(Object.keys))]
   const listValues = (key: string) => [...new Set(labels.flatMap((one) => one[key] ?? []))]
+
   const entries = Object.entries(matchLabels ?? {}).map(([given, value]) => {
     const key = correctWord(given, keys)
     // Two equal keys would become one condition.
@@ -62,6 +64,7 @@ function correctSelector(selector: LabelSelector, labels: readonly Labels[]): La
       ? [given, value]
       : [key, correctWord(value, listValues(key))]
   })
+
   const expressions = matchExpressions?.map((expression) => {
     if (expression.operator !== 'In' && expression.operator !== 'Exists') return expression
     const key = correctWord(expression.key, keys)
@@ -71,6 +74,7 @@ function correctSelector(selector: LabelSelector, labels: readonly Labels[]): La
       ...(expression.values && { values: correctWords(expression.values, listValues(key)) }),
     }
   })
+
   return {
     ...selector,
     ...(matchLabels && { matchLabels: Object.fromEntries(entries) }),
@@ -90,6 +94,7 @@ function correctWords(words: readonly string[], existing: readonly string[]): re
  */
 function correctWord(word: string, existing: readonly string[]): string {
   if (existing.includes(word)) return word
+
   const candidates = existing.filter((candidate) => extractNumbers(candidate) === extractNumbers(word))
   const closest = findClosestMatch(word, candidates)
   return closest !== undefined && closest === findClosestMatch(word, candidates.toReversed()) ? closest : word
