@@ -22,14 +22,24 @@ export function applyObjectEdit(edit: ObjectEdit): KubeObject {
 
 function applyMergePatch<T extends UnstructuredObject>(target: T, patch: UnstructuredObject): T {
   const entries = Object.entries(patch).map(([key, value]) => {
+    if (!isRecord(value)) return [key, value]
+
     const before = target[key]
-    return [key, isRecord(value) ? applyMergePatch(isRecord(before) ? before : {}, value) : value]
+    return [key, applyMergePatch(isRecord(before) ? before : {}, value)]
   })
 
   const changed: T = { ...target, ...Object.fromEntries(entries) }
-  for (const [key, value] of Object.entries(patch)) if (value === null) Reflect.deleteProperty(changed, key)
+  for (const [key, value] of Object.entries(patch)) {
+    if (value === null) Reflect.deleteProperty(changed, key)
+  }
   return changed
 }
+
+/** The fields of `metadata` that have a kubectl command of their own. */
+const METADATA_COMMANDS = [
+  { field: 'annotations', verb: 'annotate' },
+  { field: 'labels', verb: 'label' },
+] as const
 
 /** Formats an object edit as a shell command: `kubectl apply`, `annotate`, `label` or `patch`. */
 export function formatKubectlCommand(edit: ObjectEdit): string {
@@ -38,14 +48,12 @@ export function formatKubectlCommand(edit: ObjectEdit): string {
 
   const namespaceFlag = metadata.namespace === '' ? '' : ` -n ${metadata.namespace}`
   const resource = `${kind.toLowerCase()} ${metadata.name}`
-  const metadataPatch =
-    Object.keys(edit.patch).length === 1 && isRecord(edit.patch['metadata']) ? edit.patch['metadata'] : null
-  for (const [field, verb] of [
-    ['annotations', 'annotate'],
-    ['labels', 'label'],
-  ] as const) {
-    const changes = metadataPatch && Object.keys(metadataPatch).length === 1 ? metadataPatch[field] : null
-    if (!isRecord(changes)) continue
+
+  const metadataPatch = getOnlyField(edit.patch, 'metadata')
+  for (const { field, verb } of METADATA_COMMANDS) {
+    const changes = metadataPatch && getOnlyField(metadataPatch, field)
+    if (!changes) continue
+
     const args = Object.entries(changes).map(([key, value]) =>
       typeof value === 'string' ? `${key}=${quoteShellArgument(value)}` : `${key}-`,
     )
@@ -55,6 +63,12 @@ export function formatKubectlCommand(edit: ObjectEdit): string {
   return `kubectl patch${namespaceFlag} ${resource} --type merge -p ${quoteShellArgument(JSON.stringify(edit.patch))}`
 }
 
+/** Returns the object in a field of a patch, or null if the field is not an object or is not the only field. */
+function getOnlyField(patch: UnstructuredObject, field: string): UnstructuredObject | null {
+  const value = patch[field]
+  return Object.keys(patch).length === 1 && isRecord(value) ? value : null
+}
+
 /** Quotes an argument for a POSIX shell if it contains special characters. */
 export function quoteShellArgument(word: string): string {
   return /^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
@@ -62,6 +76,11 @@ export function quoteShellArgument(word: string): string {
 
 /** Formats a Kubernetes object as YAML. Strings in the spec are quoted so that they are not parsed as another type. */
 function formatManifest({ apiVersion, kind, metadata: { name, namespace }, spec }: KubeObject): string {
-  const lines = [`apiVersion: ${apiVersion}`, `kind: ${kind}`, `metadata: {name: ${name}, namespace: ${namespace}}`]
-  return `${[...lines, `spec: ${JSON.stringify(spec)}`].join('\n')}\n`
+  const lines = [
+    `apiVersion: ${apiVersion}`,
+    `kind: ${kind}`,
+    `metadata: {name: ${name}, namespace: ${namespace}}`,
+    `spec: ${JSON.stringify(spec)}`,
+  ]
+  return `${lines.join('\n')}\n`
 }

@@ -42,7 +42,8 @@ function correctFields(section: UnstructuredObject, objects: readonly KubeObject
     if (given.length === 0 || given.length > MAX_LIST_LENGTH) continue
 
     const targets = objects.filter((object) => object.kind === kind).map(({ metadata }) => metadata)
-    const [names, labels] = [targets.map(({ name }) => name), targets.map((target) => target.labels)]
+    const names = targets.map((target) => target.name)
+    const labels = targets.map((target) => target.labels)
     const corrected =
       field in NAME_FIELDS
         ? correctWords(given.map(String), names)
@@ -55,14 +56,13 @@ function correctFields(section: UnstructuredObject, objects: readonly KubeObject
 function correctSelector(selector: LabelSelector, labels: readonly Labels[]): LabelSelector {
   const { matchLabels, matchExpressions } = selector
   const keys = [...new Set(labels.flatMap(Object.keys))]
-  const listValues = (key: string) => [...new Set(labels.flatMap((one) => one[key] ?? []))]
+  const listValues = (key: string) => [...new Set(labels.flatMap((objectLabels) => objectLabels[key] ?? []))]
 
   const entries = Object.entries(matchLabels ?? {}).map(([given, value]) => {
     const key = correctWord(given, keys)
     // Two equal keys would become one condition.
-    return key !== given && Object.hasOwn(matchLabels ?? {}, key)
-      ? [given, value]
-      : [key, correctWord(value, listValues(key))]
+    const wouldCollide = key !== given && Object.hasOwn(matchLabels ?? {}, key)
+    return wouldCollide ? [given, value] : [key, correctWord(value, listValues(key))]
   })
 
   const expressions = matchExpressions?.map((expression) => {
@@ -97,7 +97,11 @@ function correctWord(word: string, existing: readonly string[]): string {
 
   const candidates = existing.filter((candidate) => extractNumbers(candidate) === extractNumbers(word))
   const closest = findClosestMatch(word, candidates)
-  return closest !== undefined && closest === findClosestMatch(word, candidates.toReversed()) ? closest : word
+  if (closest === undefined) return word
+
+  // If two words are equally close, the search in reverse order finds the other one.
+  const isUnambiguous = closest === findClosestMatch(word, candidates.toReversed())
+  return isUnambiguous ? closest : word
 }
 
 function extractNumbers(word: string): string {
