@@ -17,7 +17,10 @@ import {
 
 export type VerdictInput = Pick<StatusResponse, 'findings' | 'unchecked' | 'nodes' | 'services' | 'unreadable'>
 
-/** Without one of these, a Service may be missing, or a dead speaker's last report may pass for an announcement. */
+/**
+ * If one of these inputs is unreadable, a Service may be missing, or a dead speaker's last report may pass for an
+ * announcement.
+ */
 const ANNOUNCEMENT_INPUTS: readonly DiagnosticInput[] = [
   'LoadBalancerClasses',
   'Configuration',
@@ -117,7 +120,7 @@ function describeServices(status: VerdictInput): string {
     const count = groups.get(phrase)?.length ?? 0
     const predicate = `${count === 1 ? 'is' : 'are'} ${phrase}`
     if (index === 0) return `${describeShare(count, services.length)} ${predicate}`
-    // "4 of 5 Services are announced" implies it.
+    // "4 of 5 Services are announced" already implies that the others are not.
     return phrase === NOT_ANNOUNCED ? [] : `${count} ${predicate}`
   })
 
@@ -133,6 +136,7 @@ function describeService(row: ServiceStatusRow, deadNodes: ReadonlySet<string>):
   const { state, announcers, unannouncedAddress } = row
   const intended = INTENDED_STATES.get(state)
   if (intended !== undefined) return intended
+
   if (unannouncedAddress !== undefined) return PARTLY_ANNOUNCED
   if (state === 'Pending' || state === 'NotAnnounced') return NOT_ANNOUNCED
   if (announcers?.some(({ node }) => !deadNodes.has(node))) return ANNOUNCED

@@ -39,6 +39,7 @@ function checkAggregates({ overview, lintContext, localServices, mayBgpBeSampled
     const reason = 'in a cluster of this size, not every node reports its routes'
     return { notApplicable: reason, notChecked: ['Aggregate routes are not checked in a cluster of this size.'] }
   }
+
   // A speaker that has just started has reported only some of its routes.
   const settling = new Set(overview.nodes.flatMap(({ name, maintenance }) => (maintenance ? name : [])))
   const services = overview.services.map(({ service, pool, addresses, announcers }) => {
@@ -46,6 +47,7 @@ function checkAggregates({ overview, lintContext, localServices, mayBgpBeSampled
     const isLocal = localServices.has(service)
     return { service, pool, addresses, isLocal, nodes: nodes.filter((node) => !settling.has(node)) }
   })
+
   const findings = findAggregatedLocalServices(services, lintContext.draft.model)
   return summarizeFindings(findings, {
     passed: 'none leads to a node without a local endpoint',
@@ -53,21 +55,24 @@ function checkAggregates({ overview, lintContext, localServices, mayBgpBeSampled
   })
 }
 
-/** Returns a warning for each aggregate that some node announces although it does not announce a Local Service in it. */
+/** Returns a warning for each aggregate that covers a Local Service and comes from a node without that Service. */
 export function findAggregatedLocalServices(
   services: readonly RoutedService[],
   model: ConfigModel,
 ): readonly Finding[] {
   const aggregates = services.filter(({ nodes }) => nodes.length > 0).flatMap((one) => listAggregates(one, model))
   const groups = Map.groupBy(aggregates, ({ ad, prefix }) => `${ad.name} ${prefix}`)
+
   return [...groups.values()].flatMap((group): Finding | readonly Finding[] => {
     const [first] = group
     if (!first) return []
+
     const { ad, prefix } = first
     const senders = new Set(group.flatMap(({ routed }) => routed.nodes)).intersection(ad.nodes)
     const listOthers = ({ nodes }: RoutedService) => [...senders.difference(new Set(nodes))]
     const affected = group.map(({ routed }) => routed).filter((one) => one.isLocal && listOthers(one).length > 0)
     if (affected.length === 0) return []
+
     const nodes = [...new Set(affected.flatMap(listOthers))].toSorted()
     const message =
       `The aggregate route ${prefix} sends traffic to nodes that drop it. ` +
@@ -86,6 +91,7 @@ function listAggregates(routed: RoutedService, { bgpByPool, peers }: ConfigModel
     const longer = ads.filter((other) => getLength(other, ip) > getLength(ad, ip))
     return peers.every(({ name }) => !selectsPeer(ad, name) || longer.some((other) => selectsPeer(other, name)))
   }
+
   return routed.addresses
     .flatMap((address) => parseIp(address) ?? [])
     .flatMap((ip) =>

@@ -55,16 +55,20 @@ function createAccessCheck(
       return matching.length > 0 ? matching : readConditions(snapshot, code)
     })
     if (findings.length > 0) return { findings, summary: summaries.failed }
+
     if (!snapshot.states) return reportUnreadable(snapshot.overview, 'ConfigurationState')
     if ('error' in speakerAccess && codes.includes('permissionMissing')) return { unknown: speakerAccess.error }
+
     const withoutSpeakers = listLiveSpeakerStates(snapshot).length === 0 && reportNoSpeakerStates(snapshot)
     if (withoutSpeakers && ('unknown' in withoutSpeakers || withoutSpeakers.notChecked)) return withoutSpeakers
-    // An informer that fails for a missing CRD or permission is reported by those checks, but it is not in sync.
+
+    // The other two checks report a missing CRD or permission. This check cannot pass then, as an informer is not in sync.
     if (all.length > 0 && codes.includes('informerNotSynced')) {
       return { unknown: 'a CRD or a permission is missing, so the daemons cannot watch all resources' }
     }
     return { findings, summary: summaries.passed }
   }
+
   return { group: 'cluster', subject, inputs: DAEMON_REPORTS, run }
 }
 
@@ -85,6 +89,7 @@ function collectReports(snapshot: ClusterSnapshot): readonly AccessReport[] {
       ? { component: 'controller', node: '', problems }
       : { component: 'speaker', node: state.node, problems }
   })
+
   const { accessReports = [], speakerAccess } = snapshot
   const problems = 'value' in speakerAccess ? speakerAccess.value : []
   return [...fromStates, ...accessReports, { component: 'speaker', node: '', problems }]
@@ -95,6 +100,7 @@ function readConditions(snapshot: ClusterSnapshot, code: AccessProblemCode): rea
   return listCurrentStates(snapshot).flatMap((state) => {
     const { status, message } = getCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)
     if (status !== 'True' || v.parse(RawList, state.status.accessProblems).length > 0) return []
+
     return createFinding(code, sanitizeStatusMessage(message))
   })
 }

@@ -39,11 +39,13 @@ function checkSessions(snapshot: ClusterSnapshot): CheckOutcome {
       unknown: hasSpeakers ? 'no speaker has reported a BGP session' : 'no running speaker has reported its state',
     }
   }
+
   const nodesByName = new Map(nodes.map((node) => [node.name, node]))
   const established = sessions.filter(({ state }) => state === 'Established')
   const workingPeers = new Set(established.map(({ peer }) => peer))
   const localPeers = [...new Set(established.flatMap(({ peer, isLocal }) => (isLocal ? peer : [])))]
   const uplink = `BGPPeer ${formatList(localPeers)} points to a BGP daemon on the node itself. The sessions between that daemon and the routers are not checked.`
+
   return {
     findings: sessions.flatMap((row) => checkSession(row, nodesByName.get(row.node), workingPeers) ?? []),
     summary: `${established.length} of ${sessions.length} established`,
@@ -61,6 +63,7 @@ function checkSession(
   const nodeFinding = node ? checkNodeStatus(node) : null
   const finding = checkBgpSession(row, nodeFinding)
   if (!finding || !node || (row.state === UNKNOWN_SESSION_STATE && nodeFinding)) return finding
+
   const concerns = [`Node ${row.node}`, `BGPPeer ${row.peer}`] as const
   if (listNodeOptOutReasons(node).length > 0) return null
   if (node.maintenance === undefined && row.state === 'Active' && !row.isLocal && workingPeers.has(row.peer)) {
@@ -73,6 +76,7 @@ function checkSession(
 function checkBfdSessions({ overview: { sessions, nodes }, nowMs }: ClusterSnapshot): CheckOutcome {
   const withBfd = (sessions ?? []).filter(({ state, bfd }) => state === 'Established' && ['up', 'down'].includes(bfd))
   if (withBfd.length === 0) return { notApplicable: 'no established BGP session has a BFD profile' }
+
   const settling = new Set(nodes.flatMap(({ name, maintenance }) => (maintenance ? name : [])))
   const down = withBfd.filter(({ bfd }) => bfd === 'down')
   const findings = down.map(({ node, peer, router, bfdDownSince = '' }): Finding => {
@@ -81,5 +85,6 @@ function checkBfdSessions({ overview: { sessions, nodes }, nowMs }: ClusterSnaps
       ? buildTransitionNote('A BFD session is not up yet.', concerns)
       : createFinding('bfdDown', describeBfdDown(router), { concerns })
   })
+
   return { findings, summary: `${withBfd.length - down.length} of ${withBfd.length} up` }
 }

@@ -9,14 +9,14 @@ import type { LintContext } from '../lint/lint-context.ts'
 import type { NotAnnouncedEntry } from '../not-announced-report.ts'
 import type { ClusterOverview, DiagnosticInput } from '../status-response.ts'
 
-/** The fields that look healthy while an input is unreadable, by that input. */
+/** For each input, the fields of the snapshot that look healthy while that input is unreadable. */
 type FieldsByInput = Readonly<{
   ControllerReport: 'backends' | 'certificate' | 'controllerFindings' | 'controlPlane' | 'isGuardEnforced'
   ConfigurationState: 'dataPath'
   Deployment: 'fleet'
 }>
 
-/** Point-in-time view of the cluster, as a check sees it that declares the inputs `Declared`. */
+/** Point-in-time view of the cluster for a check that declares the inputs `Declared`. */
 export type ClusterSnapshot<Declared extends DiagnosticInput = never> = Omit<
   FullSnapshot,
   FieldsByInput[Exclude<keyof FieldsByInput, Declared>]
@@ -94,7 +94,7 @@ export type DoctorCheck<Declared extends DiagnosticInput = never> = Readonly<{
   run: (snapshot: ClusterSnapshot<Declared>) => CheckOutcome
 }>
 
-/** Defines a check that reads fields of `FieldsByInput`. Reading one without declaring its input is a type error. */
+/** Defines a check that reads fields of `FieldsByInput`. Reading a field without declaring its input is a type error. */
 export function defineCheck<const Declared extends DiagnosticInput>(
   check: NoInfer<DoctorCheck<Declared>> & Readonly<{ inputs: readonly Declared[] }>,
 ): DoctorCheck {

@@ -62,16 +62,19 @@ function checkConfiguration(snapshot: ClusterSnapshot): CheckOutcome {
   const { staleConfig, warnings } = snapshot.overview
   const problems = [...staleConfig.flatMap(({ errors }) => errors), ...warnings]
   const findings = configProblemsToFindings(problems, snapshot.lintContext)
-  // The speakers repeat an error that is found here.
+
+  // The speakers would only repeat an error that has been found here.
   if (findings.some(({ severity }) => severity === 'error')) return summarizeObjects(findings)
+
   const rejections = listLiveSpeakerStates(snapshot).flatMap((state) => findRejection(state, snapshot.nowMs) ?? [])
   return summarizeObjects([...findings, ...rejections])
 }
 
-/** Returns the error that only a speaker sees, because it has another version or cannot use one of its files. */
+/** Returns an error that only one speaker sees, because that speaker has another version or cannot use a file. */
 function findRejection(state: ConfigurationState, nowMs: number): Finding | null {
   const hasAccessProblem = ACCESS_PROBLEM_CODES.some((code) => hasFinding(state, code))
   if (!state.isInvalid || hasAccessProblem) return null
+
   const concerns = [`Node ${state.node}`] as const
   const sinceMs = Date.parse(getCondition(state, 'configReconcilerValid').lastTransitionTime)
   const summary = sanitizeStatusMessage(v.parse(RawText, state.status.errorSummary))
@@ -111,6 +114,7 @@ function summarizeObjects(findings: readonly Finding[]): CheckOutcome {
 
 function checkReservations({ overview: { reservations = [] } }: ClusterSnapshot): CheckOutcome {
   if (reservations.length === 0) return { notApplicable: 'none exists' }
+
   const findings = reservations.flatMap(({ name, error }) => {
     const describe = (subject: string) => `${subject} cannot be used. ${endSentence(`The reason is: ${error}`)}`
     const message = describe(`AddressReservation ${name}`)
@@ -118,5 +122,6 @@ function checkReservations({ overview: { reservations = [] } }: ClusterSnapshot)
     const base = { code: 'invalidReservation', severity: 'error', concerns: [`AddressReservation ${name}`] } as const
     return error === '' ? [] : { ...base, message, sharedMessage, fix: '' }
   })
+
   return { findings, summary: `${reservations.length - findings.length} of ${reservations.length} usable` }
 }

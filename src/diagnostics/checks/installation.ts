@@ -50,6 +50,7 @@ export const INSTALLATION_CHECKS: readonly DoctorCheck[] = [
 function checkKubeProxy({ kubeProxy }: ClusterSnapshot): CheckOutcome {
   if ('error' in kubeProxy) return { unknown: kubeProxy.error }
   if (kubeProxy.value === '') return { notApplicable: 'the cluster has no kube-proxy ConfigMap' }
+
   const problem = checkStrictArp(kubeProxy.value)
   return summarizeFindings(
     problem ? [{ ...problem, code: 'strictArpOff', severity: getSeverity('strictArpOff') }] : [],
@@ -71,6 +72,7 @@ function checkObsoleteKinds({ obsoleteKinds }: ClusterSnapshot): CheckOutcome {
 function checkWebhooks(snapshot: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
   const { webhookError, certificate, nowMs, webhookCalledAtMs = nowMs } = snapshot
   if ('error' in webhookError) return { unknown: webhookError.error }
+
   const reason = webhookError.value
   if (reason === null) {
     return certificate ? { findings: [], summary: 'no failed call from the API server' } : NO_WEBHOOKS
@@ -81,6 +83,7 @@ function checkWebhooks(snapshot: ClusterSnapshot<'ControllerReport'>): CheckOutc
     const note = buildTransitionNote(`A webhook call failed while a controller was starting or stopping. ${error}`)
     return { findings: [note], summary: 'a call failed while a controller was starting or stopping' }
   }
+
   const message =
     `The API server cannot call the webhooks that validate the configuration. ${error} ` +
     'Let the API server reach port 9443 of the controllers. ' +
@@ -95,6 +98,7 @@ function checkGuardPolicy({ isGuardEnforced = { value: null } }: ClusterSnapshot
   if ('error' in isGuardEnforced) return { unknown: isGuardEnforced.error }
   const isEnforced = isGuardEnforced.value
   if (isEnforced === null) return { notApplicable: 'Kubernetes before 1.30 has no admission policies' }
+
   const message =
     'The ValidatingAdmissionPolicy that restricts the controller is not in effect. ' +
     'The API server accepted a dry run that the policy should deny. ' +
@@ -108,9 +112,11 @@ function checkGuardPolicy({ isGuardEnforced = { value: null } }: ClusterSnapshot
 
 function checkCertificate({ certificate, namespace, nowMs }: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
   if (!certificate) return NO_WEBHOOKS
+
   const { endMs, secret } = certificate
   const expiry = `${endMs < nowMs ? 'expired' : 'expires'} at ${formatTime(endMs)}`
   if (endMs - nowMs > CERT_EXPIRY_THRESHOLD_MS) return { findings: [], summary: expiry }
+
   const hint =
     secret === ''
       ? 'Renew the files in --cert-dir.'
@@ -124,6 +130,7 @@ function checkCrdVersion(snapshot: ClusterSnapshot): CheckOutcome {
   const states = listLiveSpeakerStates(snapshot)
   if (states.length === 0) return reportNoSpeakerStates(snapshot)
   if (!states.some(hasOutdatedCrd)) return { findings: [], summary: 'no speaker reports missing status fields' }
+
   const message =
     'The ConfigurationState CRD is older than the speakers. ' +
     'The speakers therefore cannot report probe results, drain results, or why a Service is not announced. ' +

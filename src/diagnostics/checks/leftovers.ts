@@ -28,12 +28,14 @@ export function findLeftovers(snapshot: ClusterSnapshot): readonly Finding[] {
   const rows = overview.services.filter(({ pool, code }) => (code ?? pool) && code !== OTHER_LOAD_BALANCER_REASON)
   const keys = new Set(rows.map(({ service }) => service))
   const ours = serviceObjects.filter((object) => keys.has(formatKey(object)))
+
   // A Service keeps its finalizer when its type changes, but no longer says which load balancer it belonged to.
   const stuck = serviceObjects.filter(
     ({ spec, metadata }) =>
       nowMs - Date.parse(metadata.deletionTimestamp ?? '') > CLEANUP_TIMEOUT_MS &&
       v.parse(ServiceSpecFields, spec).type !== 'LoadBalancer',
   )
+
   return [...findFinalizers([...ours, ...stuck]), ...findCiliumConditions(ours), ...findInterfaceAddresses(snapshot)]
 }
 
@@ -44,6 +46,7 @@ function findFinalizers(services: readonly KubeObject[]): readonly Finding[] {
     const message =
       `The Service still has the finalizer ${finalizer} of another load balancer. The finalizer ${effect}. ` +
       'Turn that load balancer off, and then remove the finalizer.'
+
     // Unlike a JSON patch or a new list, this directive keeps the other finalizers even if they change meanwhile.
     const fix = buildPatchFix(affected, [], { metadata: { '$deleteFromPrimitiveList/finalizers': [finalizer] } })
     return createFinding('leftoverFinalizer', message, fix)
@@ -55,10 +58,12 @@ function findCiliumConditions(services: readonly KubeObject[]): readonly Finding
   return CILIUM_CONDITIONS.flatMap((type): readonly Finding[] => {
     const affected = services.filter((service) => 'type' in findCondition(service, type))
     if (affected.length === 0) return []
+
     const message =
       `The Service still has the status condition ${type}, which Cilium set. ` +
       "If Cilium's LB IPAM still runs, it will remove the Service's address whenever a Cilium pool changes. " +
       'Set enableLBIPAM=false in the Helm values of Cilium, restart its operator, and then remove the condition.'
+
     const patch = { status: { conditions: [{ type, $patch: 'delete' }] } }
     const fix = buildPatchFix(affected, ['--subresource=status'], patch)
     return [createFinding('leftoverCondition', message, fix)]
@@ -73,11 +78,13 @@ function buildPatchFix(
 ): Pick<Finding, 'fix' | 'concerns'> {
   const sorted = services.toSorted((a, b) => Number(isDeleting(b)) - Number(isDeleting(a)))
   const byNamespace = Map.groupBy(sorted.slice(0, MAX_PATCHED_SERVICES), ({ metadata }) => metadata.namespace)
+
   const commands = Array.from(byNamespace, ([namespace, objects]) => {
     const names = objects.map(({ metadata }) => metadata.name)
     const words = ['kubectl', '-n', namespace, 'patch', 'service', ...names, ...flags, '-p', JSON.stringify(patch)]
     return words.map(quoteShellArgument).join(' ')
   })
+
   return { fix: commands.join(' && '), concerns: sorted.map((object) => `Service ${formatKey(object)}` as const) }
 }
 
@@ -87,6 +94,7 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
     .filter(({ state, code }) => state !== 'AddressInUse' && code !== OTHER_LOAD_BALANCER_REASON)
     .flatMap(({ service, addresses }) => addresses.map((address) => ({ service, address })))
   const usesByAddress = Map.groupBy(uses, ({ address }) => address)
+
   // A speaker may be compromised, so its report must not yield a command that removes the address of a node.
   const nodeAddresses = new Set(snapshot.overview.nodes.flatMap(({ addresses }) => addresses))
   const states = listLiveSpeakerStates(snapshot)
@@ -97,6 +105,7 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
     states.flatMap(({ status }) => parseInterfaceAddresses(status)),
     ({ address }) => address,
   )
+
   const isServiceAddress = (address: string) => {
     const ip = usesByAddress.has(address) && parseIp(address)
     if (!ip || !poolIndex.find(ip) || nodeAddresses.has(address)) return false
@@ -104,16 +113,19 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
     const isRouted = networks.length > 0 && !networks.some((network) => isIpInCidrPrefix(network, ip))
     return !isRouted || (states.length > 1 && holders.get(address)?.length === 1)
   }
+
   return states.flatMap((state): readonly Finding[] => {
     const { node } = state
     const found = parseInterfaceAddresses(state.status).filter(({ address }) => isServiceAddress(address))
     if (found.length === 0 || !nodes.has(node)) return []
+
     const places = formatList(found.map((one) => `${one.address} on ${one.interface}`))
     const message =
       `${node} has a Service's address on its own interface: ${places}. ` +
       'The node therefore answers for the address even while another node announces the Service. ' +
       "If this is the node's own address or the VIP of the API server, give the Service another address. " +
       `Otherwise, turn off the program that added the address, such as kube-vip, and remove the address on ${node}.`
+
     // `ip address del` would need the prefix length, which speakers do not report.
     const commands = found.map((one) => `ip address flush dev ${quoteShellArgument(one.interface)} to ${one.address}`)
     const services = new Set(found.flatMap(({ address }) => usesByAddress.get(address) ?? []).map((use) => use.service))
