@@ -128,8 +128,9 @@ function describeServices(status: VerdictInput): string {
   if (impaired === 0) return formatList(clauses)
 
   const subject = services.length === 1 ? 'it' : `${impaired} of them`
+  const verb = impaired === 1 ? 'has' : 'have'
   const [announced, ...others] = clauses
-  return [`${announced}, but ${subject} ${impaired === 1 ? 'has' : 'have'} a problem`, ...others].join(', and ')
+  return [`${announced}, but ${subject} ${verb} a problem`, ...others].join(', and ')
 }
 
 function describeService(row: ServiceStatusRow, deadNodes: ReadonlySet<string>): string {

@@ -60,7 +60,7 @@ export function findAggregatedLocalServices(
   services: readonly RoutedService[],
   model: ConfigModel,
 ): readonly Finding[] {
-  const aggregates = services.filter(({ nodes }) => nodes.length > 0).flatMap((one) => listAggregates(one, model))
+  const aggregates = services.filter(({ nodes }) => nodes.length > 0).flatMap((routed) => listAggregates(routed, model))
   const groups = Map.groupBy(aggregates, ({ ad, prefix }) => `${ad.name} ${prefix}`)
 
   return [...groups.values()].flatMap((group): Finding | readonly Finding[] => {
@@ -70,7 +70,9 @@ export function findAggregatedLocalServices(
     const { ad, prefix } = first
     const senders = new Set(group.flatMap(({ routed }) => routed.nodes)).intersection(ad.nodes)
     const listOthers = ({ nodes }: RoutedService) => [...senders.difference(new Set(nodes))]
-    const affected = group.map(({ routed }) => routed).filter((one) => one.isLocal && listOthers(one).length > 0)
+    const affected = group
+      .map(({ routed }) => routed)
+      .filter((routed) => routed.isLocal && listOthers(routed).length > 0)
     if (affected.length === 0) return []
 
     const nodes = [...new Set(affected.flatMap(listOthers))].toSorted()
@@ -92,13 +94,11 @@ function listAggregates(routed: RoutedService, { bgpByPool, peers }: ConfigModel
     return peers.every(({ name }) => !selectsPeer(ad, name) || longer.some((other) => selectsPeer(other, name)))
   }
 
-  return routed.addresses
-    .flatMap((address) => parseIp(address) ?? [])
-    .flatMap((ip) =>
-      ads
-        .filter((ad) => getLength(ad, ip) < ADDRESS_BITS[ip.family] && !isOverridden(ad, ip))
-        .map((ad) => ({ ad, prefix: formatCidr(getAggregatePrefix(ip, ad)), routed })),
-    )
+  const ips = routed.addresses.flatMap((address) => parseIp(address) ?? [])
+  return ips.flatMap((ip) => {
+    const aggregating = ads.filter((ad) => getLength(ad, ip) < ADDRESS_BITS[ip.family] && !isOverridden(ad, ip))
+    return aggregating.map((ad) => ({ ad, prefix: formatCidr(getAggregatePrefix(ip, ad)), routed }))
+  })
 }
 
 function getLength({ aggregationLength, aggregationLengthV6 }: BgpAdvertisement, { family }: Ip): number {

@@ -59,8 +59,10 @@ function createAccessCheck(
     if (!snapshot.states) return reportUnreadable(snapshot.overview, 'ConfigurationState')
     if ('error' in speakerAccess && codes.includes('permissionMissing')) return { unknown: speakerAccess.error }
 
-    const withoutSpeakers = listLiveSpeakerStates(snapshot).length === 0 && reportNoSpeakerStates(snapshot)
-    if (withoutSpeakers && ('unknown' in withoutSpeakers || withoutSpeakers.notChecked)) return withoutSpeakers
+    if (listLiveSpeakerStates(snapshot).length === 0) {
+      const outcome = reportNoSpeakerStates(snapshot)
+      if ('unknown' in outcome || outcome.notChecked) return outcome
+    }
 
     // The other two checks report a missing CRD or permission. This check cannot pass then, as an informer is not in sync.
     if (all.length > 0 && codes.includes('informerNotSynced')) {
@@ -75,7 +77,8 @@ function createAccessCheck(
 /** Returns the ConfigurationStates that a running daemon keeps current. */
 function listCurrentStates(snapshot: ClusterSnapshot): readonly ConfigurationState[] {
   const hasLeader = snapshot.overview.unreadable?.Leader === undefined
-  return [...(hasLeader ? (snapshot.states ?? []).filter(isControllerState) : []), ...listLiveSpeakerStates(snapshot)]
+  const controllerStates = hasLeader ? (snapshot.states ?? []).filter(isControllerState) : []
+  return [...controllerStates, ...listLiveSpeakerStates(snapshot)]
 }
 
 function isControllerState(state: ConfigurationState): boolean {

@@ -29,28 +29,38 @@ export const BGP_CHECKS: readonly DoctorCheck[] = [
 
 function checkSessions(snapshot: ClusterSnapshot): CheckOutcome {
   const { sessions, nodes } = snapshot.overview
-  if (!sessions || sessions.length === 0) {
-    const notApplicable = explainBgpUnused(snapshot)
-    if (notApplicable !== null) return { notApplicable }
-    if (!sessions) return reportUnreadable(snapshot.overview, 'BGPSessionState')
-    if (areAllSpeakersRestarting(snapshot)) return reportNoSpeakerStates(snapshot)
-    const hasSpeakers = listLiveSpeakerStates(snapshot).length > 0
-    return {
-      unknown: hasSpeakers ? 'no speaker has reported a BGP session' : 'no running speaker has reported its state',
-    }
-  }
+  if (!sessions || sessions.length === 0) return explainMissingSessions(snapshot)
 
   const nodesByName = new Map(nodes.map((node) => [node.name, node]))
   const established = sessions.filter(({ state }) => state === 'Established')
   const workingPeers = new Set(established.map(({ peer }) => peer))
+
+  const notChecked: string[] = []
   const localPeers = [...new Set(established.flatMap(({ peer, isLocal }) => (isLocal ? peer : [])))]
-  const uplink = `BGPPeer ${formatList(localPeers)} points to a BGP daemon on the node itself. The sessions between that daemon and the routers are not checked.`
+  if (localPeers.length > 0) {
+    notChecked.push(
+      `BGPPeer ${formatList(localPeers)} points to a BGP daemon on the node itself. The sessions between that daemon and the routers are not checked.`,
+    )
+  }
+  if (established.length > 0) notChecked.push(ROUTER_POLICY_LIMIT)
 
   return {
     findings: sessions.flatMap((row) => checkSession(row, nodesByName.get(row.node), workingPeers) ?? []),
     summary: `${established.length} of ${sessions.length} established`,
-    notChecked: [...(localPeers.length > 0 ? [uplink] : []), ...(established.length > 0 ? [ROUTER_POLICY_LIMIT] : [])],
+    notChecked,
     verified: `${formatPluralizedCount(established.length, 'BGP session')} established`,
+  }
+}
+
+function explainMissingSessions(snapshot: ClusterSnapshot): CheckOutcome {
+  const notApplicable = explainBgpUnused(snapshot)
+  if (notApplicable !== null) return { notApplicable }
+  if (!snapshot.overview.sessions) return reportUnreadable(snapshot.overview, 'BGPSessionState')
+  if (areAllSpeakersRestarting(snapshot)) return reportNoSpeakerStates(snapshot)
+
+  const hasSpeakers = listLiveSpeakerStates(snapshot).length > 0
+  return {
+    unknown: hasSpeakers ? 'no speaker has reported a BGP session' : 'no running speaker has reported its state',
   }
 }
 
@@ -62,14 +72,19 @@ function checkSession(
 ): Finding | null {
   const nodeFinding = node ? checkNodeStatus(node) : null
   const finding = checkBgpSession(row, nodeFinding)
-  if (!finding || !node || (row.state === UNKNOWN_SESSION_STATE && nodeFinding)) return finding
+  if (!finding || !node) return finding
+
+  const isExplainedByNode = row.state === UNKNOWN_SESSION_STATE && nodeFinding !== null
+  if (isExplainedByNode) return finding
+  if (listNodeOptOutReasons(node).length > 0) return null
+
+  if (node.maintenance === undefined) {
+    const mayLackNeighbor = row.state === 'Active' && !row.isLocal && workingPeers.has(row.peer)
+    return mayLackNeighbor ? { ...finding, message: `${endSentence(finding.message)} ${NEIGHBOR_HINT}` } : finding
+  }
+  if (workingPeers.size === 0) return finding
 
   const concerns = [`Node ${row.node}`, `BGPPeer ${row.peer}`] as const
-  if (listNodeOptOutReasons(node).length > 0) return null
-  if (node.maintenance === undefined && row.state === 'Active' && !row.isLocal && workingPeers.has(row.peer)) {
-    return { ...finding, message: `${endSentence(finding.message)} ${NEIGHBOR_HINT}` }
-  }
-  if (node.maintenance === undefined || workingPeers.size === 0) return finding
   return buildTransitionNote('A BGP session is not established yet after a restart or a drain.', concerns)
 }
 
@@ -81,7 +96,8 @@ function checkBfdSessions({ overview: { sessions, nodes }, nowMs }: ClusterSnaps
   const down = withBfd.filter(({ bfd }) => bfd === 'down')
   const findings = down.map(({ node, peer, router, bfdDownSince = '' }): Finding => {
     const concerns = [`Node ${node}`, `BGPPeer ${peer}`] as const
-    return settling.has(node) || nowMs - Date.parse(bfdDownSince) < BFD_DOWN_GRACE_MS
+    const isWithinGrace = nowMs - Date.parse(bfdDownSince) < BFD_DOWN_GRACE_MS
+    return settling.has(node) || isWithinGrace
       ? buildTransitionNote('A BFD session is not up yet.', concerns)
       : createFinding('bfdDown', describeBfdDown(router), { concerns })
   })

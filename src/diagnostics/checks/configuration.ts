@@ -89,9 +89,9 @@ function findRejection(state: ConfigurationState, nowMs: number): Finding | null
 }
 
 function checkAdvertisements({ lintContext }: ClusterSnapshot): CheckOutcome {
-  const mismatches = Array.from(
-    lintSharedAddresses(lintContext.services, lintContext.draft.model),
-    ([{ key }, message]) => createFinding('sharedIPNodeMismatch', message, { concerns: [`Service ${key}`] }),
+  const messages = lintSharedAddresses(lintContext.services, lintContext.draft.model)
+  const mismatches = Array.from(messages, ([{ key }, message]) =>
+    createFinding('sharedIPNodeMismatch', message, { concerns: [`Service ${key}`] }),
   )
   return summarizeObjects([...configProblemsToFindings(lintAdvertisements(lintContext), lintContext), ...mismatches])
 }
@@ -116,11 +116,13 @@ function checkReservations({ overview: { reservations = [] } }: ClusterSnapshot)
   if (reservations.length === 0) return { notApplicable: 'none exists' }
 
   const findings = reservations.flatMap(({ name, error }) => {
+    if (error === '') return []
+
     const describe = (subject: string) => `${subject} cannot be used. ${endSentence(`The reason is: ${error}`)}`
     const message = describe(`AddressReservation ${name}`)
     const sharedMessage = describe('Several AddressReservations')
     const base = { code: 'invalidReservation', severity: 'error', concerns: [`AddressReservation ${name}`] } as const
-    return error === '' ? [] : { ...base, message, sharedMessage, fix: '' }
+    return { ...base, message, sharedMessage, fix: '' }
   })
 
   return { findings, summary: `${reservations.length - findings.length} of ${reservations.length} usable` }

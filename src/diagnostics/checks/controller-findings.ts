@@ -9,8 +9,10 @@ export const CONTROLLER_CHECKS: readonly DoctorCheck[] = CONTROLLER_TOPICS.map(
       group,
       subject,
       inputs: ['ControllerReport'],
-      isInstalled: ({ controllerFindings = [] }) => controllerFindings.some((one) => one.topic === topic),
-      run: ({ controllerFindings = [] }) =>
-        summarizeFindings(controllerFindings.find((one) => one.topic === topic)?.findings ?? [], summaries),
+      isInstalled: ({ controllerFindings = [] }) => controllerFindings.some((published) => published.topic === topic),
+      run: ({ controllerFindings = [] }) => {
+        const findings = controllerFindings.find((published) => published.topic === topic)?.findings ?? []
+        return summarizeFindings(findings, summaries)
+      },
     }),
 )

@@ -3,7 +3,7 @@
 
 import { formatTime } from '../../lib/time-format.ts'
 import { getSeverity } from '../catalogue.ts'
-import { createFinding } from '../finding.ts'
+import { createFinding, type Finding } from '../finding.ts'
 import { checkStrictArp } from '../kube-proxy-strict-arp.ts'
 import { buildTransitionNote } from '../rollout.ts'
 import { hasOutdatedCrd } from '../speaker-findings.ts'
@@ -52,13 +52,13 @@ function checkKubeProxy({ kubeProxy }: ClusterSnapshot): CheckOutcome {
   if (kubeProxy.value === '') return { notApplicable: 'the cluster has no kube-proxy ConfigMap' }
 
   const problem = checkStrictArp(kubeProxy.value)
-  return summarizeFindings(
-    problem ? [{ ...problem, code: 'strictArpOff', severity: getSeverity('strictArpOff') }] : [],
-    {
-      passed: 'not configured to answer ARP requests for Services',
-      failed: 'IPVS mode without strictARP',
-    },
-  )
+  const findings: Finding[] = problem
+    ? [{ ...problem, code: 'strictArpOff', severity: getSeverity('strictArpOff') }]
+    : []
+  return summarizeFindings(findings, {
+    passed: 'not configured to answer ARP requests for Services',
+    failed: 'IPVS mode without strictARP',
+  })
 }
 
 function checkObsoleteKinds({ obsoleteKinds }: ClusterSnapshot): CheckOutcome {

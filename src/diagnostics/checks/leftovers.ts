@@ -30,17 +30,18 @@ export function findLeftovers(snapshot: ClusterSnapshot): readonly Finding[] {
   const ours = serviceObjects.filter((object) => keys.has(formatKey(object)))
 
   // A Service keeps its finalizer when its type changes, but no longer says which load balancer it belonged to.
-  const stuck = serviceObjects.filter(
-    ({ spec, metadata }) =>
-      nowMs - Date.parse(metadata.deletionTimestamp ?? '') > CLEANUP_TIMEOUT_MS &&
-      v.parse(ServiceSpecFields, spec).type !== 'LoadBalancer',
-  )
+  const stuck = serviceObjects.filter(({ spec, metadata }) => {
+    const deletingForMs = nowMs - Date.parse(metadata.deletionTimestamp ?? '')
+    return deletingForMs > CLEANUP_TIMEOUT_MS && v.parse(ServiceSpecFields, spec).type !== 'LoadBalancer'
+  })
 
   return [...findFinalizers([...ours, ...stuck]), ...findCiliumConditions(ours), ...findInterfaceAddresses(snapshot)]
 }
 
 function findFinalizers(services: readonly KubeObject[]): readonly Finding[] {
-  return [...new Set(services.flatMap(({ metadata }) => metadata.finalizers ?? []))].map((finalizer) => {
+  const finalizers = new Set(services.flatMap(({ metadata }) => metadata.finalizers ?? []))
+
+  return [...finalizers].map((finalizer) => {
     const affected = services.filter(({ metadata }) => metadata.finalizers?.includes(finalizer))
     const effect = affected.some(isDeleting) ? 'is blocking a deletion' : 'will block the deletion of the Service'
     const message =
@@ -76,7 +77,7 @@ function buildPatchFix(
   flags: readonly string[],
   patch: object,
 ): Pick<Finding, 'fix' | 'concerns'> {
-  const sorted = services.toSorted((a, b) => Number(isDeleting(b)) - Number(isDeleting(a)))
+  const sorted = [...services.filter(isDeleting), ...services.filter((service) => !isDeleting(service))]
   const byNamespace = Map.groupBy(sorted.slice(0, MAX_PATCHED_SERVICES), ({ metadata }) => metadata.namespace)
 
   const commands = Array.from(byNamespace, ([namespace, objects]) => {
@@ -101,17 +102,18 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
   const networks = states
     .flatMap(({ status }) => parseReportedNetworks(status))
     .flatMap(({ prefix }) => parseCidr(prefix) ?? [])
-  const holders = Map.groupBy(
-    states.flatMap(({ status }) => parseInterfaceAddresses(status)),
-    ({ address }) => address,
-  )
+  const interfaceAddresses = states.flatMap(({ status }) => parseInterfaceAddresses(status))
+  const holders = Map.groupBy(interfaceAddresses, ({ address }) => address)
 
   const isServiceAddress = (address: string) => {
-    const ip = usesByAddress.has(address) && parseIp(address)
+    if (!usesByAddress.has(address)) return false
+    const ip = parseIp(address)
     if (!ip || !poolIndex.find(ip) || nodeAddresses.has(address)) return false
+
     // A provider routes a floating address to one of the nodes, which all have it on purpose.
     const isRouted = networks.length > 0 && !networks.some((network) => isIpInCidrPrefix(network, ip))
-    return !isRouted || (states.length > 1 && holders.get(address)?.length === 1)
+    const isOnOnlyOneNode = states.length > 1 && holders.get(address)?.length === 1
+    return !isRouted || isOnOnlyOneNode
   }
 
   return states.flatMap((state): readonly Finding[] => {
@@ -119,7 +121,7 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
     const found = parseInterfaceAddresses(state.status).filter(({ address }) => isServiceAddress(address))
     if (found.length === 0 || !nodes.has(node)) return []
 
-    const places = formatList(found.map((one) => `${one.address} on ${one.interface}`))
+    const places = formatList(found.map(({ address, interface: link }) => `${address} on ${link}`))
     const message =
       `${node} has a Service's address on its own interface: ${places}. ` +
       'The node therefore answers for the address even while another node announces the Service. ' +
@@ -127,7 +129,9 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
       `Otherwise, turn off the program that added the address, such as kube-vip, and remove the address on ${node}.`
 
     // `ip address del` would need the prefix length, which speakers do not report.
-    const commands = found.map((one) => `ip address flush dev ${quoteShellArgument(one.interface)} to ${one.address}`)
+    const commands = found.map(
+      ({ address, interface: link }) => `ip address flush dev ${quoteShellArgument(link)} to ${address}`,
+    )
     const services = new Set(found.flatMap(({ address }) => usesByAddress.get(address) ?? []).map((use) => use.service))
     const concerns = [`Node ${node}` as const, ...services.values().map((service) => `Service ${service}` as const)]
     return [createFinding('leftoverAddress', message, { fix: commands.join(' && '), concerns })]
