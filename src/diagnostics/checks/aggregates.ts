@@ -55,7 +55,10 @@ function checkAggregates({ overview, lintContext, localServices, mayBgpBeSampled
   })
 }
 
-/** Returns a warning for each aggregate that covers a Local Service and comes from a node without that Service. */
+/**
+ * Returns a warning for each aggregate route that covers a Local Service, if a node announces the route but not that
+ * Service.
+ */
 export function findAggregatedLocalServices(
   services: readonly RoutedService[],
   model: ConfigModel,
