@@ -58,7 +58,7 @@ export const NODE_CHECKS: readonly DoctorCheck[] = [
   }),
 ]
 
-/** Returns the check of the nftables agents. `codes` are those with which features report that they lack their rules. */
+/** Returns the check of the nftables agents. Features use `codes` to report that their nftables rules are missing. */
 export function createNftablesAgentCheck(codes: readonly FixedSeverityCode[]): DoctorCheck {
   return createSpeakerCheck({
     group: 'nodes',
@@ -72,11 +72,13 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
   const { overview } = snapshot
   const { draft, objects } = snapshot.lintContext
   const { nodes } = overview
+
   const ads = [...draft.l2, ...draft.bgp].map(({ advertisement }) => advertisement)
   // A node that no advertisement selects does not need a speaker Pod.
   const expectedNodes = nodes.filter(
     ({ name, speaker, pod }) => speaker !== false || pod !== undefined || ads.some((ad) => ad.nodes.has(name)),
   )
+
   const nodeObjects = new Map(objects.flatMap((one) => (one.kind === 'Node' ? [[one.metadata.name, one]] : [])))
   const forgotten = findForgottenDrains(snapshot)
   const findings = expectedNodes.flatMap((node) => {
@@ -84,8 +86,10 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
     const reminder = finding?.code === 'nodeDrained' ? forgotten.get(node.name) : undefined
     return reminder ?? finding ?? []
   })
+
   if (findings.length === 0 && nodes.some(({ speaker }) => speaker === null)) return reportUnreadable(overview, 'Pod')
   if (expectedNodes.length === 0) return { notApplicable: 'no node is known to need a speaker' }
+
   const running = expectedNodes.filter(
     ({ ready, unresponsive, lastResort, speaker, pod, maintenance }) =>
       ready &&
@@ -103,10 +107,11 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
   }
 }
 
-/** Speakers find each other by the first InternalIP, and take a peer with their own address for themselves. */
+/** Speakers find each other by the first InternalIP. A speaker mistakes a peer with the same address for itself. */
 function findDuplicateAddresses(nodes: readonly NodeStatusRow[]): readonly Finding[] {
   return [...Map.groupBy(nodes, ({ addresses }) => addresses[0])].flatMap(([address, group]) => {
     if (!address || group.length === 1) return []
+
     const message =
       `${group.length} Nodes have the same InternalIP ${address}. ` +
       'Their speakers cannot find each other, so all of these nodes answer for the same Services. ' +
@@ -130,6 +135,7 @@ function findForgottenDrains({ states, lintContext, nowMs }: ClusterSnapshot): R
     const node = lintContext.draft.model.nodes.get(state.node)
     const isOverdue = nowMs - Date.parse(readUncordonTime(state) ?? '') >= UNDRAIN_GRACE_MS
     if (!node || node.drain === null || node.cordoned || !isOverdue) continue
+
     const { name, drain } = node
     const message = `Node ${name} is still drained of load balancer traffic (${drain}). "kubectl uncordon" let Pods run on the node again, but does not bring this traffic back. The node announces an address only if no other node can.`
     const fix = `kubectl metallb undrain ${name}`

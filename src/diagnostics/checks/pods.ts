@@ -54,20 +54,24 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
   const { overview, states, nowMs } = snapshot
   const pods = listPods(snapshot, 'speaker').filter(({ isReady }) => isReady !== null)
   if (pods.length === 0) return { notApplicable: 'no kubelet has reported on a speaker Pod' }
+
   // The checks of the nodes and of the configuration explain these Pods.
   const unresponsive = findUnresponsiveSpeakers(overview.nodes, states ?? [])
   const invalid = (states ?? []).filter((state) => state.isInvalid)
   const drained = overview.nodes.filter((node) => node.drained !== null).map(({ name }) => name)
   const excused = new Set([...invalid.map(({ node }) => node), ...drained])
+
   const findings = pods.flatMap((pod): readonly Finding[] => {
     const { node, failures, isReady, isTerminating } = pod
     if (node === '' || unresponsive.has(node)) return []
+
     const concerns = [`Node ${node}`] as const
     if (failures.length > 0) {
       return failures.map((failure) =>
         createFinding('containerFailing', describeContainerFailure(failure), { concerns }),
       )
     }
+
     if ((isReady && !isTerminating) || isPodInTransition(pod, nowMs) || excused.has(node)) return []
 
     const state = isTerminating ? 'stuck terminating' : 'not ready'
@@ -75,6 +79,7 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
     const sharedMessage = `Several speaker Pods are ${state}. This blocks a rolling update. Read their events and their logs.`
     return [createFinding('speakerNotReady', message, { concerns, sharedMessage })]
   })
+
   return { findings, summary: `${pods.filter(({ isReady }) => isReady).length} of ${pods.length} ready` }
 }
 
@@ -89,12 +94,15 @@ export function checkControllerPods(
   if (!workload && pods.every(({ isReady }) => isReady === null)) {
     return { notApplicable: `Kubernetes has not reported on a ${title} Pod` }
   }
+
   const desired = workload?.desired ?? pods.length
   const ready = pods.filter(({ isReady }) => isReady).length
   const summary = `${ready} of ${desired} ready`
   const count = `${ready} of ${formatPluralizedCount(desired, title)} ${ready === 1 ? 'is' : 'are'} ready`
+
   const unready = pods.filter(({ isReady, failures }) => !isReady || failures.length > 0)
   const findings = unready.flatMap((pod) => checkControllerPod(pod, snapshot, { count, isAnyReady: ready > 0 }))
+
   if (!workload || pods.length >= desired) return { findings, summary }
   return { findings: [...findings, describeMissingPods(workload, { count, title }, snapshot.nowMs)], summary }
 }
@@ -107,10 +115,12 @@ function checkControllerPod(
   const { name, node, failures, schedulingError } = pod
   const title = DAEMON_TITLES[pod.component]
   const concerns = [`Pod ${name}`] as const
+
   if (failures.length > 0) {
     return failures.map((failure) => createFinding('containerFailing', describeContainerFailure(failure), { concerns }))
   }
   if (isPodInTransition(pod, nowMs)) return [buildTransitionNote(`A ${title} is starting.`, concerns)]
+
   // With a required anti-affinity, the replacement of an evicted Pod has to wait for the drained node.
   const awaited = overview.nodes.find(
     (row) =>
@@ -120,6 +130,7 @@ function checkControllerPod(
   if (awaited && isAnyReady) {
     return [buildTransitionNote(`A ${title} is waiting for the maintenance of ${awaited.name} to end.`, concerns)]
   }
+
   const cause =
     schedulingError === ''
       ? 'Read the events and the log of each affected Pod.'
@@ -136,6 +147,7 @@ function describeMissingPods(
   if (creationError === '' && isWithinRolloutGrace(changedMs, nowMs)) {
     return buildTransitionNote(`A ${title} Pod is being created.`)
   }
+
   const cause =
     creationError === '' ? 'Read the events of the Deployment.' : endSentence(`The error is: ${creationError}`)
   return createFinding('controllerNotReady', `${count}. Kubernetes does not create the missing Pods. ${cause}`, {

@@ -104,10 +104,12 @@ function isUnsatisfied({ state }: ServiceStatusRow): boolean {
 function checkAllocation(snapshot: ClusterSnapshot): CheckOutcome {
   const { services } = snapshot.overview
   if (services.length === 0) return NO_SERVICES
+
   const satisfied = services.length - services.filter(isUnsatisfied).length
   const isNew = ({ code, since }: ServiceStatusRow) =>
     code === null && snapshot.nowMs - Date.parse(since ?? '') < ALLOCATION_GRACE_MS
   const waiting = services.filter((row) => isUnsatisfied(row) && row.code !== OTHER_LOAD_BALANCER_REASON)
+
   return {
     findings: waiting.map((row) =>
       isNew(row)
@@ -122,10 +124,12 @@ function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
   const { services: all } = snapshot.overview
   const rows = all.filter(({ addresses, state }) => addresses.length > 0 && state !== 'AdvertisedExternally')
   if (rows.length === 0) return { notApplicable: 'no Service has an address that a speaker should announce' }
+
   const findings = [...findServices(snapshot, ({ state }) => state === 'NotAnnounced'), ...findUnconfirmed(snapshot)]
   const announced = rows.filter(({ state, announcers }) => state !== 'NotAnnounced' && (announcers?.length ?? 0) > 0)
   const unconfirmed = rows.filter(({ state }) => state === 'Assigned').length
   const services = formatPluralizedCount(rows.length, 'Service')
+
   if (findings.length === 0 && unconfirmed === rows.length) {
     const reason = 'no running speaker reports an announcement'
     if (rows.some(({ announcers }) => announcers === null)) {
@@ -135,12 +139,14 @@ function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
           'the announcing nodes could not be read',
       }
     }
+
     // The status objects are missing for a moment in each failover. If that lasts, a speaker reports the reason.
     const hasSpeakers = listLiveSpeakerStates(snapshot).length > 0 || areAllSpeakersRestarting(snapshot)
     return hasSpeakers
       ? { notApplicable: reason, notChecked: ['No running speaker reports an announcement.'] }
       : { unknown: reason }
   }
+
   const suffix = unconfirmed === 0 ? '' : `, ${unconfirmed} not confirmed yet`
   const idle = rows.filter(({ state }) => state === 'ScaledToZero')
   const notes = idle.map((row): Finding => ({ ...buildServiceFinding(row), severity: 'note' }))
@@ -158,6 +164,7 @@ function addExternalPools(outcome: CheckOutcome, { overview: { services } }: Clu
 function findUnconfirmed({ overview: { services, nodes }, unconfirmedServices }: ClusterSnapshot): readonly Finding[] {
   // Each new speaker Pod writes its status objects again, and MetalLB's speakers may write none until they are replaced.
   if (nodes.some(({ maintenance }) => maintenance === 'restarting')) return []
+
   const overdue = new Set(unconfirmedServices)
   return services
     .filter(
@@ -181,9 +188,11 @@ function checkTargetPorts({ backends }: ClusterSnapshot<'ControllerReport'>): Ch
   const findings = [...backends].flatMap(([service, pods]) => findClosedTargetPorts(service, pods))
   if (findings.length > 0) return summarizeServices(findings)
   if (probes.length === 0) return { notApplicable: 'no Pod was probed' }
+
   // A NetworkPolicy may drop or reject the controller's probe, so the other results prove nothing.
   const open = probes.filter(({ result }) => result === 'open').length
   if (open > 0) return { findings, summary: `${open} of ${probes.length} probed accept connections` }
+
   const reason = "no Pod accepted the controller's test connection (a NetworkPolicy may block the controller)"
   return { notApplicable: reason, notChecked: ['Target ports are not verified: the controller cannot reach the Pods.'] }
 }
@@ -192,28 +201,33 @@ function checkProbeReplies(snapshot: ClusterSnapshot): CheckOutcome {
   const findings = findServices(snapshot, ({ state }) => state === 'Conflict')
   const notChecked = [...listSkippedProbes(snapshot)]
   if (findings.length > 0) return { ...summarizeServices(findings), notChecked }
+
   // An outdated CRD prunes the status fields that hold the probe results.
   if (listLiveSpeakerStates(snapshot).some(hasOutdatedCrd)) return { unknown: 'the ConfigurationState CRD is outdated' }
+
   const { l2Probe } = snapshot.overview
   if (!l2Probe) return { notApplicable: 'no address is announced on Layer 2', notChecked }
+
   const summary = formatL2ProbeSummary(l2Probe)
   for (const [check, rows] of Map.groupBy(snapshot.overview.services, (row) => row.check)) {
     const names = formatList(rows.map(({ service }) => service))
     if (check === 'pending') notChecked.push(`The ARP/NDP check of ${names} is still pending.`)
     if (check === 'unverified') notChecked.push(`No other speaker can check the ARP/NDP replies for ${names}.`)
   }
+
   return l2Probe.ok === 0
     ? { notApplicable: 'no other node has reported a reply', notChecked }
     : { findings, summary, notChecked, verified: `ARP/NDP replies for ${formatPluralizedCount(l2Probe.ok, 'address')}` }
 }
 
 /**
- * Reports address conflicts, from the speakers' ARP/NDP probes and from Events. Events are skipped for
- * Services that already have a finding from a probe, because they repeat it.
+ * Reports address conflicts, from the speakers' ARP/NDP probes and from Events. If a Service already has a finding from
+ * a probe, its Events are skipped, because they would repeat the finding.
  */
 function checkConflicts({ overview }: ClusterSnapshot): CheckOutcome {
   const { conflicts, services } = overview
   if (!conflicts) return reportUnreadable(overview, 'Event')
+
   const code = 'addressConflict'
   const fromProbes = new Map(
     services.flatMap((row) => (row.code === code ? [[row.service, buildServiceFinding(row)]] : [])),

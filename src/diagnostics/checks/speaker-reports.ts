@@ -25,9 +25,11 @@ export function createSpeakerCheck(options: SpeakerCheckOptions): DoctorCheck {
     const states = listLiveSpeakerStates(snapshot)
     const nodes = classifyNodes(snapshot)
     const reports = states.map((state) => readFindings(state, codes, nodes)).filter(({ length }) => length > 0)
+
     const notApplicable = reports.length === 0 && explainUnused?.(snapshot)
     if (notApplicable) return { notApplicable }
     if (states.length === 0) return reportNoSpeakerStates(snapshot)
+
     const speakers = formatPluralizedCount(states.length, 'speaker')
     return {
       findings: reports.flat(),
@@ -38,6 +40,7 @@ export function createSpeakerCheck(options: SpeakerCheckOptions): DoctorCheck {
       notChecked: listNotChecked?.(snapshot) ?? [],
     }
   }
+
   return { group, subject, run }
 }
 
@@ -51,9 +54,11 @@ export function listLiveSpeakerStates({ states, overview }: ClusterSnapshot): re
 export function reportNoSpeakerStates(snapshot: ClusterSnapshot): CheckOutcome {
   const { states, overview, lintContext } = snapshot
   if (!states) return reportUnreadable(overview, 'ConfigurationState')
+
   const { l2, bgp } = lintContext.draft
   if (l2.length + bgp.length === 0) return { notApplicable: 'no advertisement is in use' }
   if (!areAllSpeakersRestarting(snapshot)) return { unknown: 'no running speaker has reported its state' }
+
   const reason = 'all speakers have just been replaced, and none has reported its state yet'
   return {
     notApplicable: reason,
@@ -62,8 +67,8 @@ export function reportNoSpeakerStates(snapshot: ClusterSnapshot): CheckOutcome {
 }
 
 /**
- * Returns whether each running speaker has just been replaced. Kubernetes deletes the status objects of the old Pods, and
- * may delete those of all nodes at once, so they can be missing for a moment.
+ * Returns whether each running speaker has just been replaced. Kubernetes deletes the status objects of the old Pods,
+ * possibly on all nodes at once. All status objects can therefore be missing for a moment.
  */
 export function areAllSpeakersRestarting({ overview: { nodes } }: ClusterSnapshot): boolean {
   const dead = findNodesWithDeadSpeaker(nodes)
@@ -103,6 +108,7 @@ function readFindings(
     anyDrain: nodes.drained.size > 0,
     ownRestartOrDrain: nodes.restarting.has(node) || nodes.drained.has(node),
   }
+
   return codes.flatMap((code) => {
     const finding = parseSpeakerFinding(state, code)
     if (!finding || isAboutAbsentSpeakers(finding, nodes)) return []
@@ -112,11 +118,12 @@ function readFindings(
 }
 
 /**
- * Reports whether a finding names only other speakers that are down or restarting, so that no firewall is to blame. A
- * restarting speaker that reports unreachable speakers itself is running, and its network is partitioned.
+ * Reports whether a finding names only other speakers that are down or restarting, so that no firewall is to blame.
+ * If a restarting speaker itself reports unreachable speakers, it is running and its network is partitioned.
  */
 function isAboutAbsentSpeakers({ code, cause, peerNodes = [] }: Finding, nodes: NodeClasses): boolean {
   if (cause === 'UDPBlocked' || peerNodes.length === 0 || peerNodes.length >= MAX_OBJECT_NAMES_PER_FINDING) return false
+
   const isRestarting = (peer: string) =>
     nodes.restarting.has(peer) && (code === 'speakerBfdDown' || nodes.unresponsive.has(peer))
   return peerNodes.every((peer) => nodes.dead.has(peer) || isRestarting(peer))

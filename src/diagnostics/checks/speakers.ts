@@ -24,6 +24,7 @@ function checkSpeakerCreation({ speakerCreationError }: ClusterSnapshot): CheckO
   if ('error' in speakerCreationError) return { unknown: speakerCreationError.error }
   const creationError = speakerCreationError.value
   if (!creationError) return { findings: [], summary: 'no error reported' }
+
   const { reason, message, remediation } = creationError
   return {
     findings: [{ code: reason, severity: 'error', message, fix: '', ...remediation }],

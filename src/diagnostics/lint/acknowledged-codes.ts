@@ -31,6 +31,7 @@ const MAX_WARNINGS_PER_OBJECT = 3
 export function* lintAcknowledgedCodes({ objects }: LintContext): Iterable<Problem> {
   for (const object of objects) {
     if (object.kind !== 'Node' && !object.apiVersion.startsWith('metallb.io/')) continue
+
     const unknown = listAcknowledgedCodes(object).filter((code) => !FINDING_CODES.has(code))
     for (const code of unknown.slice(0, MAX_WARNINGS_PER_OBJECT)) {
       const suggestion = findClosestMatch(code, FINDING_CODES)

@@ -24,6 +24,7 @@ export function* lintAdvertisements(context: LintContext): Generator<Problem> {
       if (idle.has(object.metadata.name)) yield* warnNoPool(object, context)
     }
   }
+
   yield* lintPeers(context)
   yield* lintIneffectiveRestrictions(context)
 }
@@ -34,6 +35,7 @@ export function* lintAdvertisements(context: LintContext): Generator<Problem> {
  */
 function* warnNoPool(object: KubeObject, { draft, invalidKinds }: LintContext): Generator<Problem> {
   if (invalidKinds.has('IPAddressPool')) return
+
   const { ipAddressPools = [], ipAddressPoolSelectors = [] } = (object.spec ?? {}) as PoolSelection
   const code = 'advertisesNoPool'
   if (ipAddressPoolSelectors.length > 0) {
@@ -52,6 +54,7 @@ function* warnNoPool(object: KubeObject, { draft, invalidKinds }: LintContext): 
 
 function* lintPeers(context: LintContext): Generator<Problem> {
   if (context.invalidKinds.has('BGPPeer')) return
+
   const { draft } = context
   const advertisements = new Map(draft.bgp.map(({ advertisement }) => [advertisement.name, advertisement]))
   const used = new Set<Peer>()
@@ -62,12 +65,14 @@ function* lintPeers(context: LintContext): Generator<Problem> {
     for (const peer of reached) used.add(peer)
     if (reached.length === 0 && !selectsNoNode(advertisement, context)) yield* warnNoPeer(object, context)
   }
+
   if (context.invalidKinds.has('BGPAdvertisement')) return
   const idle = draft.model.peers.filter((peer) => !used.has(peer) && !selectsNoNode(peer, context))
   const unused = new Set(idle.map(({ name }) => name))
   for (const object of listMetallbObjects(context, 'BGPPeer')) {
     const { name } = object.metadata
     if (!unused.has(name)) continue
+
     const message = `No BGPAdvertisement selects BGPPeer ${name}, so that peer receives no routes. Add the peer to spec.peers of a BGPAdvertisement.`
     yield buildLintWarning(object, { field: 'metadata.name', code: 'unusedPeer', message })
   }
@@ -95,6 +100,7 @@ function* warnNoPeer(object: KubeObject, context: LintContext): Generator<Proble
   const readable = context.draft.model.peers.filter(
     (peer) => targeted.includes(peer.name) && !selectsNoNode(peer, context),
   )
+
   const code = 'reachesNoPeer'
   if (peers.length === 0 && existing.length === 0) {
     const message = 'There is no BGPPeer, so no router receives these routes. Create a BGPPeer.'

@@ -68,6 +68,7 @@ export function* lintIneffectiveRestrictions(context: Pick<LintContext, 'draft' 
         ? { object, spec: v.parse(AdvertisementSpec, object.spec), nodes, pools: new Set(getNames(pools)) }
         : []
     })
+
     const widest = all.toSorted((a, b) => countRestrictions(a) - countRestrictions(b)).slice(0, MAX_COMPARED)
     for (const narrow of all) {
       yield* widest
@@ -88,6 +89,7 @@ function* warnIfCovered(narrow: Advertisement, wide: Advertisement): Generator<P
   const namesPools = spec.ipAddressPools.length > 0 || spec.ipAddressPoolSelectors.length > 0
   // A restricted default for all pools may have an exception for some of them.
   if (pools.size === 0 || (!namesPools && pools.size < narrow.pools.size) || addsAttributes(narrow, wide)) return
+
   const results = RESTRICTIONS.map(([field, noun]) => ({
     field,
     noun,
@@ -95,6 +97,7 @@ function* warnIfCovered(narrow: Advertisement, wide: Advertisement): Generator<P
   }))
   const first = results.find(({ result }) => result === 'narrower')
   if (!first || results.some(({ result }) => result === 'different')) return
+
   const other = `${object.kind} ${wide.object.metadata.name}`
   const amount = wide.spec[first.field].length === 0 ? 'all' : 'the same and additional'
   const message = `This restriction has no effect on pool ${formatList([...pools])}, because ${other} selects ${amount} ${first.noun}. An address is announced wherever any advertisement allows it. Restrict ${isManagedByController(wide.object) ? '' : 'or delete '}${other}.`
@@ -108,6 +111,7 @@ function addsAttributes({ spec }: Advertisement, { spec: other }: Advertisement)
 /** Compares what a field selects. Without Nodes, node selectors are compared as they are written. */
 function compare(field: (typeof RESTRICTIONS)[number][0], narrow: Advertisement, wide: Advertisement): Comparison {
   if (field === 'nodeSelectors' && narrow.nodes.size > 0) return compareSets(narrow.nodes, wide.nodes)
+
   const readEntries = ({ spec }: Advertisement) => new Set(spec[field].map((entry) => JSON.stringify(entry)))
   const [own, other] = [readEntries(narrow), readEntries(wide)]
   if (other.size === 0) return own.size === 0 ? 'same' : 'narrower'

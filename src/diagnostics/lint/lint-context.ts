@@ -49,7 +49,7 @@ export function listMetallbObjects({ objects }: Pick<LintContext, 'objects'>, ki
 }
 
 /**
- * Reporter that discards problems. It is used to parse fields again whose errors were reported when the configuration
- * was loaded.
+ * A reporter that discards problems. The lint rules use it when they parse a field again, because the errors of that
+ * field were reported when the configuration was loaded.
  */
 export const NOOP_PROBLEM_REPORTER: ProblemReporter = { error: () => {}, transient: () => {}, warning: () => {} }
