@@ -79,7 +79,9 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
     ({ name, speaker, pod }) => speaker !== false || pod !== undefined || ads.some((ad) => ad.nodes.has(name)),
   )
 
-  const nodeObjects = new Map(objects.flatMap((one) => (one.kind === 'Node' ? [[one.metadata.name, one]] : [])))
+  const nodeObjects = new Map(
+    objects.filter(({ kind }) => kind === 'Node').map((object) => [object.metadata.name, object]),
+  )
   const forgotten = findForgottenDrains(snapshot)
   const findings = expectedNodes.flatMap((node) => {
     const finding = checkNodeStatus(node, listTaints(nodeObjects.get(node.name)))
@@ -90,21 +92,19 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
   if (findings.length === 0 && nodes.some(({ speaker }) => speaker === null)) return reportUnreadable(overview, 'Pod')
   if (expectedNodes.length === 0) return { notApplicable: 'no node is known to need a speaker' }
 
-  const running = expectedNodes.filter(
-    ({ ready, unresponsive, lastResort, speaker, pod, maintenance }) =>
-      ready &&
-      !unresponsive &&
-      lastResort !== 'notReady' &&
-      speaker === true &&
-      pod === undefined &&
-      maintenance !== 'down',
-  )
+  const running = expectedNodes.filter(isReadyWithRunningSpeaker)
   const drained = expectedNodes.filter((node) => node.drained !== null).length
   const summary = `${running.length} of ${expectedNodes.length} ready with a running speaker`
   return {
     findings: [...findings, ...findDuplicateAddresses(running)],
     summary: drained === 0 ? summary : `${summary}, ${drained} drained`,
   }
+}
+
+function isReadyWithRunningSpeaker(node: NodeStatusRow): boolean {
+  const isNodeReady = node.ready && node.lastResort !== 'notReady' && node.maintenance !== 'down'
+  const isSpeakerRunning = node.speaker === true && node.pod === undefined && !node.unresponsive
+  return isNodeReady && isSpeakerRunning
 }
 
 /** Speakers find each other by the first InternalIP. A speaker mistakes a peer with the same address for itself. */
@@ -133,8 +133,10 @@ function findForgottenDrains({ states, lintContext, nowMs }: ClusterSnapshot): R
   const findings = new Map<string, Finding>()
   for (const state of states ?? []) {
     const node = lintContext.draft.model.nodes.get(state.node)
+    if (!node || node.drain === null || node.cordoned) continue
+
     const isOverdue = nowMs - Date.parse(readUncordonTime(state) ?? '') >= UNDRAIN_GRACE_MS
-    if (!node || node.drain === null || node.cordoned || !isOverdue) continue
+    if (!isOverdue) continue
 
     const { name, drain } = node
     const message = `Node ${name} is still drained of load balancer traffic (${drain}). "kubectl uncordon" let Pods run on the node again, but does not bring this traffic back. The node announces an address only if no other node can.`

@@ -40,9 +40,11 @@ export const ACCESS_CAUSES = ACCESS_PROBLEM_CODES.map((code) => ({ code }))
  */
 export function isControllerInTransition(snapshot: ClusterSnapshot, atMs: number): boolean {
   const down = new Set(snapshot.overview.nodes.flatMap(({ name, maintenance }) => (maintenance === 'down' ? name : [])))
-  return listPods(snapshot, 'controller').some(
-    (pod) => pod.isReady !== null && (isPodInTransition(pod, atMs) || (pod.isReady && down.has(pod.node))),
-  )
+
+  return listPods(snapshot, 'controller').some((pod) => {
+    if (pod.isReady === null) return false
+    return isPodInTransition(pod, atMs) || (pod.isReady && down.has(pod.node))
+  })
 }
 
 /** Returns the Pods of one component, or none if they are unreadable. */
@@ -72,7 +74,8 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
       )
     }
 
-    if ((isReady && !isTerminating) || isPodInTransition(pod, nowMs) || excused.has(node)) return []
+    const isServing = isReady && !isTerminating
+    if (isServing || isPodInTransition(pod, nowMs) || excused.has(node)) return []
 
     const state = isTerminating ? 'stuck terminating' : 'not ready'
     const message = `The speaker Pod on ${node} is ${state}. This blocks a rolling update. Read its events and its log.`
@@ -122,11 +125,11 @@ function checkControllerPod(
   if (isPodInTransition(pod, nowMs)) return [buildTransitionNote(`A ${title} is starting.`, concerns)]
 
   // With a required anti-affinity, the replacement of an evicted Pod has to wait for the drained node.
-  const awaited = overview.nodes.find(
-    (row) =>
-      (row.drained !== null || row.maintenance !== undefined) &&
-      (row.name === node || (schedulingError !== '' && lintContext.draft.model.nodes.get(row.name)?.cordoned)),
-  )
+  const awaited = overview.nodes.find((row) => {
+    const isInMaintenance = row.drained !== null || row.maintenance !== undefined
+    const mayBlockScheduling = schedulingError !== '' && lintContext.draft.model.nodes.get(row.name)?.cordoned
+    return isInMaintenance && (row.name === node || mayBlockScheduling)
+  })
   if (awaited && isAnyReady) {
     return [buildTransitionNote(`A ${title} is waiting for the maintenance of ${awaited.name} to end.`, concerns)]
   }

@@ -110,14 +110,14 @@ function checkAllocation(snapshot: ClusterSnapshot): CheckOutcome {
     code === null && snapshot.nowMs - Date.parse(since ?? '') < ALLOCATION_GRACE_MS
   const waiting = services.filter((row) => isUnsatisfied(row) && row.code !== OTHER_LOAD_BALANCER_REASON)
 
-  return {
-    findings: waiting.map((row) =>
-      isNew(row)
-        ? buildTransitionNote('A new Service has no address yet.', [`Service ${row.service}`])
-        : buildServiceFinding(row),
-    ),
-    summary: `${satisfied} of ${formatPluralizedCount(services.length, 'Service')} allocated as requested`,
-  }
+  const findings = waiting.map((row) =>
+    isNew(row)
+      ? buildTransitionNote('A new Service has no address yet.', [`Service ${row.service}`])
+      : buildServiceFinding(row),
+  )
+
+  const summary = `${satisfied} of ${formatPluralizedCount(services.length, 'Service')} allocated as requested`
+  return { findings, summary }
 }
 
 function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
@@ -126,38 +126,40 @@ function checkAnnouncements(snapshot: ClusterSnapshot): CheckOutcome {
   if (rows.length === 0) return { notApplicable: 'no Service has an address that a speaker should announce' }
 
   const findings = [...findServices(snapshot, ({ state }) => state === 'NotAnnounced'), ...findUnconfirmed(snapshot)]
-  const announced = rows.filter(({ state, announcers }) => state !== 'NotAnnounced' && (announcers?.length ?? 0) > 0)
   const unconfirmed = rows.filter(({ state }) => state === 'Assigned').length
-  const services = formatPluralizedCount(rows.length, 'Service')
+  if (findings.length === 0 && unconfirmed === rows.length) return explainMissingAnnouncements(rows, snapshot)
 
-  if (findings.length === 0 && unconfirmed === rows.length) {
-    const reason = 'no running speaker reports an announcement'
-    if (rows.some(({ announcers }) => announcers === null)) {
-      return {
-        unknown:
-          findUnreadableReason(snapshot.overview, 'ServiceL2Status', 'ServiceBGPStatus') ??
-          'the announcing nodes could not be read',
-      }
-    }
-
-    // The status objects are missing for a moment in each failover. If that lasts, a speaker reports the reason.
-    const hasSpeakers = listLiveSpeakerStates(snapshot).length > 0 || areAllSpeakersRestarting(snapshot)
-    return hasSpeakers
-      ? { notApplicable: reason, notChecked: ['No running speaker reports an announcement.'] }
-      : { unknown: reason }
-  }
-
-  const suffix = unconfirmed === 0 ? '' : `, ${unconfirmed} not confirmed yet`
   const idle = rows.filter(({ state }) => state === 'ScaledToZero')
   const notes = idle.map((row): Finding => ({ ...buildServiceFinding(row), severity: 'note' }))
-  const verified = `${announced.length} of ${services} announced`
+
+  const announced = rows.filter(({ state, announcers }) => state !== 'NotAnnounced' && (announcers?.length ?? 0) > 0)
+  const verified = `${announced.length} of ${formatPluralizedCount(rows.length, 'Service')} announced`
+  const suffix = unconfirmed === 0 ? '' : `, ${unconfirmed} not confirmed yet`
   return { findings: [...findings, ...notes], summary: verified + suffix, verified }
 }
 
+/** Returns the outcome of the check of announcements if no speaker has confirmed any Service in `rows`. */
+function explainMissingAnnouncements(rows: readonly ServiceStatusRow[], snapshot: ClusterSnapshot): CheckOutcome {
+  if (rows.some(({ announcers }) => announcers === null)) {
+    const unreadable = findUnreadableReason(snapshot.overview, 'ServiceL2Status', 'ServiceBGPStatus')
+    return { unknown: unreadable ?? 'the announcing nodes could not be read' }
+  }
+
+  const reason = 'no running speaker reports an announcement'
+  const hasSpeakers = listLiveSpeakerStates(snapshot).length > 0 || areAllSpeakersRestarting(snapshot)
+  if (!hasSpeakers) return { unknown: reason }
+
+  // The status objects are missing for a moment in each failover. If that lasts, a speaker reports the reason.
+  return { notApplicable: reason, notChecked: ['No running speaker reports an announcement.'] }
+}
+
 function addExternalPools(outcome: CheckOutcome, { overview: { services } }: ClusterSnapshot): CheckOutcome {
-  const pools = new Set(services.flatMap(({ state, pool }) => (state === 'AdvertisedExternally' ? (pool ?? []) : [])))
+  const external = services.filter(({ state }) => state === 'AdvertisedExternally')
+  const pools = new Set(external.flatMap(({ pool }) => pool ?? []))
+  if (pools.size === 0) return outcome
+
   const line = `Pool ${formatList([...pools])} is expected to be advertised by another program. Check that this program advertises the addresses of the pool.`
-  return pools.size === 0 ? outcome : { ...outcome, notChecked: [...(outcome.notChecked ?? []), line] }
+  return { ...outcome, notChecked: [...(outcome.notChecked ?? []), line] }
 }
 
 /** Reports the Services that have lacked a status object for longer than a failover or a write backlog explains. */
@@ -166,17 +168,17 @@ function findUnconfirmed({ overview: { services, nodes }, unconfirmedServices }:
   if (nodes.some(({ maintenance }) => maintenance === 'restarting')) return []
 
   const overdue = new Set(unconfirmedServices)
-  return services
-    .filter(
-      ({ service, state, announcers }) =>
-        (state === 'Assigned' || state === 'ScaledToZero') && announcers?.length === 0 && overdue.has(service),
-    )
-    .map(({ service }) =>
-      createFinding('announcementUnconfirmed', describeUnconfirmed(`Service ${service}`), {
-        concerns: [`Service ${service}`],
-        sharedMessage: describeUnconfirmed('these Services'),
-      }),
-    )
+  const unconfirmed = services.filter(({ service, state, announcers }) => {
+    const awaitsSpeaker = state === 'Assigned' || state === 'ScaledToZero'
+    return awaitsSpeaker && announcers?.length === 0 && overdue.has(service)
+  })
+
+  return unconfirmed.map(({ service }) =>
+    createFinding('announcementUnconfirmed', describeUnconfirmed(`Service ${service}`), {
+      concerns: [`Service ${service}`],
+      sharedMessage: describeUnconfirmed('these Services'),
+    }),
+  )
 }
 
 function describeUnconfirmed(subject: string): string {
@@ -215,9 +217,13 @@ function checkProbeReplies(snapshot: ClusterSnapshot): CheckOutcome {
     if (check === 'unverified') notChecked.push(`No other speaker can check the ARP/NDP replies for ${names}.`)
   }
 
-  return l2Probe.ok === 0
-    ? { notApplicable: 'no other node has reported a reply', notChecked }
-    : { findings, summary, notChecked, verified: `ARP/NDP replies for ${formatPluralizedCount(l2Probe.ok, 'address')}` }
+  if (l2Probe.ok === 0) return { notApplicable: 'no other node has reported a reply', notChecked }
+  return {
+    findings,
+    summary,
+    notChecked,
+    verified: `ARP/NDP replies for ${formatPluralizedCount(l2Probe.ok, 'address')}`,
+  }
 }
 
 /**
@@ -229,9 +235,8 @@ function checkConflicts({ overview }: ClusterSnapshot): CheckOutcome {
   if (!conflicts) return reportUnreadable(overview, 'Event')
 
   const code = 'addressConflict'
-  const fromProbes = new Map(
-    services.flatMap((row) => (row.code === code ? [[row.service, buildServiceFinding(row)]] : [])),
-  )
+  const probedRows = services.filter((row) => row.code === code)
+  const fromProbes = new Map(probedRows.map((row) => [row.service, buildServiceFinding(row)]))
   const fromEvents = conflicts.filter(({ service }) => !fromProbes.has(service))
   return summarizeServices([
     ...fromProbes.values(),

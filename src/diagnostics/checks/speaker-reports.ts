@@ -31,14 +31,11 @@ export function createSpeakerCheck(options: SpeakerCheckOptions): DoctorCheck {
     if (states.length === 0) return reportNoSpeakerStates(snapshot)
 
     const speakers = formatPluralizedCount(states.length, 'speaker')
-    return {
-      findings: reports.flat(),
-      summary:
-        reports.length === 0
-          ? `no problem reported by ${speakers}`
-          : `problem reported by ${reports.length} of ${speakers}`,
-      notChecked: listNotChecked?.(snapshot) ?? [],
-    }
+    const summary =
+      reports.length === 0
+        ? `no problem reported by ${speakers}`
+        : `problem reported by ${reports.length} of ${speakers}`
+    return { findings: reports.flat(), summary, notChecked: listNotChecked?.(snapshot) ?? [] }
   }
 
   return { group, subject, run }
@@ -78,11 +75,13 @@ export function areAllSpeakersRestarting({ overview: { nodes } }: ClusterSnapsho
 
 /** Returns a "not checked" entry if some speakers send no ARP/NDP probes, and so cannot find anything. */
 export function listSkippedProbes(snapshot: ClusterSnapshot): readonly string[] {
-  const { length } = listLiveSpeakerStates(snapshot).filter((state) =>
+  const skipping = listLiveSpeakerStates(snapshot).filter((state) =>
     isConditionTrue(state, `${CONDITION_TYPE_PREFIX}${L2_PROBES_SKIPPED_CODE}`),
   )
-  const speakers = formatPluralizedCount(length, 'speaker sends', 'speakers send')
-  return length === 0 ? [] : [`ARP/NDP replies and proxy ARP are not fully checked: ${speakers} no probes.`]
+  if (skipping.length === 0) return []
+
+  const speakers = formatPluralizedCount(skipping.length, 'speaker sends', 'speakers send')
+  return [`ARP/NDP replies and proxy ARP are not fully checked: ${speakers} no probes.`]
 }
 
 type NodeClasses = Readonly<Record<'dead' | 'unresponsive' | 'restarting' | 'drained', ReadonlySet<string>>>
@@ -122,7 +121,8 @@ function readFindings(
  * If a restarting speaker itself reports unreachable speakers, it is running and its network is partitioned.
  */
 function isAboutAbsentSpeakers({ code, cause, peerNodes = [] }: Finding, nodes: NodeClasses): boolean {
-  if (cause === 'UDPBlocked' || peerNodes.length === 0 || peerNodes.length >= MAX_OBJECT_NAMES_PER_FINDING) return false
+  const mayBeTruncated = peerNodes.length >= MAX_OBJECT_NAMES_PER_FINDING
+  if (cause === 'UDPBlocked' || peerNodes.length === 0 || mayBeTruncated) return false
 
   const isRestarting = (peer: string) =>
     nodes.restarting.has(peer) && (code === 'speakerBfdDown' || nodes.unresponsive.has(peer))

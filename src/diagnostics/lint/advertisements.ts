@@ -19,7 +19,8 @@ type PoolSelection = Pick<L2AdvertisementSpec, 'ipAddressPools' | 'ipAddressPool
 export function* lintAdvertisements(context: LintContext): Generator<Problem> {
   const { l2, bgp } = context.draft
   for (const [kind, attachments] of [['L2Advertisement', l2] as const, ['BGPAdvertisement', bgp] as const]) {
-    const idle = new Set(attachments.filter(({ pools }) => pools.length === 0).map((at) => at.advertisement.name))
+    const withoutPools = attachments.filter(({ pools }) => pools.length === 0)
+    const idle = new Set(withoutPools.map(({ advertisement }) => advertisement.name))
     for (const object of listMetallbObjects(context, kind)) {
       if (idle.has(object.metadata.name)) yield* warnNoPool(object, context)
     }

@@ -64,17 +64,21 @@ export function* lintIneffectiveRestrictions(context: Pick<LintContext, 'draft' 
     const all = parsed.flatMap(({ advertisement: { name, nodes }, pools }) => {
       const object = objects.get(name)
       // The rules for node selectors report an advertisement that selects no Node.
-      return object && (nodes.size > 0 || model.nodes.size === 0)
-        ? { object, spec: v.parse(AdvertisementSpec, object.spec), nodes, pools: new Set(getNames(pools)) }
-        : []
+      const selectsNoNode = nodes.size === 0 && model.nodes.size > 0
+      if (!object || selectsNoNode) return []
+
+      return { object, spec: v.parse(AdvertisementSpec, object.spec), nodes, pools: new Set(getNames(pools)) }
     })
 
     const widest = all.toSorted((a, b) => countRestrictions(a) - countRestrictions(b)).slice(0, MAX_COMPARED)
     for (const narrow of all) {
-      yield* widest
-        .values()
-        .flatMap((wide) => warnIfCovered(narrow, wide))
-        .take(1)
+      for (const wide of widest) {
+        const warning = findCoverageWarning(narrow, wide)
+        if (!warning) continue
+
+        yield warning
+        break
+      }
     }
   }
 }
@@ -83,25 +87,26 @@ function countRestrictions({ spec }: Advertisement): number {
   return RESTRICTIONS.filter(([field]) => spec[field].length > 0).length
 }
 
-function* warnIfCovered(narrow: Advertisement, wide: Advertisement): Generator<Problem> {
+/** Returns a warning if `wide` announces all that `narrow` does and more, and null otherwise. */
+function findCoverageWarning(narrow: Advertisement, wide: Advertisement): Problem | null {
   const { object, spec } = narrow
   const pools = narrow.pools.intersection(wide.pools)
-  const namesPools = spec.ipAddressPools.length > 0 || spec.ipAddressPoolSelectors.length > 0
-  // A restricted default for all pools may have an exception for some of them.
-  if (pools.size === 0 || (!namesPools && pools.size < narrow.pools.size) || addsAttributes(narrow, wide)) return
+  if (pools.size === 0) return null
 
-  const results = RESTRICTIONS.map(([field, noun]) => ({
-    field,
-    noun,
-    result: compare(field, narrow, wide),
-  }))
+  // A restricted default for all pools may have an exception for some of them.
+  const namesPools = spec.ipAddressPools.length > 0 || spec.ipAddressPoolSelectors.length > 0
+  const isDefaultWithException = !namesPools && pools.size < narrow.pools.size
+  if (isDefaultWithException || addsAttributes(narrow, wide)) return null
+
+  const results = RESTRICTIONS.map(([field, noun]) => ({ field, noun, result: compare(field, narrow, wide) }))
   const first = results.find(({ result }) => result === 'narrower')
-  if (!first || results.some(({ result }) => result === 'different')) return
+  if (!first || results.some(({ result }) => result === 'different')) return null
 
   const other = `${object.kind} ${wide.object.metadata.name}`
   const amount = wide.spec[first.field].length === 0 ? 'all' : 'the same and additional'
-  const message = `This restriction has no effect on pool ${formatList([...pools])}, because ${other} selects ${amount} ${first.noun}. An address is announced wherever any advertisement allows it. Restrict ${isManagedByController(wide.object) ? '' : 'or delete '}${other}.`
-  yield buildLintWarning(object, { field: `spec.${first.field}`, code: 'ineffectiveRestriction', message })
+  const action = isManagedByController(wide.object) ? 'Restrict' : 'Restrict or delete'
+  const message = `This restriction has no effect on pool ${formatList([...pools])}, because ${other} selects ${amount} ${first.noun}. An address is announced wherever any advertisement allows it. ${action} ${other}.`
+  return buildLintWarning(object, { field: `spec.${first.field}`, code: 'ineffectiveRestriction', message })
 }
 
 function addsAttributes({ spec }: Advertisement, { spec: other }: Advertisement): boolean {
@@ -113,12 +118,15 @@ function compare(field: (typeof RESTRICTIONS)[number][0], narrow: Advertisement,
   if (field === 'nodeSelectors' && narrow.nodes.size > 0) return compareSets(narrow.nodes, wide.nodes)
 
   const readEntries = ({ spec }: Advertisement) => new Set(spec[field].map((entry) => JSON.stringify(entry)))
-  const [own, other] = [readEntries(narrow), readEntries(wide)]
-  if (other.size === 0) return own.size === 0 ? 'same' : 'narrower'
-  return own.size === 0 ? 'different' : compareSets(own, other)
+  const narrowEntries = readEntries(narrow)
+  const wideEntries = readEntries(wide)
+
+  // An empty list selects everything.
+  if (wideEntries.size === 0) return narrowEntries.size === 0 ? 'same' : 'narrower'
+  return narrowEntries.size === 0 ? 'different' : compareSets(narrowEntries, wideEntries)
 }
 
-function compareSets(own: ReadonlySet<string>, other: ReadonlySet<string>): Comparison {
-  if (!own.isSubsetOf(other)) return 'different'
-  return own.size === other.size ? 'same' : 'narrower'
+function compareSets(narrow: ReadonlySet<string>, wide: ReadonlySet<string>): Comparison {
+  if (!narrow.isSubsetOf(wide)) return 'different'
+  return narrow.size === wide.size ? 'same' : 'narrower'
 }
