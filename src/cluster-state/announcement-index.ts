@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Index of the Services that at least one speaker announces. Speakers write one ServiceL2Status per Service, and one
- * ServiceBGPStatus per Service and node, which lists the BGPPeers that should receive its routes. A status object is
- * active unless its node is unreachable or none of those BGPPeers has a session with the node. This is evaluated once
- * per group of objects (l2-bgp-status-object-index.ts), so a session that goes down updates each Service once.
+ * ServiceBGPStatus per Service and node. A ServiceBGPStatus lists the BGPPeers that should receive the Service's routes.
+ *
+ * A status object is active unless its node is unreachable or none of its BGPPeers has a session with the node. This is
+ * evaluated once per group of objects (l2-bgp-status-object-index.ts), so a session that goes down updates each Service
+ * once.
  */
 import type { ServiceAnnouncer } from '../diagnostics/status-response.ts'
 import type { KubeApi } from '../kube/api.ts'
@@ -57,12 +59,14 @@ export function watchSpeakerStatusObjects(
 ): SpeakerStatusWatch {
   const index = new AnnouncementIndex(hooks)
   const slicer = new TimeSlicer()
+
   const resources = [
     // MetalLB's CRDs do not include this kind.
     { known: index.sessions, resource: BGP_SESSION_STATES, optional: true },
     { known: index.createStatusStore('layer2'), resource: SERVICE_L2_STATUSES },
     { known: index.createStatusStore('bgp'), resource: SERVICE_BGP_STATUSES },
   ]
+
   const reflectors = resources.map(
     ({ known, ...wanted }) =>
       new Reflector({
@@ -82,6 +86,7 @@ export function watchSpeakerStatusObjects(
       }),
   )
   for (const reflector of reflectors) runInBackground('watching speaker status objects', reflector.run())
+
   return Object.assign(index, {
     ready: Promise.all(reflectors.map(({ ready }) => ready)),
     stop() {
@@ -124,6 +129,7 @@ export class AnnouncementIndex {
         else all.set(service, [{ node, protocol: store.protocol }])
       }
     }
+
     return all
   }
 
@@ -185,6 +191,7 @@ export class AnnouncementIndex {
     for (const group of this.#statuses.flatMap((store) => [...store.listGroups(node)])) {
       const isActive = this.#isActive(node, group.peers)
       if (isActive === group.isActive) continue
+
       group.isActive = isActive
       for (const tally of group.tallies.values()) this.#adjustCount(tally, isActive ? 1 : -1)
     }

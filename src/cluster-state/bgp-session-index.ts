@@ -64,6 +64,7 @@ export class BgpSessionIndex implements ObjectStore {
       const { up, configured } = counts.get(peer) ?? { up: 0, configured: 0 }
       counts.set(peer, { up: up + Number(!isDown && !lostNodes.has(node)), configured: configured + 1 })
     }
+
     return counts
   }
 
@@ -100,10 +101,13 @@ export class BgpSessionIndex implements ObjectStore {
   #set(name: string, session: Session | null): null {
     const before = this.#down.get(name)
     const after = session?.isDown ? session : undefined
+
     if (session) this.#all.set(name, session)
     else this.#all.delete(name)
+
     if (after) this.#down.set(name, after)
     else this.#down.delete(name)
+
     for (const node of new Set([before?.node, after?.node])) if (node !== undefined) this.#hooks.onChange(node)
     this.#hooks.onCountsChanged()
     return null

@@ -33,8 +33,8 @@ export type ClusterView = Readonly<{
   /** Returns the addresses in use by something other than a Service, such as a node or a gateway. */
   getExcludedAddresses(): ExcludedAddresses
   /**
-   * Returns the VIPs of the API server with the statuses of their speakers, which are at most `maxAgeMs` old. It is the
-   * same array as long as nothing changes.
+   * Returns the VIPs of the API server with the statuses of their speakers, which are at most `maxAgeMs` old. Returns
+   * the same array as long as nothing changes.
    */
   readControlPlane?(maxAgeMs?: number): Promise<readonly VipReport[]>
   /** The inputs that are missing from this view. Absent if all could be read. */

@@ -32,12 +32,14 @@ export function* lintNodeSelectors(
 ): Generator<Problem> {
   const { nodes } = context.draft.model
   if (nodes.size === 0 || context.invalidKinds.has('Node')) return
+
   const labels = collectLabelValues(nodes)
   for (const kind of ['L2Advertisement', 'BGPAdvertisement', 'BGPPeer']) {
     for (const object of listMetallbObjects(context, kind)) {
       const found = [...findUnknownLabels(object, labels)]
       yield* found.map((details) => buildLintWarning(object, details))
       if (found.length > 0) continue
+
       yield* warnEmptySelection(object, nodes)
       yield* warnIneffectiveExclusions(object, nodes)
     }
@@ -51,7 +53,7 @@ function collectLabelValues(nodes: ReadonlyMap<string, Node>): LabelValues {
   return new Map(Array.from(byKey, ([key, pairs]) => [key, new Set(pairs.map(([, value]) => value))]))
 }
 
-/** The objects have passed the validation against their CRD. */
+/** Returns the spec without validating it, because the object has passed the validation against its CRD. */
 function getSpec({ spec }: KubeObject): Spec {
   return spec ?? {}
 }
@@ -79,6 +81,7 @@ function* findUnknownLabelsInSelector(
     const message = checkLabelExists(key, [value], labels)
     if (message) yield { field: formatFieldPath([...path, 'matchLabels', key]), code: 'unknownLabel', message }
   }
+
   for (const [index, { key, operator, values = [] }] of (selector.matchExpressions ?? []).entries()) {
     if (operator !== 'Exists' && (operator !== 'In' || values.length === 0)) continue
     const message = checkLabelExists(key, operator === 'Exists' ? 'any' : values, labels)
@@ -92,6 +95,7 @@ function checkLabelExists(key: string, wanted: readonly string[] | 'any', labels
   if (!existing) {
     return `No Node has the label ${key}, so this selector matches nothing. ${formatDidYouMeanHint(key, [...labels.keys()], 'labels')}`
   }
+
   if (wanted === 'any' || wanted.some((value) => existing.has(value))) return null
   const [only = ''] = wanted
   if (wanted.length === 1) {
@@ -102,16 +106,16 @@ function checkLabelExists(key: string, wanted: readonly string[] | 'any', labels
 
 function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
   if (!getSpec(object).nodeSelectors?.length || selectNodes(parseNodeSelectors(object), nodes).size > 0) return
+
   const message = `No Node matches any of these selectors, so this ${object.kind} has no effect. Change the selectors to match one of the available Nodes: ${formatList([...nodes.keys()])}.`
   yield buildLintWarning(object, { field: 'spec.nodeSelectors', code: 'selectsNoNode', message })
 }
 
-/**
- * Yields a warning for each exclusion-only selector whose excluded Nodes another selector in the list still selects.
- */
+/** Yields a warning for each exclusion-only selector that has no effect, because another selector selects the Nodes. */
 function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
   const selectors = parseNodeSelectors(object)
   if (selectors.length < 2) return
+
   for (const [index, selector] of selectors.entries()) {
     if (!isExclusionOnly(selector)) continue
     const excluded = [...nodes.values()].filter(({ labels }) => !matchesSelector(selector, labels))
@@ -119,6 +123,7 @@ function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<strin
       excluded.filter(({ labels }) => selectors.some((other) => matchesSelector(other, labels))),
     )
     if (reselected.length === 0) continue
+
     const message = `This selector does not exclude ${formatList(reselected)}. A node is selected if it matches any one selector in the list. Write all conditions into one selector.`
     const field = `spec.nodeSelectors[${index}]`
     yield buildLintWarning(object, { field, code: 'ineffectiveExclusion', message })

@@ -53,6 +53,7 @@ export function* lintPoolOverlaps(
       const message = formatOverlapMessage(block, inside, findUsedAddresses(block, pool, [...taken, ...answered]))
       yield buildLintWarning(object, { field, code: 'poolOverlapsNode', message })
     }
+
     const overlapping = networks.filter(({ range }) => doRangesOverlap(block.range, range))
     for (const [use, group] of Map.groupBy(overlapping, (network) => network.use)) {
       const texts = formatList([...new Set(group.map(({ text }) => text))])
@@ -83,6 +84,7 @@ export function findClusterNetworks(objects: readonly KubeObject[]): readonly Cl
   return objects.flatMap(({ kind, spec }) => {
     if (kind === 'ServiceCIDR') return parseNetworks('Service', v.parse(ServiceCidrSpecFields, spec).cidrs)
     if (kind !== 'Node') return []
+
     const { podCIDR, podCIDRs } = v.parse(NodeSpecFields, spec)
     return parseNetworks('Pod', [podCIDR, ...podCIDRs])
   })

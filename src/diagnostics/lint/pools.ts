@@ -18,6 +18,7 @@ export function* lintPools(context: LintContext): Generator<Problem> {
   for (const pool of context.draft.model.pools) {
     const object = objects.get(pool.name)
     if (!object) continue
+
     const overlaps = [...lintPoolOverlaps(object, context, pool)]
     yield* overlaps
     for (const block of context.draft.model.l2ByPool.has(pool.name) ? pool.blocks : []) {

@@ -18,6 +18,7 @@ export function loadAndLintReservations(table: AllocationTable, objects: readonl
   const reservationObjects = objects.filter(
     (object) => object.kind === RESERVATION_KIND && !isAddressRetentionRecord(toObjectRef(object)),
   )
+
   // A reservation that has not been created yet is treated as the newest.
   const loaded = reservationObjects.map((object) => {
     const parsed = parseReservation(object)
@@ -25,6 +26,7 @@ export function loadAndLintReservations(table: AllocationTable, objects: readonl
     table.reservations.setReservation(reservation.name, reservation)
     return { object, reservation }
   })
+
   return loaded.flatMap(({ object, reservation }) => {
     const message = reservation.error ? null : validateReservation(table, reservation)
     return message === null ? [] : buildLintWarning(object, { field: 'spec', code: 'invalidReservation', message })

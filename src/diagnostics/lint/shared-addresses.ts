@@ -16,26 +16,30 @@ export function lintSharedAddresses(services: readonly Service[], model: ConfigM
   const uses = services.flatMap((service) => {
     const assigned = hasAnnotation(service, 'allow-shared-ip') ? resolveAssignedAddresses(service, model) : null
     if (!assigned?.ok) return []
+
     const ads = (model.l2ByPool.get(assigned.pool.name) ?? []).filter((ad) =>
       matchesAnySelector(ad.serviceSelectors, service.labels),
     )
     return getStatusAddresses(service).map((ip) => ({ service, ads, ip }))
   })
+
   const messages = new Map<Service, string>()
   for (const [ip, sharers] of Map.groupBy(uses, (use) => use.ip)) {
     const names = new Set(sharers.flatMap(({ ads }) => getNames(ads)))
     // With allow-different-backends, the election is among the common nodes.
     if (names.size < 2 || sharers.some(({ service }) => allowsDifferentBackends(service))) continue
+
     const selections = sharers.map(({ ads }) => listCandidates(ads, ip, model).join())
     // A sharer without candidates adds no announcer.
     if (new Set(selections.filter(Boolean)).size < 2) continue
+
     const message = `Two nodes can answer for the shared address ${ip} at the same time. L2Advertisements ${formatList([...names].toSorted())} select or prefer different nodes for the Services that share the address. Make the same advertisements select all of these Services.`
     for (const { service } of sharers) messages.set(service, message)
   }
   return messages
 }
 
-/** Returns the selected nodes in the order of the election. Without Nodes, the selectors stand in for them. */
+/** Returns the selected nodes in the order of the election. If no Node is known, the selectors stand in for nodes. */
 function listCandidates(ads: readonly L2Advertisement[], ip: string, model: ConfigModel): readonly string[] {
   if (model.nodes.size === 0 && ads.some((ad) => !ad.unresolvedSelectors)) return ['all']
   const selected = ads.flatMap((ad) => ad.unresolvedSelectors?.map(getSelectorKey) ?? [...ad.nodes])
