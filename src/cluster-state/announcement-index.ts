@@ -169,20 +169,23 @@ export class AnnouncementIndex {
   }
 
   #isActive(node: string, peers: readonly string[]): boolean {
-    return (
-      !this.#lostNodes.has(node) && (peers.length === 0 || peers.some((peer) => !this.#sessions.isDown(node, peer)))
-    )
+    if (this.#lostNodes.has(node)) return false
+    return peers.length === 0 || peers.some((peer) => !this.#sessions.isDown(node, peer))
   }
 
   #onStatusAdded(service: string, { isActive }: StatusObjectsWithSamePeers): L2BgpStatusObjectCount {
     const tally = this.#tallies.get(service) ?? { service, total: 0, active: 0 }
-    if (tally.total++ === 0) this.#tallies.set(service, tally)
+    if (tally.total === 0) this.#tallies.set(service, tally)
+    tally.total++
+
     if (isActive) this.#adjustCount(tally, 1)
     return tally
   }
 
   #onStatusRemoved(tally: L2BgpStatusObjectCount, { isActive }: StatusObjectsWithSamePeers): void {
-    if (--tally.total === 0) this.#tallies.delete(tally.service)
+    tally.total--
+    if (tally.total === 0) this.#tallies.delete(tally.service)
+
     if (isActive) this.#adjustCount(tally, -1)
   }
 

@@ -62,7 +62,8 @@ export class BgpSessionIndex implements ObjectStore {
     const counts = new Map<string, BgpSessionCount>()
     for (const { node, peer, isDown } of this.#all.values()) {
       const { up, configured } = counts.get(peer) ?? { up: 0, configured: 0 }
-      counts.set(peer, { up: up + Number(!isDown && !lostNodes.has(node)), configured: configured + 1 })
+      const isUp = !isDown && !lostNodes.has(node)
+      counts.set(peer, { up: isUp ? up + 1 : up, configured: configured + 1 })
     }
 
     return counts
@@ -70,10 +71,8 @@ export class BgpSessionIndex implements ObjectStore {
 
   /** Reduces a BGPSessionState to its name and the fields of `SessionStatus`. Returns null if it has no name. */
   trim(object: unknown): KubeObject | null {
-    const {
-      metadata: { name },
-      status,
-    } = v.parse(SessionState, object)
+    const { metadata, status } = v.parse(SessionState, object)
+    const { name } = metadata
     if (name === '') return null
     return { apiVersion: '', kind: '', metadata: { name, namespace: '', labels: NONE, annotations: NONE }, status }
   }
@@ -108,7 +107,9 @@ export class BgpSessionIndex implements ObjectStore {
     if (after) this.#down.set(name, after)
     else this.#down.delete(name)
 
-    for (const node of new Set([before?.node, after?.node])) if (node !== undefined) this.#hooks.onChange(node)
+    for (const node of new Set([before?.node, after?.node])) {
+      if (node !== undefined) this.#hooks.onChange(node)
+    }
     this.#hooks.onCountsChanged()
     return null
   }

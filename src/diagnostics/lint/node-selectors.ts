@@ -48,7 +48,9 @@ export function* lintNodeSelectors(
 
 function collectLabelValues(nodes: ReadonlyMap<string, Node>): LabelValues {
   const all = [...nodes.values()].flatMap(({ labels }) => Object.entries(labels))
-  const sorted = all.toSorted(([a, value1], [b, value2]) => compareStrings(a, b) || compareStrings(value1, value2))
+  const sorted = all.toSorted(
+    ([keyA, valueA], [keyB, valueB]) => compareStrings(keyA, keyB) || compareStrings(valueA, valueB),
+  )
   const byKey = Map.groupBy(sorted, ([key]) => key)
   return new Map(Array.from(byKey, ([key, pairs]) => [key, new Set(pairs.map(([, value]) => value))]))
 }
@@ -83,7 +85,9 @@ function* findUnknownLabelsInSelector(
   }
 
   for (const [index, { key, operator, values = [] }] of (selector.matchExpressions ?? []).entries()) {
-    if (operator !== 'Exists' && (operator !== 'In' || values.length === 0)) continue
+    const requiresLabel = operator === 'Exists' || (operator === 'In' && values.length > 0)
+    if (!requiresLabel) continue
+
     const message = checkLabelExists(key, operator === 'Exists' ? 'any' : values, labels)
     if (message) yield { field: formatFieldPath([...path, 'matchExpressions', index]), code: 'unknownLabel', message }
   }

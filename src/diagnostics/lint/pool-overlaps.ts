@@ -44,7 +44,7 @@ const MAX_SUGGESTED_RANGES = 12
 export function* lintPoolOverlaps(
   object: KubeObject,
   { taken, networks, answered = [] }: InfrastructureAddresses,
-  pool: Pool = parsePool(object, new Map(), new ProblemCollector('').forObject(toObjectRef(object))).pool,
+  pool: Pool = parsePoolAlone(object),
 ): Generator<Problem> {
   for (const block of pool.blocks) {
     const field = getAddressFieldPath(block, object)
@@ -63,12 +63,19 @@ export function* lintPoolOverlaps(
   }
 }
 
+/** Parses a pool without regard to other objects, and discards its problems. */
+function parsePoolAlone(object: KubeObject): Pool {
+  const reporter = new ProblemCollector('').forObject(toObjectRef(object))
+  return parsePool(object, new Map(), reporter).pool
+}
+
 /**
  * Returns the field path (`spec.addresses[i]`) of an address block. The index is looked up in the object, because the
  * parsed pool omits invalid entries.
  */
 export function getAddressFieldPath({ entry, text }: AddressBlock, { spec }: KubeObject): string {
-  return `spec.addresses[${Math.max(0, v.parse(PoolSpecFields, spec).addresses.lastIndexOf(entry ?? text))}]`
+  const index = v.parse(PoolSpecFields, spec).addresses.lastIndexOf(entry ?? text)
+  return `spec.addresses[${Math.max(0, index)}]`
 }
 
 /** Returns a pool's spec.addresses entries with the addresses that infrastructure uses removed. */
@@ -122,15 +129,16 @@ function formatOverlapMessage(
   inside: readonly ExcludedAddress[],
   omitted: readonly ExcludedAddress[],
 ): string {
-  const machinesFirst = inside.toSorted((a, b) => Number(a.kind === 'network') - Number(b.kind === 'network'))
-  const ranges = splitRangeAround(range, omitted)
-  const more = ranges.length > MAX_SUGGESTED_RANGES ? ` and ${ranges.length - MAX_SUGGESTED_RANGES} more ranges` : ''
-  const details = formatList(machinesFirst.map(describeExcludedAddress))
+  const machines = inside.filter(({ kind }) => kind !== 'network')
+  const networks = inside.filter(({ kind }) => kind === 'network')
+  const details = formatList([...machines, ...networks].map(describeExcludedAddress))
   const problem = `${quoteUserString(text)} contains addresses that are already in use: ${details}.`
 
-  // A pool without other addresses may assign these (ipam/infrastructure-addresses.ts).
+  // A pool without other addresses may assign the used ones (ipam/infrastructure-addresses.ts).
+  const ranges = splitRangeAround(range, omitted)
   if (ranges.length === 0) return `${problem} Choose other addresses.`
 
+  const more = ranges.length > MAX_SUGGESTED_RANGES ? ` and ${ranges.length - MAX_SUGGESTED_RANGES} more ranges` : ''
   const replacement = ranges.slice(0, MAX_SUGGESTED_RANGES).join(', ') + more
   return `${problem} A Service gets such an address only by requesting it explicitly. Write ${replacement} instead, and also leave out the addresses of DHCP and other hosts.`
 }

@@ -2,7 +2,7 @@
 /** Lint rules for pools that overlap addresses in use, are too large, or are not advertised. */
 
 import type { Problem } from '../../lib/config-problem.ts'
-import { ACKNOWLEDGED_WARNINGS_ANNOTATION } from '../../lib/kube-object.ts'
+import { ACKNOWLEDGED_WARNINGS_ANNOTATION, type KubeObject } from '../../lib/kube-object.ts'
 import { quoteUserString } from '../../model/message-format.ts'
 import type { Pool } from '../../model/pool/pool.ts'
 import { adoptFindingCode } from '../finding.ts'
@@ -21,20 +21,31 @@ export function* lintPools(context: LintContext): Generator<Problem> {
 
     const overlaps = [...lintPoolOverlaps(object, context, pool)]
     yield* overlaps
-    for (const block of context.draft.model.l2ByPool.has(pool.name) ? pool.blocks : []) {
-      const size = block.range.last - block.range.first + 1n
-      if (block.range.family !== 'ipv4' || size <= MAX_L2_POOL_SIZE) continue
-      const message = `${quoteUserString(block.text)} has ${size} addresses, which is too many for a Layer 2 network. Clients cannot reach the addresses outside their network with ARP. Check the prefix length, which is usually 16 or more.`
-      yield buildLintWarning(object, { field: getAddressFieldPath(block, object), code: 'largeL2Pool', message })
-    }
-    if (overlaps.some(({ code }) => adoptFindingCode(code) === 'poolOverlapsNetwork')) continue // Such a pool should not be advertised.
-    if (isUnadvertised(pool, context) && !(pool.overlapsWith && pool.blocks.length === 0)) {
-      const message = pool.allowsNoAdvertisement
-        ? `No advertisement selects pool ${pool.name}, so another program must announce its addresses.`
-        : `Nothing advertises pool ${pool.name}, so its addresses are unreachable. Add an L2Advertisement or a BGPAdvertisement for the pool. If another program advertises the addresses, give the pool the annotation "${ACKNOWLEDGED_WARNINGS_ANNOTATION}: unadvertisedPool".`
-      yield buildLintWarning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
-    }
+    if (context.draft.model.l2ByPool.has(pool.name)) yield* warnLargeL2Blocks(object, pool)
+
+    // A pool that overlaps a cluster network should not be advertised.
+    const overlapsNetwork = overlaps.some(({ code }) => adoptFindingCode(code) === 'poolOverlapsNetwork')
+    const isEmptiedByOverlap = pool.overlapsWith && pool.blocks.length === 0
+    if (overlapsNetwork || isEmptiedByOverlap) continue
+    if (isUnadvertised(pool, context)) yield buildUnadvertisedWarning(object, pool)
   }
+}
+
+function* warnLargeL2Blocks(object: KubeObject, { blocks }: Pool): Generator<Problem> {
+  for (const block of blocks) {
+    const size = block.range.last - block.range.first + 1n
+    if (block.range.family !== 'ipv4' || size <= MAX_L2_POOL_SIZE) continue
+
+    const message = `${quoteUserString(block.text)} has ${size} addresses, which is too many for a Layer 2 network. Clients cannot reach the addresses outside their network with ARP. Check the prefix length, which is usually 16 or more.`
+    yield buildLintWarning(object, { field: getAddressFieldPath(block, object), code: 'largeL2Pool', message })
+  }
+}
+
+function buildUnadvertisedWarning(object: KubeObject, pool: Pool): Problem {
+  const message = pool.allowsNoAdvertisement
+    ? `No advertisement selects pool ${pool.name}, so another program must announce its addresses.`
+    : `Nothing advertises pool ${pool.name}, so its addresses are unreachable. Add an L2Advertisement or a BGPAdvertisement for the pool. If another program advertises the addresses, give the pool the annotation "${ACKNOWLEDGED_WARNINGS_ANNOTATION}: unadvertisedPool".`
+  return buildLintWarning(object, { field: 'metadata.name', code: 'unadvertisedPool', message })
 }
 
 /**

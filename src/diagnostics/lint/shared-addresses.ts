@@ -14,12 +14,12 @@ import { rankL2Candidates } from '../../plan/l2-election.ts'
 /** Returns the message of the warning `sharedIPNodeMismatch` for each affected Service. Addresses are read from the status. */
 export function lintSharedAddresses(services: readonly Service[], model: ConfigModel): ReadonlyMap<Service, string> {
   const uses = services.flatMap((service) => {
-    const assigned = hasAnnotation(service, 'allow-shared-ip') ? resolveAssignedAddresses(service, model) : null
-    if (!assigned?.ok) return []
+    if (!hasAnnotation(service, 'allow-shared-ip')) return []
+    const assigned = resolveAssignedAddresses(service, model)
+    if (!assigned.ok) return []
 
-    const ads = (model.l2ByPool.get(assigned.pool.name) ?? []).filter((ad) =>
-      matchesAnySelector(ad.serviceSelectors, service.labels),
-    )
+    const poolAds = model.l2ByPool.get(assigned.pool.name) ?? []
+    const ads = poolAds.filter((ad) => matchesAnySelector(ad.serviceSelectors, service.labels))
     return getStatusAddresses(service).map((ip) => ({ service, ads, ip }))
   })
 
