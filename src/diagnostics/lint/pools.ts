@@ -25,8 +25,8 @@ export function* lintPools(context: LintContext): Generator<Problem> {
 
     // A pool that overlaps a cluster network should not be advertised.
     const overlapsNetwork = overlaps.some(({ code }) => adoptFindingCode(code) === 'poolOverlapsNetwork')
-    const isEmptiedByOverlap = pool.overlapsWith && pool.blocks.length === 0
-    if (overlapsNetwork || isEmptiedByOverlap) continue
+    const isEmptyOverlappingPool = pool.overlapsWith && pool.blocks.length === 0
+    if (overlapsNetwork || isEmptyOverlappingPool) continue
     if (isUnadvertised(pool, context)) yield buildUnadvertisedWarning(object, pool)
   }
 }
