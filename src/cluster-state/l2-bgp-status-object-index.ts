@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Compact index of the ServiceL2Status or ServiceBGPStatus objects of all speakers. There are 200,000 of them for 2,000
- * Services on 100 nodes, so only the name and Service of each are stored, grouped by node and BGPPeers.
+ * Compact index of the ServiceL2Status or ServiceBGPStatus objects of all speakers. There are 200,000 such objects for
+ * 2,000 Services on 100 nodes, so the index stores only the name and the Service of each, grouped by node and BGPPeers.
  */
 import type { ObjectStore } from '../kube/reflector-store.ts'
 import { StringInterner } from '../kube/string-interner.ts'
@@ -81,6 +81,7 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
 
   trim(object: L2BgpStatusObject | null): TrimmedStatus | null {
     if (!object?.metadata?.name) return null
+
     const { name } = object.metadata
     const metadata = { name, namespace: '', labels: NONE, annotations: NONE }
     const node = this.#strings.intern(object.metadata.labels?.['metallb.io/node'] ?? '')
@@ -99,6 +100,7 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     this.#previousGroups = this.#groups
     this.#groups = new Map()
     for (const object of objects) yield this.apply(object)
+
     for (const groups of this.#previousGroups.values()) {
       for (const group of groups.values()) {
         for (const [name, tally] of group.tallies) {
@@ -131,15 +133,18 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     const tally = before?.tallies.get(name)
     if (service === '' && !tally) return null
     if (tally?.service === service && before === nodeGroups.get(peers)) return null
+
     before?.tallies.delete(name)
     if (service !== '') {
       const group = nodeGroups.get(peers) ?? this.#createGroup(node, peers)
       nodeGroups.set(peers, group)
       group.tallies.set(name, this.#hooks.onAdded(service, group))
     }
+
     for (const [key, { tallies }] of nodeGroups) if (tallies.size === 0) nodeGroups.delete(key)
     if (nodeGroups.size === 0) this.#groups.delete(node)
     else this.#groups.set(node, nodeGroups)
+
     if (tally && before) this.#hooks.onRemoved(tally, before)
     return null
   }
@@ -162,8 +167,8 @@ function findGroup(
 }
 
 /**
- * Returns whether a ServiceL2Status or ServiceBGPStatus says that its node announces the Service. Its labels alone do
- * not, because a restore from a backup brings back the objects of former nodes without their status.
+ * Returns whether a ServiceL2Status or ServiceBGPStatus says that its node announces the Service. The labels alone are
+ * not enough, because a restore from a backup brings back the objects of former nodes without their status.
  */
 export function reportsAnnouncement(protocol: 'layer2' | 'bgp', object: L2BgpStatusObject): boolean {
   return (protocol === 'bgp' ? parsePeerNames(object) : (object.status?.node ?? '')) !== ''

@@ -25,8 +25,8 @@ import {
 import { type Cidr, parseCidr } from '../net/prefix.ts'
 
 /**
- * Time for which the controller remembers a node network after a speaker last reported it. No speaker reports it during
- * a speaker handover or a Pod replacement, but its gateway still exists.
+ * Time for which the controller remembers a node network after a speaker last reported it. During a speaker handover or
+ * a Pod replacement, no speaker reports the network, but its gateway still exists.
  */
 export const NODE_NETWORK_RETENTION_MS = 120_000
 /**
@@ -75,11 +75,14 @@ export class NodeNetworkIndex {
   onEvent({ type, object: { kind, metadata, status } }: ObjectWatchEvent): void {
     const { name, namespace } = metadata
     if (kind !== 'ConfigurationState' || namespace !== this.#options.namespace) return
+
     if (name.startsWith(SPEAKER_PREFIX)) {
       this.#setInterfaces(name.slice(SPEAKER_PREFIX.length), type === 'applied' ? parseInterfaceAddresses(status) : [])
     }
+
     const isKnown = this.#reports.has(name) || this.#retained.has(name)
     if (!isKnown && this.#reports.size + this.#retained.size >= MAX_CACHED_SPEAKER_NETWORK_REPORTS) return
+
     const before = this.#reports.get(name) ?? EMPTY_REPORT
     const current =
       type === 'applied'
@@ -90,8 +93,10 @@ export class NodeNetworkIndex {
           }
         : EMPTY_REPORT
     if (isDeepStrictEqual(before, current)) return
+
     if (isDeepStrictEqual(current, EMPTY_REPORT)) this.#reports.delete(name)
     else this.#reports.set(name, current)
+
     const removed = before.networks.filter(({ prefix }) => !current.networks.some((one) => one.prefix === prefix))
     if (removed.length > 0) this.#retain(name, removed)
     this.#cached = null
@@ -103,10 +108,12 @@ export class NodeNetworkIndex {
    */
   getExcludedAddresses(model: NodesAndBgpPeers | null, vips?: readonly ControlPlaneAddress[]): ExcludedAddresses {
     if (this.#cached && this.#cached.model === model && this.#cached.vips === vips) return this.#cached.excluded
+
     const reports = [...this.#reports.values()]
     const networks = [...reports, ...this.#retained.values()].flatMap((one) => one.networks)
     const answers = reports.flatMap((one) => one.externalHosts)
     const interfaces = this.#interfaces.entries().filter(([node]) => model?.nodes.has(node))
+
     this.#cached = {
       model,
       vips,
@@ -136,6 +143,7 @@ export class NodeNetworkIndex {
     const before = this.#interfaces.get(node) ?? []
     const count = this.#interfaceAddressCount - before.length + addresses.length
     if (count > MAX_TOTAL_INTERFACE_ADDRESSES || isDeepStrictEqual(before, addresses)) return
+
     this.#interfaceAddressCount = count
     if (addresses.length === 0) this.#interfaces.delete(node)
     else this.#interfaces.set(node, addresses)
@@ -144,6 +152,7 @@ export class NodeNetworkIndex {
 
   #retain(name: string, networks: readonly ReportedNetwork[]): void {
     this.#retained.get(name)?.timer.cancel()
+
     const timer = this.#options.clock.after(NODE_NETWORK_RETENTION_MS, () => {
       this.#retained.delete(name)
       this.#cached = null

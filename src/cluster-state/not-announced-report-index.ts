@@ -45,9 +45,11 @@ export class NotAnnouncedReportIndex {
     if (object.kind !== 'ConfigurationState' || object.metadata.namespace !== namespace) return
     const [, node] = /^speaker-(.+)/.exec(object.metadata.name) ?? []
     if (node === undefined) return
+
     const groups = type === 'applied' ? v.parse(StatusFields, object['status']).notAnnounced : []
     const [before, text] = [this.#reports.get(node), groups.length === 0 ? '' : JSON.stringify(groups)]
     if (text === (before?.text ?? '')) return
+
     this.#reports.delete(node)
     this.#totalChars -= before?.text.length ?? 0
     const values = parseNotAnnouncedStatus(
@@ -57,6 +59,7 @@ export class NotAnnouncedReportIndex {
       this.#reports.set(node, { text, values })
       this.#totalChars += text.length
     }
+
     for (const name of new Set([...(before?.values.keys() ?? []), ...values.keys()])) {
       if (!isDeepStrictEqual(before?.values.get(name), values.get(name))) onChange(name)
     }

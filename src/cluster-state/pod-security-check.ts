@@ -45,7 +45,10 @@ export class PodSecurityCheck {
     this.#options = options
   }
 
-  /** Returns why speaker Pods cannot be created, or null if one exists or no creation has failed. Throws KubeError. */
+  /**
+   * Returns why speaker Pods cannot be created, or null if a speaker Pod exists or no creation has failed. Throws
+   * KubeError.
+   */
   getCreationFailure(): Promise<PodCreationFailure | null> {
     const nowMs = this.#options.clock.monotonicMs()
     if (!this.#cached || nowMs >= this.#cached.untilMs) {
@@ -69,11 +72,13 @@ export class PodSecurityCheck {
         const failure = await this.getCreationFailure()
         if (!failure && (await this.#hasSpeaker())) return
         if (!failure || failure.message === recorded) continue
+
         const { daemonSet: name, uid, message } = failure
         if (message !== logged) {
           log.error(message, { event: 'speakersForbidden', object: `DaemonSet/${namespace}/${name}` })
         }
         logged = message
+
         const event = { type: 'Warning', reason: 'speakersForbidden', message } as const
         await writeEvent({ object: { kind: 'DaemonSet', namespace, name }, uid, ...event })
         recorded = message
@@ -106,7 +111,7 @@ export class PodSecurityCheck {
 
 /**
  * Returns the latest failure to create a speaker Pod from the `FailedCreate` events of the DaemonSets in `namespace`,
- * or null if no event concerns a speaker. `hasSpeakers` means that speakers run which were created before the failure.
+ * or null if no event concerns a speaker. `hasSpeakers` means that speakers from before the failure are still running.
  */
 export function findSpeakerCreationFailure(
   events: readonly Json<CoreV1Event>[],
@@ -116,6 +121,7 @@ export function findSpeakerCreationFailure(
   const event = events.findLast((one) => one?.involvedObject?.name?.endsWith('speaker'))
   if (event === undefined) return null
   const [eventMessage, daemonSet] = [event.message ?? '', event.involvedObject?.name ?? '']
+
   // The Event has no field that names the admission plugin. Any other message is shown as it is.
   const isPodSecurity = eventMessage.includes('PodSecurity')
   const effect = hasSpeakers ? 'some nodes have none' : 'no address is announced'
@@ -124,6 +130,7 @@ export function findSpeakerCreationFailure(
     // Without a change of the DaemonSet, Kubernetes retries only after a backoff of up to 15 minutes.
     fix: `kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=privileged --overwrite && kubectl -n ${namespace} rollout restart daemonset/${quoteShellArgument(daemonSet)}`,
   }
+
   const message = isPodSecurity
     ? formatRemediation(remediation)
     : `No speaker Pod can be created, so ${effect}. Kubernetes says: ${eventMessage}`

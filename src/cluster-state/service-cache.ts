@@ -28,8 +28,8 @@ import {
 import type { PendingStatusWrite } from './pending-status-write.ts'
 
 /**
- * A cached Service with its stored and pending status. If it is not `readable`, it is a placeholder (`buildUnparsableServicePlaceholder`) and
- * is never written.
+ * A cached Service with its stored and pending status. An entry that is not `readable` is a placeholder
+ * (`buildUnparsableServicePlaceholder`), and its status is never written.
  */
 export type CachedService = AllocatorServiceEntry & {
   object: KubeObject
@@ -51,9 +51,12 @@ export type CachedService = AllocatorServiceEntry & {
 export type OtherClassService = Readonly<{ service: Service; uid: string | undefined }>
 
 /**
- * The effect of a watch event on the cached Service `key` (`namespace/name`). `same`: the event only echoes this
- * controller's write. `gone`: the Service was deleted or is no longer handled. `foreign`: a Service of another class
- * was changed or deleted. `isOverwritten`: another writer replaced the addresses that this controller wrote.
+ * The effect of a watch event on the cached Service `key` (`namespace/name`).
+ * - `same`: the event only echoes this controller's write.
+ * - `gone`: the Service was deleted or is no longer handled.
+ * - `foreign`: a Service of another class was changed or deleted.
+ *
+ * `isOverwritten` means that another writer replaced the addresses that this controller wrote.
  */
 export type ServiceCacheChange = Readonly<{
   key: string
@@ -110,10 +113,13 @@ export class ServiceCache {
   /** Applies a watch event. Returns the resulting change, or null if the cache is unaffected. */
   onEvent({ type, object }: ObjectWatchEvent): ServiceCacheChange | null {
     if (object.kind !== 'Service') return null
+
     const key = `${object.metadata.namespace}/${object.metadata.name}`
     if (type === 'deleted') return this.#remove(key)
+
     const parsed = parseService(object, { fillDefaults: this.#fillDefaults, compatibility: this.compatibility })
     if (!parsed.ok) return this.#onUnparsable(object, key, parsed.problems)
+
     this.#problems.delete(key)
     const isHandled =
       parsed.service.type !== 'LoadBalancer' || isHandledLoadBalancerClass(this.#classes, parsed.service)
@@ -166,6 +172,7 @@ export class ServiceCache {
     const current = parseServiceStatus(object)
     const isOverwritten = cached !== undefined && service.type === 'LoadBalancer' && isReplaced(cached, current)
     const pending = cached && isSuperseded(cached, current) ? null : (cached?.pending ?? null)
+
     const entry: CachedService = {
       object,
       service: copyServiceWithAddresses(service, pending?.desired ?? current),
@@ -177,6 +184,7 @@ export class ServiceCache {
       pendingAnnounced: cached?.pendingAnnounced ?? null,
       isWritten: cached?.isWritten === true && !isOverwritten,
     }
+
     this.#entries.set(key, entry)
     this.#foreign.delete(key)
     return {

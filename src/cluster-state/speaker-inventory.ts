@@ -41,14 +41,17 @@ export function buildSpeakerInventory(pods: readonly Json<V1Pod>[], states: read
   const linksByName = new Map(states.map((state) => [state.metadata?.name, parseLinkFindings(state)]))
   const running = new Map<string, SpeakerFlags & Readonly<{ links?: SpeakerInterfaceProblems }>>()
   const notRunning = new Map<string, string>()
+
   for (const pod of pods.filter(isSpeakerPod)) {
     const node = pod.spec?.nodeName
     if (!node) continue
+
     const state = getPodState(pod)
     const links = linksByName.get(`${SPEAKER}-${node}`)
     if (state === RUNNING) running.set(node, { ...parseSpeakerFlags(pod), ...(links && { links }) })
     else notRunning.set(node, state)
   }
+
   for (const node of running.keys()) notRunning.delete(node)
   return { running, notRunning }
 }
@@ -81,6 +84,7 @@ function parseSpeakerFlags(pod: Json<V1Pod>): SpeakerFlags {
   const delaysFailback = args.some((arg) => /^--l2-failback=(?!immediate)/.test(arg))
   const isLegacy = listUpstreamSpeakerNodes([pod]).length > 0
   const hasMetallbRule = args.includes(METALLB_ENDPOINT_RULE) || isLegacy
+
   return {
     drainsOnCordon: isOn(DRAIN_ON_CORDON),
     ...(delaysFailback && { failbackFlag: '--l2-failback' }),
