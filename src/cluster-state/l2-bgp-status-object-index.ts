@@ -74,7 +74,8 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
   *listAnnounced(): Generator<readonly [service: string, node: string]> {
     for (const [node, groups] of this.#groups) {
       for (const { isActive, tallies } of groups.values()) {
-        if (isActive) for (const { service } of tallies.values()) yield [service, node]
+        if (!isActive) continue
+        for (const { service } of tallies.values()) yield [service, node]
       }
     }
   }
@@ -86,14 +87,8 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     const metadata = { name, namespace: '', labels: NONE, annotations: NONE }
     const node = this.#strings.intern(object.metadata.labels?.['metallb.io/node'] ?? '')
     const peers = this.protocol === 'bgp' ? this.#strings.intern(parsePeerNames(object)) : ''
-    return {
-      apiVersion: '',
-      kind: '',
-      metadata,
-      node,
-      peers,
-      service: reportsAnnouncement(this.protocol, object) ? this.#strings.intern(parseServiceKey(object)) : '',
-    }
+    const service = reportsAnnouncement(this.protocol, object) ? this.#strings.intern(parseServiceKey(object)) : ''
+    return { apiVersion: '', kind: '', metadata, node, peers, service }
   }
 
   *replace(objects: readonly TrimmedStatus[]): Generator<null> {
@@ -141,7 +136,9 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
       group.tallies.set(name, this.#hooks.onAdded(service, group))
     }
 
-    for (const [key, { tallies }] of nodeGroups) if (tallies.size === 0) nodeGroups.delete(key)
+    for (const [key, { tallies }] of nodeGroups) {
+      if (tallies.size === 0) nodeGroups.delete(key)
+    }
     if (nodeGroups.size === 0) this.#groups.delete(node)
     else this.#groups.set(node, nodeGroups)
 
@@ -171,7 +168,8 @@ function findGroup(
  * not enough, because a restore from a backup brings back the objects of former nodes without their status.
  */
 export function reportsAnnouncement(protocol: 'layer2' | 'bgp', object: L2BgpStatusObject): boolean {
-  return (protocol === 'bgp' ? parsePeerNames(object) : (object.status?.node ?? '')) !== ''
+  if (protocol === 'bgp') return parsePeerNames(object) !== ''
+  return (object.status?.node ?? '') !== ''
 }
 
 /** Returns the joined status.peers of a ServiceBGPStatus, or '' if it has no status or no peers. */

@@ -54,6 +54,14 @@ type Options = Readonly<{ namespace: string; clock: Clock; onChange(): void }>
 
 const EMPTY_REPORT: NetworkReport = { networks: [], externalHosts: [], probedNetworks: [], probedPools: [] }
 
+function parseNetworkReport(status: ObjectWatchEvent['object']['status']): NetworkReport {
+  return {
+    networks: parseReportedNetworks(status),
+    externalHosts: parseExternalHosts(status),
+    ...parseNewPoolProbeProgress(status),
+  }
+}
+
 /** Caches the networks, gateways, external hosts and interface addresses that speakers report. */
 export class NodeNetworkIndex {
   readonly #options: Options
@@ -77,27 +85,21 @@ export class NodeNetworkIndex {
     if (kind !== 'ConfigurationState' || namespace !== this.#options.namespace) return
 
     if (name.startsWith(SPEAKER_PREFIX)) {
-      this.#setInterfaces(name.slice(SPEAKER_PREFIX.length), type === 'applied' ? parseInterfaceAddresses(status) : [])
+      const addresses = type === 'applied' ? parseInterfaceAddresses(status) : []
+      this.#setInterfaces(name.slice(SPEAKER_PREFIX.length), addresses)
     }
 
     const isKnown = this.#reports.has(name) || this.#retained.has(name)
     if (!isKnown && this.#reports.size + this.#retained.size >= MAX_CACHED_SPEAKER_NETWORK_REPORTS) return
 
     const before = this.#reports.get(name) ?? EMPTY_REPORT
-    const current =
-      type === 'applied'
-        ? {
-            networks: parseReportedNetworks(status),
-            externalHosts: parseExternalHosts(status),
-            ...parseNewPoolProbeProgress(status),
-          }
-        : EMPTY_REPORT
+    const current = type === 'applied' ? parseNetworkReport(status) : EMPTY_REPORT
     if (isDeepStrictEqual(before, current)) return
 
     if (isDeepStrictEqual(current, EMPTY_REPORT)) this.#reports.delete(name)
     else this.#reports.set(name, current)
 
-    const removed = before.networks.filter(({ prefix }) => !current.networks.some((one) => one.prefix === prefix))
+    const removed = before.networks.filter(({ prefix }) => !current.networks.some((kept) => kept.prefix === prefix))
     if (removed.length > 0) this.#retain(name, removed)
     this.#cached = null
   }
@@ -110,16 +112,13 @@ export class NodeNetworkIndex {
     if (this.#cached && this.#cached.model === model && this.#cached.vips === vips) return this.#cached.excluded
 
     const reports = [...this.#reports.values()]
-    const networks = [...reports, ...this.#retained.values()].flatMap((one) => one.networks)
-    const answers = reports.flatMap((one) => one.externalHosts)
+    const networks = [...reports, ...this.#retained.values()].flatMap((report) => report.networks)
+    const replies = reports.flatMap((report) => report.externalHosts)
     const interfaces = this.#interfaces.entries().filter(([node]) => model?.nodes.has(node))
+    const excluded = buildExcludedAddresses(model, networks, { replies, interfaces }, vips)
 
-    this.#cached = {
-      model,
-      vips,
-      excluded: buildExcludedAddresses(model, networks, { replies: answers, interfaces }, vips),
-    }
-    return this.#cached.excluded
+    this.#cached = { model, vips, excluded }
+    return excluded
   }
 
   /** Returns the networks that the speakers currently report, each once. */

@@ -43,24 +43,25 @@ export class NotAnnouncedReportIndex {
   onEvent({ type, object }: ObjectWatchEvent): void {
     const { namespace, onChange } = this.#options
     if (object.kind !== 'ConfigurationState' || object.metadata.namespace !== namespace) return
-    const [, node] = /^speaker-(.+)/.exec(object.metadata.name) ?? []
+    const node = /^speaker-(.+)/.exec(object.metadata.name)?.[1]
     if (node === undefined) return
 
     const groups = type === 'applied' ? v.parse(StatusFields, object['status']).notAnnounced : []
-    const [before, text] = [this.#reports.get(node), groups.length === 0 ? '' : JSON.stringify(groups)]
+    const text = groups.length === 0 ? '' : JSON.stringify(groups)
+    const before = this.#reports.get(node)
     if (text === (before?.text ?? '')) return
 
     this.#reports.delete(node)
     this.#totalChars -= before?.text.length ?? 0
-    const values = parseNotAnnouncedStatus(
-      this.#totalChars + text.length <= MAX_CACHED_SPEAKER_REPORT_CHARS ? groups : [],
-    )
+    const fitsIntoCache = this.#totalChars + text.length <= MAX_CACHED_SPEAKER_REPORT_CHARS
+    const values = parseNotAnnouncedStatus(fitsIntoCache ? groups : [])
     if (values.size > 0) {
       this.#reports.set(node, { text, values })
       this.#totalChars += text.length
     }
 
-    for (const name of new Set([...(before?.values.keys() ?? []), ...values.keys()])) {
+    const services = new Set([...(before?.values.keys() ?? []), ...values.keys()])
+    for (const name of services) {
       if (!isDeepStrictEqual(before?.values.get(name), values.get(name))) onChange(name)
     }
   }

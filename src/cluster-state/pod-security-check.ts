@@ -54,7 +54,10 @@ export class PodSecurityCheck {
     if (!this.#cached || nowMs >= this.#cached.untilMs) {
       const cached = { failure: this.#find(), untilMs: nowMs + CACHE_TTL_MS }
       this.#cached = cached
-      cached.failure.catch(() => (cached.untilMs = 0)) // Do not cache a failed request.
+      // Do not cache a failed request.
+      cached.failure.catch(() => {
+        cached.untilMs = 0
+      })
     }
     return this.#cached.failure
   }
@@ -65,23 +68,27 @@ export class PodSecurityCheck {
    */
   async report({ mayWrite, writeEvent }: EventReporter, signal: AbortSignal): Promise<void> {
     const { namespace, clock, log } = this.#options
-    let [logged, recorded] = ['', '']
-    for (; !signal.aborted; await sleep(clock, mayWrite() ? POLL_INTERVAL_MS : FOLLOWER_POLL_INTERVAL_MS, signal)) {
+    const waitForNextCheck = () => sleep(clock, mayWrite() ? POLL_INTERVAL_MS : FOLLOWER_POLL_INTERVAL_MS, signal)
+    let loggedMessage = ''
+    let recordedMessage = ''
+
+    for (; !signal.aborted; await waitForNextCheck()) {
       if (!mayWrite()) continue
+
       try {
         const failure = await this.getCreationFailure()
         if (!failure && (await this.#hasSpeaker())) return
-        if (!failure || failure.message === recorded) continue
+        if (!failure || failure.message === recordedMessage) continue
 
         const { daemonSet: name, uid, message } = failure
-        if (message !== logged) {
+        if (message !== loggedMessage) {
           log.error(message, { event: 'speakersForbidden', object: `DaemonSet/${namespace}/${name}` })
         }
-        logged = message
+        loggedMessage = message
 
         const event = { type: 'Warning', reason: 'speakersForbidden', message } as const
         await writeEvent({ object: { kind: 'DaemonSet', namespace, name }, uid, ...event })
-        recorded = message
+        recordedMessage = message
       } catch (error) {
         if (!(error instanceof OperationalError)) throw error
         log.debug?.('failed to check whether speaker Pods can be created', { error: error.message })
@@ -98,7 +105,8 @@ export class PodSecurityCheck {
 
   async #hasSpeaker(): Promise<boolean> {
     for (const labelSelector of SPEAKER_POD_LABEL_SELECTORS) {
-      if ((await this.#list(PODS, { labelSelector, limit: '1' })).length > 0) return true
+      const pods = await this.#list(PODS, { labelSelector, limit: '1' })
+      if (pods.length > 0) return true
     }
     return false
   }
@@ -118,19 +126,21 @@ export function findSpeakerCreationFailure(
   namespace: string,
   hasSpeakers = false,
 ): PodCreationFailure | null {
-  const event = events.findLast((one) => one?.involvedObject?.name?.endsWith('speaker'))
+  const event = events.findLast((candidate) => candidate?.involvedObject?.name?.endsWith('speaker'))
   if (event === undefined) return null
-  const [eventMessage, daemonSet] = [event.message ?? '', event.involvedObject?.name ?? '']
 
-  // The Event has no field that names the admission plugin. Any other message is shown as it is.
-  const isPodSecurity = eventMessage.includes('PodSecurity')
+  const eventMessage = event.message ?? ''
+  const daemonSet = event.involvedObject?.name ?? ''
+  const forbidden = hasSpeakers ? 'new speaker Pods' : 'the speakers'
   const effect = hasSpeakers ? 'some nodes have none' : 'no address is announced'
   const remediation = {
-    message: `Pod Security forbids ${hasSpeakers ? 'new speaker Pods' : 'the speakers'}, so ${effect}.`,
+    message: `Pod Security forbids ${forbidden}, so ${effect}.`,
     // Without a change of the DaemonSet, Kubernetes retries only after a backoff of up to 15 minutes.
     fix: `kubectl label namespace ${namespace} pod-security.kubernetes.io/enforce=privileged --overwrite && kubectl -n ${namespace} rollout restart daemonset/${quoteShellArgument(daemonSet)}`,
   }
 
+  // The Event has no field that names the admission plugin. Any other message is shown as it is.
+  const isPodSecurity = eventMessage.includes('PodSecurity')
   const message = isPodSecurity
     ? formatRemediation(remediation)
     : `No speaker Pod can be created, so ${effect}. Kubernetes says: ${eventMessage}`

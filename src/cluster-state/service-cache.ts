@@ -163,7 +163,8 @@ export class ServiceCache {
   #storeForeign({ metadata: { uid } }: KubeObject, service: Service): ServiceCacheChange {
     const { key } = service
     this.#foreign.set(key, { service, uid })
-    return { key, type: this.#entries.delete(key) ? 'gone' : 'foreign' }
+    const wasHandled = this.#entries.delete(key)
+    return { key, type: wasHandled ? 'gone' : 'foreign' }
   }
 
   #store(object: KubeObject, service: Service, { readable }: Pick<CachedService, 'readable'>): ServiceCacheChange {
@@ -187,11 +188,9 @@ export class ServiceCache {
 
     this.#entries.set(key, entry)
     this.#foreign.delete(key)
-    return {
-      key,
-      type: cached && isWriteEcho(cached, entry) ? 'same' : 'changed',
-      ...(isOverwritten && { isOverwritten }),
-    }
+
+    const type = cached && isWriteEcho(cached, entry) ? 'same' : 'changed'
+    return { key, type, ...(isOverwritten && { isOverwritten }) }
   }
 
   /** Returns the cached entry, or undefined if the Service was recreated with a new UID. */
@@ -202,8 +201,12 @@ export class ServiceCache {
 
   #remove(key: string): ServiceCacheChange | null {
     this.#problems.delete(key)
-    if (this.#foreign.delete(key)) return { key, type: 'foreign' }
-    return this.#entries.delete(key) ? { key, type: 'gone' } : null
+
+    const wasForeign = this.#foreign.delete(key)
+    if (wasForeign) return { key, type: 'foreign' }
+
+    const wasHandled = this.#entries.delete(key)
+    return wasHandled ? { key, type: 'gone' } : null
   }
 }
 
@@ -227,15 +230,12 @@ export function buildImpactAnalysisInput({
  * controller's write.
  */
 function isWriteEcho(before: CachedService, now: CachedService): boolean {
-  const { version } = before.service
   // After a conflict, any event must trigger a reconcile.
   const isAwaited = before.pending?.phase === 'conflicted'
-  return (
-    !isAwaited &&
-    before.readable === now.readable &&
-    isDeepStrictEqual(now.current, before.pending?.desired ?? before.current) &&
-    isDeepStrictEqual({ ...now.service, version }, before.service)
-  )
+  if (isAwaited || before.readable !== now.readable) return false
+
+  const hasKnownStatus = isDeepStrictEqual(now.current, before.pending?.desired ?? before.current)
+  return hasKnownStatus && isDeepStrictEqual({ ...now.service, version: before.service.version }, before.service)
 }
 
 /**
@@ -253,5 +253,5 @@ function isReplaced(entry: CachedService, now: ServiceStatusFields): boolean {
 }
 
 function isExpected({ current, pending, previousPending }: CachedService, now: ServiceStatusFields): boolean {
-  return [current, pending?.desired, previousPending].some((cached) => cached?.ips.join() === now.ips.join())
+  return [current, pending?.desired, previousPending].some((cached) => isDeepStrictEqual(cached?.ips, now.ips))
 }

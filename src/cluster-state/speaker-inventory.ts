@@ -59,7 +59,7 @@ export function buildSpeakerInventory(pods: readonly Json<V1Pod>[], states: read
 function parseLinkFindings(state: SpeakerState): SpeakerInterfaceProblems | null {
   const conditions = state.status?.conditions ?? []
   const found = LINK_CODES.flatMap((code) => {
-    const condition = conditions.find((one) => one.type === `${CONDITION_TYPE_PREFIX}${code}`)
+    const condition = conditions.find(({ type }) => type === `${CONDITION_TYPE_PREFIX}${code}`)
     return condition ? [[code, (condition.message ?? '').slice(0, MAX_FINDING_CHARS)] as const] : []
   })
   return found.length === 0 ? null : Object.fromEntries(found)
@@ -71,14 +71,15 @@ function parseLinkFindings(state: SpeakerState): SpeakerInterfaceProblems | null
  */
 function getPodState(pod: Json<V1Pod>): string {
   if (isSpeakerContainerRunning(pod)) return RUNNING
-  const container = pod.status?.containerStatuses?.find((one) => one.name === SPEAKER)
+
+  const container = pod.status?.containerStatuses?.find(({ name }) => name === SPEAKER)
   const phase = pod.status?.phase ?? ''
   const candidates = [container?.state?.waiting?.reason ?? '', container?.state?.terminated?.reason ?? '', phase]
   return candidates.find((candidate) => candidate !== RUNNING && /^[A-Za-z]{1,40}$/.test(candidate)) ?? 'Pending'
 }
 
 function parseSpeakerFlags(pod: Json<V1Pod>): SpeakerFlags {
-  const speaker = pod.spec?.containers?.find((one) => one.name === SPEAKER)
+  const speaker = pod.spec?.containers?.find(({ name }) => name === SPEAKER)
   const args = speaker?.args ?? []
   const isOn = (flag: string) => args.includes(flag) || args.includes(`${flag}=true`)
   const delaysFailback = args.some((arg) => /^--l2-failback=(?!immediate)/.test(arg))
