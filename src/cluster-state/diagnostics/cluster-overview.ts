@@ -50,11 +50,13 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
   const globalServices = hasSharedService(view) ? cluster.globalServices : []
   const { configuration } = view
   const announcers = view.listAnnouncers()
+
   // Without the Nodes, the reports of live speakers cannot be distinguished from those that dead speakers have left behind.
   const hasReports = findUnreadableReason(view, 'Node', 'ConfigurationState') === undefined
   const nodeRows = buildNodeRows(view, cluster, announcers)
   const nodes = markUnresponsiveNodes(addNodeMaintenance(nodeRows, { rollout, states, nowMs }), states)
   const rows = markDeadSpeakerServicesNotAnnounced(buildServiceRows(view, announcers), nodes)
+
   const bgp = {
     view,
     sessions: Map.groupBy(sessions ?? [], ({ node }) => node),
@@ -62,15 +64,18 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
   }
   const hasPeers = findUnreadableReason(view, 'Node', 'BGPPeer') === undefined
   const services = rows.map((row) => (hasPeers ? markUnannouncedAddress(row, bgp) : row)).toSorted(compareServiceRows)
+
   const unresponsive = new Set(listUnresponsiveNodes(nodes))
   const liveStates = states.filter(({ node }) => !unresponsive.has(node))
   const reports = { nodes, services, states: liveStates, model: configuration.model, speakers }
   const summaries: Partial<ClusterOverview> = {}
   if (hasReports) for (const feature of DIAGNOSTICS_FEATURES) Object.assign(summaries, feature.summarize?.(reports))
+
   const liveSessions = sessions && markDeadSpeakerBgpSessionsUnknown(sessions, nodes, states)
   const staleParts = listStaleConfigParts(configuration, liveSessions ?? [])
   const reservationRows = buildReservationRows(view.reservationStore)
   const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
+
   return {
     at: new Date(nowMs).toISOString(),
     version: VERSION,
@@ -135,17 +140,19 @@ function listStaleConfigParts(
   })
 }
 
-/** Builds a status row for every node, with those that cannot announce first. */
+/** Builds a status row for every node. The nodes that cannot announce come first. */
 function buildNodeRows(
   { configuration: { model } }: ClusterView,
   { speakers, notRunningSpeakers }: StatusSources['cluster'],
   announcers: AnnouncersByService,
 ): readonly NodeStatusRow[] {
   if (!model) return []
+
   const counts = Map.groupBy([...(announcers?.values() ?? [])].flat(), ({ node }) => node)
   const clusterState = buildAnnouncementPlannerInput(model, speakers)
   // The label makes no difference if all nodes have it.
   const isLabelRelevant = model.nodes.values().some(({ excluded }) => !excluded)
+
   const buildRow = (node: Node): NodeStatusRow => {
     const { name, isUnreachable, leaving, drain, networkUnavailable, addresses } = node
     const announcements = counts.get(name) ?? []
@@ -167,6 +174,7 @@ function buildNodeRows(
       announces: announcers && { layer2, bgp: announcements.length - layer2 },
     }
   }
+
   return [...model.nodes.values()].map(buildRow).toSorted((a, b) => {
     return Number(canNodeAnnounce(a)) - Number(canNodeAnnounce(b)) || compareStrings(a.name, b.name)
   })
@@ -179,6 +187,7 @@ function buildPoolRow(pool: Pool, view: ClusterView): PoolStatusRow {
   const { name, blocks, autoAssign } = pool
   const counted = view.getPoolCounters().find((counters) => counters.name === name)
   const gateways = listGatewayAddresses(pool)
+
   return {
     name,
     addresses: blocks.map(({ text }) => text),
@@ -199,6 +208,7 @@ function toPoolUsage(assigned: bigint, available: bigint, capacity: bigint): Poo
   const used = Number(assigned)
   const total = Number(capacity)
   if (total === 0) return null
+
   const unavailable = Number.isSafeInteger(total) ? total - used - Number(available) : 0
   return { used, total: total >= MAX_COUNT ? null : total, ...(unavailable > 0 && { unavailable }) }
 }

@@ -13,8 +13,8 @@ import { getAnnotation } from '../../model/service/service-annotations.ts'
 import { parseIp } from '../../net/ip.ts'
 
 /**
- * Returns the step that evaluates each pool for the Service, in name order as the allocator does. A pool is at fault
- * only if the Service has no address and would get one from that pool if the pool had one for it.
+ * Returns the step that evaluates each pool for the Service, in name order as the allocator does. A pool counts as a
+ * problem only if the Service has no address, and the pool is meant for the Service but cannot serve it.
  */
 export function listPoolSteps(
   service: Service,
@@ -24,16 +24,19 @@ export function listPoolSteps(
   const isPending = service.ingress.length === 0
   const address = parseIp(service.ingress[0]?.ip ?? '')
   const currentPool = address && table.findPool(address)?.name
+
   const facts = pools.map((pool): ExplainFact => {
     const subject = pool.name
     if (subject === currentPool) {
       return buildFact('ok', `allocated ${formatList(service.ingress.map(({ ip }) => ip))}`, subject)
     }
+
     const mismatch = explainMismatch(pool, service, table)
     if (mismatch !== null) return buildFact('note', mismatch, subject)
+
     const error = tryPool(pool, service, table)
     if (!error) return buildFact('note', `could serve this Service${isPending ? '' : ', too'}`, subject)
-    // The message of an exhausted pool speaks of the request that `tryPool` has made up.
+    // The error message of an exhausted pool would mention the request that `tryPool` has made up.
     if (error.code === 'poolExhausted') return buildFact(isPending ? 'problem' : 'note', 'has no free address', subject)
     return isPending
       ? { ...buildFact('problem', error.message, subject), restates: error.code }
@@ -48,6 +51,7 @@ function explainMismatch(pool: Pool, service: Service, table: AllocationTable): 
   if (requestedPool !== '' && !table.poolNameMatches(requestedPool, pool.name)) {
     return `not used, because the Service requests pool ${requestedPool}`
   }
+
   const { requested } = parseAllocationRequest(service, table)
   if (!requested.ok) return 'is not considered, because the request is invalid'
   if (requested.ips.length > 0 && !requested.ips.some((ip) => table.findPool(ip)?.name === pool.name)) {
@@ -56,6 +60,7 @@ function explainMismatch(pool: Pool, service: Service, table: AllocationTable): 
   if (requestedPool === '' && !pool.autoAssign && requested.ips.length === 0) {
     return 'has autoAssign off, and the Service does not name it'
   }
+
   const mismatch = checkServiceAllocation(pool, service)
   return mismatch && `${mismatch} (it is for ${describeServiceAllocation(pool)})`
 }
