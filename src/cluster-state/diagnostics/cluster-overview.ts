@@ -69,12 +69,18 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
   const liveStates = states.filter(({ node }) => !unresponsive.has(node))
   const reports = { nodes, services, states: liveStates, model: configuration.model, speakers }
   const summaries: Partial<ClusterOverview> = {}
-  if (hasReports) for (const feature of DIAGNOSTICS_FEATURES) Object.assign(summaries, feature.summarize?.(reports))
+  if (hasReports) {
+    for (const feature of DIAGNOSTICS_FEATURES) Object.assign(summaries, feature.summarize?.(reports))
+  }
 
   const liveSessions = sessions && markDeadSpeakerBgpSessionsUnknown(sessions, nodes, states)
   const staleParts = listStaleConfigParts(configuration, liveSessions ?? [])
   const reservationRows = buildReservationRows(view.reservationStore)
   const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
+  const warnings = configuration.problems.filter((problem) => {
+    const mayBeFalseAlarm = adoptFindingCode(problem.code) === 'unknownPeer' && view.unreadable?.BGPPeer !== undefined
+    return problem.code !== STALE_CONFIG_CODE && !blockingErrors.has(problem) && !mayBeFalseAlarm
+  })
 
   return {
     at: new Date(nowMs).toISOString(),
@@ -83,12 +89,7 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
     leader: getLeaderPodName(leader()),
     configured: configuration.model !== null,
     staleConfig: staleParts,
-    warnings: configuration.problems.filter(
-      (problem) =>
-        problem.code !== STALE_CONFIG_CODE &&
-        !blockingErrors.has(problem) &&
-        !(adoptFindingCode(problem.code) === 'unknownPeer' && view.unreadable?.BGPPeer !== undefined),
-    ),
+    warnings,
     nodes,
     pools: (configuration.model?.pools ?? []).map((pool) => buildPoolRow(pool, view)),
     services,
@@ -125,18 +126,18 @@ function listStaleConfigParts(
   sessions: readonly BgpSessionStatusRow[],
 ): readonly StaleConfigSection[] {
   const errors = problems.filter(({ severity }) => severity === 'error')
-  return staleParts.flatMap((one) => {
-    // Without a peer's password, the last valid configuration cannot be rebuilt here, but running speakers still have it.
-    const hasSessions = sessions.some(
-      ({ node, state }) => state === 'Established' && (one.nodes?.includes(node) ?? true),
-    )
-    const message =
-      one.part === 'bgp' && !one.hasFallback && hasSessions
-        ? 'Changes to BGP are not applied, because of an error. Speakers still report established sessions.'
-        : (buildStaleConfigWarnings([one])[0]?.message ?? '')
+  return staleParts.flatMap((stale) => {
+    const { part, nodes, hasFallback } = stale
 
-    const partErrors = errors.filter(({ object }) => (getConfigPart(object) ?? one.part) === one.part)
-    return partErrors.length === 0 ? [] : { part: one.part, nodes: one.nodes, message, errors: partErrors }
+    // Without a peer's password, the last valid configuration cannot be rebuilt here, but running speakers still have it.
+    const hasSessions = sessions.some(({ node, state }) => state === 'Established' && (nodes?.includes(node) ?? true))
+    const message =
+      part === 'bgp' && !hasFallback && hasSessions
+        ? 'Changes to BGP are not applied, because of an error. Speakers still report established sessions.'
+        : (buildStaleConfigWarnings([stale])[0]?.message ?? '')
+
+    const partErrors = errors.filter(({ object }) => (getConfigPart(object) ?? part) === part)
+    return partErrors.length === 0 ? [] : { part, nodes, message, errors: partErrors }
   })
 }
 
@@ -159,12 +160,14 @@ function buildNodeRows(
     const layer2 = announcements.filter(({ protocol }) => protocol === 'layer2').length
     const pod = notRunningSpeakers?.get(name)
     const lastResort = findLastResortReason(name, clusterState)
+    const showsLastResort = lastResort === 'notReady' || isLabelRelevant
+
     return {
       name,
       ready: !isUnreachable,
       speaker: speakers?.has(name) ?? null,
       excluded: isNodeExcluded(node, clusterState.ignoreExcludeLabel),
-      ...(lastResort && (lastResort === 'notReady' || isLabelRelevant) && { lastResort }),
+      ...(lastResort && showsLastResort && { lastResort }),
       leaving,
       drained: drain ?? (isNodeDrained(node, getDrainOnCordonPolicy(node, speakers)) ? 'cordoned' : null),
       networkUnavailable,
@@ -175,9 +178,8 @@ function buildNodeRows(
     }
   }
 
-  return [...model.nodes.values()].map(buildRow).toSorted((a, b) => {
-    return Number(canNodeAnnounce(a)) - Number(canNodeAnnounce(b)) || compareStrings(a.name, b.name)
-  })
+  const rows = [...model.nodes.values()].map(buildRow).toSorted((a, b) => compareStrings(a.name, b.name))
+  return [...rows.filter((row) => !canNodeAnnounce(row)), ...rows.filter(canNodeAnnounce)]
 }
 
 /** Number of free addresses of each IP family that the row of a pool lists. */
@@ -195,9 +197,10 @@ function buildPoolRow(pool: Pool, view: ClusterView): PoolStatusRow {
     ...(gateways.length > 0 && { gateways }),
     ipv4: counted ? toPoolUsage(counted.assignedIPv4, counted.availableIPv4, getPoolCapacity(pool, 'ipv4')) : null,
     ipv6: counted ? toPoolUsage(counted.assignedIPv6, counted.availableIPv6, getPoolCapacity(pool, 'ipv6')) : null,
-    next: (['ipv4', 'ipv6'] as const).flatMap((family) =>
-      Array.from(Iterator.from(view.listFreeAddresses(name, family)).take(MAX_NEXT_ADDRESSES), formatIp),
-    ),
+    next: (['ipv4', 'ipv6'] as const).flatMap((family) => {
+      const free = Iterator.from(view.listFreeAddresses(name, family))
+      return Array.from(free.take(MAX_NEXT_ADDRESSES), formatIp)
+    }),
   }
 }
 
