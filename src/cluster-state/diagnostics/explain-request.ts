@@ -130,7 +130,7 @@ function describeFleetRoute(route: ReturnType<typeof parseFleetRouteRankAnnotati
 
 /**
  * Returns a step that lists the other users, retention records and reservations of the requested addresses. The
- * Service's events omit those in other namespaces.
+ * Service's Events omit the claims from other namespaces.
  */
 export function listClaimSteps(service: Service, table: AllocationTable): readonly ExplainStep[] {
   const { requested } = parseAllocationRequest(service, table)
@@ -172,6 +172,7 @@ export function buildClusterNetworkSteps(
     const ip = parseIp(address)
     const network = ip && networks.find(({ range }) => doRangesOverlap(range, convertIpToRange(ip)))
     if (!network) return []
+
     const hint = 'Change the pool to a range that the cluster does not use.'
     const text = `${address} is in the ${network.use} network ${network.text}. ${hint}`
     return { ...buildFact('problem', text), restates: 'poolOverlapsNetwork' }

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the nodes that may be down, so that `explain service` gives no other reason for what they fail to do. */
+/** Finds the nodes that may be down, so that `explain service` blames no other cause for their missing announcements. */
 
 import { buildFact, type ExplainFact } from '../../diagnostics/explain-response.ts'
 import { parseSpeakerFinding } from '../../diagnostics/speaker-findings.ts'
 import { hasRunningSpeaker } from '../../diagnostics/status-findings.ts'
 import type { ExplainContext } from './explain-types.ts'
 
-/** `observation` follows the node's name. `isConfirmed` is false if it may be the fault of the one speaker that reports it. */
+/**
+ * A node that may be down. `observation` is the text that follows the node's name. `isConfirmed` is false if only one
+ * speaker reports the node, and that speaker may be at fault itself.
+ */
 export type SilentNode = Readonly<{ node: string; observation: string; isConfirmed: boolean }>
 
 /** Returns, by name, the nodes that Kubernetes or other speakers do not hear from, unless they are down for maintenance. */

@@ -49,11 +49,11 @@ type ExplainedService = Readonly<{
   service: Service
   row: ServiceStatusRow
   status: StatusResponse
-  /** Null if they are unknown. `endpoints` then has one on every node. */
+  /** Null if the endpoints are unknown. `endpoints` then has an endpoint on every node. */
   knownEndpoints: readonly Endpoint[] | null
   endpoints: readonly Endpoint[]
   /** Null without a valid configuration. */
   clusterState: ClusterState | null
-  /** Null if they are unreadable. */
+  /** Null if the ConfigurationStates are unreadable. */
   states: readonly ConfigurationState[] | null
 }>

@@ -48,14 +48,17 @@ export function checkNonServiceAddressConflict(
 ): Remediation | null {
   const conflict = findAssignedInfrastructureAddress(service, excluded)
   if (!conflict) return null
+
   const { requested } = parseAllocationRequest(service, { findPool: (ip) => model?.poolIndex.find(ip) })
   const isAutomatic = isAutomaticRequest(requested)
+
   // Without its address, the Service would get the same one again.
   if (!isAutomatic || conflict.isDedicated) {
     const change = isAutomatic ? 'Give the pool other addresses' : 'Change the Service to request another address'
     const alternative = conflict.kind === 'node' ? ", or let the pool's advertisements select only that node" : ''
     return { message: `${describeExcludedAddress(conflict)}. ${change}${alternative}.`, fix: '' }
   }
+
   const patchArgs = `-n ${quoteShellArgument(service.namespace)} patch service ${quoteShellArgument(service.name)}`
   return {
     message: `${describeExcludedAddress(conflict)}. Give the Service another address.`,

@@ -32,6 +32,7 @@ export function buildReservationRows({
     const description = `reserved for ${owner} by AddressReservation ${name}${use}`
     return { name, addresses, description, error: message }
   })
+
   const retained = [...retentionRecords.values()]
     .flatMap((record) => (record?.state === 'Retained' ? record : []))
     .toSorted((a, b) => a.sinceMs + a.retainMs - b.sinceMs - b.retainMs)
@@ -44,5 +45,6 @@ export function buildReservationRows({
         error: '',
       }
     })
+
   return [...reserved, ...retained]
 }
