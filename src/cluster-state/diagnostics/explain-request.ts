@@ -37,25 +37,27 @@ export function isRequestUnknown(service: Service, { unreadable }: ClusterView):
 
 /** Lists the fields and annotations with which a Service requests its addresses, as `key: value`. */
 function listRequests(service: Service, findPool: Parameters<typeof resolveForeignRequest>[1]): readonly string[] {
-  const { loadBalancerIp, externalIps } = service
-  const requested = (
-    ['loadBalancerIPs', 'address-pool', 'allow-shared-ip', 'allow-different-backends'] as const
-  ).flatMap((name) => {
+  const { annotations, loadBalancerIp, externalIps } = service
+  const requests: string[] = []
+
+  for (const name of ['loadBalancerIPs', 'address-pool', 'allow-shared-ip', 'allow-different-backends'] as const) {
     const value = getAnnotation(service, name)
-    return value === undefined ? [] : `${ANNOTATION_PREFIX}${name}: ${value}`
-  })
+    if (value !== undefined) requests.push(`${ANNOTATION_PREFIX}${name}: ${value}`)
+  }
+
   const foreign = resolveForeignRequest(service, findPool)
+  if (foreign && foreign.type !== 'overridden') requests.push(`${foreign.key}: ${annotations[foreign.key]}`)
   const sharing = findCiliumSharing(service)
-  return [
-    ...requested,
-    ...(foreign && foreign.type !== 'overridden' ? [`${foreign.key}: ${service.annotations[foreign.key]}`] : []),
-    ...(sharing ? [`${sharing.key}: ${sharing.value}`] : []),
-    ...(loadBalancerIp === '' ? [] : [`spec.loadBalancerIP: ${loadBalancerIp}`]),
-    ...(externalIps.length === 0 ? [] : [`spec.externalIPs: ${externalIps.join(' ')}`]),
-    ...[RESERVATION_ANNOTATION, FLEET_ADDRESS_ANNOTATION].flatMap((key) =>
-      key in service.annotations ? `${key}: ${service.annotations[key]}` : [],
-    ),
-  ]
+  if (sharing) requests.push(`${sharing.key}: ${sharing.value}`)
+
+  if (loadBalancerIp !== '') requests.push(`spec.loadBalancerIP: ${loadBalancerIp}`)
+  if (externalIps.length > 0) requests.push(`spec.externalIPs: ${externalIps.join(' ')}`)
+
+  for (const key of [RESERVATION_ANNOTATION, FLEET_ADDRESS_ANNOTATION]) {
+    if (key in annotations) requests.push(`${key}: ${annotations[key]}`)
+  }
+
+  return requests
 }
 
 /** Builds the step that says what a Service requests, and which of its annotations have no effect. */
@@ -64,32 +66,31 @@ export function buildRequestStep(service: Service, view: ClusterView): ExplainSt
   const { loadBalancerClass } = service
   const hasUnknownRequest = isRequestUnknown(service, view)
   const findPool = model ? (ip: Ip) => model.poolIndex.find(ip) : undefined
+
+  const handled = loadBalancerClass === null ? 'Services without a class' : `class ${loadBalancerClass}`
+  const facts = [buildFact('ok', `this load balancer handles ${handled}`)]
+
   const requests = listRequests(service, findPool)
-  const facts: ExplainFact[] = [
-    buildFact(
-      'ok',
-      `this load balancer handles ${loadBalancerClass === null ? 'Services without a class' : `class ${loadBalancerClass}`}`,
-    ),
-    ...(requests.length === 0 && hasUnknownRequest
-      ? []
-      : [buildFact('note', `the Service requests ${requests.join(', ') || 'no particular pool or address'}`)]),
-    ...(isAnnouncedWithoutEndpoints(service) ? [WITHOUT_ENDPOINTS_FACT] : []),
-    ...findUnknownAnnotations(service, MAX_MISSPELLED_ANNOTATIONS).map(
-      ({ message }): ExplainFact => ({
-        ...buildFact('problem', message),
-        restates: 'unknownAnnotation',
-      }),
-    ),
-    ...checkForeignAnnotations(service, findPool).map(
-      ({ key, code, message, mode }): ExplainFact =>
-        mode && hasUnknownRequest
-          ? buildFact(
-              'note',
-              `annotation ${key} needs --compatibility ${mode}, and it is unknown whether the controller has that flag`,
-            )
-          : { ...buildFact('problem', message), restates: code },
-    ),
-  ]
+  if (requests.length > 0) {
+    facts.push(buildFact('note', `the Service requests ${requests.join(', ')}`))
+  } else if (!hasUnknownRequest) {
+    facts.push(buildFact('note', 'the Service requests no particular pool or address'))
+  }
+  if (isAnnouncedWithoutEndpoints(service)) facts.push(WITHOUT_ENDPOINTS_FACT)
+
+  for (const { message } of findUnknownAnnotations(service, MAX_MISSPELLED_ANNOTATIONS)) {
+    facts.push({ ...buildFact('problem', message), restates: 'unknownAnnotation' })
+  }
+
+  for (const { key, code, message, mode } of checkForeignAnnotations(service, findPool)) {
+    if (mode && hasUnknownRequest) {
+      const text = `annotation ${key} needs --compatibility ${mode}, and it is unknown whether the controller has that flag`
+      facts.push(buildFact('note', text))
+    } else {
+      facts.push({ ...buildFact('problem', message), restates: code })
+    }
+  }
+
   return { title: 'Request', facts }
 }
 
@@ -104,22 +105,28 @@ export function buildClustersStep(
 ): ExplainStep {
   const assignment = model && resolveAssignedAddresses(service, model)
   const route = assignment?.ok ? resolveFleetRoute(service, assignment) : parseFleetRouteRankAnnotation(service)
-  const { traffic = '', message = '' } = shared ?? {}
-  const names = traffic === '' ? [] : traffic.split(',')
-  const receivers = names.length === 0 ? 'no cluster' : `cluster${names.length === 1 ? '' : 's'} ${formatList(names)}`
+
   return {
     title: 'Clusters',
     facts: [
       buildFact('note', `several clusters share the address through the GlobalService ${service.key}`),
-      shared
-        ? buildFact(
-            traffic === '' ? 'problem' : 'ok',
-            `clients reach ${receivers}${message === '' ? '' : `: ${message}`}`,
-          )
-        : buildFact('note', 'the clusters that receive the traffic are unknown'),
+      buildTrafficFact(shared),
       buildFact('note', `this cluster ${describeFleetRoute(route)}`),
     ],
   }
+}
+
+/** Builds the fact that says which clusters receive the traffic of a GlobalService. */
+function buildTrafficFact(shared: GlobalServiceStatusRow | undefined): ExplainFact {
+  if (!shared) return buildFact('note', 'the clusters that receive the traffic are unknown')
+
+  const { traffic, message } = shared
+  const detail = message === '' ? '' : `: ${message}`
+  if (traffic === '') return buildFact('problem', `clients reach no cluster${detail}`)
+
+  const names = traffic.split(',')
+  const noun = names.length === 1 ? 'cluster' : 'clusters'
+  return buildFact('ok', `clients reach ${noun} ${formatList(names)}${detail}`)
 }
 
 function describeFleetRoute(route: ReturnType<typeof parseFleetRouteRankAnnotation>): string {
@@ -134,18 +141,30 @@ function describeFleetRoute(route: ReturnType<typeof parseFleetRouteRankAnnotati
  */
 export function listClaimSteps(service: Service, table: AllocationTable): readonly ExplainStep[] {
   const { requested } = parseAllocationRequest(service, table)
-  const facts = (requested.ok ? requested.ips.map(formatIp) : []).flatMap((address) => {
-    const users = [...table.listHolders(address), table.findUnmanagedUser(address, service.key) ?? []].flat()
-    const retained = table.reservations.listRetainedRecords(address).filter((record) => record.service !== service.key)
-    return [
-      ...(users.length === 0 ? [] : [`in use by ${formatList(users.toSorted())}`]),
-      ...retained.map((record) => `retained for ${record.service}`),
-      ...table.reservations
-        .findReservations(address)
-        .map(({ name, service: owner }) => `in AddressReservation ${name}${owner && ` for ${owner}`}`),
-    ].map((text) => buildFact('note', text, address))
-  })
+  if (!requested.ok) return []
+
+  const facts = requested.ips
+    .map(formatIp)
+    .flatMap((address) => describeClaims(address, service, table).map((text) => buildFact('note', text, address)))
   return facts.length === 0 ? [] : [{ title: 'Requested addresses', facts }]
+}
+
+function describeClaims(address: string, { key }: Service, table: AllocationTable): readonly string[] {
+  const claims: string[] = []
+
+  const users = [...table.listHolders(address), table.findUnmanagedUser(address, key) ?? []].flat()
+  if (users.length > 0) claims.push(`in use by ${formatList(users.toSorted())}`)
+
+  for (const record of table.reservations.listRetainedRecords(address)) {
+    if (record.service !== key) claims.push(`retained for ${record.service}`)
+  }
+
+  for (const { name, service: owner } of table.reservations.findReservations(address)) {
+    const forOwner = owner === '' ? '' : ` for ${owner}`
+    claims.push(`in AddressReservation ${name}${forOwner}`)
+  }
+
+  return claims
 }
 
 /** Returns the step of `metallb explain` that names the AddressReservations of a Service's current addresses. */

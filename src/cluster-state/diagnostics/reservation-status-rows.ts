@@ -26,7 +26,9 @@ export function buildReservationRows({
 }: ClusterView['reservationStore']): readonly ReservationStatusRow[] {
   const reserved = Array.from(reservations, ([name, { reservation, status }]) => {
     const { addresses, service, namespaces } = reservation
-    const owner = service || (namespaces.length === 0 ? 'no Service' : `namespace ${formatList(namespaces)}`)
+    const ownerWithoutService = namespaces.length === 0 ? 'no Service' : `namespace ${formatList(namespaces)}`
+    const owner = service || ownerWithoutService
+
     const { service: holder, since, message } = v.parse(StatusFields, status)
     const use = holder === '' ? '' : ` (in use by ${holder} since ${formatTime(since)})`
     const description = `reserved for ${owner} by AddressReservation ${name}${use}`
@@ -35,7 +37,7 @@ export function buildReservationRows({
 
   const retained = [...retentionRecords.values()]
     .flatMap((record) => (record?.state === 'Retained' ? record : []))
-    .toSorted((a, b) => a.sinceMs + a.retainMs - b.sinceMs - b.retainMs)
+    .toSorted((a, b) => a.sinceMs + a.retainMs - (b.sinceMs + b.retainMs))
     .map((record) => {
       const { service, addresses } = record
       return {
