@@ -57,6 +57,7 @@ export function addBackendFindings(
 ): ServiceStatusRow {
   const backends = all.get(row.service)
   const service = view.services.get(row.service)?.service
+
   const remarks = [
     ...(service ? describeSourceRestrictions(service) : []),
     ...(backends ? describeRefusedPorts(backends) : []),
@@ -70,11 +71,13 @@ export function findIneffectiveSettings(view: ClusterView): readonly Finding[] {
   const { services, unreadable } = view
   const { model } = view.configuration
   const findPool = model ? (ip: Ip) => model.poolIndex.find(ip) : undefined
+
   const checkForeign = (service: Service) =>
     checkForeignAnnotations(service, findPool).flatMap(({ code, message, mode }): Finding | [] => {
       if (mode && unreadable?.LoadBalancerClasses !== undefined) return []
       return { code, severity: 'warning', message, fix: '', concerns: [`Service ${service.key}`] }
     })
+
   return [...services.values()].flatMap(({ service }) =>
     service.type === 'LoadBalancer'
       ? [...checkUnknownAnnotations(service), ...checkForeign(service), ...findUnrestrictedAddresses(service)]

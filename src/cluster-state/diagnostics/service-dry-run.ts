@@ -74,6 +74,7 @@ export class ServiceDryRunner {
     pendingPools,
   }: Pick<ConfigModel, 'pools' | 'pendingPools'>): Promise<AllocationTable> {
     if (this.#table && this.#pools === pools) return this.#table
+
     const table = await buildAllocationTable(this.#input.view, { pools, pendingPools }, this.#input.key)
     this.#table = table
     this.#pools = pools
@@ -90,6 +91,7 @@ export class ServiceDryRunner {
     const service = applyServiceEdits(view.services.get(key), changed)
     const model = applyConfigEdits(view.configuration, changed)
     if (!service || !model) return null
+
     const table = await this.buildAllocationTable(model)
 
     // The table is cached, so the edits of other Services are undone afterwards.
@@ -105,6 +107,7 @@ export class ServiceDryRunner {
     // An address move removes the allocation of another Service, so restore it.
     const moved = view.services.get(getDisplacedService(parseAllocationRequest(service, table)))
     if (moved) recordAllocation(table, moved.service)
+
     const after = { ...service, ingress: (allocation?.ips ?? []).map((ip) => ({ ip })) }
     const announcer = findAnnouncer(after, endpoints, buildAnnouncementPlannerInput(model, speakers))
     return { service: after, error, announcer, model, table }
@@ -121,8 +124,10 @@ export async function buildAllocationTable(
   const table = new AllocationTable(pools)
   table.setExcluded(view.getExcludedAddresses())
   view.reservationStore.copyTo(table)
+
   const error = formatStaleConfigCause('pools', view.configuration.problems)
   table.staleConfig = pendingPools.length === 0 ? null : { pending: new AllocationTable(pendingPools), error }
+
   for (const { service } of services.values()) {
     if (service.key !== exceptKey) recordAllocation(table, service)
     if (slicer.isExhausted) await slicer.waitForNextSlice()
@@ -130,6 +135,7 @@ export async function buildAllocationTable(
   for (const { service } of services.foreign.values()) {
     table.setForeignAddresses(service.key, getStatusAddresses(service))
   }
+
   return table
 }
 
@@ -142,6 +148,7 @@ function recordAllocation(table: AllocationTable, service: Service): void {
   const [first] = ips
   const pool = first && table.findPool(first)
   if (!pool || ips.some((ip) => table.findPool(ip) !== pool)) return
+
   const candidate = { pool: pool.name, sharing: getSharingParams(service) }
   const usable = ips.filter((ip) => table.findConflict(service.key, { ...candidate, ips: [ip] }) === null)
   if (usable.length > 0) table.claim(service.key, { ...candidate, ips: usable })
@@ -154,6 +161,7 @@ function applyServiceEdits(
   if (!entry) return null
   const object = changed.get(getObjectKey(entry.object))
   if (!object) return entry.service
+
   const isFromFile = entry.object.metadata.resourceVersion === undefined
   const parsed = parseService(object, { fillDefaults: isFromFile, compatibility: entry.service.compatibility })
   return parsed.ok ? { ...parsed.service, ingress: entry.service.ingress } : null
@@ -186,6 +194,7 @@ export function buildAnnouncementPlannerInput(
     ...deriveLastResortState(model.nodes.get(node), ignoreExcludeLabel),
     isNotReady: false,
   })
+
   return {
     model,
     speakers: new Set(available.map(({ name }) => name)),

@@ -26,9 +26,9 @@ import { type ClusterView, findLostNodes } from '../cluster-view.ts'
 import { buildAnnouncementPlannerInput } from './service-dry-run.ts'
 
 /**
- * Returns, by Service, the report from which the leader has built its Announced condition. As in the leader's
- * `findNotAnnouncedReason`, the configuration comes first, and only running speakers on reachable nodes count. If those
- * disagree, the Service has no entry, because it is unknown which of them the leader has believed.
+ * Returns, by Service, the report from which the leader has built the Announced condition. As in the leader's
+ * `findNotAnnouncedReason`, the configuration comes first, and only running speakers on reachable nodes count. If these
+ * speakers disagree, the Service has no entry, because it is unknown which speaker the leader has believed.
  */
 export function selectNotAnnouncedEntries(
   view: ClusterView,
@@ -37,21 +37,27 @@ export function selectNotAnnouncedEntries(
   const { model, staleParts } = view.configuration
   const selected = new Map<string, NotAnnouncedEntry>()
   if (!model) return selected
+
   const reports = Map.groupBy(listLiveReports(model, cluster), ([key]) => key)
   const clusterState = buildAnnouncementPlannerInput(model)
   const hasConfigError = staleParts.some(({ part }) => part !== 'pools')
+
   for (const { service, current } of view.services.values()) {
     if (current.announced?.status !== 'False') continue
     const code = adoptFindingCode(current.announced.reason)
-    // The condition then names the configuration error instead.
+
+    // With a configuration error, the condition names that error instead.
     if (hasConfigError && (code === 'noMatchingAdvertisement' || code === 'noPeer')) continue
+
     const unadvertised = checkServiceHasAdvertisement({ ...service, placeholders: ENTRY_PLACEHOLDERS }, clusterState)
     const candidates = unadvertised
       ? [toNotAnnouncedEntry(unadvertised)]
       : (reports.get(service.key) ?? []).map(([, entry]) => entry)
+
     const [entry, ...others] = candidates.filter(({ reason }) => reason === code)
     if (entry && others.every((other) => isDeepStrictEqual(other, entry))) selected.set(service.key, entry)
   }
+
   return selected
 }
 
@@ -73,24 +79,30 @@ export function addRemediation(
 ): ServiceStatusRow {
   const service = view.services.get(row.service)?.service
   if (!service) return row
+
   if (row.code === OTHER_LOAD_BALANCER_REASON) {
     const manager = cluster.competingManagers?.get(row.service) ?? ''
     const remediation = describeCompetingLoadBalancer(manager, service.loadBalancerClass !== null)
     return remediation.fix === '' ? row : { ...row, remediation }
   }
+
   if (row.code === 'speakersForbidden') {
     const remediation = 'value' in cluster.speakerCreationError && cluster.speakerCreationError.value?.remediation
     return remediation ? { ...row, remediation } : row
   }
+
   const reason = row.state === 'NotAnnounced' && expandNotAnnouncedEntry(entry, service)
   if (!reason) return row
+
   const remediation = buildNotAnnouncedRemediation(reason)
   const { model } = view.configuration
+
   // The condition omits the required labels, because a tenant could copy them.
   const ads = model && reason.reason === 'noMatchingAdvertisement' ? listPoolAdvertisements(row.pool ?? '', model) : []
   const labels = describeSelectors(ads.flatMap(({ serviceSelectors }) => serviceSelectors))
   const message = labels
     ? `${endSentence(reason.message)} The serviceSelectors require ${labels} on the Service itself. Label the Service, or correct the selectors.`
     : row.message
+
   return { ...row, message, cause: reason.message, ...(remediation.fix !== '' && { remediation }) }
 }

@@ -30,7 +30,7 @@ const WHOLE_SERVICE_REASONS: ReadonlySet<FindingCode> = new Set([
   OTHER_LOAD_BALANCER_REASON,
 ])
 
-/** The states, by reason of the Announced condition, that are no problem and so must not hide a rejected request. */
+/** The intended states, by reason of the Announced condition. They are no problem, so they must not hide a rejection. */
 const INTENDED_STATES = new Map<FindingCode, ServiceStatusRow['state']>([
   ['scaledToZero', 'ScaledToZero'],
   ['advertisedExternally', 'AdvertisedExternally'],
@@ -47,8 +47,8 @@ export function buildServiceRows(view: ClusterView, announcers: AnnouncersByServ
 }
 
 /**
- * Builds the status row of a Service with its most severe problem. An address that another host uses comes first,
- * because it harms that host, unless another load balancer has written it.
+ * Builds the status row of a Service with its most severe problem. An address that another host uses is the most severe,
+ * because the Service harms that host. This does not apply if another load balancer has written the address.
  */
 function buildCheckedServiceRow(
   entry: CachedService,
@@ -75,8 +75,10 @@ function buildCheckedServiceRow(
 }
 
 /**
- * Corrects what follows from the configuration: whether another program advertises a Service, behind which its condition
- * lags, and its pool, whose annotation the controller does not restore. Without any pool, it writes no condition.
+ * Corrects the parts of a Service's status that follow from the configuration:
+ * - whether another program advertises the Service, because the condition lags behind the configuration;
+ * - the pool, because the controller does not restore the pool annotation;
+ * - the Announced condition while no pool exists, because the controller then writes no condition.
  */
 function updateStatusFromConfig(
   { service, current }: CachedService,
@@ -87,6 +89,7 @@ function updateStatusFromConfig(
     const assigned = resolveAssignedAddresses(service, model)
     if (!assigned.ok) return { ...current, announced: { status: 'False', ...assigned.skipped } }
   }
+
   const ip = parseIp(current.ips[0] ?? '')
   const pool = ip && model?.poolIndex.find(ip)
   const external = model && pool && checkAdvertisedExternally(pool, model)
@@ -114,6 +117,7 @@ export function buildServiceRow(
   const readSince = (type: string) => v.parse(ConditionFields, findCondition(object, type)).lastTransitionTime || null
   const failure = current.condition && current.condition.reason !== 'Assigned' ? toProblem(current.condition) : null
   const since = readSince(ADDRESS_ASSIGNED_CONDITION)
+
   if (current.ips.length === 0) {
     return {
       ...common,
@@ -122,12 +126,15 @@ export function buildServiceRow(
       since: since ?? object.metadata.creationTimestamp ?? null,
     }
   }
+
   if (current.announced?.status === 'False') {
     const problem = toProblem(current.announced)
     const state = getUnannouncedState(problem.code, failure?.code)
     if (state) return { ...common, state, ...problem, since: readSince(ANNOUNCED_CONDITION) }
   }
+
   if (!failure) return { ...common, state: announcements?.length ? 'Announced' : 'Assigned', ...NO_PROBLEM, since }
+
   const lacksFamily = current.ips.length < (service.clusterFamilies?.length ?? 0)
   return {
     ...common,

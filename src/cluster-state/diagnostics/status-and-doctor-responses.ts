@@ -29,6 +29,7 @@ export async function buildStatusResponse(sources: StatusSources): Promise<Statu
     status.findings.flatMap((finding) => getAffectedObjectNames(finding, 'Service').map((key) => ({ key, finding }))),
     ({ key }) => key,
   )
+
   const services = status.services.map((row) =>
     isServiceUnhealthy(row)
       ? adoptRootCause(row, byService.get(row.service)?.map(({ finding }) => finding) ?? [])
@@ -64,6 +65,7 @@ async function collectFindings(sources: StatusSources) {
   const notAnnounced = selectNotAnnouncedEntries(view, cluster)
   const rows = baseOverview.services.map((row) => addRemediation(row, notAnnounced.get(row.service), sources))
   const overview = { ...baseOverview, services: rows }
+
   const { objects, problems, namespace } = view.configuration
   const unusable = new Set([
     ...problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind),
@@ -76,6 +78,7 @@ async function collectFindings(sources: StatusSources) {
     ...collectNonServiceAddresses(view, cluster.serviceCidrs),
     invalidKinds: unusable,
   }
+
   let snapshot: FullSnapshot = {
     ...cluster,
     nowMs,
@@ -93,10 +96,12 @@ async function collectFindings(sources: StatusSources) {
     certificate: sources.certificate(),
   }
   for (const feature of DIAGNOSTICS_FEATURES) snapshot = (await feature.extendSnapshot?.(snapshot, sources)) ?? snapshot
+
   // A feature may have direct evidence that outranks the controller's check of the Pods.
   const { backends } = snapshot
   const services = snapshot.overview.services.map((row) => addBackendFindings(row, backends, view))
   snapshot = { ...snapshot, overview: { ...snapshot.overview, services } }
+
   const { findings, checks } = runDoctorChecks(snapshot, listDoctorChecks(DIAGNOSTICS_FEATURES))
   return {
     overview: snapshot.overview,

@@ -18,11 +18,11 @@ export type StatusSources = Readonly<{
   /** Returns the expiry and Secret of the webhook certificate. Null without webhooks. */
   certificate(): FullSnapshot['certificate']
   nowMs: number
-  /** Resolves to null if they are unknown. Called only for the namespaces in which a probe has failed. */
+  /** Resolves to null if the policies are unknown. Called only for the namespaces in which a probe has failed. */
   listNetworkPolicies(namespace: string): Promise<readonly Json<V1NetworkPolicy>[] | null>
   /** Resolves to false if the cluster has no other kinds of network policies, such as Cilium's or Calico's. */
   mayHavePluginPolicies(): Promise<boolean>
-  /** Resolves to the endpoints of a Service that shares the explained one's address, or to null. */
+  /** Resolves to the endpoints of a Service that shares an address with the explained Service, or to null. */
   fetchEndpoints(service: SpeakerCachedService): Promise<readonly Endpoint[] | null>
   /** The results of `doctor --probe`, which replace those that the speakers have published. */
   onDemandProbes?: OnDemandDataPathProbes

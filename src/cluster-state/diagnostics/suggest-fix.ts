@@ -46,6 +46,7 @@ export async function findFix(
   const entry = services.get(key)
   let current = await dryRun.evaluate([])
   if (!entry || !current) return null
+
   if (rankResult(current) === RANK.healthy) {
     // The Service works, but a misspelled annotation may keep it from getting what was intended.
     for (const proposal of generateAnnotationTypoFixes(entry).filter((edit) => isPermitted(edit, configuration))) {
@@ -53,6 +54,7 @@ export async function findFix(
       if (outcome && rankResult(outcome) === RANK.healthy) return { edits: [proposal], outcome }
     }
   }
+
   const chosen: FixCandidate[] = []
   while (rankResult(current) < RANK.healthy && chosen.length < MAX_CHANGES) {
     const found = await findBestNextFix({ configuration, services, entry, current, chosen, dryRun })
@@ -68,6 +70,7 @@ export function formatFix({ edits, outcome }: Fix, findings: readonly Finding[])
   const { service, announcer } = outcome
   const addresses = service.ingress.map(({ ip }) => ip)
   const announcerClause = announcer === null ? ', but no node announces it yet' : `, and ${announcer} announces it`
+
   const message = [
     ...edits.flatMap(({ caution }) => caution || []),
     ...listPoolCautions(outcome, findings),
@@ -112,6 +115,7 @@ async function findBestNextFix({
   const changed = new Map(chosen.map((edit) => [getObjectKey(edit.object), applyObjectEdit(edit)]))
   const objects = [...configuration.objects.filter((object) => !changed.has(getObjectKey(object))), ...changed.values()]
   const object = changed.get(getObjectKey(entry.object)) ?? entry.object
+
   let partialFix: EvaluatedFix | null = null
   const context = { objects, namespace: configuration.namespace }
   const candidates = generateFixCandidates({
@@ -121,6 +125,7 @@ async function findBestNextFix({
     endpoints: dryRun.endpoints,
     getServiceObject: (key) => services.get(key)?.object,
   })
+
   for (const proposal of candidates) {
     const edits = listEdits(proposal)
     if (!edits.every((edit) => isPermitted(edit, context))) continue

@@ -12,7 +12,7 @@ type AddressFault = Readonly<{ address: string; code: FindingCode; message: stri
 
 type BgpFacts = Readonly<{
   view: ClusterView
-  /** The reported sessions by node. One that is not reported may carry anything. */
+  /** The reported sessions by node. A session that is not reported may carry any address. */
   sessions: ReadonlyMap<string, readonly BgpSessionStatusRow[]>
   /** Whether only one of the nodes that announce a Service may report it. */
   isSampled: boolean
@@ -21,9 +21,11 @@ type BgpFacts = Readonly<{
 /** Returns the row of a Service as `NotAnnounced` if only BGP announces it, and no session carries one of its addresses. */
 export function markUnannouncedAddress(row: ServiceStatusRow, facts: BgpFacts): ServiceStatusRow {
   if (row.state !== 'Announced' || row.announcers?.some(({ protocol }) => protocol === 'layer2')) return row
+
   const faults = row.addresses.flatMap((address) => checkAddress(address, row, facts) ?? [])
   const [fault] = faults
   if (!fault) return row
+
   const { address, ...cause } = fault
   const isPartial = faults.length < row.addresses.length
   return { ...row, ...cause, state: 'NotAnnounced', since: null, ...(isPartial && { unannouncedAddress: address }) }
@@ -34,17 +36,21 @@ function checkAddress(address: string, row: ServiceStatusRow, { view, sessions, 
   const labels = view.services.get(row.service)?.service.labels ?? {}
   const ads = model?.bgpByPool.get(row.pool ?? '')?.filter((ad) => matchesAnySelector(ad.serviceSelectors, labels))
   if (!model || !ads?.length) return null
+
   const family = address.includes(':') ? 'ipv6' : 'ipv4'
   const peers = model.peers.filter((peer) => supportsFamily(peer, family))
+
   let fault: AddressFault = { address, code: 'noPeer', message: describeUncarriedAddress(address) }
   for (const node of isSampled ? model.nodes.keys() : (row.announcers ?? []).map((one) => one.node)) {
     for (const peer of peers) {
       if (!peer.nodes.has(node) || !ads.some((ad) => ad.nodes.has(node) && doesAdvertisementTargetPeer(ad, peer))) {
         continue
       }
+
       const session = sessions.get(node)?.find((one) => one.peer === peer.name)
       const isDown = session && session.state !== 'Established'
       if (!isDown && session?.addressFamilies?.includes(family) !== false) return null
+
       const cause = isDown
         ? 'has no session.'
         : 'has not negotiated the IP family of this address. Enable that family on the router.'
@@ -52,5 +58,6 @@ function checkAddress(address: string, row: ServiceStatusRow, { view, sessions, 
       fault = { address, code: isDown ? 'noSession' : 'noPeer', message }
     }
   }
+
   return fault
 }
