@@ -27,8 +27,11 @@ export function prioritizeForPodCheck(
   { services }: Pick<ClusterView, 'services'>,
   focus: string | undefined,
 ): readonly KubeObject[] {
-  const rank = ({ service, current }: CachedService) =>
-    service.key === focus ? 2 : Number(current.announced?.status === 'False')
+  const rank = ({ service, current }: CachedService) => {
+    if (service.key === focus) return 2
+    return current.announced?.status === 'False' ? 1 : 0
+  }
+
   return [...services.values()]
     .filter(hasAddressAndPodSelector)
     .toSorted((a, b) => rank(b) - rank(a) || getResourceVersion(b) - getResourceVersion(a))

@@ -189,22 +189,25 @@ export function buildAnnouncementPlannerInput(
     .filter(({ name, isUnreachable }) => !isUnreachable && (speakers?.has(name) ?? true))
   const drained = model.nodes.values().filter((node) => isNodeDrained(node, getDrainOnCordonPolicy(node, speakers)))
   const running = [...(speakers ?? [])]
-  const ignoreExcludeLabel = running[0]?.[1].ignoreExcludeLabel ?? null // It is the same on all speakers.
+
+  // The flag is the same on all speakers.
+  const [firstSpeaker] = speakers?.values() ?? []
+  const ignoreExcludeLabel = firstSpeaker?.ignoreExcludeLabel ?? null
+
   const getReadyState = (node: string) => ({
     ...deriveLastResortState(model.nodes.get(node), ignoreExcludeLabel),
     isNotReady: false,
   })
+  const ignoringNotReady = running.filter(([, { links }]) => links?.notReadyIgnored)
 
   return {
     model,
     speakers: new Set(available.map(({ name }) => name)),
     interfaces: new Map(),
     ignoreExcludeLabel,
-    lastResort: new Map(
-      running.flatMap(([node, { links }]) => (links?.notReadyIgnored ? [[node, getReadyState(node)]] : [])),
-    ),
+    lastResort: new Map(ignoringNotReady.map(([node]) => [node, getReadyState(node)])),
     hasLegacySpeaker: running.some(([, { isLegacy }]) => isLegacy),
-    treatsTerminatingAsReady: speakers?.values().some((one) => one.treatsTerminatingAsReady) ?? false,
+    treatsTerminatingAsReady: running.some(([, { treatsTerminatingAsReady }]) => treatsTerminatingAsReady),
     drained: new Set(drained.map(({ name }) => name)),
   }
 }
@@ -223,7 +226,7 @@ export function getDrainOnCordonPolicy(
 function findAnnouncer(service: Service, endpoints: readonly Endpoint[], clusterState: ClusterState): string | null {
   const { announcer } = planL2ForAllNodes(service, endpoints, clusterState)
   if (announcer) return announcer.node
-  return (
-    clusterState.speakers.values().find((node) => planBgp(service, endpoints, { clusterState, node }).announce) ?? null
-  )
+
+  const announcesByBgp = (node: string) => planBgp(service, endpoints, { clusterState, node }).announce
+  return clusterState.speakers.values().find(announcesByBgp) ?? null
 }

@@ -64,8 +64,10 @@ export function selectNotAnnouncedEntries(
 function listLiveReports(model: ConfigModel, { states, speakers }: ClusterFacts) {
   const lost = findLostNodes(model)
   // Without any speaker Pod, the speakers may run outside Kubernetes.
+  const mayRunSpeaker = (node: string) => !speakers?.size || speakers.has(node)
+
   return (states ?? [])
-    .filter(({ node }) => model.nodes.has(node) && !lost.has(node) && (!speakers?.size || speakers.has(node)))
+    .filter(({ node }) => model.nodes.has(node) && !lost.has(node) && mayRunSpeaker(node))
     .flatMap(({ status }) => [...parseNotAnnouncedStatus(status.notAnnounced)])
 }
 
@@ -91,7 +93,8 @@ export function addRemediation(
     return remediation ? { ...row, remediation } : row
   }
 
-  const reason = row.state === 'NotAnnounced' && expandNotAnnouncedEntry(entry, service)
+  if (row.state !== 'NotAnnounced') return row
+  const reason = expandNotAnnouncedEntry(entry, service)
   if (!reason) return row
 
   const remediation = buildNotAnnouncedRemediation(reason)

@@ -58,20 +58,19 @@ function buildCheckedServiceRow(
   const { model } = view.configuration
   const current = updateStatusFromConfig(entry, model, announcers)
   const row = buildServiceRow({ ...entry, current }, announcers)
-  const problem =
-    row.state === 'Pending' || row.code === OTHER_LOAD_BALANCER_REASON
-      ? null
-      : checkNonServiceAddressConflict(entry.service, view.getExcludedAddresses(), model)
-  return problem
-    ? {
-        ...row,
-        state: 'AddressInUse',
-        code: INFRASTRUCTURE_ADDRESS_PROBLEM_CODE,
-        message: formatRemediation(problem),
-        ...(problem.fix !== '' && { remediation: problem }),
-        since: null,
-      }
-    : row
+  if (row.state === 'Pending' || row.code === OTHER_LOAD_BALANCER_REASON) return row
+
+  const problem = checkNonServiceAddressConflict(entry.service, view.getExcludedAddresses(), model)
+  if (!problem) return row
+
+  return {
+    ...row,
+    state: 'AddressInUse',
+    code: INFRASTRUCTURE_ADDRESS_PROBLEM_CODE,
+    message: formatRemediation(problem),
+    ...(problem.fix !== '' && { remediation: problem }),
+    since: null,
+  }
 }
 
 /**
@@ -85,7 +84,8 @@ function updateStatusFromConfig(
   model: ConfigModel | null,
   announcers: AnnouncersByService,
 ): CachedService['current'] {
-  if (model?.pools.length === 0 && announcers && !announcers.get(service.key)?.length) {
+  const isKnownUnannounced = announcers !== null && !announcers.get(service.key)?.length
+  if (model?.pools.length === 0 && isKnownUnannounced) {
     const assigned = resolveAssignedAddresses(service, model)
     if (!assigned.ok) return { ...current, announced: { status: 'False', ...assigned.skipped } }
   }
@@ -151,8 +151,9 @@ function getUnannouncedState(
   rejection: FindingCode | undefined,
 ): ServiceStatusRow['state'] | null {
   const intended = INTENDED_STATES.get(reason)
-  if (rejection === OTHER_LOAD_BALANCER_REASON || (rejection !== undefined && intended)) return null
-  return intended ?? (isIntentionallyNotAnnounced(reason) ? 'Standby' : 'NotAnnounced')
+  if (rejection === OTHER_LOAD_BALANCER_REASON) return null
+  if (intended) return rejection === undefined ? intended : null
+  return isIntentionallyNotAnnounced(reason) ? 'Standby' : 'NotAnnounced'
 }
 
 function toProblem({ reason, message }: ServiceCondition) {

@@ -25,16 +25,17 @@ import type { StatusSources } from './status-sources.ts'
 /** Builds the cluster status that `metallb status`, `metallb get` and the UI show. */
 export async function buildStatusResponse(sources: StatusSources): Promise<StatusResponse> {
   const { status } = await buildStatusWithSymptoms(sources)
-  const byService = Map.groupBy(
-    status.findings.flatMap((finding) => getAffectedObjectNames(finding, 'Service').map((key) => ({ key, finding }))),
-    ({ key }) => key,
-  )
 
-  const services = status.services.map((row) =>
-    isServiceUnhealthy(row)
-      ? adoptRootCause(row, byService.get(row.service)?.map(({ finding }) => finding) ?? [])
-      : row,
+  const mentions = status.findings.flatMap((finding) =>
+    getAffectedObjectNames(finding, 'Service').map((key) => ({ key, finding })),
   )
+  const byService = Map.groupBy(mentions, ({ key }) => key)
+
+  const services = status.services.map((row) => {
+    if (!isServiceUnhealthy(row)) return row
+    const findings = byService.get(row.service)?.map(({ finding }) => finding) ?? []
+    return adoptRootCause(row, findings)
+  })
   return { ...status, services }
 }
 
@@ -66,25 +67,13 @@ async function collectFindings(sources: StatusSources) {
   const rows = baseOverview.services.map((row) => addRemediation(row, notAnnounced.get(row.service), sources))
   const overview = { ...baseOverview, services: rows }
 
-  const { objects, problems, namespace } = view.configuration
-  const unusable = new Set([
-    ...problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind),
-    ...Object.keys(view.unreadable ?? {}),
-  ])
-  const subject = {
-    draft: loadConfig(objects, { namespace }),
-    objects,
-    services: Array.from(view.services.values(), ({ service }) => service),
-    ...collectNonServiceAddresses(view, cluster.serviceCidrs),
-    invalidKinds: unusable,
-  }
-
+  const lintContext = buildLintContext(sources)
   let snapshot: FullSnapshot = {
     ...cluster,
     nowMs,
-    namespace,
+    namespace: view.configuration.namespace,
     overview,
-    lintContext: subject,
+    lintContext,
     addressConflicts,
     notAnnounced,
     serviceObjects: Array.from(view.services.values(), ({ object }) => object),
@@ -95,7 +84,10 @@ async function collectFindings(sources: StatusSources) {
     ineffectiveSettings: findIneffectiveSettings(view),
     certificate: sources.certificate(),
   }
-  for (const feature of DIAGNOSTICS_FEATURES) snapshot = (await feature.extendSnapshot?.(snapshot, sources)) ?? snapshot
+  for (const feature of DIAGNOSTICS_FEATURES) {
+    const extended = await feature.extendSnapshot?.(snapshot, sources)
+    if (extended) snapshot = extended
+  }
 
   // A feature may have direct evidence that outranks the controller's check of the Pods.
   const { backends } = snapshot
@@ -103,10 +95,19 @@ async function collectFindings(sources: StatusSources) {
   snapshot = { ...snapshot, overview: { ...snapshot.overview, services } }
 
   const { findings, checks } = runDoctorChecks(snapshot, listDoctorChecks(DIAGNOSTICS_FEATURES))
+  return { overview: snapshot.overview, backends, findings, checks }
+}
+
+function buildLintContext({ view, cluster }: StatusSources): FullSnapshot['lintContext'] {
+  const { objects, problems, namespace } = view.configuration
+  const kindsWithErrors = problems.filter(({ severity }) => severity === 'error').map(({ object }) => object.kind)
+  const unreadableKinds = Object.keys(view.unreadable ?? {})
+
   return {
-    overview: snapshot.overview,
-    backends,
-    findings,
-    checks,
+    draft: loadConfig(objects, { namespace }),
+    objects,
+    services: Array.from(view.services.values(), ({ service }) => service),
+    ...collectNonServiceAddresses(view, cluster.serviceCidrs),
+    invalidKinds: new Set([...kindsWithErrors, ...unreadableKinds]),
   }
 }

@@ -89,7 +89,7 @@ function rankResult({ service, announcer }: DryRunResult): number {
  * announced.
  */
 function keepsAddresses({ service }: DryRunResult, after: DryRunResult): boolean {
-  return service.ingress.every(({ ip }) => after.service.ingress.some((one) => one.ip === ip))
+  return service.ingress.every(({ ip }) => after.service.ingress.some((kept) => kept.ip === ip))
 }
 
 type SearchState = Readonly<{
@@ -116,7 +116,6 @@ async function findBestNextFix({
   const objects = [...configuration.objects.filter((object) => !changed.has(getObjectKey(object))), ...changed.values()]
   const object = changed.get(getObjectKey(entry.object)) ?? entry.object
 
-  let partialFix: EvaluatedFix | null = null
   const context = { objects, namespace: configuration.namespace }
   const candidates = generateFixCandidates({
     ...current,
@@ -126,6 +125,7 @@ async function findBestNextFix({
     getServiceObject: (key) => services.get(key)?.object,
   })
 
+  let partialFix: EvaluatedFix | null = null
   for (const proposal of candidates) {
     const edits = listEdits(proposal)
     if (!edits.every((edit) => isPermitted(edit, context))) continue
@@ -152,5 +152,8 @@ function isPermitted(edit: FixCandidate, context: FixPolicyContext): boolean {
  * command.
  */
 function isCopyable(edit: FixCandidate): boolean {
-  return 'isNew' in edit || sanitizeForTerminal(formatKubectlCommand(edit)) === formatKubectlCommand(edit)
+  if ('isNew' in edit) return true
+
+  const command = formatKubectlCommand(edit)
+  return sanitizeForTerminal(command) === command
 }

@@ -31,6 +31,7 @@ export function markUnannouncedAddress(row: ServiceStatusRow, facts: BgpFacts): 
   return { ...row, ...cause, state: 'NotAnnounced', since: null, ...(isPartial && { unannouncedAddress: address }) }
 }
 
+/** Returns why no session carries an address, or null if one may carry it or no BGPAdvertisement applies. */
 function checkAddress(address: string, row: ServiceStatusRow, { view, sessions, isSampled }: BgpFacts) {
   const { model } = view.configuration
   const labels = view.services.get(row.service)?.service.labels ?? {}
@@ -41,15 +42,17 @@ function checkAddress(address: string, row: ServiceStatusRow, { view, sessions, 
   const peers = model.peers.filter((peer) => supportsFamily(peer, family))
 
   let fault: AddressFault = { address, code: 'noPeer', message: describeUncarriedAddress(address) }
-  for (const node of isSampled ? model.nodes.keys() : (row.announcers ?? []).map((one) => one.node)) {
+  const nodes = isSampled ? model.nodes.keys() : (row.announcers ?? []).map(({ node }) => node)
+  for (const node of nodes) {
     for (const peer of peers) {
-      if (!peer.nodes.has(node) || !ads.some((ad) => ad.nodes.has(node) && doesAdvertisementTargetPeer(ad, peer))) {
-        continue
-      }
+      if (!peer.nodes.has(node)) continue
+      const isAdvertisedToPeer = ads.some((ad) => ad.nodes.has(node) && doesAdvertisementTargetPeer(ad, peer))
+      if (!isAdvertisedToPeer) continue
 
-      const session = sessions.get(node)?.find((one) => one.peer === peer.name)
+      const session = sessions.get(node)?.find((reported) => reported.peer === peer.name)
       const isDown = session && session.state !== 'Established'
-      if (!isDown && session?.addressFamilies?.includes(family) !== false) return null
+      const lacksFamily = session?.addressFamilies?.includes(family) === false
+      if (!isDown && !lacksFamily) return null
 
       const cause = isDown
         ? 'has no session.'
