@@ -301,11 +301,14 @@ function findRangeAfterPool({ blocks }: Pool, table: AllocationTable): string | 
   }))
 
   const differsOnlyInLastByte = (ip: Ip) => ip.bits >> 8n === poolEnd >> 8n
-  const isUnowned = (ip: Ip) => UNOWNED_NETWORKS.some((network) => isIpInCidrPrefix(network, ip))
   const isUnused = (ip: Ip) => !table.findPool(ip) && !table.getExcluded(ip)
   if (!ips.every((ip) => differsOnlyInLastByte(ip) && isUnowned(ip) && isUnused(ip))) return null
 
   const first = formatIp({ family, bits: poolEnd + 1n })
   const last = formatIp({ family, bits: poolEnd + BigInt(POOL_EXTENSION_SIZE) })
   return `${first}-${last}`
+}
+
+function isUnowned(ip: Ip): boolean {
+  return UNOWNED_NETWORKS.some((network) => isIpInCidrPrefix(network, ip))
 }
