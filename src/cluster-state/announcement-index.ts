@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Index of the Services that at least one speaker announces. Speakers write one ServiceL2Status per Service, and one
- * ServiceBGPStatus per Service and node. A ServiceBGPStatus lists the BGPPeers that should receive the Service's routes.
+ * ServiceBGPStatus per Service and node. A ServiceBGPStatus lists the BGPPeers that should receive the Service's
+ * routes.
  *
  * A status object is active unless its node is unreachable or none of its BGPPeers has a session with the node. This is
  * evaluated once per group of objects (l2-bgp-status-object-index.ts), so a session that goes down updates each Service

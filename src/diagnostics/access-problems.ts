@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Describes why a daemon cannot use the Kubernetes API as it needs to: a missing CRD, a missing RBAC permission or an
- * informer that is not in sync (docs/dev/decisions/0030-api-access-checks.md). The daemons and the CLI use the same wording.
+ * informer that is not in sync (docs/dev/decisions/0030-api-access-checks.md). The daemons and the CLI use the same
+ * wording.
  */
 
 import * as v from 'valibot'
@@ -39,7 +40,9 @@ export type AccessReport = Readonly<{
 /** Size limits of `status.accessProblems` in the ConfigurationState CRD. */
 export const MAX_ACCESS_PROBLEMS = 128
 export const MAX_ACCESS_TEXT_LENGTH = 300
-/** Reason and annotation of the Event in which a daemon reports its problems if it cannot write its ConfigurationState. */
+/**
+ * Reason and annotation of the Event in which a daemon reports its problems if it cannot write its ConfigurationState.
+ */
 export const ACCESS_EVENT_REASON = 'APIAccessFailed'
 export const ACCESS_EVENT_ANNOTATION = 'metallb.io/access-problems'
 /** Reason that replaces ACCESS_EVENT_REASON in that Event once the problems have ended. */

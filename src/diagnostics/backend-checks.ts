@@ -107,7 +107,8 @@ function findWaitingReason({ status }: Json<V1Pod>): string {
 
 /**
  * Compares the UDP target ports of a Service with its ready Pods. A Pod need not declare the ports on which it listens.
- * A port number therefore counts as undeclared only if each Pod declares another UDP port that the Service does not use.
+ * A port number therefore counts as undeclared only if each Pod declares another UDP port that the Service does not
+ * use.
  */
 export function checkUdpTargetPorts(
   targets: readonly (number | string)[],

@@ -5,7 +5,9 @@ import { boundedList, RawText, type Schema } from '../model/schema.ts'
 import { adoptFindingCode, type Finding, type ObjectLabel } from './finding.ts'
 import { filterSuggestedCommand } from './speaker-findings.ts'
 
-/** `passed` and `failed` are the summaries of a check. A check is listed once the controller has published its topic. */
+/**
+ * `passed` and `failed` are the summaries of a check. A check is listed once the controller has published its topic.
+ */
 export const CONTROLLER_TOPICS = [
   {
     topic: 'defaultPool',

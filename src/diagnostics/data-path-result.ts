@@ -20,8 +20,8 @@ export const DATA_PATH_FAILURES = ['timeout', 'reset', 'unreachable', 'intermitt
 export type DataPathFailure = (typeof DATA_PATH_FAILURES)[number]
 
 /**
- * Why a data path is not checked. `turnedOff` stands for both the annotation of the Service and the flag of the speaker.
- * `noReplyWithEbpf` is the only reason for which a probe has been sent.
+ * Why a data path is not checked. `turnedOff` stands for both the annotation of the Service and the flag of the
+ * speaker. `noReplyWithEbpf` is the only reason for which a probe has been sent.
  */
 export const DATA_PATH_SKIP_REASONS = [
   'noTcpPort',
@@ -35,9 +35,9 @@ export const DATA_PATH_SKIP_REASONS = [
 export type DataPathSkipReason = (typeof DATA_PATH_SKIP_REASONS)[number]
 
 /**
- * `ok` means that a SYN-ACK arrived, and `pending` that there is no result yet. A `DataPathFailure` is always confirmed.
- * `closed` is not a failure: the port refuses connections, but another port of the Service either works through the same
- * node or is not probed.
+ * `ok` means that a SYN-ACK arrived, and `pending` that there is no result yet. A `DataPathFailure` is always
+ * confirmed. `closed` is not a failure: the port refuses connections, but another port of the Service either works
+ * through the same node or is not probed.
  */
 export type DataPathOutcome = 'ok' | 'pending' | 'closed' | DataPathFailure | DataPathSkipReason
 

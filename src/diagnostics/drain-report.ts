@@ -32,7 +32,9 @@ export function buildCordonedDuringDrainCondition(isCordoned: boolean) {
   } as const
 }
 
-/** Returns when the drained node was uncordoned (RFC 3339), or null if it is cordoned or never was during this drain. */
+/**
+ * Returns when the drained node was uncordoned (RFC 3339), or null if it is cordoned or never was during this drain.
+ */
 export function readUncordonTime(state: ConfigurationState): string | null {
   const condition = getCondition(state, CORDONED_DURING_DRAIN_CONDITION)
   return condition.status === 'False' ? condition.lastTransitionTime : null

@@ -22,8 +22,8 @@ export function adoptFindingCode(code: string): FindingCode {
 
 export type Remediation = Readonly<{
   /**
-   * A few short sentences. The first says what is wrong with which object, and is shown as a heading. If there is no fix
-   * command, the last says what to do.
+   * A few short sentences. The first says what is wrong with which object, and is shown as a heading. If there is no
+   * fix command, the last says what to do.
    */
   message: string
   /** Shell commands that fix the problem, or '' if there are none. */
@@ -184,7 +184,9 @@ function groupByKind(objects: readonly ObjectLabel[]): ReadonlyMap<string, reado
   return Map.groupBy(objects, (object) => object.slice(0, object.indexOf(' ')))
 }
 
-/** Formats a remediation for an Event, a condition or a log line: the message, and then the fix command if there is one. */
+/**
+ * Formats a remediation for an Event, a condition or a log line: the message, and then the fix command if there is one.
+ */
 export function formatRemediation({ message, fix }: Remediation): string {
   return fix === '' ? message : `${endSentence(message)} Run: ${fix}`
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which fixes `explain` may suggest. The quickest way to make a Service work is often to lift a restriction that
- * someone has set on purpose, so every edit that is not listed here is rejected.
+ * Decides which fixes `explain` may suggest. The quickest way to make a Service work is often to lift a restriction
+ * that someone has set on purpose, so every edit that is not listed here is rejected.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { V1ServiceSpec } from '@kubernetes/client-node'

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes and reads `ConfigurationState.status.notAnnounced`, in which a speaker reports why no node announces a Service.
- * The message has the placeholders `<service>` and `<address>`, so that thousands of Services can share one entry.
+ * Writes and reads `ConfigurationState.status.notAnnounced`, in which a speaker reports why no node announces a
+ * Service. The message has the placeholders `<service>` and `<address>`, so that thousands of Services can share one
+ * entry.
  */
 
 import * as v from 'valibot'

@@ -34,7 +34,10 @@ export type DoctorCheckResult = Readonly<{
 export type DoctorResponse = Readonly<{
   findings: readonly Finding[]
   checks: readonly DoctorCheckResult[]
-  /** Informational notes from `doctor` about settings that block clients but may be intentional, and the API server's VIP. */
+  /**
+   * Informational notes from `doctor` about settings that block clients but may be intentional, and the API server's
+   * VIP.
+   */
   remarks?: readonly string[]
 }>
 

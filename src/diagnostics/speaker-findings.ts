@@ -66,8 +66,8 @@ const Details = v.object({
 const Code = v.object({ code: RawText } satisfies EntriesOf<StatusField<'findings'>>)
 
 /**
- * Returns the finding with this code from an untrusted ConfigurationState, or null if its condition is not True. If the CRD
- * prunes `status.findings`, the result has only the message of the condition.
+ * Returns the finding with this code from an untrusted ConfigurationState, or null if its condition is not True. If the
+ * CRD prunes `status.findings`, the result has only the message of the condition.
  */
 export function parseSpeakerFinding(state: ConfigurationState, code: FixedSeverityCode): Finding | null {
   const condition = getCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)

@@ -10,7 +10,10 @@ import type { EntriesOf } from '../model/schema.ts'
 
 type ReferringFields = EntriesOf<BGPAdvertisementSpec & IPAddressPoolSpec['serviceAllocation']>
 
-/** The fields that refer to other objects, with their kind. Labels of Services are left out, because tenants choose them. */
+/**
+ * The fields that refer to other objects, with their kind. Labels of Services are left out, because tenants choose
+ * them.
+ */
 const NAME_FIELDS = {
   ipAddressPools: 'IPAddressPool',
   peers: 'BGPPeer',
@@ -21,8 +24,8 @@ const SELECTOR_FIELDS = { ipAddressPoolSelectors: 'IPAddressPool', nodeSelectors
 const MAX_LIST_LENGTH = 32
 
 /**
- * Returns a merge patch that corrects the names and labels in `object` that match nothing, or null if there is nothing to
- * correct. `objects` are all configuration objects, Nodes and Namespaces.
+ * Returns a merge patch that corrects the names and labels in `object` that match nothing, or null if there is nothing
+ * to correct. `objects` are all configuration objects, Nodes and Namespaces.
  */
 export function buildTypoPatch(
   object: KubeObject,

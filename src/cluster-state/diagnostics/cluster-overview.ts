@@ -51,7 +51,8 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
   const { configuration } = view
   const announcers = view.listAnnouncers()
 
-  // Without the Nodes, the reports of live speakers cannot be distinguished from those that dead speakers have left behind.
+  // Without the Nodes, the reports of live speakers cannot be distinguished from those that dead speakers have left
+  // behind.
   const hasReports = findUnreadableReason(view, 'Node', 'ConfigurationState') === undefined
   const nodeRows = buildNodeRows(view, cluster, announcers)
   const nodes = markUnresponsiveNodes(addNodeMaintenance(nodeRows, { rollout, states, nowMs }), states)
@@ -129,7 +130,8 @@ function listStaleConfigParts(
   return staleParts.flatMap((stale) => {
     const { part, nodes, hasFallback } = stale
 
-    // Without a peer's password, the last valid configuration cannot be rebuilt here, but running speakers still have it.
+    // Without a peer's password, the last valid configuration cannot be rebuilt here, but running speakers still have
+    // it.
     const hasSessions = sessions.some(({ node, state }) => state === 'Established' && (nodes?.includes(node) ?? true))
     const message =
       part === 'bgp' && !hasFallback && hasSessions

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the nodes that may be down, so that `explain service` blames no other cause for their missing announcements. */
+/**
+ * Finds the nodes that may be down, so that `explain service` blames no other cause for their missing announcements.
+ */
 
 import { buildFact, type ExplainFact } from '../../diagnostics/explain-response.ts'
 import { parseSpeakerFinding } from '../../diagnostics/speaker-findings.ts'
@@ -12,7 +14,9 @@ import type { ExplainContext } from './explain-types.ts'
  */
 export type SilentNode = Readonly<{ node: string; observation: string; isConfirmed: boolean }>
 
-/** Returns, by name, the nodes that Kubernetes or other speakers do not hear from, unless they are down for maintenance. */
+/**
+ * Returns, by name, the nodes that Kubernetes or other speakers do not hear from, unless they are down for maintenance.
+ */
 export function findSilentNodes({ status, cluster }: ExplainContext): ReadonlyMap<string, SilentNode> {
   const liveNodes = new Set(status.nodes.filter(hasRunningSpeaker).map(({ name }) => name))
   const liveStates = (cluster.states ?? []).filter(({ node }) => liveNodes.has(node))

@@ -19,7 +19,9 @@ import type { ConfigModel } from '../../model/config/config-model.ts'
 import type { Service } from '../../model/service/service.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
-/** Returns the addresses and cluster networks that no pool should contain. `serviceCidrs` is null if they are unknown. */
+/**
+ * Returns the addresses and cluster networks that no pool should contain. `serviceCidrs` is null if they are unknown.
+ */
 export function collectNonServiceAddresses(
   view: Pick<ClusterView, 'configuration' | 'services' | 'getExcludedAddresses'>,
   serviceCidrs: readonly KubeObject[] | null,

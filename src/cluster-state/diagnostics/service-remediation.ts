@@ -73,7 +73,9 @@ function listLiveReports(model: ConfigModel, { states, speakers }: ClusterFacts)
 
 type RemediationSources = Readonly<{ view: ClusterView; cluster: ClusterFacts }>
 
-/** Adds the cause and the suggested fix to a Service's row. `entry` is the result of `selectNotAnnouncedEntries` for it. */
+/**
+ * Adds the cause and the suggested fix to a Service's row. `entry` is the result of `selectNotAnnouncedEntries` for it.
+ */
 export function addRemediation(
   row: ServiceStatusRow,
   entry: NotAnnouncedEntry | undefined,

@@ -30,7 +30,9 @@ const WHOLE_SERVICE_REASONS: ReadonlySet<FindingCode> = new Set([
   OTHER_LOAD_BALANCER_REASON,
 ])
 
-/** The intended states, by reason of the Announced condition. They are no problem, so they must not hide a rejection. */
+/**
+ * The intended states, by reason of the Announced condition. They are no problem, so they must not hide a rejection.
+ */
 const INTENDED_STATES = new Map<FindingCode, ServiceStatusRow['state']>([
   ['scaledToZero', 'ScaledToZero'],
   ['advertisedExternally', 'AdvertisedExternally'],
@@ -47,8 +49,8 @@ export function buildServiceRows(view: ClusterView, announcers: AnnouncersByServ
 }
 
 /**
- * Builds the status row of a Service with its most severe problem. An address that another host uses is the most severe,
- * because the Service harms that host. This does not apply if another load balancer has written the address.
+ * Builds the status row of a Service with its most severe problem. An address that another host uses is the most
+ * severe, because the Service harms that host. This does not apply if another load balancer has written the address.
  */
 function buildCheckedServiceRow(
   entry: CachedService,

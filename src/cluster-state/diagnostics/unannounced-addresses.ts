@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Finds the addresses that no BGP session carries. The speakers' status objects only say that a Service has some route. */
+/**
+ * Finds the addresses that no BGP session carries. The speakers' status objects only say that a Service has some route.
+ */
 
 import type { FindingCode } from '../../diagnostics/catalogue.ts'
 import type { BgpSessionStatusRow, ServiceStatusRow } from '../../diagnostics/status-response.ts'
@@ -18,7 +20,9 @@ type BgpFacts = Readonly<{
   isSampled: boolean
 }>
 
-/** Returns the row of a Service as `NotAnnounced` if only BGP announces it, and no session carries one of its addresses. */
+/**
+ * Returns the row of a Service as `NotAnnounced` if only BGP announces it, and no session carries one of its addresses.
+ */
 export function markUnannouncedAddress(row: ServiceStatusRow, facts: BgpFacts): ServiceStatusRow {
   if (row.state !== 'Announced' || row.announcers?.some(({ protocol }) => protocol === 'layer2')) return row
 

@@ -64,7 +64,8 @@ function createAccessCheck(
       if ('unknown' in outcome || outcome.notChecked) return outcome
     }
 
-    // The other two checks report a missing CRD or permission. This check cannot pass then, as an informer is not in sync.
+    // The other two checks report a missing CRD or permission. This check cannot pass then, as an informer is not in
+    // sync.
     if (all.length > 0 && codes.includes('informerNotSynced')) {
       return { unknown: 'a CRD or a permission is missing, so the daemons cannot watch all resources' }
     }
@@ -98,7 +99,9 @@ function collectReports(snapshot: ClusterSnapshot): readonly AccessReport[] {
   return [...fromStates, ...accessReports, { component: 'speaker', node: '', problems }]
 }
 
-/** Reads a problem from the conditions of those ConfigurationStates whose outdated CRD lacks `status.accessProblems`. */
+/**
+ * Reads a problem from the conditions of those ConfigurationStates whose outdated CRD lacks `status.accessProblems`.
+ */
 function readConditions(snapshot: ClusterSnapshot, code: AccessProblemCode): readonly Finding[] {
   return listCurrentStates(snapshot).flatMap((state) => {
     const { status, message } = getCondition(state, `${CONDITION_TYPE_PREFIX}${code}`)

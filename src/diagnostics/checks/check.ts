@@ -94,7 +94,9 @@ export type DoctorCheck<Declared extends DiagnosticInput = never> = Readonly<{
   run: (snapshot: ClusterSnapshot<Declared>) => CheckOutcome
 }>
 
-/** Defines a check that reads fields of `FieldsByInput`. Reading a field without declaring its input is a type error. */
+/**
+ * Defines a check that reads fields of `FieldsByInput`. Reading a field without declaring its input is a type error.
+ */
 export function defineCheck<const Declared extends DiagnosticInput>(
   check: NoInfer<DoctorCheck<Declared>> & Readonly<{ inputs: readonly Declared[] }>,
 ): DoctorCheck {

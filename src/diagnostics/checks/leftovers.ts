@@ -54,7 +54,9 @@ function findFinalizers(services: readonly KubeObject[]): readonly Finding[] {
   })
 }
 
-/** Cilium writes nothing while it agrees with our addresses, so its condition is the only sign that it may still run. */
+/**
+ * Cilium writes nothing while it agrees with our addresses, so its condition is the only sign that it may still run.
+ */
 function findCiliumConditions(services: readonly KubeObject[]): readonly Finding[] {
   return CILIUM_CONDITIONS.flatMap((type): readonly Finding[] => {
     const affected = services.filter((service) => 'type' in findCondition(service, type))

@@ -164,7 +164,8 @@ function addExternalPools(outcome: CheckOutcome, { overview: { services } }: Clu
 
 /** Reports the Services that have lacked a status object for longer than a failover or a write backlog explains. */
 function findUnconfirmed({ overview: { services, nodes }, unconfirmedServices }: ClusterSnapshot): readonly Finding[] {
-  // Each new speaker Pod writes its status objects again, and MetalLB's speakers may write none until they are replaced.
+  // Each new speaker Pod writes its status objects again, and MetalLB's speakers may write none until they are
+  // replaced.
   if (nodes.some(({ maintenance }) => maintenance === 'restarting')) return []
 
   const overdue = new Set(unconfirmedServices)

@@ -18,7 +18,9 @@ export type SpeakerCheckOptions = Pick<DoctorCheck, 'group' | 'subject'> &
     listNotChecked?(snapshot: ClusterSnapshot): readonly string[]
   }>
 
-/** Creates a check that collects the findings with the given codes from the ConfigurationStates of all live speakers. */
+/**
+ * Creates a check that collects the findings with the given codes from the ConfigurationStates of all live speakers.
+ */
 export function createSpeakerCheck(options: SpeakerCheckOptions): DoctorCheck {
   const { group, subject, codes, explainUnused, listNotChecked } = options
   const run = (snapshot: ClusterSnapshot): CheckOutcome => {

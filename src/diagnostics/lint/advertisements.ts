@@ -79,7 +79,10 @@ function* lintPeers(context: LintContext): Generator<Problem> {
   }
 }
 
-/** Reports whether a peer or advertisement selects no Node. The selector rules in node-selectors.ts warn about that case. */
+/**
+ * Reports whether a peer or advertisement selects no Node. The selector rules in node-selectors.ts warn about that
+ * case.
+ */
 function selectsNoNode({ nodes }: Peer | BgpAdvertisement, { draft: { model } }: LintContext): boolean {
   return model.nodes.size > 0 && nodes.size === 0
 }

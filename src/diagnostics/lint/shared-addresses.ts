@@ -11,7 +11,10 @@ import { allowsDifferentBackends, hasAnnotation } from '../../model/service/serv
 import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { rankL2Candidates } from '../../plan/l2-election.ts'
 
-/** Returns the message of the warning `sharedIPNodeMismatch` for each affected Service. Addresses are read from the status. */
+/**
+ * Returns the message of the warning `sharedIPNodeMismatch` for each affected Service. Addresses are read from the
+ * status.
+ */
 export function lintSharedAddresses(services: readonly Service[], model: ConfigModel): ReadonlyMap<Service, string> {
   const uses = services.flatMap((service) => {
     if (!hasAnnotation(service, 'allow-shared-ip')) return []
