@@ -2,11 +2,11 @@
 /** Tests the commands while the speakers use a last valid BGPPeer that cannot be rebuilt without its password. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { buildPeerObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
+import { buildPeerObject, buildPoolObject, NAMESPACE } from '../../../test/framework/builders/model/kube-objects.ts'
 import { runCommandLine } from '../../../test/framework/fake/cli-command-line.ts'
 import type { FakeCommandContext } from '../../../test/framework/fake/cli-context.ts'
 import { createDiagnosedCluster, publishReport } from '../../../test/framework/fake/diagnosed-cluster.ts'
-import { BGP_PEERS, BGP_SESSION_STATES, SERVICE_BGP_STATUSES } from '../../kube/api-resources.ts'
+import { BGP_PEERS, BGP_SESSION_STATES, IP_ADDRESS_POOLS, SERVICE_BGP_STATUSES } from '../../kube/api-resources.ts'
 
 function createContext(): FakeCommandContext {
   const context = createDiagnosedCluster()
@@ -62,4 +62,11 @@ test('status does not say that BGP announces nothing while sessions stay up with
   const context = createContext()
   context.cluster.api.delete(BGP_SESSION_STATES, { namespace: NAMESPACE, name: 'node-1-tor' })
   assert.match(await print('status', context), /Nothing is announced by BGP/)
+})
+
+test('explain pool blames the IPAddressPool for its own problem, and not a BGPPeer', async () => {
+  const context = createDiagnosedCluster()
+  context.cluster.api.put(IP_ADDRESS_POOLS, buildPoolObject('broken', ['not-an-address']))
+
+  assert.match(await print('explain pool broken', context), /because this IPAddressPool has a problem/)
 })
