@@ -115,7 +115,7 @@ function* warnEmptySelection(object: KubeObject, nodes: ReadonlyMap<string, Node
   yield buildLintWarning(object, { field: 'spec.nodeSelectors', code: 'selectsNoNode', message })
 }
 
-/** Yields a warning for each exclusion-only selector that has no effect, because another selector selects the Nodes. */
+/** Yields a warning for each exclusion-only selector that excludes a Node which another selector still selects. */
 function* warnIneffectiveExclusions(object: KubeObject, nodes: ReadonlyMap<string, Node>): Generator<Problem> {
   const selectors = parseNodeSelectors(object)
   if (selectors.length < 2) return
