@@ -44,6 +44,7 @@ export function buildArpReply({ mac }: Link, address: string, frame: Uint8Array)
   ) {
     return null
   }
+
   const from = { source: mac ?? '', senderMac: mac ?? '', senderIp: request.targetIp }
   const to = { destination: request.senderMac, targetMac: request.senderMac, targetIp: request.senderIp }
   return encodeArpFrame({ operation: 'reply', ...from, ...to })

@@ -11,10 +11,12 @@ const requests = new Map<string, Uint8Array>()
 export function buildArpRequest(ip: string): Uint8Array {
   const cached = requests.get(ip)
   if (cached) return cached
+
   const targetIp = Number(parseIp(ip)?.bits ?? 0n)
   const from = { source: MAC, senderMac: MAC, senderIp: 0x0a14_1efe }
   const to = { destination: BROADCAST_MAC, targetMac: '00:00:00:00:00:00', targetIp }
   const bytes = encodeArpFrame({ operation: 'request', ...from, ...to })
+
   requests.set(ip, bytes)
   return bytes
 }
@@ -67,17 +69,20 @@ export class ArpResponderRecorder {
 
   #sample(): void {
     if (this.#endedMs !== null) return
+
     const atMs = this.#clock.monotonicMs()
     for (const [ip, samples] of this.#samples) {
       const names = this.#listResponders(ip)
       if (names.join() !== samples.at(-1)?.names.join()) samples.push({ atMs, names })
     }
+
     this.#clock.after(this.#intervalMs, () => this.#sample())
   }
 
   #findLongestSpanMs(matches: (sample: ResponderSample) => boolean): number {
     const nowMs = this.#endedMs ?? this.#clock.monotonicMs()
     let longestMs = 0
+
     for (const samples of this.#samples.values()) {
       let sinceMs: number | null = null
       for (const sample of samples) {
@@ -89,6 +94,7 @@ export class ArpResponderRecorder {
       }
       if (sinceMs !== null) longestMs = Math.max(longestMs, nowMs - sinceMs)
     }
+
     return longestMs
   }
 }

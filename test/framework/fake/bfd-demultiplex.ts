@@ -8,6 +8,7 @@ export function matchesBfdSession({ socket, peer }: SessionKey, arrival: Omit<Bf
   const { from, bytes } = arrival
   if (arrival.socket !== socket || from.address !== peer.to.address || bytes.length < 12) return false
   if (peer.remotePort !== null && from.port !== peer.remotePort) return false
+
   const discriminator = readYourDiscriminator(bytes)
   return discriminator === 0 || discriminator === peer.discriminator
 }

@@ -18,6 +18,7 @@ export type RateLimitWindow = { sinceMs: number; count: number }
 /** Counts an event and returns true if fewer than `limit` events have occurred in the current one-second window. */
 export function tryAcquireRateLimit(window: RateLimitWindow, limit: number, nowMs: number): boolean {
   if (window.count === 0 || nowMs - window.sinceMs >= 1000) Object.assign(window, { sinceMs: nowMs, count: 0 })
+
   if (window.count >= limit) return false
   window.count++
   return true
@@ -77,9 +78,11 @@ export function createIdleEchoState(): BfdEchoState {
 /** Applies a new echo configuration to a session. Null disables the echo function. */
 export function configureEcho({ echo, peer }: EchoSession, config: BfdEchoConfig | null, nowMs: number): void {
   echo.generation++
+
   const mayEcho = peer.source !== undefined && peer.minTtl === SENT_TTL
   echo.intervalUs = mayEcho ? (config?.intervalUs ?? 0) : 0
   echo.timer.detectMs = echo.intervalUs > 0 ? (config?.detectUs ?? 0) / 1000 : 0
+
   resetDetectionTimer(echo.timer, nowMs)
   echo.sendAtMs = echo.intervalUs > 0 ? nowMs : Number.POSITIVE_INFINITY
 }
@@ -95,9 +98,11 @@ export class SimBfdEchoFunction {
   /** Starts listening for echo packets on the session's source address. */
   prepare({ source, minTtl }: BfdFastPathPeer): void {
     if (source === undefined || minTtl !== SENT_TTL || this.#sockets.has(source.address)) return
+
     const local = { address: source.address, port: ECHO_PORT }
     const onReceived = (bytes: Uint8Array, from: SocketAddress) => this.#receive(source.address, from, bytes)
     const bound = this.#deps.network.bindDatagrams({ local, onReceived, onError: () => {} })
+
     this.#sockets.set(source.address, bound)
     bound.catch(() => this.#sockets.delete(source.address))
   }
@@ -107,8 +112,10 @@ export class SimBfdEchoFunction {
     const bytes = Buffer.alloc(ECHO_BYTES)
     bytes.writeUInt32BE(peer.discriminator, 4)
     bytes.writeBigUInt64BE(number, 8)
+
     echo.outstanding = [...echo.outstanding, number].slice(-MAX_OUTSTANDING_ECHOES)
     counts.echoOut++
+
     this.#sendDatagram(peer.source?.address ?? '', peer.to.address, [SENT_TTL, bytes])
   }
 
@@ -126,12 +133,15 @@ export class SimBfdEchoFunction {
     const { sessions, onDropped, nowMs } = this.#deps
     const [ttl = 0, bytes] = [datagram[0], Buffer.from(datagram.subarray(1))]
     if (bytes.length > MAX_PACKET_BYTES) return onDropped('oversized')
+
     const matchesSession = ({ peer }: EchoSession) =>
       peer.source?.address === localAddress && peer.to.address === from.address && peer.minTtl === SENT_TTL
     const session = [...sessions()].find(matchesSession)
     if (!session || acceptReturnedEcho(session, bytes, nowMs())) return
+
     if (ttl !== SENT_TTL) return onDropped('ttl')
     if (!tryAcquireRateLimit(session.echo.looped, MAX_LOOPED_PER_SECOND, nowMs())) return onDropped('flood')
+
     session.counts.looped++
     this.#sendDatagram(localAddress, from.address, [SENT_TTL - 1, bytes])
   }
@@ -150,8 +160,10 @@ export class SimBfdEchoFunction {
  */
 function acceptReturnedEcho({ peer, echo, counts }: EchoSession, bytes: Buffer, nowMs: number): boolean {
   if (bytes.length !== ECHO_BYTES || bytes.readUInt32BE(4) !== peer.discriminator) return false
+
   const at = echo.outstanding.indexOf(bytes.readBigUInt64BE(8))
   if (at < 0) return false
+
   echo.outstanding.splice(at, 1)
   counts.echoIn++
   resetDetectionTimer(echo.timer, nowMs)

@@ -139,6 +139,7 @@ export class SimBfdFastPath implements BfdFastPath {
         )
       }
     }
+
     const id = ++this.#lastId
     this.#sockets.set(
       id,
@@ -149,6 +150,7 @@ export class SimBfdFastPath implements BfdFastPath {
 
   closeSocket(id: FastPathId): void {
     for (const [session, { socket }] of this.#sessions) if (socket === id) this.closeSession(session)
+
     const socket = this.#sockets.get(id)
     this.#sockets.delete(id)
     if (socket) closeWhenBound(socket)
@@ -163,6 +165,7 @@ export class SimBfdFastPath implements BfdFastPath {
     if (peer.to.address.startsWith('fe80:') && peer.device === undefined) {
       throw new OperationalError<NetworkErrorDetails>({ code: 'noAddress' }, 'a link-local address needs a device')
     }
+
     const id = ++this.#lastId
     const empty = new Uint8Array(0)
     const state = { packet: empty, intervalUs: 0, detectMult: 1, detectUs: 0, expected: empty }
@@ -174,6 +177,7 @@ export class SimBfdFastPath implements BfdFastPath {
     const idle = { sendAtMs: NEVER, timer, generation: 0, rateLimits, echo: createIdleEchoState() }
     const seal = peer.auth ? new SimBfdAuth(peer.auth) : null
     this.#sessions.set(id, { socket, peer, state, sourceSocket, auth: seal, counts, ...idle })
+
     this.#echoes.prepare(peer)
     return id
   }
@@ -181,16 +185,19 @@ export class SimBfdFastPath implements BfdFastPath {
   setSession(id: FastPathId, state: BfdFastPathSession, now: boolean): void {
     const session = this.#sessions.get(id)
     if (!session) return
+
     this.#detectSuspension()
     const nowMs = this.#options.clock.monotonicMs()
     session.generation++
     session.state = state
     session.timer.detectMs = state.detectUs / 1000
     resetDetectionTimer(session.timer, nowMs)
+
     const next = nowMs + this.#jitterIntervalMs(state)
     if (state.packet.length === 0 || state.intervalUs === 0) session.sendAtMs = NEVER
     else if (now || next < session.sendAtMs) session.sendAtMs = next
     if (now && state.packet.length > 0) this.#send(session, state.packet)
+
     this.#scheduleWakeup()
   }
 
@@ -202,6 +209,7 @@ export class SimBfdFastPath implements BfdFastPath {
   setEcho(id: FastPathId, echo: BfdEchoConfig | null): void {
     const session = this.#sessions.get(id)
     if (!session) return
+
     this.#detectSuspension()
     configureEcho(session, echo, this.#options.clock.monotonicMs())
     this.#scheduleWakeup()
@@ -230,6 +238,7 @@ export class SimBfdFastPath implements BfdFastPath {
 
   heartbeat(withinMs: number): void {
     if (this.#heartbeat.heartbeat(withinMs) === 0) return
+
     this.#detectSuspension()
     for (const read of this.#unread.splice(0)) read()
     this.#tick()
@@ -268,6 +277,7 @@ export class SimBfdFastPath implements BfdFastPath {
       if (this.#unread.length < MAX_RECEIVE_QUEUE) this.#unread.push(() => this.#receive(socket, from, datagram))
       return
     }
+
     this.#detectSuspension()
     const ttl = datagram[0] ?? null
     const bytes = new Uint8Array(datagram.slice(TTL_BYTES))
@@ -275,12 +285,14 @@ export class SimBfdFastPath implements BfdFastPath {
       this.#counts.oversized++
       return
     }
+
     const arrival = { socket, from, ttl, bytes }
     const matching: [FastPathId, Session][] = []
     for (const entry of this.#sessions) if (matchesBfdSession(entry[1], arrival)) matching.push(entry)
     if (matching.length > 0) this.#authenticateAndHandle(matching, arrival)
     else if (this.#requiresAuth(socket)) this.#counts.authFailed++
     else this.#deliverToListener({ ...arrival, session: null }, this.#unknownSourceLimit)
+
     this.#scheduleWakeup()
   }
 
@@ -305,8 +317,10 @@ export class SimBfdFastPath implements BfdFastPath {
       this.#counts.ttl++
       return
     }
+
     const hasDiscriminator = readYourDiscriminator(arrival.bytes) !== 0
     if (hasDiscriminator) session.counts.controlIn++
+
     if (arrival.bytes.length > 0 && areBytesEqual(arrival.bytes, session.state.expected)) {
       this.#counts.accepted++
       resetDetectionTimer(session.timer, this.#options.clock.monotonicMs())
@@ -319,6 +333,7 @@ export class SimBfdFastPath implements BfdFastPath {
       this.#counts.flood++
       return
     }
+
     rateLimit.queued++
     this.#counts.reported++
     this.#post(() => {
@@ -331,6 +346,7 @@ export class SimBfdFastPath implements BfdFastPath {
     const deliver = () => {
       if (!this.#closed) event()
     }
+
     this.#hasQueuedMicrotask = true
     if (this.#busy) this.#events.push(deliver)
     else queueMicrotask(deliver)
@@ -339,12 +355,15 @@ export class SimBfdFastPath implements BfdFastPath {
   #send({ socket: id, peer, sourceSocket, auth, counts }: Session, packet: Uint8Array): void {
     const socket = sourceSocket ?? this.#sockets.get(id)
     if (!socket) return
+
     this.#counts.sent++
     counts.controlOut++
+
     this.#lastSequence = Math.max(this.#lastSequence + 1, Math.floor(this.#options.clock.monotonicMs() * 1000))
     const payload = auth ? auth.sign(packet, this.#lastSequence) : packet
     const datagram = new Uint8Array(TTL_BYTES + payload.length).fill(socket.ttl)
     datagram.set(payload, TTL_BYTES)
+
     if (socket.datagrams) return socket.datagrams.send(peer.to, datagram)
 
     this.#hasQueuedMicrotask = true
@@ -356,22 +375,27 @@ export class SimBfdFastPath implements BfdFastPath {
 
   #tick(): void {
     if (this.#heartbeat.overdueMs > 0) return
+
     this.#detectSuspension()
     const nowMs = this.#options.clock.monotonicMs()
+
     for (const [id, session] of this.#sessions) {
       const { generation, echo } = session
       this.#checkDetectionTimer(session.timer, () => {
         if (this.#sessions.get(id)?.generation === generation) this.#listener?.onDetectionTimeout(id)
       })
+
       const { generation: echoGeneration } = echo
       this.#checkDetectionTimer(echo.timer, () => {
         if (this.#sessions.get(id)?.echo.generation === echoGeneration) this.#listener?.onEchoTimeout?.(id)
       })
+
       if (echo.sendAtMs <= nowMs) this.#sendEcho(session)
       if (session.sendAtMs > nowMs) continue
       this.#send(session, session.state.packet)
       session.sendAtMs = nowMs + this.#jitterIntervalMs(session.state)
     }
+
     this.#scheduleWakeup()
   }
 
@@ -379,12 +403,14 @@ export class SimBfdFastPath implements BfdFastPath {
     this.#counts.sent++
     this.#hasQueuedMicrotask = true
     this.#echoes.send(session)
+
     const { intervalUs } = session.echo
     session.echo.sendAtMs = this.#options.clock.monotonicMs() + this.#jitterIntervalMs({ ...session.state, intervalUs })
   }
 
   #checkDetectionTimer(timer: DetectionTimer, event: () => void): void {
     if (timer.expiresAtMs > this.#options.clock.monotonicMs()) return
+
     timer.expiresAtMs = NEVER
     this.#post(event)
   }
@@ -394,11 +420,13 @@ export class SimBfdFastPath implements BfdFastPath {
     const late = nowMs - this.#wakeupMs
     const lateMs = this.#options.lateMs ?? 50
     if (lateMs === 0 || late <= lateMs) return
+
     for (const session of this.#sessions.values()) {
       session.sendAtMs = Math.max(session.sendAtMs, nowMs)
       session.echo.sendAtMs = Math.max(session.echo.sendAtMs, nowMs)
       for (const timer of [session.timer, session.echo.timer]) extendDetectionTimer(timer, late, nowMs)
     }
+
     this.#wakeupMs = NEVER
     this.#wakeupTimer?.cancel()
     this.#post(() => this.#listener?.onPaused(Math.floor(late)))
@@ -409,7 +437,9 @@ export class SimBfdFastPath implements BfdFastPath {
     for (const { sendAtMs, timer, echo } of this.#sessions.values()) {
       firstMs = Math.min(firstMs, sendAtMs, timer.expiresAtMs, echo.sendAtMs, echo.timer.expiresAtMs)
     }
+
     if (firstMs === this.#wakeupMs || this.#closed) return
+
     this.#wakeupTimer?.cancel()
     this.#wakeupMs = firstMs
     const { clock } = this.#options
@@ -433,6 +463,7 @@ export class SimBfdFastPath implements BfdFastPath {
     return { address, port }
   }
 
+  // Returns the transmit interval, reduced by a random jitter (RFC 5880 §6.8.7).
   #jitterIntervalMs({ intervalUs, detectMult }: BfdFastPathSession): number {
     const minFactor = 0.75
     const maxFactor = detectMult === 1 ? 0.9 : 1

@@ -26,8 +26,10 @@ export function tryAdmitPacket(from: string, limit: SessionRateLimit | UnknownSo
   if ('delivered' in limit) {
     return limit.queued < MAX_QUEUED_PER_SESSION && tryAcquireRateLimit(limit.delivered, MAX_PACKETS_PER_SECOND, nowMs)
   }
+
   const window = limit.bySource.get(from) ?? createRateLimitWindow()
   limit.bySource.set(from, window)
+
   const hasCapacity = limit.queued < MAX_QUEUED_UNKNOWN
   return (
     hasCapacity &&

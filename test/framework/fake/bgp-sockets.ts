@@ -88,11 +88,13 @@ export class SimPeerSockets implements BgpSockets {
 
   async dial(dial: BgpDialOptions): Promise<BgpStream> {
     this.dials.push(dial)
+
     const to = { ...dial.to, address: stripZone(dial.to.address) }
     const from = dial.from ?? this.#selectLocalAddress(to.address)
     if (!this.#addresses.includes(stripZone(from))) {
       throw new OperationalError({ code: 'noAddress' }, `cannot connect from ${from}: this machine has no such address`)
     }
+
     if (this.#bgpNetwork.passwordsMatch(dial, from)) {
       const stream = await this.#network.connectStream(to, { timeoutMs: dial.timeoutMs })
       this.#streams.push(stream)
@@ -115,8 +117,10 @@ export class SimPeerSockets implements BgpSockets {
     if (this.missingDevices.has(device)) {
       throw new OperationalError({ code: 'noAddress' }, `there is no device ${device}`)
     }
+
     const server = device === '' ? await this.#serve({ local, peers, onStream, onError }) : null
     this.#access.set(device, peers)
+
     return {
       local: server?.local ?? local,
       setPeers: (others) => {
@@ -133,15 +137,19 @@ export class SimPeerSockets implements BgpSockets {
   async #serve({ local, onStream, onError }: BgpListenOptions): Promise<StreamServer> {
     const onReceived = (stream: ByteStream): void => {
       if (this.findAccess(stream.remote.address) === undefined) return stream.destroy()
+
       this.#streams.push(stream)
       onStream(toPeerStream(stream, { address: this.#selectLocalAddress(stream.remote.address), port: local.port }))
     }
+
     if (local.address !== '::') return this.#network.listenStreams({ local, onReceived, onError })
+
     const servers: StreamServer[] = []
     for (const address of this.#addresses) {
       const port = servers[0]?.local.port ?? local.port
       servers.push(await this.#network.listenStreams({ local: { address, port }, onReceived, onError }))
     }
+
     return {
       local: { address: '::', port: servers[0]?.local.port ?? local.port },
       close: () => servers.forEach((server) => server.close()),

@@ -23,11 +23,13 @@ export function runBpfFilter(program: readonly BpfInstruction[], frame: Uint8Arr
   const view = new DataView(frame.buffer, frame.byteOffset, frame.byteLength)
   let accumulator = 0
   let index = 0
+
   for (let at = 0; ; at++) {
     const instruction = program[at]
     assert.ok(instruction, `the program runs past its end at ${at}`)
     const { code, jt, jf, k } = instruction
     assert.ok(jt >= 0 && jt <= 255 && jf >= 0 && jf <= 255, `jump too far at ${at}`)
+
     switch (code) {
       case BPF_LOAD_BYTE:
       case BPF_LOAD_HALF:

@@ -43,9 +43,11 @@ export async function runCommandLine(
   const program = createProgram(PLUGIN_NAME)
   let status: number = EXIT_CODE.ok
   setCommandRunner(program, async (command, run) => void (status = await execute(command, run)))
+
   for (const command of listCommands(program)) {
     command.configureOutput({ writeOut: context.io.write, writeErr: (text) => context.io.warn(text.trimEnd()) })
   }
+
   try {
     await program.parseAsync(args, { from: 'user' })
     return status
