@@ -37,13 +37,8 @@ export class SimArpProbeSocket implements ArpNdpProbeSocket {
  */
 export function buildArpReply({ mac }: Link, address: string, frame: Uint8Array): Uint8Array | null {
   const request = decodeArpFrame(frame)
-  if (
-    'malformed' in request ||
-    request.operation !== 'request' ||
-    BigInt(request.targetIp) !== parseIp(address)?.bits
-  ) {
-    return null
-  }
+  if ('malformed' in request || request.operation !== 'request') return null
+  if (BigInt(request.targetIp) !== parseIp(address)?.bits) return null
 
   const from = { source: mac ?? '', senderMac: mac ?? '', senderIp: request.targetIp }
   const to = { destination: request.senderMac, targetMac: request.senderMac, targetIp: request.senderIp }

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Simulated L2 client. It builds ARP requests and records which speakers would reply to them over time. */
+import { isDeepStrictEqual } from 'node:util'
 import { BROADCAST_MAC, encodeArpFrame } from '../../../src/l2/arp.ts'
 import { parseIp } from '../../../src/net/ip.ts'
 import type { SimClock } from './clock.ts'
 
 const MAC = '02:00:00:00:ff:fe'
+/** 10.20.30.254 */
+const SENDER_IP = 0x0a14_1efe
 const requests = new Map<string, Uint8Array>()
 
 /** Returns a broadcast ARP request for an address. */
@@ -13,7 +16,7 @@ export function buildArpRequest(ip: string): Uint8Array {
   if (cached) return cached
 
   const targetIp = Number(parseIp(ip)?.bits ?? 0n)
-  const from = { source: MAC, senderMac: MAC, senderIp: 0x0a14_1efe }
+  const from = { source: MAC, senderMac: MAC, senderIp: SENDER_IP }
   const to = { destination: BROADCAST_MAC, targetMac: '00:00:00:00:00:00', targetIp }
   const bytes = encodeArpFrame({ operation: 'request', ...from, ...to })
 
@@ -73,7 +76,7 @@ export class ArpResponderRecorder {
     const atMs = this.#clock.monotonicMs()
     for (const [ip, samples] of this.#samples) {
       const names = this.#listResponders(ip)
-      if (names.join() !== samples.at(-1)?.names.join()) samples.push({ atMs, names })
+      if (!isDeepStrictEqual(names, samples.at(-1)?.names)) samples.push({ atMs, names })
     }
 
     this.#clock.after(this.#intervalMs, () => this.#sample())

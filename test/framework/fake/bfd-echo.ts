@@ -8,6 +8,8 @@ import type { DatagramSocket, SocketAddress, SocketFactory } from '../../../src/
 
 const ECHO_PORT = 3785
 const ECHO_BYTES = 24
+const DISCRIMINATOR_OFFSET = 4
+const ECHO_ID_OFFSET = 8
 const SENT_TTL = 255
 const MAX_PACKET_BYTES = 256
 const MAX_LOOPED_PER_SECOND = 200
@@ -17,7 +19,10 @@ export type RateLimitWindow = { sinceMs: number; count: number }
 
 /** Counts an event and returns true if fewer than `limit` events have occurred in the current one-second window. */
 export function tryAcquireRateLimit(window: RateLimitWindow, limit: number, nowMs: number): boolean {
-  if (window.count === 0 || nowMs - window.sinceMs >= 1000) Object.assign(window, { sinceMs: nowMs, count: 0 })
+  if (window.count === 0 || nowMs - window.sinceMs >= 1000) {
+    window.sinceMs = nowMs
+    window.count = 0
+  }
 
   if (window.count >= limit) return false
   window.count++
@@ -108,12 +113,14 @@ export class SimBfdEchoFunction {
   }
 
   send({ peer, echo, counts }: EchoSession): void {
-    const number = BigInt(1 + Math.floor(this.#deps.random() * 2 ** 30)) * 2n ** 32n + BigInt(counts.echoOut)
+    // The upper half of the ID is random, and the lower half counts the echoes.
+    const randomHalf = BigInt(1 + Math.floor(this.#deps.random() * 2 ** 30))
+    const echoId = randomHalf * 2n ** 32n + BigInt(counts.echoOut)
     const bytes = Buffer.alloc(ECHO_BYTES)
-    bytes.writeUInt32BE(peer.discriminator, 4)
-    bytes.writeBigUInt64BE(number, 8)
+    bytes.writeUInt32BE(peer.discriminator, DISCRIMINATOR_OFFSET)
+    bytes.writeBigUInt64BE(echoId, ECHO_ID_OFFSET)
 
-    echo.outstanding = [...echo.outstanding, number].slice(-MAX_OUTSTANDING_ECHOES)
+    echo.outstanding = [...echo.outstanding, echoId].slice(-MAX_OUTSTANDING_ECHOES)
     counts.echoOut++
 
     this.#sendDatagram(peer.source?.address ?? '', peer.to.address, [SENT_TTL, bytes])
@@ -131,16 +138,22 @@ export class SimBfdEchoFunction {
 
   #receive(localAddress: string, from: SocketAddress, datagram: Uint8Array): void {
     const { sessions, onDropped, nowMs } = this.#deps
-    const [ttl = 0, bytes] = [datagram[0], Buffer.from(datagram.subarray(1))]
+    const ttl = datagram[0] ?? 0
+    const bytes = Buffer.from(datagram.subarray(1))
     if (bytes.length > MAX_PACKET_BYTES) return onDropped('oversized')
 
     const matchesSession = ({ peer }: EchoSession) =>
       peer.source?.address === localAddress && peer.to.address === from.address && peer.minTtl === SENT_TTL
     const session = [...sessions()].find(matchesSession)
-    if (!session || acceptReturnedEcho(session, bytes, nowMs())) return
+    if (!session) return
 
+    const isOwnEcho = acceptReturnedEcho(session, bytes, nowMs())
+    if (isOwnEcho) return
+
+    // The packet is an echo of the peer, so it is looped back.
     if (ttl !== SENT_TTL) return onDropped('ttl')
-    if (!tryAcquireRateLimit(session.echo.looped, MAX_LOOPED_PER_SECOND, nowMs())) return onDropped('flood')
+    const isWithinLimit = tryAcquireRateLimit(session.echo.looped, MAX_LOOPED_PER_SECOND, nowMs())
+    if (!isWithinLimit) return onDropped('flood')
 
     session.counts.looped++
     this.#sendDatagram(localAddress, from.address, [SENT_TTL - 1, bytes])
@@ -159,9 +172,9 @@ export class SimBfdEchoFunction {
  * only once.
  */
 function acceptReturnedEcho({ peer, echo, counts }: EchoSession, bytes: Buffer, nowMs: number): boolean {
-  if (bytes.length !== ECHO_BYTES || bytes.readUInt32BE(4) !== peer.discriminator) return false
+  if (bytes.length !== ECHO_BYTES || bytes.readUInt32BE(DISCRIMINATOR_OFFSET) !== peer.discriminator) return false
 
-  const at = echo.outstanding.indexOf(bytes.readBigUInt64BE(8))
+  const at = echo.outstanding.indexOf(bytes.readBigUInt64BE(ECHO_ID_OFFSET))
   if (at < 0) return false
 
   echo.outstanding.splice(at, 1)

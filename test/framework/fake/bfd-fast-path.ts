@@ -15,18 +15,10 @@ import type {
   FastPathId,
 } from '../../../src/net/bfd-fast-path.ts'
 import { parseIp } from '../../../src/net/ip.ts'
-import type {
-  DatagramSocket,
-  NetworkErrorDetails,
-  SocketAddress,
-  SocketFactory,
-} from '../../../src/net/socket-interfaces.ts'
-import { SimBfdAuth } from './bfd-auth.ts'
+import type { NetworkErrorDetails, SocketAddress, SocketFactory } from '../../../src/net/socket-interfaces.ts'
 import { matchesBfdSession, readYourDiscriminator } from './bfd-demultiplex.ts'
 import {
-  type BfdEchoState,
   configureEcho,
-  createIdleEchoState,
   type DetectionTimer,
   extendDetectionTimer,
   resetDetectionTimer,
@@ -34,15 +26,14 @@ import {
 } from './bfd-echo.ts'
 import {
   createRateLimitWindow,
-  createSessionRateLimit,
   type SessionRateLimit,
   tryAdmitPacket,
   type UnknownSourceRateLimit,
 } from './bfd-rate-limits.ts'
+import { closeWhenBound, createIdleSession, NEVER, type Session, type Socket } from './bfd-session.ts'
 import { skipEventLoopAfterTimer } from './clock.ts'
 import { SimWatchdog } from './watchdog.ts'
 
-const NEVER = Number.POSITIVE_INFINITY
 const MAX_BYTES = 256
 /** Maximum number of datagrams queued in a socket that is not being read. */
 const MAX_RECEIVE_QUEUE = 256
@@ -51,24 +42,6 @@ const MIN_SOURCE_PORT = 49_152
 const SOURCE_PORT_COUNT = 16_384
 /** The simulated network has no TTL, so it is carried in a byte that precedes the packet. */
 const TTL_BYTES = 1
-
-type Socket = { local: SocketAddress; ttl: number; bound: Promise<DatagramSocket>; datagrams: DatagramSocket | null }
-type Counts = { -readonly [Name in keyof BfdSessionCounters]: number }
-type Session = {
-  /** Rate limits for packets without and with the local discriminator. */
-  rateLimits: readonly [SessionRateLimit, SessionRateLimit]
-  socket: FastPathId
-  peer: BfdFastPathPeer
-  state: BfdFastPathSession
-  generation: number
-  sendAtMs: number
-  timer: DetectionTimer
-  /** Dedicated socket to send from, or null to use the socket on which the session was opened. */
-  sourceSocket: Socket | null
-  auth: SimBfdAuth | null
-  echo: BfdEchoState
-  counts: Counts
-}
 
 export type SimBfdOptions = Readonly<{
   clock: Clock
@@ -141,15 +114,15 @@ export class SimBfdFastPath implements BfdFastPath {
     }
 
     const id = ++this.#lastId
-    this.#sockets.set(
-      id,
-      this.#bind(local, ttl, (bytes, from) => this.#runThread(() => this.#receive(id, from, bytes))),
-    )
+    const socket = this.#bind(local, ttl, (bytes, from) => this.#runThread(() => this.#receive(id, from, bytes)))
+    this.#sockets.set(id, socket)
     return id
   }
 
   closeSocket(id: FastPathId): void {
-    for (const [session, { socket }] of this.#sessions) if (socket === id) this.closeSession(session)
+    for (const [sessionId, session] of this.#sessions) {
+      if (session.socket === id) this.closeSession(sessionId)
+    }
 
     const socket = this.#sockets.get(id)
     this.#sockets.delete(id)
@@ -158,8 +131,9 @@ export class SimBfdFastPath implements BfdFastPath {
 
   openSession(socket: FastPathId, peer: BfdFastPathPeer): FastPathId {
     const opened = this.#sockets.get(socket)
-    const families = [opened?.local.address, peer.to.address, peer.source?.address ?? peer.to.address]
-    if (new Set(families.map((address) => parseIp(address ?? '')?.family)).size > 1) {
+    const addresses = [opened?.local.address, peer.to.address, peer.source?.address ?? peer.to.address]
+    const families = new Set(addresses.map((address) => parseIp(address ?? '')?.family))
+    if (families.size > 1) {
       throw new OperationalError<NetworkErrorDetails>({ code: 'noAddress' }, 'the socket is of the other IP family')
     }
     if (peer.to.address.startsWith('fe80:') && peer.device === undefined) {
@@ -167,16 +141,9 @@ export class SimBfdFastPath implements BfdFastPath {
     }
 
     const id = ++this.#lastId
-    const empty = new Uint8Array(0)
-    const state = { packet: empty, intervalUs: 0, detectMult: 1, detectUs: 0, expected: empty }
     const sourceSocket =
       peer.source && opened ? this.#bind(this.#allocateSourcePort(peer.source), opened.ttl, () => undefined) : null
-    const counts = { controlIn: 0, controlOut: 0, echoIn: 0, echoOut: 0, looped: 0 }
-    const timer = { detectMs: 0, lastReceivedMs: 0, expiresAtMs: NEVER }
-    const rateLimits = [createSessionRateLimit(), createSessionRateLimit()] as const
-    const idle = { sendAtMs: NEVER, timer, generation: 0, rateLimits, echo: createIdleEchoState() }
-    const seal = peer.auth ? new SimBfdAuth(peer.auth) : null
-    this.#sessions.set(id, { socket, peer, state, sourceSocket, auth: seal, counts, ...idle })
+    this.#sessions.set(id, createIdleSession(socket, peer, sourceSocket))
 
     this.#echoes.prepare(peer)
     return id
@@ -193,9 +160,9 @@ export class SimBfdFastPath implements BfdFastPath {
     session.timer.detectMs = state.detectUs / 1000
     resetDetectionTimer(session.timer, nowMs)
 
-    const next = nowMs + this.#jitterIntervalMs(state)
+    const nextSendMs = nowMs + this.#jitterIntervalMs(state)
     if (state.packet.length === 0 || state.intervalUs === 0) session.sendAtMs = NEVER
-    else if (now || next < session.sendAtMs) session.sendAtMs = next
+    else if (now || nextSendMs < session.sendAtMs) session.sendAtMs = nextSendMs
     if (now && state.packet.length > 0) this.#send(session, state.packet)
 
     this.#scheduleWakeup()
@@ -237,7 +204,8 @@ export class SimBfdFastPath implements BfdFastPath {
   }
 
   heartbeat(withinMs: number): void {
-    if (this.#heartbeat.heartbeat(withinMs) === 0) return
+    const overdueMs = this.#heartbeat.heartbeat(withinMs)
+    if (overdueMs === 0) return
 
     this.#detectSuspension()
     for (const read of this.#unread.splice(0)) read()
@@ -260,7 +228,9 @@ export class SimBfdFastPath implements BfdFastPath {
   /** Simulates a blocked JavaScript thread: events are queued while the fast path keeps running. */
   setBusy(busy: boolean): void {
     this.#busy = busy
-    if (!busy) for (const event of this.#events.splice(0)) event()
+    if (busy) return
+
+    for (const event of this.#events.splice(0)) event()
   }
 
   readonly #wakeUp = (): void => this.#runThread(() => this.#tick())
@@ -288,7 +258,10 @@ export class SimBfdFastPath implements BfdFastPath {
 
     const arrival = { socket, from, ttl, bytes }
     const matching: [FastPathId, Session][] = []
-    for (const entry of this.#sessions) if (matchesBfdSession(entry[1], arrival)) matching.push(entry)
+    for (const entry of this.#sessions) {
+      if (matchesBfdSession(entry[1], arrival)) matching.push(entry)
+    }
+
     if (matching.length > 0) this.#authenticateAndHandle(matching, arrival)
     else if (this.#requiresAuth(socket)) this.#counts.authFailed++
     else this.#deliverToListener({ ...arrival, session: null }, this.#unknownSourceLimit)
@@ -324,12 +297,15 @@ export class SimBfdFastPath implements BfdFastPath {
     if (arrival.bytes.length > 0 && areBytesEqual(arrival.bytes, session.state.expected)) {
       this.#counts.accepted++
       resetDetectionTimer(session.timer, this.#options.clock.monotonicMs())
-    } else this.#deliverToListener({ ...arrival, session: id }, session.rateLimits[hasDiscriminator ? 1 : 0])
+    } else {
+      this.#deliverToListener({ ...arrival, session: id }, session.rateLimits[hasDiscriminator ? 1 : 0])
+    }
   }
 
   #deliverToListener(arrival: BfdReceivedPacket, rateLimit: SessionRateLimit | UnknownSourceRateLimit): void {
     const nowMs = this.#options.clock.monotonicMs()
-    if (!tryAdmitPacket(arrival.from.address, rateLimit, nowMs)) {
+    const isAdmitted = tryAdmitPacket(arrival.from.address, rateLimit, nowMs)
+    if (!isAdmitted) {
       this.#counts.flood++
       return
     }
@@ -361,7 +337,8 @@ export class SimBfdFastPath implements BfdFastPath {
 
     this.#lastSequence = Math.max(this.#lastSequence + 1, Math.floor(this.#options.clock.monotonicMs() * 1000))
     const payload = auth ? auth.sign(packet, this.#lastSequence) : packet
-    const datagram = new Uint8Array(TTL_BYTES + payload.length).fill(socket.ttl)
+    const datagram = new Uint8Array(TTL_BYTES + payload.length)
+    datagram[0] = socket.ttl
     datagram.set(payload, TTL_BYTES)
 
     if (socket.datagrams) return socket.datagrams.send(peer.to, datagram)
@@ -381,12 +358,12 @@ export class SimBfdFastPath implements BfdFastPath {
 
     for (const [id, session] of this.#sessions) {
       const { generation, echo } = session
-      this.#checkDetectionTimer(session.timer, () => {
+      this.#expireTimerIfDue(session.timer, () => {
         if (this.#sessions.get(id)?.generation === generation) this.#listener?.onDetectionTimeout(id)
       })
 
       const { generation: echoGeneration } = echo
-      this.#checkDetectionTimer(echo.timer, () => {
+      this.#expireTimerIfDue(echo.timer, () => {
         if (this.#sessions.get(id)?.echo.generation === echoGeneration) this.#listener?.onEchoTimeout?.(id)
       })
 
@@ -408,7 +385,7 @@ export class SimBfdFastPath implements BfdFastPath {
     session.echo.sendAtMs = this.#options.clock.monotonicMs() + this.#jitterIntervalMs({ ...session.state, intervalUs })
   }
 
-  #checkDetectionTimer(timer: DetectionTimer, event: () => void): void {
+  #expireTimerIfDue(timer: DetectionTimer, event: () => void): void {
     if (timer.expiresAtMs > this.#options.clock.monotonicMs()) return
 
     timer.expiresAtMs = NEVER
@@ -417,19 +394,19 @@ export class SimBfdFastPath implements BfdFastPath {
 
   #detectSuspension(): void {
     const nowMs = this.#options.clock.monotonicMs()
-    const late = nowMs - this.#wakeupMs
-    const lateMs = this.#options.lateMs ?? 50
-    if (lateMs === 0 || late <= lateMs) return
+    const lateMs = nowMs - this.#wakeupMs
+    const thresholdMs = this.#options.lateMs ?? 50
+    if (thresholdMs === 0 || lateMs <= thresholdMs) return
 
     for (const session of this.#sessions.values()) {
       session.sendAtMs = Math.max(session.sendAtMs, nowMs)
       session.echo.sendAtMs = Math.max(session.echo.sendAtMs, nowMs)
-      for (const timer of [session.timer, session.echo.timer]) extendDetectionTimer(timer, late, nowMs)
+      for (const timer of [session.timer, session.echo.timer]) extendDetectionTimer(timer, lateMs, nowMs)
     }
 
     this.#wakeupMs = NEVER
     this.#wakeupTimer?.cancel()
-    this.#post(() => this.#listener?.onPaused(Math.floor(late)))
+    this.#post(() => this.#listener?.onPaused(Math.floor(lateMs)))
   }
 
   #scheduleWakeup(): void {
@@ -469,14 +446,4 @@ export class SimBfdFastPath implements BfdFastPath {
     const maxFactor = detectMult === 1 ? 0.9 : 1
     return Math.max(1, (intervalUs / 1000) * (minFactor + (maxFactor - minFactor) * this.#options.random()))
   }
-}
-
-function closeWhenBound({ bound, datagrams: open }: Socket): void {
-  // A new session may take the same port in this tick.
-  if (open) return open.close()
-
-  bound.then(
-    (datagrams) => datagrams.close(),
-    () => {},
-  )
 }

@@ -82,7 +82,9 @@ export class SimPeerSockets implements BgpSockets {
   }
 
   findAccess(address: string): BgpPeerSecurity | undefined {
-    for (const [peerAddress, access] of this.peers) if (stripZone(peerAddress) === address) return access
+    for (const [peerAddress, access] of this.peers) {
+      if (stripZone(peerAddress) === address) return access
+    }
     return undefined
   }
 
@@ -157,7 +159,7 @@ export class SimPeerSockets implements BgpSockets {
   }
 
   #selectLocalAddress(address: string): string {
-    const localAddress = this.#addresses.find((one) => one.includes(':') === address.includes(':'))
+    const localAddress = this.#addresses.find((candidate) => candidate.includes(':') === address.includes(':'))
     if (localAddress === undefined) {
       throw new OperationalError({ code: 'unreachable' }, `no address of ours has the family of ${address}`)
     }

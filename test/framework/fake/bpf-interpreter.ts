@@ -28,7 +28,8 @@ export function runBpfFilter(program: readonly BpfInstruction[], frame: Uint8Arr
     const instruction = program[at]
     assert.ok(instruction, `the program runs past its end at ${at}`)
     const { code, jt, jf, k } = instruction
-    assert.ok(jt >= 0 && jt <= 255 && jf >= 0 && jf <= 255, `jump too far at ${at}`)
+    const fitsInByte = (offset: number) => offset >= 0 && offset <= 255
+    assert.ok(fitsInByte(jt) && fitsInByte(jf), `jump too far at ${at}`)
 
     switch (code) {
       case BPF_LOAD_BYTE:
@@ -67,7 +68,8 @@ export function runBpfFilter(program: readonly BpfInstruction[], frame: Uint8Arr
 
 /** Loads a byte, half-word or word from the frame. Returns undefined past its end. */
 function load(view: DataView, code: number, at: number): number | undefined {
-  const bytes = code === BPF_LOAD_BYTE ? 1 : code === BPF_LOAD_HALF ? 2 : 4
-  if (at + bytes > view.byteLength) return undefined
-  return bytes === 1 ? view.getUint8(at) : bytes === 2 ? view.getUint16(at) : view.getUint32(at)
+  const remainingBytes = view.byteLength - at
+  if (code === BPF_LOAD_BYTE) return remainingBytes >= 1 ? view.getUint8(at) : undefined
+  if (code === BPF_LOAD_HALF) return remainingBytes >= 2 ? view.getUint16(at) : undefined
+  return remainingBytes >= 4 ? view.getUint32(at) : undefined
 }

@@ -42,7 +42,9 @@ export async function runCommandLine(
 ): Promise<number> {
   const program = createProgram(PLUGIN_NAME)
   let status: number = EXIT_CODE.ok
-  setCommandRunner(program, async (command, run) => void (status = await execute(command, run)))
+  setCommandRunner(program, async (command, run) => {
+    status = await execute(command, run)
+  })
 
   for (const command of listCommands(program)) {
     command.configureOutput({ writeOut: context.io.write, writeErr: (text) => context.io.warn(text.trimEnd()) })
