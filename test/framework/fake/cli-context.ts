@@ -66,6 +66,7 @@ export class FakeCluster implements Cluster {
           renewTime: new Date(this.#clock.wallMs()).toISOString(),
         },
       })
+
     renew()
     this.#stopRenewing.get(lease)?.()
     this.#stopRenewing.set(lease, this.api.intercept({ resource: LEASES.plural }, renew))
@@ -115,6 +116,7 @@ export class FakeCommandContext implements CommandContext {
   getCluster(contextName: string): FakeCluster {
     const cluster = this.#clusters.get(contextName)
     if (cluster) return cluster
+
     const message = `the kubeconfig has no context ${JSON.stringify(contextName)}`
     throw new OperationalError({ code: 'badKubeconfig' }, message)
   }
@@ -139,14 +141,17 @@ export class FakeCommandContext implements CommandContext {
   async run(command: (context: CommandContext) => Promise<number>): Promise<number> {
     this.stdout = this.stderr = ''
     this.progress.length = 0
+
     const state = { isDone: false }
     const outcome = Promise.allSettled([command(this)]).finally(() => (state.isDone = true))
+
     const deadlineMs = this.clock.monotonicMs() + MAX_COMMAND_DURATION_MS
     const realDeadlineMs = performance.now() + MAX_REAL_WAIT_MS
     for (await this.clock.advance(0); !state.isDone; ) {
       assert(this.clock.monotonicMs() < deadlineMs && performance.now() < realDeadlineMs, 'the command did not end')
       await this.clock.step(this.clock.pendingTimerCount > 0 ? MAX_COMMAND_DURATION_MS : 0)
     }
+
     if (this.#interrupted.signal.aborted) this.#interrupted = new AbortController()
     const [result] = await outcome
     if (result.status === 'fulfilled') return result.value

@@ -39,6 +39,7 @@ export class SimControllerReplica {
   constructor(api: MemoryApiServer, { create, delay }: ControllerReplicaOptions) {
     const client = api.createClient()
     this.#delay = delay
+
     this.controller = create({
       source: this.#wrapSource(client),
       sink: this.#wrapSink(client),
@@ -83,12 +84,14 @@ export class SimControllerReplica {
   #wrapSink(client: StatusAndEventSink): StatusAndEventSink {
     const send = async <T>(request: () => Promise<T>): Promise<T> => {
       if (!this.mayWrite) throw new OperationalError({ code: 'notLeading' }, 'no longer the leader')
+
       await this.#waitTicks()
       await this.requestBarrier
       const result = await request()
       await this.#waitTicks()
       return result
     }
+
     return {
       writeStatus: (write) => send(() => client.writeStatus(write)),
       writeEvent: (event) => send(() => client.writeEvent(event)),

@@ -38,16 +38,19 @@ export async function checkHostnameHistories(count: number, seed?: number): Prom
   const property = fc.asyncProperty(history, async (events) => {
     const fleet = new SimFleet(CLUSTERS)
     const applied = new Map<string, readonly string[]>()
+
     for (const event of events) {
       if ('pair' in event) fleet.setPartitioned(event.pair[0] ?? '', event.pair[1] ?? '', event.isCut)
       else {
         fleet.get(event.cluster).apply(event.key, event.spec)
         applied.set(`${event.cluster} ${event.key}`, event.spec?.hostnames ?? [])
       }
+
       await fleet.settle()
       checkAnswers(fleet, applied)
     }
   })
+
   await fc.assert(property, { numRuns: count, ...(seed !== undefined && { seed }) })
 }
 
@@ -59,13 +62,16 @@ function checkAnswers(fleet: SimFleet, applied: ReadonlyMap<string, readonly str
   for (const queryName of QUERY_NAMES) {
     const answers = CLUSTERS.map((name) => fleet.get(name).resolve(queryName))
     const context = `${queryName}: ${answers.join(', ')}`
+
     const copies = [...applied].filter(([, hostnames]) =>
       hostnames.some((hostname) => matchesHostname(hostname, queryName)),
     )
     const keys = copies.map(([copy]) => copy.slice(copy.indexOf(' ') + 1))
+
     // Once the last cluster has removed a name, no DNS server may serve it.
     if (keys.length === 0 && fleet.partitions.size === 0) assert.ok(answers.every(isNegativeAnswer), context)
     if (keys.length === 0 || !answers.some((answer) => /^\d/.test(answer))) continue
+
     for (const controller of fleet.controllers.values()) {
       const knowsAddress =
         fleet.partitions.size === 0 && keys.every((key) => controller.published.get(key)?.targets.length)
