@@ -95,13 +95,21 @@ export class FakeCommandContext implements CommandContext {
   #interrupted = new AbortController()
 
   readonly io: CommandIo = {
-    print: (line) => void (this.stdout += toLine(line)),
-    write: (text) => void (this.stdout += escapeForTerminal(text)),
+    print: (line) => {
+      this.stdout += toLine(line)
+    },
+    write: (text) => {
+      this.stdout += escapeForTerminal(text)
+    },
     getLayout: () => createTerminalLayout({ hasColor: false }),
     writeStyled: (text) => this.io.write(text),
     clearScreen: () => {},
-    warn: (line) => void (this.stderr += toLine(line)),
-    showProgress: (text) => void (this.progress.at(-1) === text || this.progress.push(text)),
+    warn: (line) => {
+      this.stderr += toLine(line)
+    },
+    showProgress: (text) => {
+      if (this.progress.at(-1) !== text) this.progress.push(text)
+    },
     confirm: (prompt) => {
       this.prompts.push(prompt)
       return Promise.resolve(this.answer)
@@ -139,15 +147,19 @@ export class FakeCommandContext implements CommandContext {
    * OperationalError is written to `stderr` and results in 2. Clears the output of the previous run first.
    */
   async run(command: (context: CommandContext) => Promise<number>): Promise<number> {
-    this.stdout = this.stderr = ''
+    this.stdout = ''
+    this.stderr = ''
     this.progress.length = 0
 
     const state = { isDone: false }
-    const outcome = Promise.allSettled([command(this)]).finally(() => (state.isDone = true))
+    const outcome = Promise.allSettled([command(this)]).finally(() => {
+      state.isDone = true
+    })
 
     const deadlineMs = this.clock.monotonicMs() + MAX_COMMAND_DURATION_MS
     const realDeadlineMs = performance.now() + MAX_REAL_WAIT_MS
-    for (await this.clock.advance(0); !state.isDone; ) {
+    await this.clock.advance(0)
+    while (!state.isDone) {
       assert(this.clock.monotonicMs() < deadlineMs && performance.now() < realDeadlineMs, 'the command did not end')
       await this.clock.step(this.clock.pendingTimerCount > 0 ? MAX_COMMAND_DURATION_MS : 0)
     }
@@ -156,6 +168,7 @@ export class FakeCommandContext implements CommandContext {
     const [result] = await outcome
     if (result.status === 'fulfilled') return result.value
     if (!(result.reason instanceof OperationalError)) throw result.reason
+
     this.io.warn(`error: ${describeError(result.reason)}`)
     return EXIT_CODE.fatal
   }

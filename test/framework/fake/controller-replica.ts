@@ -114,6 +114,8 @@ export class SimControllerReplica {
   }
 
   #flush(): void {
-    for (const batch of this.#pendingBatches.splice(0)) if (!this.#dead) this.#listener?.onEvents(batch)
+    for (const batch of this.#pendingBatches.splice(0)) {
+      if (!this.#dead) this.#listener?.onEvents(batch)
+    }
   }
 }

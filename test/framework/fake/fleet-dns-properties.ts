@@ -40,8 +40,9 @@ export async function checkHostnameHistories(count: number, seed?: number): Prom
     const applied = new Map<string, readonly string[]>()
 
     for (const event of events) {
-      if ('pair' in event) fleet.setPartitioned(event.pair[0] ?? '', event.pair[1] ?? '', event.isCut)
-      else {
+      if ('pair' in event) {
+        fleet.setPartitioned(event.pair[0] ?? '', event.pair[1] ?? '', event.isCut)
+      } else {
         fleet.get(event.cluster).apply(event.key, event.spec)
         applied.set(`${event.cluster} ${event.key}`, event.spec?.hostnames ?? [])
       }
@@ -70,7 +71,8 @@ function checkAnswers(fleet: SimFleet, applied: ReadonlyMap<string, readonly str
 
     // Once the last cluster has removed a name, no DNS server may serve it.
     if (keys.length === 0 && fleet.partitions.size === 0) assert.ok(answers.every(isNegativeAnswer), context)
-    if (keys.length === 0 || !answers.some((answer) => /^\d/.test(answer))) continue
+    const hasAddressAnswer = answers.some((answer) => /^\d/.test(answer))
+    if (keys.length === 0 || !hasAddressAnswer) continue
 
     for (const controller of fleet.controllers.values()) {
       const knowsAddress =
