@@ -17,7 +17,7 @@ export type HttpFloodOptions = Readonly<{
   connections: number
   /** Source address, in the loopback network. */
   localAddress: string
-  /** Body of a POST request: `start`, then `repeated` `times` times, then `end`. Null sends GET requests. */
+  /** Body of a POST request: `start + repeated.repeat(times) + end`. Null sends GET requests. */
   body: Readonly<{ start: string; repeated: string; times: number; end: string }> | null
 }>
 
@@ -29,6 +29,7 @@ export async function startHttpFlood(flood: HttpFloodOptions): Promise<() => Pro
   const child = fork(join(import.meta.dirname, 'http-flood.ts'), ['begin'])
   child.send(flood)
   await once(child, 'message')
+
   return async () => {
     child.send('end')
     const [stats] = await once(child, 'message')
@@ -43,6 +44,7 @@ async function run({ secure, body, connections, ...target }: HttpFloodOptions): 
   const agent = secure ? new Agent({ keepAlive: true }) : new PlainAgent({ keepAlive: true })
   const options = { host: '127.0.0.1', method: text ? 'POST' : 'GET', agent, rejectUnauthorized: false, ...target }
   const stats = { responses: 0, disconnects: 0 }
+
   const send = async () => {
     const sent = (secure ? request : plainRequest)(options).end(text)
     sent.on('error', () => undefined) // Errors can also occur after the response.
@@ -56,11 +58,14 @@ async function run({ secure, body, connections, ...target }: HttpFloodOptions): 
       await sleep(20)
     }
   }
+
   const sendForever = async () => {
     for (;;) await send()
   }
+
   for (let connection = 0; connection < connections; connection++) void sendForever()
   process.send?.('begun')
+
   await once(process, 'message')
   process.send?.(stats)
 }

@@ -44,6 +44,7 @@ export class FakeKubeServer {
   static async start(resource: ApiResource): Promise<FakeKubeServer> {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
+
     const address = server.address()
     assert(address !== null && typeof address === 'object')
     return new FakeKubeServer(resource, server, `http://127.0.0.1:${address.port}`)
@@ -72,6 +73,7 @@ export class FakeKubeServer {
     const type = this.#objects.has(name) ? 'MODIFIED' : 'ADDED'
     const metadata = { name, namespace: 'default', resourceVersion: String(++this.#version) }
     const object: StoredObject = { metadata, ...sections }
+
     this.#objects.set(name, object)
     this.#recordChange({ version: this.#version, type, object })
   }
@@ -79,6 +81,7 @@ export class FakeKubeServer {
   delete(name: string): void {
     const object = this.#objects.get(name)
     assert(object)
+
     this.#objects.delete(name)
     const metadata = { ...object.metadata, resourceVersion: String(++this.#version) }
     this.#recordChange({ version: this.#version, type: 'DELETED', object: { ...object, metadata } })
@@ -127,6 +130,7 @@ export class FakeKubeServer {
     const query = url.searchParams
     const requestKind = classifyRequest(query)
     this.requests.push(requestKind)
+
     const injected = url.pathname === this.#path ? this.injectError(requestKind, query) : { status: 404 }
     if (injected) {
       const { status, headers, message = `refused with ${status}` } = injected
@@ -136,11 +140,13 @@ export class FakeKubeServer {
   }
 
   #list(response: ServerResponse, query: URLSearchParams): void {
+    // A continue token has the form `VERSION/OFFSET`.
     const [version = String(this.#version), from = '0'] = query.get('continue')?.split('/') ?? []
     if (Number(version) < this.#compacted) {
       response.writeHead(410).end(JSON.stringify({ kind: 'Status', code: 410, message: 'continue token expired' }))
       return
     }
+
     const end = Number(from) + Math.min(this.pageSize, Number(query.get('limit') ?? Infinity))
     const all = [...this.#objects.values()]
     const metadata = { resourceVersion: version, ...(end < all.length && { continue: `${version}/${end}` }) }
@@ -157,6 +163,7 @@ export class FakeKubeServer {
       response.end(`${JSON.stringify({ type: 'ERROR', object: { kind: 'Status', code: 410, message: 'too old' } })}\n`)
       return
     }
+
     const watch = { response, from, written: 0 }
     this.#watches.add(watch)
     response.on('close', () => this.#watches.delete(watch))
@@ -166,6 +173,7 @@ export class FakeKubeServer {
   #writeTo(watch: Watcher, text: string): void {
     const { response } = watch
     if (response.destroyed) return
+
     const bytes = Buffer.from(text)
     const left = (this.cutAfterBytes ?? Number.POSITIVE_INFINITY) - watch.written
     watch.written += bytes.length

@@ -8,10 +8,12 @@
 export async function* streamList(items: Iterable<unknown>, continueToken = ''): AsyncGenerator<Buffer> {
   const metadata = await Promise.resolve({ resourceVersion: '1', continue: continueToken })
   yield Buffer.from(`{"metadata":${JSON.stringify(metadata)},"items":[`)
+
   let separator = ''
   for (const item of items) {
     yield Buffer.from(separator + JSON.stringify(item))
     separator = ','
   }
+
   yield Buffer.from(']}')
 }

@@ -21,6 +21,7 @@ export function installFakeLiveApi(
 ): void {
   const metadata = { namespace, name: 'metallb-controller', labels: { app: 'metallb', component: 'controller' } }
   api.put(SERVICES, { metadata, spec: { ports: [{ name: 'metricshttps', port: 9120 }] } })
+
   for (const node of nodes) {
     const owned = { labels: { component: 'speaker' }, ownerReferences: [{ kind: 'DaemonSet' }] }
     api.put(PODS, {
@@ -29,6 +30,7 @@ export function installFakeLiveApi(
       status: { phase: 'Running' },
     })
   }
+
   api.intercept({ subresource: 'token' }, ({ body }) => ({
     status: { token: `token for ${getNestedList(body, 'spec', 'audiences').join()}` },
   }))

@@ -65,6 +65,7 @@ export class MemoryApiServer {
     const events = objects.flatMap((object): ObjectWatchEvent[] => {
       const checked = validateAgainstCrdSchema(object)
       assert(checked.ok, checked.ok ? '' : checked.problems[0]?.message)
+
       const existing = this.objects.get(getObjectKey(checked.object))
       const merged = existing ? mergeWithExisting(checked.object, existing) : checked.object
       if (isDeepStrictEqual(merged, existing)) return []
@@ -81,6 +82,7 @@ export class MemoryApiServer {
   delete(kind: string, namespace: string, name: string): void {
     const object = this.objects.get(buildObjectKey(kind, namespace, name))
     if (!object) return
+
     this.objects.delete(getObjectKey(object))
     this.#notify([{ type: 'deleted', object }])
   }
@@ -90,6 +92,7 @@ export class MemoryApiServer {
     if (this.shouldFailWrite(write)) {
       throw new OperationalError({ code: 'unavailable' }, 'the API server rejected this write')
     }
+
     const { kind, namespace, name } = write.object
     const existing =
       this.objects.get(buildObjectKey(kind, namespace, name)) ??
@@ -102,17 +105,20 @@ export class MemoryApiServer {
       this.outdatedWrites.push(write)
       return { type: 'outdated' }
     }
+
     this.statusWrites.push(write)
     if (!existing) return { type: 'gone' }
     if (isAddressRetentionRecord(write.object) && Object.keys(write.status).length === 0) {
       this.delete(kind, namespace, name)
       return { type: 'written' }
     }
+
     const annotations: Record<string, string> = { ...existing.metadata.annotations }
     for (const [key, value] of Object.entries(write.annotations)) {
       if (value === null) delete annotations[key]
       else annotations[key] = value
     }
+
     const object = this.#store({ ...existing, metadata: { ...existing.metadata, annotations }, status: write.status })
     this.#notify([{ type: 'applied', object }])
     const { resourceVersion } = object.metadata
@@ -135,6 +141,7 @@ export class MemoryApiServer {
   async #admitWrite(): Promise<void> {
     await this.writeBarrier
     if (this.writesToFail === 0) return
+
     this.writesToFail--
     throw new OperationalError({ code: 'unavailable' }, 'the API server is unavailable')
   }
@@ -162,6 +169,7 @@ function mergeWithExisting(object: KubeObject, existing: KubeObject): KubeObject
     key.endsWith('/ip-allocated-from-pool'),
   )
   const annotations = { ...object.metadata.annotations, ...Object.fromEntries(managed) }
+
   const status = object['status'] ?? existing['status']
   const { resourceVersion } = existing.metadata
   const metadata = { ...object.metadata, annotations, ...(resourceVersion === undefined ? {} : { resourceVersion }) }

@@ -89,10 +89,12 @@ export class MemoryKubeApi implements KubeApi {
   async request(sent: KubeRequest): Promise<unknown> {
     const request = { ...sent, ...(getRequiredPermission(sent) ?? NO_PERMISSION) }
     this.requests.push(request)
+
     for (const { matcher, respond } of this.#handlers) {
       const response: unknown = matchesRequest(matcher, request) ? await respond(request) : undefined
       if (response !== undefined) return response
     }
+
     const response = structuredClone(this.#serve(request))
     if (request.method !== 'GET' && !request.query?.['dryRun']) {
       for (const listener of this.#writeListeners) listener(request)
@@ -111,24 +113,29 @@ export class MemoryKubeApi implements KubeApi {
   #serve(request: LoggedRequest): unknown {
     const { verb, body, query = {} } = request
     if (verb === '' || !['', 'status'].includes(request.subresource)) throw createError('notFound', request)
+
     if (verb === 'list') {
       const items = this.#list(request).filter((object) => matchesSelectors(object, query))
       return { metadata: { resourceVersion: String(this.#version) }, items }
     }
     if (verb === 'create') return this.#create(request)
+
     const existing = this.#objects.get(formatKey(request))?.object
     if (!existing) throw createError('notFound', request)
     if (verb === 'get') return existing
+
     const preconditions = getNestedField(body, verb === 'delete' ? 'preconditions' : 'metadata')
     for (const field of ['resourceVersion', 'uid']) {
       if (!['', getMetadata(existing, field)].includes(getNestedString(preconditions, field))) {
         throw createError('conflict', request)
       }
     }
+
     if (verb === 'delete') {
       if (!query['dryRun']) this.#objects.delete(formatKey(request))
       return existing
     }
+
     const updated = verb === 'patch' ? applyMergePatch(existing, body) : body
     return query['dryRun'] ? updated : this.#store(request, updated)
   }
@@ -138,6 +145,7 @@ export class MemoryKubeApi implements KubeApi {
     const name = getMetadata(body, 'name') || `${getMetadata(body, 'generateName')}${this.#version}`
     const key = { ...request, name }
     if (this.#objects.has(formatKey(key))) throw createError('alreadyExists', request)
+
     const object = applyMergePatch(body, { metadata: { name, ...(namespace && { namespace }) } })
     return request.query?.['dryRun'] ? object : this.#store(key, object)
   }
@@ -153,6 +161,7 @@ export class MemoryKubeApi implements KubeApi {
     const previous = this.#objects.get(formatKey(key))?.object
     const uid = getMetadata(value, 'uid') || getMetadata(previous, 'uid') || `uid-${resourceVersion}`
     const object = applyMergePatch(JSON.parse(JSON.stringify(value)), { metadata: { resourceVersion, uid } })
+
     this.#objects.set(formatKey(key), { key, object })
     return object
   }
@@ -182,6 +191,7 @@ function matchesRequest(matcher: RequestMatcher, request: LoggedRequest): boolea
 /** Applies a JSON merge patch (RFC 7386). */
 function applyMergePatch(target: unknown, patch: unknown): unknown {
   if (!isRecord(patch)) return patch
+
   const result: Record<string, unknown> = isRecord(target) ? { ...target } : {}
   for (const [key, value] of Object.entries(patch)) {
     if (value === null) delete result[key]
