@@ -46,8 +46,10 @@ async function run({ secure, body, connections, ...target }: HttpFloodOptions): 
   const stats = { responses: 0, disconnects: 0 }
 
   const send = async () => {
-    const sent = (secure ? request : plainRequest)(options).end(text)
+    const startRequest = secure ? request : plainRequest
+    const sent = startRequest(options).end(text)
     sent.on('error', () => undefined) // Errors can also occur after the response.
+
     try {
       const [response] = await once(sent, 'response')
       response.resume()
@@ -72,6 +74,6 @@ async function run({ secure, body, connections, ...target }: HttpFloodOptions): 
 
 if (process.argv[2] === 'begin') {
   process.once('disconnect', () => process.exit())
-  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- from beginFlood above
+  // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- from startHttpFlood above
   process.once('message', (flood) => void run(flood as HttpFloodOptions))
 }

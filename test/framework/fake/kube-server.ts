@@ -71,7 +71,8 @@ export class FakeKubeServer {
 
   apply(name: string, sections: object = {}): void {
     const type = this.#objects.has(name) ? 'MODIFIED' : 'ADDED'
-    const metadata = { name, namespace: 'default', resourceVersion: String(++this.#version) }
+    this.#version++
+    const metadata = { name, namespace: 'default', resourceVersion: String(this.#version) }
     const object: StoredObject = { metadata, ...sections }
 
     this.#objects.set(name, object)
@@ -83,7 +84,8 @@ export class FakeKubeServer {
     assert(object)
 
     this.#objects.delete(name)
-    const metadata = { ...object.metadata, resourceVersion: String(++this.#version) }
+    this.#version++
+    const metadata = { ...object.metadata, resourceVersion: String(this.#version) }
     this.#recordChange({ version: this.#version, type: 'DELETED', object: { ...object, metadata } })
   }
 
@@ -122,7 +124,9 @@ export class FakeKubeServer {
 
   #recordChange(change: Change): void {
     this.#changes.push(change)
-    for (const watch of this.#watches) if (change.version > watch.from) this.#writeTo(watch, formatWatchEvent(change))
+    for (const watch of this.#watches) {
+      if (change.version > watch.from) this.#writeTo(watch, formatWatchEvent(change))
+    }
   }
 
   #serve(request: IncomingMessage, response: ServerResponse): void {
@@ -135,8 +139,11 @@ export class FakeKubeServer {
     if (injected) {
       const { status, headers, message = `refused with ${status}` } = injected
       response.writeHead(status, headers).end(JSON.stringify({ kind: 'Status', code: status, message }))
-    } else if (query.has('watch')) this.#watch(response, Number(query.get('resourceVersion')))
-    else this.#list(response, query)
+    } else if (query.has('watch')) {
+      this.#watch(response, Number(query.get('resourceVersion')))
+    } else {
+      this.#list(response, query)
+    }
   }
 
   #list(response: ServerResponse, query: URLSearchParams): void {
@@ -167,7 +174,10 @@ export class FakeKubeServer {
     const watch = { response, from, written: 0 }
     this.#watches.add(watch)
     response.on('close', () => this.#watches.delete(watch))
-    for (const change of this.#changes) if (change.version > from) this.#writeTo(watch, formatWatchEvent(change))
+
+    for (const change of this.#changes) {
+      if (change.version > from) this.#writeTo(watch, formatWatchEvent(change))
+    }
   }
 
   #writeTo(watch: Watcher, text: string): void {
@@ -175,10 +185,10 @@ export class FakeKubeServer {
     if (response.destroyed) return
 
     const bytes = Buffer.from(text)
-    const left = (this.cutAfterBytes ?? Number.POSITIVE_INFINITY) - watch.written
+    const bytesUntilCut = (this.cutAfterBytes ?? Number.POSITIVE_INFINITY) - watch.written
     watch.written += bytes.length
-    if (bytes.length < left) response.write(bytes)
-    else response.write(bytes.subarray(0, left), () => response.destroy())
+    if (bytes.length < bytesUntilCut) response.write(bytes)
+    else response.write(bytes.subarray(0, bytesUntilCut), () => response.destroy())
   }
 }
 

@@ -34,7 +34,9 @@ export function installFakeLiveApi(
   api.intercept({ subresource: 'token' }, ({ body }) => ({
     status: { token: `token for ${getNestedList(body, 'spec', 'audiences').join()}` },
   }))
-  api.intercept({ subresource: 'proxy' }, (request) =>
-    respond({ ...request, node: parseSpeakerLivePath(request.path.replace(/^.*?\/proxy/, ''))?.node ?? '' }),
-  )
+  api.intercept({ subresource: 'proxy' }, (request) => {
+    const proxiedPath = request.path.replace(/^.*?\/proxy/, '')
+    const node = parseSpeakerLivePath(proxiedPath)?.node ?? ''
+    return respond({ ...request, node })
+  })
 }

@@ -97,11 +97,9 @@ export class MemoryApiServer {
     const existing =
       this.objects.get(buildObjectKey(kind, namespace, name)) ??
       (this.#version === null ? undefined : buildImplicitObject(write))
-    if (
-      write.resourceVersion !== undefined &&
-      existing &&
-      existing.metadata.resourceVersion !== write.resourceVersion
-    ) {
+    const hasConflict =
+      write.resourceVersion !== undefined && existing && existing.metadata.resourceVersion !== write.resourceVersion
+    if (hasConflict) {
       this.outdatedWrites.push(write)
       return { type: 'outdated' }
     }
@@ -126,8 +124,12 @@ export class MemoryApiServer {
   }
 
   #store(object: KubeObject): KubeObject {
-    const metadata =
-      this.#version === null ? object.metadata : { ...object.metadata, resourceVersion: String(this.#version++) }
+    let { metadata } = object
+    if (this.#version !== null) {
+      metadata = { ...metadata, resourceVersion: String(this.#version) }
+      this.#version++
+    }
+
     const stored = { ...object, metadata }
     this.objects.set(getObjectKey(stored), stored)
     return stored
@@ -147,7 +149,8 @@ export class MemoryApiServer {
   }
 
   #notify(events: readonly ObjectWatchEvent[]): void {
-    if (events.length > 0) for (const listener of this.#listeners) listener.onEvents(events)
+    if (events.length === 0) return
+    for (const listener of this.#listeners) listener.onEvents(events)
   }
 }
 

@@ -38,7 +38,8 @@ export class MemoryKubeApi implements KubeApi {
   put(resource: ApiResource, ...objects: readonly object[]): void {
     const apiVersion = resource.group === '' ? resource.version : `${resource.group}/${resource.version}`
     for (const object of objects) {
-      const [namespace, name] = [getMetadata(object, 'namespace'), getMetadata(object, 'name')]
+      const namespace = getMetadata(object, 'namespace')
+      const name = getMetadata(object, 'name')
       this.#store(toKey(resource, { namespace, name }), { apiVersion, kind: resource.kind, ...object })
     }
   }
@@ -75,14 +76,19 @@ export class MemoryKubeApi implements KubeApi {
   intercept(matcher: RequestMatcher, respond: (request: LoggedRequest) => unknown): () => void {
     const handler = { matcher, respond }
     this.#handlers.add(handler)
-    return () => void this.#handlers.delete(handler)
+    return () => {
+      this.#handlers.delete(handler)
+    }
   }
 
   /** Fails matching requests, by default all of them from now on. Returns a function that ends the failure. */
   fail(matcher: RequestMatcher, code: KubeErrorCode, { times = Number.POSITIVE_INFINITY } = {}): () => void {
     let remaining = times
     return this.intercept(matcher, (request) => {
-      if (remaining-- > 0) throw createError(code, request)
+      if (remaining <= 0) return
+
+      remaining--
+      throw createError(code, request)
     })
   }
 
@@ -126,9 +132,8 @@ export class MemoryKubeApi implements KubeApi {
 
     const preconditions = getNestedField(body, verb === 'delete' ? 'preconditions' : 'metadata')
     for (const field of ['resourceVersion', 'uid']) {
-      if (!['', getMetadata(existing, field)].includes(getNestedString(preconditions, field))) {
-        throw createError('conflict', request)
-      }
+      const expected = getNestedString(preconditions, field)
+      if (expected !== '' && expected !== getMetadata(existing, field)) throw createError('conflict', request)
     }
 
     if (verb === 'delete') {
@@ -152,12 +157,14 @@ export class MemoryKubeApi implements KubeApi {
 
   #list({ group, resource, namespace }: ObjectKey): unknown[] {
     return [...this.#objects.values()]
-      .filter(({ key }) => key.group === group && key.resource === resource && ['', key.namespace].includes(namespace))
+      .filter(({ key }) => key.group === group && key.resource === resource)
+      .filter(({ key }) => namespace === '' || key.namespace === namespace)
       .map(({ object }) => object)
   }
 
   #store(key: ObjectKey, value: unknown): unknown {
-    const resourceVersion = String(++this.#version)
+    this.#version++
+    const resourceVersion = String(this.#version)
     const previous = this.#objects.get(formatKey(key))?.object
     const uid = getMetadata(value, 'uid') || getMetadata(previous, 'uid') || `uid-${resourceVersion}`
     const object = applyMergePatch(JSON.parse(JSON.stringify(value)), { metadata: { resourceVersion, uid } })
@@ -209,11 +216,17 @@ function matchesSelectors(object: unknown, query: Readonly<Record<string, string
 
 /** Evaluates the requirements `key`, `!key`, `key=a`, `key!=a`, `key in (a,b)` and `key notin (a,b)`. */
 function matchesSelector(selector: string | undefined, getValue: (key: string) => unknown): boolean {
-  return (selector?.match(/(?:[^,(]|\([^)]*\))+/g) ?? []).every((requirement) => {
-    const [, not, key = '', operator = '', values = ''] =
-      /^(!?)([^\s!=]+)\s*(!=|==?|in\b|notin\b)?\s*\(?([^)]*)\)?$/.exec(requirement.trim()) ?? []
-    const value = getValue(key)
-    const isMatch = operator === '' ? value !== undefined : values.split(/\s*,\s*/).some((one) => one === value)
-    return isMatch !== (not === '!' || operator === '!=' || operator === 'notin')
+  // Requirements are separated by the commas outside parentheses.
+  const requirements = selector?.match(/(?:[^,(]|\([^)]*\))+/g) ?? []
+
+  return requirements.every((requirement) => {
+    const parts = /^(!?)([^\s!=]+)\s*(!=|==?|in\b|notin\b)?\s*\(?([^)]*)\)?$/.exec(requirement.trim())
+    const [, not, key = '', operator = '', valueList = ''] = parts ?? []
+    const values = valueList.split(/\s*,\s*/)
+
+    const actual = getValue(key)
+    const isMatch = operator === '' ? actual !== undefined : values.some((value) => value === actual)
+    const isNegated = not === '!' || operator === '!=' || operator === 'notin'
+    return isNegated ? !isMatch : isMatch
   })
 }
