@@ -40,7 +40,7 @@ const ALL_NODES = { destination: '33:33:00:00:00:01', destinationIp: 'ff02::1' }
 export class SimNeighborFastPath implements NeighborFastPath {
   /** Every frame sent, in order. */
   readonly sent: { index: number; frame: Uint8Array }[] = []
-  /** Packet tap that sees each frame that is no reply, such as a gratuitous ARP. */
+  /** Packet tap that sees each sent frame other than a reply, such as a gratuitous ARP. */
   onSend: (index: number, frame: Uint8Array) => void = () => {}
   readonly #attached: Readonly<Record<NeighborProtocol, Map<number, Link>>> = { arp: new Map(), ndp: new Map() }
   readonly #addresses = new Map<string, Address>()
@@ -86,6 +86,7 @@ export class SimNeighborFastPath implements NeighborFastPath {
   send({ protocol, index }: InterfaceWithNeighborProtocol, frame: Uint8Array): FrameSendResult {
     if (!this.#attached[protocol].has(index)) return 'lost'
     if (this.#isSuspended || this.#isPassive) return 'suspended'
+
     this.sent.push({ index, frame: frame.slice() })
     this.onSend(index, frame)
     return 'sent'
@@ -120,12 +121,13 @@ export class SimNeighborFastPath implements NeighborFastPath {
   }
 
   /**
-   * Simulates the process resuming after a suspension. `isClaimed` means that another host's claim of an address is among
-   * the queued frames. If the watchdog has already expired, the next heartbeat reports the suspension instead.
+   * Simulates the process resuming after a suspension. `isClaimed` means that the queued frames include another host's
+   * claim of an address. If the watchdog has already expired, the next heartbeat reports the suspension instead.
    */
   wakeAfter(pausedMs: number, { isClaimed = false } = {}): void {
     this.#isReplaced ||= isClaimed
     if (this.#watchdog.overdueMs > 0 || (this.#suspended && !isClaimed)) return
+
     this.#suspended = true
     this.#listener?.onSuspended(pausedMs)
   }
@@ -140,6 +142,7 @@ export class SimNeighborFastPath implements NeighborFastPath {
       const drop = this.#serve(arp, () => this.#evaluateArp(arp, bytes))
       if (drop) this.#drops.arp[drop]++
     }
+
     const ndp = this.#attached.ndp.get(index)
     if (ndp && this.#passesNdpFilter(bytes)) {
       const drop = this.#serve(ndp, () => this.#evaluateNdp(ndp, bytes))
@@ -153,8 +156,10 @@ export class SimNeighborFastPath implements NeighborFastPath {
 
   #serve<Drop>(link: Link, evaluate: () => FrameResult<Drop>): Drop | 'suspended' | undefined {
     if (this.#isReplaced || this.#watchdog.overdueMs > 0) return 'suspended'
+
     const { drop, reply, claimed } = evaluate()
     if (reply) this.sent.push({ index: link.index, frame: reply })
+
     if (claimed && this.#isAnnouncedOn(claimed.ip, link) && !this.#isLocalMac(claimed.mac)) {
       if (this.#suspended) this.#isReplaced = true
       else this.#listener?.onConflict({ ...claimed, index: link.index })
@@ -168,6 +173,7 @@ export class SimNeighborFastPath implements NeighborFastPath {
 
   #passesArpFilter(bytes: Uint8Array): boolean {
     if (bytes.length < 42) return false
+
     const view = new DataView(bytes.buffer, bytes.byteOffset)
     const isClaimed = (at: number) => this.#addresses.has(formatIpv4(view.getUint32(at)))
     return view.getUint16(12) === 0x0806 && (isClaimed(28) || isClaimed(38))
@@ -176,15 +182,18 @@ export class SimNeighborFastPath implements NeighborFastPath {
   #evaluateArp(link: Link, bytes: Uint8Array): FrameResult<ArpDropReason> {
     const frame = decodeArpCached(bytes)
     if ('malformed' in frame) return { drop: frame.malformed === 'operation' ? 'operation' : 'malformed' }
+
     const claimed = { ip: formatIpv4(frame.senderIp), mac: frame.senderMac }
     if (frame.operation !== 'request') return { drop: 'operation', claimed }
     if (frame.destination !== BROADCAST_MAC && frame.destination !== link.mac) return { drop: 'destination', claimed }
+
     const drop = this.#countRequest(formatIpv4(frame.targetIp), link, frame)
     return drop ? { drop, claimed } : { reply: buildArpReplyCached(link, frame), claimed }
   }
 
   #passesNdpFilter(bytes: Uint8Array): boolean {
     if (bytes.length < 78) return false
+
     const view = new DataView(bytes.buffer, bytes.byteOffset)
     const bits = (view.getBigUint64(62) << 64n) | view.getBigUint64(70)
     const isNdp = view.getUint16(12) === 0x86dd && bytes[20] === 58 && (bytes[54] === 135 || bytes[54] === 136)
@@ -198,17 +207,20 @@ export class SimNeighborFastPath implements NeighborFastPath {
       const named = malformed === 'hopLimit' || malformed === 'checksum' || malformed === 'option'
       return { drop: named ? malformed : 'malformed' }
     }
+
     const mac = frame.linkLayer ?? frame.source
     if (frame.type === 'advertisement') {
       const isInvalid = frame.solicited && frame.destinationIp.startsWith('ff')
       return { drop: 'operation', ...(isInvalid ? {} : { claimed: { ip: frame.target, mac } }) }
     }
+
     const probe = frame.sourceIp === '::'
     const claimed = { ip: probe ? frame.target : frame.sourceIp, mac }
     if (frame.sourceIp.startsWith('ff') || isMulticastMac(frame.source) || (probe && frame.linkLayer)) {
       return { drop: 'source' }
     }
     if (!isAddressedToLink(frame, link)) return { drop: 'destination', claimed }
+
     const drop = this.#countRequest(frame.target, link, frame)
     return drop ? { drop, claimed } : { reply: buildNeighborAdvertisement(link, frame), claimed }
   }
@@ -223,6 +235,7 @@ export class SimNeighborFastPath implements NeighborFastPath {
     if (!address) return 'notAnnounced'
     if (!this.#isAnnouncedOn(ip, link)) return 'notOnInterface'
     if (this.#isPassive && !this.#isRepeated(frame)) return 'suspended'
+
     address.requests++
     address.replies++
     return undefined
@@ -232,6 +245,7 @@ export class SimNeighborFastPath implements NeighborFastPath {
     if (!isMulticastMac(destination)) return false
     const [before, nowMs] = [this.#requestedMs.get(source), this.#clock.monotonicMs()]
     const firstMs = before && nowMs - before.lastMs <= 1500 ? before.firstMs : nowMs
+
     this.#requestedMs.set(source, { firstMs, lastMs: nowMs })
     return nowMs - firstMs >= 150
   }

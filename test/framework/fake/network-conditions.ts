@@ -47,8 +47,10 @@ export class NetworkConditions {
   sampleDelayMs(from: number, to: number): number | null {
     if (from === to) return 0
     if (this.isPartitioned(from, to)) return null
+
     const loss = findMostSpecific(this.#loss, from, to) ?? 0
     if (loss > 0 && this.#random() < loss) return null
+
     const [min, max] = findMostSpecific(this.#delay, from, to) ?? DEFAULT_DELAY_MS
     return min === max ? min : min + (max - min) * this.#random()
   }

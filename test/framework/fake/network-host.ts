@@ -61,6 +61,7 @@ export class SimHost implements SocketFactory {
       const ip = parseIp(address)
       assert.ok(ip !== undefined && formatIp(ip) === address, `${address} is not an IP address in canonical form`)
     }
+
     this.id = id
     this.addresses = addresses
     this.#deps = deps
@@ -90,24 +91,28 @@ export class SimHost implements SocketFactory {
 
   connectStream(to: SocketAddress, { timeoutMs }: Readonly<{ timeoutMs: number }>): Promise<ByteStream> {
     if (parseIp(to.address) === undefined) return Promise.reject(createInvalidAddressError(to))
+
     const address = this.#selectSourceAddress(to)
     const { promise, resolve, reject } = Promise.withResolvers<ByteStream>()
     if (address === undefined) {
       reject(createConnectError('unreachable', to, 'this host has no address of its family'))
       return promise
     }
+
     const attempt = {
       to,
       from: { address, port: this.#servers.allocateEphemeralPort() },
       isDone: false,
       retryMs: SYN_RETRY_MS,
     }
+
     const settle = (outcome: () => void) => {
       if (attempt.isDone) return
       attempt.isDone = true
       timer.cancel()
       this.run(outcome)
     }
+
     const timer = this.clock.after(timeoutMs, () =>
       settle(() => reject(createConnectError('timeout', to, `no answer within ${timeoutMs} ms`))),
     )
@@ -145,6 +150,7 @@ export class SimHost implements SocketFactory {
 
   resume(): void {
     if (this.#state !== 'suspended') return
+
     this.#state = 'running'
     this.#waitingDatagrams = 0
     for (const action of this.#deferred.splice(0)) this.clock.after(0, () => this.run(action))
@@ -167,14 +173,17 @@ export class SimHost implements SocketFactory {
   receiveDatagram({ from, to, bytes }: WireDatagram): void {
     const bound = this.#datagrams.findBinding(to)
     if (bound === undefined || this.isDead) return
+
     const deliver = () => {
       if (bound.isClosed) return
       this.received.datagrams++
       this.received.bytes += bytes.length
       bound.handler(bytes, from)
     }
+
     if (this.#isPortActive(to.port)) return deliver()
     if (this.#waitingDatagrams >= MAX_RECEIVE_QUEUE) return
+
     this.#waitingDatagrams++
     this.run(deliver)
   }
@@ -183,15 +192,20 @@ export class SimHost implements SocketFactory {
     const target = this.#deps.findHost(to.address)
     const isValid = to.port >= 1 && to.port <= 65_535 && (target !== undefined || parseIp(to.address) !== undefined)
     if (!isValid || bytes.length > MAX_DATAGRAM_BYTES || isIpv6(local.address) !== isIpv6(to.address)) return
+
     const wildcard = local.address === '0.0.0.0' || local.address === '::'
     const address = wildcard ? this.#selectSourceAddress(to) : local.address
     if (address === undefined) return
+
     this.sent.datagrams++
     this.sent.bytes += bytes.length
+
     const delayMs = target === undefined ? null : this.sampleDelayTo(target)
     if (target === undefined || delayMs === null || this.#deps.isFirewalled(address, to)) return
+
     const datagram = { from: { address, port: local.port }, to, bytes: new Uint8Array(bytes) }
     if (this.#deps.intercept(datagram)) return
+
     this.clock.after(delayMs, () => {
       if (!this.isPartitionedFrom(target)) target.receiveDatagram(datagram)
     })
@@ -205,6 +219,7 @@ export class SimHost implements SocketFactory {
   /** Simulates the three-way handshake as a single exchange, which is retried if it is lost. */
   #dial(attempt: Attempt, callbacks: DialCallbacks): void {
     if (attempt.isDone || this.isDead) return
+
     const target = this.#deps.findHost(attempt.to.address)
     const thereMs = target === undefined || target.isDead ? null : this.sampleDelayTo(target)
     const backMs = target === undefined ? null : target.sampleDelayTo(this)
@@ -214,10 +229,13 @@ export class SimHost implements SocketFactory {
       attempt.retryMs *= 2
       return
     }
+
     this.clock.after(thereMs + backMs, () => {
       if (attempt.isDone || this.isDead || target.isDead) return
+
       const server = target.#servers.findBinding(attempt.to)
       if (server === undefined) return callbacks.refuse()
+
       const [clientEnd, serverEnd] = createStreamPair([this, attempt.from], [target, attempt.to])
       target.run(() => server.handler(serverEnd))
       callbacks.accept(clientEnd)

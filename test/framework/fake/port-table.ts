@@ -31,11 +31,13 @@ export class PortTable<Heard> {
     if (!WILDCARDS.has(address) && !this.#addresses.includes(address)) {
       throw createBindError('noAddress', `cannot bind ${endpoint}: this host has no such address`)
     }
+
     const port = requestedPort === 0 ? this.allocateEphemeralPort() : requestedPort
     const others = this.#byPort.get(port) ?? []
     if (others.some(({ local }) => addressesOverlap(local.address, address))) {
       throw createBindError('addressInUse', `cannot bind ${endpoint}: it is in use`)
     }
+
     const bound = { local: { address, port }, handler, isClosed: false, close: () => this.#close(bound) }
     this.#byPort.set(port, [...others, bound])
     return bound

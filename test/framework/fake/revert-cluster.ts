@@ -67,15 +67,18 @@ export class FakeRevertCluster {
   constructor(behavior: Partial<Behavior> = {}) {
     const defaults = { version: '0.16.1', bgpMode: 'frr', configuration: 'Valid', announcesLayer2: true } as const
     this.behavior = { ...defaults, secondPeer: HEALTHY_PEER, honorsStrategy: true, helmFailsAt: null, ...behavior }
+
     const spec = {
       selector: { matchLabels: { component: 'speaker' } },
       template: { spec: { containers: [{ name: 'speaker', image: 'localhost/metallb-ts/speaker:v0.1.0' }] } },
     }
     this.api.put(DAEMON_SETS, { metadata: { ...SPEAKERS, uid: 'speakers' }, spec })
     for (const node of NODE_NAMES) this.#addNode(node)
+
     this.api.onWrite(({ verb, name }) => {
       if (verb !== 'delete' || !name.startsWith('old-')) return
       this.log.push(`delete ${name}`)
+
       const node = name.replace('old-', '')
       for (const resource of [SERVICE_L2_STATUSES, SERVICE_BGP_STATUSES]) {
         this.api.delete(resource, { namespace, name: node })
@@ -94,6 +97,7 @@ export class FakeRevertCluster {
       isDryRun: false,
       isConfirmed: false,
     }
+
     const tools = {
       runHelm: async (args: readonly string[]) => await Promise.resolve(this.#runHelm(args)),
       execInPod: () => {
@@ -103,6 +107,7 @@ export class FakeRevertCluster {
         )
       },
     }
+
     return this.context.run((context) => runRevert(context, { ...defaults, ...options }, tools))
   }
 
@@ -110,6 +115,7 @@ export class FakeRevertCluster {
   startMetallbSpeaker(node: string): void {
     const { configuration, announcesLayer2 } = this.behavior
     this.#putSpeaker(node, { name: `new-${node}`, generation: '2', announcesLayer2 })
+
     if (configuration === null) return
     const status = { result: configuration, errorSummary: 'configuration error: no \u001B[2J' }
     this.api.put(CONFIGURATION_STATES, { metadata: buildOwnedMetadata(`speaker-${node}`, `new-${node}`), status })
@@ -120,6 +126,7 @@ export class FakeRevertCluster {
     const metadata = { annotations: { 'deprecated.daemonset.template.generation': '2' } }
     const { spec } = this.#buildSpeakers(strategy)
     this.api.patch(DAEMON_SETS, SPEAKERS, { metadata, spec })
+
     const labels = { component: 'controller' }
     this.api.put(DEPLOYMENTS, {
       metadata: { namespace, name: 'lb-controller' },
@@ -135,9 +142,11 @@ export class FakeRevertCluster {
     this.api.intercept({ name: `new-${node}`, subresource: 'log' }, () =>
       (this.behavior.readLog?.() ?? SESSIONS_UP).join('\n'),
     )
+
     this.#putSpeaker(node, { name: `old-${node}`, generation: '1', announcesLayer2: true })
     const status = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } }
     this.api.put(SERVICES, { metadata: { namespace: 'default', name: `web-${node}` }, status })
+
     for (const [bgpPeer, bgpStatus] of Object.entries(SESSIONS)) {
       const metadata = { namespace, name: `${node}-${bgpPeer}` }
       this.api.put(BGP_SESSION_STATES, { metadata, status: { node, bgpPeer, bgpStatus } })
@@ -151,6 +160,7 @@ export class FakeRevertCluster {
       spec: { nodeName: node },
       status: READY,
     })
+
     const metadata = buildOwnedMetadata(node, pod.name)
     const status = { node, serviceNamespace: 'default', serviceName: `web-${node}` }
     if (pod.announcesLayer2) this.api.put(SERVICE_L2_STATUSES, { metadata, status })
@@ -176,9 +186,11 @@ export class FakeRevertCluster {
 
   #runHelm(args: readonly string[]): string {
     if (args[0] === 'get') return JSON.stringify({ applyMethod: 'csa', status: this.behavior.releaseStatus })
+
     const isOnDelete = this.behavior.honorsStrategy && args.some((arg) => arg.endsWith('=OnDelete'))
     const strategy = isOnDelete ? 'OnDelete' : 'RollingUpdate'
     if (args.includes('--dry-run=server')) return JSON.stringify({ manifest: stringify(this.#buildSpeakers(strategy)) })
+
     if (this.behavior.helmFailsAt === this.log.length) throw new OperationalError({ code: 'helmFailed' }, 'Helm failed')
     this.log.push(args.join(' '))
     this.applyMetallb(strategy)

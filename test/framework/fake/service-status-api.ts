@@ -36,6 +36,7 @@ export class FakeServiceStatusApi<Answer> {
       'metallb.io/service-name': serviceName,
       'metallb.io/service-namespace': namespace,
     }
+
     const { group, version, kind } = this.#form.resource
     const object: KubeObject = {
       apiVersion: `${group}/${version}`,
@@ -49,6 +50,7 @@ export class FakeServiceStatusApi<Answer> {
       },
       ...(answer === null ? {} : { status: buildServiceStatusBody(this.#form, service, { node, content: answer }) }),
     }
+
     this.objects.set(name, object)
     const onEvent = this.#onEvent
     if (node === 'me') setImmediate(() => onEvent?.({ type: 'applied', object }))
