@@ -37,6 +37,27 @@ type FrameResult<Drop> = Readonly<{ drop?: Drop; reply?: Uint8Array; claimed?: R
 const ARP_ZERO = { operation: 0, destination: 0, notAnnounced: 0, notOnInterface: 0, malformed: 0, suspended: 0 }
 const ALL_NODES = { destination: '33:33:00:00:00:01', destinationIp: 'ff02::1' } as const
 
+const ETHER_TYPE_OFFSET = 12
+const ETHER_TYPE_ARP = 0x0806
+const ETHER_TYPE_IPV6 = 0x86dd
+
+const MIN_ARP_FRAME_BYTES = 42
+const ARP_SENDER_IP_OFFSET = 28
+const ARP_TARGET_IP_OFFSET = 38
+
+const MIN_NDP_FRAME_BYTES = 78
+const NEXT_HEADER_OFFSET = 20
+const ICMPV6_TYPE_OFFSET = 54
+const NDP_TARGET_OFFSET = 62
+const NEXT_HEADER_ICMPV6 = 58
+const NEIGHBOR_SOLICITATION = 135
+const NEIGHBOR_ADVERTISEMENT = 136
+
+/** In passive mode, a multicast request gets a reply once its sender has been asking for this long. */
+const MIN_REPEAT_DURATION_MS = 150
+/** A request after a longer pause starts a new series of requests. */
+const MAX_REPEAT_GAP_MS = 1500
+
 export class SimNeighborFastPath implements NeighborFastPath {
   /** Every frame sent, in order. */
   readonly sent: { index: number; frame: Uint8Array }[] = []
@@ -78,8 +99,12 @@ export class SimNeighborFastPath implements NeighborFastPath {
 
   update(changes: readonly ResponderAddressUpdate[]): void {
     for (const { ip, links } of changes) {
-      if (links === null) this.#addresses.delete(ip)
-      else this.#addresses.set(ip, { ...(this.#addresses.get(ip) ?? { requests: 0, replies: 0 }), reach: links })
+      if (links === null) {
+        this.#addresses.delete(ip)
+      } else {
+        const counters = this.#addresses.get(ip) ?? { requests: 0, replies: 0 }
+        this.#addresses.set(ip, { ...counters, reach: links })
+      }
     }
   }
 
@@ -172,11 +197,13 @@ export class SimNeighborFastPath implements NeighborFastPath {
   }
 
   #passesArpFilter(bytes: Uint8Array): boolean {
-    if (bytes.length < 42) return false
+    if (bytes.length < MIN_ARP_FRAME_BYTES) return false
 
     const view = new DataView(bytes.buffer, bytes.byteOffset)
-    const isClaimed = (at: number) => this.#addresses.has(formatIpv4(view.getUint32(at)))
-    return view.getUint16(12) === 0x0806 && (isClaimed(28) || isClaimed(38))
+    if (view.getUint16(ETHER_TYPE_OFFSET) !== ETHER_TYPE_ARP) return false
+
+    const isAnnouncedAt = (offset: number) => this.#addresses.has(formatIpv4(view.getUint32(offset)))
+    return isAnnouncedAt(ARP_SENDER_IP_OFFSET) || isAnnouncedAt(ARP_TARGET_IP_OFFSET)
   }
 
   #evaluateArp(link: Link, bytes: Uint8Array): FrameResult<ArpDropReason> {
@@ -192,20 +219,24 @@ export class SimNeighborFastPath implements NeighborFastPath {
   }
 
   #passesNdpFilter(bytes: Uint8Array): boolean {
-    if (bytes.length < 78) return false
+    if (bytes.length < MIN_NDP_FRAME_BYTES) return false
 
     const view = new DataView(bytes.buffer, bytes.byteOffset)
-    const bits = (view.getBigUint64(62) << 64n) | view.getBigUint64(70)
-    const isNdp = view.getUint16(12) === 0x86dd && bytes[20] === 58 && (bytes[54] === 135 || bytes[54] === 136)
-    return isNdp && this.#addresses.has(formatIp({ family: 'ipv6', bits }))
+    const isIcmpv6 =
+      view.getUint16(ETHER_TYPE_OFFSET) === ETHER_TYPE_IPV6 && bytes[NEXT_HEADER_OFFSET] === NEXT_HEADER_ICMPV6
+    const type = bytes[ICMPV6_TYPE_OFFSET]
+    const isNdp = isIcmpv6 && (type === NEIGHBOR_SOLICITATION || type === NEIGHBOR_ADVERTISEMENT)
+
+    const targetBits = (view.getBigUint64(NDP_TARGET_OFFSET) << 64n) | view.getBigUint64(NDP_TARGET_OFFSET + 8)
+    return isNdp && this.#addresses.has(formatIp({ family: 'ipv6', bits: targetBits }))
   }
 
   #evaluateNdp(link: Link, bytes: Uint8Array): FrameResult<NdpDropReason> {
     const frame = decodeNdp(bytes)
     if ('malformed' in frame) {
       const { malformed } = frame
-      const named = malformed === 'hopLimit' || malformed === 'checksum' || malformed === 'option'
-      return { drop: named ? malformed : 'malformed' }
+      const hasOwnCounter = malformed === 'hopLimit' || malformed === 'checksum' || malformed === 'option'
+      return { drop: hasOwnCounter ? malformed : 'malformed' }
     }
 
     const mac = frame.linkLayer ?? frame.source
@@ -214,11 +245,12 @@ export class SimNeighborFastPath implements NeighborFastPath {
       return { drop: 'operation', ...(isInvalid ? {} : { claimed: { ip: frame.target, mac } }) }
     }
 
-    const probe = frame.sourceIp === '::'
-    const claimed = { ip: probe ? frame.target : frame.sourceIp, mac }
-    if (frame.sourceIp.startsWith('ff') || isMulticastMac(frame.source) || (probe && frame.linkLayer)) {
-      return { drop: 'source' }
-    }
+    // A solicitation from the unspecified address is a duplicate address detection probe (RFC 4862 §5.4.2).
+    const isProbe = frame.sourceIp === '::'
+    const hasMulticastSource = frame.sourceIp.startsWith('ff') || isMulticastMac(frame.source)
+    if (hasMulticastSource || (isProbe && frame.linkLayer)) return { drop: 'source' }
+
+    const claimed = { ip: isProbe ? frame.target : frame.sourceIp, mac }
     if (!isAddressedToLink(frame, link)) return { drop: 'destination', claimed }
 
     const drop = this.#countRequest(frame.target, link, frame)
@@ -234,20 +266,26 @@ export class SimNeighborFastPath implements NeighborFastPath {
     const address = this.#addresses.get(ip)
     if (!address) return 'notAnnounced'
     if (!this.#isAnnouncedOn(ip, link)) return 'notOnInterface'
-    if (this.#isPassive && !this.#isRepeated(frame)) return 'suspended'
+    if (this.#isPassive) {
+      const isRepeated = this.#recordPassiveRequest(frame)
+      if (!isRepeated) return 'suspended'
+    }
 
     address.requests++
     address.replies++
     return undefined
   }
 
-  #isRepeated({ source, destination }: ArpFrame | NdpFrame): boolean {
+  /** Records a request in passive mode, and returns whether its sender has repeated it long enough to get a reply. */
+  #recordPassiveRequest({ source, destination }: ArpFrame | NdpFrame): boolean {
     if (!isMulticastMac(destination)) return false
-    const [before, nowMs] = [this.#requestedMs.get(source), this.#clock.monotonicMs()]
-    const firstMs = before && nowMs - before.lastMs <= 1500 ? before.firstMs : nowMs
 
+    const previous = this.#requestedMs.get(source)
+    const nowMs = this.#clock.monotonicMs()
+    const firstMs = previous && nowMs - previous.lastMs <= MAX_REPEAT_GAP_MS ? previous.firstMs : nowMs
     this.#requestedMs.set(source, { firstMs, lastMs: nowMs })
-    return nowMs - firstMs >= 150
+
+    return nowMs - firstMs >= MIN_REPEAT_DURATION_MS
   }
 
   #isAnnouncedOn(ip: string, { index }: Link): boolean {
@@ -279,7 +317,9 @@ function buildArpReplyCached({ mac }: Link, frame: ArpFrame): Uint8Array {
   const localMac = mac ?? ''
   const repliesByMac = replyCache.get(frame) ?? new Map<string, Uint8Array>()
   const reply = repliesByMac.get(localMac) ?? encodeArpReply(localMac, frame)
-  replyCache.set(frame, repliesByMac.set(localMac, reply))
+
+  repliesByMac.set(localMac, reply)
+  replyCache.set(frame, repliesByMac)
   return reply
 }
 
@@ -301,17 +341,17 @@ function isAddressedToLink(frame: NdpFrame, { mac }: Link): boolean {
 }
 
 function buildNeighborAdvertisement({ mac }: Link, frame: NdpFrame): Uint8Array {
-  const probe = frame.sourceIp === '::'
+  const isProbe = frame.sourceIp === '::'
   const to = { destination: frame.linkLayer ?? frame.source, destinationIp: frame.sourceIp }
   return encodeNdp({
     type: 'advertisement',
-    ...(probe ? ALL_NODES : to),
+    ...(isProbe ? ALL_NODES : to),
     source: mac ?? '',
     sourceIp: frame.target,
     target: frame.target,
     linkLayer: mac,
     router: false,
-    solicited: !probe,
+    solicited: !isProbe,
     override: true,
   })
 }

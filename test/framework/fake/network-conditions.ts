@@ -24,11 +24,11 @@ export class NetworkConditions {
    * then the global one.
    */
   setLoss(from: number, to: number, probability: number): void {
-    this.#loss.set(from * MAX_HOSTS + to, probability)
+    this.#loss.set(toPairKey(from, to), probability)
   }
 
   setDelay(from: number, to: number, delayMs: DelayRangeMs): void {
-    this.#delay.set(from * MAX_HOSTS + to, delayMs)
+    this.#delay.set(toPairKey(from, to), delayMs)
   }
 
   partition(a: Iterable<number>, b: Iterable<number>): void {
@@ -56,12 +56,17 @@ export class NetworkConditions {
   }
 }
 
+/** Combines two host IDs into a numeric map key. */
+function toPairKey(from: number, to: number): number {
+  return from * MAX_HOSTS + to
+}
+
 function findMostSpecific<Value>(settings: ReadonlyMap<number, Value>, from: number, to: number): Value | undefined {
   if (settings.size === 0) return undefined
   return (
-    settings.get(from * MAX_HOSTS + to) ??
-    settings.get(from * MAX_HOSTS + ANY_HOST) ??
-    settings.get(ANY_HOST + to) ??
-    settings.get(ANY_HOST)
+    settings.get(toPairKey(from, to)) ??
+    settings.get(toPairKey(from, ANY_HOST)) ??
+    settings.get(toPairKey(ANY_HOST, to)) ??
+    settings.get(toPairKey(ANY_HOST, ANY_HOST))
   )
 }

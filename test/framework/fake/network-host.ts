@@ -190,8 +190,10 @@ export class SimHost implements SocketFactory {
 
   #sendDatagram(local: SocketAddress, to: SocketAddress, bytes: Uint8Array): void {
     const target = this.#deps.findHost(to.address)
-    const isValid = to.port >= 1 && to.port <= 65_535 && (target !== undefined || parseIp(to.address) !== undefined)
-    if (!isValid || bytes.length > MAX_DATAGRAM_BYTES || isIpv6(local.address) !== isIpv6(to.address)) return
+    const isValidPort = to.port >= 1 && to.port <= 65_535
+    const isValidAddress = target !== undefined || parseIp(to.address) !== undefined
+    if (!isValidPort || !isValidAddress) return
+    if (bytes.length > MAX_DATAGRAM_BYTES || isIpv6(local.address) !== isIpv6(to.address)) return
 
     const wildcard = local.address === '0.0.0.0' || local.address === '::'
     const address = wildcard ? this.#selectSourceAddress(to) : local.address
@@ -204,7 +206,8 @@ export class SimHost implements SocketFactory {
     if (target === undefined || delayMs === null || this.#deps.isFirewalled(address, to)) return
 
     const datagram = { from: { address, port: local.port }, to, bytes: new Uint8Array(bytes) }
-    if (this.#deps.intercept(datagram)) return
+    const isDroppedByTap = this.#deps.intercept(datagram)
+    if (isDroppedByTap) return
 
     this.clock.after(delayMs, () => {
       if (!this.isPartitionedFrom(target)) target.receiveDatagram(datagram)
@@ -224,7 +227,8 @@ export class SimHost implements SocketFactory {
     const thereMs = target === undefined || target.isDead ? null : this.sampleDelayTo(target)
     const backMs = target === undefined ? null : target.sampleDelayTo(this)
     const isFirewalled = this.#deps.isFirewalled(attempt.from.address, attempt.to)
-    if (target === undefined || thereMs === null || backMs === null || isFirewalled) {
+    const isLost = target === undefined || thereMs === null || backMs === null
+    if (isLost || isFirewalled) {
       this.clock.after(attempt.retryMs, () => this.#dial(attempt, callbacks))
       attempt.retryMs *= 2
       return

@@ -14,10 +14,10 @@ const MIN_EPHEMERAL_PORT = 32_768
 const MAX_EPHEMERAL_PORT = 60_999
 const WILDCARDS = new Set(['0.0.0.0', '::'])
 
-export class PortTable<Heard> {
+export class PortTable<Handler> {
   readonly #protocol: string
   readonly #addresses: readonly string[]
-  readonly #byPort = new Map<number, PortBinding<Heard>[]>()
+  readonly #byPort = new Map<number, PortBinding<Handler>[]>()
   #nextFree = MIN_EPHEMERAL_PORT
 
   constructor(protocol: string, addresses: readonly string[]) {
@@ -26,7 +26,7 @@ export class PortTable<Heard> {
   }
 
   /** Binds a port, or an ephemeral one for port 0. Throws `noAddress` or `addressInUse`, like the real `Network`. */
-  bind({ address, port: requestedPort }: SocketAddress, handler: Heard): PortBinding<Heard> {
+  bind({ address, port: requestedPort }: SocketAddress, handler: Handler): PortBinding<Handler> {
     const endpoint = `${this.#protocol} ${address} port ${requestedPort}`
     if (!WILDCARDS.has(address) && !this.#addresses.includes(address)) {
       throw createBindError('noAddress', `cannot bind ${endpoint}: this host has no such address`)
@@ -44,7 +44,7 @@ export class PortTable<Heard> {
   }
 
   /** Returns the binding that receives traffic for the address and port. */
-  findBinding({ address, port }: SocketAddress): PortBinding<Heard> | undefined {
+  findBinding({ address, port }: SocketAddress): PortBinding<Handler> | undefined {
     return this.#byPort.get(port)?.find(({ local }) => addressesOverlap(local.address, address))
   }
 
@@ -55,7 +55,7 @@ export class PortTable<Heard> {
     return this.#nextFree
   }
 
-  #close(bound: PortBinding<Heard> & { isClosed: boolean }): void {
+  #close(bound: PortBinding<Handler> & { isClosed: boolean }): void {
     bound.isClosed = true
     const rest = (this.#byPort.get(bound.local.port) ?? []).filter((other) => other !== bound)
     if (rest.length === 0) this.#byPort.delete(bound.local.port)

@@ -102,9 +102,8 @@ export class FakeRevertCluster {
       runHelm: async (args: readonly string[]) => await Promise.resolve(this.#runHelm(args)),
       execInPod: () => {
         const error = this.behavior.execError
-        return Promise.resolve<PodExecResult>(
-          error ? { ok: false, error } : { ok: true, stdout: this.#buildFrrSummary() },
-        )
+        const result: PodExecResult = error ? { ok: false, error } : { ok: true, stdout: this.#buildFrrSummary() }
+        return Promise.resolve(result)
       },
     }
 

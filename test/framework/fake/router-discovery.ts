@@ -22,7 +22,7 @@ export class SimRouterDiscovery implements RouterDiscovery {
 
   close(): void {
     this.watched = []
-    this.#listeners.splice(0)
+    this.#listeners.length = 0
   }
 
   /** Sets the addresses of the routers that send advertisements on a link. */

@@ -15,13 +15,13 @@ export class FakeServiceStatusApi<Answer> {
   readonly calls: string[] = []
   /** Errors to throw for the next requests, in order. */
   injectedErrors: OperationalError<{ code: string }>[] = []
-  readonly #form: ServiceStatusKind<Answer>
+  readonly #statusKind: ServiceStatusKind<Answer>
   #onEvent: ((event: ObjectWatchEvent) => void) | null = null
   #createdCount = 0
   #version = 0
 
-  constructor(form: ServiceStatusKind<Answer>) {
-    this.#form = form
+  constructor(statusKind: ServiceStatusKind<Answer>) {
+    this.#statusKind = statusKind
   }
 
   /** Stores a status object for a Service and node. A null status stores the object without one. */
@@ -37,7 +37,8 @@ export class FakeServiceStatusApi<Answer> {
       'metallb.io/service-namespace': namespace,
     }
 
-    const { group, version, kind } = this.#form.resource
+    this.#version++
+    const { group, version, kind } = this.#statusKind.resource
     const object: KubeObject = {
       apiVersion: `${group}/${version}`,
       kind,
@@ -46,9 +47,11 @@ export class FakeServiceStatusApi<Answer> {
         namespace: 'metallb-system',
         labels,
         annotations: {},
-        resourceVersion: String(++this.#version),
+        resourceVersion: String(this.#version),
       },
-      ...(answer === null ? {} : { status: buildServiceStatusBody(this.#form, service, { node, content: answer }) }),
+      ...(answer === null
+        ? {}
+        : { status: buildServiceStatusBody(this.#statusKind, service, { node, content: answer }) }),
     }
 
     this.objects.set(name, object)
@@ -76,7 +79,8 @@ export class FakeServiceStatusApi<Answer> {
     return {
       create: async (service) => {
         this.#recordCall(`create ${service}`)
-        const name = `${this.#form.generateName}${++this.#createdCount}`
+        this.#createdCount++
+        const name = `${this.#statusKind.generateName}${this.#createdCount}`
         this.put(name, service, { answer: null })
         return name
       },
