@@ -23,9 +23,11 @@ export class StatusWriteRecorder implements KubeApi {
 
   async request({ method, path, body }: KubeRequest): Promise<unknown> {
     if (method === 'GET') return { metadata: {}, items: [] }
+
     this.writeTimesMs.push(this.#clock.monotonicMs())
     if (path.endsWith('/events')) return void this.events++
     if (method === 'POST') return this.#create(path, body)
+
     const stored = path.replace(/\/status$/, '')
     const existing = this.objects.get(stored)
     if (method === 'DELETE') this.objects.delete(stored)
@@ -70,6 +72,7 @@ export class StatusWriteRecorder implements KubeApi {
       getNestedString(labels, 'metallb.io/service-name'),
     ]
     const node = getNestedString(labels, 'metallb.io/node') || getNestedString(labels, 'metallb.io/node-name')
+
     this.objects.set(`${path}/${name}`, {
       kind: getNestedString(body, 'kind'),
       service: `${namespace}/${service}`,

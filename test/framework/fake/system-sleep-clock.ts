@@ -31,6 +31,7 @@ export class SystemSleepClock implements Clock {
       fire,
       timer: { cancel: () => {} },
     }
+
     this.#pending.add(pending)
     if (this.#sleepStartMs === null) this.#arm(pending)
     return {
@@ -48,6 +49,7 @@ export class SystemSleepClock implements Clock {
 
   wake(): void {
     if (this.#sleepStartMs === null) return
+
     this.#sleptMs += this.#clock.monotonicMs() - this.#sleepStartMs
     this.#sleepStartMs = null
     for (const pending of this.#pending) this.#arm(pending)

@@ -2,7 +2,7 @@
 /** One direction of a simulated TCP connection, with in-order delivery and retransmission. */
 import type { Clock } from '../../../src/lib/clock.ts'
 
-/** The part of a simulated host that a TCP connection uses. `Host` in network-host.ts implements it. */
+/** The part of a simulated host that a TCP connection uses. `SimHost` in network-host.ts implements it. */
 export type StreamHost = Readonly<{
   id: number
   clock: Clock
@@ -31,16 +31,13 @@ export type TcpChannelEndpoints = Readonly<{
   onDrain(): void
 }>
 
-/**
- * Bytes that both kernels and an unread stream buffer in total before data queues at the sender. Linux buffers more.
- */
+/** Bytes that can be in flight or unread before further data queues at the sender. Linux buffers more. */
 const WINDOW_BYTES = 256 * 1024
-/**
- * Linux's minimum retransmission timeout. The next two constants are its maximum and the time after which it gives up
- * (tcp_retries2 = 15).
- */
+/** Linux's minimum retransmission timeout. */
 const MIN_RTO_MS = 200
+// Linux's maximum retransmission timeout.
 const MAX_RTO_MS = 120_000
+// Time after which Linux stops retransmitting (tcp_retries2 = 15).
 const GIVE_UP_MS = 924_600
 
 export class SimTcpChannel {
@@ -94,6 +91,7 @@ export class SimTcpChannel {
 
   #startTransmission(): void {
     if (this.#isTransmitting || this.#inFlight.length === 0) return
+
     this.#isTransmitting = true
     this.#firstAttemptMs = this.#ends.from.clock.monotonicMs()
     this.#retryMs = MIN_RTO_MS
@@ -103,6 +101,7 @@ export class SimTcpChannel {
   #transmit(): void {
     const { from, to } = this.#ends
     if (from.isDead) return
+
     const delayMs = from.sampleDelayTo(to)
     if (delayMs !== null) from.clock.after(delayMs, () => this.#arrive())
     else this.#retransmit()
@@ -134,6 +133,7 @@ export class SimTcpChannel {
       this.#retransmit()
       return
     }
+
     this.#isTransmitting = false
     this.#inFlightBytes = 0
     for (const segment of this.#inFlight.splice(0)) {
@@ -145,6 +145,7 @@ export class SimTcpChannel {
         return
       }
     }
+
     this.pump()
     this.#ends.onDrain()
   }

@@ -51,6 +51,7 @@ export class SimTcpStream implements ByteStream {
       onTimeout: () => this.#arrive(createTimeoutError(this.remote)),
       onDrain: () => this.#closeIfFinished(),
     })
+
     this.#out = out
     other.#onRead = () => {
       out.pump()
@@ -79,6 +80,7 @@ export class SimTcpStream implements ByteStream {
 
   end(): void {
     if (this.#hasEnded || this.#closed) return
+
     this.#hasEnded = true
     this.#out?.enqueue('fin')
     this.#closeIfFinished()
@@ -92,6 +94,7 @@ export class SimTcpStream implements ByteStream {
 
   #arrive(item: TcpSegment | Error): boolean {
     if (this.#closed) return false
+
     this.#unread.push(item)
     if (item instanceof Uint8Array) this.#unreadBytes += item.length
     this.#host.run(() => this.#flushUnread())

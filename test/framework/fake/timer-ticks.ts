@@ -3,8 +3,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /**
- * Waits for `count` consecutive timers of 1 ms. Unlike with one long timer, a stall of the process uses up only one of
- * them, so a chain of short timers in the code under test gets as far on a busy machine as on an idle one.
+ * Waits for `count` consecutive timers of 1 ms. A stall of the process uses up only one of these timers, whereas it
+ * could use up most of one long timer. A chain of short timers in the code under test therefore gets as far on a busy
+ * machine as on an idle one.
  */
 export async function waitTimerTicks(count: number): Promise<void> {
   for (let tick = 0; tick < count; tick++) await sleep(1)

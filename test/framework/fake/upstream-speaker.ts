@@ -47,8 +47,10 @@ export class SimUpstreamSpeaker {
       random: cluster.random,
       log: createLog('none'),
     })
+
     const member = new SimUpstreamSpeaker(number, gossip, processClock)
     cluster.externalHosts.push(member)
+
     const peers = Object.values(cluster.nodes).map(({ address }) => ({ address, port: MEMBERLIST_PORT }))
     await cluster.runUntilSettled(gossip.join(peers))
     return member
