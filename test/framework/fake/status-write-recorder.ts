@@ -25,13 +25,16 @@ export class StatusWriteRecorder implements KubeApi {
     if (method === 'GET') return { metadata: {}, items: [] }
 
     this.writeTimesMs.push(this.#clock.monotonicMs())
-    if (path.endsWith('/events')) return void this.events++
+    if (path.endsWith('/events')) {
+      this.events++
+      return undefined
+    }
     if (method === 'POST') return this.#create(path, body)
 
-    const stored = path.replace(/\/status$/, '')
-    const existing = this.objects.get(stored)
-    if (method === 'DELETE') this.objects.delete(stored)
-    else if (existing) this.objects.set(stored, { ...existing, hasStatus: true })
+    const objectPath = path.replace(/\/status$/, '')
+    const existing = this.objects.get(objectPath)
+    if (method === 'DELETE') this.objects.delete(objectPath)
+    else if (existing) this.objects.set(objectPath, { ...existing, hasStatus: true })
     else this.#create(path.replace(/\/[^/]+\/status$/, ''), body) // Server-side apply creates a missing object.
     return {}
   }
@@ -59,18 +62,21 @@ export class StatusWriteRecorder implements KubeApi {
 
   /** Deletes a node's objects, as garbage collection does when its speaker Pod is deleted. */
   garbageCollect(node: string): void {
-    for (const [path, stored] of this.objects) if (stored.node === node) this.objects.delete(path)
+    for (const [path, stored] of this.objects) {
+      if (stored.node === node) this.objects.delete(path)
+    }
   }
 
   #create(path: string, body: unknown): object {
-    const name =
-      getNestedString(body, 'metadata', 'name') ||
-      `${getNestedString(body, 'metadata', 'generateName')}${++this.#createdCount}`
+    let name = getNestedString(body, 'metadata', 'name')
+    if (name === '') {
+      this.#createdCount++
+      name = `${getNestedString(body, 'metadata', 'generateName')}${this.#createdCount}`
+    }
+
     const labels = getNestedField(body, 'metadata', 'labels')
-    const [namespace, service] = [
-      getNestedString(labels, 'metallb.io/service-namespace'),
-      getNestedString(labels, 'metallb.io/service-name'),
-    ]
+    const namespace = getNestedString(labels, 'metallb.io/service-namespace')
+    const service = getNestedString(labels, 'metallb.io/service-name')
     const node = getNestedString(labels, 'metallb.io/node') || getNestedString(labels, 'metallb.io/node-name')
 
     this.objects.set(`${path}/${name}`, {

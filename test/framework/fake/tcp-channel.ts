@@ -110,9 +110,9 @@ export class SimTcpChannel {
   #retransmit(): void {
     const { clock } = this.#ends.from
     if (this.#inFlight[0] === 'reset') {
+      // The kernel does not retransmit a reset.
       this.#giveUp()
-    } // The kernel does not retransmit a reset.
-    else if (clock.monotonicMs() - this.#firstAttemptMs >= GIVE_UP_MS) {
+    } else if (clock.monotonicMs() - this.#firstAttemptMs >= GIVE_UP_MS) {
       this.#giveUp()
       this.#ends.onTimeout()
     } else {
@@ -140,7 +140,8 @@ export class SimTcpChannel {
       // Copy only on arrival, so that tests catch a sender that modifies a buffer after writing it. On Linux the copy
       // is not immediate either.
       const bytes = typeof segment === 'string' ? segment : new Uint8Array(segment)
-      if ((to.isReplaced || !this.#ends.deliver(bytes)) && segment !== 'reset') {
+      const isAccepted = !to.isReplaced && this.#ends.deliver(bytes)
+      if (!isAccepted && segment !== 'reset') {
         this.#ends.onReset()
         return
       }

@@ -14,11 +14,11 @@ const HIGH_WATER_MARK_BYTES = 64 * 1024
 
 /** Creates an established connection between two hosts. The first stream belongs to the client. */
 export function createStreamPair(
-  client: readonly [StreamHost, SocketAddress],
-  server: readonly [StreamHost, SocketAddress],
+  [clientHost, clientAddress]: readonly [StreamHost, SocketAddress],
+  [serverHost, serverAddress]: readonly [StreamHost, SocketAddress],
 ): readonly [SimTcpStream, SimTcpStream] {
-  const clientEnd = new SimTcpStream(client[0], server[1])
-  const serverEnd = new SimTcpStream(server[0], client[1])
+  const clientEnd = new SimTcpStream(clientHost, serverAddress)
+  const serverEnd = new SimTcpStream(serverHost, clientAddress)
   clientEnd.join(serverEnd)
   serverEnd.join(clientEnd)
   return [clientEnd, serverEnd]
@@ -125,7 +125,8 @@ export class SimTcpStream implements ByteStream {
 
   /** Closes the stream cleanly once both sides have ended and all outgoing data is in flight. */
   #closeIfFinished(): void {
-    if (!this.#closed && this.#hasEnded && this.#receivedFin && this.bufferedBytes === 0) this.#close(null)
+    const haveBothEnded = this.#hasEnded && this.#receivedFin
+    if (!this.#closed && haveBothEnded && this.bufferedBytes === 0) this.#close(null)
   }
 
   #close(error: Error | null): void {
