@@ -13,6 +13,7 @@ export async function run(command: readonly string[], documents: readonly string
   const directory = mkdtempSync(join(tmpdir(), 'import-'))
   const file = join(directory, 'in.yaml')
   writeFileSync(file, documents.join('---\n'))
+
   const context = new FakeCommandContext()
   const status = await runCommandLine(context, [...command, file]).finally(() => rmSync(directory, { recursive: true }))
   return { status, stdout: context.stdout, stderr: context.stderr.replaceAll(directory, '') }
@@ -40,6 +41,7 @@ export function formatKubeVipPodSpec(variables: object, rest = ''): string {
   const env = Object.entries({ svc_enable: 'true', ...variables }).map(([name, value]) => ({ name, value }))
   return `{containers: [{name: a, image: "ghcr.io/kube-vip/kube-vip:v0.8.2", env: ${JSON.stringify(env)}}], ${rest}}`
 }
+
 export const kubeVip = (variables: object, rest = '') =>
   object('apps/v1', 'DaemonSet', 'kube-vip', `spec: {template: {spec: ${formatKubeVipPodSpec(variables, rest)}}}`)
 
@@ -59,7 +61,10 @@ export const bgpResources = (config: string, entry: string) => [
   ),
 ]
 
-/** `specs` has the spec of some generated objects in YAML, or `null` for one that must not exist. */
+/**
+ * A test case of `metallb import`. `specs` maps `Kind name` of a generated object to its expected spec in YAML, or to
+ * the string `null` if the object must not exist.
+ */
 export type ImportCase = Readonly<{
   name: string
   input: readonly string[]
@@ -74,14 +79,17 @@ export function registerImportCases(cases: readonly ImportCase[]): void {
     test(`import ${name}`, async () => {
       const result = await run(['import'], input)
       assert.equal(result.status, status, result.stderr)
+
       const manifests = parseAllDocuments(result.stdout).map((document) => document.toJS())
       for (const [key, spec] of Object.entries(specs)) {
         const found = manifests.find(({ kind, metadata }) => `${kind} ${metadata.name}` === key)
         assert.deepEqual(found?.spec, spec === 'null' ? undefined : parse(`{${spec}}`), key)
       }
+
       for (const pattern of report) assert.match(result.stderr, pattern)
       assert(!(result.stdout + result.stderr).includes(PASSWORD))
       assert.deepEqual(await run(['import'], input.toReversed()), result, 'the order of the input must not matter')
+
       if (manifests.length === 0) return
       const checked = await run(['check', '--no-cluster'], [result.stdout])
       assert.equal(checked.status, 0, checked.stdout + checked.stderr)

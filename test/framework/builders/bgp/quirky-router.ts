@@ -55,8 +55,10 @@ export function runQuirkyRouter(
   const framer = new BgpMessageFramer()
   const send = (typeAndBody: string) =>
     stream.write(Buffer.from(`${'ff'.repeat(16)}${toHex(18 + typeAndBody.length / 2, 2)}${typeAndBody}`, 'hex'))
+
   let codecOptions = INITIAL_CODEC_OPTIONS
   let isUp = false
+
   const onOpen = (remoteCapabilities: readonly string[]): void => {
     onEvent({ type: 'open', codes: remoteCapabilities.map(getCapabilityCode) })
     const response = quirks.rejectOpen?.(remoteCapabilities)
@@ -70,6 +72,7 @@ export function runQuirkyRouter(
     if (!quirks.sendsOpenFirst) send(encodeOpen(quirks))
     send('04')
   }
+
   const onMessage = (bytes: Buffer): void => {
     const type = bytes[HEADER_BYTES - 1]
     if (type === OPEN) onOpen(parseCapabilities(bytes))
@@ -82,12 +85,14 @@ export function runQuirkyRouter(
       quirks.initialMessages?.forEach(send)
     }
   }
+
   const onData = (bytes: Uint8Array): void => {
     framer.push(bytes)
     for (let next = framer.next(4096); next instanceof Uint8Array; next = framer.next(4096)) {
       onMessage(Buffer.from(next))
     }
   }
+
   stream.listen({ onData, onEnd: () => stream.end(), onClose: () => {} })
   if (quirks.sendsOpenFirst) send(encodeOpen(quirks))
 }

@@ -58,7 +58,7 @@ export class FakeRibPeer {
   readonly redundant: string[] = []
   /** Prefixes that have not been received again since a route refresh request. */
   readonly awaitingRefresh = new Set<string>()
-  /** Each route refresh request, with the unchanged prefixes that have answered it. */
+  /** Each route refresh request, with the prefixes that were announced again unchanged in response to it. */
   readonly #refreshes: Readonly<{ family: AddressFamily; repeated: Set<string> }>[] = []
   bytes = 0
   messages = 0
@@ -79,9 +79,11 @@ export class FakeRibPeer {
     assert.ok(bytes.length <= this.#codecOptions.maxBytes, 'the message must not exceed the negotiated maximum size')
     this.bytes += bytes.length
     this.messages++
+
     const update = decodeBgpMessage(bytes, this.#codecOptions)
     if ('malformed' in update || update.type !== 'update') return assert.fail(inspect(update))
     assert.equal(update.updateError, null)
+
     for (const { prefixes } of update.unreach) for (const prefix of prefixes) this.#withdraw(prefix)
     for (const { prefixes, nextHops } of update.reach) {
       for (const prefix of prefixes) this.#announce(prefix, { attributes: update.attributes, nextHops })
@@ -99,10 +101,12 @@ export class FakeRibPeer {
   #announce(prefix: Cidr, path: ReceivedPath): void {
     const text = formatCidr(prefix)
     this.log.push(`+${text}`)
+
     const previous = this.table.get(text)
     this.table.set(text, path)
     this.awaitingRefresh.delete(text)
     if (!previous || !isSamePath(previous, path)) return
+
     const request = this.#refreshes.find(({ family, repeated }) => family === prefix.family && !repeated.has(text))
     if (request) request.repeated.add(text)
     else this.redundant.push(`announce ${text}`)
@@ -116,6 +120,7 @@ export function flushUpdates(rib: Rib, name: string, peer: FakeRibPeer): number 
     if (bytes === null) yields++
     else peer.apply(bytes)
   }
+
   assert.equal(rib.isPending(name), false)
   return yields
 }

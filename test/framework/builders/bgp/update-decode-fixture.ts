@@ -31,6 +31,7 @@ export function summarizeResult(result: BgpMessage | MalformedMessage): string {
   assert(result.type === 'update')
   assert([...result.reach, ...result.unreach].every(({ prefixes }) => prefixes.length > 0))
   if (result.updateError?.treatment === 'treatAsWithdraw') assert.deepEqual(result.attributes, {})
+
   const parts = [
     result.updateError === null
       ? 'fine'

@@ -16,6 +16,7 @@ import { UNREAD_FACTS } from './cluster-snapshot.ts'
 export async function startController(objects: readonly KubeObject[], clock: Clock = systemClock): Promise<Controller> {
   const api = new MemoryApiServer()
   api.apply(...objects)
+
   const client = api.createClient()
   const common = { namespace: NAMESPACE, classes: [], fillDefaults: true, clock }
   const controller = new Controller({ source: client, sink: client, log: createLog('none'), ...common })
@@ -30,6 +31,7 @@ export async function buildStatusSources(
 ): Promise<StatusSources & ExplainInputs> {
   const { model } = view.configuration
   const table = model && (await buildAllocationTable(view, model))
+
   return {
     view: {
       ...view,

@@ -51,6 +51,7 @@ export class AllocatorFixture {
       this.#entries.set(service.key, { service: withStatus, readable: true, lastEvents: null })
       this.#allocator.onServiceChanged(service.key)
     }
+
     this.#reconcile()
   }
 

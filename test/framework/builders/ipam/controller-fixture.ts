@@ -20,7 +20,7 @@ const NAMESPACE = 'metallb-system'
 
 /**
  * Controller test fixture with one pool that has `size` addresses starting at 192.0.2.1, retains them for 24 hours, and
- * announces the class of `GATEWAY`.
+ * announces the class of `GATEWAY_CLASS_SPEC`.
  */
 export class ControllerFixture {
   readonly api = new MemoryApiServer({ versioned: true })
@@ -38,6 +38,7 @@ export class ControllerFixture {
   /** Starts a new controller, stopping the previous one first. */
   async start(compatibility: readonly CompatibilityMode[] = []): Promise<void> {
     await this.stop()
+
     const [client, log] = [this.api.createClient(), createLog('info', (line) => this.logLines.push(line))]
     const common = { log, clock: this.clock, namespace: NAMESPACE, classes: [], fillDefaults: true }
     this.#controller = new Controller({ ...common, compatibility, source: client, sink: client })

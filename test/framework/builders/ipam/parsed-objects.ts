@@ -60,7 +60,9 @@ export function buildLabelSelector(key: string, ...values: string[]): Selector {
  * Builds a parsed LoadBalancer Service with one IPv4 cluster IP and port TCP/80. `key` is `name` or `namespace/name`.
  */
 export function buildService(key: string, fields: Partial<Service> = {}): Service {
+  // The parts are reversed because the optional one, the namespace, comes first.
   const [name = '', namespace = 'default'] = key.split('/').toReversed()
+
   return {
     key: `${namespace}/${name}`,
     namespace,
