@@ -32,9 +32,26 @@ export type QuirkyRouterEvent =
   | Readonly<{ type: 'update'; update: UpdateMessage }>
   | Readonly<{ type: 'error'; text: string }>
 
-export const [IPV4, IPV6, REFRESH, RESTART] = ['010400010001', '010400020001', '0200', '40020078']
-const [OPEN, UPDATE, NOTIFICATION, KEEPALIVE] = [1, 2, 3, 4]
+/** Multiprotocol capability for IPv4 unicast (RFC 4760). */
+export const IPV4 = '010400010001'
+/** Multiprotocol capability for IPv6 unicast (RFC 4760). */
+export const IPV6 = '010400020001'
+/** Route refresh capability (RFC 2918). */
+export const REFRESH = '0200'
+/** Graceful restart capability with a restart time of 120 s (RFC 4724). */
+export const RESTART = '40020078'
+
+const MULTIPROTOCOL_CODE = 1
+const FOUR_OCTET_AS_CODE = 65
+
+// Message types and sizes (RFC 4271 §4.1).
+const OPEN = 1
+const UPDATE = 2
+const NOTIFICATION = 3
+const KEEPALIVE = 4
 const HEADER_BYTES = 19
+const MAX_MESSAGE_BYTES = 4096
+const MARKER = 'ff'.repeat(16)
 
 const toHex = (value: number, bytes: number): string => value.toString(16).padStart(2 * bytes, '0')
 const getCapabilityCode = (capability: string): number => Number.parseInt(capability.slice(0, 2), 16)
@@ -53,24 +70,28 @@ export function runQuirkyRouter(
   onEvent: (event: QuirkyRouterEvent) => void,
 ): void {
   const framer = new BgpMessageFramer()
-  const send = (typeAndBody: string) =>
-    stream.write(Buffer.from(`${'ff'.repeat(16)}${toHex(18 + typeAndBody.length / 2, 2)}${typeAndBody}`, 'hex'))
+  const send = (typeAndBody: string) => stream.write(frameMessage(typeAndBody))
 
   let codecOptions = INITIAL_CODEC_OPTIONS
   let isUp = false
 
   const onOpen = (remoteCapabilities: readonly string[]): void => {
     onEvent({ type: 'open', codes: remoteCapabilities.map(getCapabilityCode) })
-    const response = quirks.rejectOpen?.(remoteCapabilities)
-    if (response !== undefined && response !== 'close') send(`03${response}`)
-    if (response !== undefined) return stream.end()
-    codecOptions = buildCodecOptions(
-      quirks.capabilities.filter((local) =>
-        remoteCapabilities.some((capability) => isSameCapability(local, capability)),
-      ),
+
+    const rejection = quirks.rejectOpen?.(remoteCapabilities)
+    if (rejection !== undefined) {
+      if (rejection !== 'close') send(toHex(NOTIFICATION, 1) + rejection)
+      stream.end()
+      return
+    }
+
+    const commonCapabilities = quirks.capabilities.filter((local) =>
+      remoteCapabilities.some((remote) => isSameCapability(local, remote)),
     )
+    codecOptions = buildCodecOptions(commonCapabilities)
+
     if (!quirks.sendsOpenFirst) send(encodeOpen(quirks))
-    send('04')
+    send(toHex(KEEPALIVE, 1))
   }
 
   const onMessage = (bytes: Buffer): void => {
@@ -78,7 +99,7 @@ export function runQuirkyRouter(
     if (type === OPEN) onOpen(parseCapabilities(bytes))
     else if (type === UPDATE) onEvent(readUpdate(bytes, codecOptions))
     else if (type === NOTIFICATION) onEvent({ type: 'error', text: bytes.toString('hex', HEADER_BYTES) })
-    else if (type === KEEPALIVE && isUp) send('04')
+    else if (type === KEEPALIVE && isUp) send(toHex(KEEPALIVE, 1))
     else if (type === KEEPALIVE) {
       isUp = true
       onEvent({ type: 'up' })
@@ -88,7 +109,7 @@ export function runQuirkyRouter(
 
   const onData = (bytes: Uint8Array): void => {
     framer.push(bytes)
-    for (let next = framer.next(4096); next instanceof Uint8Array; next = framer.next(4096)) {
+    for (let next = framer.next(MAX_MESSAGE_BYTES); next instanceof Uint8Array; next = framer.next(MAX_MESSAGE_BYTES)) {
       onMessage(Buffer.from(next))
     }
   }
@@ -97,9 +118,20 @@ export function runQuirkyRouter(
   if (quirks.sendsOpenFirst) send(encodeOpen(quirks))
 }
 
+/** Prepends the marker and the length to a message's type and body. */
+function frameMessage(typeAndBody: string): Buffer {
+  const bodyBytes = typeAndBody.length / 2 - 1
+  return Buffer.from(MARKER + toHex(HEADER_BYTES + bodyBytes, 2) + typeAndBody, 'hex')
+}
+
+/** Returns the type and body of an OPEN (RFC 4271 §4.2). */
 function encodeOpen({ asn, holdS, capabilities }: RouterQuirks): string {
+  const version = '04'
+  const routerId = 'c0000201' // 192.0.2.1
   const parameters = capabilities.map((capability) => `02${toHex(capability.length / 2, 1)}${capability}`).join('')
-  return `0104${toHex(asn, 2)}${toHex(holdS, 2)}c0000201${toHex(parameters.length / 2, 1)}${parameters}`
+  const parametersLength = toHex(parameters.length / 2, 1)
+
+  return [toHex(OPEN, 1), version, toHex(asn, 2), toHex(holdS, 2), routerId, parametersLength, parameters].join('')
 }
 
 /**
@@ -107,19 +139,23 @@ function encodeOpen({ asn, holdS, capabilities }: RouterQuirks): string {
  */
 function parseCapabilities(open: Buffer): string[] {
   const found: string[] = []
-  for (let at = HEADER_BYTES + 12; at < open.length; at += 2 + open.readUInt8(at + 1)) {
-    found.push(open.toString('hex', at, at + 2 + open.readUInt8(at + 1)))
+  let start = HEADER_BYTES + 12
+  while (start < open.length) {
+    // A capability has one byte for its code, one for its length, and then its value.
+    const end = start + 2 + open.readUInt8(start + 1)
+    found.push(open.toString('hex', start, end))
+    start = end
   }
   return found
 }
 
 function isSameCapability(a: string, b: string): boolean {
-  return getCapabilityCode(a) === 1 ? a === b : getCapabilityCode(a) === getCapabilityCode(b)
+  return getCapabilityCode(a) === MULTIPROTOCOL_CODE ? a === b : getCapabilityCode(a) === getCapabilityCode(b)
 }
 
 function buildCodecOptions(common: readonly string[]): CodecOptions {
   const families = new Set(common.includes(IPV6) ? (['ipv4', 'ipv6'] as const) : (['ipv4'] as const))
-  return { ...INITIAL_CODEC_OPTIONS, families, fourOctetAs: common.map(getCapabilityCode).includes(65) }
+  return { ...INITIAL_CODEC_OPTIONS, families, fourOctetAs: common.map(getCapabilityCode).includes(FOUR_OCTET_AS_CODE) }
 }
 
 function readUpdate(bytes: Uint8Array, codecOptions: CodecOptions): QuirkyRouterEvent {

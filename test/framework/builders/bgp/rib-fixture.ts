@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fixtures for RIB tests, including a fake peer that applies UPDATE messages and records redundant ones. */
 import assert from 'node:assert/strict'
-import { inspect } from 'node:util'
+import { inspect, isDeepStrictEqual } from 'node:util'
 import { decodeBgpMessage } from '../../../../src/bgp/codec/codec.ts'
 import {
   type AddressFamily,
@@ -72,7 +72,9 @@ export class FakeRibPeer {
    */
   expectRefresh(family: AddressFamily): void {
     this.#refreshes.push({ family, repeated: new Set() })
-    for (const text of this.table.keys()) if (mustParseCidr(text).family === family) this.awaitingRefresh.add(text)
+    for (const text of this.table.keys()) {
+      if (mustParseCidr(text).family === family) this.awaitingRefresh.add(text)
+    }
   }
 
   apply(bytes: Uint8Array): void {
@@ -84,7 +86,9 @@ export class FakeRibPeer {
     if ('malformed' in update || update.type !== 'update') return assert.fail(inspect(update))
     assert.equal(update.updateError, null)
 
-    for (const { prefixes } of update.unreach) for (const prefix of prefixes) this.#withdraw(prefix)
+    for (const { prefixes } of update.unreach) {
+      for (const prefix of prefixes) this.#withdraw(prefix)
+    }
     for (const { prefixes, nextHops } of update.reach) {
       for (const prefix of prefixes) this.#announce(prefix, { attributes: update.attributes, nextHops })
     }
@@ -95,7 +99,9 @@ export class FakeRibPeer {
     const text = formatCidr(prefix)
     this.log.push(`-${text}`)
     this.awaitingRefresh.delete(text)
-    if (!this.table.delete(text)) this.redundant.push(`withdraw ${text}`)
+
+    const wasInTable = this.table.delete(text)
+    if (!wasInTable) this.redundant.push(`withdraw ${text}`)
   }
 
   #announce(prefix: Cidr, path: ReceivedPath): void {
@@ -105,7 +111,7 @@ export class FakeRibPeer {
     const previous = this.table.get(text)
     this.table.set(text, path)
     this.awaitingRefresh.delete(text)
-    if (!previous || !isSamePath(previous, path)) return
+    if (!previous || !isDeepStrictEqual(previous, path)) return
 
     const request = this.#refreshes.find(({ family, repeated }) => family === prefix.family && !repeated.has(text))
     if (request) request.repeated.add(text)
@@ -123,13 +129,4 @@ export function flushUpdates(rib: Rib, name: string, peer: FakeRibPeer): number 
 
   assert.equal(rib.isPending(name), false)
   return yields
-}
-
-function isSamePath(a: ReceivedPath, b: ReceivedPath): boolean {
-  try {
-    assert.deepEqual(a, b)
-    return true
-  } catch {
-    return false
-  }
 }

@@ -22,6 +22,8 @@ export const NO_EXTENDED_NEXT_HOP: CodecOptions = { ...FOUR_OCTET_AS_OPTIONS, ex
 export const ONLY_IPV4: CodecOptions = { ...FOUR_OCTET_AS_OPTIONS, families: new Set(['ipv4']) }
 export const ONLY_IPV6: CodecOptions = { ...FOUR_OCTET_AS_OPTIONS, families: new Set(['ipv6']) }
 
+const TREATMENT_LABELS = { treatAsWithdraw: 'withdraw', attributeDiscard: 'discard' }
+
 /**
  * Summarizes a decode result as the treatment of its most severe error, followed by withdrawn (`-`) and reachable (`+`)
  * prefixes.
@@ -33,9 +35,7 @@ export function summarizeResult(result: BgpMessage | MalformedMessage): string {
   if (result.updateError?.treatment === 'treatAsWithdraw') assert.deepEqual(result.attributes, {})
 
   const parts = [
-    result.updateError === null
-      ? 'fine'
-      : { treatAsWithdraw: 'withdraw', attributeDiscard: 'discard' }[result.updateError.treatment],
+    result.updateError === null ? 'fine' : TREATMENT_LABELS[result.updateError.treatment],
     ...result.unreach.flatMap(({ prefixes }) => prefixes.map((prefix) => `-${formatCidr(prefix)}`)),
     ...result.reach.flatMap(({ prefixes }) => prefixes.map((prefix) => `+${formatCidr(prefix)}`)),
     ...(result.endOfRib ? [`end of ${result.endOfRib}`] : []),
@@ -55,10 +55,8 @@ export function runUpdateCases(cases: readonly UpdateCase[]): void {
   for (const { name, attributes, outcome, overrides = {} } of cases) {
     const { nlri = NET, withdrawn = '', codecOptions = FOUR_OCTET_AS_OPTIONS } = overrides
     test(`decodeUpdate handles an UPDATE with ${name} (result: ${outcome})`, () => {
-      assert.equal(
-        summarizeResult(decodeBgpMessage(buildUpdateFromHex(attributes, nlri, withdrawn), codecOptions)),
-        outcome,
-      )
+      const result = decodeBgpMessage(buildUpdateFromHex(attributes, nlri, withdrawn), codecOptions)
+      assert.equal(summarizeResult(result), outcome)
     })
   }
 }

@@ -108,7 +108,9 @@ export class AllocatorFixture {
   #reconcile(): void {
     let steps = 0
     for (const decision of this.#allocator.reconcile()) {
-      assert.ok(steps++ < 100 * (this.#entries.size + 1), 'the reconcile loop must terminate')
+      assert.ok(steps < 100 * (this.#entries.size + 1), 'the reconcile loop must terminate')
+      steps++
+
       if (decision) this.results.set(decision.service.key, decision.result)
       this.events.push(...(decision?.newEvents ?? []))
     }

@@ -30,7 +30,9 @@ export class ControllerFixture {
   #controller: Controller | null = null
 
   constructor(size = 9) {
-    const [range, announceClasses] = [`192.0.2.1-192.0.2.${size}`, [GATEWAY_CLASS_SPEC.loadBalancerClass]]
+    const range = `192.0.2.1-192.0.2.${size}`
+    const announceClasses = [GATEWAY_CLASS_SPEC.loadBalancerClass]
+
     this.api.apply(buildPoolObject('p', [range], { retainFor: '24h', announceClasses }))
     this.#speakerCache.setPools(new PoolIndex([parsedPool('p', range, { announceClasses })]))
   }
@@ -39,7 +41,8 @@ export class ControllerFixture {
   async start(compatibility: readonly CompatibilityMode[] = []): Promise<void> {
     await this.stop()
 
-    const [client, log] = [this.api.createClient(), createLog('info', (line) => this.logLines.push(line))]
+    const client = this.api.createClient()
+    const log = createLog('info', (line) => this.logLines.push(line))
     const common = { log, clock: this.clock, namespace: NAMESPACE, classes: [], fillDefaults: true }
     this.#controller = new Controller({ ...common, compatibility, source: client, sink: client })
     await this.#controller.start()
