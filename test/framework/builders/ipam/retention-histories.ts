@@ -69,7 +69,7 @@ class History {
   readonly #services = new Map<string, Service>()
   readonly #records = new Map<string, RetentionRecord>()
   readonly #reservations = new Map<string, Reservation>()
-  /** Retentions that users may rely on, by Service. This reference model is independent of the implementation. */
+  /** Retentions that users may rely on, by Service. This reference model is independent of the code under test. */
   readonly #retained = new Map<string, Readonly<{ addresses: readonly string[]; untilMs: number }>>()
   /** Manifest of each Service, so that a recreated Service has the same IP families, sharing key and port. */
   readonly #manifests = new Map<string, Service>()
@@ -101,13 +101,16 @@ class History {
       const port = withPorts(`TCP/${80 + this.#randomInt(4)}`)
       this.#manifests.set(key, buildService(key, { ...this.#pick(FAMILIES), ...sharing, ...port }))
     }
+
     this.#startLeader()
     for (const key of TENANT_SERVICES.slice(0, 3)) this.#apply(key)
+
     for (let step = 0; step < STEPS; step++) {
       this.#reconcile()
       this.#flushWrites(this.#randomInt(3) === 0 ? 2 : 1)
       this.#step()
     }
+
     if (!this.#leader) this.#startLeader()
     this.#reconcile()
     this.#flushWrites(1)
@@ -119,6 +122,7 @@ class History {
     const used = [...services.map(({ key }) => this.#getAddresses(key)), ...reservations.map((item) => item.addresses)]
     const isFull = (family: string) =>
       new Set(used.flat().filter((item) => getFamily(item) === family)).size >= this.#size
+
     for (const { key, annotations, clusterFamilies } of services) {
       const held = this.#getAddresses(key)
       this.#expect(this.#listConflictingServices(key, held).length === 0, `an address of ${key} is assigned twice`)
@@ -128,6 +132,7 @@ class History {
         `${key} is pending although an address is free`,
       )
     }
+
     for (const item of reservations) {
       this.#expect(this.#isMoveComplete(item), `the move to ${item.service} has not completed`)
     }
@@ -165,6 +170,7 @@ class History {
     } else if (action < 13) this.#move(tenant, this.#pick(TENANT_SERVICES))
     else if (action === 13) this.#nowMs += this.#randomInt(RETAIN_MS)
     else if (this.#leader) this.#crashLeader()
+
     if (!this.#leader && this.#randomInt(2) === 0) this.#startLeader()
   }
 
@@ -178,20 +184,25 @@ class History {
     const [first] = moved
     if (!first || from === to || to === 'shop/d' || !this.#services.has(to) || !isIdle) return
     if (intersects(this.#getAddresses(to), moved)) return
+
     const known = all.find((item) => item.addresses.includes(first))
     const addresses = moved.length === 1 && known ? known.addresses : moved
     const before = known ?? buildReservation(first, '', { namespaces: ['shop'], createdMs: this.#nowMs })
     const move = { ...before, addresses, service: to, takeFrom: from }
     if (this.#mustReject(move)) return this.#runRejectedMove(move, known)
+
     // From now on, the reservation decides which Service gets these addresses.
     for (const [key, retained] of this.#retained) {
       if (intersects(retained.addresses, addresses)) this.#retained.delete(key)
     }
+
     this.#reserve(move)
     this.#reconcile()
     this.#flushWrites(2)
+
     this.#coverage.moved++
     if (addresses.length > 1) this.#coverage.movedBoth++
+
     const isHalfDone = intersects(this.#getAddresses(from), addresses) === intersects(this.#getAddresses(to), addresses)
     if (!isHalfDone || this.#randomInt(4) === 0) return
     this.#coverage.diedInMove++
@@ -204,11 +215,13 @@ class History {
     const isLeftBehind = this.#getAddresses(takeFrom).some(
       (item) => addresses.includes(item) && !fitting.includes(item),
     )
+
     const isRetainedForOther = ({ service: key, state, addresses: retained }: RetentionRecord) =>
       GREEDY_SERVICES.includes(key) &&
       state === 'Retained' &&
       intersects(retained, fitting) &&
       !mayShare(this.#getManifest(key), target)
+
     return (
       isLeftBehind ||
       fitting.length < (target.ipFamilyPolicy === 'RequireDualStack' ? 2 : 1) ||
@@ -224,17 +237,21 @@ class History {
    */
   #runRejectedMove(move: Reservation, before: Reservation | undefined): void {
     const held = new Map(this.#services.keys().map((key) => [key, this.#getAddresses(key)]))
+
     this.#reserve(move)
     this.#reconcile()
     this.#flushWrites(1)
+
     if (this.#randomInt(2) === 0) {
       this.#crashLeader()
       this.#startLeader()
       this.#reconcile()
       this.#flushWrites(1)
     }
+
     const { state } = this.#leader?.allocator.reservations.getStatus(move.name) ?? {}
     this.#expect(state === 'Rejected', `the move is ${state}`)
+
     if (before) this.#reserve(before)
     else {
       this.#trace.push(`delete reservation ${move.name}`)
@@ -243,6 +260,7 @@ class History {
     }
     this.#reconcile()
     this.#flushWrites(1)
+
     for (const [key, previous] of held) {
       const lost = previous.filter((item) => !this.#getAddresses(key).includes(item))
       this.#expect(lost.length === 0, `${key} lost ${lost.join()} because of a rejected move`)
@@ -261,8 +279,10 @@ class History {
     const given = { ...manifest, annotations: { ...manifest.annotations, ...more } }
     const { ipFamilyPolicy, clusterFamilies, annotations } = given
     this.#trace.push(`apply ${key} ${JSON.stringify([ipFamilyPolicy, clusterFamilies, given.ports, annotations])}`)
+
     const stored = { ...given, version: String(++this.#version), ingress: this.#services.get(key)?.ingress ?? [] }
     this.#services.set(key, stored)
+
     const decided = this.#leader?.entries.get(key)?.service.ingress ?? stored.ingress
     this.#leader?.entries.set(key, { service: { ...stored, ingress: decided }, readable: true, lastEvents: null })
     this.#leader?.allocator.onServiceChanged(key)
@@ -270,11 +290,13 @@ class History {
 
   #delete(key: string): void {
     this.#trace.push(`delete ${key}`)
+
     const addresses = this.#getAddresses(key)
     const isSettled = !this.#leader?.writes.has(key) && (this.#leader || this.#isRecordStored(key, addresses))
     if (addresses.length > 0 && isSettled && TENANT_SERVICES.includes(key) && !this.#isInReservation(key, addresses)) {
       this.#retained.set(key, { addresses, untilMs: this.#nowMs + RETAIN_MS })
     }
+
     if (!this.#services.delete(key) || !this.#leader) return
     this.#leader.writes.delete(key)
     this.#leader.entries.delete(key)
@@ -294,6 +316,7 @@ class History {
     for (const [key, { addresses }] of this.#retained) {
       if (this.#leader?.writes.has(`note ${key}`) && !this.#isRecordStored(key, addresses)) this.#retained.delete(key)
     }
+
     this.#leader = null
   }
 
@@ -308,15 +331,19 @@ class History {
 
   #startLeader(): void {
     this.#trace.push('lead')
+
     const entries = new Map<string, AllocatorServiceEntry>()
     for (const [key, item] of this.#services) entries.set(key, { service: item, readable: true, lastEvents: null })
+
     const allocator = new Allocator(entries)
     for (const [name, item] of this.#reservations) allocator.reservations.set(name, item)
     allocator.retention.advance(this.#nowMs)
     allocator.retention.load([...this.#records.values()])
+
     const last = this.#size
     const blocks = `192.0.2.1-192.0.2.${last} 2001:db8::1-2001:db8::${last.toString(16)}`
     allocator.configure({ pools: [buildPool('p', blocks, { retainMs: RETAIN_MS })], pendingPools: [] }, '')
+
     this.#leader = { allocator, entries, writes: new Map() }
   }
 
@@ -324,6 +351,7 @@ class History {
     if (!this.#leader) return
     const { allocator, writes } = this.#leader
     allocator.retention.advance(++this.#nowMs)
+
     for (const decision of allocator.reconcile()) {
       if (!decision) continue
       const { key, ingress } = decision.entry.service
@@ -347,10 +375,12 @@ class History {
         )
       }
     }
+
     for (const key of allocator.retention.changed) {
       const record = allocator.table.reservations.getRecord(key)
       writes.set(`note ${key}`, () => (record ? this.#records.set(key, record) : this.#records.delete(key)))
     }
+
     for (const name of allocator.reservations.changed) {
       const [stored, { addresses = [] } = {}] = [
         this.#reservations.get(name),
@@ -358,6 +388,7 @@ class History {
       ]
       if (stored?.addresses.length === 0) writes.set(name, () => this.#reservations.set(name, { ...stored, addresses }))
     }
+
     allocator.retention.changed.clear()
     allocator.reservations.changed.clear()
   }
@@ -365,12 +396,14 @@ class History {
   /** Checks the leader's decision that the Service `has` these addresses, of which `gained` are new. */
   #checkDecision(key: string, has: readonly string[], gained: readonly string[]): void {
     this.#trace.push(`${key} gets ${has.join()}`)
+
     const sharesWith = (other: string) => mayShare(this.#getManifest(key), this.#getManifest(other))
     for (const { name, addresses, service: owner } of this.#reservations.values()) {
       if (!intersects(gained, addresses)) continue
       const user = owner || 'shop/d'
       this.#expect(key === user || (TENANT_SERVICES.includes(key) && sharesWith(user)), `${name} is not for ${key}`)
     }
+
     if (this.#size < 24) return
     for (const [owner, { addresses, untilMs }] of this.#retained) {
       if (untilMs <= this.#nowMs) continue
@@ -379,6 +412,7 @@ class History {
           ? addresses.every((item) => has.includes(item))
           : !intersects(gained, addresses) || sharesWith(owner)
       this.#expect(isCorrect, `${addresses.join()} is retained for ${owner}`)
+
       if (owner !== key) continue
       this.#coverage.returned++
       if (addresses.length > 1) this.#coverage.returnedBoth++
@@ -386,6 +420,7 @@ class History {
         this.#coverage.returnedShared++
       }
     }
+
     this.#retained.delete(key)
   }
 

@@ -82,6 +82,7 @@ export function buildPool(name: string, ...prefixes: string[]): Pool {
     if (!cidr) throw new TypeError(`"${text}" is not a prefix`)
     return { text: formatCidr(cidr), range: convertCidrToRange(cidr) }
   })
+
   return {
     name,
     labels: {},
@@ -180,6 +181,7 @@ export function buildClusterState(spec: ClusterStateSpec, fields: Partial<Cluste
     peers,
     nodes: new Map(nodes.map((each) => [each.name, each])),
   }
+
   const speakers = new Set(model.nodes.keys())
   return { model, speakers, interfaces: new Map(), ignoreExcludeLabel: false, ...fields }
 }

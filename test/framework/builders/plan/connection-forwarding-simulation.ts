@@ -25,8 +25,8 @@ import {
 import { traceSearch } from './trace-search.ts'
 
 /**
- * Parameters of a connection forwarding simulation. `nodesWithoutAgent` nodes do not run the nftables agent. `routed`
- * selects BGP, with a router that hashes flows as Linux does (RFC 2992).
+ * Parameters of a connection forwarding simulation. `nodesWithoutAgent` is the number of nodes that do not run the
+ * nftables agent. `routed` selects BGP, with a router that hashes flows as Linux does (RFC 2992).
  */
 export type ForwardingSimulationOptions = Readonly<{
   nodes: number
@@ -85,6 +85,7 @@ class SimulationRun {
     this.#stats = stats
     this.#random = createSeededRandom(seed)
     this.#service = buildService({ ips: [`10.0.${seed >> 8}.${seed & 255}`], externalTrafficPolicy: options.policy })
+
     const simNodes = Array.from({ length: options.nodes }, (_, at): SimNode => {
       return {
         name: `node-${at}`,
@@ -103,10 +104,13 @@ class SimulationRun {
     for (let event = 0; event <= EVENTS; event++) {
       this.#propagateState()
       this.#sendPackets({ isSettled: true })
+
       this.#connections = this.#connections.filter(() => this.#random() > TURNOVER)
       this.#openConnections()
+
       if (this.#random() < 0.5) this.#changeNode()
       else this.#changePod()
+
       this.#pods = this.#pods.filter(({ on }) => on.failure !== 'off')
       if (this.#pods.every(({ isTerminating }) => isTerminating)) this.#addPod()
     }
@@ -120,9 +124,11 @@ class SimulationRun {
       this.#pick(failed).failure = null
       return
     }
+
     const simNode = this.#pick(this.#random() < 0.5 && this.#entries.length > 0 ? this.#entries : all)
     simNode.failure = this.#pick(['drained', 'speakerDead', 'off'] as const)
     if (simNode.failure !== 'drained') Object.assign(simNode, { hasStarted: false, history: { owners: [] } })
+
     if (simNode.failure !== 'off') return
     simNode.bucket = {}
     this.#connections = this.#connections.filter(({ holder }) => holder !== simNode)
@@ -148,10 +154,12 @@ class SimulationRun {
     const { cluster: now, endpoints, segment } = this.#buildCurrentState()
     const { owner } = runL2Election(this.#service, endpoints, now)
     const running = [...this.#nodes.values()].filter(({ name }) => now.speakers.has(name))
+
     // A starting speaker installs its rules before the other nodes learn of it.
     const timed = running.map((one) => ({ one, at: one.hasStarted ? this.#random() : 0 }))
     const shuffled = timed.toSorted((a, b) => a.at - b.at)
     if (this.#options.routed) this.#entries = this.#entries.filter((one) => running.includes(one))
+
     for (const { one } of shuffled) {
       const context = { clusterState: now, node: one.name }
       one.hasStarted = true
@@ -164,11 +172,13 @@ class SimulationRun {
       })
       one.history = { owners: plan.owners, announcers: plan.announcers }
       one.bucket = one.lacksAgent ? {} : (plan.forwardings[0] ?? {})
+
       if (one.name === owner) this.#entries = [one]
       if (this.#options.routed) {
         const { announce } = planBgp(this.#service, endpoints, context)
         this.#entries = running.filter((each) => (each === one ? announce : this.#entries.includes(each)))
       }
+
       if (one.name === owner || this.#random() * running.length < 2) this.#sendPackets({ isSettled: false })
     }
   }
@@ -178,9 +188,11 @@ class SimulationRun {
     const names = [...this.#nodes.keys()]
     const filterByFailure = (...failures: readonly (NodeFailure | null)[]) =>
       all.filter(({ failure }) => failures.includes(failure))
+
     const ads = this.#options.routed
       ? { bgp: [buildBgpAdvertisement(names)], peers: [buildPeer('router', names)] }
       : { l2: [buildL2Advertisement(names)] }
+
     const membership = {
       speakers: toNameSet(filterByFailure(null, 'drained')),
       drained: toNameSet(filterByFailure('drained')),
@@ -188,6 +200,7 @@ class SimulationRun {
     const alive = filterByFailure(null, 'drained', 'speakerDead').map(({ name, lacksAgent }, at) => {
       return { name, address: { family: 'ipv4', bits: BigInt(at) } as const, canForward: !lacksAgent }
     })
+
     return {
       cluster: buildClusterState({ nodes: names.map((name) => buildNode(name)), ...ads }, membership),
       endpoints: this.#pods.map(({ on, isTerminating }) => ({
@@ -210,6 +223,7 @@ class SimulationRun {
       const pods = this.#pods.filter(
         ({ on, isTerminating }) => !isTerminating && (this.#options.policy === 'Cluster' || on === holder),
       )
+
       if (holder && holder.failure !== 'off' && pods.length > 0) {
         this.#connections.push({ flow, holder, pod: this.#pick(pods) })
       }
@@ -228,9 +242,11 @@ class SimulationRun {
       // A node without the agent breaks every unknown connection that it receives, regardless of what other nodes do.
       if (entry?.lacksAgent && entry !== holder) return false
       if (!entry || entry.failure === 'off') return true
+
       const path = traceSearch(entry.name, (name) => this.#nodes.get(name)?.bucket ?? {})
       const at = path.includes(holder.name) ? holder : (this.#nodes.get(path.at(-1) ?? '') ?? entry)
       const isLost = at !== holder && (isSettled || at.failure !== 'off')
+
       this.#stats.packets++
       if (entry !== holder) this.#stats.elsewhere++
       if (isLost) this.#stats.lost++

@@ -15,6 +15,7 @@ export function buildNodeLink(number: number, ...prefixes: readonly string[]): L
     address: text.split('/')[0] ?? '',
     prefixBits: Number(text.split('/')[1]),
   }))
+
   const mac = `02:00:00:00:00:${String(number).padStart(2, '0')}`
   return buildLink({ index: number + 2, name: `eth${number}`, mac, addresses })
 }

@@ -2,7 +2,10 @@
 /** Models the search of src/nftables-agent/native/forwarding-search.c. */
 import { type Bucket, MAX_NODES_PER_FORWARDED_PACKET } from '../../../../src/features/forwarding/plan.ts'
 
-/** Returns the names of the nodes that a packet visits if none claims it. The last one delivers it. */
+/**
+ * Returns the names of the nodes that a packet visits if no node holds its connection. The last node delivers the
+ * packet.
+ */
 export function traceSearch(start: string, getBucket: (node: string) => Bucket): string[] {
   const path = [start]
   for (let hop = 0; ; hop++) {
