@@ -6,6 +6,7 @@
  * moves must be rejected.
  */
 import assert from 'node:assert/strict'
+import { isDeepStrictEqual } from 'node:util'
 import { Allocator, type AllocatorServiceEntry } from '../../../../src/ipam/allocator.ts'
 import {
   RESERVATION_ANNOTATION,
@@ -27,6 +28,10 @@ import {
 const RETAIN_MS = 1000
 const TENANT_SERVICES = ['shop/a', 'shop/b', 'shop/c', 'shop/d']
 const GREEDY_SERVICES = ['greedy/a', 'greedy/b', 'greedy/c', 'greedy/d']
+/** The tenant's Service that is bound to the reservation `door`. */
+const BOUND_SERVICE = 'shop/d'
+const SMALL_POOL_SIZE = 5
+const LARGE_POOL_SIZE = 24
 const STEPS = 30
 const FAMILIES = [{}, {}, IPV6_ONLY, PREFER_DUAL_STACK, PREFER_DUAL_STACK, REQUIRE_DUAL_STACK] as const
 
@@ -59,9 +64,9 @@ const getFamily = (address: string) => (address.includes(':') ? 'ipv6' : 'ipv4')
 const intersects = (some: readonly string[], others: readonly string[]) => some.some((item) => others.includes(item))
 
 /** Returns whether two Services may share an address. Every Service in these histories has exactly one port. */
-function mayShare(one: Service, other: Service): boolean {
-  const key = getSharingKey(one)
-  return key !== undefined && key === getSharingKey(other) && one.ports[0]?.port !== other.ports[0]?.port
+function mayShare(first: Service, second: Service): boolean {
+  const key = getSharingKey(first)
+  return key !== undefined && key === getSharingKey(second) && first.ports[0]?.port !== second.ports[0]?.port
 }
 
 class History {
@@ -88,16 +93,14 @@ class History {
   constructor(seed: number, coverage: RetentionCoverage) {
     this.#rngState = Math.imul(seed, 0x9e3779b1)
     this.#coverage = coverage
-    this.#size = seed % 4 === 0 ? 5 : 24
+    this.#size = seed % 4 === 0 ? SMALL_POOL_SIZE : LARGE_POOL_SIZE
     this.#trace.push(`seed ${seed}`)
   }
 
   run(): void {
     for (const key of [...TENANT_SERVICES, ...GREEDY_SERVICES]) {
-      const sharing =
-        this.#randomInt(TENANT_SERVICES.includes(key) ? 2 : 4) === 0
-          ? withMetallbAnnotations({ 'allow-shared-ip': 'key' })
-          : {}
+      const sharingOdds = TENANT_SERVICES.includes(key) ? 2 : 4
+      const sharing = this.#randomInt(sharingOdds) === 0 ? withMetallbAnnotations({ 'allow-shared-ip': 'key' }) : {}
       const port = withPorts(`TCP/${80 + this.#randomInt(4)}`)
       this.#manifests.set(key, buildService(key, { ...this.#pick(FAMILIES), ...sharing, ...port }))
     }
@@ -118,10 +121,11 @@ class History {
   }
 
   #checkFinalState(): void {
-    const [services, reservations] = [[...this.#services.values()], [...this.#reservations.values()]]
-    const used = [...services.map(({ key }) => this.#getAddresses(key)), ...reservations.map((item) => item.addresses)]
-    const isFull = (family: string) =>
-      new Set(used.flat().filter((item) => getFamily(item) === family)).size >= this.#size
+    const services = [...this.#services.values()]
+    const reservations = [...this.#reservations.values()]
+    const assigned = services.flatMap(({ key }) => this.#getAddresses(key))
+    const used = [...new Set([...assigned, ...reservations.flatMap(({ addresses }) => addresses)])]
+    const isFull = (family: string) => used.filter((ip) => getFamily(ip) === family).length >= this.#size
 
     for (const { key, annotations, clusterFamilies } of services) {
       const held = this.#getAddresses(key)
@@ -133,17 +137,16 @@ class History {
       )
     }
 
-    for (const item of reservations) {
-      this.#expect(this.#isMoveComplete(item), `the move to ${item.service} has not completed`)
+    for (const reservation of reservations) {
+      this.#expect(this.#isMoveComplete(reservation), `the move to ${reservation.service} has not completed`)
     }
   }
 
   /** Returns the other Services that have one of these addresses and may not share it with the Service `key`. */
   #listConflictingServices(key: string, addresses: readonly string[]): readonly string[] {
-    const holders = [...this.#services.keys()].filter(
-      (item) => item !== key && intersects(this.#getAddresses(item), addresses),
-    )
-    return holders.filter((item) => !mayShare(this.#getManifest(item), this.#getManifest(key)))
+    const others = [...this.#services.keys()].filter((other) => other !== key)
+    const holders = others.filter((other) => intersects(this.#getAddresses(other), addresses))
+    return holders.filter((holder) => !mayShare(this.#getManifest(holder), this.#getManifest(key)))
   }
 
   #isMoveComplete({ service: to, takeFrom, addresses }: Reservation): boolean {
@@ -151,20 +154,22 @@ class History {
     return intersects(this.#getAddresses(to), addresses) && !intersects(this.#getAddresses(takeFrom), addresses)
   }
 
+  /** Performs one random action. If the chosen action is not possible, the next one in the chain is performed. */
   #step(): void {
-    const [tenant, greedy, action] = [this.#pick(TENANT_SERVICES), this.#pick(GREEDY_SERVICES), this.#randomInt(16)]
-    const [last, binding] = [1 + this.#randomInt(6), { [RESERVATION_ANNOTATION]: 'door' }]
-    const named = this.#getManifest(greedy).clusterFamilies.map((item) =>
-      item === 'ipv4' ? `192.0.2.${last}` : `2001:db8::${last}`,
-    )
+    const tenant = this.#pick(TENANT_SERVICES)
+    const greedy = this.#pick(GREEDY_SERVICES)
+    const action = this.#randomInt(16)
+
+    const host = 1 + this.#randomInt(6)
+    const formatAddress = (family: string) => (family === 'ipv4' ? `192.0.2.${host}` : `2001:db8::${host}`)
+    const loadBalancerIPs = this.#getManifest(greedy).clusterFamilies.map(formatAddress).join()
+    const addressRequest = withMetallbAnnotations({ loadBalancerIPs }).annotations
+    const binding = { [RESERVATION_ANNOTATION]: 'door' }
+
     if (action < 3) this.#delete(tenant)
-    else if (action < 6 && !this.#services.has(tenant)) this.#apply(tenant, tenant === 'shop/d' ? binding : {})
-    else if (action < 9) {
-      this.#apply(
-        greedy,
-        this.#pick([{}, binding, withMetallbAnnotations({ loadBalancerIPs: named.join() }).annotations]),
-      )
-    } else if (action === 9) this.#delete(greedy)
+    else if (action < 6 && !this.#services.has(tenant)) this.#apply(tenant, tenant === BOUND_SERVICE ? binding : {})
+    else if (action < 9) this.#apply(greedy, this.#pick([{}, binding, addressRequest]))
+    else if (action === 9) this.#delete(greedy)
     else if (action === 10 && !this.#reservations.has('door')) {
       this.#reserve(buildReservation('door', '', { pool: 'p', namespaces: ['shop'] }))
     } else if (action < 13) this.#move(tenant, this.#pick(TENANT_SERVICES))
@@ -178,14 +183,18 @@ class History {
   #move(from: string, to: string): void {
     const held = this.#getAddresses(from)
     const moved = held.length > 0 ? held : (this.#records.get(from)?.addresses ?? [])
-    const all = [...this.#reservations.values()]
-    const isBusy = all.some((item) => item.service === to || (item.service !== '' && !this.#services.has(item.service)))
-    const isIdle = this.#leader?.writes.size === 0 && !isBusy
     const [first] = moved
-    if (!first || from === to || to === 'shop/d' || !this.#services.has(to) || !isIdle) return
-    if (intersects(this.#getAddresses(to), moved)) return
+    const isValidTarget = to !== from && to !== BOUND_SERVICE && this.#services.has(to)
+    if (!first || !isValidTarget || intersects(this.#getAddresses(to), moved)) return
 
-    const known = all.find((item) => item.addresses.includes(first))
+    const reservations = [...this.#reservations.values()]
+    const isBusy = reservations.some(
+      ({ service }) => service === to || (service !== '' && !this.#services.has(service)),
+    )
+    const isIdle = this.#leader?.writes.size === 0 && !isBusy
+    if (!isIdle) return
+
+    const known = reservations.find((reservation) => reservation.addresses.includes(first))
     const addresses = moved.length === 1 && known ? known.addresses : moved
     const before = known ?? buildReservation(first, '', { namespaces: ['shop'], createdMs: this.#nowMs })
     const move = { ...before, addresses, service: to, takeFrom: from }
@@ -211,10 +220,10 @@ class History {
 
   #mustReject({ name, addresses, service: to, takeFrom }: Reservation): boolean {
     const target = this.#getManifest(to)
-    const fitting = addresses.filter((item) => target.clusterFamilies.includes(getFamily(item)))
-    const isLeftBehind = this.#getAddresses(takeFrom).some(
-      (item) => addresses.includes(item) && !fitting.includes(item),
-    )
+    const fitting = addresses.filter((ip) => target.clusterFamilies.includes(getFamily(ip)))
+    const isLeftBehind = this.#getAddresses(takeFrom).some((ip) => addresses.includes(ip) && !fitting.includes(ip))
+    const lacksFamily = fitting.length < (target.ipFamilyPolicy === 'RequireDualStack' ? 2 : 1)
+    if (isLeftBehind || lacksFamily) return true
 
     const isRetainedForOther = ({ service: key, state, addresses: retained }: RetentionRecord) =>
       GREEDY_SERVICES.includes(key) &&
@@ -222,12 +231,12 @@ class History {
       intersects(retained, fitting) &&
       !mayShare(this.#getManifest(key), target)
 
+    const isOverlapping = (other: Reservation) => other.name !== name && intersects(other.addresses, addresses)
+
     return (
-      isLeftBehind ||
-      fitting.length < (target.ipFamilyPolicy === 'RequireDualStack' ? 2 : 1) ||
       this.#listConflictingServices(to, fitting).some((key) => key !== takeFrom) ||
       this.#records.values().some(isRetainedForOther) ||
-      this.#reservations.values().some((item) => item.name !== name && intersects(item.addresses, addresses))
+      this.#reservations.values().some(isOverlapping)
     )
   }
 
@@ -262,16 +271,16 @@ class History {
     this.#flushWrites(1)
 
     for (const [key, previous] of held) {
-      const lost = previous.filter((item) => !this.#getAddresses(key).includes(item))
+      const lost = previous.filter((ip) => !this.#getAddresses(key).includes(ip))
       this.#expect(lost.length === 0, `${key} lost ${lost.join()} because of a rejected move`)
     }
     this.#coverage.moveRefused++
   }
 
-  #reserve(item: Reservation): void {
-    this.#trace.push(`reserve ${JSON.stringify(item)}`)
-    this.#reservations.set(item.name, item)
-    this.#leader?.allocator.reservations.set(item.name, item)
+  #reserve(reservation: Reservation): void {
+    this.#trace.push(`reserve ${JSON.stringify(reservation)}`)
+    this.#reservations.set(reservation.name, reservation)
+    this.#leader?.allocator.reservations.set(reservation.name, reservation)
   }
 
   #apply(key: string, more: Service['annotations'] = {}): void {
@@ -280,7 +289,8 @@ class History {
     const { ipFamilyPolicy, clusterFamilies, annotations } = given
     this.#trace.push(`apply ${key} ${JSON.stringify([ipFamilyPolicy, clusterFamilies, given.ports, annotations])}`)
 
-    const stored = { ...given, version: String(++this.#version), ingress: this.#services.get(key)?.ingress ?? [] }
+    this.#version++
+    const stored = { ...given, version: String(this.#version), ingress: this.#services.get(key)?.ingress ?? [] }
     this.#services.set(key, stored)
 
     const decided = this.#leader?.entries.get(key)?.service.ingress ?? stored.ingress
@@ -293,21 +303,22 @@ class History {
 
     const addresses = this.#getAddresses(key)
     const isSettled = !this.#leader?.writes.has(key) && (this.#leader || this.#isRecordStored(key, addresses))
-    if (addresses.length > 0 && isSettled && TENANT_SERVICES.includes(key) && !this.#isInReservation(key, addresses)) {
+    const isTenantWithAddress = addresses.length > 0 && TENANT_SERVICES.includes(key)
+    if (isTenantWithAddress && isSettled && !this.#isInReservation(key, addresses)) {
       this.#retained.set(key, { addresses, untilMs: this.#nowMs + RETAIN_MS })
     }
 
-    if (!this.#services.delete(key) || !this.#leader) return
+    const existed = this.#services.delete(key)
+    if (!existed || !this.#leader) return
+
     this.#leader.writes.delete(key)
     this.#leader.entries.delete(key)
     this.#leader.allocator.onServiceDeleted(key)
   }
 
   #isInReservation(key: string, addresses: readonly string[]): boolean {
-    return (
-      key === 'shop/d' ||
-      this.#reservations.values().some((item) => item.service === key || intersects(item.addresses, addresses))
-    )
+    if (key === BOUND_SERVICE) return true
+    return this.#reservations.values().some((other) => other.service === key || intersects(other.addresses, addresses))
   }
 
   /** Crashes the leader. Retention records that it has not written yet are lost. */
@@ -326,17 +337,17 @@ class History {
    */
   #isRecordStored(key: string, addresses: readonly string[]): boolean {
     const record = this.#records.get(key)
-    return record?.state === 'InUse' && record.addresses.join() === addresses.toSorted().join()
+    return record?.state === 'InUse' && isDeepStrictEqual(record.addresses, addresses.toSorted())
   }
 
   #startLeader(): void {
     this.#trace.push('lead')
 
     const entries = new Map<string, AllocatorServiceEntry>()
-    for (const [key, item] of this.#services) entries.set(key, { service: item, readable: true, lastEvents: null })
+    for (const [key, service] of this.#services) entries.set(key, { service, readable: true, lastEvents: null })
 
     const allocator = new Allocator(entries)
-    for (const [name, item] of this.#reservations) allocator.reservations.set(name, item)
+    for (const [name, reservation] of this.#reservations) allocator.reservations.set(name, reservation)
     allocator.retention.advance(this.#nowMs)
     allocator.retention.load([...this.#records.values()])
 
@@ -349,31 +360,23 @@ class History {
 
   #reconcile(): void {
     if (!this.#leader) return
+
     const { allocator, writes } = this.#leader
-    allocator.retention.advance(++this.#nowMs)
+    this.#nowMs++
+    allocator.retention.advance(this.#nowMs)
 
     for (const decision of allocator.reconcile()) {
       if (!decision) continue
-      const { key, ingress } = decision.entry.service
       if (/^address(Retained|Reserved)$/.test(decision.result.error?.code ?? '')) this.#coverage.refused++
-      const [previous = [], has = []] = [decision.service.ingress, ingress].map((all) => all.map(({ ip }) => ip))
-      if (has.join() !== previous.join()) {
-        this.#checkDecision(
-          key,
-          has,
-          has.filter((item) => !previous.includes(item)),
-        )
-      }
-      if (has.join() === this.#getAddresses(key).join()) writes.delete(key)
-      else {
-        writes.set(key, () =>
-          this.#services.set(key, {
-            ...(this.#services.get(key) ?? buildService(key)),
-            ingress,
-            version: String(++this.#version),
-          }),
-        )
-      }
+
+      const { key, ingress } = decision.entry.service
+      const previous = decision.service.ingress.map(({ ip }) => ip)
+      const assigned = ingress.map(({ ip }) => ip)
+      const gained = assigned.filter((ip) => !previous.includes(ip))
+      if (!isDeepStrictEqual(assigned, previous)) this.#recordDecision(key, assigned, gained)
+
+      if (isDeepStrictEqual(assigned, this.#getAddresses(key))) writes.delete(key)
+      else writes.set(key, () => this.#writeStatus(key, ingress))
     }
 
     for (const key of allocator.retention.changed) {
@@ -382,10 +385,8 @@ class History {
     }
 
     for (const name of allocator.reservations.changed) {
-      const [stored, { addresses = [] } = {}] = [
-        this.#reservations.get(name),
-        allocator.reservations.getStatus(name) ?? undefined,
-      ]
+      const stored = this.#reservations.get(name)
+      const addresses = allocator.reservations.getStatus(name)?.addresses ?? []
       if (stored?.addresses.length === 0) writes.set(name, () => this.#reservations.set(name, { ...stored, addresses }))
     }
 
@@ -393,30 +394,41 @@ class History {
     allocator.reservations.changed.clear()
   }
 
-  /** Checks the leader's decision that the Service `has` these addresses, of which `gained` are new. */
-  #checkDecision(key: string, has: readonly string[], gained: readonly string[]): void {
-    this.#trace.push(`${key} gets ${has.join()}`)
+  #writeStatus(key: string, ingress: Service['ingress']): void {
+    const service = this.#services.get(key) ?? buildService(key)
+    this.#version++
+    this.#services.set(key, { ...service, ingress, version: String(this.#version) })
+  }
+
+  /**
+   * Checks the leader's decision to give a Service the `assigned` addresses, of which `gained` are new, and updates the
+   * reference model.
+   */
+  #recordDecision(key: string, assigned: readonly string[], gained: readonly string[]): void {
+    this.#trace.push(`${key} gets ${assigned.join()}`)
 
     const sharesWith = (other: string) => mayShare(this.#getManifest(key), this.#getManifest(other))
     for (const { name, addresses, service: owner } of this.#reservations.values()) {
       if (!intersects(gained, addresses)) continue
-      const user = owner || 'shop/d'
+      const user = owner || BOUND_SERVICE
       this.#expect(key === user || (TENANT_SERVICES.includes(key) && sharesWith(user)), `${name} is not for ${key}`)
     }
 
-    if (this.#size < 24) return
+    // An exhausted pool may reassign retained addresses.
+    if (this.#size < LARGE_POOL_SIZE) return
+
     for (const [owner, { addresses, untilMs }] of this.#retained) {
       if (untilMs <= this.#nowMs) continue
       const isCorrect =
         owner === key
-          ? addresses.every((item) => has.includes(item))
+          ? addresses.every((ip) => assigned.includes(ip))
           : !intersects(gained, addresses) || sharesWith(owner)
       this.#expect(isCorrect, `${addresses.join()} is retained for ${owner}`)
 
       if (owner !== key) continue
       this.#coverage.returned++
       if (addresses.length > 1) this.#coverage.returnedBoth++
-      if (this.#services.keys().some((item) => intersects(this.#getAddresses(item), has))) {
+      if (this.#services.keys().some((other) => intersects(this.#getAddresses(other), assigned))) {
         this.#coverage.returnedShared++
       }
     }

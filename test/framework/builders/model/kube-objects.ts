@@ -71,6 +71,7 @@ export function loadTestConfig(
 
 /** Formats a problem as `Kind/name field code`, prefixed with `warning ` or `transient ` where that applies. */
 export function summarizeProblem({ severity, transient, object, field, code }: Problem): string {
-  const kind = severity === 'warning' ? 'warning ' : transient ? 'transient ' : ''
-  return `${kind}${object.kind}/${object.name} ${field} ${code}`
+  const summary = `${object.kind}/${object.name} ${field} ${code}`
+  if (severity === 'warning') return `warning ${summary}`
+  return transient ? `transient ${summary}` : summary
 }

@@ -179,7 +179,7 @@ export function buildClusterState(spec: ClusterStateSpec, fields: Partial<Cluste
     l2ByPool: new Map(pools.map(({ name }) => [name, l2])),
     bgpByPool: new Map(pools.map(({ name }) => [name, bgp])),
     peers,
-    nodes: new Map(nodes.map((each) => [each.name, each])),
+    nodes: new Map(nodes.map((node) => [node.name, node])),
   }
 
   const speakers = new Set(model.nodes.keys())

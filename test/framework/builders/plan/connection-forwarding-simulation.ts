@@ -125,9 +125,13 @@ class SimulationRun {
       return
     }
 
-    const simNode = this.#pick(this.#random() < 0.5 && this.#entries.length > 0 ? this.#entries : all)
+    const hitsEntry = this.#random() < 0.5 && this.#entries.length > 0
+    const simNode = this.#pick(hitsEntry ? this.#entries : all)
     simNode.failure = this.#pick(['drained', 'speakerDead', 'off'] as const)
-    if (simNode.failure !== 'drained') Object.assign(simNode, { hasStarted: false, history: { owners: [] } })
+    if (simNode.failure !== 'drained') {
+      simNode.hasStarted = false
+      simNode.history = { owners: [] }
+    }
 
     if (simNode.failure !== 'off') return
     simNode.bucket = {}
@@ -143,43 +147,44 @@ class SimulationRun {
   }
 
   #addPod(): void {
-    this.#pods.push({
-      on: this.#pick([...this.#nodes.values()].filter(({ failure }) => !failure)),
-      isTerminating: false,
-    })
+    const healthy = [...this.#nodes.values()].filter(({ failure }) => !failure)
+    this.#pods.push({ on: this.#pick(healthy), isTerminating: false })
   }
 
   /** Lets the nodes observe the current state in random order. Traffic shifts as each node reacts. */
   #propagateState(): void {
-    const { cluster: now, endpoints, segment } = this.#buildCurrentState()
-    const { owner } = runL2Election(this.#service, endpoints, now)
-    const running = [...this.#nodes.values()].filter(({ name }) => now.speakers.has(name))
+    const { cluster, endpoints, segment } = this.#buildCurrentState()
+    const { owner } = runL2Election(this.#service, endpoints, cluster)
+    const running = [...this.#nodes.values()].filter(({ name }) => cluster.speakers.has(name))
+    if (this.#options.routed) this.#entries = this.#entries.filter((entry) => running.includes(entry))
 
     // A starting speaker installs its rules before the other nodes learn of it.
-    const timed = running.map((one) => ({ one, at: one.hasStarted ? this.#random() : 0 }))
+    const timed = running.map((node) => ({ node, at: node.hasStarted ? this.#random() : 0 }))
     const shuffled = timed.toSorted((a, b) => a.at - b.at)
-    if (this.#options.routed) this.#entries = this.#entries.filter((one) => running.includes(one))
 
-    for (const { one } of shuffled) {
-      const context = { clusterState: now, node: one.name }
-      one.hasStarted = true
+    for (const { node } of shuffled) {
+      const context = { clusterState: cluster, node: node.name }
+      const isL2Owner = node.name === owner
       const segments = { ipv4: segment, ipv6: segment }
+      node.hasStarted = true
+
       const plan = planConnectionForwarding(this.#service, endpoints, {
         ...context,
         segments,
-        ...one.history,
-        isL2Owner: one.name === owner,
+        ...node.history,
+        isL2Owner,
       })
-      one.history = { owners: plan.owners, announcers: plan.announcers }
-      one.bucket = one.lacksAgent ? {} : (plan.forwardings[0] ?? {})
+      node.history = { owners: plan.owners, announcers: plan.announcers }
+      node.bucket = node.lacksAgent ? {} : (plan.forwardings[0] ?? {})
 
-      if (one.name === owner) this.#entries = [one]
+      if (isL2Owner) this.#entries = [node]
       if (this.#options.routed) {
         const { announce } = planBgp(this.#service, endpoints, context)
-        this.#entries = running.filter((each) => (each === one ? announce : this.#entries.includes(each)))
+        this.#entries = running.filter((other) => (other === node ? announce : this.#entries.includes(other)))
       }
 
-      if (one.name === owner || this.#random() * running.length < 2) this.#sendPackets({ isSettled: false })
+      // Packets are sent after the owner's reaction, and after about two of the other reactions.
+      if (isL2Owner || this.#random() * running.length < 2) this.#sendPackets({ isSettled: false })
     }
   }
 
@@ -244,8 +249,8 @@ class SimulationRun {
       if (!entry || entry.failure === 'off') return true
 
       const path = traceSearch(entry.name, (name) => this.#nodes.get(name)?.bucket ?? {})
-      const at = path.includes(holder.name) ? holder : (this.#nodes.get(path.at(-1) ?? '') ?? entry)
-      const isLost = at !== holder && (isSettled || at.failure !== 'off')
+      const receiver = path.includes(holder.name) ? holder : (this.#nodes.get(path.at(-1) ?? '') ?? entry)
+      const isLost = receiver !== holder && (isSettled || receiver.failure !== 'off')
 
       this.#stats.packets++
       if (entry !== holder) this.#stats.elsewhere++
@@ -254,9 +259,9 @@ class SimulationRun {
     })
   }
 
-  #pick<One>(items: readonly One[]): One {
-    const one = items[Math.floor(this.#random() * items.length)]
-    if (one === undefined) throw new RangeError('cannot pick from an empty list')
-    return one
+  #pick<Item>(items: readonly Item[]): Item {
+    const item = items[Math.floor(this.#random() * items.length)]
+    if (item === undefined) throw new RangeError('cannot pick from an empty list')
+    return item
   }
 }

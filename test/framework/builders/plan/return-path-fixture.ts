@@ -11,10 +11,10 @@ export const mustParseIp = (text: string): Ip => parseIp(text) ?? assert.fail(te
 
 /** Builds the interface `eth<number>` with addresses such as `192.0.2.11/24`. */
 export function buildNodeLink(number: number, ...prefixes: readonly string[]): Link {
-  const addresses = prefixes.map((text) => ({
-    address: text.split('/')[0] ?? '',
-    prefixBits: Number(text.split('/')[1]),
-  }))
+  const addresses = prefixes.map((text) => {
+    const [address = '', prefixBits] = text.split('/')
+    return { address, prefixBits: Number(prefixBits) }
+  })
 
   const mac = `02:00:00:00:00:${String(number).padStart(2, '0')}`
   return buildLink({ index: number + 2, name: `eth${number}`, mac, addresses })
