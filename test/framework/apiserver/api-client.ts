@@ -103,12 +103,14 @@ export class ApiClient {
   async *watch(path: string, resourceVersion: string, signal: AbortSignal): AsyncGenerator<WatchEvent> {
     const query = `watch=true&allowWatchBookmarks=true&resourceVersion=${resourceVersion}`
     const response = await this.#startRequest('GET', `${path}${path.includes('?') ? '&' : '?'}${query}`)
+
     const end = () => response.destroy()
     signal.addEventListener('abort', end)
     try {
       if (response.statusCode !== 200) {
         throw new OperationalError({ code: 'refused', status: response.statusCode ?? 0 }, path)
       }
+
       const lines = createInterface({ input: response })
       // A broken connection also ends the watch normally.
       for (const event of ['error', 'close']) response.on(event, () => lines.close())
@@ -133,6 +135,7 @@ export class ApiClient {
         `the API server does not serve kind ${kind} in ${apiVersion}`,
       )
     }
+
     const namespacePath = resource.namespaced ? `/namespaces/${metadata.namespace ?? 'default'}` : ''
     return `${root}${namespacePath}/${resource.name}/${metadata.name}`
   }
@@ -144,6 +147,7 @@ export class ApiClient {
   async #requestText(method: HttpMethod, path: string, content?: RequestContent): Promise<string> {
     const { status, text, isJson } = await this.#roundTrip(method, path, content)
     if (status >= 200 && status < 300) return text
+
     const errorBody: { message?: string } = isJson ? JSON.parse(text) : { message: text }
     throw new OperationalError({ code: 'refused', status }, `${method} ${path}: ${status} ${errorBody.message}`)
   }
@@ -152,6 +156,7 @@ export class ApiClient {
     const response = await this.#startRequest(method, path, content)
     const chunks: Buffer[] = []
     for await (const chunk of response) chunks.push(chunk)
+
     const isJson = response.headers['content-type']?.startsWith('application/json') ?? false
     return { status: response.statusCode ?? 0, text: Buffer.concat(chunks).toString(), isJson }
   }
@@ -163,6 +168,7 @@ export class ApiClient {
       headers['Content-Type'] = content?.type ?? 'application/json'
       headers['Content-Length'] = String(Buffer.byteLength(body))
     }
+
     const sent = request(this.#url + path, { method, headers, agent: this.#agent })
     sent.end(body)
     const [response] = await once(sent, 'response')

@@ -64,6 +64,7 @@ export async function startApiServer(options: ApiServerOptions = {}): Promise<Ap
   const directory = options.directory ?? createScratchDirectory('api-server')
   const { address = deriveLoopbackAddress(), wrapperCommand = [] } = options
   const components = await ensureKubernetesBinaries()
+
   const users = [
     createAdminUser(),
     ...(options.users ?? [createServiceAccountUser('controller'), createServiceAccountUser('speaker')]),
@@ -71,14 +72,17 @@ export async function startApiServer(options: ApiServerOptions = {}): Promise<Ap
   const certificates = await generateCertificates(directory, [...new Set([address, '127.0.0.1', '10.96.0.1'])])
   const files = { tokens: join(directory, 'tokens.csv'), audit: join(directory, 'audit.log') }
   writeFileSync(files.tokens, renderTokenFile(users), { mode: 0o600 })
+
   const offset = serverCount++ // Servers of the same process share an address, so they need different ports.
   const url = `https://${address}:${PORT + offset}`
   const etcdUrl = `http://${address.startsWith('127.') ? address : '127.0.0.1'}:${2379 + 2 * offset}`
+
   const flags = {
     ...buildApiServerFlags({ address, port: PORT + offset, etcdUrl, certificates, tokenFile: files.tokens }),
     ...(options.audit === false ? {} : buildAuditFlags(directory, files.audit)),
     ...options.flags,
   }
+
   const server = new ApiServer({
     directory,
     url,
@@ -91,6 +95,7 @@ export async function startApiServer(options: ApiServerOptions = {}): Promise<Ap
     command: [...wrapperCommand, 'env', GOGC_ENV, join(components, 'kube-apiserver'), ...formatFlags(flags)],
     kubectl: join(components, 'kubectl'),
   })
+
   try {
     await server.start()
   } catch (error) {
@@ -175,6 +180,7 @@ export class ApiServer {
     if (!this.#server || this.#server.hasExited) {
       this.#server = new ManagedChildProcess('kube-apiserver', command, join(directory, 'kube-apiserver.log'))
     }
+
     const [store, server] = [this.#etcd, this.#server]
     for (const end = performance.now() + READY_TIMEOUT_MS; !(await this.#isReady()); await sleep(POLL_INTERVAL_MS)) {
       if (!server.hasExited && !store.hasExited && performance.now() < end) continue

@@ -29,6 +29,7 @@ export function readManifests(textOrPath: string): Manifest[] {
 
 function readAll(path: string): string {
   if (!statSync(path).isDirectory()) return readFileSync(path, 'utf8')
+
   const names = readdirSync(path).filter((name) => /\.(?:ya?ml|json)$/.test(name))
   return names.map((name) => `---\n${readFileSync(join(path, name), 'utf8')}\n`).join('')
 }
@@ -55,9 +56,11 @@ export function readFleetManifests(): Manifest[] {
  */
 export async function applyManifests(client: ApiClient, manifests: string | readonly Manifest[]): Promise<void> {
   const objects = typeof manifests === 'string' ? readManifests(manifests) : manifests
+
   for (const object of objects.filter(({ kind }) => PREREQUISITE_KINDS.has(kind))) await client.apply(object)
   const crds = objects.filter(({ kind }) => kind === 'CustomResourceDefinition')
   await Promise.all(crds.map((crd) => waitForCrdServed(client, crd)))
+
   const rest = objects.filter(({ kind }) => !PREREQUISITE_KINDS.has(kind))
   await forEachConcurrently(rest, APPLY_CONCURRENCY, async (object) => void (await client.apply(object)))
 }
@@ -73,9 +76,11 @@ export async function removeCrds(client: ApiClient): Promise<void> {
   for (const crd of crds) {
     const path = `${CRD_API_PATH}/${crd.metadata.name}`
     if ((await client.send('GET', path)).status === 404) continue
+
     await waitForCrdServed(client, crd) // After an API server restart, the CRD's storage may not be initialized yet.
     await client.send('DELETE', path)
   }
+
   for (const { name } of crds.map(({ metadata }) => metadata)) {
     await waitForObject(client, { path: CRD_API_PATH, name }, (crd) => crd === undefined, `CRD ${name} is deleted`)
   }
@@ -91,6 +96,7 @@ export async function forEachConcurrently<T>(
   const runWorker = async () => {
     for (let next = queue.next(); !next.done; next = queue.next()) await work(next.value)
   }
+
   await Promise.all(Array.from({ length: concurrency }, runWorker))
 }
 
@@ -101,6 +107,7 @@ export async function forEachConcurrently<T>(
 async function waitForCrdServed(client: ApiClient, { spec, metadata: { name } }: Manifest): Promise<void> {
   const ref = { path: CRD_API_PATH, name }
   await waitForObject(client, ref, (crd) => hasCondition(crd, 'Established'), `CRD ${name} is established`)
+
   const path = [
     getNestedField(spec, 'group'),
     getNestedField(spec, 'versions', 0, 'name'),

@@ -43,7 +43,7 @@ export function writeAuditPolicy(file: string): void {
 
 /**
  * Reads the events from an audit log file, ignoring an incomplete last line. Self-reviews are left out by default,
- * because their timer would add them to any interval in which a test counts requests.
+ * because the daemons send them periodically, so they could appear in any interval in which a test counts requests.
  */
 export function readAuditLog(file: string, { withSelfReviews = false } = {}): AuditEvent[] {
   const lines = (readFileIfExists(file) ?? '').split('\n').slice(0, -1)
@@ -55,7 +55,7 @@ function isSelfReview({ objectRef }: AuditEvent): boolean {
   return objectRef?.resource === 'selfsubjectrulesreviews'
 }
 
-/** Returns whether authorization denied the request. Status 403 alone does not tell, since webhooks use it as well. */
+/** Returns whether authorization denied the request. Status 403 is no proof, because webhooks return it as well. */
 export function isDeniedByRbac({ annotations }: AuditEvent): boolean {
   return annotations?.['authorization.k8s.io/decision'] === 'forbid'
 }

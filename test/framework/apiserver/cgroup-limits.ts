@@ -26,9 +26,11 @@ export class ResourceCgroup {
    * Creates the cgroups, which are removed after this process exits. Requires root; errors from the kernel are thrown.
    */
   constructor({ cores, memoryBytes }: ResourceLimits) {
-    // A sandbox has its own PIDs. Its launcher removes the cgroups that are named after its directory.
+    // PIDs are not unique across sandboxes, so a sandbox's cgroups are named after its directory. The sandbox's launcher
+    // removes the cgroups by that name.
     const runId = basename(getSandboxDirectory() ?? getRunId())
     const name = `${runId}-${++count}`
+
     const unified = existsSync(join(ROOT, 'cgroup.controllers'))
     const [cpu, memory] = unified
       ? [join(ROOT, name), join(ROOT, name)]
@@ -36,6 +38,7 @@ export class ResourceCgroup {
     const groups = [...new Set([cpu, memory])]
     for (const group of groups) mkdirSync(group)
     runAfterExit('rmdir "$@"', ...groups)
+
     const quotaUs = Math.round(cores * PERIOD_US)
     if (unified) {
       writeFileSync(join(cpu, 'cpu.max'), `${quotaUs} ${PERIOD_US}`)
@@ -46,6 +49,7 @@ export class ResourceCgroup {
       writeFileSync(join(cpu, 'cpu.cfs_quota_us'), String(quotaUs))
       writeFileSync(join(memory, 'memory.limit_in_bytes'), String(memoryBytes))
     }
+
     const enter = groups.map((group) => `echo $$ > ${group}/cgroup.procs`).join(' && ')
     this.wrapperCommand = ['sh', '-c', `${enter} && exec "$@"`, 'quota']
     this.#memory = memory

@@ -21,6 +21,7 @@ export class ManagedChildProcess {
   constructor(name: string, command: readonly string[], logFile: string) {
     this.name = name
     this.logFile = logFile
+
     const log = openSync(logFile, 'a')
     const [executable = '', ...args] = withParentDeathSignal(command)
     this.#process = spawn(executable, args, { stdio: ['ignore', log, log], env: { ...process.env, PATH: SEARCH_PATH } })
@@ -42,6 +43,7 @@ export class ManagedChildProcess {
   /** Sends the signal and waits, without a timeout, for the process to exit. */
   async terminate(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
     if (this.hasExited) return
+
     const exited = once(this.#process, 'exit')
     this.#process.kill(signal)
     await exited

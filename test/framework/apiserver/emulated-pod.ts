@@ -24,6 +24,7 @@ export async function createPod({ client }: ApiServer, { component, name, node, 
   const ownerReferences = component === 'speaker' ? [await getSpeakerOwnerReference(client)] : []
   const metadata = { name, namespace: NAMESPACE, labels, ownerReferences }
   const pod: Manifest = { apiVersion: 'v1', kind: 'Pod', metadata, spec }
+
   await client.create(pod)
   await client.patchStatus(pod, { phase: 'Running', podIP: address, podIPs: [{ ip: address }] })
 }
@@ -40,6 +41,7 @@ export async function buildPodEnv(
   if (component === 'controller') {
     return { ...common, METALLB_ML_SECRET_NAME: 'memberlist' }
   }
+
   return {
     ...common,
     METALLB_NODE_NAME: node,
@@ -85,6 +87,7 @@ async function getSpeakerOwnerReference(client: ApiServer['client']): Promise<ob
 async function mountMemberlistKey({ client }: ApiServer): Promise<string> {
   const ref = { path: `/api/v1/namespaces/${NAMESPACE}/secrets`, name: 'memberlist' }
   const secret = await waitForObject(client, ref, (object) => object !== undefined, 'the memberlist Secret exists')
+
   const directory = createScratchDirectory('secret')
   writeFileSync(
     join(directory, 'secretkey'),

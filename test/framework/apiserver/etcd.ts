@@ -12,9 +12,11 @@ export async function compactEtcdHistory(url: string): Promise<void> {
 async function postJson(url: string, body: object): Promise<{ header: { revision: string } }> {
   const sent = request(url, { method: 'POST', headers: { 'Content-Type': 'application/json' } })
   sent.end(JSON.stringify(body))
+
   const [response] = await once(sent, 'response')
   let text = ''
   for await (const chunk of response.setEncoding('utf8')) text += chunk
+
   if (response.statusCode !== 200) throw new Error(`${url}: ${response.statusCode} ${text}`)
   return JSON.parse(text)
 }

@@ -33,13 +33,14 @@ export function buildLocalService(number: number, nodes: readonly number[]): rea
   const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', ports }
   const status = { loadBalancer: { ingress: [{ ip: `10.0.${number >> 8}.${number & 255}` }] } }
   const endpoints = nodes.map((at) => ({ addresses: ['10.244.0.1'], nodeName: `node-${at}` }))
+
   return [
     { apiVersion: 'v1', kind: 'Service', metadata, spec, status },
     { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, endpoints },
   ]
 }
 
-/** Makes the speaker plan BGP routes, and sends them nowhere. */
+/** An announcer with which the speaker plans BGP routes but sends none. */
 const IDLE_BGP_ANNOUNCER: BgpAnnouncer = {
   isDraining: false,
   listens: false,
@@ -72,8 +73,10 @@ export function createForwardingFixture(
       buildNodeObject(`node-${at}`, {}, { addresses: [{ type: 'InternalIP', address: `192.168.1.${at}` }] }),
     )
   }
+
   const [links, log] = [new SimLinks([UPLINK]), createLog('error', () => {})]
   const responder = new L2Responder({ fastPath: new SimNeighborFastPath(), links, clock, log, excludeInterfaces: [] })
+
   const strictLinks = new Set<string>()
   const kernel = { isStrict: (link: string) => strictLinks.has(link), defaultLink: () => UPLINK.name }
   const finder = new ForwardingRuleSync({
@@ -89,6 +92,7 @@ export function createForwardingFixture(
     kernel,
     clock,
   })
+
   const settings = {
     namespace: NAMESPACE,
     node: 'node-1',
@@ -97,9 +101,11 @@ export function createForwardingFixture(
     countsEndpoints: true,
     drainOnCordon: false,
   }
+
   const otherFeatures = createFeatures?.({ links, responder, log }) ?? []
   const planHooks = new FeaturePlanHooks(rules, clock)
   for (const feature of [...otherFeatures, finder]) planHooks.add(feature)
+
   const speaker = new Speaker({
     ...settings,
     source: objects.createClient(),
@@ -108,5 +114,6 @@ export function createForwardingFixture(
     log,
     planHooks,
   })
+
   return { objects, links, strictLinks, finder, otherFeatures, responder, speaker }
 }

@@ -12,13 +12,16 @@ export function buildTrafficMetrics(options: Pick<TrafficFeatureOptions, 'agent'
   const warnings: string[] = []
   const listeners: (() => void)[] = []
   let links: readonly Link[] = []
+
   const feature = new TrafficFeature({
     ...options,
     log: { debug: undefined, warn: (message) => warnings.push(message) },
     links: { list: () => links, onChange: (listener) => listeners.push(listener) },
   })
+
   const metrics = new MetricRegistry()
   feature.registerMetrics(metrics)
+
   return {
     feature,
     metrics,
