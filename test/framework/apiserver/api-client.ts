@@ -80,7 +80,8 @@ export class ApiClient {
    * Creates or updates an object with server-side apply. `query` may contain `dryRun=All` or `fieldValidation=Strict`.
    */
   async apply(object: Manifest, query = ''): Promise<Manifest> {
-    const path = `${await this.resolvePath(object)}?fieldManager=lab&force=true${query === '' ? '' : `&${query}`}`
+    const extraQuery = query === '' ? '' : `&${query}`
+    const path = `${await this.resolvePath(object)}?fieldManager=lab&force=true${extraQuery}`
     return await this.request('PATCH', path, { body: object, type: 'application/apply-patch+yaml' })
   }
 
@@ -102,7 +103,8 @@ export class ApiClient {
   /** Yields watch events after `resourceVersion` until the signal aborts or the server closes the watch. */
   async *watch(path: string, resourceVersion: string, signal: AbortSignal): AsyncGenerator<WatchEvent> {
     const query = `watch=true&allowWatchBookmarks=true&resourceVersion=${resourceVersion}`
-    const response = await this.#startRequest('GET', `${path}${path.includes('?') ? '&' : '?'}${query}`)
+    const separator = path.includes('?') ? '&' : '?'
+    const response = await this.#startRequest('GET', `${path}${separator}${query}`)
 
     const end = () => response.destroy()
     signal.addEventListener('abort', end)
@@ -184,7 +186,9 @@ export class ApiClient {
   async #fetchResources(root: string): Promise<Map<string, { name: string; namespaced: boolean }>> {
     const { status, text } = await this.#roundTrip('GET', root)
     const { resources }: { resources: ApiResource[] } = status === 200 ? JSON.parse(text) : { resources: [] }
-    return new Map(resources.filter(({ name }) => !name.includes('/')).map((resource) => [resource.kind, resource]))
+
+    const withoutSubresources = resources.filter(({ name }) => !name.includes('/'))
+    return new Map(withoutSubresources.map((resource) => [resource.kind, resource]))
   }
 }
 

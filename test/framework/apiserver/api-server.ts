@@ -54,6 +54,7 @@ const POLL_INTERVAL_MS = 25
  */
 export const GOGC_ENV = 'GOGC=400'
 const PORT = 6443
+const ETCD_CLIENT_PORT = 2379
 let serverCount = 0
 
 /**
@@ -73,9 +74,12 @@ export async function startApiServer(options: ApiServerOptions = {}): Promise<Ap
   const files = { tokens: join(directory, 'tokens.csv'), audit: join(directory, 'audit.log') }
   writeFileSync(files.tokens, renderTokenFile(users), { mode: 0o600 })
 
-  const offset = serverCount++ // Servers of the same process share an address, so they need different ports.
+  // Servers of the same process share an address, so they need different ports. Each etcd uses two ports.
+  const offset = serverCount
+  serverCount++
   const url = `https://${address}:${PORT + offset}`
-  const etcdUrl = `http://${address.startsWith('127.') ? address : '127.0.0.1'}:${2379 + 2 * offset}`
+  const etcdAddress = address.startsWith('127.') ? address : '127.0.0.1'
+  const etcdUrl = `http://${etcdAddress}:${ETCD_CLIENT_PORT + 2 * offset}`
 
   const flags = {
     ...buildApiServerFlags({ address, port: PORT + offset, etcdUrl, certificates, tokenFile: files.tokens }),
@@ -181,11 +185,17 @@ export class ApiServer {
       this.#server = new ManagedChildProcess('kube-apiserver', command, join(directory, 'kube-apiserver.log'))
     }
 
-    const [store, server] = [this.#etcd, this.#server]
-    for (const end = performance.now() + READY_TIMEOUT_MS; !(await this.#isReady()); await sleep(POLL_INTERVAL_MS)) {
-      if (!server.hasExited && !store.hasExited && performance.now() < end) continue
-      const state = server.hasExited || store.hasExited ? 'exited before it became ready' : 'is not ready'
-      throw createExpectationError(`the API server ${state}\n${store.formatLogTail()}\n${server.formatLogTail()}`)
+    const store = this.#etcd
+    const server = this.#server
+    const deadlineMs = performance.now() + READY_TIMEOUT_MS
+    while (!(await this.#isReady())) {
+      const hasExited = server.hasExited || store.hasExited
+      if (hasExited || performance.now() >= deadlineMs) {
+        const state = hasExited ? 'exited before it became ready' : 'is not ready'
+        throw createExpectationError(`the API server ${state}\n${store.formatLogTail()}\n${server.formatLogTail()}`)
+      }
+
+      await sleep(POLL_INTERVAL_MS)
     }
   }
 

@@ -20,7 +20,9 @@ const PREREQUISITE_KINDS = new Set(['Namespace', 'CustomResourceDefinition'])
  * flattened.
  */
 export function readManifests(textOrPath: string): Manifest[] {
-  const text = textOrPath.includes('\n') || textOrPath.trimStart().startsWith('{') ? textOrPath : readAll(textOrPath)
+  const isText = textOrPath.includes('\n') || textOrPath.trimStart().startsWith('{')
+  const text = isText ? textOrPath : readAll(textOrPath)
+
   return parseAllDocuments(text, { schema: 'core' }).flatMap((document) => {
     const value: (Manifest & { items?: Manifest[] }) | null = document.toJS()
     return value === null ? [] : (value.items ?? [value])
@@ -42,7 +44,9 @@ export function readInstallManifests(part?: 'rbac' | 'webhooks'): Manifest[] {
     rbac: ({ kind }: Manifest) => /^(?:ServiceAccount|(?:Cluster)?Role(?:Binding)?)$/.test(kind),
     webhooks: ({ metadata }: Manifest) => metadata.name.startsWith('metallb-webhook-'),
   }
-  return readManifests(INSTALL_MANIFEST).filter(part ? isPartOf[part] : () => true)
+
+  const manifests = readManifests(INSTALL_MANIFEST)
+  return part ? manifests.filter(isPartOf[part]) : manifests
 }
 
 /** Returns the objects that `kubectl apply -k deploy/manifests/fleet` adds. */
@@ -62,7 +66,9 @@ export async function applyManifests(client: ApiClient, manifests: string | read
   await Promise.all(crds.map((crd) => waitForCrdServed(client, crd)))
 
   const rest = objects.filter(({ kind }) => !PREREQUISITE_KINDS.has(kind))
-  await forEachConcurrently(rest, APPLY_CONCURRENCY, async (object) => void (await client.apply(object)))
+  await forEachConcurrently(rest, APPLY_CONCURRENCY, async (object) => {
+    await client.apply(object)
+  })
 }
 
 /** Installs this project's ten CRDs and waits until they are served. */

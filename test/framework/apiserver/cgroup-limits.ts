@@ -9,7 +9,7 @@ import { runAfterExit } from './cleanup-after-exit.ts'
 
 const ROOT = '/sys/fs/cgroup'
 const PERIOD_US = 100_000
-let count = 0
+let cgroupCount = 0
 
 export type ResourceLimits = Readonly<{
   /** CPU limit in cores, so 0.2 is 20 % of one core. */
@@ -29,12 +29,13 @@ export class ResourceCgroup {
     // PIDs are not unique across sandboxes, so a sandbox's cgroups are named after its directory. The sandbox's launcher
     // removes the cgroups by that name.
     const runId = basename(getSandboxDirectory() ?? getRunId())
-    const name = `${runId}-${++count}`
+    cgroupCount++
+    const name = `${runId}-${cgroupCount}`
 
+    // cgroup v2 has one hierarchy for all controllers, and v1 has one for each controller.
     const unified = existsSync(join(ROOT, 'cgroup.controllers'))
-    const [cpu, memory] = unified
-      ? [join(ROOT, name), join(ROOT, name)]
-      : [join(ROOT, 'cpu', name), join(ROOT, 'memory', name)]
+    const cpu = unified ? join(ROOT, name) : join(ROOT, 'cpu', name)
+    const memory = unified ? join(ROOT, name) : join(ROOT, 'memory', name)
     const groups = [...new Set([cpu, memory])]
     for (const group of groups) mkdirSync(group)
     runAfterExit('rmdir "$@"', ...groups)

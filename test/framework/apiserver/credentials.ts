@@ -38,13 +38,14 @@ export type CertificateFiles = Readonly<{ certFile: string; keyFile: string; ser
  * signing key.
  */
 export async function generateCertificates(directory: string, addresses: readonly string[]): Promise<CertificateFiles> {
-  const [certFile, keyFile] = [join(directory, 'server.crt'), join(directory, 'server.key')]
+  const certFile = join(directory, 'server.crt')
+  const keyFile = join(directory, 'server.key')
   const serviceAccountKeyFile = join(directory, 'service-account.key')
 
   const names = ['kubernetes', 'kubernetes.default', 'kubernetes.default.svc', 'localhost'].map((name) => `DNS:${name}`)
-  const all = [...names, ...addresses.map((address) => `IP:${address}`)].join(',')
+  const altNames = [...names, ...addresses.map((address) => `IP:${address}`)].join(',')
   const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes']
-  const subject = ['-subj', '/CN=kube-apiserver', '-days', '30', '-addext', `subjectAltName=${all}`]
+  const subject = ['-subj', '/CN=kube-apiserver', '-days', '30', '-addext', `subjectAltName=${altNames}`]
 
   await Promise.all([
     run(['openssl', 'req', '-x509', ...curve, ...subject, '-keyout', keyFile, '-out', certFile]),

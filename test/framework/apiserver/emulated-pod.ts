@@ -89,9 +89,7 @@ async function mountMemberlistKey({ client }: ApiServer): Promise<string> {
   const secret = await waitForObject(client, ref, (object) => object !== undefined, 'the memberlist Secret exists')
 
   const directory = createScratchDirectory('secret')
-  writeFileSync(
-    join(directory, 'secretkey'),
-    Buffer.from(String(getNestedField(secret, 'data', 'secretkey')), 'base64'),
-  )
+  const key = Buffer.from(String(getNestedField(secret, 'data', 'secretkey')), 'base64')
+  writeFileSync(join(directory, 'secretkey'), key)
   return directory
 }

@@ -74,7 +74,8 @@ export function createForwardingFixture(
     )
   }
 
-  const [links, log] = [new SimLinks([UPLINK]), createLog('error', () => {})]
+  const links = new SimLinks([UPLINK])
+  const log = createLog('error', () => {})
   const responder = new L2Responder({ fastPath: new SimNeighborFastPath(), links, clock, log, excludeInterfaces: [] })
 
   const strictLinks = new Set<string>()
