@@ -34,6 +34,7 @@ export class FlakyProxy {
     const address = server.address()
     const port = typeof address === 'object' ? address?.port : 0
     this.url = `http://127.0.0.1:${port}`
+
     this.#target = new URL(url)
     this.#agent = new Agent({ ca: readFileSync(caFile), keepAlive: true })
     this.#server = server.on('request', (incoming, response) => this.#serve(incoming, response))
@@ -44,6 +45,7 @@ export class FlakyProxy {
     this.#injectedError = null
     this.#isStalled = false
     this.#maxResponseBytes = Number.POSITIVE_INFINITY
+
     for (const stream of this.#streams) stream.resume()
     for (const forward of this.#stalledRequests.splice(0)) forward()
   }
@@ -87,6 +89,7 @@ export class FlakyProxy {
     const { hostname, port } = this.#target
     const { host: _, ...headers } = incoming.headers
     const options = { hostname, port, method: incoming.method, path: incoming.url, headers, agent: this.#agent }
+
     const outgoing = request(options, (upstream) => this.#relayResponse(upstream, response))
     outgoing.on('error', () => response.destroy())
     response.on('close', () => outgoing.destroy())
@@ -98,18 +101,21 @@ export class FlakyProxy {
     this.#streams.add(upstream)
     response.writeHead(upstream.statusCode ?? 502, upstream.headers)
     response.flushHeaders()
+
     upstream.on('data', (chunk: Buffer) => {
       const left = this.#maxResponseBytes - bytes
       bytes += chunk.length
       if (chunk.length < left) response.write(chunk)
       else if (left > 0) response.write(chunk.subarray(0, left), () => response.destroy())
     })
+
     upstream.on('end', () => response.end())
     upstream.on('error', () => response.destroy())
     upstream.on('close', () => {
       this.#streams.delete(upstream)
       if (!upstream.complete) response.destroy()
     })
+
     if (this.#isStalled) upstream.pause()
   }
 }

@@ -17,6 +17,7 @@ export function buildFleetSecret(
     contexts: [{ name, context: { cluster: name, user: name } }],
     'current-context': name,
   }
+
   const metadata = { name: `cluster-${name}`, namespace: NAMESPACE, labels: { 'fleet.metallb.io/cluster': name } }
   return { apiVersion: 'v1', kind: 'Secret', metadata, stringData: { kubeconfig: JSON.stringify(kubeconfig) } }
 }

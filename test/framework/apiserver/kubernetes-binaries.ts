@@ -23,6 +23,7 @@ export async function ensureKubernetesBinaries(level: KubernetesBinarySet = 'api
   const child = spawn(BUILD_SCRIPT, [level], { stdio: ['ignore', 'pipe', 'inherit'] })
   let output = ''
   child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text))
+
   const [code] = await once(child, 'close')
   if (code === 0) return output.trim()
   throw new OperationalError(

@@ -12,7 +12,7 @@ import { withParentDeathSignal } from './child-process.ts'
 export const LAUNCHER = join(import.meta.dirname, '../../../bin/metallb')
 const DEFAULT_TIMEOUT_MS = 30_000
 
-/** Flags with which the successor of a killed controller leads after 4 s instead of 15 s. */
+/** Flags that let a standby controller take over from a killed leader after 4 s instead of 15 s. */
 export const SHORT_LEASE_FLAGS: readonly string[] = [
   '--leader-elect-lease-duration=4s',
   '--leader-elect-renew-deadline=3s',
@@ -47,13 +47,16 @@ export class MetallbProcess {
   ) {
     this.#command = `metallb ${args.join(' ')}`
     const [executable = '', ...rest] = withParentDeathSignal([...wrapperCommand, launcher, ...args])
-    // Without kube-proxy, every data path probe would fail. A fixture that runs it turns them on by a flag or `env`.
+
+    // Without kube-proxy, every data path probe would fail. A fixture that runs kube-proxy enables the probes with a flag
+    // or with `env`.
     const fullEnv = { ...process.env, METALLB_DATA_PATH_PROBES: 'false', ...env }
     this.#process = spawn(executable, rest, { env: fullEnv, stdio: ['ignore', 'pipe', 'pipe'] })
     this.#process.stderr?.setEncoding('utf8').on('data', (text: string) => this.#appendOutput(text))
     if (this.#process.stdout) {
       createInterface({ input: this.#process.stdout }).on('line', (line) => this.#handleLine(line))
     }
+
     this.exited = once(this.#process, 'close').then(([code, signal]) => {
       this.#hasExited = true
       this.#notifyListeners()
@@ -95,11 +98,13 @@ export class MetallbProcess {
       if (result !== undefined) resolve(result)
       else if (this.#hasExited) reject(createExpectationError(`${what} before it exited; ${this.formatLogTail()}`))
     }
+
     const timer = setTimeout(
       () => reject(createExpectationError(`${what} in time; ${this.formatLogTail()}`)),
       deadlineMs,
     )
     this.#listeners.add(check)
+
     try {
       check()
       return await promise

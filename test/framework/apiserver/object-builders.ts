@@ -26,6 +26,7 @@ export function buildEndpointSlice(serviceName: string, nodes: readonly string[]
     conditions: { ready: true, serving: true, terminating: false },
     nodeName,
   }))
+
   return {
     apiVersion: 'discovery.k8s.io/v1',
     kind: 'EndpointSlice',
@@ -55,6 +56,7 @@ export async function createNode(
   const all = { 'kubernetes.io/hostname': name, ...labels }
   const node: Manifest = { apiVersion: 'v1', kind: 'Node', metadata: { name, labels: all }, spec: {} }
   await client.create(node)
+
   const conditions = [{ type: 'Ready', status: 'True', reason: 'KubeletReady', message: 'kubelet is ready' }]
   await client.patchStatus(node, { addresses: [{ type: 'InternalIP', address }], conditions })
 }

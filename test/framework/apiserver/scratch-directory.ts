@@ -16,6 +16,7 @@ export function createScratchDirectory(name: string): string {
     root = sandbox === undefined ? createRunDirectory() : mkdtempSync(join(sandbox, 'tmp-'))
     runAfterExit('rm -rf "$1"', root)
   }
+
   const directory = join(root, `${name}-${++count}`)
   mkdirSync(directory)
   return directory

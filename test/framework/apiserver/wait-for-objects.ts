@@ -43,8 +43,10 @@ export async function waitForObjects(
   const objects = new Map<string, Manifest>()
   const { promise: timedOut, resolve: giveUp } = Promise.withResolvers<'late'>()
   const timer = setTimeout(giveUp, deadlineMs, 'late')
+
   const list = await listWithRetry(client, path, deadlineMs)
   for (const item of list.items) objects.set(item.metadata.name, item)
+
   const abortController = new AbortController()
   const events = client.watch(path, list.metadata.resourceVersion, abortController.signal)
   try {
@@ -58,6 +60,7 @@ export async function waitForObjects(
       if (next.done) {
         throw createExpectationError(`${what}: the API server closed the watch; last state: ${formatObjects(objects)}`)
       }
+
       const { type, object } = next.value
       if (type === 'DELETED') objects.delete(object.metadata.name)
       else if (type === 'ADDED' || type === 'MODIFIED') objects.set(object.metadata.name, object)

@@ -41,12 +41,14 @@ export async function startControlPlane(
   const components = await ensureKubernetesBinaries('node')
   const workDirectory = join(directory, 'control-plane')
   mkdirSync(workDirectory)
+
   const users = [
     createUser(SCHEDULER_USER),
     createUser(KUBE_PROXY_USER),
     ...nodes.map((name) => createUser(formatNodeUserName(name), 'system:nodes')),
   ]
   const server = await startApiServer({ directory: workDirectory, address, users, audit: false, flags: API_FLAGS })
+
   const createKubeconfig = (name: string) => {
     const found = users.find((candidate) => candidate.name === name)
     if (!found) throw new Error(`the control plane was started without the user ${name}`)
@@ -54,12 +56,14 @@ export async function startControlPlane(
     writeKubeconfig(file, { url: server.url, caFile: server.caFile, user: found })
     return file
   }
+
   const start = (name: string, flags: readonly string[]) =>
     new ManagedChildProcess(
       name,
       [join(components, name), '--leader-elect=false', ...flags],
       join(workDirectory, `${name}.log`),
     )
+
   start('kube-controller-manager', [
     `--kubeconfig=${server.kubeconfig}`,
     `--service-account-private-key-file=${server.serviceAccountKeyFile}`,
@@ -67,6 +71,7 @@ export async function startControlPlane(
     ...(hasDefaultTimers ? [] : ['--node-monitor-period=1s', `--node-monitor-grace-period=${nodeGracePeriodSeconds}s`]),
   ])
   start('kube-scheduler', [`--kubeconfig=${createKubeconfig(SCHEDULER_USER)}`])
+
   return { server, components, createKubeconfig }
 }
 

@@ -34,6 +34,7 @@ export function parseSteps(markdown: string): Step[] {
         .findLast((line) => /^#{2,} /.test(line))
         ?.replace(/^#+ /, '') ?? ''
     if (block.language === 'console' || block.language === 'sh') return parseCommands(block, heading)
+
     const name = /^# (\S+\.\w+)\n/.exec(block.text)?.[1]
     return name === undefined ? [] : [{ type: 'file', heading, name, text: block.text }]
   })
@@ -42,6 +43,7 @@ export function parseSteps(markdown: string): Step[] {
 function parseCommands({ language, line, text }: CodeBlock, heading: string): CommandStep[] {
   const pattern =
     language === 'sh' ? /^()((?:.*\\\n)*.+)\n/gm : /^([\w-]*)\$ ((?:.*\\\n)*.+)\n((?:(?![\w-]*\$ ).*\n)*)/gm
+
   return [...text.matchAll(pattern)].map((match) => {
     const [, host = '', command = '', shown] = match
     const output = shown?.split('\n').slice(0, -1) ?? null
@@ -50,7 +52,7 @@ function parseCommands({ language, line, text }: CodeBlock, heading: string): Co
   })
 }
 
-/** What differs between two runs of the same command. Load balancer IPs, node names and MAC addresses do not. */
+/** Values that differ between two runs of the same command. Load balancer IPs, node names and MAC addresses are stable. */
 const VOLATILE: readonly RegExp[] = [
   /\b\d{4}-\d\d-\d\d(?:T[\d:.]+Z)?|(?<![:\w])\d\d:\d\d:\d\d(?![:\w])(?:\.\d+)?/g, // Dates and times.
   /(?<=^rtt \S+ = ).*/g, // Round-trip times of arping.
@@ -72,6 +74,7 @@ const PROGRESS = /^waiting for /
 function normalizeLines(lines: readonly string[]): string[] {
   // `ip route` lists the next hops of a route in the order in which the router first learned them.
   const nextHops = lines.filter((line) => NEXT_HOP.test(line)).toSorted()
+
   return lines
     .map((line) => (NEXT_HOP.test(line) ? (nextHops.shift() ?? line) : line))
     .map((line) => VOLATILE.reduce((text, pattern) => text.replaceAll(pattern, '*'), line))

@@ -19,6 +19,7 @@ static int bind_socket(int type) {
   struct sockaddr_in6 any = {.sin6_family = AF_INET6, .sin6_port = htons(8080)};
   int server = socket(AF_INET6, type, 0);
   if (bind(server, (struct sockaddr *)&any, sizeof any) == 0) return server;
+
   perror("download: cannot bind port 8080");
   exit(1);
 }
@@ -32,6 +33,7 @@ static void serve_datagrams(int server) {
     char request[16] = {0};
     struct sockaddr_in6 peer;
     socklen_t size = sizeof peer;
+
     if (recvfrom(server, request, sizeof request - 1, 0, (struct sockaddr *)&peer, &size) > 0)
       sendto(server, zeros, limit_to_buffer(strtoul(request, NULL, 10)), 0, (struct sockaddr *)&peer, size);
   }
@@ -41,6 +43,7 @@ static void serve_connection(int client) {
   for (;;) {
     char request[16] = {0};
     if (read(client, request, sizeof request - 1) <= 0) _exit(0);
+
     for (size_t left = strtoul(request, NULL, 10); left > 0;) {
       ssize_t written = write(client, zeros, limit_to_buffer(left));
       if (written < 0) _exit(0);
@@ -52,9 +55,11 @@ static void serve_connection(int client) {
 int main(void) {
   signal(SIGTERM, exit_on_signal);
   signal(SIGCHLD, SIG_IGN);
+
   int listener = bind_socket(SOCK_STREAM), datagrams = bind_socket(SOCK_DGRAM);
   listen(listener, 1024);
   if (fork() == 0) serve_datagrams(datagrams);
+
   for (;;) {
     int client = accept(listener, NULL, NULL);
     if (client < 0) continue;
