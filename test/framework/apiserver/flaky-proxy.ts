@@ -103,10 +103,10 @@ export class FlakyProxy {
     response.flushHeaders()
 
     upstream.on('data', (chunk: Buffer) => {
-      const left = this.#maxResponseBytes - bytes
+      const bytesUntilCut = this.#maxResponseBytes - bytes
       bytes += chunk.length
-      if (chunk.length < left) response.write(chunk)
-      else if (left > 0) response.write(chunk.subarray(0, left), () => response.destroy())
+      if (chunk.length < bytesUntilCut) response.write(chunk)
+      else if (bytesUntilCut > 0) response.write(chunk.subarray(0, bytesUntilCut), () => response.destroy())
     })
 
     upstream.on('end', () => response.end())

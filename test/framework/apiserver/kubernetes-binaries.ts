@@ -22,7 +22,9 @@ export type KubernetesBinarySet = 'api' | 'node' | 'kubeadm'
 export async function ensureKubernetesBinaries(level: KubernetesBinarySet = 'api'): Promise<string> {
   const child = spawn(BUILD_SCRIPT, [level], { stdio: ['ignore', 'pipe', 'inherit'] })
   let output = ''
-  child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text))
+  child.stdout.setEncoding('utf8').on('data', (text: string) => {
+    output += text
+  })
 
   const [code] = await once(child, 'close')
   if (code === 0) return output.trim()

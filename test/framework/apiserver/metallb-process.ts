@@ -19,6 +19,7 @@ export const SHORT_LEASE_FLAGS: readonly string[] = [
   '--leader-elect-retry-period=1s',
 ]
 const LOG_TAIL_LINES = 20
+const MAX_OUTPUT_CHARACTERS = 100_000
 
 export type LogLine = Readonly<{ ts: string; level: string; msg: string; [field: string]: unknown }>
 
@@ -78,10 +79,9 @@ export class MetallbProcess {
    */
   async waitForLog(matcher: string | ((line: LogLine) => boolean), deadlineMs = DEFAULT_TIMEOUT_MS): Promise<LogLine> {
     const accepts = typeof matcher === 'string' ? ({ msg }: LogLine) => msg === matcher : matcher
-    return await this.waitUntil(() => this.lines.find(accepts), {
-      what: `${this.#command} did not log ${typeof matcher === 'string' ? `'${matcher}'` : 'the expected line'}`,
-      deadlineMs,
-    })
+    const expected = typeof matcher === 'string' ? `'${matcher}'` : 'the expected line'
+    const what = `${this.#command} did not log ${expected}`
+    return await this.waitUntil(() => this.lines.find(accepts), { what, deadlineMs })
   }
 
   /**
@@ -154,7 +154,7 @@ export class MetallbProcess {
   }
 
   #appendOutput(text: string): void {
-    this.#output = (this.#output + text).slice(-100_000)
+    this.#output = (this.#output + text).slice(-MAX_OUTPUT_CHARACTERS)
   }
 
   #notifyListeners(): void {

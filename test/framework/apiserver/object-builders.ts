@@ -53,8 +53,8 @@ export async function createNode(
   name: string,
   { address, labels = {} }: { address: string; labels?: Readonly<Record<string, string>> },
 ): Promise<void> {
-  const all = { 'kubernetes.io/hostname': name, ...labels }
-  const node: Manifest = { apiVersion: 'v1', kind: 'Node', metadata: { name, labels: all }, spec: {} }
+  const allLabels = { 'kubernetes.io/hostname': name, ...labels }
+  const node: Manifest = { apiVersion: 'v1', kind: 'Node', metadata: { name, labels: allLabels }, spec: {} }
   await client.create(node)
 
   const conditions = [{ type: 'Ready', status: 'True', reason: 'KubeletReady', message: 'kubelet is ready' }]

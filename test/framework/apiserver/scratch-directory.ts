@@ -17,7 +17,8 @@ export function createScratchDirectory(name: string): string {
     runAfterExit('rm -rf "$1"', root)
   }
 
-  const directory = join(root, `${name}-${++count}`)
+  count++
+  const directory = join(root, `${name}-${count}`)
   mkdirSync(directory)
   return directory
 }

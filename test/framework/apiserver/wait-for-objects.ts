@@ -9,6 +9,8 @@ import type { ApiClient, Manifest, ManifestList } from './api-client.ts'
 export type ObjectLocation = Readonly<{ path: string; name: string }>
 
 const DEFAULT_TIMEOUT_MS = 30_000
+const RETRY_INTERVAL_MS = 100
+const MAX_STATE_CHARACTERS = 2000
 
 /**
  * Waits until `holds` is true for the object (undefined if it does not exist) and returns it. On timeout, throws an
@@ -21,8 +23,9 @@ export async function waitForObject(
   what: string,
 ): Promise<Manifest | undefined> {
   const query = `fieldSelector=${encodeURIComponent(`metadata.name=${name}`)}`
-  const isTrue = (all: ObjectsByName) => holds(all.get(name))
-  return (await waitForObjects(client, `${path}?${query}`, { holds: isTrue, what })).get(name)
+  const holdsForObject = (objects: ObjectsByName) => holds(objects.get(name))
+  const matching = await waitForObjects(client, `${path}?${query}`, { holds: holdsForObject, what })
+  return matching.get(name)
 }
 
 /** Objects of a collection, keyed by name. Names should be unique across namespaces. */
@@ -82,18 +85,20 @@ export async function listWithRetry(
   path: string,
   deadlineMs = DEFAULT_TIMEOUT_MS,
 ): Promise<ManifestList> {
-  for (const end = performance.now() + deadlineMs; ; await sleep(100)) {
+  const endMs = performance.now() + deadlineMs
+  for (;;) {
     try {
       return await client.list(path)
     } catch (thrown) {
       const isBusy = thrown instanceof OperationalError && thrown.kind.status === 429
-      if (!isBusy || performance.now() > end) throw thrown
+      if (!isBusy || performance.now() > endMs) throw thrown
     }
+
+    await sleep(RETRY_INTERVAL_MS)
   }
 }
 
 function formatObjects(objects: ObjectsByName): string {
-  return JSON.stringify(
-    [...objects.values()].map(({ metadata, ...sections }) => ({ name: metadata.name, ...sections })),
-  ).slice(0, 2000)
+  const summaries = [...objects.values()].map(({ metadata, ...sections }) => ({ name: metadata.name, ...sections }))
+  return JSON.stringify(summaries).slice(0, MAX_STATE_CHARACTERS)
 }

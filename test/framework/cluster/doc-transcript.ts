@@ -28,11 +28,8 @@ export type Step = FileStep | CommandStep
 export function parseSteps(markdown: string): Step[] {
   const lines = markdown.split('\n')
   return parseCodeBlocks(markdown).flatMap((block): Step[] => {
-    const heading =
-      lines
-        .slice(0, block.line)
-        .findLast((line) => /^#{2,} /.test(line))
-        ?.replace(/^#+ /, '') ?? ''
+    const headingLine = lines.slice(0, block.line).findLast((line) => /^#{2,} /.test(line))
+    const heading = headingLine?.replace(/^#+ /, '') ?? ''
     if (block.language === 'console' || block.language === 'sh') return parseCommands(block, heading)
 
     const name = /^# (\S+\.\w+)\n/.exec(block.text)?.[1]
@@ -40,9 +37,13 @@ export function parseSteps(markdown: string): Step[] {
   })
 }
 
+/** Captures the host in the prompt, the command with its continuation lines, and the output up to the next prompt. */
+const CONSOLE_COMMAND = /^([\w-]*)\$ ((?:.*\\\n)*.+)\n((?:(?![\w-]*\$ ).*\n)*)/gm
+/** Captures an empty host, and the command with its continuation lines. */
+const SH_COMMAND = /^()((?:.*\\\n)*.+)\n/gm
+
 function parseCommands({ language, line, text }: CodeBlock, heading: string): CommandStep[] {
-  const pattern =
-    language === 'sh' ? /^()((?:.*\\\n)*.+)\n/gm : /^([\w-]*)\$ ((?:.*\\\n)*.+)\n((?:(?![\w-]*\$ ).*\n)*)/gm
+  const pattern = language === 'sh' ? SH_COMMAND : CONSOLE_COMMAND
 
   return [...text.matchAll(pattern)].map((match) => {
     const [, host = '', command = '', shown] = match
@@ -85,5 +86,6 @@ function normalizeLines(lines: readonly string[]): string[] {
 /** Reports whether the output of a run is what the page shows, apart from white space and volatile values. */
 export function matchesShownOutput(shown: readonly string[], actual: readonly string[]): boolean {
   const pattern = normalizeLines(shown).map((line) => (line === '...' ? '(?:.*\\n)*' : `${RegExp.escape(line)}\\n`))
-  return new RegExp(`^${pattern.join('')}$`).test([...normalizeLines(actual), ''].join('\n'))
+  const actualText = [...normalizeLines(actual), ''].join('\n')
+  return new RegExp(`^${pattern.join('')}$`).test(actualText)
 }

@@ -34,8 +34,10 @@ static void serve_datagrams(int server) {
     struct sockaddr_in6 peer;
     socklen_t size = sizeof peer;
 
-    if (recvfrom(server, request, sizeof request - 1, 0, (struct sockaddr *)&peer, &size) > 0)
-      sendto(server, zeros, limit_to_buffer(strtoul(request, NULL, 10)), 0, (struct sockaddr *)&peer, size);
+    if (recvfrom(server, request, sizeof request - 1, 0, (struct sockaddr *)&peer, &size) <= 0) continue;
+
+    size_t reply_bytes = limit_to_buffer(strtoul(request, NULL, 10));
+    sendto(server, zeros, reply_bytes, 0, (struct sockaddr *)&peer, size);
   }
 }
 
@@ -56,7 +58,8 @@ int main(void) {
   signal(SIGTERM, exit_on_signal);
   signal(SIGCHLD, SIG_IGN);
 
-  int listener = bind_socket(SOCK_STREAM), datagrams = bind_socket(SOCK_DGRAM);
+  int listener = bind_socket(SOCK_STREAM);
+  int datagrams = bind_socket(SOCK_DGRAM);
   listen(listener, 1024);
   if (fork() == 0) serve_datagrams(datagrams);
 
