@@ -15,6 +15,7 @@ export type ParsedCommandLine = Readonly<{
 export function parseCommandLine(programName: string, args: readonly string[]): ParsedCommandLine {
   const result = { isValid: true, command: undefined as Command | undefined, stdout: '', stderr: '' }
   if (isVersionRequest(args)) return result
+
   const program = createProgram(programName)
   for (const command of listCommands(program)) {
     command.configureOutput({
@@ -24,6 +25,7 @@ export function parseCommandLine(programName: string, args: readonly string[]): 
     const isGroup = command.commands.length > 0 && command.registeredArguments.length === 0
     if (!isGroup && command.name() !== 'help') command.action(() => void (result.command = command))
   }
+
   try {
     program.parse(args, { from: 'user' })
   } catch (error) {

@@ -57,18 +57,22 @@ export async function buildE2eCluster(
 ): Promise<E2eCluster> {
   const { kind = '', archives: extraArchives = [], pullsImages = false, isDualStack = false } = options
   const numbers = options.hasSpareNode ? [...NODE_NUMBERS, SPARE_NODE_NUMBER] : NODE_NUMBERS
+
   await isolateHostFiles(directory)
   const names = numbers.map(formatNodeName)
   const { client, hosts } = await buildClusterNetwork(numbers)
   if (isDualStack) await configureIpv6(client, hosts)
+
   const preloaded = pullsImages ? await buildTestImages(directory) : await prepareImageArchives(directory, kind)
   const archives = [...preloaded, ...extraArchives]
+
   const [controlPlane, snapshotter] = [
     await startControlPlane(directory, CONTROL_PLANE, names, options),
     await detectSnapshotter(directory),
   ]
   const { server, components, createKubeconfig } = controlPlane
   log('the API server is ready')
+
   const proxyConfig = createKubeconfig(KUBE_PROXY_USER)
   const machines = hosts.map((host, index) => {
     const config = {
@@ -86,6 +90,7 @@ export async function buildE2eCluster(
   await Promise.all(machines.map((node) => node.startContainers(archives)))
   const nodes = machines.slice(0, NODE_NUMBERS.length)
   log(`images are loaded on all nodes (${snapshotter})`)
+
   const waitForNodes = async (what: string, holds: (found: ObjectsByName) => boolean) => {
     await waitForObjects(server.client, '/api/v1/nodes', { holds, what, deadlineMs: READY_TIMEOUT_MS }).catch(
       (error: unknown) => {
@@ -93,12 +98,14 @@ export async function buildE2eCluster(
       },
     )
   }
+
   for (const node of nodes) {
     node.startKubelet()
     // Start kubelets one at a time: each clears the machine's shared device plugin directory and listens there, so
     // concurrent starts conflict.
     await waitForNodes(`${node.name} is registered`, (found) => found.has(node.name))
   }
+
   const neighbors = new NeighborMonitor(client)
   await neighbors.start()
   await waitForNodes('all nodes are Ready', (found) => [...found.values()].every(isNodeReady))
@@ -114,6 +121,7 @@ export async function buildClusterNetwork(
     ...numbers.map((number) => buildNodeHostConfig(number, numbers)),
   ])
   if (!client) throw new Error('the network has no client host')
+
   await connectControlPlane(numbers)
   return { client, hosts }
 }
@@ -145,6 +153,7 @@ async function connectControlPlane(numbers: readonly number[]): Promise<void> {
 /** Gives the client and the nodes an IPv6 address, and the nodes routes to each other's Pods. */
 async function configureIpv6(client: NetnsHost, hosts: readonly NetnsHost[]): Promise<void> {
   await client.run(['ip', 'address', 'add', '2001:db8:1::100/64', 'dev', 'eth0', 'nodad'])
+
   const configs = hosts.map((_, index) => buildNodeIpv6Config(index + 1))
   for (const [index, host] of hosts.entries()) {
     const commands = configs.map(({ address, podSubnet }, other) =>
@@ -164,6 +173,7 @@ async function configureIpv6(client: NetnsHost, hosts: readonly NetnsHost[]): Pr
 export async function detectSnapshotter(directory: string): Promise<'overlayfs' | 'native'> {
   const folder = join(directory, 'overlay')
   for (const part of ['lower', 'upper', 'work', 'merged']) mkdirSync(join(folder, part), { recursive: true })
+
   const layers = `lowerdir=${folder}/lower,upperdir=${folder}/upper,workdir=${folder}/work`
   return await run(['mount', '-t', 'overlay', 'overlay', '-o', layers, `${folder}/merged`]).then(
     () => 'overlayfs',

@@ -112,8 +112,9 @@ export async function waitForLoadBalancerIp(fixture: E2eCluster, name: string): 
 }
 
 /**
- * Waits until kube-proxy on every node translates the addresses. A client must not connect earlier: its SYN would leave a
- * conntrack entry without NAT for 120 s, and a later connection that happens to get the same source port would fail too.
+ * Waits until kube-proxy on every node translates the addresses. A client must not connect earlier: its SYN would leave
+ * a conntrack entry without NAT for 120 s, and a later connection that happens to get the same source port would fail
+ * too.
  */
 export async function waitForKubeProxy({ nodes }: E2eCluster, ips: readonly string[]): Promise<void> {
   for (const node of nodes) {

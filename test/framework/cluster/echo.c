@@ -49,6 +49,7 @@ int main(void) {
   signal(SIGTERM, on_signal);
   signal(SIGALRM, on_signal);
   signal(SIGPIPE, SIG_IGN);
+
   const char *node = getenv("NODE");
   int listener = socket(AF_INET, SOCK_STREAM, 0), poller = epoll_create1(0);
   struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(8080)};
@@ -56,9 +57,11 @@ int main(void) {
     perror("echo: cannot listen, or NODE is unset");
     return 1;
   }
+
   struct epoll_event events[MAX_EVENTS] = {{.events = EPOLLIN, .data.fd = listener}};
   epoll_ctl(poller, EPOLL_CTL_ADD, listener, events);
   int last = poller;
+
   while (!is_over) {
     if (is_draining && listener >= 0) {
       close(listener);
@@ -75,7 +78,9 @@ int main(void) {
       if (wanted.data.fd > last) last = wanted.data.fd;
     }
   }
+
   for (int client = poller + 1; client <= last; client++) send(client, "bye\n", 4, 0);
+
   // An exit with unread requests sends resets, which can overtake "bye". So the clients close first.
   for (int client = poller + 1, seconds = 0; client <= last && seconds < LINGER_SECONDS;) {
     if (poll(&(struct pollfd){.fd = client, .events = POLLRDHUP}, 1, 1000) > 0)

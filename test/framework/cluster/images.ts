@@ -31,6 +31,7 @@ export async function prepareImageArchives(directory: string, kind: ImageVariant
   if (missing) {
     throw new OperationalError({ code: 'notBuilt' }, `${missing} does not exist; run make image${kind} to build it`)
   }
+
   return [...(await buildTestImages(directory)), ...projectArchives]
 }
 
@@ -59,6 +60,7 @@ async function buildImage(directory: string, tag: string, source?: readonly stri
   const name = parseImageName(tag)
   const files = join(directory, `image-${name}`)
   mkdirSync(files)
+
   const input = source ?? [join(import.meta.dirname, `${name}.c`)]
   await run(['gcc', '-O2', '-Wall', '-static', '-s', '-o', join(files, name), ...input])
   return packImage(files, tag, `/${name}`)
@@ -76,6 +78,7 @@ export function packImage(files: string, tag: string, entrypoint: string): strin
   const [directory, name] = [dirname(files), parseImageName(tag)]
   const archive = join(directory, `${name}.tar`)
   const parts = join(directory, `parts-${name}`)
+
   const layer = createReproducibleTar(files)
   const config = {
     architecture: getHostArchitecture(),
@@ -84,6 +87,7 @@ export function packImage(files: string, tag: string, entrypoint: string): strin
     rootfs: { type: 'layers', diff_ids: [computeDigest(layer)] },
   }
   const manifest = [{ Config: 'config.json', RepoTags: [tag], Layers: ['layer.tar'] }]
+
   mkdirSync(parts, { recursive: true })
   writeFileSync(join(parts, 'layer.tar'), layer)
   writeFileSync(join(parts, 'config.json'), JSON.stringify(config))

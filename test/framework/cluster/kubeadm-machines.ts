@@ -29,18 +29,21 @@ const STATIC_PODS = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-
 export async function buildKubeadmMachines(directory: string): Promise<KubeadmMachines> {
   await isolateHostFiles(directory)
   const { client, hosts } = await buildClusterNetwork()
+
   const components = await ensureKubernetesBinaries('kubeadm')
   const kubeadm = join(components, 'kubeadm')
   const version = (await run([kubeadm, 'version', '--output=short'])).trim()
   const images = (await run([kubeadm, 'config', 'images', 'list', `--kubernetes-version=${version}`])).split('\n')
   const findImage = (name: string) => images.find((image) => image.includes(`/${name}:`)) ?? name
-  // The programs of conda-forge are position-independent, so they need the dynamic loader, although they use no library.
+
+  // The programs of conda-forge are position-independent, so they need the dynamic loader although they use no library.
   const loader = /\/\S*\/ld-linux\S+/.exec(await run(['ldd', process.execPath]))?.[0]
   assert(loader, `ldd names no dynamic loader for ${process.execPath}`)
   const archives = [
     ...(await prepareImageArchives(directory, '')),
     ...STATIC_PODS.map((name) => packComponent(directory, { binary: join(components, name), loader }, findImage(name))),
   ]
+
   const snapshotter = await detectSnapshotter(directory)
   const tools = {
     components,
@@ -56,6 +59,7 @@ export async function buildKubeadmMachines(directory: string): Promise<KubeadmMa
       await node.runCtr('images', 'tag', PAUSE_IMAGE, findImage('pause'))
     }),
   )
+
   const commands = writeCommands(join(directory, 'admin-bin'), kubeadm, version)
   return { nodes, client, searchPath: [commands, components, dirname(ensureHelmBinary()), SEARCH_PATH].join(delimiter) }
 }
@@ -67,10 +71,12 @@ function packComponent(
 ): string {
   const name = basename(binary)
   const files = join(directory, `image-${name}`)
+
   mkdirSync(join(files, 'usr/bin'), { recursive: true })
   copyFileSync(binary, join(files, 'usr/bin', name))
   mkdirSync(join(files, dirname(loader)), { recursive: true })
   copyFileSync(loader, join(files, loader))
+
   return packImage(files, tag, `/usr/bin/${name}`)
 }
 
@@ -82,6 +88,7 @@ function packComponent(
 function writeCommands(folder: string, kubeadm: string, version: string): string {
   mkdirSync(folder)
   for (const name of ['metallb', 'kubectl-metallb']) symlinkSync(join(BIN, name), join(folder, name))
+
   const ignore = '--ignore-preflight-errors=SystemVerification'
   const scripts = {
     sudo: 'exec "$@"',
@@ -91,6 +98,7 @@ function writeCommands(folder: string, kubeadm: string, version: string): string
     esac
     exec ${kubeadm} "$@"`,
   }
+
   for (const [name, text] of Object.entries(scripts)) {
     writeFileSync(join(folder, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 })
   }

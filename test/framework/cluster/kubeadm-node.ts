@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs a machine on which kubeadm can create a node. kubeadm and its static Pods use fixed paths, so the machine has its
- * own /etc, /run, /var/lib, /var/log and host name, in addition to the network namespace of a `ClusterNode`.
+ * Runs a machine on which kubeadm can create a node. kubeadm and its static Pods use fixed paths, so the machine has
+ * its own /etc, /run, /var/lib, /var/log and host name, in addition to the network namespace of a `ClusterNode`.
  */
 import { globSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -24,10 +24,11 @@ export class KubeadmNode extends ClusterNode {
     return ['nsenter', `--target=${this.#namespaceHolder?.pid}`, '--mount', '--net', '--uts']
   }
 
-  /** Creates the namespaces, starts containerd with the images, and starts the kubelet as soon as kubeadm configures it. */
+  /** Creates the namespaces, starts containerd with the images, and starts the kubelet once kubeadm configures it. */
   async boot(archives: readonly string[], kubelet: string): Promise<void> {
     const { directory } = this.config
     for (const name of ['etc', 'etc-work', 'home', 'kubelet.conf.d']) mkdirSync(join(directory, name))
+
     const unshare = [...super.enterCommand, 'unshare', '--mount', '--uts', 'sh', '-ec', this.#renderBootScript()]
     const holder = new ManagedChildProcess(`boot script of ${this.name}`, unshare, join(directory, 'boot.log'))
     this.#namespaceHolder = holder
@@ -36,12 +37,16 @@ export class KubeadmNode extends ClusterNode {
       () => holder.formatLogTail(),
       BOOT_TIMEOUT_MS,
     )
+
     await this.startContainers(archives)
     writeFileSync(join(directory, 'kubelet.conf.d/test.conf'), renderKubeletConfig(this.config))
     this.start('kubelet', ['bash', '-c', renderKubeletService(kubelet, join(directory, 'kubelet.conf.d'))])
   }
 
-  /** Runs a shell command as root in the node's home directory, and returns its stdout. Throws a `CommandError` on failure. */
+  /**
+   * Runs a shell command as root in the node's home directory, and returns its stdout. Throws a `CommandError` on
+   * failure.
+   */
   async runShell(command: string): Promise<string> {
     const home = join(this.config.directory, 'home')
     const env = ['env', '--unset=KUBECONFIG', `--chdir=${home}`, `HOME=${home}`]
@@ -50,7 +55,7 @@ export class KubeadmNode extends ClusterNode {
 
   /**
    * Evicts the files of our images from the page cache, as a reboot does. The kernel charges a page to the cgroup that
-   * reads it first, and after an import that is containerd's instead of the Pod's.
+   * reads it first. After an image import, that is the cgroup of containerd and not the cgroup of the Pod.
    */
   async evictImagesFromPageCache(): Promise<void> {
     const files = [join(this.config.directory, 'containerd'), '-path', '*/snapshots/*', '-type', 'f']
@@ -84,8 +89,8 @@ export class KubeadmNode extends ClusterNode {
 }
 
 /**
- * Renders the equivalent of the systemd unit in the kubeadm package, which restarts the kubelet until kubeadm has written
- * its configuration. The files in `dropIns` override that configuration.
+ * Renders the equivalent of the systemd unit in the kubeadm package, which restarts the kubelet until kubeadm has
+ * written its configuration. The files in `dropIns` override that configuration.
  */
 function renderKubeletService(kubelet: string, dropIns: string): string {
   return `

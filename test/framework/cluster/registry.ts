@@ -24,7 +24,9 @@ export async function startRegistry(directory: string, host: string): Promise<Re
   const config = join(home, 'config.yml')
   const storage = { filesystem: { rootdirectory: join(home, 'storage') } }
   writeFileSync(config, JSON.stringify({ version: '0.1', log: { level: 'error' }, storage, http: { addr: host } }))
+
   const server = new ManagedChildProcess('registry', ['docker-registry', 'serve', config], join(home, 'registry.log'))
+
   const isResponding = () =>
     fetch(`http://${host}/v2/`).then(
       ({ ok }) => ok || undefined,

@@ -25,6 +25,7 @@ static const char *get_env(const char *name) {
 int main(void) {
   signal(SIGTERM, exit_on_signal);
   signal(SIGPIPE, SIG_IGN);
+
 #ifdef DUAL_STACK
   struct sockaddr_in6 any = {.sin6_family = AF_INET6, .sin6_port = htons(PORT)};
   int family = AF_INET6;
@@ -38,21 +39,26 @@ int main(void) {
     perror("web: cannot listen");
     return 1;
   }
+
   char page[512], answer[1024], request[4096];
   snprintf(page, sizeof page, "{\"pod\":\"%s\",\"node\":\"%s\"}\n", get_env("POD"), get_env("NODE"));
   int length = snprintf(answer, sizeof answer,
                         "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n"
                         "Connection: close\r\n\r\n%s",
                         strlen(page), page);
+
   // Prefork, so that a client that stalls after a route change does not block the others. On a busy machine, healthy
   // clients can also take a second or two to send their request.
   for (int others = 31; others > 0 && fork() != 0; others--) continue;
+
   for (;;) {
     int client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     if (client < 0) continue;
+
     struct timeval limit = {.tv_sec = 5};
     setsockopt(client, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
     if (read(client, request, sizeof request) > 0 && write(client, answer, (size_t)length) < 0) perror("web: write");
+
     shutdown(client, SHUT_WR);
     close(client);
   }
