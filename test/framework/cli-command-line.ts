@@ -19,11 +19,20 @@ export function parseCommandLine(programName: string, args: readonly string[]): 
   const program = createProgram(programName)
   for (const command of listCommands(program)) {
     command.configureOutput({
-      writeOut: (text) => void (result.stdout += text),
-      writeErr: (text) => void (result.stderr += text),
+      writeOut: (text) => {
+        result.stdout += text
+      },
+      writeErr: (text) => {
+        result.stderr += text
+      },
     })
+
     const isGroup = command.commands.length > 0 && command.registeredArguments.length === 0
-    if (!isGroup && command.name() !== 'help') command.action(() => void (result.command = command))
+    if (isGroup || command.name() === 'help') continue
+
+    command.action(() => {
+      result.command = command
+    })
   }
 
   try {

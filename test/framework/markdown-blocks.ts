@@ -12,9 +12,12 @@ export type CodeBlock = Readonly<{
 
 /** Returns the code blocks of a page in order, including those in list items. */
 export function parseCodeBlocks(markdown: string): CodeBlock[] {
-  return [...markdown.matchAll(/^( *)```(\w*).*\n([\s\S]*?)^\1```$/gm)].map((match) => {
+  const fencedBlock = /^( *)```(\w*).*\n([\s\S]*?)^\1```$/gm
+
+  return [...markdown.matchAll(fencedBlock)].map((match) => {
     const [, indentation = '', language = '', body = ''] = match
     const line = markdown.slice(0, match.index).split('\n').length
-    return { language, line, text: body.replaceAll(new RegExp(`^${indentation}`, 'gm'), '') }
+    const text = body.replaceAll(new RegExp(`^${indentation}`, 'gm'), '')
+    return { language, line, text }
   })
 }

@@ -66,11 +66,8 @@ export async function buildE2eCluster(
   const preloaded = pullsImages ? await buildTestImages(directory) : await prepareImageArchives(directory, kind)
   const archives = [...preloaded, ...extraArchives]
 
-  const [controlPlane, snapshotter] = [
-    await startControlPlane(directory, CONTROL_PLANE, names, options),
-    await detectSnapshotter(directory),
-  ]
-  const { server, components, createKubeconfig } = controlPlane
+  const { server, components, createKubeconfig } = await startControlPlane(directory, CONTROL_PLANE, names, options)
+  const snapshotter = await detectSnapshotter(directory)
   log('the API server is ready')
 
   const proxyConfig = createKubeconfig(KUBE_PROXY_USER)
@@ -92,11 +89,11 @@ export async function buildE2eCluster(
   log(`images are loaded on all nodes (${snapshotter})`)
 
   const waitForNodes = async (what: string, holds: (found: ObjectsByName) => boolean) => {
-    await waitForObjects(server.client, '/api/v1/nodes', { holds, what, deadlineMs: READY_TIMEOUT_MS }).catch(
-      (error: unknown) => {
-        throw new Error(nodes.map((node) => node.describe()).join('\n'), { cause: error })
-      },
-    )
+    try {
+      await waitForObjects(server.client, '/api/v1/nodes', { holds, what, deadlineMs: READY_TIMEOUT_MS })
+    } catch (error) {
+      throw new Error(nodes.map((node) => node.describe()).join('\n'), { cause: error })
+    }
   }
 
   for (const node of nodes) {

@@ -49,18 +49,18 @@ export function writeTempYaml({ directory }: E2eCluster, text: string): string {
 
 /** Retries an operation that the API server rejects because a webhook is not reachable yet. */
 export async function retryUntilAccepted(work: () => Promise<void>): Promise<void> {
-  let last = ''
+  let lastMessage = ''
   await pollUntil(
     () =>
       work().then(
         () => true,
         (error: unknown) => {
           if (!(error instanceof OperationalError)) throw error
-          last = error.message
+          lastMessage = error.message
           return undefined
         },
       ),
-    () => `the API server keeps rejecting the request: ${last}`,
+    () => `the API server keeps rejecting the request: ${lastMessage}`,
     E2E_TIMEOUT_MS,
   )
 }

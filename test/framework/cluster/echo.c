@@ -37,10 +37,29 @@ static void send_reply(int client, const char *node) {
   char request[256];
   struct sockaddr_in peer;
   socklen_t size = sizeof peer;
-  if (read(client, request, sizeof request) <= 0 || getpeername(client, (struct sockaddr *)&peer, &size))
+  if (read(client, request, sizeof request) <= 0 || getpeername(client, (struct sockaddr *)&peer, &size) != 0) {
     close(client);
-  else
-    dprintf(client, "%s %s\n", node, inet_ntoa(peer.sin_addr));
+    return;
+  }
+
+  dprintf(client, "%s %s\n", node, inet_ntoa(peer.sin_addr));
+}
+
+// Sends "bye" on the sockets from `first` to `last`, and waits a limited time for the clients to close them.
+static void say_goodbye(int first, int last) {
+  for (int client = first; client <= last; client++) send(client, "bye\n", 4, 0);
+
+  // An exit with unread requests sends resets, which can overtake "bye". So the clients close first.
+  int client = first;
+  int waited_seconds = 0;
+  while (client <= last && waited_seconds < LINGER_SECONDS) {
+    struct pollfd hangup = {.fd = client, .events = POLLRDHUP};
+    if (poll(&hangup, 1, 1000) > 0) {
+      client++;
+    } else {
+      waited_seconds++;
+    }
+  }
 }
 
 int main(void) {
@@ -51,7 +70,8 @@ int main(void) {
   signal(SIGPIPE, SIG_IGN);
 
   const char *node = getenv("NODE");
-  int listener = socket(AF_INET, SOCK_STREAM, 0), poller = epoll_create1(0);
+  int listener = socket(AF_INET, SOCK_STREAM, 0);
+  int poller = epoll_create1(0);
   struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(8080)};
   if (!node || bind(listener, (struct sockaddr *)&any, sizeof any) || listen(listener, MAX_SOCKETS)) {
     perror("echo: cannot listen, or NODE is unset");
@@ -60,33 +80,27 @@ int main(void) {
 
   struct epoll_event events[MAX_EVENTS] = {{.events = EPOLLIN, .data.fd = listener}};
   epoll_ctl(poller, EPOLL_CTL_ADD, listener, events);
-  int last = poller;
+  int highest_fd = poller;
 
   while (!is_over) {
     if (is_draining && listener >= 0) {
       close(listener);
       listener = -1;
     }
+
     int count = epoll_wait(poller, events, MAX_EVENTS, 100);
     for (int at = 0; at < count; at++) {
       if (events[at].data.fd != listener) {
         send_reply(events[at].data.fd, node);
         continue;
       }
+
       struct epoll_event wanted = {.events = EPOLLIN, .data.fd = accept(listener, NULL, NULL)};
       epoll_ctl(poller, EPOLL_CTL_ADD, wanted.data.fd, &wanted);
-      if (wanted.data.fd > last) last = wanted.data.fd;
+      if (wanted.data.fd > highest_fd) highest_fd = wanted.data.fd;
     }
   }
 
-  for (int client = poller + 1; client <= last; client++) send(client, "bye\n", 4, 0);
-
-  // An exit with unread requests sends resets, which can overtake "bye". So the clients close first.
-  for (int client = poller + 1, seconds = 0; client <= last && seconds < LINGER_SECONDS;) {
-    if (poll(&(struct pollfd){.fd = client, .events = POLLRDHUP}, 1, 1000) > 0)
-      client++;
-    else
-      seconds++;
-  }
+  say_goodbye(poller + 1, highest_fd);
   return 0;
 }

@@ -75,7 +75,8 @@ function parseImageName(tag: string): string {
  * created next to the directory. This takes milliseconds, and a container engine would take seconds.
  */
 export function packImage(files: string, tag: string, entrypoint: string): string {
-  const [directory, name] = [dirname(files), parseImageName(tag)]
+  const directory = dirname(files)
+  const name = parseImageName(tag)
   const archive = join(directory, `${name}.tar`)
   const parts = join(directory, `parts-${name}`)
 

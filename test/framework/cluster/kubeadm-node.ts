@@ -65,9 +65,10 @@ export class KubeadmNode extends ClusterNode {
 
   /** Adds the log tails of the containers, which kubectl cannot read while the API server is unreachable. */
   override describe(): string {
-    const tails = globSync(join(this.config.directory, 'logs/*/*/*.log')).map((file) =>
-      [`${file}:`, ...(readFileIfExists(file) ?? '').trimEnd().split('\n').slice(-POD_LOG_TAIL_LINES)].join('\n  '),
-    )
+    const tails = globSync(join(this.config.directory, 'logs/*/*/*.log')).map((file) => {
+      const lines = (readFileIfExists(file) ?? '').trimEnd().split('\n')
+      return [`${file}:`, ...lines.slice(-POD_LOG_TAIL_LINES)].join('\n  ')
+    })
     return [super.describe(), ...tails].join('\n')
   }
 

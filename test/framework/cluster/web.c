@@ -12,6 +12,8 @@
 #define PORT 8080
 #endif
 
+enum { CHILD_PROCESSES = 31 };
+
 static void exit_on_signal(int signal) {
   (void)signal;
   _exit(0);
@@ -33,7 +35,8 @@ int main(void) {
   struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(PORT)};
   int family = AF_INET;
 #endif
-  int listener = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+  int listener = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  int on = 1;
   setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   if (bind(listener, (struct sockaddr *)&any, sizeof any) || listen(listener, 1024)) {
     perror("web: cannot listen");
@@ -49,7 +52,9 @@ int main(void) {
 
   // Prefork, so that a client that stalls after a route change does not block the others. On a busy machine, healthy
   // clients can also take a second or two to send their request.
-  for (int others = 31; others > 0 && fork() != 0; others--) continue;
+  for (int child = 0; child < CHILD_PROCESSES; child++) {
+    if (fork() == 0) break;
+  }
 
   for (;;) {
     int client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
@@ -57,7 +62,10 @@ int main(void) {
 
     struct timeval limit = {.tv_sec = 5};
     setsockopt(client, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-    if (read(client, request, sizeof request) > 0 && write(client, answer, (size_t)length) < 0) perror("web: write");
+    if (read(client, request, sizeof request) > 0) {
+      ssize_t written = write(client, answer, (size_t)length);
+      if (written < 0) perror("web: write");
+    }
 
     shutdown(client, SHUT_WR);
     close(client);
