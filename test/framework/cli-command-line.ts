@@ -11,7 +11,7 @@ export type ParsedCommandLine = Readonly<{
   stderr: string
 }>
 
-/** Parses the arguments of `programName`, which is `metallb` or `kubectl metallb`, and captures what commander prints. */
+/** Parses the arguments of `programName` (`metallb` or `kubectl metallb`), and captures what commander prints. */
 export function parseCommandLine(programName: string, args: readonly string[]): ParsedCommandLine {
   const result = { isValid: true, command: undefined as Command | undefined, stdout: '', stderr: '' }
   if (isVersionRequest(args)) return result

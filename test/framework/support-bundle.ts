@@ -10,6 +10,7 @@ export function readBundle(file: string): ReadonlyMap<string, string> {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-unpacked-'))
   try {
     execFileSync('tar', ['-xzf', file, '-C', directory, '--strip-components=1', '-m'])
+
     const paths = readdirSync(directory, { recursive: true, encoding: 'utf8' })
     const files = paths.filter((path) => statSync(join(directory, path)).isFile())
     return new Map(files.map((path) => [path, readFileSync(join(directory, path), 'utf8')]))

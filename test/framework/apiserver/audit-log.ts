@@ -50,7 +50,7 @@ export function readAuditLog(file: string, { withSelfReviews = false } = {}): Au
   return lines.map((line): AuditEvent => JSON.parse(line)).filter((event) => withSelfReviews || !isSelfReview(event))
 }
 
-/** Returns whether the request is a daemon's periodic review of its own permissions. It is a POST, but stores nothing. */
+/** Returns whether the request is a daemon's periodic review of its own permissions: a POST that stores nothing. */
 function isSelfReview({ objectRef }: AuditEvent): boolean {
   return objectRef?.resource === 'selfsubjectrulesreviews'
 }

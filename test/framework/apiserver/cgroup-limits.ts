@@ -26,8 +26,8 @@ export class ResourceCgroup {
    * Creates the cgroups, which are removed after this process exits. Requires root; errors from the kernel are thrown.
    */
   constructor({ cores, memoryBytes }: ResourceLimits) {
-    // PIDs are not unique across sandboxes, so a sandbox's cgroups are named after its directory. The sandbox's launcher
-    // removes the cgroups by that name.
+    // PIDs are not unique across sandboxes, so a sandbox's cgroups are named after its directory. The sandbox's
+    // launcher removes the cgroups by that name.
     const runId = basename(getSandboxDirectory() ?? getRunId())
     cgroupCount++
     const name = `${runId}-${cgroupCount}`

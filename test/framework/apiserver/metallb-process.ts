@@ -49,8 +49,8 @@ export class MetallbProcess {
     this.#command = `metallb ${args.join(' ')}`
     const [executable = '', ...rest] = withParentDeathSignal([...wrapperCommand, launcher, ...args])
 
-    // Without kube-proxy, every data path probe would fail. A fixture that runs kube-proxy enables the probes with a flag
-    // or with `env`.
+    // Without kube-proxy, every data path probe would fail. A fixture that runs kube-proxy enables the probes with a
+    // flag or with `env`.
     const fullEnv = { ...process.env, METALLB_DATA_PATH_PROBES: 'false', ...env }
     this.#process = spawn(executable, rest, { env: fullEnv, stdio: ['ignore', 'pipe', 'pipe'] })
     this.#process.stderr?.setEncoding('utf8').on('data', (text: string) => this.#appendOutput(text))

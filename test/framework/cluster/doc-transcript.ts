@@ -53,7 +53,7 @@ function parseCommands({ language, line, text }: CodeBlock, heading: string): Co
   })
 }
 
-/** Values that differ between two runs of the same command. Load balancer IPs, node names and MAC addresses are stable. */
+/** Values that differ between two runs of the same command. Load balancer IPs, node names and MACs are stable. */
 const VOLATILE: readonly RegExp[] = [
   /\b\d{4}-\d\d-\d\d(?:T[\d:.]+Z)?|(?<![:\w])\d\d:\d\d:\d\d(?![:\w])(?:\.\d+)?/g, // Dates and times.
   /(?<=^rtt \S+ = ).*/g, // Round-trip times of arping.

@@ -28,7 +28,6 @@ export function runBpfFilter(program: readonly BpfInstruction[], frame: Uint8Arr
     const instruction = program[at]
     assert.ok(instruction, `the program runs past its end at ${at}`)
     const { code, jt, jf, k } = instruction
-    const fitsInByte = (offset: number) => offset >= 0 && offset <= 255
     assert.ok(fitsInByte(jt) && fitsInByte(jf), `jump too far at ${at}`)
 
     switch (code) {
@@ -64,6 +63,10 @@ export function runBpfFilter(program: readonly BpfInstruction[], frame: Uint8Arr
         assert.fail(`unknown instruction ${code}`)
     }
   }
+}
+
+function fitsInByte(value: number): boolean {
+  return value >= 0 && value <= 255
 }
 
 /** Loads a byte, half-word or word from the frame. Returns undefined past its end. */

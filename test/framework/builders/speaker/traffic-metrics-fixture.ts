@@ -6,7 +6,7 @@ import { MetricRegistry } from '../../../../src/lib/metric-registry.ts'
 import type { Link } from '../../../../src/net/links.ts'
 import { buildClusterState, buildPool, buildService } from '../plan/cluster-state-fixture.ts'
 
-/** Returns the feature, its metrics and warnings, and functions that plan a Service and replace the node's interfaces. */
+/** Returns the feature, its metrics and warnings, and functions that plan a Service and set the node's links. */
 export function buildTrafficMetrics(options: Pick<TrafficFeatureOptions, 'agent' | 'clock'>) {
   const clusterState = buildClusterState({ pools: [buildPool('a', '10.0.0.0/8', '192.0.2.0/24', '2001:db8::/32')] })
   const warnings: string[] = []
