@@ -36,7 +36,8 @@ export class DnsAndBalancerServers {
   get flags(): readonly string[] {
     return [
       `--dns-zones=${DNS_ZONE}`,
-      `--dns-name-servers=${this.#config.name}=${this.#config.address}`, // The other clusters' name servers are read from their Secrets.
+      // The other clusters' name servers are read from their Secrets.
+      `--dns-name-servers=${this.#config.name}=${this.#config.address}`,
       '--balancer',
       `--control-keys=${this.#keys}`,
     ]
@@ -62,6 +63,7 @@ export class DnsAndBalancerServers {
       startNameServer({ ...dns, address: this.#config.address, port: 53, apiPort: API_PORT }),
       startBalancer({ ...balancer, ports: { [`*:${BALANCER.port}`]: `80:default:${SITE_SERVICE}` } }),
     ])
+
     this.#processes = [...servers, startHaproxy(dns, `127.0.0.1:${API_PORT}`)]
   }
 

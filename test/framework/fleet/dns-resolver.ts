@@ -32,7 +32,9 @@ export async function startResolver(
     `  name: "${zone}"`,
     ...servers.map((server) => `  stub-addr: ${server}`),
   ]
+
   writeFileSync(file, `${lines.join('\n')}\n`)
+
   const unbound = new LoggedProcess({ name: 'resolver', host, command: ['unbound', '-d', '-v', '-c', file] }, directory)
   await unbound.waitForLog('start of service')
   return unbound

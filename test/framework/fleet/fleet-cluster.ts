@@ -59,6 +59,7 @@ export class FleetCluster {
   static async start(config: FleetClusterConfig, options: FleetClusterOptions): Promise<FleetCluster> {
     const directory = join(options.directory, `cluster-${config.name}`)
     mkdirSync(directory)
+
     const within = [...LOW_PRIORITY, ...enterNetns(config.host)]
     const users = [...Object.values(ACCOUNTS), READER_ACCOUNT].map((name) => createServiceAccountUser(name))
     const server = await startApiServer({
@@ -68,11 +69,13 @@ export class FleetCluster {
       audit: false,
       wrapperCommand: within,
     })
+
     await applyManifests(
       server.client,
       readInstallManifests().filter(({ kind }) => kind !== WEBHOOK_KIND),
     )
     for (const { name, address } of config.nodes) await createNode(server.client, name, { address })
+
     const cluster = new FleetCluster(config, server, { ...options, directory })
     await cluster.startPods()
     await cluster.#startComponents()
@@ -112,14 +115,18 @@ export class FleetCluster {
     await applyManifests(this.server.client, join(DEPLOY, 'fleet/fleet.yaml'))
     await this.kubectl(['-n', NAMESPACE, 'set', 'env', 'deployment/fleet', `METALLB_CLUSTER=${this.name}`])
     await this.#populateTokenSecret(READER_ACCOUNT, NAMESPACE)
+
     if (publishes) {
       this.#frontServers = new DnsAndBalancerServers(this.config, this.#getHost(this.config.host), this.#directory)
     }
+
     this.#fleetArgs = [...args, ...(this.#frontServers?.flags ?? [])]
     const patch = [{ op: 'add', path: '/spec/template/spec/containers/0/args', value: this.#fleetArgs }]
     await this.kubectl(['-n', NAMESPACE, 'patch', 'deployment/fleet', '--type=json', '-p', JSON.stringify(patch)])
+
     await this.#frontServers?.install(this.server.client)
     await this.#startFleetController()
+
     return await this.kubectl(['metallb', 'fleet', 'secret', this.name])
   }
 
@@ -140,8 +147,10 @@ export class FleetCluster {
   /** Simulates a power failure: disconnects all hosts and kills all processes without a graceful shutdown. */
   async powerOff(): Promise<void> {
     await this.setLinks('down')
+
     const processes = this.#processes.splice(0)
     await Promise.all([this.server.stop(), ...processes.map(async (child) => await child.kill())])
+
     this.killPods()
     this.#frontServers?.kill()
   }
@@ -168,6 +177,7 @@ export class FleetCluster {
       '--run-dir',
       this.#getRunDirectory(this.config.host, 'fleet-controller'),
     ]
+
     // Exit code 1 means that something is unhealthy.
     return await run(['sh', '-c', '"$@" || [ $? = 1 ]', 'sh', ...command])
   }
@@ -196,6 +206,7 @@ export class FleetCluster {
           ...balancer.map((frontend) => ({ ...frontend, ip: node.address, port: BALANCER.nodePort })),
           ...[NODE_PORT, SITE_NODE_PORT].map((port) => ({ ip: node.address, protocol: 'TCP', port, backends })),
         ]
+
         await this.#getHost(node.name).run(['nft', '-f', '-'], renderKubeProxyRules(frontends))
       }),
     )
@@ -216,12 +227,14 @@ export class FleetCluster {
       ]
       return new LoggedProcess({ name: `pods-${node.name}`, host: this.#getHost(node.name), command }, this.#directory)
     })
+
     await Promise.all(this.#pods.map(async (pod) => await pod.waitForLog('ready', READY_TIMEOUT_MS)))
   }
 
   async #startComponents(): Promise<void> {
     this.speakers = this.config.nodes.map(({ name }) => this.#startComponent('speaker', name, ['--node-name', name]))
     const controller = this.#startComponent('controller', this.config.host, ['--webhook-mode=disabled'])
+
     await Promise.all([
       controller.waitForLog('leading', READY_TIMEOUT_MS),
       ...this.speakers.map((candidate) => candidate.waitForLog('ready', READY_TIMEOUT_MS)),
@@ -230,8 +243,11 @@ export class FleetCluster {
 
   async #startFleetController(wrapperCommand: readonly string[] = []): Promise<void> {
     if (!this.#fleetArgs) return
-    const disabledPorts = ['--port=0', '--health-probe-port=0'] // The controller already uses the default ports on this host.
+
+    // The controller already uses the default ports on this host.
+    const disabledPorts = ['--port=0', '--health-probe-port=0']
     const args = [`--cluster=${this.name}`, ...disabledPorts, ...this.#fleetArgs]
+
     this.#fleetController = this.#startComponent('fleet-controller', this.config.host, args, wrapperCommand)
     await this.#fleetController.waitForLog('leading', READY_TIMEOUT_MS)
   }
@@ -245,8 +261,10 @@ export class FleetCluster {
   ): MetallbProcess {
     const runDirectory = this.#getRunDirectory(host, name)
     const commonArgs = ['--kubeconfig', this.server.createKubeconfig(ACCOUNTS[name]), '--run-dir', runDirectory]
+
     const within = [...enterNetns(host), ...wrapperCommand]
     const child = new MetallbProcess([name, ...commonArgs, ...args], { wrapperCommand: within })
+
     this.#processes.push(child)
     return child
   }

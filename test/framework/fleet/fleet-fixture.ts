@@ -41,14 +41,17 @@ export async function buildFleetFixture(
   const [client, ...hosts] = await buildNetwork(hostConfigs)
   if (!client) throw new Error('the network has no client host')
   await run(['ip', 'address', 'add', `${SWITCH_ADDRESS}/24`, 'dev', 'switch'])
+
   const routers = await createUplinks(hosts, ROUTERS, {
     requestedKind: routerKind,
     buildConfig: buildFleetRouterConfig,
   })
+
   const [clusters] = await Promise.all([
     Promise.all(configs.map(async (config) => await FleetCluster.start(config, { hosts, directory }))),
     startUplinks(routers, client, ROUTED_RANGES),
   ])
+
   const kubectl = writeKubectlWrapper(join(directory, 'workstation'), clusters)
   return { directory, client, clusters, routers, kubectl }
 }
@@ -68,6 +71,7 @@ export async function partitionClusters(one: HostGroup, other: HostGroup): Promi
     '}',
     '}\n',
   ]
+
   await run(['nft', '-f', '-'], rules.join('\n'))
 }
 

@@ -45,12 +45,15 @@ export function buildDemoObjects(cluster: FleetClusterConfig): Manifest[] {
     const spec = { myASN: cluster.asn, peerASN: asn, peerAddress: address, password: BGP_PASSWORD, bfdProfile: 'fast' }
     return buildMetallbObject('BGPPeer', name, spec, 'v1beta2')
   })
+
   const pool = buildMetallbObject('IPAddressPool', 'all-clusters', {
     addresses: [`${ANYCAST_ADDRESS}/32`],
     autoAssign: false,
   })
+
   const annotations = { 'fleet.metallb.io/shared': 'true' }
   const ports = [{ protocol: 'TCP', port: 80, targetPort: POD_PORT, nodePort: NODE_PORT }]
+
   return [
     buildMetallbObject('BFDProfile', 'fast', {
       receiveInterval: intervalMs,
@@ -103,11 +106,14 @@ export function buildSiteObjects(cluster: FleetClusterConfig): Manifest[] {
 /** Builds the balancer's objects as the Helm chart does. All clusters announce its address. */
 export function buildBalancerObjects(cluster: FleetClusterConfig): Manifest[] {
   const { name, address, port, nodePort } = BALANCER
+
   const pool = buildMetallbObject('IPAddressPool', name, { addresses: [`${address}/32`], autoAssign: false })
+
   const slice = buildDemoEndpointSlice(cluster)
   const [first] = cluster.nodes
   const conditions = { ready: true, serving: true, terminating: false }
   const ports = [{ protocol: 'TCP', port: 80, targetPort: port, nodePort }]
+
   return [
     { ...pool, metadata: { ...pool.metadata, annotations: { 'fleet.metallb.io/shared': 'true' } } },
     buildMetallbObject('BGPAdvertisement', name, { ipAddressPools: [name] }),

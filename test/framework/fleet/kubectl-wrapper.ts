@@ -16,22 +16,26 @@ const BIN = join(import.meta.dirname, '../../../bin')
 
 /**
  * Writes a kubectl wrapper script into the directory and returns its path. Contexts are named after the clusters, and
- * the first is current. Without kubelets, the runbooks' `kubectl exec` is emulated by running `metallb` locally against the fleet
- * controller's socket.
+ * the first context is the current one. There are no kubelets, so the wrapper emulates the `kubectl exec` of the
+ * runbooks by running `metallb` locally against the fleet controller's socket.
  */
 export function writeKubectlWrapper(directory: string, clusters: readonly KubectlContextCluster[]): string {
   const [current] = clusters
   if (!current) throw new Error('the kubectl wrapper needs at least one cluster')
+
+  // Each entry serves in all three lists of the kubeconfig: clusters, users and contexts.
   const parts = clusters.map(({ name, server }) => ({
     name,
     cluster: { server: server.url, 'certificate-authority-data': readFileSync(server.caFile).toString('base64') },
     user: { token: server.adminToken },
     context: { cluster: name, user: name },
   }))
+
   const [config, kubectl] = [join(directory, 'config'), join(directory, 'kubectl')]
   mkdirSync(directory, { recursive: true })
   const kubeconfig = { clusters: parts, users: parts, contexts: parts, 'current-context': current.name }
   writeFileSync(config, JSON.stringify(kubeconfig), { mode: 0o600 })
+
   const script = `#!/bin/sh
 export KUBECONFIG='${config}' PATH="${directory}:${BIN}:$PATH"
 case " $* " in *" exec "*) ;; *) exec '${current.server.kubectl}' "$@" ;; esac
@@ -43,6 +47,7 @@ while [ "$1" != -- ]; do shift; done
 shift 2
 exec '${LAUNCHER}' "$@" --run-dir "$run"
 `
+
   writeFileSync(kubectl, script, { mode: 0o755 })
   return kubectl
 }

@@ -29,7 +29,7 @@ import {
 const TIMEOUT_MS = 30_000
 /** Polling is slow because each query spawns a process. */
 const POLL_INTERVAL_MS = 100
-/** The hostname's 1 s TTL, plus the partial second in which it started. */
+/** How long a resolver may cache the hostname: its TTL of 1 s, plus the partial second in which the TTL started. */
 const DNS_CACHE_MS = 2000
 
 /**
@@ -42,10 +42,13 @@ export async function setUpTrafficPaths(
   adapt = withoutBfd,
 ): Promise<LoggedProcess> {
   const servers = clusters.map(({ config }) => config.address)
+
   await applyToAllClusters(clusters, (config) =>
     [...buildDemoObjects(config), ...buildSiteObjects(config), ...buildBalancerObjects(config)].map(adapt),
   )
+
   const secrets = await Promise.all(clusters.map(async (cluster) => await cluster.joinFleet([], { publishes: true })))
+
   const [resolver] = await Promise.all([
     startResolver(client, { zone: DNS_ZONE, servers, directory }),
     ...clusters.map(async (cluster) => await cluster.kubectl(['apply', '-f', '-'], secrets.join('---\n'))),
@@ -59,6 +62,7 @@ export async function setUpTrafficPaths(
 /** Removes BFD from a BGPPeer, because on a busy machine BFD may drop a session and move routes unexpectedly. */
 function withoutBfd(object: Manifest): Manifest {
   if (object.kind !== 'BGPPeer') return object
+
   const { bfdProfile: _, ...spec } = Object(object['spec'])
   return { ...object, spec: { ...spec, holdTime: '6s' } }
 }
@@ -74,6 +78,7 @@ async function waitForOutput(
     last = (await query()).trim()
     return accepted.includes(last) || (await sleep(POLL_INTERVAL_MS, undefined))
   }
+
   await pollUntil(probe, () => `${messagePrefix} '${last}', expected ${accepted.join(' or ')}`, TIMEOUT_MS)
 }
 
@@ -129,6 +134,7 @@ export class FleetTrafficMonitor {
         .values()
         .map(async (traffic) => await traffic.waitForResponseContaining(formatClusterMarker(name), nowMs, TIMEOUT_MS)),
     )
+
     await sleep(Math.max(0, nowMs + DNS_CACHE_MS - performance.now()))
   }
 
@@ -142,7 +148,9 @@ export class FleetTrafficMonitor {
   ): Promise<void> {
     const sinceMs = performance.now()
     await work()
+
     await Promise.all(this.#generators.values().map(async (traffic) => await traffic.waitForResponses(10)))
+
     for (const [url, traffic] of this.#generators) {
       const misrouted = traffic
         .listResponses(sinceMs)

@@ -59,12 +59,14 @@ export class ArpClaimLog {
   measureMaxReplyGapMs(ip: string, { fromMs, toMs }: TimeSpan): number {
     let longest = 0
     let lastMs = fromMs
+
     for (const claim of this.listClaims(ip, fromMs)) {
       if (claim.atMs > toMs) break
       if (!isReply(claim)) continue
       longest = Math.max(longest, claim.atMs - lastMs)
       lastMs = claim.atMs
     }
+
     return Math.max(longest, toMs - lastMs)
   }
 
@@ -82,12 +84,14 @@ export class ArpClaimLog {
   measureDualOwnershipMs(ip: string, { fromMs, toMs }: TimeSpan, windowMs: number): number {
     let total = 0
     let previous: ArpClaim | undefined
+
     for (const claim of this.listClaims(ip, fromMs)) {
       if (claim.atMs > toMs) break
       const apartMs = previous && previous.mac !== claim.mac ? claim.atMs - previous.atMs : windowMs
       if (apartMs < windowMs) total += apartMs
       previous = claim
     }
+
     return total
   }
 

@@ -25,10 +25,12 @@ function streamDownload(response: ServerResponse): void {
 async function serve({ pod, node, ip, port }: BackendPod): Promise<void> {
   const server = createServer((request, response) => {
     if (request.url?.startsWith('/download')) return streamDownload(response)
+
     const body: BackendResponse = { pod, node, port, client: request.socket.remoteAddress ?? '' }
     response.statusCode = isFailing ? 500 : 200
     response.setHeader('content-type', 'application/json').end(`${JSON.stringify(body)}\n`)
   })
+
   server.listen(port, ip)
   await once(server, 'listening')
 }
