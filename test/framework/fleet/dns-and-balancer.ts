@@ -58,7 +58,9 @@ export class DnsAndBalancerServers {
   }
 
   async start(): Promise<void> {
-    const [dns, balancer] = [this.#buildServerOptions('dns'), this.#buildServerOptions('balancer')]
+    const dns = this.#buildServerOptions('dns')
+    const balancer = this.#buildServerOptions('balancer')
+
     const servers = await Promise.all([
       startNameServer({ ...dns, address: this.#config.address, port: 53, apiPort: API_PORT }),
       startBalancer({ ...balancer, ports: { [`*:${BALANCER.port}`]: `80:default:${SITE_SERVICE}` } }),

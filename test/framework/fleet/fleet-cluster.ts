@@ -60,15 +60,9 @@ export class FleetCluster {
     const directory = join(options.directory, `cluster-${config.name}`)
     mkdirSync(directory)
 
-    const within = [...LOW_PRIORITY, ...enterNetns(config.host)]
+    const wrapperCommand = [...LOW_PRIORITY, ...enterNetns(config.host)]
     const users = [...Object.values(ACCOUNTS), READER_ACCOUNT].map((name) => createServiceAccountUser(name))
-    const server = await startApiServer({
-      directory,
-      address: config.address,
-      users,
-      audit: false,
-      wrapperCommand: within,
-    })
+    const server = await startApiServer({ directory, address: config.address, users, audit: false, wrapperCommand })
 
     await applyManifests(
       server.client,
@@ -262,8 +256,9 @@ export class FleetCluster {
     const runDirectory = this.#getRunDirectory(host, name)
     const commonArgs = ['--kubeconfig', this.server.createKubeconfig(ACCOUNTS[name]), '--run-dir', runDirectory]
 
-    const within = [...enterNetns(host), ...wrapperCommand]
-    const child = new MetallbProcess([name, ...commonArgs, ...args], { wrapperCommand: within })
+    const child = new MetallbProcess([name, ...commonArgs, ...args], {
+      wrapperCommand: [...enterNetns(host), ...wrapperCommand],
+    })
 
     this.#processes.push(child)
     return child

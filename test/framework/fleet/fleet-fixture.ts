@@ -60,8 +60,9 @@ export async function buildFleetFixture(
 type HostGroup = Pick<FleetCluster, 'hostNames'>
 
 /** Drops all traffic between the hosts of two clusters. Both can still reach all other hosts. */
-export async function partitionClusters(one: HostGroup, other: HostGroup): Promise<void> {
-  const [from, to] = [one, other].map(({ hostNames }) => hostNames.join(', '))
+export async function partitionClusters(first: HostGroup, second: HostGroup): Promise<void> {
+  const from = first.hostNames.join(', ')
+  const to = second.hostNames.join(', ')
   const rules = [
     `table bridge ${PARTITION_TABLE} {`,
     'chain forward {',

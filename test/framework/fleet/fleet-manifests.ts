@@ -109,10 +109,11 @@ export function buildBalancerObjects(cluster: FleetClusterConfig): Manifest[] {
 
   const pool = buildMetallbObject('IPAddressPool', name, { addresses: [`${address}/32`], autoAssign: false })
 
-  const slice = buildDemoEndpointSlice(cluster)
-  const [first] = cluster.nodes
-  const conditions = { ready: true, serving: true, terminating: false }
   const ports = [{ protocol: 'TCP', port: 80, targetPort: port, nodePort }]
+
+  const slice = buildDemoEndpointSlice(cluster)
+  const [firstNode] = cluster.nodes
+  const conditions = { ready: true, serving: true, terminating: false }
 
   return [
     { ...pool, metadata: { ...pool.metadata, annotations: { 'fleet.metallb.io/shared': 'true' } } },
@@ -121,7 +122,7 @@ export function buildBalancerObjects(cluster: FleetClusterConfig): Manifest[] {
     {
       ...slice,
       metadata: { ...slice.metadata, name, labels: { 'kubernetes.io/service-name': name } },
-      endpoints: [{ addresses: [cluster.address], conditions, nodeName: first?.name ?? '' }],
+      endpoints: [{ addresses: [cluster.address], conditions, nodeName: firstNode?.name ?? '' }],
     },
     {
       apiVersion: 'fleet.metallb.io/v1alpha1',

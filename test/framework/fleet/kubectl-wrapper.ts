@@ -31,9 +31,10 @@ export function writeKubectlWrapper(directory: string, clusters: readonly Kubect
     context: { cluster: name, user: name },
   }))
 
-  const [config, kubectl] = [join(directory, 'config'), join(directory, 'kubectl')]
-  mkdirSync(directory, { recursive: true })
   const kubeconfig = { clusters: parts, users: parts, contexts: parts, 'current-context': current.name }
+
+  const config = join(directory, 'config')
+  mkdirSync(directory, { recursive: true })
   writeFileSync(config, JSON.stringify(kubeconfig), { mode: 0o600 })
 
   const script = `#!/bin/sh
@@ -48,6 +49,7 @@ shift 2
 exec '${LAUNCHER}' "$@" --run-dir "$run"
 `
 
+  const kubectl = join(directory, 'kubectl')
   writeFileSync(kubectl, script, { mode: 0o755 })
   return kubectl
 }

@@ -55,10 +55,10 @@ export const SWITCH_ADDRESS = '10.0.0.254'
 const FORWARDING_SYSCTLS = { ip_forward: 1, 'conf/all/send_redirects': 0, 'conf/eth0/send_redirects': 0 }
 
 function buildClusterConfig(name: string, number: number, asn: number): FleetClusterConfig {
-  const nodes = [1, 2].map((at) => ({
-    name: `${name}-${at}`,
-    address: `10.0.0.${number}${at}`,
-    podAddress: `10.244.${number}${at}.2`,
+  const nodes = [1, 2].map((nodeNumber) => ({
+    name: `${name}-${nodeNumber}`,
+    address: `10.0.0.${number}${nodeNumber}`,
+    podAddress: `10.244.${number}${nodeNumber}.2`,
   }))
   return { name, asn, host: `cluster-${name}`, address: `10.0.0.${number}0`, nodes }
 }
@@ -89,8 +89,9 @@ export function buildRouterHostConfig({ name, address }: UplinkRouterConfig): Ho
 }
 
 function buildHostConfig(name: string, address: string): HostConfig {
-  const last = Number(address.split('.').at(-1)).toString(16).padStart(2, '0')
-  return { name, address, mac: `02:00:00:00:03:${last}`, loopbackAddresses: [], routes: [], sysctls: {} }
+  const lastOctet = Number(address.split('.').at(-1))
+  const mac = `02:00:00:00:03:${lastOctet.toString(16).padStart(2, '0')}`
+  return { name, address, mac, loopbackAddresses: [], routes: [], sysctls: {} }
 }
 
 /** Returns a router's BGP configuration: one neighbor per node, with a password and BFD. */

@@ -76,7 +76,10 @@ async function waitForOutput(
   let last = ''
   const probe = async () => {
     last = (await query()).trim()
-    return accepted.includes(last) || (await sleep(POLL_INTERVAL_MS, undefined))
+    if (accepted.includes(last)) return true
+
+    await sleep(POLL_INTERVAL_MS)
+    return undefined
   }
 
   await pollUntil(probe, () => `${messagePrefix} '${last}', expected ${accepted.join(' or ')}`, TIMEOUT_MS)

@@ -87,8 +87,10 @@ export class ArpClaimLog {
 
     for (const claim of this.listClaims(ip, fromMs)) {
       if (claim.atMs > toMs) break
-      const apartMs = previous && previous.mac !== claim.mac ? claim.atMs - previous.atMs : windowMs
-      if (apartMs < windowMs) total += apartMs
+      if (previous && previous.mac !== claim.mac) {
+        const apartMs = claim.atMs - previous.atMs
+        if (apartMs < windowMs) total += apartMs
+      }
       previous = claim
     }
 
@@ -97,11 +99,8 @@ export class ArpClaimLog {
 
   /** Returns the MAC addresses of all hosts that claimed the address in the span. */
   listClaimants(ip: string, { fromMs, toMs }: TimeSpan): ReadonlySet<string> {
-    return new Set(
-      this.listClaims(ip, fromMs)
-        .filter(({ atMs }) => atMs <= toMs)
-        .map(({ mac }) => mac),
-    )
+    const claims = this.listClaims(ip, fromMs).filter(({ atMs }) => atMs <= toMs)
+    return new Set(claims.map(({ mac }) => mac))
   }
 }
 

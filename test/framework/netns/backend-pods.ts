@@ -12,19 +12,26 @@ import type { BackendPod } from './manifest-directory.ts'
 export type BackendResponse = Readonly<{ pod: string; node: string; port: number; client: string }>
 
 let isFailing = false
-process.on('SIGUSR2', () => (isFailing = !isFailing))
+process.on('SIGUSR2', () => {
+  isFailing = !isFailing
+})
 
 const CHUNK = Buffer.alloc(16_384)
 
 /** Streams 1.6 MB per second until the client disconnects. */
 function streamDownload(response: ServerResponse): void {
-  const timer = setInterval(() => response.writableNeedDrain || response.write(CHUNK), 10)
+  const timer = setInterval(() => {
+    if (!response.writableNeedDrain) response.write(CHUNK)
+  }, 10)
   response.on('close', () => clearInterval(timer))
 }
 
 async function serve({ pod, node, ip, port }: BackendPod): Promise<void> {
   const server = createServer((request, response) => {
-    if (request.url?.startsWith('/download')) return streamDownload(response)
+    if (request.url?.startsWith('/download')) {
+      streamDownload(response)
+      return
+    }
 
     const body: BackendResponse = { pod, node, port, client: request.socket.remoteAddress ?? '' }
     response.statusCode = isFailing ? 500 : 200
