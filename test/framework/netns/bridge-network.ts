@@ -56,6 +56,7 @@ async function configureHost({ name, address, loopbackAddresses, routes, sysctls
     ...routes.map(({ to, via }) => `route add ${to} via ${via}`),
   ]
   await run(['ip', '-n', name, '-batch', '-'], links.join('\n'))
+
   const writes = Object.entries(sysctls).map(([key, value]) => `echo ${value} > /proc/sys/net/ipv4/${key}`)
   await run(['ip', 'netns', 'exec', name, 'sh', '-ec', writes.join('\n')])
 }

@@ -24,6 +24,7 @@ export function buildControlPlaneCommands(
     '--control-plane',
     `--socket=${socket}`,
   ]
+
   return {
     'nftables-agent': ['setpriv', '--bounding-set=-all,+net_admin', ...agent],
     speaker: [

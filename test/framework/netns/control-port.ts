@@ -50,6 +50,7 @@ export function startHaproxy(
   mkdirSync(directory, { recursive: true })
   const file = join(directory, 'haproxy.cfg')
   writeFileSync(file, settings.replaceAll('/etc/metallb/control', keys))
+
   const mode = upstream.startsWith('/') ? 'tcp' : 'http'
   const variables = ['env', `CONTROL_MODE=${mode}`, `POD_IP=${podIp}`, `CONTROLLED=${upstream}`]
   const command = [...variables, 'setpriv', '--pdeathsig', 'KILL', 'haproxy', '-db', '-f', file]
@@ -59,10 +60,12 @@ export function startHaproxy(
 /** Creates the ready Pod object through which the fleet controller discovers a DNS or balancer server. */
 export async function createServerPod(client: ApiClient, server: 'dns' | 'balancer', podIP: string): Promise<void> {
   await client.apply({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default', namespace: NAMESPACE } })
+
   const metadata = { name: `${server}-${podIP}`, namespace: NAMESPACE, labels: { 'fleet.metallb.io/server': server } }
   const spec = { containers: [{ name: server, image: 'none' }] }
   const pod: Manifest = { apiVersion: 'v1', kind: 'Pod', metadata, spec }
   await client.apply(pod)
+
   const conditions = [{ type: 'Ready', status: 'True' }]
   await client.patchStatus(pod, { phase: 'Running', podIP, podIPs: [{ ip: podIP }], conditions })
 }

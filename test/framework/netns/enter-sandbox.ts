@@ -17,6 +17,7 @@ if (getSandboxDirectory() === undefined) {
   if (process.execve === undefined || process.execArgv.includes('--test')) {
     throw new Error('a test in a sandbox needs Linux and a process of its own; run it without --test-isolation=none')
   }
+
   const launcher = join(import.meta.dirname, 'run-test-in-sandbox.ts')
   const command = [process.execPath, launcher, testFile, ...process.execArgv]
   process.execve(process.execPath, command, { ...process.env, PATH: SEARCH_PATH })
@@ -25,12 +26,15 @@ if (getSandboxDirectory() === undefined) {
 initSandbox()
 process.channel?.unref() // The IPC channel to the launcher must not keep this process alive.
 
-// --test-force-exit ends the process when the tests declared so far have finished, which would lose later ones silently.
+// --test-force-exit ends the process when the tests declared so far have finished. Tests that are declared after a
+// top-level await would then be lost silently.
 let isEvaluated = false
 const markEvaluated = () => (isEvaluated = true)
 import(pathToFileURL(testFile).href).then(markEvaluated, markEvaluated)
+
 process.on('exit', (code) => {
   if (isEvaluated || code !== 0) return
+
   process.stderr.write(`${testFile} ended during a top-level await; move each one before the first test\n`)
   process.exitCode = 1
 })

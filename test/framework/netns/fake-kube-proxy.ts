@@ -25,6 +25,7 @@ export function startFakeKubeProxy(nodes: readonly NetnsHost[], directory: strin
 async function syncRulesForever(nodes: readonly NetnsHost[], directory: string): Promise<never> {
   const loaded = new Map<NetnsHost, string>()
   let lastFingerprint = ''
+
   for (;;) {
     const current = fingerprintManifests(directory)
     if (current !== lastFingerprint) {
@@ -36,7 +37,9 @@ async function syncRulesForever(nodes: readonly NetnsHost[], directory: string):
       }
       await Promise.all(nodes.map(syncNode))
     }
+
     lastFingerprint = current
+
     await sleep(POLL_INTERVAL_MS)
   }
 }
@@ -73,6 +76,7 @@ export function renderKubeProxyRules(frontends: readonly ServiceFrontend[]): str
   const addresses = [...new Set(frontends.map(({ ip }) => ip))].join(', ')
   // A packet that still has a Service address after DNAT targets a port that no Service exposes.
   const rejectRules = addresses === '' ? [] : [`ip daddr { ${addresses} } meta l4proto tcp reject with tcp reset`]
+
   return [
     `add table ip ${KUBE_PROXY_TABLE}`,
     `delete table ip ${KUBE_PROXY_TABLE}`,

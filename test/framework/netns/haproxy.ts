@@ -32,6 +32,7 @@ export function renderBalancerConfig(ports: BalancerOptions['ports']): string {
   server waiting 127.0.0.1:1 backup no-check
 `,
   )
+
   const waiting = Object.values(ports).map((backend) => `{ srv_is_up(${backend}/waiting) }`)
   const readiness = `frontend readiness
   mode http
@@ -40,6 +41,7 @@ export function renderBalancerConfig(ports: BalancerOptions['ports']): string {
   monitor-uri /readyz
   monitor fail if ${waiting.join(' ')}
 `
+
   return [CONTROL_PORT_CONFIG, readFileSync(CHART_CONFIG_FILE, 'utf8'), ...sections, readiness].join('')
 }
 
@@ -47,6 +49,7 @@ export function renderBalancerConfig(ports: BalancerOptions['ports']): string {
 export async function startBalancer(options: BalancerOptions): Promise<LoggedProcess> {
   const socket = join(options.directory, SOCKET_FILE)
   const haproxy = startHaproxy(options, socket, renderBalancerConfig(options.ports))
+
   const accepts = async () => (await isListening(socket)) || undefined
   await pollUntil(accepts, () => `HAProxy did not start. ${haproxy.describe()}`)
   return haproxy
@@ -59,10 +62,12 @@ export async function startBalancer(options: BalancerOptions): Promise<LoggedPro
 export async function readBalancerServers(directory: string): Promise<readonly BalancerServer[]> {
   const socket = connect(join(directory, SOCKET_FILE))
   socket.write('show stat -1 4 -1\n') // 4 selects servers, without frontends and backends.
+
   const [columns = [], ...rows] = (await text(socket))
     .trim()
     .split('\n')
     .map((line) => line.split(','))
+
   return rows.flatMap((row) => {
     const [name = '', weight, status = ''] = ['svname', 'weight', 'status'].map((key) => row[columns.indexOf(key)])
     const isUsed = /^(?:active|backup)\d/.test(name) && !status.startsWith('MAINT')
