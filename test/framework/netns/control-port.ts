@@ -34,7 +34,8 @@ export const CONTROL_PORT_CONFIG = readFileSync(
  */
 export async function mountControlKeys(directory: string, files?: Readonly<Record<string, string>>): Promise<string> {
   mkdirSync(directory, { recursive: true })
-  for (const [name, text] of Object.entries(files ?? (await generateMtlsKeys()))) {
+  const contents = files ?? (await generateMtlsKeys())
+  for (const [name, text] of Object.entries(contents)) {
     writeFileSync(join(directory, name), text, { mode: 0o600 })
   }
   return directory

@@ -29,7 +29,9 @@ process.channel?.unref() // The IPC channel to the launcher must not keep this p
 // --test-force-exit ends the process when the tests declared so far have finished. Tests that are declared after a
 // top-level await would then be lost silently.
 let isEvaluated = false
-const markEvaluated = () => (isEvaluated = true)
+const markEvaluated = () => {
+  isEvaluated = true
+}
 import(pathToFileURL(testFile).href).then(markEvaluated, markEvaluated)
 
 process.on('exit', (code) => {

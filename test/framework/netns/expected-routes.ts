@@ -28,14 +28,16 @@ export function hasExpectedPaths(
   paths: readonly ReceivedRoute[],
 ): boolean {
   const expected = EXPECTED_ATTRIBUTES[name]
-  return (
-    nodes.every(({ config }) => paths.some(({ peer }) => peer === config.address)) &&
-    paths.every(
-      ({ asPath, med, localPref, communities }) =>
-        asPath.join(' ') === expected?.asPath &&
-        med === expected.med &&
-        (expected.localPref === null ? localPref !== LOCAL_PREF : localPref === expected.localPref) &&
-        communities.join(' ') === COMMUNITY,
-    )
-  )
+  const hasExpectedAttributes = ({ asPath, med, localPref, communities }: ReceivedRoute): boolean => {
+    if (expected === undefined) return false
+
+    const hasExpectedLocalPref =
+      expected.localPref === null ? localPref !== LOCAL_PREF : localPref === expected.localPref
+    if (!hasExpectedLocalPref) return false
+
+    return asPath.join(' ') === expected.asPath && med === expected.med && communities.join(' ') === COMMUNITY
+  }
+
+  const hasPathFromEveryNode = nodes.every(({ config }) => paths.some(({ peer }) => peer === config.address))
+  return hasPathFromEveryNode && paths.every(hasExpectedAttributes)
 }

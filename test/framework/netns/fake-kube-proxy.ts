@@ -52,7 +52,8 @@ function readFrontends(directory: string) {
   return readServices(directory).flatMap(({ namespace, name, isLocal, ports }) => {
     const { addresses } = readServiceStatus(directory, namespace, name)
     // The test network is IPv4-only.
-    return addresses.filter((ip) => !ip.includes(':')).flatMap((ip) => ports.map((port) => ({ ip, isLocal, ...port })))
+    const ipv4Addresses = addresses.filter((ip) => !ip.includes(':'))
+    return ipv4Addresses.flatMap((ip) => ports.map((port) => ({ ip, isLocal, ...port })))
   })
 }
 

@@ -63,10 +63,9 @@ export async function readBalancerServers(directory: string): Promise<readonly B
   const socket = connect(join(directory, SOCKET_FILE))
   socket.write('show stat -1 4 -1\n') // 4 selects servers, without frontends and backends.
 
-  const [columns = [], ...rows] = (await text(socket))
-    .trim()
-    .split('\n')
-    .map((line) => line.split(','))
+  const csv = await text(socket)
+  const lines = csv.trim().split('\n')
+  const [columns = [], ...rows] = lines.map((line) => line.split(','))
 
   return rows.flatMap((row) => {
     const [name = '', weight, status = ''] = ['svname', 'weight', 'status'].map((key) => row[columns.indexOf(key)])
