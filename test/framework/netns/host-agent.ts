@@ -10,8 +10,9 @@ import type { LookupFunction } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /**
- * `interruption` is set if an HTTP request failed on an established connection: `reset` if the other side reset or closed it,
- * `stalled` if it timed out. It is absent if no connection was established, and for HTTP errors.
+ * `interruption` is set if an HTTP request failed on an established connection. It is `reset` if the other side reset
+ * or closed the connection, and `stalled` if the request timed out. It is absent if no connection was established, and
+ * for HTTP errors.
  */
 export type AgentResponse =
   | { ok: true; body: string }
@@ -48,6 +49,7 @@ function fetchOnce(url: string, timeoutMs: number, localPort: number): Promise<A
   const { promise, resolve } = Promise.withResolvers<AgentResponse>()
   const fail = ({ code, message: reason }: NodeJS.ErrnoException) =>
     resolve({ ok: false, reason, ...(RESET_CODES.has(code) && { interruption: 'reset' }) })
+
   const request = http.get(url, { agent: false, timeout: timeoutMs, lookup, localPort }, (response) => {
     let body = ''
     response.on('error', fail)
@@ -56,6 +58,7 @@ function fetchOnce(url: string, timeoutMs: number, localPort: number): Promise<A
       resolve(response.statusCode === 200 ? { ok: true, body } : { ok: false, reason: `HTTP ${response.statusCode}` }),
     )
   })
+
   request.on('timeout', () => {
     const isEstablished = request.socket?.connecting === false
     resolve({
@@ -65,6 +68,7 @@ function fetchOnce(url: string, timeoutMs: number, localPort: number): Promise<A
     })
     request.destroy()
   })
+
   request.on('error', fail)
   return promise
 }
@@ -85,6 +89,7 @@ async function download(url: string, moreBytes: number): Promise<AgentResponse> 
       .on('timeout', () => request.destroy(new Error(`no data received for ${STALL_TIMEOUT_MS} ms`)))
       .on('error', fail)
   }
+
   const targetBytes = state.bytes + moreBytes
   while (state.error === null && state.bytes < targetBytes) await sleep(10)
   return state.error === null ? { ok: true, body: String(state.bytes) } : { ok: false, reason: state.error }

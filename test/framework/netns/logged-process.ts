@@ -29,6 +29,7 @@ export class LoggedProcess {
   constructor({ name, command, host }: LoggedProcessOptions, directory: string) {
     this.name = name
     this.#log = join(directory, `${name}.log`)
+
     const log = openSync(this.#log, 'w')
     const [executable = '', ...args] = command
     this.#child = host ? host.spawn(command, log) : spawn(executable, args, { stdio: ['ignore', log, log] })
@@ -37,6 +38,7 @@ export class LoggedProcess {
   /** Waits until the log contains `text`. Throws on timeout or if the process exits first. */
   async waitForLog(text: string, timeoutMs: number = DEFAULT_TIMEOUT_MS): Promise<void> {
     const describeTimeout = () => `${this.name} did not log ${text} after starting. ${this.describe()}`
+
     await pollUntil(
       () => {
         if (this.log.includes(text)) return true

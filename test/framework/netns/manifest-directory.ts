@@ -10,7 +10,10 @@ import { readFileIfExists } from './read-file-if-exists.ts'
 
 export type BackendPod = Readonly<{ pod: string; node: string; ip: string; port: number }>
 export type ServicePort = Readonly<{ protocol: string; port: number; backends: readonly BackendPod[] }>
-/** A Service of type LoadBalancer, with the ready Pods behind each port. `isLocal` is its externalTrafficPolicy. */
+/**
+ * A Service of type LoadBalancer, with the ready Pods behind each port. `isLocal` is true if its externalTrafficPolicy
+ * is `Local`.
+ */
 export type LoadBalancerService = Readonly<{
   namespace: string
   name: string
@@ -49,6 +52,7 @@ export function readServices(...directories: readonly string[]): LoadBalancerSer
         port: Number(getNestedField(port, 'port')),
         backends: slices.flatMap((slice) => listBackends(slice, getNestedString(port, 'name'))),
       }))
+
       const isLocal = getNestedString(service, 'spec', 'externalTrafficPolicy') === 'Local'
       return { namespace: getNamespace(service), name: getNestedString(service, 'metadata', 'name'), isLocal, ports }
     })
@@ -81,6 +85,7 @@ function listBackends(slice: unknown, portName: string): BackendPod[] {
     'port',
   )
   if (typeof port !== 'number') return []
+
   const ready = getNestedList(slice, 'endpoints').filter(
     (endpoint) => getNestedField(endpoint, 'conditions', 'ready') !== false,
   )

@@ -36,6 +36,7 @@ export class NeighborMonitor {
       const event = parseNeighborEvent(line, performance.now())
       if (event) this.#events.push(event)
     })
+
     await pollUntil(
       async () => {
         await this.#deleteEntry(SENTINEL.ip) // The kernel reports only changes.
@@ -67,6 +68,7 @@ export class NeighborMonitor {
     return await pollUntil(async () => {
       const mark = await this.flushEntry(ip)
       await this.#host.triggerNeighborLookup(ip)
+
       const event = await pollUntil(
         () => this.#listEventsSince(ip, mark).find(({ state }) => state in RESULT_BY_STATE),
         describeTimeout,
@@ -97,6 +99,7 @@ export class NeighborMonitor {
     const mark = this.mark()
     const existed = await this.#deleteEntry(ip)
     if (!existed) return mark
+
     return await pollUntil(
       () => {
         const index = this.#events.findIndex((event, at) => at >= mark && event.ip === ip && event.state === 'DELETED')

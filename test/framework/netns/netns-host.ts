@@ -72,7 +72,10 @@ export class NetnsHost {
     await this.#sendToAgent({ type: 'ping' })
   }
 
-  /** Schedules the agent before the sandbox's other processes, so that their load does not time its requests out. */
+  /**
+   * Schedules the agent before the sandbox's other processes, so that the agent's requests do not time out under their
+   * load.
+   */
   prioritizeAgent(): void {
     this.#agent ??= this.#startAgent()
     if (this.#agent.pid !== undefined) setPriority(this.#agent.pid, constants.priority.PRIORITY_HIGHEST)
@@ -91,6 +94,7 @@ export class NetnsHost {
     const id = this.#nextId++
     const { promise, resolve } = Promise.withResolvers<AgentResponse>()
     this.#pending.set(id, resolve)
+
     this.#agent ??= this.#startAgent()
     this.#agent.send({ id, ...request })
     return promise
@@ -99,6 +103,7 @@ export class NetnsHost {
   #startAgent(): ChildProcess {
     const command = ['netns', 'exec', this.name, process.execPath, join(import.meta.dirname, 'host-agent.ts')]
     const agent = spawn('ip', command, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
+
     agent.on('message', ({ id, ...response }: Reply) => {
       this.#pending.get(id)?.(response)
       this.#pending.delete(id)

@@ -74,8 +74,10 @@ export class EthernetTap {
     const command = [...wrapper, buildNativeTestTool('test/integration/netns/tap.c'), name]
     const child = spawn(command[0] ?? '', command.slice(1), { stdio: ['pipe', 'pipe', 'inherit'] })
     this.#process = child
+
     const ready = Promise.withResolvers<void>()
     this.ready = ready.promise
+
     createInterface({ input: child.stdout }).on('line', (line) => {
       if (line === 'ready') ready.resolve()
       else if (line === 'sent') this.#unsent -= 1
@@ -102,6 +104,7 @@ export class EthernetTap {
       seen = this.#frames.length
       await sleep(quietMs)
     }
+
     return this.drainFrames()
   }
 
@@ -129,6 +132,7 @@ export class EthernetTap {
  */
 export async function suspendProcess(pid: number): Promise<void> {
   process.kill(pid, 'SIGSTOP')
+
   const threads = `/proc/${pid}/task`
   const isStopped = (thread: string) => /\) [Tt] /.test(readFileSync(join(threads, thread, 'stat'), 'utf8'))
   await waitUntil(() => readdirSync(threads).every(isStopped), `process ${pid} to stop`)

@@ -5,7 +5,7 @@ import { OperationalError } from '../../../src/lib/errors.ts'
 
 export type ExpectationError = OperationalError<{ code: 'notObserved' }>
 
-/** Only a failure waits this long, so it leaves room for a slow and busy machine. */
+/** The timeout is generous, for a slow and busy machine. Only a failing test waits this long. */
 export const DEFAULT_TIMEOUT_MS = 20_000
 const POLL_INTERVAL_MS = 5
 
@@ -32,6 +32,7 @@ export async function pollUntil<T>(
 ): Promise<T> {
   const { timeoutMs, intervalMs } =
     typeof timing === 'number' ? { timeoutMs: timing, intervalMs: POLL_INTERVAL_MS } : timing
+
   const deadlineMs = performance.now() + timeoutMs
   for (;;) {
     const result = await probe()

@@ -26,6 +26,7 @@ const READY_LOG_LINE = 'Creating backend connection for TCP'
 export async function startNameServer(options: NameServerOptions): Promise<LoggedProcess> {
   const { directory, address, port, apiPort, keys, host } = options
   mkdirSync(directory, { recursive: true })
+
   const overrides = [
     `config-dir=${keys}`,
     `socket-dir=${directory}`,
@@ -34,10 +35,12 @@ export async function startNameServer(options: NameServerOptions): Promise<Logge
     `local-port=${port}`,
     `webserver-port=${apiPort}`,
   ]
+
   const shipped = readFileSync(CHART_CONFIG_FILE, 'utf8').matchAll(/^[a-z].*$/gm)
   const flags = [...[...shipped].map(([line]) => line), ...overrides].map((setting) => `--${setting}`)
   const command = ['setpriv', '--pdeathsig', 'KILL', 'pdns_server', ...flags]
   const server = new LoggedProcess({ name: 'pdns_server', command, ...(host && { host }) }, directory)
+
   await server.waitForLog(READY_LOG_LINE)
   return server
 }

@@ -35,10 +35,12 @@ export async function startPrometheus({ directory, port, config, ...options }: P
   const data = join(directory, 'data')
   mkdirSync(data)
   writeFileSync(file, JSON.stringify(config))
+
   const address = `${options.address ?? '127.0.0.1'}:${port}`
   const flags = [`--config.file=${file}`, `--storage.tsdb.path=${data}`, `--web.listen-address=${address}`]
   const command = ['setpriv', '--pdeathsig', 'KILL', 'prometheus', ...flags]
   const server = new LoggedProcess({ name: 'prometheus', command }, directory)
+
   await server.waitForLog(READY_LOG_LINE)
   return new Prometheus(server, `http://${address}`)
 }
@@ -94,6 +96,7 @@ export class Prometheus {
     const response = await fetch(`${this.#url}/api/v1/${path}?${new URLSearchParams(query).toString()}`)
     const text = await response.text()
     if (!response.ok) throw new Error(`Prometheus: ${text}`)
+
     const { data }: { data: T } = JSON.parse(text)
     return data
   }

@@ -15,7 +15,10 @@ import type { PrometheusSeries } from './prometheus.ts'
 
 /** An input series in promtool's notation. */
 export type InputSeries = Readonly<{ series: string; values: string }>
-/** Names of all alerts that are expected to fire at the sample with index `at`, or of all that have `severity`. */
+/**
+ * Names of all alerts that are expected to fire at the sample with index `at`. With `severity`, only the alerts of that
+ * severity are compared.
+ */
 export type AlertExpectation = Readonly<{ at: number; alerts: readonly string[]; severity?: string }>
 export type AlertRuleTest = Readonly<{
   /** Content of a rule file, which is the spec of a PrometheusRule. */
@@ -58,14 +61,17 @@ export function formatSeriesValues(values: readonly (number | string | undefined
 export async function testAlertRules({ rules, series, moments, step = 'minute' }: AlertRuleTest): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'promtool-'))
   const [ruleFile, testFile] = [join(directory, 'rules.json'), join(directory, 'test.json')]
+
   const unit = step === 'hour' ? 'h' : 'm'
   const expected = moments.map((moment) => buildExpectation(`${moment.at}${unit}`, moment))
   const testGroup = { interval: `1${unit}`, input_series: series, promql_expr_test: expected }
+
   writeFileSync(ruleFile, JSON.stringify(rules)) // JSON is valid YAML.
   writeFileSync(
     testFile,
     JSON.stringify({ rule_files: [ruleFile], evaluation_interval: `1${unit}`, tests: [testGroup] }),
   )
+
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   execFile('promtool', ['test', 'rules', testFile], { maxBuffer: 1 << 24 }, (error, stdout, stderr) => {
     rmSync(directory, { recursive: true })

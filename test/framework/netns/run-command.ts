@@ -12,11 +12,13 @@ export const SEARCH_PATH = `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin`
 export async function run(command: readonly string[], input = ''): Promise<string> {
   const [executable = '', ...args] = command
   const child = spawn(executable, args, { env: { ...process.env, PATH: SEARCH_PATH } })
+
   const outputs = { stdout: '', stderr: '' }
   child.stdout.setEncoding('utf8').on('data', (text: string) => (outputs.stdout += text))
   child.stderr.setEncoding('utf8').on('data', (text: string) => (outputs.stderr += text))
   child.stdin.on('error', () => {}) // Ignore EPIPE: a command that exits early reports the cause on stderr.
   child.stdin.end(input)
+
   const { promise, resolve } = Promise.withResolvers<string>()
   child.on('error', (error) => resolve(error.message))
   child.on('close', (code, signal) =>

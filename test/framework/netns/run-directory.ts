@@ -35,6 +35,7 @@ export function removeRunDirectory(directory: string): void {
 function removeStaleDirectories(parent: string): void {
   for (const name of readdirSync(parent)) {
     if (name !== getRunId() && !belongsToDeadRun(name)) continue
+
     try {
       removeRunDirectory(join(parent, name))
     } catch {
