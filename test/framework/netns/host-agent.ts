@@ -53,10 +53,13 @@ function fetchOnce(url: string, timeoutMs: number, localPort: number): Promise<A
   const request = http.get(url, { agent: false, timeout: timeoutMs, lookup, localPort }, (response) => {
     let body = ''
     response.on('error', fail)
-    response.setEncoding('utf8').on('data', (text: string) => (body += text))
-    response.on('end', () =>
-      resolve(response.statusCode === 200 ? { ok: true, body } : { ok: false, reason: `HTTP ${response.statusCode}` }),
-    )
+    response.setEncoding('utf8').on('data', (text: string) => {
+      body += text
+    })
+    response.on('end', () => {
+      if (response.statusCode === 200) resolve({ ok: true, body })
+      else resolve({ ok: false, reason: `HTTP ${response.statusCode}` })
+    })
   })
 
   request.on('timeout', () => {
@@ -73,22 +76,34 @@ function fetchOnce(url: string, timeoutMs: number, localPort: number): Promise<A
   return promise
 }
 
+/** Progress of a download. `error` is the first error, or null while the download runs. */
+type DownloadState = { bytes: number; error: string | null }
+
 const STALL_TIMEOUT_MS = 5000
-const downloads = new Map<string, { bytes: number; error: string | null }>()
+const downloads = new Map<string, DownloadState>()
+
+function startDownload(url: string): DownloadState {
+  const state: DownloadState = { bytes: 0, error: null }
+  downloads.set(url, state)
+
+  const fail = (error: Error) => {
+    state.error ??= error.message
+  }
+  const request = http.get(url, { agent: false, timeout: STALL_TIMEOUT_MS }, (response) => {
+    response.on('data', (bytes: Buffer) => {
+      state.bytes += bytes.length
+    })
+    response.on('error', fail)
+    response.on('end', () => fail(new Error('the server ended the download')))
+  })
+  request.on('timeout', () => request.destroy(new Error(`no data received for ${STALL_TIMEOUT_MS} ms`)))
+  request.on('error', fail)
+
+  return state
+}
 
 async function download(url: string, moreBytes: number): Promise<AgentResponse> {
-  const state = downloads.get(url) ?? { bytes: 0, error: null }
-  if (!downloads.has(url)) {
-    downloads.set(url, state)
-    const fail = (error: Error) => (state.error ??= error.message)
-    const request = http.get(url, { agent: false, timeout: STALL_TIMEOUT_MS }, (response) => {
-      response.on('data', (bytes: Buffer) => (state.bytes += bytes.length)).on('error', fail)
-      response.on('end', () => fail(new Error('the server ended the download')))
-    })
-    request
-      .on('timeout', () => request.destroy(new Error(`no data received for ${STALL_TIMEOUT_MS} ms`)))
-      .on('error', fail)
-  }
+  const state = downloads.get(url) ?? startDownload(url)
 
   const targetBytes = state.bytes + moreBytes
   while (state.error === null && state.bytes < targetBytes) await sleep(10)

@@ -84,6 +84,8 @@ export class LoggedProcess {
 
   #readState(): string {
     const stat = readFileIfExists(`/proc/${this.#child.pid}/stat`) ?? ''
-    return STATES[/\) (\w)/.exec(stat)?.[1] ?? ''] ?? 'is running'
+    // In proc(5), the letter of the state follows the command name, which is in parentheses.
+    const stateLetter = /\) (\w)/.exec(stat)?.[1] ?? ''
+    return STATES[stateLetter] ?? 'is running'
   }
 }

@@ -40,22 +40,21 @@ export function deleteManifestFile(name: string, directory: string): void {
  */
 export function readServices(...directories: readonly string[]): LoadBalancerService[] {
   const manifests = directories.flatMap(readManifests)
-  return manifests
-    .filter(
-      (manifest) =>
-        getNestedString(manifest, 'kind') === 'Service' && getNestedString(manifest, 'spec', 'type') === 'LoadBalancer',
-    )
-    .map((service) => {
-      const slices = manifests.filter((slice) => belongsTo(slice, service))
-      const ports = getNestedList(service, 'spec', 'ports').map((port) => ({
-        protocol: getNestedString(port, 'protocol') || 'TCP',
-        port: Number(getNestedField(port, 'port')),
-        backends: slices.flatMap((slice) => listBackends(slice, getNestedString(port, 'name'))),
-      }))
+  return manifests.filter(isLoadBalancerService).map((service) => {
+    const slices = manifests.filter((slice) => belongsTo(slice, service))
+    const ports = getNestedList(service, 'spec', 'ports').map((port) => ({
+      protocol: getNestedString(port, 'protocol') || 'TCP',
+      port: Number(getNestedField(port, 'port')),
+      backends: slices.flatMap((slice) => listBackends(slice, getNestedString(port, 'name'))),
+    }))
 
-      const isLocal = getNestedString(service, 'spec', 'externalTrafficPolicy') === 'Local'
-      return { namespace: getNamespace(service), name: getNestedString(service, 'metadata', 'name'), isLocal, ports }
-    })
+    const isLocal = getNestedString(service, 'spec', 'externalTrafficPolicy') === 'Local'
+    return { namespace: getNamespace(service), name: getNestedString(service, 'metadata', 'name'), isLocal, ports }
+  })
+}
+
+function isLoadBalancerService(manifest: unknown): boolean {
+  return getNestedString(manifest, 'kind') === 'Service' && getNestedString(manifest, 'spec', 'type') === 'LoadBalancer'
 }
 
 function readManifests(directory: string): unknown[] {
@@ -80,10 +79,8 @@ function belongsTo(slice: unknown, service: unknown): boolean {
  * be unnamed.
  */
 function listBackends(slice: unknown, portName: string): BackendPod[] {
-  const port = getNestedField(
-    getNestedList(slice, 'ports').find((candidate) => getNestedString(candidate, 'name') === portName),
-    'port',
-  )
+  const slicePort = getNestedList(slice, 'ports').find((candidate) => getNestedString(candidate, 'name') === portName)
+  const port = getNestedField(slicePort, 'port')
   if (typeof port !== 'number') return []
 
   const ready = getNestedList(slice, 'endpoints').filter(

@@ -91,7 +91,8 @@ export class NetnsHost {
   }
 
   #sendToAgent(request: WithoutId<AgentRequest>): Promise<AgentResponse> {
-    const id = this.#nextId++
+    const id = this.#nextId
+    this.#nextId += 1
     const { promise, resolve } = Promise.withResolvers<AgentResponse>()
     this.#pending.set(id, resolve)
 

@@ -100,10 +100,12 @@ export class EthernetTap {
    */
   async drainWhenIdle(quietMs = 100): Promise<Uint8Array[]> {
     await waitUntil(() => this.#unsent === 0, 'frames to be sent')
-    for (let seen = -1; seen < this.#frames.length; ) {
-      seen = this.#frames.length
+
+    let countBeforeWait: number
+    do {
+      countBeforeWait = this.#frames.length
       await sleep(quietMs)
-    }
+    } while (this.#frames.length > countBeforeWait)
 
     return this.drainFrames()
   }

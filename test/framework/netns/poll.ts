@@ -64,11 +64,14 @@ export async function eventually<T>(
   timing: PollTiming | number = SLOW_POLLING,
 ): Promise<T> {
   const { timeoutMs, intervalMs } = typeof timing === 'number' ? { ...SLOW_POLLING, timeoutMs: timing } : timing
-  for (const deadlineMs = performance.now() + timeoutMs; ; await sleep(intervalMs)) {
+  const deadlineMs = performance.now() + timeoutMs
+
+  for (;;) {
     try {
       return await check()
     } catch (error) {
       if (performance.now() > deadlineMs) throw error
     }
+    await sleep(intervalMs)
   }
 }

@@ -36,8 +36,9 @@ export async function startNameServer(options: NameServerOptions): Promise<Logge
     `webserver-port=${apiPort}`,
   ]
 
-  const shipped = readFileSync(CHART_CONFIG_FILE, 'utf8').matchAll(/^[a-z].*$/gm)
-  const flags = [...[...shipped].map(([line]) => line), ...overrides].map((setting) => `--${setting}`)
+  const chartLines = readFileSync(CHART_CONFIG_FILE, 'utf8').matchAll(/^[a-z].*$/gm)
+  const chartSettings = Array.from(chartLines, ([line]) => line)
+  const flags = [...chartSettings, ...overrides].map((setting) => `--${setting}`)
   const command = ['setpriv', '--pdeathsig', 'KILL', 'pdns_server', ...flags]
   const server = new LoggedProcess({ name: 'pdns_server', command, ...(host && { host }) }, directory)
 

@@ -60,7 +60,8 @@ export function formatSeriesValues(values: readonly (number | string | undefined
  */
 export async function testAlertRules({ rules, series, moments, step = 'minute' }: AlertRuleTest): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'promtool-'))
-  const [ruleFile, testFile] = [join(directory, 'rules.json'), join(directory, 'test.json')]
+  const ruleFile = join(directory, 'rules.json')
+  const testFile = join(directory, 'test.json')
 
   const unit = step === 'hour' ? 'h' : 'm'
   const expected = moments.map((moment) => buildExpectation(`${moment.at}${unit}`, moment))

@@ -14,16 +14,22 @@ export async function run(command: readonly string[], input = ''): Promise<strin
   const child = spawn(executable, args, { env: { ...process.env, PATH: SEARCH_PATH } })
 
   const outputs = { stdout: '', stderr: '' }
-  child.stdout.setEncoding('utf8').on('data', (text: string) => (outputs.stdout += text))
-  child.stderr.setEncoding('utf8').on('data', (text: string) => (outputs.stderr += text))
+  for (const stream of ['stdout', 'stderr'] as const) {
+    child[stream].setEncoding('utf8').on('data', (text: string) => {
+      outputs[stream] += text
+    })
+  }
   child.stdin.on('error', () => {}) // Ignore EPIPE: a command that exits early reports the cause on stderr.
   child.stdin.end(input)
 
+  // The promise resolves to the reason of the failure, or to an empty string on success.
   const { promise, resolve } = Promise.withResolvers<string>()
   child.on('error', (error) => resolve(error.message))
-  child.on('close', (code, signal) =>
-    resolve(code === 0 ? '' : outputs.stderr.trim() || `exited with ${signal ?? code}\n${outputs.stdout}`.trim()),
-  )
+  child.on('close', (code, signal) => {
+    if (code === 0) resolve('')
+    else resolve(outputs.stderr.trim() || `exited with ${signal ?? code}\n${outputs.stdout}`.trim())
+  })
+
   const failure = await promise
   if (failure !== '') throw new OperationalError({ code: 'commandFailed' }, `${command.join(' ')}: ${failure}`)
   return outputs.stdout
