@@ -50,8 +50,10 @@ export function reportExitCode(exitCode: number): void {
 export async function runInSandbox(nodeArgs: readonly string[], wrapper: readonly string[] = []): Promise<number> {
   checkTools()
   const namespaces = await detectUnshareFlags()
+
   const directory = createRunDirectory()
   process.on('exit', () => removeRunDirectory(directory))
+
   const init = ['sh', '-c', INIT_SCRIPT, 'init', ...wrapper, process.execPath, ...nodeArgs]
   const command = ['--pdeathsig', 'KILL', 'unshare', ...namespaces, ...init]
   const child = spawn('setpriv', command, {
@@ -66,8 +68,10 @@ async function superviseChild(child: ChildProcess): Promise<number> {
   const { promise, resolve, reject } = Promise.withResolvers<number>()
   let reportedExitCode: number | undefined
   let stoppedBy: (typeof STOP_SIGNALS)[number] | undefined
+
   child.on('message', (message) => (reportedExitCode = Number(message)))
   child.on('error', reject)
+
   for (const signal of STOP_SIGNALS) {
     process.on(signal, () => {
       if (child.connected) child.disconnect()
@@ -75,18 +79,21 @@ async function superviseChild(child: ChildProcess): Promise<number> {
       stoppedBy = signal
     })
   }
+
   // `unshare` exits after PID 1, which exits after all other processes, so nothing writes to the directory anymore.
   child.on('exit', (code) => {
     if (stoppedBy === undefined) return resolve(code ?? 1)
     process.stdout.write('\nStopped. The namespaces, processes and files of this run have been removed.\n')
     return resolve(reportedExitCode ?? 128 + constants.signals[stoppedBy])
   })
+
   return await promise
 }
 
 function checkTools(): void {
   const missing = Object.entries(TOOLS).filter(([tool]) => !isInstalled(tool))
   if (missing.length === 0) return
+
   const packages = [...new Set(missing.map(([, name]) => name))].join(' ')
   const message = `Required commands are missing. Install them with: apt-get install ${packages}`
   throw new OperationalError({ code: 'toolMissing' }, message)

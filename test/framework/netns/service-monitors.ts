@@ -58,6 +58,7 @@ function buildTargets(monitor: Manifest, port: string, { services, pods }: Monit
       namespaces.includes(metadata.namespace) &&
       matchesSelector(metadata.labels, getNestedField(monitor, 'spec', 'selector', 'matchLabels')),
   )
+
   return selected.flatMap((service) => {
     const findPort = (name: string) =>
       getNestedList(service, 'spec', 'ports').find((each) => getNestedString(each, 'name') === name)

@@ -7,8 +7,9 @@ type Client = Pick<NetnsHost, 'pingAgent'>
 const PING_INTERVAL_MS = 50
 
 /**
- * Measures how long a test's client did not run, which its requests cannot tell from an outage. The client is two
- * processes: this one starts the requests, and the host's agent sends them. A stall of either delays a ping of the agent.
+ * Measures for how long a test's client did not run. In the results of the requests, such a stall looks like an outage.
+ * The client consists of two processes: this one starts the requests, and the host's agent sends them. A stall of
+ * either process delays a ping of the agent.
  */
 export class StallMonitor {
   #timer: NodeJS.Timeout | undefined
@@ -26,7 +27,7 @@ export class StallMonitor {
     this.#timer = setInterval(() => void client.pingAgent().then(() => this.#sample()), PING_INTERVAL_MS).unref()
   }
 
-  /** Stops measuring. A stall that has not ended counts until the first call. */
+  /** Stops measuring. A stall that is still in progress counts up to the first call of this method. */
   stop(): void {
     this.#sample()
     clearInterval(this.#timer)
@@ -41,6 +42,7 @@ export class StallMonitor {
 
   #sample(): void {
     if (this.#timer === undefined) return
+
     const nowMs = performance.now()
     this.#maxStallMs = Math.max(this.#maxStallMs, nowMs - this.#lastSampleMs - PING_INTERVAL_MS)
     this.#maxLoad = Math.max(this.#maxLoad, loadavg()[0] ?? 0)

@@ -94,8 +94,10 @@ export class TrafficGenerator {
     clearInterval(this.#timer)
     const stopMs = performance.now()
     await Promise.all(this.#inFlight)
+
     const times = this.#responses.map(({ ms }) => ms).toSorted((a, b) => a - b)
     const gaps = times.map((ms, index) => (times[index + 1] ?? stopMs) - ms)
+
     const losses = this.#losses.toSorted((a, b) => a.sentMs - b.sentMs)
     const unanswered = losses.filter(({ isReset }) => !isReset)
     const lossMs = Math.round((unanswered.at(-1)?.sentMs ?? 0) - (unanswered[0]?.sentMs ?? 0))
@@ -125,9 +127,10 @@ export function assertNoRequestsLost({ sent, lost, reason }: TrafficStats, when:
 }
 
 /**
- * Counts the bursts among lost requests, a burst being requests that were in flight at the same moment. A path change
- * causes at most one, by sending the open connections to a node that does not know them. How many are open depends on
- * the machine's speed, so tests limit the bursts instead.
+ * Counts the bursts among lost requests. A burst is a set of requests that were in flight at the same moment.
+ *
+ * A path change causes at most one burst, because it sends the open connections to a node that does not know them. The
+ * number of open connections depends on the machine's speed, so tests limit the bursts instead of the lost requests.
  */
 export function countBursts(losses: readonly LostRequest[]): number {
   let bursts = 0
@@ -144,6 +147,7 @@ export function countBursts(losses: readonly LostRequest[]): number {
 export function assertOnlyResets({ losses }: Pick<TrafficStats, 'losses'>, pathChanges: number, when: string): void {
   if (losses.every(({ isReset }) => isReset) && countBursts(losses) <= pathChanges) return
   const reasons = [...new Set(losses.map(({ reason }) => reason))].join(', ')
+
   throw createExpectationError(
     `${losses.length} requests were lost ${when}: ${reasons}. Expected only the resets of ${pathChanges} path changes.`,
   )

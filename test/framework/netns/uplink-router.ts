@@ -19,8 +19,8 @@ import {
 } from './uplink-router-config.ts'
 
 /**
- * Located in the sandbox's private /run, because FRR's daemons run as a separate user that cannot access the run
- * directory.
+ * Directory for the routers' files. It is in the sandbox's private /run, because FRR's daemons run as a separate user
+ * that cannot access the run directory.
  */
 const ROUTER_FILES_DIR = '/run/routers'
 /** Address range that is reachable only through the routers. No host on the switch has an address in it. */
@@ -84,6 +84,7 @@ export class UplinkRouter {
       )
       return peers.filter(({ status }) => status === 'up').map(({ peer }) => peer)
     }
+
     const lines = (await this.router.runCommand('show bfd sessions')).split('\n')
     return lines.flatMap((line) => /^(\S+) +\S+ +Up /.exec(line)?.[1] ?? [])
   }
@@ -135,6 +136,7 @@ export async function createUplinks(
   return hosts.flatMap((host) => {
     const config = configs.find(({ name }) => name === host.name)
     if (!config) return []
+
     const location = { host, directory: join(ROUTER_FILES_DIR, host.name), name: host.name }
     const router = kind === 'frr' ? new FrrRouter(location, ['zebra', 'bfdd']) : new BirdRouter(location)
     return [new UplinkRouter(config, router, buildConfig(kind, config))]
@@ -149,10 +151,12 @@ export async function startUplinks(
 ): Promise<void> {
   // FRR always writes its crash logs to /var/tmp, regardless of its other paths.
   await run(['mount', '-t', 'tmpfs', 'lab', '/var/tmp'])
+
   for (const { name } of uplinks) {
     mkdirSync(join(ROUTER_FILES_DIR, name), { recursive: true })
     chmodSync(join(ROUTER_FILES_DIR, name), 0o755)
   }
+
   for (const { config } of uplinks) await connectClient(config, client, ranges)
   await Promise.all(uplinks.map((uplink) => uplink.start()))
 }
@@ -167,15 +171,18 @@ async function connectClient(
   ranges: readonly string[],
 ): Promise<void> {
   if (!clientLink) return
+
   const routerEnd = ['link set client up', `address add ${clientLink.router}/24 dev client`]
   const clientEnd = [
     `link set ${name} up`,
     `address add ${clientLink.client}/24 dev ${name}`,
     ...ranges.map((range) => `route add ${range} via ${clientLink.router} metric ${clientLink.metric}`),
   ]
+
   await client.run(['ip', 'link', 'add', name, 'type', 'veth', 'peer', 'name', 'client', 'netns', name])
   await run(['ip', '-n', name, '-batch', '-'], routerEnd.join('\n'))
   await run(['ip', '-n', client.name, '-batch', '-'], clientEnd.join('\n'))
+
   const setting = `/proc/sys/net/ipv4/conf/${name}/ignore_routes_with_linkdown`
   await client.run(['sh', '-ec', `echo 1 > ${setting}`])
 }
@@ -187,6 +194,7 @@ async function connectClient(
 async function chooseKind(requestedKind: UplinkRouterKind | undefined): Promise<UplinkRouterKind> {
   if (requestedKind !== 'bird' && (await canRunFrr())) return 'frr'
   if (requestedKind !== 'frr' && isInstalled('bird') && isInstalled('birdc')) return 'bird'
+
   const missing =
     requestedKind === 'frr'
       ? 'FRR is not installed (apt-get install frr), or cannot switch to the frr user, for example in a user namespace.'
@@ -197,6 +205,7 @@ async function chooseKind(requestedKind: UplinkRouterKind | undefined): Promise<
 async function canRunFrr(): Promise<boolean> {
   const daemons = ['bgpd', 'zebra', 'bfdd'].map((name) => `/usr/lib/frr/${name}`)
   if (!isInstalled('vtysh') || !daemons.every((file) => existsSync(file))) return false
+
   return await run(['setpriv', '--reuid', 'frr', '--clear-groups', 'true']).then(
     () => true,
     () => false,

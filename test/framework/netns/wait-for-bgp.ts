@@ -20,6 +20,7 @@ export type SpeakerPeerState = Readonly<{ state: string; bfd: string; reason: st
 /** Waits until the router has an established BGP session and a BFD session with every node. */
 export async function waitForSessionsUp({ nodes, speakers }: DemoFixture, uplink: UplinkRouter): Promise<void> {
   let last = ''
+
   const checkSessions = async (): Promise<true | undefined> => {
     const bfd = await uplink.listBfdPeers()
     const states = await Promise.all(
@@ -28,9 +29,11 @@ export async function waitForSessionsUp({ nodes, speakers }: DemoFixture, uplink
         return { isUp: isUp && bfd.includes(config.address), text: `${name} ${state}` }
       }),
     )
+
     last = `${states.map(({ text }) => text).join(', ')}; BFD is up with ${bfd.join(', ') || 'none'}`
     return states.every(({ isUp }) => isUp) ? true : undefined
   }
+
   const describeComponents = () =>
     [uplink.router, ...speakers].map((component) => component.describe().replaceAll(/\n */g, '\n    ')).join('\n    ')
   await pollUntil(

@@ -87,6 +87,7 @@ export async function waitForBackendResponse(
     async () => {
       const response = await fixture.client.fetch(`http://${endpoint}/`)
       last = response.ok ? `the response ${response.body.trim()}` : response.reason
+
       const body: BackendResponse | undefined = response.ok ? JSON.parse(response.body) : undefined
       return body && isExpected(body) ? body : undefined
     },
