@@ -26,7 +26,9 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
   },
   {
     files: 'integration/apiserver/guides/gateways.*',
-    prepare: () => (process.env['GATEWAY_API_DEFINITIONS'] = build('tools/third-party/build-gateway-api')),
+    prepare: () => {
+      process.env['GATEWAY_API_DEFINITIONS'] = build('tools/third-party/build-gateway-api')
+    },
   },
   {
     files: 'integration/apiserver/load-balancing/*',
@@ -62,7 +64,9 @@ const REQUIREMENTS: readonly SandboxRequirement[] = [
   },
   {
     files: 'matrix/argo-cd/*',
-    prepare: () => (process.env['ARGO_CD_BINARIES'] = build('tools/third-party/install-argo-cd')),
+    prepare: () => {
+      process.env['ARGO_CD_BINARIES'] = build('tools/third-party/install-argo-cd')
+    },
   },
   { files: 'matrix/quickstart.*', prepare: () => import('../../matrix/prepare-quickstart.ts') },
   { files: 'matrix/release.*', prepare: () => import('../../matrix/prepare-release.ts') },

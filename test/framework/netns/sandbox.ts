@@ -69,7 +69,9 @@ async function superviseChild(child: ChildProcess): Promise<number> {
   let reportedExitCode: number | undefined
   let stoppedBy: (typeof STOP_SIGNALS)[number] | undefined
 
-  child.on('message', (message) => (reportedExitCode = Number(message)))
+  child.on('message', (message) => {
+    reportedExitCode = Number(message)
+  })
   child.on('error', reject)
 
   for (const signal of STOP_SIGNALS) {
@@ -82,9 +84,14 @@ async function superviseChild(child: ChildProcess): Promise<number> {
 
   // `unshare` exits after PID 1, which exits after all other processes, so nothing writes to the directory anymore.
   child.on('exit', (code) => {
-    if (stoppedBy === undefined) return resolve(code ?? 1)
+    if (stoppedBy === undefined) {
+      resolve(code ?? 1)
+      return
+    }
+
     process.stdout.write('\nStopped. The namespaces, processes and files of this run have been removed.\n')
-    return resolve(reportedExitCode ?? 128 + constants.signals[stoppedBy])
+    // Like a shell, report a stop by a signal as 128 plus the number of the signal.
+    resolve(reportedExitCode ?? 128 + constants.signals[stoppedBy])
   })
 
   return await promise

@@ -61,14 +61,17 @@ function buildTargets(monitor: Manifest, port: string, { services, pods }: Monit
 
   return selected.flatMap((service) => {
     const findPort = (name: string) =>
-      getNestedList(service, 'spec', 'ports').find((each) => getNestedString(each, 'name') === name)
-    const target = findPort(getNestedString(findPort(port), 'targetPort') || port) ?? findPort(port)
+      getNestedList(service, 'spec', 'ports').find((candidate) => getNestedString(candidate, 'name') === name)
+    const servicePort = findPort(port)
+    const targetPortName = getNestedString(servicePort, 'targetPort') || port
+    const target = findPort(targetPortName) ?? servicePort
+    if (target === undefined) return []
+
     const selectedPods = pods.filter(
       ({ namespace, labels }) =>
         namespace === service.metadata.namespace &&
         matchesSelector(labels, getNestedField(service, 'spec', 'selector')),
     )
-    if (target === undefined) return []
     return selectedPods.map((pod) => ({
       targets: [`${pod.ip}:${String(getNestedField(target, 'port'))}`],
       labels: buildTargetLabels(monitor, service, { pod, port }),

@@ -95,15 +95,16 @@ export class TrafficGenerator {
     const stopMs = performance.now()
     await Promise.all(this.#inFlight)
 
-    const times = this.#responses.map(({ ms }) => ms).toSorted((a, b) => a - b)
-    const gaps = times.map((ms, index) => (times[index + 1] ?? stopMs) - ms)
+    const arrivalsMs = this.#responses.map(({ ms }) => ms).toSorted((a, b) => a - b)
+    const gapsMs = arrivalsMs.map((ms, index) => (arrivalsMs[index + 1] ?? stopMs) - ms)
+    const maxGapMs = Math.round(gapsMs.reduce((longest, gap) => Math.max(longest, gap), 0))
 
     const losses = this.#losses.toSorted((a, b) => a.sentMs - b.sentMs)
     const unanswered = losses.filter(({ isReset }) => !isReset)
     const lossMs = Math.round((unanswered.at(-1)?.sentMs ?? 0) - (unanswered[0]?.sentMs ?? 0))
-    const gapMs = Math.round(gaps.reduce((longest, gap) => Math.max(longest, gap), 0))
     const reason = losses.at(-1)?.reason ?? ''
-    return { sent: this.#sent, lost: losses.length, losses, maxGapMs: gapMs, lossMs, reason }
+
+    return { sent: this.#sent, lost: losses.length, losses, maxGapMs, lossMs, reason }
   }
 
   #startRequest(): void {
@@ -146,8 +147,8 @@ export function countBursts(losses: readonly LostRequest[]): number {
 /** Throws unless all lost requests were reset, in at most one burst for each of the `pathChanges`. */
 export function assertOnlyResets({ losses }: Pick<TrafficStats, 'losses'>, pathChanges: number, when: string): void {
   if (losses.every(({ isReset }) => isReset) && countBursts(losses) <= pathChanges) return
-  const reasons = [...new Set(losses.map(({ reason }) => reason))].join(', ')
 
+  const reasons = [...new Set(losses.map(({ reason }) => reason))].join(', ')
   throw createExpectationError(
     `${losses.length} requests were lost ${when}: ${reasons}. Expected only the resets of ${pathChanges} path changes.`,
   )
@@ -156,5 +157,6 @@ export function assertOnlyResets({ losses }: Pick<TrafficStats, 'losses'>, pathC
 /** Formats traffic statistics, for example `212 requests, 3 lost (1 reset)`. */
 export function formatTrafficStats({ sent, lost, losses }: TrafficStats): string {
   const resets = losses.filter(({ isReset }) => isReset).length
-  return `${sent} requests, ${lost === 0 ? 'none' : lost} lost${resets === 0 ? '' : ` (${resets} reset)`}`
+  const resetSuffix = resets === 0 ? '' : ` (${resets} reset)`
+  return `${sent} requests, ${lost === 0 ? 'none' : lost} lost${resetSuffix}`
 }
