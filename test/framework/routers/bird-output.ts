@@ -14,6 +14,7 @@ export function parseBirdRoutes(text: string, peers: ReadonlyMap<string, string>
   for (const block of splitRouteBlocks(text)) {
     const [, linePrefix = '', protocol = '', flags = ''] = ROUTE.exec(block[0] ?? '') ?? []
     if (linePrefix !== '') prefix = linePrefix
+
     const attributes = new Map(block.flatMap(parseAttribute))
     const peer = peers.get(protocol)
     if (peer !== undefined) routes.push(buildRoute({ prefix, peer, stale: /\(\d+s\b/.test(flags) }, attributes))
@@ -61,7 +62,7 @@ function parseCommunities(text = ''): string[] {
   )
 }
 
-/** Returns how often a BIRD protocol's session was established, and the messages it has logged since the last time. */
+/** Returns how often a BIRD protocol's session was established, and what the protocol has logged since it last was. */
 export function parseBirdLog(
   log: string,
   protocol: string,
@@ -71,6 +72,7 @@ export function parseBirdLog(
     const at = line.indexOf(mark)
     return at < 0 ? [] : [line.slice(at + mark.length)]
   })
+
   const lines = all.slice(all.lastIndexOf(UP) + 1)
   return { establishedCount: all.filter((line) => line === UP).length, lines }
 }
@@ -87,6 +89,7 @@ export function parseBirdSession(
 ): RouterSessionState {
   const [, state] = /^ {2}BGP state: +(.*)$/m.exec(text) ?? []
   if (state === undefined) return NO_SESSION
+
   const isUp = state === 'Established'
   const imports = [...text.matchAll(/Import (?:updates|withdraws): +(\d+)/g)].map(([, received]) => Number(received))
   const updates = imports.reduce((sum, count) => sum + count, 0)

@@ -39,12 +39,14 @@ export function replayExabgpEvents(text: string): ExabgpState {
   for (const line of text.split('\n').slice(0, -1)) {
     const { neighbor }: Line = JSON.parse(line)
     const peer = neighbor.address.peer
+
     if (neighbor.state !== undefined) {
       sessions.set(peer, applyStateChange(sessions.get(peer), neighbor.state))
       if (neighbor.state === 'down') for (const [key, route] of routes) if (route.peer === peer) routes.delete(key)
     }
     if (neighbor.message !== undefined) applyMessage(neighbor.message, peer, { routes, sessions })
   }
+
   return { routes: [...routes.values()], sessions }
 }
 
@@ -62,8 +64,10 @@ function applyMessage({ update, eor }: Message, peer: string, { routes, sessions
     const endOfRib = eor ? [...session.endOfRib, eor.afi] : session.endOfRib
     sessions.set(peer, { ...session, endOfRib, updates: session.updates + 1 })
   }
+
   const withdrawn = Object.values(update?.withdraw ?? {}).flat()
   for (const { nlri } of withdrawn) routes.delete(`${peer} ${nlri}`)
+
   // ExaBGP lists a prefix once per next hop if it has both a global and a link-local one.
   const announced = Object.values(update?.announce ?? {}).flatMap((byNextHop) =>
     Object.entries(byNextHop).flatMap(([nextHop, prefixes]) => prefixes.map(({ nlri }) => [nlri, nextHop] as const)),

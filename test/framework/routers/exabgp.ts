@@ -50,6 +50,7 @@ export class ExabgpRouter implements TestRouter {
     // Duplicate stdin, because the shell redirects a background job's stdin to /dev/null.
     writeFileSync(script ?? '', `exec 3<&0\ncat >>${this.#eventFile} <&3 &\nexec cat <>${this.#commandFifo}\n`)
     writeFileSync(config ?? '', renderExabgpConfig(routerConfig, script ?? ''))
+
     const settings = Object.entries(EXABGP_ENV).map(([name, value]) => `${name}=${value}`)
     const daemon = this.#processes.start('exabgp', ['env', ...settings, 'exabgp', config ?? ''])
     await daemon.waitForLog('loaded new configuration successfully', 20_000)

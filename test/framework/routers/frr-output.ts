@@ -58,13 +58,16 @@ export function parseFrrSession(text: string, address: string): RouterSessionSta
   const neighbors: Readonly<Record<string, Neighbor>> = JSON.parse(text)
   const neighbor = neighbors[address]
   if (neighbor === undefined) return NO_SESSION
+
   const { bgpState, connectionsEstablished = 0, gracefulRestartInfo, messageStats } = neighbor
   const isUp = bgpState === 'Established'
+
   const { ipv4Unicast, ipv6Unicast } = gracefulRestartInfo?.endOfRibRecv ?? {}
   const endOfRib: RouterAddressFamily[] = [
     ...(ipv4Unicast === true ? ['ipv4' as const] : []),
     ...(ipv6Unicast === true ? ['ipv6' as const] : []),
   ]
+
   return {
     isUp,
     state: bgpState,

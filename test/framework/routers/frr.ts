@@ -49,23 +49,28 @@ export class FrrRouter implements TestRouter {
   async #startDaemons(): Promise<void> {
     const path = (file: string): string => join(this.#directory, file)
     for (const file of ['vtysh.conf', 'zebra.conf']) writeFileSync(path(file), 'log timestamp precision 3\n')
+
     const shared = ['--vty_socket', this.#directory, '-z', path('zserv.api'), '-P', '0', '--log', 'stdout']
     const startDaemon = (name: string, ...flags: readonly string[]): void => {
       const fileFlags = ['-f', path(`${name}.conf`), '-i', path(`${name}.pid`)]
       this.#processes.start(name, [`${DAEMON_DIRECTORY}/${name}`, ...shared, ...fileFlags, ...flags])
     }
+
     if (this.#extraDaemons.length > 0) {
       chmodSync(this.#directory, 0o755)
       await run(['chown', 'frr:frr', this.#directory])
     }
+
     if (this.#extraDaemons.includes('zebra')) {
       startDaemon('zebra')
       await this.#processes.waitUntilResponsive(() => this.#runVtysh('zebra', 'show version'))
     }
+
     if (this.#extraDaemons.includes('bfdd')) {
       startDaemon('bfdd', '--bfdctl', path('bfdd.sock'))
       await this.#processes.waitUntilResponsive(() => this.#runVtysh('bfdd', 'show version'))
     }
+
     // -S keeps bgpd running as root, so that tests that only inspect its RIB do not need the `frr` user.
     startDaemon('bgpd', '-S', ...(this.#extraDaemons.includes('zebra') ? [] : ['-n', '-Z']))
     await this.#processes.waitUntilResponsive(() => this.#runVtysh('bgpd', 'show bgp summary json'))

@@ -12,6 +12,7 @@ export function renderGobgpConfig({ asn, routerId, neighbors }: RouterConfig): s
 function buildNeighborConfig(neighbor: RouterNeighborConfig): object {
   const { address, localAddress, remoteAs, localAs, families, password, isPassive, port } = neighbor
   const { ttlSecurityHops, multihop, holdS, connectRetryS = 5 } = neighbor
+
   return {
     config: {
       'neighbor-address': address,

@@ -33,6 +33,7 @@ export function parseGobgpRoutes(text: string, peer: string): ReceivedRoute[] {
 function buildRoute(prefix: string, { attrs, stale }: Path, peer: string): ReceivedRoute {
   const findAttribute = (type: number): Attribute | undefined => attrs.find((one) => one.type === type)
   const large = attrs.flatMap((one) => (one.type === LARGE_COMMUNITY ? toLargeCommunities(one.value) : []))
+
   return {
     prefix,
     nextHops: attrs.flatMap(({ nexthop }) => (nexthop === undefined ? [] : [nexthop])),

@@ -34,6 +34,7 @@ export class GobgpRouter implements TestRouter {
     this.#config = config
     const file = join(this.#directory, 'gobgpd.yaml')
     writeFileSync(file, renderGobgpConfig(config))
+
     const flags = ['-f', file, '-t', 'yaml', '-l', 'debug', '-p', '--pprof-disable', '--api-hosts', '127.0.0.1:50051']
     this.#processes.start('gobgpd', ['gobgpd', ...flags])
     await this.#processes.waitUntilResponsive(() => this.runCommand('global'))

@@ -63,6 +63,7 @@ export class OpenbgpdRouter implements TestRouter {
     ]
     const lines = [...globalLines, ...neighbors.flatMap(renderNeighbor), 'allow from any', ...extra, '']
     writeFileSync(file, lines.join('\n'), { mode: 0o600 })
+
     mkdirSync(HOME, { recursive: true })
     this.#processes.start('bgpd', ['/usr/sbin/bgpd', '-d', '-v', '-f', file])
     await this.#processes.waitUntilResponsive(() => this.runCommand('show summary'))
@@ -89,6 +90,7 @@ export class OpenbgpdRouter implements TestRouter {
     const output: { neighbors?: readonly Neighbor[] } = JSON.parse(await this.runCommand(`-j show neighbor ${address}`))
     const [neighbor] = output.neighbors ?? []
     if (!neighbor) return NO_SESSION
+
     const { state, session, stats } = neighbor
     const isUp = state === 'Established'
     const upSince = isUp ? `${session?.local?.port} ${session?.remote?.port}` : ''

@@ -21,6 +21,7 @@ export class RouterProcessGroup {
   /** Starts an additional daemon with a new log file. */
   start(name: string, command: readonly string[]): LoggedProcess {
     if (this.#running.length === 0) this.#starts++
+
     const { host, directory } = this.#location
     const daemon = new LoggedProcess({ name: this.#formatLogName(name), command, host }, directory)
     this.#running.push(daemon)
