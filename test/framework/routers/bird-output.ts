@@ -17,7 +17,10 @@ export function parseBirdRoutes(text: string, peers: ReadonlyMap<string, string>
 
     const attributes = new Map(block.flatMap(parseAttribute))
     const peer = peers.get(protocol)
-    if (peer !== undefined) routes.push(buildRoute({ prefix, peer, stale: /\(\d+s\b/.test(flags) }, attributes))
+    if (peer === undefined) continue
+
+    const stale = /\(\d+s\b/.test(flags)
+    routes.push(buildRoute({ prefix, peer, stale }, attributes))
   }
   return routes
 }
@@ -54,12 +57,8 @@ function buildRoute(head: Pick<ReceivedRoute, 'prefix' | 'peer' | 'stale'>, attr
 
 /** Converts `(1, 2, 3) (4, 5, 6)` to `1:2:3` and `4:5:6`. */
 function parseCommunities(text = ''): string[] {
-  return [...text.matchAll(/\(([^)]*)\)/g)].map(([, inner = '']) =>
-    inner
-      .split(',')
-      .map((part) => part.trim())
-      .join(':'),
-  )
+  const splitFields = (community: string) => community.split(',').map((field) => field.trim())
+  return Array.from(text.matchAll(/\(([^)]*)\)/g), ([, community = '']) => splitFields(community).join(':'))
 }
 
 /** Returns how often a BIRD protocol's session was established, and what the protocol has logged since it last was. */

@@ -67,9 +67,9 @@ export class BirdRouter implements TestRouter {
     if (name === null) return NO_SESSION
 
     const { establishedCount, lines } = parseBirdLog(this.readLog(), name)
-    const ends = lines.filter((line) => line === 'Got END-OF-RIB').length
+    const endOfRibCount = lines.filter((line) => line === 'Got END-OF-RIB').length
     // BIRD does not log the address family of an End-of-RIB marker.
-    const endOfRib = ends >= families.length ? families : []
+    const endOfRib = endOfRibCount >= families.length ? families : []
 
     return parseBirdSession(await this.runCommand(`show protocols all ${name}`), { establishedCount, endOfRib })
   }

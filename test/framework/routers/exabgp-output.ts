@@ -42,12 +42,18 @@ export function replayExabgpEvents(text: string): ExabgpState {
 
     if (neighbor.state !== undefined) {
       sessions.set(peer, applyStateChange(sessions.get(peer), neighbor.state))
-      if (neighbor.state === 'down') for (const [key, route] of routes) if (route.peer === peer) routes.delete(key)
+      if (neighbor.state === 'down') deleteRoutesFrom(peer, routes)
     }
     if (neighbor.message !== undefined) applyMessage(neighbor.message, peer, { routes, sessions })
   }
 
   return { routes: [...routes.values()], sessions }
+}
+
+function deleteRoutesFrom(peer: string, routes: Map<string, ReceivedRoute>): void {
+  for (const [key, route] of routes) {
+    if (route.peer === peer) routes.delete(key)
+  }
 }
 
 function applyStateChange(previous: RouterSessionState | undefined, state: string): RouterSessionState {

@@ -44,15 +44,17 @@ export class ExabgpRouter implements TestRouter {
 
   async start(routerConfig: RouterConfig): Promise<void> {
     this.#starts++
-    const [script, config] = ['api.sh', 'exabgp.conf'].map((file) => join(this.#directory, file))
     writeFileSync(this.#eventFile, '')
     await run(['mkfifo', this.#commandFifo])
+
+    const script = join(this.#directory, 'api.sh')
+    const config = join(this.#directory, 'exabgp.conf')
     // Duplicate stdin, because the shell redirects a background job's stdin to /dev/null.
-    writeFileSync(script ?? '', `exec 3<&0\ncat >>${this.#eventFile} <&3 &\nexec cat <>${this.#commandFifo}\n`)
-    writeFileSync(config ?? '', renderExabgpConfig(routerConfig, script ?? ''))
+    writeFileSync(script, `exec 3<&0\ncat >>${this.#eventFile} <&3 &\nexec cat <>${this.#commandFifo}\n`)
+    writeFileSync(config, renderExabgpConfig(routerConfig, script))
 
     const settings = Object.entries(EXABGP_ENV).map(([name, value]) => `${name}=${value}`)
-    const daemon = this.#processes.start('exabgp', ['env', ...settings, 'exabgp', config ?? ''])
+    const daemon = this.#processes.start('exabgp', ['env', ...settings, 'exabgp', config])
     await daemon.waitForLog('loaded new configuration successfully', 20_000)
   }
 

@@ -63,10 +63,9 @@ export function parseFrrSession(text: string, address: string): RouterSessionSta
   const isUp = bgpState === 'Established'
 
   const { ipv4Unicast, ipv6Unicast } = gracefulRestartInfo?.endOfRibRecv ?? {}
-  const endOfRib: RouterAddressFamily[] = [
-    ...(ipv4Unicast === true ? ['ipv4' as const] : []),
-    ...(ipv6Unicast === true ? ['ipv6' as const] : []),
-  ]
+  const endOfRib: RouterAddressFamily[] = []
+  if (ipv4Unicast === true) endOfRib.push('ipv4')
+  if (ipv6Unicast === true) endOfRib.push('ipv6')
 
   return {
     isUp,

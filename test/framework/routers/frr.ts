@@ -85,12 +85,12 @@ export class FrrRouter implements TestRouter {
   }
 
   async listRoutes(): Promise<readonly ReceivedRoute[]> {
-    const [ipv4, ipv6] = await Promise.all(
+    const routesByFamily = await Promise.all(
       ['ipv4', 'ipv6'].map(async (family) =>
         parseFrrRoutes(await this.runCommand(`show bgp ${family} unicast json detail`)),
       ),
     )
-    return [...(ipv4 ?? []), ...(ipv6 ?? [])]
+    return routesByFamily.flat()
   }
 
   async getSession(address: string): Promise<RouterSessionState> {

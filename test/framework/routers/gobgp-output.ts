@@ -20,6 +20,8 @@ const LOCAL_PREF = 5
 const LARGE_COMMUNITY = 32
 /** GoBGP's numeric code for the Established session state. */
 const ESTABLISHED = 6
+/** Address family identifier of IPv4. */
+const AFI_IPV4 = 1
 const STATES = ['unknown', 'idle', 'connect', 'active', 'opensent', 'openconfirm', 'established']
 
 /** Parses the output of `gobgp neighbor ADDRESS adj-in -j`, the routes received from that neighbor. */
@@ -31,8 +33,9 @@ export function parseGobgpRoutes(text: string, peer: string): ReceivedRoute[] {
 }
 
 function buildRoute(prefix: string, { attrs, stale }: Path, peer: string): ReceivedRoute {
-  const findAttribute = (type: number): Attribute | undefined => attrs.find((one) => one.type === type)
-  const large = attrs.flatMap((one) => (one.type === LARGE_COMMUNITY ? toLargeCommunities(one.value) : []))
+  const findAttribute = (wanted: number): Attribute | undefined => attrs.find(({ type }) => type === wanted)
+  const localPref = findAttribute(LOCAL_PREF)
+  const large = attrs.flatMap(({ type, value }) => (type === LARGE_COMMUNITY ? toLargeCommunities(value) : []))
 
   return {
     prefix,
@@ -40,12 +43,17 @@ function buildRoute(prefix: string, { attrs, stale }: Path, peer: string): Recei
     asPath: attrs.flatMap(({ as_paths = [] }) => as_paths.flatMap(({ asns }) => asns)),
     origin: ORIGINS[Number(findAttribute(ORIGIN)?.value ?? 0)] ?? '',
     med: attrs.find(({ metric }) => metric !== undefined)?.metric ?? null,
-    localPref: findAttribute(LOCAL_PREF) === undefined ? null : Number(findAttribute(LOCAL_PREF)?.value),
-    communities: attrs.flatMap(({ communities = [] }) => communities.map((one) => `${one >>> 16}:${one & 0xffff}`)),
+    localPref: localPref === undefined ? null : Number(localPref.value),
+    communities: attrs.flatMap(({ communities = [] }) => communities.map(formatCommunity)),
     largeCommunities: large.map(({ ASN, LocalData1, LocalData2 }) => `${ASN}:${LocalData1}:${LocalData2}`),
     peer,
     stale: stale === true,
   }
+}
+
+/** Formats a 32-bit community as its two 16-bit halves, such as `64500:7`. */
+function formatCommunity(community: number): string {
+  return `${community >>> 16}:${community & 0xffff}`
 }
 
 function toLargeCommunities(value: unknown): readonly LargeCommunity[] {
@@ -65,8 +73,10 @@ type Neighbor = Readonly<{
 export function parseGobgpSession(text: string): RouterSessionState {
   const { state, timers, afi_safis = [] }: Neighbor = JSON.parse(text)
   const isUp = state.session_state === ESTABLISHED
+
   const ended = afi_safis.filter(({ mp_graceful_restart }) => mp_graceful_restart?.state?.end_of_rib_received === true)
-  const endOfRib = ended.map(({ config }): RouterAddressFamily => (config.family.afi === 1 ? 'ipv4' : 'ipv6'))
+  const endOfRib = ended.map(({ config }): RouterAddressFamily => (config.family.afi === AFI_IPV4 ? 'ipv4' : 'ipv6'))
+
   return {
     isUp,
     state: STATES[state.session_state ?? 0] ?? 'unknown',

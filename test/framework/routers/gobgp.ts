@@ -60,7 +60,9 @@ export class GobgpRouter implements TestRouter {
   }
 
   async getSession(address: string): Promise<RouterSessionState> {
-    if (this.#config?.neighbors.every((neighbor) => neighbor.address !== address) ?? true) return NO_SESSION
+    const isConfigured = this.#config?.neighbors.some((neighbor) => neighbor.address === address) ?? false
+    if (!isConfigured) return NO_SESSION
+
     return parseGobgpSession(await this.runCommand(`neighbor ${address} -j`))
   }
 
