@@ -22,6 +22,7 @@ function onReply(isLast) {
   else console.log(`${url} answers`)
   hasAnswered = true
   lastReplyMs = performance.now()
+
   if (!isLast) return
   if (mode === 'watch') console.log(`The longest time without a reply was ${Math.round(longestGapMs)} ms.`)
   process.exit(0)

@@ -1,29 +1,36 @@
 # SPDX-License-Identifier: Apache-2.0
-# The part of tools/quickstart that creates a kind cluster and shows a failover. tools/quickstart sources it, and provides
-# its functions and variables. quickstart.linux.test.ts runs it against stand-ins for kind and the container engine.
+# The part of tools/quickstart that creates a kind cluster and shows a failover. tools/quickstart sources this file, and
+# provides the functions and variables that it uses. quickstart.linux.test.ts runs it against stand-ins for kind and the
+# container engine.
 # shellcheck shell=sh disable=SC2034,SC2154
 
 run_on_kind() {
   require kind 'install it (https://kind.sigs.k8s.io), or pass --registry and --addresses to use your own cluster'
   check_tools
   [ "$engine" != buildah ] || refuse 'kind needs docker or podman, because buildah cannot run its nodes'
+
   export KIND_EXPERIMENTAL_PROVIDER="$engine"
   if [ "$engine" = podman ]; then kind_environment='KIND_EXPERIMENTAL_PROVIDER=podman '; fi
+
   context=kind-$TEST registry=localhost confirmed=yes client=$TEST-client stopped=''
   work=$(mktemp -d)
   trap clean_up EXIT
   trap 'exit 130' HUP INT TERM
+
   create_kind_cluster
   choose_addresses
   inspect_cluster
   check_existing_installation
   confirm
   build_images --load
+
   for name in controller speaker; do
     "$engine" save -o "$work/$name.tar" "$registry/metallb-ts/$name:$tag"
     kind load image-archive "$work/$name.tar" --name "$TEST"
   done
+
   install_release
+
   # The Pod has to survive the failover. It runs on the control plane, which is excluded from announcing addresses.
   create_test_service "kubernetes.io/hostname: $TEST-control-plane"
   show_failover
@@ -47,6 +54,7 @@ apiVersion: kind.x-k8s.io/v1alpha4
 nodes: [{role: control-plane}, {role: worker}, {role: worker}]
 END
   fi
+
   run_kubectl wait --for=condition=Ready nodes --all --timeout="${timeout}s" ||
     fail "the nodes did not become Ready within $timeout s" "To start over: ${kind_environment}kind delete cluster --name $TEST"
 }
@@ -72,6 +80,7 @@ show_failover() {
   "$engine" rm --force "$client" >/dev/null 2>&1 || true
   "$engine" run --detach --name "$client" --network kind --entrypoint "$NODE" "$registry/metallb-ts/controller:$tag" \
     --eval "$(cat "$root/tools/quickstart-client.cjs")" "$url" "$greeting" watch >/dev/null
+
   retry $((timeout < 30 ? timeout : 30)) has_client_succeeded ||
     { "$engine" logs "$client" >&2; fail_in_cluster "$TEST" "the Service does not answer the client container at $url"; }
   echo "The Service answers at $url. Observed from the container $client."

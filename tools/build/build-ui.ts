@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Builds the web UI as one HTML file with inline script and style. Its Content Security Policy allows only these two,
- * by hash, and only same-origin connections.
+ * Builds the web UI as one HTML file with inline script and style. Its Content Security Policy allows only this script
+ * and this style, by their hashes, and only same-origin connections.
  */
 import { createHash } from 'node:crypto'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
@@ -18,6 +18,7 @@ const SOURCES = join(ROOT, 'src/ui')
 export async function buildWebUi(): Promise<string> {
   const path = join(ROOT, 'build/page.html')
   const [script, style] = await Promise.all([bundleAsset('main.ts'), bundleAsset('style.css')])
+
   const policy = [
     "default-src 'none'",
     `script-src '${computeCspHash(script)}'`,
@@ -27,9 +28,11 @@ export async function buildWebUi(): Promise<string> {
     "base-uri 'none'",
     "form-action 'none'",
   ].join('; ')
+
   const template = await readFile(join(SOURCES, 'page.html'), 'utf8')
   const parts: Readonly<Record<string, string>> = { policy, script, style }
   const html = template.replaceAll(/\{(policy|script|style)\}/g, (_, name: string) => parts[name] ?? '')
+
   await mkdir(dirname(path), { recursive: true })
   await writeFile(path, html)
   return path
@@ -46,12 +49,14 @@ async function bundleAsset(file: string): Promise<string> {
     legalComments: 'none',
     logLevel: 'warning',
   })
+
   const text = outputFiles[0]?.text.trim() ?? ''
   if (/<\/(?:script|style)|<!--/i.test(text)) {
     throw new Error(
       `${file}: cannot be inlined in HTML, because it contains a closing script or style tag, or an HTML comment`,
     )
   }
+
   return text
 }
 

@@ -20,9 +20,15 @@ const ROOT = join(import.meta.dirname, '../..')
  * JavaScript syntax, so that older versions can print the error.
  */
 const MIN_NODE_VERSION = 22
-/** The names under which the CLI is installed. Each needs a file, because npm's shims on Windows pass on its path. */
+/**
+ * The names under which the CLI is installed. Each name needs its own file, because npm's shims on Windows pass the
+ * path of that file to the program.
+ */
 export const CLI_EXECUTABLES = ['metallb', 'kubectl-metallb', 'kubectl_complete-metallb']
-/** Merely parsing these modules would slow down `--help`, so each is a file that only the commands that need it read. */
+/**
+ * Modules that get a bundle of their own, which only the commands that need them load. Merely parsing these modules
+ * would slow down `--help`.
+ */
 const CLIENT_LIBRARY_BUNDLES = {
   '@kubernetes/client-node/dist/config.js': 'kubernetes-client.cjs',
   '@kubernetes/client-node/dist/exec.js': 'kubernetes-exec.cjs',
@@ -41,6 +47,7 @@ require('./main.cjs').runCli(process.argv);
  */
 export async function buildBundle(directory: string = join(ROOT, 'dist')): Promise<void> {
   await rm(directory, { recursive: true, force: true })
+
   const [daemonMetafile, issuerMetafile, cliMetafiles] = await Promise.all([
     bundle({
       entryPoints: ['src/main.ts'],
@@ -56,11 +63,13 @@ export async function buildBundle(directory: string = join(ROOT, 'dist')): Promi
   const packages = listBundledPackages([daemonMetafile, issuerMetafile, ...cliMetafiles])
   await writeFile(join(directory, 'third-party-licenses.txt'), formatLicenseNotices(packages))
   await writeFile(join(directory, 'packages.json'), JSON.stringify(packages, ['name', 'version'])) // Read by sbom.ts.
+
   await copyFile(join(ROOT, 'build/native/metallb.node'), join(directory, 'metallb.node'))
   await copyFile(join(ROOT, 'bin/metallb'), join(directory, 'metallb'))
   await chmod(join(directory, 'metallb'), 0o755)
   await copyFile(join(ROOT, 'bin/start.cjs'), join(directory, 'start.cjs'))
   await copyFile(join(directory, 'cli/page.html'), join(directory, 'page.html'))
+
   await promisify(execFile)(join(ROOT, 'tools/build/compile-bundle'), [directory, process.execPath])
 }
 
@@ -81,12 +90,14 @@ export async function buildCliBundle(cli: string): Promise<Metafile[]> {
   if (listBundledPackages(cliMetafiles.slice(0, 1)).some(({ name }) => name === '@kubernetes/client-node')) {
     throw new Error('src/cli imports a module of @kubernetes/client-node that CLIENT_LIBRARY_BUNDLES does not list')
   }
+
   const page = await buildWebUi()
   for (const name of CLI_EXECUTABLES) await writeFile(join(cli, `${name}.cjs`), CLI_LAUNCHER, { mode: 0o755 })
   await copyFile(join(ROOT, 'docs/reference/errors.md'), join(cli, 'errors.md')) // Read by `metallb explain`.
   await copyFile(page, join(cli, 'page.html'))
   await copyFile(join(ROOT, 'LICENSE'), join(cli, 'LICENSE'))
   await writeFile(join(cli, 'third-party-licenses.txt'), formatLicenseNotices(listBundledPackages(cliMetafiles)))
+
   return cliMetafiles
 }
 

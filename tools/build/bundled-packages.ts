@@ -16,6 +16,7 @@ export function listBundledPackages(metafiles: readonly Metafile[]): BundledPack
     .flatMap(({ outputs }) => Object.values(outputs))
     .flatMap(({ inputs }) => Object.entries(inputs))
     .flatMap(([path, { bytesInOutput }]) => (bytesInOutput > 0 ? (PACKAGE_DIRECTORY.exec(path)?.[0] ?? []) : []))
+
   const packages = [...new Set(directories)].map((directory) => readPackage(join(ROOT, directory)))
   const unique = new Map(packages.map((found) => [`${found.name} ${found.version}`, found]))
   return [...unique].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, found]) => found)
@@ -36,6 +37,7 @@ function readPackage(directory: string): BundledPackage {
     .filter((file) => NOTICE_FILE.test(file))
     .toSorted()
     .map((file) => readFileSync(join(directory, file), 'utf8').trim())
+
   const { name, version, license = 'see the text' } = manifest
   if (texts.length === 0 && manifest.license === undefined) throw new Error(`the package ${name} has no licence`)
   return { name, version, license, licenseText: texts.join('\n\n') || 'The package contains no licence file.' }

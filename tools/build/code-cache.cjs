@@ -8,8 +8,12 @@ const { setFlagsFromString } = require('node:v8')
 const vm = require('node:vm')
 
 const directory = resolve(process.argv[2])
-// V8 takes compiled code only in processes with the same flags. These ones have done their work.
+
+// V8 accepts cached code only in a process that has the same flags. The flags from tools/build/compile-bundle have
+// already had their effect, so they are reset.
 for (const flag of process.execArgv) setFlagsFromString(flag.replace(/=.*/, '=0'))
+
+// Replace vm.Script, so that start.cjs writes the code cache of each bundle instead of running the bundle.
 const caches = ['metallb.cache', 'cli.cache']
 vm.Script = class extends vm.Script {
   runInThisContext() {
@@ -18,4 +22,5 @@ vm.Script = class extends vm.Script {
     return (_exports, load) => caches.length > 0 && load('./cli/main.cjs')
   }
 }
+
 require(join(directory, 'start.cjs'))
