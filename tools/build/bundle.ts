@@ -87,7 +87,10 @@ export async function buildCliBundle(cli: string): Promise<Metafile[]> {
       bundle({ entryPoints: [specifier], outfile: join(cli, file) }),
     ),
   ])
-  if (listBundledPackages(cliMetafiles.slice(0, 1)).some(({ name }) => name === '@kubernetes/client-node')) {
+
+  // Only the first metafile describes main.cjs, which must not contain the client library.
+  const mainPackages = listBundledPackages([cliMetafiles[0]])
+  if (mainPackages.some(({ name }) => name === '@kubernetes/client-node')) {
     throw new Error('src/cli imports a module of @kubernetes/client-node that CLIENT_LIBRARY_BUNDLES does not list')
   }
 

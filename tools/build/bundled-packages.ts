@@ -15,7 +15,8 @@ export function listBundledPackages(metafiles: readonly Metafile[]): BundledPack
   const directories = metafiles
     .flatMap(({ outputs }) => Object.values(outputs))
     .flatMap(({ inputs }) => Object.entries(inputs))
-    .flatMap(([path, { bytesInOutput }]) => (bytesInOutput > 0 ? (PACKAGE_DIRECTORY.exec(path)?.[0] ?? []) : []))
+    .filter(([, { bytesInOutput }]) => bytesInOutput > 0)
+    .flatMap(([path]) => PACKAGE_DIRECTORY.exec(path)?.[0] ?? [])
 
   const packages = [...new Set(directories)].map((directory) => readPackage(join(ROOT, directory)))
   const unique = new Map(packages.map((found) => [`${found.name} ${found.version}`, found]))
