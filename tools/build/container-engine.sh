@@ -19,6 +19,7 @@ find_engine() {
       ;;
     *) fail "CONTAINER_ENGINE is '$CONTAINER_ENGINE'; expected docker, podman or buildah" ;;
   esac
+
   if docker version >/dev/null 2>&1; then
     # The package podman-docker installs podman under this name.
     if docker --version 2>/dev/null | grep -qi podman; then echo podman; else echo docker; fi
@@ -31,8 +32,8 @@ find_engine() {
   fi
 }
 
-# Prints why the images cannot be pushed to REGISTRY/metallb-ts/NAME, and fails. A name without a dot or a port would mean
-# Docker Hub to the nodes and to Docker, and something else to other engines.
+# If the images cannot be pushed to REGISTRY/metallb-ts/NAME, prints the reason and fails. The host needs a dot or a
+# port. Without one, the nodes and Docker would read the name as a Docker Hub name, and other engines would not.
 check_registry() { # REGISTRY
   if ! printf '%s\n' "$1" | LC_ALL=C grep -Eqx '[a-z0-9-]+((\.[a-z0-9-]+)+(:[0-9]+)?|:[0-9]+)(/[a-z0-9][a-z0-9._-]*)*'; then
     echo "is '$1'; expected HOST[:PORT][/PATH] in lower case and without https://, such as registry.example.org/team"
@@ -60,11 +61,13 @@ run_engine() {
 # until the script exits or calls this function again.
 lock_engine() {
   if [ "$engine" != buildah ]; then return; fi
+
   mkdir -p "$store"
   exec 9>"$store/lock"
   if ! flock -n 9; then
     echo "${0##*/}: waiting for another image build to finish" >&2
     flock 9
   fi
+
   run_engine rm --all >/dev/null 2>&1 || true # An interrupted buildah may still be removing them.
 }

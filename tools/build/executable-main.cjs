@@ -9,6 +9,7 @@ const loaded = new Map()
 
 function load(specifier) {
   if (!specifier.startsWith('./')) return require(specifier)
+
   if (!loaded.has(specifier)) {
     const bundle = { exports: {} }
     const parameters = ['exports', 'require', 'module', '__filename', '__dirname']
@@ -19,5 +20,6 @@ function load(specifier) {
   return loaded.get(specifier)
 }
 
-// The name selects the plugin, its completion or `metallb`. Only argv0 has the name of a link, as krew creates one.
+// The name of the program selects the plugin, its completion or `metallb`. krew starts the program through a link, and
+// only argv0 has the name of that link.
 void load('./main.cjs').runCli([process.execPath, process.argv0, ...process.argv.slice(2)])

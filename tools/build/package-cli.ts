@@ -53,6 +53,7 @@ export async function packNpmTarball(cli: string, { name, repositoryUrl }: NpmPa
     engines: { node: '>=22.19' },
     bin,
   }
+
   const entries: ArchiveEntry[] = [
     { name: 'package.json', content: `${JSON.stringify(metadata, null, 2)}\n` },
     { name: 'README.md', content: NPM_README },
@@ -60,6 +61,7 @@ export async function packNpmTarball(cli: string, { name, repositoryUrl }: NpmPa
       .toSorted()
       .map((file) => ({ ...readEntry(cli, file), isExecutable: Object.values(bin).includes(file) })),
   ]
+
   return await createArchive(entries.map((entry) => ({ ...entry, name: `package/${entry.name}` })))
 }
 
@@ -74,14 +76,19 @@ function buildExecutable(cli: string, executable: string): void {
     assets,
     disableExperimentalSEAWarning: true,
   }
+
   writeFileSync(config, JSON.stringify(settings))
   run(process.execPath, '--experimental-sea-config', config)
+
   copyFileSync(process.execPath, executable)
   chmodSync(executable, 0o755)
+
+  // Inject the blob into the copy of Node.
   const isMac = process.platform === 'darwin'
   if (isMac) run('codesign', '--remove-signature', executable)
   const flags = ['--sentinel-fuse', SEA_FUSE, ...(isMac ? ['--macho-segment-name', 'NODE_SEA'] : [])]
   run(process.execPath, 'node_modules/postject/dist/cli.js', executable, 'NODE_SEA_BLOB', blob, ...flags)
+
   // Apple silicon runs no unsigned program. An ad hoc signature needs no certificate.
   if (isMac) run('codesign', '--sign', '-', executable)
 }
@@ -121,13 +128,16 @@ async function main(): Promise<void> {
   const platform = getHostPlatform()
   const work = join(ROOT, 'build/cli-work')
   const cli = join(work, 'cli')
+
   for (const directory of [CLI_OUTPUT_DIRECTORY, work]) {
     rmSync(directory, { recursive: true, force: true })
     mkdirSync(directory, { recursive: true })
   }
+
   try {
     await buildCliBundle(cli)
     writeOutput(NPM_TARBALL, await packNpmTarball(cli))
+
     const executable = formatExecutableName(platform)
     buildExecutable(cli, join(work, executable))
     const entries = [

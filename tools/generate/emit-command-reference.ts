@@ -22,12 +22,14 @@ export function emitCommandReference(): string {
   const plugin = createProgram(PLUGIN_NAME)
   const inPlugin = new Map(help.visibleCommands(plugin).map((command) => [command.name(), command]))
   const commands = createProgram('metallb').commands.map((command) => inPlugin.get(command.name()) ?? command)
+
   const index = [...Map.groupBy(commands, (command) => command.helpGroup())].map(([heading, group]) =>
     renderTable(
       [heading.replace(/:$/, ''), 'purpose'],
       group.flatMap(listCommands).map((command) => [renderLink(command), escapeText(command.summary())]),
     ),
   )
+
   return [
     INTRODUCTION,
     ...index,
@@ -41,11 +43,13 @@ export function emitCommandReference(): string {
 function renderCommand(command: Command): string {
   const { examples = [], exitStatus } = command instanceof DocumentedCommand ? command.documentation : {}
   const [program = '', ...path] = getCommandPath(command)
+
   const rows = [
     ...help.visibleArguments(command).map((item) => [`\`${item.name()}\``, escapeText(help.argumentDescription(item))]),
     ...command.options.filter(({ hidden }) => !hidden).map(renderOption),
   ]
   const exampleLines = examples.map(({ comment, args }) => `# ${comment}\n${program} ${args}\n`)
+
   return [
     `${'#'.repeat(path.length + 1)} ${path.join(' ')}\n`,
     `\`\`\`text\n${help.commandUsage(command)}\n\`\`\`\n`,

@@ -36,6 +36,7 @@ export function emitConfigurationReference(crds: readonly CrdVersion[], examples
     if (!crd) throw new Error(`no CRD found for kind ${kind}`)
     return renderKindSection(crd, parsedExamples)
   })
+
   const services = parsedExamples.filter(({ kind }) => kind === 'Service')
   return [REFERENCE_INTRODUCTION, ...sections, renderServiceSection(services)].join('\n')
 }
@@ -67,6 +68,7 @@ function renderKindSection({ kind, schema }: CrdVersion, examples: readonly Exam
     const shown = listFields(field, path).length > 0 ? 'see below' : formatInlineYaml(example)
     return `| \`${formatFieldPath(path)}\` | ${markCodeSpans(description)} | ${markCodeSpans(defaultText)} | ${shown} |`
   })
+
   return [`## ${kind}`, schema.description, ...kindExamples.map(renderExample), renderFieldTable(rows)].join('\n\n')
 }
 
@@ -81,6 +83,7 @@ type Field = Readonly<{ path: FieldPath; field: StructuralSchema }>
 function listFields(schema: StructuralSchema | undefined, path: FieldPath): readonly Field[] {
   if (!schema || isLabelSelector(schema)) return []
   if (schema.items) return listFields(schema.items, [...path, 0])
+
   return Object.entries(schema.properties ?? {}).flatMap(([name, field]) => {
     const entry = { path: [...path, name], field }
     return [entry, ...listFields(field, entry.path)]
@@ -124,6 +127,7 @@ function renderServiceSection(examples: readonly Example[]): string {
     const example = examples.map(({ value }) => getValueAtPath(value, ['metadata', 'annotations', key])).find(Boolean)
     return `| \`${key}\` | ${description} | ${defaultText} | ${formatInlineYaml(example)} |`
   })
+
   const table = `| annotation | meaning | without it | example |\n|---|---|---|---|\n${rows.join('\n')}`
   return ['## Service', table, ...examples.map(renderExample), SERVICE_AND_NODE_SECTIONS].join('\n\n')
 }

@@ -10,6 +10,7 @@ export function emitCrdSchemas(crds: readonly CrdVersion[], banner: string): str
   const selector = JSON.stringify(stripSchemaAnnotations(findLabelSelector(crds)))
   const groups = Map.groupBy(crds, (crd) => crd.group)
   const entries = [...groups].map(([group, groupCrds]) => `  '${group}': {\n${renderKinds(groupCrds)}  },\n`)
+
   return `${banner}
 import type { StructuralSchema } from './prune-and-default.ts'
 
@@ -32,6 +33,7 @@ function renderKinds(crds: readonly CrdVersion[]): string {
 }
 
 function renderSchemaLiteral(schema: StructuralSchema): string {
+  // JSON cannot contain an identifier, so each label selector first becomes a marker string, which is then replaced.
   const mark = `@${SELECTOR}`
   const text = JSON.stringify(
     stripSchemaAnnotations(schema),
@@ -42,6 +44,7 @@ function renderSchemaLiteral(schema: StructuralSchema): string {
 }
 
 function findLabelSelector(crds: readonly CrdVersion[]): StructuralSchema {
+  // This is a breadth-first search: the loop also visits the schemas that it appends.
   const pending = crds.map((crd) => crd.schema)
   for (const schema of pending) {
     if (isLabelSelector(schema)) return schema

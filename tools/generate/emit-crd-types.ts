@@ -11,6 +11,7 @@ export function emitCrdTypes(crds: readonly CrdVersion[], banner: string): strin
       return schema?.properties ? [renderDeclaration(formatTypeName(crd, section), schema)] : []
     }),
   )
+
   return `${banner}
 /** Kubernetes label selector. All of matchLabels and matchExpressions must match. An empty selector matches everything. */
 export type LabelSelector = Readonly<{

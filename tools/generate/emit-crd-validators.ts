@@ -9,7 +9,8 @@ import type { CrdVersion } from './read-crds.ts'
 
 /**
  * The ranges of the integer formats. The API server stores values that overflow int32, which MetalLB then fails to
- * decode. Neither accepts values beyond int64, whose bound is 2^63 because a JavaScript number rounds 2^63−1 up to it.
+ * decode. Neither the API server nor MetalLB accepts values beyond int64. The upper bound of int64 is written as 2^63,
+ * because a JavaScript number rounds 2^63−1 up to that value.
  */
 const INTEGER_RANGES = {
   int32: { minimum: -(2 ** 31), maximum: 2 ** 31 - 1 },
@@ -20,7 +21,10 @@ const METADATA_ID = '/metadata'
 /** The only helper of ajv that the validators need. It counts code points, as the API server does. */
 const LENGTH_HELPER = 'ajv/dist/runtime/ucs2length'
 
-/** Creates the ajv instance that compiles the results of `toJsonSchema`. Messages, pruning and defaults are ours. */
+/**
+ * Creates the ajv instance that compiles the results of `toJsonSchema`. Our own code, not ajv, builds the messages,
+ * prunes unknown fields and applies defaults.
+ */
 export function createSchemaCompiler(): Ajv {
   const ajv = new Ajv({
     allErrors: true,
@@ -29,7 +33,7 @@ export function createSchemaCompiler(): Ajv {
     formats: { 'date-time': isDateTime },
     code: { source: true, esm: true, formats: _`FORMATS` },
   })
-  // The copy is converted in full, whereas the original becomes a reference.
+  // `toJsonSchema` turns OBJECT_META_SCHEMA itself into a reference, so it gets a copy, which it converts in full.
   return ajv.addSchema(toJsonSchema({ ...OBJECT_META_SCHEMA }), METADATA_ID)
 }
 
@@ -40,6 +44,7 @@ export function createSchemaCompiler(): Ajv {
  */
 export function toJsonSchema(schema: StructuralSchema): SchemaObject {
   if (schema === OBJECT_META_SCHEMA) return { $ref: METADATA_ID }
+
   const { type, nullable, required, minItems, maxItems, properties, additionalProperties, items } = schema
   const fields = Object.entries(properties ?? {}).map(([name, field]) => [name, toJsonSchema(field)])
   const keywords = {
@@ -54,6 +59,7 @@ export function toJsonSchema(schema: StructuralSchema): SchemaObject {
     ...(type === 'integer' && toIntegerKeywords(schema)),
     ...(type === 'string' && toStringKeywords(schema)),
   }
+
   return JSON.parse(JSON.stringify(keywords)) // Drops the keywords that are undefined.
 }
 
@@ -77,11 +83,13 @@ export function emitCrdValidators(crds: readonly CrdVersion[], banner: string): 
     ajv.addSchema(toJsonSchema(withMetadataSchema(schema)), id)
     return { id, name: `${kind}_${version}` }
   })
+
   const code = standalone
     .default(ajv, Object.fromEntries(validators.map(({ id, name }) => [name, id])))
     .replaceAll(`require("${LENGTH_HELPER}")`, 'ucs2length') // ajv emits `require` even in an ES module.
     .replaceAll('export const ', '\nconst ')
   if (code.includes('require(')) throw new Error('a validator needs another helper of ajv: import it like ucs2length')
+
   return `${banner}// @ts-nocheck: ajv generates JavaScript.
 
 import ucs2length from '${LENGTH_HELPER}.js'
