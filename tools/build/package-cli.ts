@@ -67,7 +67,8 @@ export async function packNpmTarball(cli: string, { name, repositoryUrl }: NpmPa
 
 /** Embeds the CLI bundle in a copy of the running Node, at `executable` (Node's "Single executable applications"). */
 function buildExecutable(cli: string, executable: string): void {
-  const [config, blob] = [`${executable}.json`, `${executable}.blob`]
+  const config = `${executable}.json`
+  const blob = `${executable}.blob`
   const assets = Object.fromEntries(readdirSync(cli).map((file) => [file, join(cli, file)]))
   // The blob contains the path of the entry point, which is relative so that the checkout's location does not matter.
   const settings = {

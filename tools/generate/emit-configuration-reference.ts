@@ -43,18 +43,18 @@ export function emitConfigurationReference(crds: readonly CrdVersion[], examples
 
 /** Parses the documents of the examples file, except the first, which is the file header. */
 function parseExamples(file: string): readonly Example[] {
-  let last = ''
-  return file
-    .split(/^---\n/m)
-    .slice(1)
-    .map((document) => {
-      const [, comment = '', text = ''] = /^((?:#.*\n)*)([\s\S]*)$/.exec(document) ?? []
-      const value: unknown = parse(text)
-      const kind = isRecord(value) && typeof value['kind'] === 'string' ? value['kind'] : ''
-      // A Secret is shown with the preceding object, which references it.
-      last = kind === 'Secret' ? last : kind
-      return { title: comment.replaceAll(/^# ?/gm, '').trimEnd(), text, value, kind: last }
-    })
+  const examples: Example[] = []
+  for (const document of file.split(/^---\n/m).slice(1)) {
+    const [, comment = '', text = ''] = /^((?:#.*\n)*)([\s\S]*)$/.exec(document) ?? []
+    const title = comment.replaceAll(/^# ?/gm, '').trimEnd()
+    const value: unknown = parse(text)
+
+    const documentKind = isRecord(value) && typeof value['kind'] === 'string' ? value['kind'] : ''
+    // A Secret is shown with the preceding object, which references it.
+    const kind = documentKind === 'Secret' ? (examples.at(-1)?.kind ?? '') : documentKind
+    examples.push({ title, text, value, kind })
+  }
+  return examples
 }
 
 function renderKindSection({ kind, schema }: CrdVersion, examples: readonly Example[]): string {
@@ -75,7 +75,10 @@ function renderKindSection({ kind, schema }: CrdVersion, examples: readonly Exam
 const renderFieldTable = (rows: readonly string[]) =>
   `| field of \`spec\` | meaning | default | example |\n|---|---|---|---|\n${rows.join('\n')}\n`
 
-const renderExample = ({ title, text }: Example) => `${title === '' ? '' : `${title}\n\n`}\`\`\`yaml\n${text}\`\`\``
+function renderExample({ title, text }: Example): string {
+  const heading = title === '' ? '' : `${title}\n\n`
+  return `${heading}\`\`\`yaml\n${text}\`\`\``
+}
 
 type Field = Readonly<{ path: FieldPath; field: StructuralSchema }>
 
@@ -100,9 +103,9 @@ function formatFieldPath(path: FieldPath): string {
 
 /** Returns the value at a path, or undefined if there is none. */
 function getValueAtPath(value: unknown, path: FieldPath): unknown {
-  return path.reduce<unknown>((at, part) => {
-    if (typeof part === 'number') return Array.isArray(at) ? at[part] : undefined
-    return isRecord(at) ? at[part] : undefined
+  return path.reduce<unknown>((parent, part) => {
+    if (typeof part === 'number') return Array.isArray(parent) ? parent[part] : undefined
+    return isRecord(parent) ? parent[part] : undefined
   }, value)
 }
 
@@ -117,8 +120,8 @@ const markCodeSpans = (text: string) => text.replaceAll(/(?<!\S)(?:--[a-z-]+|[a-
 
 /** Splits off the trailing `Default: …` that descriptions of optional fields include for `kubectl explain`. */
 function splitDefault(description: string): Readonly<{ description: string; defaultText: string }> {
-  const [, meaning = description, initial = '*required*'] = /^(.*?) ?Default: (.*?)\.?$/.exec(description) ?? []
-  return { description: meaning, defaultText: initial }
+  const [, meaning = description, defaultText = '*required*'] = /^(.*?) ?Default: (.*?)\.?$/.exec(description) ?? []
+  return { description: meaning, defaultText }
 }
 
 function renderServiceSection(examples: readonly Example[]): string {

@@ -48,7 +48,8 @@ function findLabelSelector(crds: readonly CrdVersion[]): StructuralSchema {
   const pending = crds.map((crd) => crd.schema)
   for (const schema of pending) {
     if (isLabelSelector(schema)) return schema
-    pending.push(...Object.values(schema.properties ?? {}), ...(schema.items ? [schema.items] : []))
+    pending.push(...Object.values(schema.properties ?? {}))
+    if (schema.items) pending.push(schema.items)
   }
   throw new Error('no CRD has a LabelSelector: the CRDs are incomplete')
 }

@@ -24,12 +24,15 @@ ${sections.join('\n')}`
 
 /** Returns the type name for a CRD section. Only non-storage versions include the version, as in BGPPeerV1Beta1Spec. */
 function formatTypeName({ kind, version, storage }: CrdVersion, section: string): string {
-  const suffix = storage
-    ? ''
-    : version.replace(/^v(\d+)(alpha|beta)(\d+)$/, (_, major, stage, minor) => {
-        return `V${major}${capitalize(stage)}${minor}`
-      })
+  const suffix = storage ? '' : capitalizeVersion(version)
   return `${kind}${suffix}${capitalize(section)}`
+}
+
+/** Converts an API version such as `v1beta1` to `V1Beta1`. */
+function capitalizeVersion(version: string): string {
+  return version.replace(/^v(\d+)(alpha|beta)(\d+)$/, (_, major, stage, minor) => {
+    return `V${major}${capitalize(stage)}${minor}`
+  })
 }
 
 const capitalize = (word: string) => word.slice(0, 1).toUpperCase() + word.slice(1)
