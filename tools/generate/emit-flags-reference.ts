@@ -24,6 +24,7 @@ export type FlagRow = Readonly<{ name: string; helmValues: readonly string[]; ce
 export function emitFlagsReference(): string {
   const missing = DAEMONS.find(({ name }) => !SECTIONS.some(({ daemons }) => daemons.join() === name))
   if (missing) throw new Error(`${TEXT_FILE} has no section for the daemon ${missing.name}; add one`)
+
   const sections = SECTIONS.flatMap((section) => [
     `## ${section.heading}`,
     ...(section.introduction === undefined ? [] : [section.introduction]),
@@ -32,6 +33,7 @@ export function emitFlagsReference(): string {
       buildRows(section).map(({ cells }) => cells),
     ),
   ])
+
   const variables = formatTable(['variable', 'component', 'description'], listVariableRows())
   return [INTRODUCTION, ...sections, VARIABLES_INTRODUCTION, variables, FILE_SECTIONS].join('\n\n')
 }
@@ -47,11 +49,14 @@ function buildRows(section: FlagSection): FlagRow[] {
   if (unknown !== undefined) {
     throw new Error(`${TEXT_FILE} describes --${unknown}, which is no flag of "${section.heading}"; remove or move it`)
   }
+
   const keys = section.daemons.map((daemon) => CHART_KEYS[daemon] ?? daemon)
   const extraArgs = `${keys.length > 1 ? 'COMPONENT' : keys.join()}.extraArgs`
+
   return [...flags].map(([name, flag]) => {
     const { helm = flag.noEffectReason === undefined ? [extraArgs] : [], note } = section.flags[name] ?? {}
     const paths = typeof helm === 'string' ? [] : helm
+
     const cells = [
       formatCode(`--${name}`),
       typeof helm === 'string' ? helm : paths.map(formatCode).join(', '),
@@ -59,6 +64,7 @@ function buildRows(section: FlagSection): FlagRow[] {
       formatCode(flag.env ?? ''),
       note === undefined ? describeFlag(flag) : `${describeFlag(flag)}. ${note}`,
     ]
+
     const helmValues = new Set(paths.flatMap((path) => keys.map((key) => path.replace('COMPONENT', key))))
     return { name, helmValues: [...helmValues], cells }
   })
@@ -72,6 +78,7 @@ function listSectionFlags(section: FlagSection): Map<string, Flag<unknown>> {
       .filter(({ daemons }) => section.daemons.every((daemon) => daemons.includes(daemon)))
       .flatMap((earlier) => [...listSectionFlags(earlier).keys()]),
   )
+
   return new Map(
     Object.entries(first?.flags ?? {}).filter(
       ([name, flag]) => !listed.has(name) && others.every(({ flags }) => flags[name] === flag),
@@ -101,6 +108,7 @@ function listVariableRows(): string[][] {
     const defaults = `LAN ${lan}, WAN ${wan}${zero === 'off' ? ', `0` is off' : ''}`
     return [formatCode(name), 'speaker', `${MEMBERLIST_VARIABLE_DESCRIPTIONS[name]}; ${defaults}`]
   })
+
   return [...ignored, ...memberlist]
 }
 

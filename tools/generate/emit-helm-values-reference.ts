@@ -13,7 +13,10 @@ export type ValuesSchema = Readonly<{
 
 type ValueRow = Readonly<{ path: string; type: string; defaultValue: unknown; description: string }>
 
-/** Describes the keys that several components have, so that values.yaml need not repeat it. A comment there is added. */
+/**
+ * Describes the keys that several components have, so that values.yaml need not repeat the descriptions. If values.yaml
+ * has a comment on such a key, the comment is appended.
+ */
 const COMMON_DESCRIPTIONS: readonly Readonly<{ pattern: RegExp; text: string }>[] = [
   { pattern: /\.image\.repository$/, text: 'Repository of the image.' },
   { pattern: /^(?!fleet).+\.image\.tag$/, text: 'Overrides `image.tag`.' },
@@ -83,6 +86,7 @@ export function emitHelmValuesReference(valuesYaml: string, schema: ValuesSchema
       const defaultValue: unknown = JSON.parse(JSON.stringify(value))
       return [{ path, type: formatType(own), defaultValue, description: description.replaceAll(/\s+/g, ' ').trim() }]
     })
+
   const rows = isMap(document.contents) ? collectRows(document.contents, schema, '', '') : []
   const sections = Map.groupBy(rows, ({ path }) => getSectionTitle(path))
   const tables = [...sections].map(

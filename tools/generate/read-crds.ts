@@ -56,7 +56,9 @@ function assertSupportedKeywords(schema: StructuralSchema, where: string): void 
       `${where}: offline validation does not know "${keyword}": add support for it to tools/generate/emit-crd-validators.ts and src/manifests/schema-messages.ts`,
     )
   }
+
   if (typeof schema.default === 'object') throw new Error(`${where}: offline validation supports only scalar defaults`)
+
   for (const [name, field] of Object.entries(schema.properties ?? {})) {
     assertSupportedKeywords(field, `${where}, ${name}`)
   }

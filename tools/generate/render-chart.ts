@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Renders the Helm chart into the files that are checked in: plain manifests for users without Helm, and snapshots for
- * the example values, which show whom a chart change affects. It first generates the chart's defaults and keys in a
- * form that its templates can read.
+ * the example values, which show which configurations a chart change affects. It first generates the chart's defaults
+ * and keys in a form that the chart's templates can read.
  *
  * `node tools/generate/render-chart.ts` writes these files, and a test verifies that they are up to date.
  */
@@ -172,8 +172,10 @@ function computeDiff(before: string, now: string): string {
   const directory = mkdtempSync(join(tmpdir(), 'metallb-chart-'))
   const file = join(directory, 'default.yaml')
   writeFileSync(file, before)
+
   const labels = ['--label', 'default.yaml', '--label', 'with these values']
   const { stdout } = spawnSync('diff', ['--unified=1', ...labels, file, '-'], { input: now, encoding: 'utf8' })
+
   rmSync(directory, { recursive: true })
   return stdout
 }

@@ -29,23 +29,29 @@ export function renderTerminalSvg(title: string, entries: readonly TerminalEntry
     `transform: translateY(${-Math.max(0, index + 1 - VISIBLE_ROWS) * ROW_HEIGHT_PX}px)`
   const [textWidth, textHeight] = [Math.ceil(COLUMNS * CHAR_WIDTH_PX), VISIBLE_ROWS * ROW_HEIGHT_PX]
   const [width, height] = [textWidth + 2 * PADDING_PX, textHeight + 2 * PADDING_PX]
+
   // The loop starts in its final pause, because some viewers show only the first frame.
   const timing = `${totalMs}ms ${FINAL_PAUSE_MS / 2 - totalMs}ms infinite`
-  // Each row has a cover in the background colour, which moves off to the right: in steps for a command, otherwise at once.
-  // It rests there, so that it hides nothing in a viewer without CSS transforms.
+
+  // Each row has a cover in the background colour, which moves off to the right: in steps for a command, otherwise at
+  // once. The cover's untransformed position is to the right of the text, so that it hides nothing in a viewer without
+  // CSS transforms.
   const uncover = (chars: number) => `transform: translateX(${Math.ceil(chars * CHAR_WIDTH_PX) - textWidth}px)`
   const keyframes = rows.map(({ text, startMs, typingMs }, index) => {
     const typing = `${toPercent(startMs)} { ${uncover(0)}; animation-timing-function: steps(${text.length || 1}) }`
     const typed = `${toPercent(startMs + typingMs + 10)} { ${uncover(text.length)} }`
     return `@keyframes r${index} { 0% { ${uncover(0)} } ${typing} ${typed} }`
   })
+
   const scrolling = rows.map(({ startMs }, index) => `${toPercent(startMs)} { ${scrollTo(index)} }`)
+
   const elements = rows.map(({ text, kind }, index) => {
     const y = index * ROW_HEIGHT_PX
     const content = escapeXml(text).replace(/^\$ /, kind === 'command' ? '<tspan>$$</tspan> ' : '$$ ')
     const cover = `<rect x="${textWidth}" y="${y}" width="${textWidth}" height="${ROW_HEIGHT_PX}" style="animation-name: r${index}"/>`
     return `<text class="${kind}" y="${y + 13}" xml:space="preserve">${content}</text>${cover}`
   })
+
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" role="img">
 <!-- SPDX-License-Identifier: Apache-2.0 -->
 <!-- Generated from a real run by make recording: do not edit. -->
@@ -73,6 +79,7 @@ ${elements.join('\n')}
 function scheduleRows(entries: readonly TerminalEntry[]): Row[] {
   const rows: Row[] = []
   let nowMs = 0
+
   const addRows = (lines: string, kind: Row['kind']) => {
     for (const text of lines.split('\n').flatMap((line) => line.match(new RegExp(`.{1,${COLUMNS}}`, 'gu')) ?? [''])) {
       const typingMs = kind === 'command' ? text.length * TYPING_MS_PER_CHAR : 0
@@ -80,6 +87,7 @@ function scheduleRows(entries: readonly TerminalEntry[]): Row[] {
       nowMs += typingMs
     }
   }
+
   for (const entry of entries) {
     if ('remark' in entry) addRows(`# ${entry.remark}`, 'remark')
     else {
@@ -89,6 +97,7 @@ function scheduleRows(entries: readonly TerminalEntry[]): Row[] {
     }
     nowMs += READING_MS
   }
+
   return rows
 }
 

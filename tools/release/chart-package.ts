@@ -24,13 +24,16 @@ export function packChart(directory: string, registry: string, images: readonly 
   const chart: Chart = parse(readFileSync(join(directory, 'Chart.yaml'), 'utf8'))
   const list = stringify(images.map((image) => ({ name: /([^/]+):/.exec(image)?.[1], image })))
   const metadata = { ...chart, annotations: { ...chart.annotations, 'artifacthub.io/images': list } }
+
   const work = mkdtempSync(join(tmpdir(), 'metallb-chart-'))
   try {
     const copy = join(work, chart.name)
     cpSync(directory, copy, { recursive: true, dereference: true })
     writeFileSync(join(copy, 'Chart.yaml'), stringify(metadata))
+
     const values = readFileSync(join(copy, 'values.yaml'), 'utf8')
     writeFileSync(join(copy, 'values.yaml'), values.replace(/^( {2}registry:) localhost$/m, `$1 ${registry}`))
+
     return { metadata, content: gzipSync(createReproducibleTar(work)) }
   } finally {
     rmSync(work, { recursive: true })
