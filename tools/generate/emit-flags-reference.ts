@@ -22,7 +22,9 @@ export type FlagRow = Readonly<{ name: string; helmValues: readonly string[]; ce
 
 /** Returns the content of docs/reference/flags.md. Throws if the hand-written text lacks a daemon or names an unknown flag. */
 export function emitFlagsReference(): string {
-  const missing = DAEMONS.find(({ name }) => !SECTIONS.some(({ daemons }) => daemons.join() === name))
+  const hasOwnSection = (daemon: string) =>
+    SECTIONS.some(({ daemons }) => daemons.length === 1 && daemons[0] === daemon)
+  const missing = DAEMONS.find(({ name }) => !hasOwnSection(name))
   if (missing) throw new Error(`${TEXT_FILE} has no section for the daemon ${missing.name}; add one`)
 
   const sections = SECTIONS.flatMap((section) => [
@@ -54,7 +56,8 @@ function buildRows(section: FlagSection): FlagRow[] {
   const extraArgs = `${keys.length > 1 ? 'COMPONENT' : keys.join()}.extraArgs`
 
   return [...flags].map(([name, flag]) => {
-    const { helm = flag.noEffectReason === undefined ? [extraArgs] : [], note } = section.flags[name] ?? {}
+    const defaultHelm = flag.noEffectReason === undefined ? [extraArgs] : []
+    const { helm = defaultHelm, note } = section.flags[name] ?? {}
     const paths = typeof helm === 'string' ? [] : helm
 
     const cells = [
@@ -72,18 +75,17 @@ function buildRows(section: FlagSection): FlagRow[] {
 
 /** Returns the flags that all daemons of a section share, without those that an earlier section lists for them. */
 function listSectionFlags(section: FlagSection): Map<string, Flag<unknown>> {
+  const coveringSections = SECTIONS.slice(0, SECTIONS.indexOf(section)).filter((earlier) =>
+    section.daemons.every((daemon) => earlier.daemons.includes(daemon)),
+  )
+  const listed = new Set(coveringSections.flatMap((earlier) => [...listSectionFlags(earlier).keys()]))
+
   const [first, ...others] = DAEMONS.filter(({ name }) => section.daemons.includes(name))
-  const listed = new Set(
-    SECTIONS.slice(0, SECTIONS.indexOf(section))
-      .filter(({ daemons }) => section.daemons.every((daemon) => daemons.includes(daemon)))
-      .flatMap((earlier) => [...listSectionFlags(earlier).keys()]),
+  const shared = Object.entries(first?.flags ?? {}).filter(([name, flag]) =>
+    others.every(({ flags }) => flags[name] === flag),
   )
 
-  return new Map(
-    Object.entries(first?.flags ?? {}).filter(
-      ([name, flag]) => !listed.has(name) && others.every(({ flags }) => flags[name] === flag),
-    ),
-  )
+  return new Map(shared.filter(([name]) => !listed.has(name)))
 }
 
 function formatDefault({ defaultValue, defaultText }: Flag<unknown>): string {
@@ -101,10 +103,11 @@ function listVariableRows(): string[][] {
     'both',
     `no effect: ${reason}`,
   ])
+
   const memberlist = MEMBERLIST_ENV_VARIABLES.map(({ name, field, zero }) => {
-    const [lan, wan] = [LAN_GOSSIP_CONFIG, WAN_GOSSIP_CONFIG].map(({ [field]: value }) =>
-      formatCode(zero === null ? String(value) : formatMemberlistDuration(value)),
-    )
+    const formatValue = (value: number) => formatCode(zero === null ? String(value) : formatMemberlistDuration(value))
+    const lan = formatValue(LAN_GOSSIP_CONFIG[field])
+    const wan = formatValue(WAN_GOSSIP_CONFIG[field])
     const defaults = `LAN ${lan}, WAN ${wan}${zero === 'off' ? ', `0` is off' : ''}`
     return [formatCode(name), 'speaker', `${MEMBERLIST_VARIABLE_DESCRIPTIONS[name]}; ${defaults}`]
   })

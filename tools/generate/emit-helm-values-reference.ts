@@ -67,24 +67,33 @@ except under \`fleet\`. After an installation or upgrade, Helm prints which of y
 /** Returns the page. Throws if a value has neither a comment nor a common description. */
 export function emitHelmValuesReference(valuesYaml: string, schema: ValuesSchema): string {
   const document = parseDocument(valuesYaml)
-  const resolve = (node: ValuesSchema = {}) =>
-    schema.definitions?.[node.$ref?.replace('#/definitions/', '') ?? ''] ?? node
+  const resolveReference = (node: ValuesSchema = {}) => {
+    const definitionName = node.$ref?.replace('#/definitions/', '') ?? ''
+    return schema.definitions?.[definitionName] ?? node
+  }
+
   const collectRows = (map: YAMLMap, parent: ValuesSchema, prefix: string, sectionComment: string): ValueRow[] =>
     map.items.flatMap(({ key, value }, index) => {
       if (!isScalar(key)) return []
+
       const path = prefix + String(key.value)
-      const own = resolve(parent.properties?.[String(key.value)])
+      const keySchema = resolveReference(parent.properties?.[String(key.value)])
+
       // The parser attaches the comment above a map's first key to the map. A section's comment describes its first key.
       const comments = index === 0 ? [sectionComment, map.commentBefore, key.commentBefore] : [key.commentBefore]
       // Text above a blank line, such as the file's header, does not describe the key.
       const comment = comments.map((text) => text?.split('\n\n').at(-1)).join(' ')
       const common = COMMON_DESCRIPTIONS.find(({ pattern }) => pattern.test(path))?.text ?? ''
-      const isSection = isMap(value) && !value.flow && own.properties !== undefined && common === ''
-      if (isSection) return collectRows(value, own, `${path}.`, comment)
-      const description = `${common} ${linkPages(comment)}`
-      if (description.trim() === '') throw new Error(`values.yaml: ${path} has no description; add a comment above it`)
+
+      const isBlockMap = isMap(value) && !value.flow
+      const isSection = isBlockMap && keySchema.properties !== undefined && common === ''
+      if (isSection) return collectRows(value, keySchema, `${path}.`, comment)
+
+      const description = `${common} ${linkPages(comment)}`.replaceAll(/\s+/g, ' ').trim()
+      if (description === '') throw new Error(`values.yaml: ${path} has no description; add a comment above it`)
+
       const defaultValue: unknown = JSON.parse(JSON.stringify(value))
-      return [{ path, type: formatType(own), defaultValue, description: description.replaceAll(/\s+/g, ' ').trim() }]
+      return [{ path, type: formatType(keySchema), defaultValue, description }]
     })
 
   const rows = isMap(document.contents) ? collectRows(document.contents, schema, '', '') : []

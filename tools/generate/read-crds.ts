@@ -43,11 +43,25 @@ export function readCrds(root: string): CrdVersion[] {
 }
 
 /** Schema keywords that offline validation supports. Any other keyword in a CRD would be silently ignored by it. */
-const SUPPORTED_KEYWORDS = new Set(
-  'type description properties additionalProperties required items default nullable enum format minimum maximum minItems maxItems minLength maxLength pattern'.split(
-    ' ',
-  ),
-)
+const SUPPORTED_KEYWORDS = new Set([
+  'type',
+  'description',
+  'properties',
+  'additionalProperties',
+  'required',
+  'items',
+  'default',
+  'nullable',
+  'enum',
+  'format',
+  'minimum',
+  'maximum',
+  'minItems',
+  'maxItems',
+  'minLength',
+  'maxLength',
+  'pattern',
+])
 
 function assertSupportedKeywords(schema: StructuralSchema, where: string): void {
   for (const keyword of Object.keys(schema)) {
@@ -62,7 +76,8 @@ function assertSupportedKeywords(schema: StructuralSchema, where: string): void 
   for (const [name, field] of Object.entries(schema.properties ?? {})) {
     assertSupportedKeywords(field, `${where}, ${name}`)
   }
-  for (const part of [schema.items, schema.additionalProperties]) if (part) assertSupportedKeywords(part, where)
+  if (schema.items) assertSupportedKeywords(schema.items, where)
+  if (schema.additionalProperties) assertSupportedKeywords(schema.additionalProperties, where)
 }
 
 /**

@@ -139,11 +139,12 @@ function renderDashboards(manifestValues: string): string {
 
 /** Renders only the objects that `fleet.enabled` adds. */
 function renderFleet(manifestValues: string): string {
-  const [without, all] = ['false', 'true'].map((value) => {
-    return renderChart(manifestValues, '--set', `fleet.enabled=${value}`).split(/^(?=---\n)/m)
-  })
-  const known = new Set(without?.map((text) => text.trimEnd()))
-  return (all ?? []).flatMap((text) => (known.has(text.trimEnd()) ? [] : `${text.trimEnd()}\n`)).join('')
+  const renderDocuments = (isEnabled: boolean) =>
+    renderChart(manifestValues, '--set', `fleet.enabled=${isEnabled}`).split(/^(?=---\n)/m)
+  const withoutFleet = new Set(renderDocuments(false).map((text) => text.trimEnd()))
+  const withFleet = renderDocuments(true).map((text) => text.trimEnd())
+
+  return withFleet.flatMap((text) => (withoutFleet.has(text) ? [] : `${text}\n`)).join('')
 }
 
 function readValues(file: string, path: readonly string[]): string {

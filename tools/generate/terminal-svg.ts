@@ -27,8 +27,11 @@ export function renderTerminalSvg(title: string, entries: readonly TerminalEntry
   const toPercent = (ms: number) => `${((ms / totalMs) * 100).toFixed(2)}%`
   const scrollTo = (index: number) =>
     `transform: translateY(${-Math.max(0, index + 1 - VISIBLE_ROWS) * ROW_HEIGHT_PX}px)`
-  const [textWidth, textHeight] = [Math.ceil(COLUMNS * CHAR_WIDTH_PX), VISIBLE_ROWS * ROW_HEIGHT_PX]
-  const [width, height] = [textWidth + 2 * PADDING_PX, textHeight + 2 * PADDING_PX]
+
+  const textWidth = Math.ceil(COLUMNS * CHAR_WIDTH_PX)
+  const textHeight = VISIBLE_ROWS * ROW_HEIGHT_PX
+  const width = textWidth + 2 * PADDING_PX
+  const height = textHeight + 2 * PADDING_PX
 
   // The loop starts in its final pause, because some viewers show only the first frame.
   const timing = `${totalMs}ms ${FINAL_PAUSE_MS / 2 - totalMs}ms infinite`
@@ -81,7 +84,8 @@ function scheduleRows(entries: readonly TerminalEntry[]): Row[] {
   let nowMs = 0
 
   const addRows = (lines: string, kind: Row['kind']) => {
-    for (const text of lines.split('\n').flatMap((line) => line.match(new RegExp(`.{1,${COLUMNS}}`, 'gu')) ?? [''])) {
+    const wrapped = lines.split('\n').flatMap((line) => line.match(new RegExp(`.{1,${COLUMNS}}`, 'gu')) ?? [''])
+    for (const text of wrapped) {
       const typingMs = kind === 'command' ? text.length * TYPING_MS_PER_CHAR : 0
       rows.push({ text, kind, startMs: nowMs, typingMs })
       nowMs += typingMs
@@ -89,8 +93,9 @@ function scheduleRows(entries: readonly TerminalEntry[]): Row[] {
   }
 
   for (const entry of entries) {
-    if ('remark' in entry) addRows(`# ${entry.remark}`, 'remark')
-    else {
+    if ('remark' in entry) {
+      addRows(`# ${entry.remark}`, 'remark')
+    } else {
       addRows(`$ ${entry.command}`, 'command')
       nowMs += OUTPUT_DELAY_MS
       if (entry.output.trim() !== '') addRows(entry.output.trimEnd(), 'output')
