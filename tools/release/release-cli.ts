@@ -19,11 +19,13 @@ export async function writeCliArtifacts(release: string): Promise<string[]> {
   const built = CLI_PLATFORMS.filter((platform) => existsSync(join(executables, formatArchiveName(platform))))
   const missing = CLI_PLATFORMS.filter((platform) => !built.includes(platform)).map(formatArchiveName)
   if (built.length === 0) throw new Error(`EXECUTABLES: ${executables} has none of ${missing.join(', ')}; run make cli`)
+
   const archives = built.map((platform) => {
     const content = readFileSync(join(executables, formatArchiveName(platform)))
     writeFileSync(join(release, formatArchiveName(platform)), content)
     return { platform, sha256: createHash('sha256').update(content).digest('hex') }
   })
+
   writeFileSync(join(release, 'krew.yaml'), renderKrewManifest(archives, repositoryUrl))
   return missing.map((archive) => `${archive} is not in ${executables}, so the release has no such executable`)
 }

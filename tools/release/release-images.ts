@@ -20,6 +20,7 @@ const TAGS = [VERSION, `${VERSION}-debug`]
 export function writeReleaseImages(directory: string, repository: string): void {
   const images = join(directory, 'images')
   buildImages(images)
+
   const built = readDocument(images, 'index.json').manifests ?? []
   const named: Record<string, OciDescriptor> = {}
   for (const [name, tag] of TAGS.flatMap((each) => IMAGE_NAMES.map((image) => [image, each]))) {
@@ -37,6 +38,7 @@ export function writeReleaseImages(directory: string, repository: string): void 
       writeFileSync(join(directory, `${name}-${tag}-${architecture}.cdx.json`), `${JSON.stringify(sbom, null, 2)}\n`)
     }
   }
+
   new OciLayout(images).writeIndex(named)
   writeFileSync(join(directory, `metallb-ts-images-${VERSION}.tar`), createReproducibleTar(images))
   writeFileSync(join(directory, 'images.txt'), `${Object.keys(named).join('\n')}\n`)

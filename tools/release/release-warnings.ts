@@ -21,9 +21,11 @@ export function checkNodeVersion(pinned: string): string[] {
   if (status !== 0) {
     return [`cannot check with npm whether Node ${pinned} is the newest release of its major version: ${stderr.trim()}`]
   }
+
   const versions: string | string[] = JSON.parse(stdout) // npm prints a string instead of an array for a single version.
   const newest = findNewestVersion([versions].flat())
   if (newest === pinned) return []
+
   return [
     `the images contain Node ${pinned}, but ${newest} is available; see "Security updates" in docs/dev/release.md`,
   ]

@@ -36,8 +36,10 @@ function writeChart(registry: string, images: readonly string[]): void {
   const { name, version: chartVersion } = chart.metadata
   const file = `${name}-${chartVersion}.tgz`
   const committed = execFileSync('git', ['log', '-1', '--format=%cI'], { cwd: ROOT, encoding: 'utf8' }).trim()
+
   write(file, chart.content)
   write('index.yaml', renderRepositoryIndex(chart, file, committed))
+
   const layout = new OciLayout(join(RELEASE, 'chart'))
   layout.writeIndex({ [`${registry}/charts/${name}:${chartVersion}`]: addChartToLayout(layout, chart) })
 }
@@ -69,8 +71,10 @@ function writeChecksums(): void {
 
 async function main(registry: string): Promise<void> {
   if (process.versions.node !== NODE) throw new Error(`the release requires Node ${NODE}; run it with 'make release'`)
+
   rmSync(RELEASE, { recursive: true, force: true })
   mkdirSync(RELEASE, { recursive: true })
+
   const repository = LOCAL_REPOSITORY.replace(LOCAL, registry)
   writeReleaseImages(RELEASE, repository)
   writeChart(
@@ -78,6 +82,7 @@ async function main(registry: string): Promise<void> {
     IMAGE_NAMES.map((imageName) => `${repository}/${imageName}:${VERSION}`),
   )
   writeManifests(repository)
+
   const warnings = [
     ...(await writeCliArtifacts(RELEASE)),
     ...writeNotes(),
@@ -85,6 +90,7 @@ async function main(registry: string): Promise<void> {
     ...checkNodeVersion(NODE),
   ]
   writeChecksums()
+
   for (const warning of warnings) process.stderr.write(`release: warning: ${warning}\n`)
   process.stdout.write(`${VERSION} is in build/release/; see docs/dev/release.md for how to publish it\n`)
 }

@@ -21,6 +21,7 @@ async function runTestFile(file: string): Promise<string | undefined> {
   const child = spawn(executable, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   let output = ''
   child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text))
+
   const [code] = await once(child, 'close')
   const { counts, problems } = evaluateStageOutput('tests', output, code ?? 1)
   return counts.failed === 0 ? undefined : [...problems, ...extractTestFailures(output)].join('\n')
@@ -33,15 +34,18 @@ async function repeat(file: string): Promise<boolean> {
     const startMs = performance.now()
     const failure = await runTestFile(file)
     for (const child of busy) child.kill('SIGKILL')
+
     const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
     const loadLabel = busy.length > 0 ? 'under CPU load' : 'without load'
     process.stdout.write(
       `${file} ${run}/${RUNS} ${loadLabel}: ${failure === undefined ? 'passed' : 'FAILED'} in ${seconds} s\n`,
     )
+
     if (failure === undefined) continue
     failures += 1
     process.stdout.write(`${failure}\n`)
   }
+
   process.stdout.write(`${file}: failed in ${failures} of ${RUNS} runs\n`)
   return failures === 0
 }

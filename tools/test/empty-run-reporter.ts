@@ -11,8 +11,10 @@ export default async function* reportEmptyRun(events: AsyncIterable<TestEvent>):
     if (event.type === 'test:fail') hasResult = true
     if (event.type !== 'test:pass') continue
     const { name, file, details } = event.data
+    // A result that is named after its file stands for the file itself, not for a test.
     if (details.type !== 'suite' && resolve(name) !== file) hasResult = true
   }
+
   if (hasResult) return
   process.exitCode = 1
   yield 'test: no test was selected; check that the files are *.test.ts files, and that the pattern matches a title in them\n'
