@@ -23,19 +23,23 @@ export function writeReleaseImages(directory: string, repository: string): void 
 
   const built = readDocument(images, 'index.json').manifests ?? []
   const named: Record<string, OciDescriptor> = {}
-  for (const [name, tag] of TAGS.flatMap((each) => IMAGE_NAMES.map((image) => [image, each]))) {
-    const index = built.find(
-      ({ annotations }) => annotations?.['org.opencontainers.image.ref.name'] === `${name}:${tag}`,
-    )
-    if (!index) throw new Error(`tools/build/container-build did not write ${name}:${tag} to ${images}`)
-    named[`${repository}/${name}:${tag}`] = index
-    const { manifests = [] } = readDocument(images, getBlobPath(index))
-    for (const architecture of ARCHITECTURES) {
-      const image = manifests.find(({ platform }) => platform?.architecture === architecture)
-      if (!image) throw new Error(`tools/build/container-build did not build ${name}:${tag} for ${architecture}`)
-      const contents = inspectImage(images, image, architecture)
-      const sbom = buildSbom({ name: `${repository}/${name}`, digest: image.digest, contents })
-      writeFileSync(join(directory, `${name}-${tag}-${architecture}.cdx.json`), `${JSON.stringify(sbom, null, 2)}\n`)
+  for (const tag of TAGS) {
+    for (const name of IMAGE_NAMES) {
+      const index = built.find(
+        ({ annotations }) => annotations?.['org.opencontainers.image.ref.name'] === `${name}:${tag}`,
+      )
+      if (!index) throw new Error(`tools/build/container-build did not write ${name}:${tag} to ${images}`)
+      named[`${repository}/${name}:${tag}`] = index
+
+      const { manifests = [] } = readDocument(images, getBlobPath(index))
+      for (const architecture of ARCHITECTURES) {
+        const image = manifests.find(({ platform }) => platform?.architecture === architecture)
+        if (!image) throw new Error(`tools/build/container-build did not build ${name}:${tag} for ${architecture}`)
+
+        const contents = inspectImage(images, image, architecture)
+        const sbom = buildSbom({ name: `${repository}/${name}`, digest: image.digest, contents })
+        writeFileSync(join(directory, `${name}-${tag}-${architecture}.cdx.json`), `${JSON.stringify(sbom, null, 2)}\n`)
+      }
     }
   }
 

@@ -7,6 +7,12 @@
  */
 export function extractReleaseNotes(changelog: string, version: string): string | undefined {
   const sections = changelog.split(/^## /m).slice(1)
-  const section = sections.find((text) => text.split(/[\s\]]/, 1)[0]?.replace(/^\[/, '') === version)
+  const section = sections.find((text) => parseHeadingVersion(text) === version)
   return section?.slice(section.indexOf('\n')).trim() || undefined
+}
+
+/** Returns the first word of a section's heading, without the brackets of a heading such as `[1.2.0]`. */
+function parseHeadingVersion(section: string): string | undefined {
+  const [firstWord] = section.split(/[\s\]]/, 1)
+  return firstWord?.replace(/^\[/, '')
 }

@@ -37,15 +37,15 @@ export function readImageContents(architecture: Architecture, root: string): Ima
     hasNode: existsSync(join(root, 'usr/lib/metallb/node')),
     system: readdirSync(status)
       .toSorted()
-      .map((name) => {
-        const {
-          Package = name,
-          Source = name,
-          Version = '',
-        } = parseKeyValues(readFileSync(join(status, name), 'utf8'), ': ')
-        return { Package, Source, Version }
-      }),
+      .map((name) => readSystemPackage(status, name)),
   }
+}
+
+/** Reads a package from its file in the directory of dpkg status files. */
+function readSystemPackage(directory: string, name: string): SystemPackage {
+  const fields = parseKeyValues(readFileSync(join(directory, name), 'utf8'), ': ')
+  const { Package = name, Source = name, Version = '' } = fields
+  return { Package, Source, Version }
 }
 
 function parseKeyValues(text: string, separator: string): Readonly<Record<string, string>> {

@@ -20,7 +20,9 @@ async function runTestFile(file: string): Promise<string | undefined> {
   const [executable = '', ...args] = buildTestCommand([file])
   const child = spawn(executable, args, { stdio: ['ignore', 'pipe', 'inherit'] })
   let output = ''
-  child.stdout.setEncoding('utf8').on('data', (text: string) => (output += text))
+  child.stdout.setEncoding('utf8').on('data', (text: string) => {
+    output += text
+  })
 
   const [code] = await once(child, 'close')
   const { counts, problems } = evaluateStageOutput('tests', output, code ?? 1)
@@ -52,6 +54,10 @@ async function repeat(file: string): Promise<boolean> {
 
 const files = process.argv.slice(2)
 if (files.length === 0) process.stderr.write('repeat: specify at least one test file\n')
+
 let allPassed = files.length > 0
-for (const file of files) allPassed = (await repeat(file)) && allPassed
+for (const file of files) {
+  const hasPassed = await repeat(file)
+  if (!hasPassed) allPassed = false
+}
 process.exitCode = allPassed ? 0 : 1
