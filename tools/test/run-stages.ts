@@ -37,21 +37,27 @@ type Report = Readonly<{ stage: string; outcome: StageResult; seconds: number; r
 /** Runs the stages and returns the exit status: 0 if all passed, 130 after a stop signal, and otherwise 1. */
 export async function runStages(stages: readonly TestStage[]): Promise<number> {
   await mkdir(LOGS, { recursive: true })
-  await rm(COMPILE_CACHE_DIRECTORY, { recursive: true, force: true }) // The cache grows with every bundle that a test builds.
+  // The cache grows with every bundle that a test builds.
+  await rm(COMPILE_CACHE_DIRECTORY, { recursive: true, force: true })
+
   const interrupt = new AbortController()
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => interrupt.abort())
+
   const reports: Report[] = []
   for (const stage of stages) {
     process.stdout.write(`── ${stage.name}\n`)
     const startMs = performance.now()
     const { output, outcome } = await runStage(stage, interrupt.signal)
     const seconds = (performance.now() - startMs) / 1000
+
     if (outcome.counts.failed > 0 || interrupt.signal.aborted) process.stdout.write(`${stripPassedTests(output)}\n`)
     if (interrupt.signal.aborted) return 130
+
     for (const problem of outcome.problems) process.stdout.write(`${stage.name}: ${problem}\n`)
     reports.push({ stage: stage.name, outcome, seconds, reasons: extractTestFailures(output) })
     if (stage.tier === 'check' && outcome.counts.failed > 0) break
   }
+
   const { passed, failed } = sumStageResults(reports.map(({ outcome }) => outcome)).counts
   const seconds = reports.reduce((total, report) => total + report.seconds, 0)
   process.stdout.write(formatSummaryTable(stages, reports))
@@ -63,20 +69,25 @@ export async function runStages(stages: readonly TestStage[]): Promise<number> {
 /** Runs all commands of a stage, reports each when it ends, and returns their output in command order. */
 async function runStage(stage: TestStage, interrupt: AbortSignal): Promise<CommandResult> {
   const results = new Map<number, CommandResult>()
+  // The workers share this iterator, so each command runs once.
   const waiting = stage.commands.entries()
+
   const log = join(LOGS, `${stage.name}.log`)
   writeFileSync(log, '')
+
   const runWorker = async () => {
     for (const [at, command] of waiting) {
       if (interrupt.aborted) return
       const startMs = performance.now()
       const result = await runCommand(stage, command, interrupt)
+
       results.set(at, result)
       const line = formatCommandResult(command, result.outcome, (performance.now() - startMs) / 1000)
       appendFileSync(log, result.output + line)
       if (stage.tier !== 'check') process.stdout.write(line)
     }
   }
+
   await Promise.all(Array.from({ length: stage.concurrency ?? 1 }, runWorker))
   const all = stage.commands.flatMap((_, at) => results.get(at) ?? [])
   return {
@@ -91,19 +102,23 @@ async function runStage(stage: TestStage, interrupt: AbortSignal): Promise<Comma
  */
 async function runCommand(stage: TestStage, command: Command, interrupt: AbortSignal): Promise<CommandResult> {
   const [executable = '', ...args] = command
+
   const isMatrix = stage.tier === 'test-matrix'
   const timeoutMs = isMatrix ? MATRIX_COMMAND_TIMEOUT_MS : COMMAND_TIMEOUT_MS
   // The matrix measures times and builds releases, so it runs without the compile cache, as users do.
   const cache = isMatrix ? {} : { NODE_COMPILE_CACHE: COMPILE_CACHE_DIRECTORY }
   const main = usesTestBundle(stage) ? join(import.meta.dirname, 'start-test-bundle.cjs') : ''
   const env = { ...process.env, ...cache, METALLB_TEST_MAIN: main, NO_COLOR: '1', FORCE_COLOR: '0' }
+
   const child = spawn(executable, args, { cwd: ROOT, env, stdio: ['ignore', 'pipe', 'pipe'], detached: true })
   const { promise, resolve } = Promise.withResolvers<number>()
   // The matrix repeats test files, and only the command line tells their runs apart.
   let output = isMatrix ? `$ ${command.join(' ')}\n` : ''
+
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => (output += text))
   }
+
   // On SIGTERM, Node's test runner prints the failures so far, and the sandboxes remove their files and cgroups.
   const stop = () => {
     signalGroup(child.pid, 'SIGTERM')
@@ -114,14 +129,17 @@ async function runCommand(stage: TestStage, command: Command, interrupt: AbortSi
     stop()
   }, timeoutMs)
   interrupt.addEventListener('abort', stop)
+
   child.on('error', ({ message }) => {
     output += `cannot start ${executable}: ${message}; run make setup\n`
     resolve(1)
   })
   child.on('close', (code) => resolve(code ?? 1))
+
   const code = await promise
   clearTimeout(timeout)
   interrupt.removeEventListener('abort', stop)
+
   return { output, outcome: evaluateStageOutput(stage.counting, output, code) }
 }
 
@@ -143,6 +161,7 @@ function formatSummaryTable(stages: readonly TestStage[], reports: readonly Repo
   const lines = stages.map(({ name }) => {
     const report = reports.find(({ stage }) => stage === name)
     if (!report) return `${name.padEnd(14)}  not run`
+
     const { passed, failed } = report.outcome.counts
     const cells = [String(passed).padStart(6), String(failed).padStart(6), report.seconds.toFixed(1).padStart(7)]
     return `${name.padEnd(14)} ${cells.join(' ')}`

@@ -32,6 +32,7 @@ function buildResult(counts: StageCounts | undefined, code: number, skippedProbl
   if (counts === undefined) problems.push('it exited without printing a summary')
   else if (counts.passed + counts.failed === 0) problems.push('it ran no tests')
   else if (code !== 0 && counts.failed === 0) problems.push(`it exited with status ${code}`)
+
   const { passed, failed } = counts ?? { passed: 0, failed: 0 }
   return { counts: { passed, failed: failed + problems.length }, problems }
 }
@@ -71,12 +72,17 @@ export function stripPassedTests(output: string): string {
 const FIRST_LINES = 5
 const LAST_LINES = 8
 
-/** Returns each failed test with the first and last lines of its error. Omits a test that only its subtests failed. */
+/**
+ * Returns each failed test with the first and last lines of its error. Omits a test that failed only because its
+ * subtests did.
+ */
 export function extractTestFailures(output: string): string[] {
   const lines = output.split('\n').map((line) => line.trim())
   return lines.flatMap((line, index) => {
     const location = /^test at (\S+?):\d+$/.exec(line)?.[1]
     if (location === undefined) return []
+
+    // The line after the location has the test's title. The error follows, up to its stack trace or the next test.
     const after = lines.slice(index + 2)
     const end = after.findIndex((text) => /^(?:at |test at |✖)/u.test(text))
     const reason = (end < 0 ? after : after.slice(0, end)).filter((text) => text !== '')
