@@ -116,7 +116,9 @@ async function runCommand(stage: TestStage, command: Command, interrupt: AbortSi
   let output = isMatrix ? `$ ${command.join(' ')}\n` : ''
 
   for (const stream of [child.stdout, child.stderr]) {
-    stream.setEncoding('utf8').on('data', (text: string) => (output += text))
+    stream.setEncoding('utf8').on('data', (text: string) => {
+      output += text
+    })
   }
 
   // On SIGTERM, Node's test runner prints the failures so far, and the sandboxes remove their files and cgroups.

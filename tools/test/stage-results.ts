@@ -38,9 +38,12 @@ function buildResult(counts: StageCounts | undefined, code: number, skippedProbl
 }
 
 function parseTestCounts(output: string): StageCounts | undefined {
-  const [tests, passed] = [parseSummaryCount(output, 'tests'), parseSummaryCount(output, 'pass')]
+  const tests = parseSummaryCount(output, 'tests')
+  const passed = parseSummaryCount(output, 'pass')
+  if (tests === undefined || passed === undefined) return undefined
+
   const notRun = (parseSummaryCount(output, 'skipped') ?? 0) + (parseSummaryCount(output, 'todo') ?? 0)
-  return tests === undefined || passed === undefined ? undefined : { passed, failed: tests - passed - notRun }
+  return { passed, failed: tests - passed - notRun }
 }
 
 /** Reports skipped and todo tests, which this project forbids both locally and in CI. */
@@ -86,9 +89,10 @@ export function extractTestFailures(output: string): string[] {
     const after = lines.slice(index + 2)
     const end = after.findIndex((text) => /^(?:at |test at |✖)/u.test(text))
     const reason = (end < 0 ? after : after.slice(0, end)).filter((text) => text !== '')
+    if (/subtests? failed/.test(reason[0] ?? '')) return []
+
     const isLong = reason.length > FIRST_LINES + LAST_LINES
     const shown = isLong ? [...reason.slice(0, FIRST_LINES), '…', ...reason.slice(-LAST_LINES)] : reason
-    if (/subtests? failed/.test(reason[0] ?? '')) return []
     return [`${lines[index + 1]} ${location}`, ...shown.map((text) => `    ${text}`)]
   })
 }
