@@ -34,6 +34,7 @@ function parseOptions(): Options | undefined {
   const { values } = parseArgs({
     options: { keep: { type: 'boolean', default: false }, routers: stringOption, break: stringOption },
   })
+
   const broken = BREAKABLE_COMPONENTS.find((name) => name === values.break)
   const routers = UPLINK_ROUTER_KINDS.find((name) => name === values.routers)
   return values.break === broken && values.routers === routers ? { keep: values.keep, broken, routers } : undefined
@@ -43,6 +44,7 @@ async function runNetnsDemo(directory: string, { keep, broken, routers }: Option
   const log = createDemoLogger()
   log('creating a switch, three nodes, three routers and a client in separate network namespaces')
   log('kube-proxy is emulated on each node by nftables rules generated from the EndpointSlices')
+
   const hasConnectionForwarding = isRealRoot()
   const speakerFlags = hasConnectionForwarding ? [] : [FAST_DETECTOR_FLAG]
   const fixture = await buildDemoFixture(directory, {
@@ -52,15 +54,18 @@ async function runNetnsDemo(directory: string, { keep, broken, routers }: Option
     hasPing: true,
     speakerFlags,
   })
+
   log('the controller and three speakers are ready, each in a separate process; speakers have only CAP_NET_RAW')
   log('each node also runs the nftables agent, with CAP_NET_ADMIN')
   if (!hasConnectionForwarding) {
     log('skipping load balancing and connection forwarding: their nftables rules require root (sudo make demo)')
   }
   if (broken) log(`disabled: ${broken}`)
+
   const rows = await runSteps(hasConnectionForwarding ? DEMO_STEPS : ROOTLESS_DEMO_STEPS, fixture, log)
   const ok = rows.every(({ outcome }) => outcome === 'ok')
   process.stdout.write(`\n${formatResultTable(rows)}\n\n${formatVerdict(rows)}\n`)
+
   if (keep) await keepRunning(fixture, ok)
   const purpose = ok ? 'explore this network yourself' : 'keep the network and logs for troubleshooting'
   process.stdout.write(`To ${purpose}, run: make demo DEMO=--keep\n`)

@@ -21,11 +21,14 @@ export async function diagnoseRequestPath(fixture: DemoFixture, endpoint: string
   const [ip = ''] = endpoint.split(':')
   const reply = await fixture.neighbors.resolve(ip)
   if (!reply) return diagnoseResponder(fixture)
+
   const name = findNodeByMac(fixture, reply.mac)
   const node = fixture.nodes.find((host) => host.name === name)
   if (!node) return `The ARP reply came from ${reply.mac}, which is not a demo node.`
+
   const unresponsive = await findUnresponsivePods(fixture, node, Number(endpoint.slice(ip.length + 1)))
   if (unresponsive.length > 0) return `Check the Pods: ${name} gets no response from ${unresponsive.join(', ')}.`
+
   return `${name} replies to ARP and reaches every Pod. ${await diagnoseKubeProxy(node)}`
 }
 

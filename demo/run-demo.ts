@@ -33,12 +33,14 @@ async function runAndGetExitCode<Options>({
     process.stderr.write(`${usage}\n`)
     return 2
   }
+
   try {
     const directory = getSandboxDirectory()
     if (directory !== undefined) {
       initSandbox()
       return await run(directory, options)
     }
+
     const blockingError = prepare?.()
     if (blockingError === undefined) return await runInSandbox([script, ...process.argv.slice(2)])
     process.stdout.write(`${blockingError}\n`)

@@ -37,26 +37,31 @@ export async function killRouter(fixture: DemoFixture, log: DemoLogger): Promise
   const { uplinks, client, nodes } = fixture
   const [first, second] = uplinks
   assert(first && second)
+
   const traffic = new TrafficGenerator(client, BGP_SERVICE_URL)
   await traffic.start()
+
   await first.powerOff()
   log(`killed: all processes of ${first.name} with SIGKILL; its links are down`)
   await pollUntil(
     async () => ((await findGateway(fixture, BGP_SERVICE_ADDRESS)) === second.name ? true : undefined),
     () => `The client did not fail over to ${second.name}. ${second.router.describe()}`,
   )
+
   await traffic.waitForResponses(10)
   const stats = await traffic.stop()
   log(`client: now routes via ${second.name}; ${formatTrafficStats(stats)}, longest interruption ${stats.maxGapMs} ms`)
   if (stats.maxGapMs > MAX_OUTAGE_MS) {
     throw createExpectationError(`The client received no response for ${stats.maxGapMs} ms.`)
   }
+
   const peerStates = await Promise.all(
     nodes.map(({ name }) => waitForPeerState(fixture, [name, first.name], isPeerDown)),
   )
   for (const [index, { state, bfd, reason }] of peerStates.entries()) {
     log(`${nodes[index]?.name}: ${first.name} is ${state}, BFD ${bfd}; ${reason}`)
   }
+
   return `failed over to ${second.name}; longest interruption ${stats.maxGapMs} ms`
 }
 
@@ -64,27 +69,33 @@ export async function restartRouter(fixture: DemoFixture, log: DemoLogger): Prom
   const { uplinks, client, nodes } = fixture
   const [first] = uplinks
   assert(first)
+
   const traffic = new TrafficGenerator(client, BGP_SERVICE_URL)
   await traffic.start()
+
   const startMs = performance.now()
   await first.restart()
   const readyMs = performance.now()
   log(`${first.name}: restarted with an empty routing table; its client-facing port is still down`)
+
   const paths = await waitForPaths(first, BGP_SERVICE_PREFIX, (found) => hasExpectedPaths(fixture, first, found))
   await waitForNextHops(first, BGP_SERVICE_PREFIX, nodes.length)
   const ms = Math.round(performance.now() - readyMs)
   log(
     `${first.name}: relearned ${BGP_SERVICE_PREFIX} from ${paths.length} nodes after ${ms} ms; enabling its client-facing port`,
   )
+
   await first.enableClientLink()
   await pollUntil(
     async () => ((await findGateway(fixture, BGP_SERVICE_ADDRESS)) === first.name ? true : undefined),
     () => `The client did not fail back to ${first.name}. ${first.router.describe()}`,
   )
+
   await traffic.waitForResponses(10)
   const stats = await traffic.stop()
   log(`client: routes via ${first.name} again; ${formatTrafficStats(stats)}`)
   assertOnlyResets(stats, MAX_PATH_CHANGES, `while ${first.name} was recovering`)
+
   return `${paths.length} paths, ${Math.round(readyMs - startMs)} + ${ms} ms after restart; ${formatTrafficStats(stats)}`
 }
 
@@ -92,10 +103,13 @@ export async function stopSpeakerGracefully(fixture: DemoFixture, log: DemoLogge
   const { uplinks, client, nodes, speakers } = fixture
   const [node, speaker, first] = [nodes[0], speakers[0], uplinks[0]]
   assert(node && speaker && first)
+
   const traffic = new TrafficGenerator(client, BGP_SERVICE_URL)
   await traffic.start()
+
   speaker.signal('SIGTERM')
   log(`stopped: the speaker on ${node.name} with SIGTERM`)
+
   const filterNodePaths = (paths: readonly ReceivedRoute[]) => paths.filter(({ peer }) => peer === node.config.address)
   await Promise.all(
     uplinks.map(async (uplink) => {
@@ -109,10 +123,12 @@ export async function stopSpeakerGracefully(fixture: DemoFixture, log: DemoLogge
       log(`${uplink.name}: route withdrawn; ${remaining.length} paths remain`)
     }),
   )
+
   await waitForNextHops(first, BGP_SERVICE_PREFIX, nodes.length - 1)
   const status = await speaker.waitForExit()
   await traffic.waitForResponses(10)
   const stats = await traffic.stop()
+
   log(`client: ${formatTrafficStats(stats)}`)
   assertOnlyResets(stats, MAX_PATH_CHANGES, `while the speaker on ${node.name} was shutting down`)
   if (status !== 0) {

@@ -45,16 +45,19 @@ export const BGP_DEMO_STEPS: readonly DemoStep<DemoFixture>[] = [
 async function startRouters(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   const { uplinks, client, nodes } = fixture
   const [restarted] = await Promise.all([restartExitedSpeakers(fixture), startUplinks(uplinks, client)])
+
   for (const uplink of uplinks) {
     const { name, config } = uplink
     const linkNote = config.clientLink ? ', linked to the client' : ''
     log(`${name}: ${await uplink.readVersion()}, AS ${config.asn}, ${config.address}${linkNote}`)
   }
   if (restarted.length > 0) log(`restarted: the speaker on ${restarted.join(', ')}`)
+
   log(APPLIED_MESSAGE)
   for (const file of globSync('*.yaml', { cwd: BGP_EXAMPLE_DIR }).toSorted()) {
     applyManifestFile(join(BGP_EXAMPLE_DIR, file), fixture.manifests)
   }
+
   await Promise.all(uplinks.map((uplink) => waitForSessionsUp(fixture, uplink)))
   const names = nodes.map(({ name }) => name).join(', ')
   for (const { name } of uplinks) log(`${name}: BGP is Established and BFD is Up with ${names}`)
@@ -67,6 +70,7 @@ async function compareRouters(fixture: DemoFixture, log: DemoLogger): Promise<st
   if (address !== BGP_SERVICE_ADDRESS) {
     throw createExpectationError(`Expected the first address of the pool, ${BGP_SERVICE_ADDRESS}, got ${address}.`)
   }
+
   const firstPaths: ReceivedRoute[] = []
   for (const uplink of fixture.uplinks) {
     const paths = await waitForPaths(uplink, BGP_SERVICE_PREFIX, (found) => hasExpectedPaths(fixture, uplink, found))
@@ -75,6 +79,7 @@ async function compareRouters(fixture: DemoFixture, log: DemoLogger): Promise<st
     log(`${uplink.name}: ${BGP_SERVICE_PREFIX} from ${paths.length} nodes, ${describePath(uplink, first)}`)
     firstPaths.push(first)
   }
+
   const [plain, second, ibgp] = firstPaths
   const longer = (second?.asPath.length ?? 0) - (plain?.asPath.length ?? 0)
   return `router-2 has an AS path longer by ${longer} and med ${second?.med}, router-3 localPref ${ibgp?.localPref}`
@@ -83,9 +88,11 @@ async function compareRouters(fixture: DemoFixture, log: DemoLogger): Promise<st
 async function spreadRequests(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   const [first] = fixture.uplinks
   assert(first)
+
   await waitForNextHops(first, BGP_SERVICE_PREFIX, fixture.nodes.length)
   const hops = await first.listNextHops(BGP_SERVICE_PREFIX)
   log(`${first.name}: kernel next hops for ${BGP_SERVICE_PREFIX}: ${hops.toSorted().join(', ')}`)
+
   const gateway = await findGateway(fixture, BGP_SERVICE_ADDRESS)
   const counts = new Map(fixture.nodes.map(({ name }) => [name, 0]))
   const formatCounts = () => [...counts].map(([name, count]) => `${name} ${count}`).join(', ')
@@ -97,6 +104,7 @@ async function spreadRequests(fixture: DemoFixture, log: DemoLogger): Promise<st
     const ingressNode = findIngressNode(fixture, await waitForBackendResponse(fixture, `${BGP_SERVICE_ADDRESS}:80`))
     counts.set(ingressNode, (counts.get(ingressNode) ?? 0) + 1)
   }
+
   log(`client: sent GET ${BGP_SERVICE_URL} ${requests} times via ${gateway}; requests per node: ${formatCounts()}`)
   return `${requests} requests via ${gateway}: ${formatCounts()}`
 }

@@ -37,6 +37,7 @@ export async function drainDuringDownload(fixture: DemoFixture, address: string,
   log(
     `client: received ${await continueDownload(fixture, address, 'second')} of a second download, started through ${owner}`,
   )
+
   const machines = join(BASICS_EXAMPLE_DIR, 'machines.yaml')
   const drained = join(fixture.directory, 'machines.yaml')
   writeFileSync(
@@ -45,12 +46,14 @@ export async function drainDuringDownload(fixture: DemoFixture, address: string,
   )
   applyManifestFile(drained, fixture.manifests)
   log(`applied: annotation metallb.io/drain on ${owner}`)
+
   let mac = before
   while (mac === before) mac = await waitForGratuitousArp(fixture, address, fixture.neighbors.mark())
   const successor = findNodeByMac(fixture, mac)
   log(
     `client: now sends to ${successor}, and the download continues: ${await continueDownload(fixture, address, 'second')}`,
   )
+
   applyManifestFile(machines, fixture.manifests)
   return `${owner} is drained; ${successor} forwards its connections`
 }
@@ -60,11 +63,13 @@ export async function restartSpeakersDuringDownload(fixture: DemoFixture, log: D
   const { uplinks, nodes, speakers } = fixture
   const [router] = uplinks
   assert(router)
+
   const download = () => continueDownload(fixture, BGP_SERVICE_ADDRESS, 'routed')
   const restartSpeakers = async () => {
     log(`restarted: the speaker on ${(await restartExitedSpeakers(fixture)).join(', ')}`)
     await waitForNextHops(router, BGP_SERVICE_PREFIX, nodes.length)
   }
+
   log(`client: received ${await download()} of a download from ${BGP_SERVICE_ADDRESS}`)
   for (const speaker of speakers.filter(({ hasExited }) => !hasExited)) {
     await restartSpeakers()
@@ -73,6 +78,7 @@ export async function restartSpeakersDuringDownload(fixture: DemoFixture, log: D
     await waitForNextHops(router, BGP_SERVICE_PREFIX, nodes.length - 1)
     log(`stopped: ${speaker.name}; ${router.name} has rehashed, and the download continues: ${await download()}`)
   }
+
   await restartSpeakers()
   return `each BGP speaker has restarted, now at ${await download()}`
 }
