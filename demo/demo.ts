@@ -37,7 +37,8 @@ function parseOptions(): Options | undefined {
 
   const broken = BREAKABLE_COMPONENTS.find((name) => name === values.break)
   const routers = UPLINK_ROUTER_KINDS.find((name) => name === values.routers)
-  return values.break === broken && values.routers === routers ? { keep: values.keep, broken, routers } : undefined
+  const isValid = values.break === broken && values.routers === routers
+  return isValid ? { keep: values.keep, broken, routers } : undefined
 }
 
 async function runNetnsDemo(directory: string, { keep, broken, routers }: Options): Promise<number> {

@@ -26,7 +26,8 @@ export async function diagnoseRequestPath(fixture: DemoFixture, endpoint: string
   const node = fixture.nodes.find((host) => host.name === name)
   if (!node) return `The ARP reply came from ${reply.mac}, which is not a demo node.`
 
-  const unresponsive = await findUnresponsivePods(fixture, node, Number(endpoint.slice(ip.length + 1)))
+  const port = Number(endpoint.slice(ip.length + 1))
+  const unresponsive = await findUnresponsivePods(fixture, node, port)
   if (unresponsive.length > 0) return `Check the Pods: ${name} gets no response from ${unresponsive.join(', ')}.`
 
   return `${name} replies to ARP and reaches every Pod. ${await diagnoseKubeProxy(node)}`

@@ -9,13 +9,15 @@ export type StepResult = Readonly<{
 
 /** Formats step results as a table with aligned columns. */
 export function formatResultTable(rows: readonly StepResult[]): string {
+  const header = ['step', 'observed', 'ms', '']
   const cells = rows.map(({ name, observed, ms, outcome }) => [name, observed, ms.toFixed(0), outcome])
-  const lines = [['step', 'observed', 'ms', ''], ...cells]
-  const widths = [0, 1, 2, 3].map((column) => Math.max(...lines.map((line) => line[column]?.length ?? 0)))
 
+  const widths = header.map((_, column) => Math.max(...[header, ...cells].map((line) => line[column]?.length ?? 0)))
   const rule = widths.map((width) => '-'.repeat(width))
-  const aligned = [lines[0] ?? [], rule, ...cells].map((line) =>
-    line.map((cell, column) => (column === 2 ? cell.padStart(widths[2] ?? 0) : cell.padEnd(widths[column] ?? 0))),
-  )
-  return aligned.map((line) => line.join('  ').trimEnd()).join('\n')
+  const alignCell = (cell: string, column: number) => {
+    const width = widths[column] ?? 0
+    return header[column] === 'ms' ? cell.padStart(width) : cell.padEnd(width)
+  }
+
+  return [header, rule, ...cells].map((line) => line.map(alignCell).join('  ').trimEnd()).join('\n')
 }

@@ -20,8 +20,9 @@ export async function runSteps<Fixture>(
 ): Promise<StepResult[]> {
   const rows: StepResult[] = []
   for (const step of steps) {
-    const failed = rows.some(({ outcome }) => outcome !== 'ok')
-    rows.push(failed ? { name: step.name, observed: '', ms: 0, outcome: 'skipped' } : await runStep(step, fixture, log))
+    const hasFailed = rows.some(({ outcome }) => outcome !== 'ok')
+    if (hasFailed) rows.push({ name: step.name, observed: '', ms: 0, outcome: 'skipped' })
+    else rows.push(await runStep(step, fixture, log))
   }
   return rows
 }
@@ -44,5 +45,8 @@ async function runStep<Fixture>(
 
 export function createDemoLogger(): DemoLogger {
   const startMs = performance.now()
-  return (line) => process.stdout.write(`${((performance.now() - startMs) / 1000).toFixed(3).padStart(7)} s  ${line}\n`)
+  return (line) => {
+    const elapsedS = (performance.now() - startMs) / 1000
+    process.stdout.write(`${elapsedS.toFixed(3).padStart(7)} s  ${line}\n`)
+  }
 }

@@ -101,7 +101,9 @@ export async function restartRouter(fixture: DemoFixture, log: DemoLogger): Prom
 
 export async function stopSpeakerGracefully(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   const { uplinks, client, nodes, speakers } = fixture
-  const [node, speaker, first] = [nodes[0], speakers[0], uplinks[0]]
+  const [node] = nodes
+  const [speaker] = speakers
+  const [first] = uplinks
   assert(node && speaker && first)
 
   const traffic = new TrafficGenerator(client, BGP_SERVICE_URL)
@@ -114,12 +116,12 @@ export async function stopSpeakerGracefully(fixture: DemoFixture, log: DemoLogge
   await Promise.all(
     uplinks.map(async (uplink) => {
       const isDraining = matchGracefulShutdownPath(uplink)
-      const path = filterNodePaths(
-        await waitForPaths(uplink, BGP_SERVICE_PREFIX, (paths) => filterNodePaths(paths).some(isDraining)),
-      ).find(isDraining)
+      const paths = await waitForPaths(uplink, BGP_SERVICE_PREFIX, (found) => filterNodePaths(found).some(isDraining))
+      const path = filterNodePaths(paths).find(isDraining)
       assert(path)
       log(`${uplink.name}: ${BGP_SERVICE_PREFIX} from ${node.name} now has ${describePath(uplink, path)}`)
-      const remaining = await waitForPaths(uplink, BGP_SERVICE_PREFIX, (paths) => filterNodePaths(paths).length === 0)
+
+      const remaining = await waitForPaths(uplink, BGP_SERVICE_PREFIX, (found) => filterNodePaths(found).length === 0)
       log(`${uplink.name}: route withdrawn; ${remaining.length} paths remain`)
     }),
   )

@@ -29,6 +29,7 @@ import { restartSpeakersDuringDownload } from './scenario-connection-forwarding.
 
 const APPLIED_MESSAGE =
   'applied: examples/bgp-multi-router: pool routed, three BGPPeers with BFD, one advertisement per peer, Service downloads'
+const MIN_REQUESTS = 12
 /** With this many requests, the probability that one of three nodes receives none is below one in a billion. */
 const MAX_REQUESTS = 60
 
@@ -96,13 +97,18 @@ async function spreadRequests(fixture: DemoFixture, log: DemoLogger): Promise<st
   const gateway = await findGateway(fixture, BGP_SERVICE_ADDRESS)
   const counts = new Map(fixture.nodes.map(({ name }) => [name, 0]))
   const formatCounts = () => [...counts].map(([name, count]) => `${name} ${count}`).join(', ')
+  const hasReachedAllNodes = () => counts.values().every((count) => count > 0)
+
   let requests = 0
-  for (; [...counts.values()].includes(0) || requests < 12; requests++) {
+  while (!hasReachedAllNodes() || requests < MIN_REQUESTS) {
     if (requests === MAX_REQUESTS) {
       throw createExpectationError(`${requests} requests did not reach all nodes: ${formatCounts()}.`)
     }
-    const ingressNode = findIngressNode(fixture, await waitForBackendResponse(fixture, `${BGP_SERVICE_ADDRESS}:80`))
+
+    const response = await waitForBackendResponse(fixture, `${BGP_SERVICE_ADDRESS}:80`)
+    const ingressNode = findIngressNode(fixture, response)
     counts.set(ingressNode, (counts.get(ingressNode) ?? 0) + 1)
+    requests += 1
   }
 
   log(`client: sent GET ${BGP_SERVICE_URL} ${requests} times via ${gateway}; requests per node: ${formatCounts()}`)

@@ -34,9 +34,8 @@ export async function continueDownload({ client }: DemoFixture, address: string,
 export async function drainDuringDownload(fixture: DemoFixture, address: string, log: DemoLogger): Promise<string> {
   const before = await waitForArpReply(fixture, address)
   const owner = findNodeByMac(fixture, before)
-  log(
-    `client: received ${await continueDownload(fixture, address, 'second')} of a second download, started through ${owner}`,
-  )
+  const sizeBefore = await continueDownload(fixture, address, 'second')
+  log(`client: received ${sizeBefore} of a second download, started through ${owner}`)
 
   const machines = join(BASICS_EXAMPLE_DIR, 'machines.yaml')
   const drained = join(fixture.directory, 'machines.yaml')
@@ -50,9 +49,8 @@ export async function drainDuringDownload(fixture: DemoFixture, address: string,
   let mac = before
   while (mac === before) mac = await waitForGratuitousArp(fixture, address, fixture.neighbors.mark())
   const successor = findNodeByMac(fixture, mac)
-  log(
-    `client: now sends to ${successor}, and the download continues: ${await continueDownload(fixture, address, 'second')}`,
-  )
+  const sizeAfter = await continueDownload(fixture, address, 'second')
+  log(`client: now sends to ${successor}, and the download continues: ${sizeAfter}`)
 
   applyManifestFile(machines, fixture.manifests)
   return `${owner} is drained; ${successor} forwards its connections`
@@ -66,7 +64,8 @@ export async function restartSpeakersDuringDownload(fixture: DemoFixture, log: D
 
   const download = () => continueDownload(fixture, BGP_SERVICE_ADDRESS, 'routed')
   const restartSpeakers = async () => {
-    log(`restarted: the speaker on ${(await restartExitedSpeakers(fixture)).join(', ')}`)
+    const restarted = await restartExitedSpeakers(fixture)
+    log(`restarted: the speaker on ${restarted.join(', ')}`)
     await waitForNextHops(router, BGP_SERVICE_PREFIX, nodes.length)
   }
 
