@@ -51,6 +51,7 @@ async function checkNetwork(fixture: DemoFixture, log: DemoLogger): Promise<stri
     }
     log(`client: ${config.address} is ${name}, MAC ${config.mac}`)
   }
+
   await waitForNoArpReply(fixture, ADDRESS)
   return `3 nodes reply to ARP; ${ADDRESS} is not announced yet`
 }
@@ -61,13 +62,16 @@ async function applyBasics(fixture: DemoFixture, log: DemoLogger): Promise<strin
   for (const file of ['pool.yaml', 'deployment.yaml', 'service.yaml']) {
     applyManifestFile(join(BASICS_EXAMPLE_DIR, file), fixture.manifests)
   }
+
   const address = await waitForServiceAddress(fixture, 'whoami')
   log(`controller: default/whoami has EXTERNAL-IP ${address}`)
+
   const mac = await waitForGratuitousArp(fixture, address, mark)
   log(`client: received a gratuitous ARP: ${address} is at ${mac} (${findNodeByMac(fixture, mac)})`)
   if (address !== ADDRESS) {
     throw createExpectationError(`Expected the first address of the pool, ${ADDRESS}, got ${address}.`)
   }
+
   return `announced: ${address} is at ${mac} (${findNodeByMac(fixture, mac)})`
 }
 
@@ -75,11 +79,13 @@ async function checkSingleResponder(fixture: DemoFixture, log: DemoLogger): Prom
   const mark = fixture.neighbors.mark()
   const mac = await waitForArpReply(fixture, ADDRESS)
   log(`client: ARP who-has ${ADDRESS}: reply from ${findNodeByMac(fixture, mac)}, ${mac}`)
+
   await waitForNoArpReply(fixture, NEXT_ADDRESS)
   const claimants = fixture.neighbors.listClaimants(ADDRESS, mark)
   if (claimants.size > 1) {
     throw createExpectationError(`More than one node replies to ARP for ${ADDRESS}: ${[...claimants].join(', ')}.`)
   }
+
   return `only ${mac} (${findNodeByMac(fixture, mac)}) replies`
 }
 
@@ -103,6 +109,7 @@ async function sendPing({ client }: DemoFixture, log: DemoLogger): Promise<strin
       }),
     () => `${ADDRESS} does not answer ping. See the logs nftables-agent-node-*.log. ${failure}`,
   )
+
   log(`client: ping ${ADDRESS}: ${output.split('\n')[1]}`)
   return `echo reply from ${ADDRESS}`
 }
@@ -111,22 +118,27 @@ async function killOwner(fixture: DemoFixture, log: DemoLogger): Promise<string>
   const before = await waitForArpReply(fixture, ADDRESS)
   const owner = findNodeByMac(fixture, before)
   const speaker = fixture.speakers[fixture.nodes.findIndex(({ name }) => name === owner)]
+
   if (fixture.hasConnectionForwarding) {
     log(`client: received ${await continueDownload(fixture, ADDRESS, 'first')} of a download, started through ${owner}`)
   }
+
   const killedMs = performance.now()
   speaker?.signal('SIGKILL')
   log(`killed: the speaker on ${owner}, without a graceful shutdown`)
+
   let mac = before
   while (mac === before) mac = await waitForGratuitousArp(fixture, ADDRESS, fixture.neighbors.mark())
   const ms = Math.round(performance.now() - killedMs)
   log(`client: received a gratuitous ARP after ${ms} ms: ${ADDRESS} is at ${mac} (${findNodeByMac(fixture, mac)})`)
   const cause = fixture.hasConnectionForwarding ? 'connection forwarding' : 'speaker.failureDetector.interval=100ms'
   log(`note: ${cause} gives this speed; the default without forwarding is about 5 s`)
+
   const responder = await waitForArpReply(fixture, ADDRESS)
   if (responder !== mac) {
     throw createExpectationError(`${ADDRESS} was announced by ${mac}, but the ARP reply came from ${responder}.`)
   }
+
   const { pod } = await waitForBackendResponse(fixture, `${ADDRESS}:80`)
   log(`client: GET http://${ADDRESS}/ served by ${pod}`)
   return `${findNodeByMac(fixture, mac)} announced it ${ms} ms after ${owner} failed`
@@ -143,11 +155,13 @@ async function shareAddress(fixture: DemoFixture, log: DemoLogger): Promise<stri
   for (const file of ['service.yaml', 'metrics.yaml']) {
     applyManifestFile(join(SHARED_IP_MANIFESTS_DIR, file), fixture.manifests)
   }
+
   const address = await waitForServiceAddress(fixture, 'whoami-metrics')
   log(`controller: default/whoami-metrics has EXTERNAL-IP ${address}`)
   if (address !== ADDRESS) {
     throw createExpectationError(`Expected default/whoami-metrics to share ${ADDRESS}, got ${address}.`)
   }
+
   const metrics = await waitForBackendResponse(fixture, `${ADDRESS}:9113`, ({ port }) => port === 9113)
   log(`client: GET http://${ADDRESS}:9113/ served by ${metrics.pod}, port 9113`)
   const web = await waitForBackendResponse(fixture, `${ADDRESS}:80`, ({ port }) => port === 80)
@@ -160,10 +174,12 @@ async function exhaustPool(fixture: DemoFixture, log: DemoLogger): Promise<strin
   for (const file of ['pool.yaml', 'blog.yaml']) {
     applyManifestFile(join(FULL_POOL_MANIFESTS_DIR, file), fixture.manifests)
   }
+
   const { condition, event } = await waitForAllocationFailure(fixture, 'blog')
   log('controller: default/blog has EXTERNAL-IP <pending>, with this reason:')
   log(`  event      ${event.type} ${event.reason}: ${event.message}`)
   log(`  condition  ${condition.type} ${condition.status} (${condition.reason}): ${condition.message}`)
+
   await waitForNoArpReply(fixture, NEXT_ADDRESS)
   const { pod } = await waitForBackendResponse(fixture, `${ADDRESS}:80`)
   log(`client: no ARP reply for ${NEXT_ADDRESS}; GET http://${ADDRESS}/ still served by ${pod}`)
@@ -173,8 +189,10 @@ async function exhaustPool(fixture: DemoFixture, log: DemoLogger): Promise<strin
 async function deleteSharingService(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   log('deleted: Service whoami-metrics')
   deleteManifestFile('metrics.yaml', fixture.manifests)
+
   await waitForConnectionRefused(fixture, `${ADDRESS}:9113`)
   log(`client: GET http://${ADDRESS}:9113/ is refused`)
+
   const mac = await waitForArpReply(fixture, ADDRESS)
   const { pod } = await waitForBackendResponse(fixture, `${ADDRESS}:80`)
   log(`client: ${ADDRESS} is still at ${findNodeByMac(fixture, mac)}, GET http://${ADDRESS}/ still served by ${pod}`)
@@ -184,8 +202,10 @@ async function deleteSharingService(fixture: DemoFixture, log: DemoLogger): Prom
 async function deleteOwner(fixture: DemoFixture, log: DemoLogger): Promise<string> {
   log('deleted: Service whoami, the last user of the address; blog is still pending')
   deleteManifestFile('service.yaml', fixture.manifests)
+
   const address = await waitForServiceAddress(fixture, 'blog')
   log(`controller: default/blog has EXTERNAL-IP ${address}`)
+
   const { pod, node } = await waitForBackendResponse(fixture, `${address}:80`, (response) =>
     response.pod.startsWith('blog'),
   )

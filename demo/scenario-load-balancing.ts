@@ -39,11 +39,13 @@ export async function balanceRequests(fixture: DemoFixture, log: DemoLogger): Pr
       `Expected ${REQUESTS_PER_POD} ± ${MAX_DEVIATION} requests for each of ${PODS} Pods. See the logs speaker-node-*.log.`,
     )
   }
+
   const { address } = fixture.client.config
   const translated = responses.find(({ client }) => client !== address)
   if (translated) {
     throw createExpectationError(`Expected the source address ${address}, but a Pod saw ${translated.client}.`)
   }
+
   deleteManifestFile(MANIFEST, fixture.manifests)
   log('deleted: pool and Service shop')
   return `${PODS} Pods get ${Math.min(...counts)} to ${Math.max(...counts)} requests each, all from ${address}`

@@ -28,10 +28,12 @@ async function runClusterDemo(directory: string, { keep }: Readonly<{ keep: bool
   log('creating a control plane, three nodes (containerd, kubelet, kube-proxy) and a client in separate namespaces')
   const cluster = await buildE2eCluster(directory, log, { hasDefaultTimers: true })
   log('all nodes are Ready')
+
   const fixture = { ...cluster, traffic: new PollingHttpClient(cluster.client) }
   const rows = await runSteps(keep ? NON_DESTRUCTIVE_STEPS : CLUSTER_DEMO_STEPS, fixture, log)
   const ok = rows.every(({ outcome }) => outcome === 'ok')
   process.stdout.write(`\n${formatResultTable(rows)}\n`)
+
   if (!ok) await printDiagnostics(fixture, log)
   if (keep) await keepRunning(fixture, ok)
   if (!ok) process.stdout.write('\nRun with --keep to keep the cluster for troubleshooting.\n')
@@ -56,6 +58,7 @@ async function printDiagnostics(fixture: ClusterDemo, log: DemoLogger): Promise<
 async function keepRunning({ directory, server, traffic }: ClusterDemo, ok: boolean): Promise<never> {
   traffic.stop()
   reportExitCode(ok ? 0 : 1)
+
   const enter = `test/framework/netns/enter ${basename(directory)} client`
   process.stdout.write(`\nThe demo keeps running until Ctrl-C. The logs are in ${directory}. To explore from the client, run in another terminal:
   ${enter} ${server.kubectl} --kubeconfig ${server.kubeconfig} get pods -A -o wide

@@ -53,8 +53,11 @@ export class PollingHttpClient {
     const requests = this.#requests.slice(mark)
     const successes = requests.filter(({ reason }) => reason === null)
     const failures = requests.filter(({ reason }) => reason !== null)
+
+    // The first gap starts with the last request before the mark, or with the first request if there is none.
     const times = [this.#requests[mark - 1] ?? requests[0], ...successes].map((request) => request?.endMs ?? 0)
     const gaps = times.slice(1).map((endMs, index) => endMs - (times[index] ?? endMs))
+
     return {
       succeeded: successes.length,
       failed: failures.length,

@@ -9,6 +9,7 @@ export function prepareHost(): string | undefined {
   if (process.getuid?.() !== 0) {
     return 'This demo requires root, because kubelets need to create cgroups and mounts.'
   }
+
   removeCgroups()
   process.on('exit', () => removeCgroups(getRunId()))
   return undefined

@@ -30,16 +30,19 @@ const LIST_SERVICES = 'kubectl metallb get services'
 async function record(directory: string): Promise<number> {
   const log = createDemoLogger()
   const fixture = await buildE2eCluster(directory, log)
+
   const { client, server, neighbors, nodes } = fixture
   const path = [dirname(server.kubectl), dirname(ensureHelmBinary()), join(ROOT, 'bin'), process.env['PATH']].join(':')
   const env = ['env', '-C', ROOT, `PATH=${path}`, `KUBECONFIG=${server.kubeconfig}`]
   const runOnClient = (command: string) => client.run([...env, 'sh', '-c', `${command} 2>&1`])
+
   const entries: TerminalEntry[] = []
   const recordCommand = async (command: string) => {
     const output = await runOnClient(command)
     log(`$ ${command}\n${output}`)
     entries.push({ command, output })
   }
+
   const waitForStatus = (isCurrent: (table: string) => boolean) =>
     pollUntil(
       async () => isCurrent(await runOnClient(LIST_SERVICES)) || undefined,

@@ -12,7 +12,10 @@ type TimedRequest = Readonly<{ latencyMs: number | null }>
 
 const REQUEST_INTERVAL_MS = 100
 const REQUESTS_PER_ROW = 40
-/** Only tells connection retry from its absence, with which a third fail. `make bench-failover` has the real bound. */
+/**
+ * This limit only shows that connection retry is active: without it, a third of the requests fail.
+ * `make bench-failover` has the real bound.
+ */
 const MAX_FAILED_SHARE = 0.15
 /** Twice Kubernetes' grace period for a Node. */
 const NOT_READY_TIMEOUT_MS = 100_000
@@ -34,21 +37,25 @@ export async function powerOffAnnouncer(fixture: ClusterDemo, address: string, l
     'name',
   )
   if (pods.trim() === '') throw createExpectationError(`expected a Pod of default/web on ${owner}, which announces it`)
+
   log(`powering off ${owner}, which announces ${address} and runs ${pods.trim()}`)
   log("with Kubernetes' default timers, kube-proxy keeps choosing that Pod for about 50 s")
   log(
     `each mark is a request: . answered, s slow (over ${SLOW_ANSWER_MS} ms), X failed (no answer in ${ANSWER_TIMEOUT_MS} ms)`,
   )
+
   const [moveMs, requests] = await Promise.all([
     waitForMove(fixture, address, log),
     showRequestsUntilNotReady(fixture, { address, node: owner }, log),
     fixture.nodes.find(({ name }) => name === owner)?.powerOff(),
   ])
+
   const { slow, failed } = countOutcomes(requests)
   const summary = `of ${requests.length} requests, ${slow} were slow and ${failed} failed`
   if (failed > MAX_FAILED_SHARE * requests.length) {
     throw createExpectationError(`${summary}; expected that connection retry takes nearly all to a live Pod`)
   }
+
   await pollUntil(
     async () => {
       const row = await Promise.all(await startRow(fixture, address))
@@ -58,6 +65,7 @@ export async function powerOffAnnouncer(fixture: ClusterDemo, address: string, l
     () => `requests are still slow or fail although ${owner} is NotReady`,
     E2E_TIMEOUT_MS,
   )
+
   return `the address moved in ${moveMs} ms; ${summary}`
 }
 
@@ -70,10 +78,12 @@ async function waitForMove(fixture: ClusterDemo, address: string, log: DemoLogge
     () => `no other node announces ${address}`,
   )
   const tookMs = Math.round(movedMs - startMs)
+
   const next = await waitForRespondingNode(fixture, address)
   if (neighbors.listMacChangeTimes(address, mark).length > 1) {
     throw createExpectationError(`more than one node has taken over ${address}`)
   }
+
   log(`client: ${address} moved to ${next} after ${tookMs} ms`)
   return tookMs
 }
@@ -85,7 +95,8 @@ async function showRequestsUntilNotReady(
 ): Promise<TimedRequest[]> {
   const startMs = performance.now()
   const requests: TimedRequest[] = []
-  // The next row starts at once, but each is printed only after the previous one, and when its requests have ended.
+
+  // The next row starts at once. Each row is printed when its requests have ended and the previous row is printed.
   let printed = Promise.resolve()
   do {
     if (performance.now() - startMs > NOT_READY_TIMEOUT_MS) throw createExpectationError(`${node} is still Ready`)
@@ -95,6 +106,7 @@ async function showRequestsUntilNotReady(
       return log(formatRow(row))
     })
   } while (isNodeReady(await fixture.server.client.get(`/api/v1/nodes/${node}`)))
+
   await printed
   log(`Kubernetes has marked ${node} as NotReady, so kube-proxy stops choosing its Pod`)
   return requests

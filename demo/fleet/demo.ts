@@ -24,6 +24,7 @@ function parseOptions(): Options | undefined {
   const stringOption = { type: 'string' } as const
   const options = { keep: { type: 'boolean', default: false }, routers: stringOption, tolerance: stringOption } as const
   const { keep, routers, tolerance: text = '1' } = parseArgs({ options }).values
+
   const kind = UPLINK_ROUTER_KINDS.find((name) => name === routers)
   const tolerance = Number(text)
   return routers === kind && tolerance >= 1 ? { keep, routers: kind, tolerance } : undefined
@@ -35,9 +36,11 @@ async function runFleetDemo(directory: string, { keep, routers, tolerance }: Opt
   const fixture = await buildFleetFixture(directory, routers)
   log('each cluster has a ready API server, controller and two speakers')
   for (const uplink of fixture.routers) log(`${uplink.name}: ${await uplink.readVersion()}, AS ${uplink.config.asn}`)
+
   const rows = await runSteps(FLEET_DEMO_STEPS, { ...fixture, tolerance }, log)
   const ok = rows.every(({ outcome }) => outcome === 'ok')
   process.stdout.write(`\n${formatResultTable(rows)}\n`)
+
   if (keep) await keepRunning(fixture, ok)
   if (!ok) process.stdout.write('\nRun with --keep to keep the clusters and logs for troubleshooting.\n')
   return ok ? 0 : 1
@@ -46,6 +49,7 @@ async function runFleetDemo(directory: string, { keep, routers, tolerance }: Opt
 /** Prints instructions for exploring the clusters and blocks until the sandbox is stopped. */
 async function keepRunning({ directory, kubectl }: FleetFixture, ok: boolean): Promise<never> {
   reportExitCode(ok ? 0 : 1)
+
   const enter = `test/framework/netns/enter ${basename(directory)}`
   const exampleCommands = ['metallb fleet status', 'metallb fleet drain a --context a --dry-run']
   process.stdout.write(`\nThe demo keeps running until Ctrl-C. The logs are in ${directory}. To explore, run in another terminal:
