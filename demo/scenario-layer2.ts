@@ -120,7 +120,8 @@ async function killOwner(fixture: DemoFixture, log: DemoLogger): Promise<string>
   const speaker = fixture.speakers[fixture.nodes.findIndex(({ name }) => name === owner)]
 
   if (fixture.hasConnectionForwarding) {
-    log(`client: received ${await continueDownload(fixture, ADDRESS, 'first')} of a download, started through ${owner}`)
+    const size = await continueDownload(fixture, ADDRESS, 'first')
+    log(`client: received ${size} of a download, started through ${owner}`)
   }
 
   const killedMs = performance.now()

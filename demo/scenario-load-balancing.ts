@@ -74,8 +74,9 @@ function countByPod(responses: readonly BackendResponse[]): number[] {
 }
 
 function formatShares({ nodes }: DemoFixture, responses: readonly BackendResponse[]): string {
-  const shares = nodes.map(
-    ({ name }) => `${countByPod(responses.filter(({ node }) => node === name)).join(' + ') || 'none'} on ${name}`,
-  )
+  const shares = nodes.map(({ name }) => {
+    const counts = countByPod(responses.filter(({ node }) => node === name))
+    return `${counts.join(' + ') || 'none'} on ${name}`
+  })
   return `client: sent ${responses.length} requests; the Pods served ${shares.join(', ')}`
 }

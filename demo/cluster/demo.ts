@@ -50,7 +50,8 @@ async function printDiagnostics(fixture: ClusterDemo, log: DemoLogger): Promise<
   ]
   for (const args of commands) {
     const output = await runKubectl(fixture, ...args).catch((error: unknown) => getErrorMessage(error))
-    log(`kubectl ${args.join(' ')}\n${output.trimEnd().split('\n').slice(-60).join('\n')}\n`)
+    const lastLines = output.trimEnd().split('\n').slice(-60)
+    log(`kubectl ${args.join(' ')}\n${lastLines.join('\n')}\n`)
   }
 }
 

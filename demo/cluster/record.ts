@@ -62,7 +62,8 @@ async function record(directory: string): Promise<number> {
   const request = `curl -fsS --max-time 5 http://${address}/`
   await recordCommand(request)
 
-  const [mark, startMs] = [neighbors.mark(), performance.now()]
+  const mark = neighbors.mark()
+  const startMs = performance.now()
   await nodes.find(({ name }) => name === owner)?.powerOff()
   let next = await waitForAnnouncingNode(fixture, address, mark)
   while (next === owner) next = await waitForAnnouncingNode(fixture, address, neighbors.mark())

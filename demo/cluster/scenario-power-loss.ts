@@ -72,7 +72,8 @@ export async function powerOffAnnouncer(fixture: ClusterDemo, address: string, l
 /** Returns the milliseconds until the client learns of another announcer. Throws unless only that one replies to ARP. */
 async function waitForMove(fixture: ClusterDemo, address: string, log: DemoLogger): Promise<number> {
   const { neighbors } = fixture
-  const [mark, startMs] = [neighbors.mark(), performance.now()]
+  const mark = neighbors.mark()
+  const startMs = performance.now()
   const movedMs = await pollUntil(
     () => neighbors.listMacChangeTimes(address, mark)[0],
     () => `no other node announces ${address}`,
@@ -125,6 +126,11 @@ async function startRow({ client }: ClusterDemo, address: string): Promise<Promi
 }
 
 function formatRow(row: readonly TimedRequest[]): string {
-  const marks = row.map((request) => countOutcomes([request])).map(({ fast, slow }) => (fast ? '.' : slow ? 's' : 'X'))
-  return `client: ${marks.join('')}`
+  return `client: ${row.map(formatMark).join('')}`
+}
+
+function formatMark(request: TimedRequest): string {
+  const { fast, slow } = countOutcomes([request])
+  if (fast > 0) return '.'
+  return slow > 0 ? 's' : 'X'
 }
