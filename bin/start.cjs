@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Starts the bundle beside it with the code that V8 compiled when the bundle was made (tools/build/compile-bundle), and
-// does the same for the CLI's bundle if the command needs it. V8 refuses the code of another version of itself, and
-// then compiles the bundle as always.
+// Starts the bundle next to this file with the code that V8 compiled at build time (tools/build/compile-bundle), and
+// does the same for the CLI's bundle if the command needs it. V8 rejects code that another version of V8 has compiled,
+// and then compiles the bundle as usual.
 'use strict'
 const { existsSync, readFileSync } = require('node:fs')
 const { createRequire } = require('node:module')
@@ -16,18 +16,22 @@ function loadBundle(path, cacheName) {
   const filename = join(__dirname, path)
   const cache = join(__dirname, cacheName)
   const source = `(function (exports, require, module, __filename, __dirname) {\n${readFileSync(filename, 'latin1')}\n})`
+
   const cachedData = existsSync(cache) ? readFileSync(cache) : undefined
-  // The compiled code contains the name, which is therefore not an absolute path.
+  // The cached code contains the file name, so the name must not be an absolute path.
   const script = new Script(source, { filename: path, lineOffset: -1, cachedData })
+
   const requireFromBundle = createRequire(filename)
   const load = (name) => (name === CLI_BUNDLE ? loadBundle(CLI_BUNDLE, 'cli.cache') : requireFromBundle(name))
   const bundle = { exports: {} }
+
   script.runInThisContext()(bundle.exports, load, bundle, filename, dirname(filename))
   return bundle.exports
 }
 
-// V8 also refuses the code if its flags were others. The heap has its size already, so this flag has done its work.
+// V8 also rejects cached code that was compiled with other flags. The heap is already sized, so this flag can be reset.
 setFlagsFromString('--max-semi-space-size=0')
+
 // CI jobs run these two commands often, and their start time is bounded, so they skip the daemons' bundle.
 if (['check', 'simulate'].includes(process.argv[2])) void loadBundle(CLI_BUNDLE, 'cli.cache').runCli(process.argv)
 else loadBundle('metallb.cjs', 'metallb.cache')

@@ -47,25 +47,30 @@ export async function publishHostname(fixture: FleetFixture, log: DemoLogger): P
   const { clusters, client, directory } = fixture
   const servers = clusters.map(({ config }) => config.address)
   await startResolver(client, { zone: DNS_ZONE, servers, directory })
+
   const members = clusters.map(({ name }) => ({ name }))
   const buildObjects = (plan: FleetClusterConfig) => [
     ...buildSiteObjects(plan),
     buildDnsGlobalService(members, 'failover'),
   ]
+
   await applyToAllClusters(clusters.slice(0, -1), buildObjects)
   await waitForDnsTargets(fixture, clusters.slice(0, 1)) // Clients may query any of the DNS servers.
   await checkNsRecords(fixture)
   log(
     `every cluster's DNS server serves ${GLOBAL_HOSTNAME}, including cluster c, which does not have the GlobalService yet`,
   )
+
   await applyToAllClusters(clusters, buildObjects)
   log(
     `applied to each cluster: Service site with a cluster-specific address, and a GlobalService with hostname ${GLOBAL_HOSTNAME}`,
   )
   await waitForServingCluster(clusters, 'a', SITE_SERVICE)
+
   const traffic = await startFleetTraffic(fixture, HOSTNAME_URL)
   await traffic.waitForResponseContaining(formatClusterMarker('a'), performance.now())
   await traffic.stop()
+
   const [a] = clusters.map(({ config }) => getSiteAddress(config))
   log(
     `client: the hostname resolves to ${await resolveHostname(client)}, and GET ${HOSTNAME_URL} is served by cluster a`,
@@ -92,6 +97,7 @@ export async function deployBalancer(fixture: FleetFixture, log: DemoLogger): Pr
   await applyToAllClusters(fixture.clusters, buildBalancerObjects)
   log(`applied to each cluster: the Service and GlobalService for HAProxy, with address ${BALANCER.address}`)
   await waitForServingCluster(fixture.clusters, 'a,b,c', BALANCER.name)
+
   const traffic = await startFleetTraffic(fixture, BALANCER_URL)
   await traffic.waitForResponseContaining(formatClusterMarker('a'), performance.now())
   await traffic.stop()
@@ -107,10 +113,12 @@ export async function checkWeightedPolicy(
   const members = clusters.map(({ name }, index) => ({ name, weight: WEIGHTS[index] ?? 0 }))
   await applyToAllClusters(clusters, () => [buildDnsGlobalService(members, 'weighted')])
   await waitForServingCluster(clusters, 'a,b,c', SITE_SERVICE)
+
   const waitedMs = await waitForBalancerWeights(fixture, MAX_FAILURE_DETECTION_MS * fixture.tolerance)
   log(
     `every HAProxy has the weights and passing health checks for all clusters, ${waitedMs} ms after the status changed`,
   )
+
   await waitForDnsTargets(fixture, clusters.slice(1), clusters.slice(0, 1)) // Before the change, only cluster a was in the answers.
   const file = `${GLOBAL_HOSTNAME}\n`.repeat(DNS_QUERIES)
   const [server] = clusters
@@ -120,6 +128,7 @@ export async function checkWeightedPolicy(
     return (found.filter((ip) => ip === getSiteAddress(config)).length / DNS_QUERIES) * 100
   })
   const text = shares.map((share, index) => `${clusters[index]?.name} ${share.toFixed(1)} %`).join(', ')
+
   const responses = await repeatSequentially(
     BALANCER_REQUESTS,
     async () => await client.fetch(BALANCER_URL, TIMEOUT_MS),
@@ -128,6 +137,7 @@ export async function checkWeightedPolicy(
     ({ name }) =>
       responses.filter((response) => response.ok && response.body.includes(formatClusterMarker(name))).length,
   )
+
   log(`weights ${WEIGHTS.join(', ')}: distribution of ${DNS_QUERIES} single-address DNS responses: ${text}`)
   log(`distribution of ${BALANCER_REQUESTS} requests through the balancer: ${counts.join(', ')}`)
   if (
@@ -140,6 +150,7 @@ export async function checkWeightedPolicy(
   if (shares.some((share, index) => Math.abs(share - (WEIGHTS[index] ?? 0)) > MAX_DEVIATION_PERCENT)) {
     throw createExpectationError(`The DNS distribution deviates too much from the weights ${WEIGHTS.join(', ')}.`)
   }
+
   return text
 }
 
@@ -150,6 +161,7 @@ export async function checkWeightedPolicy(
 async function waitForBalancerWeights({ clusters }: FleetFixture, limitMs: number): Promise<number> {
   const startMs = performance.now()
   const expected = WEIGHTS.map((weight, index) => ({ name: `active${index + 1}`, weight, isUp: true }))
+
   for (const cluster of clusters) {
     const hasWeights = async () =>
       isDeepStrictEqual(await cluster.readBalancerServers(), expected) || (await sleep(POLL_INTERVAL_MS, undefined))

@@ -59,9 +59,9 @@ const MAX_ANYCAST_FAILOVER_MS = 2000
 /** Long enough for the other clusters to respond to health probes, even on a busy machine. */
 const TIMEOUT_MS = 30_000
 /**
- * The failover limit for a hostname, `MAX_FAILURE_DETECTION_MS`, applies to the DNS servers. A client also waits for its resolver,
- * which caches the old record for the TTL and retries the lost servers with exponential backoff. Unbound needs a random
- * 0 to 5 s for that (docs/dev/demo.md), so the client's limit is the sum of both.
+ * The failover limit for a hostname, `MAX_FAILURE_DETECTION_MS`, applies to the DNS servers. A client also waits for
+ * its resolver, which caches the old record for the TTL and retries the lost servers with exponential backoff. Unbound
+ * needs a random 0 to 5 s for that (docs/dev/demo.md), so the client's limit is the sum of both.
  */
 const RESOLVER_LIMIT_MS = MAX_FAILURE_DETECTION_MS + 5000
 /** Covers several evaluations by each fleet controller. */
@@ -74,6 +74,7 @@ async function shareAddress(fixture: FleetFixture, log: DemoLogger): Promise<str
   log('started a fleet controller in each cluster')
   await runWorkstationKubectl(fixture, log, 'metallb fleet join b --context b --with a')
   await runWorkstationKubectl(fixture, log, 'metallb fleet join c --context c --with a,b')
+
   const configs = clusters.map(({ config }) => config)
   await Promise.all(
     clusters.map(async (cluster) => await cluster.installServiceRules(ANYCAST_ADDRESS, getSiteAddress(cluster.config))),
@@ -83,6 +84,7 @@ async function shareAddress(fixture: FleetFixture, log: DemoLogger): Promise<str
     `applied to each cluster: Service demo-app and a GlobalService with address ${ANYCAST_ADDRESS} and failover order a, b, c`,
   )
   await waitForServingCluster(clusters, 'a')
+
   for (const { name, router } of routers) {
     const paths = await pollUntil(
       async () => {
@@ -92,10 +94,12 @@ async function shareAddress(fixture: FleetFixture, log: DemoLogger): Promise<str
       () => `${name} does not have a path through every node. ${router.describe()}`,
       TIMEOUT_MS,
     )
+
     const texts = new Set(paths.map(({ asPath }) => asPath.join(' ')))
     const shortestFirst = [...texts].toSorted((one, other) => one.length - other.length)
     log(`${name}: ${ANYCAST_ADDRESS}/32 via ${paths.length} nodes, with AS paths ${shortestFirst.join(', ')}`)
   }
+
   const traffic = await startFleetTraffic(fixture)
   const ms = await traffic.waitForResponseContaining(formatClusterMarker('a'), performance.now())
   await traffic.stop()
@@ -105,6 +109,7 @@ async function shareAddress(fixture: FleetFixture, log: DemoLogger): Promise<str
 
 async function loseCluster(fixture: FleetDemoContext, log: DemoLogger): Promise<string> {
   const [a, b] = getFirstTwoClusters(fixture)
+
   const routes = [
     { name: 'the address', url: ANYCAST_URL, limitMs: MAX_ANYCAST_FAILOVER_MS },
     { name: 'the hostname', url: HOSTNAME_URL, limitMs: RESOLVER_LIMIT_MS },
@@ -113,9 +118,11 @@ async function loseCluster(fixture: FleetDemoContext, log: DemoLogger): Promise<
   const all = await Promise.all(
     routes.map(async (route) => ({ ...route, traffic: await startFleetTraffic(fixture, route.url) })),
   )
+
   const lostMs = performance.now()
   const poweringOff = a.powerOff()
   log('failed: cluster a loses all links and then all processes')
+
   const [dnsMs, ...times] = await Promise.all([
     measureDnsFailover(fixture, { target: b, servers: fixture.clusters.slice(1), lostMs }, log),
     ...all.map(async ({ name, traffic, limitMs }) => {
@@ -125,6 +132,7 @@ async function loseCluster(fixture: FleetDemoContext, log: DemoLogger): Promise<
     }),
   ])
   await poweringOff
+
   const movedMs = performance.now()
   await sleep(STABILITY_WINDOW_MS)
   const results = await Promise.all(all.map(async ({ traffic }) => await traffic.stop()))
@@ -135,10 +143,12 @@ async function loseCluster(fixture: FleetDemoContext, log: DemoLogger): Promise<
   if (misrouted > 0) {
     throw createExpectationError(`${misrouted} requests were served by another cluster after the failover.`)
   }
+
   const [byAddress] = results
   if (byAddress) log(`client, via the address: ${formatTrafficStats(byAddress)}`)
   for (const { ms, limitMs } of times) assertWithin(ms, limitMs * fixture.tolerance)
   assertWithin(dnsMs, MAX_FAILURE_DETECTION_MS * fixture.tolerance)
+
   return `b serves after ${times.map(({ name, ms }) => `${ms} ms via ${name}`).join(', ')}`
 }
 
@@ -162,8 +172,10 @@ async function drain(fixture: FleetFixture, log: DemoLogger): Promise<string> {
 async function loseOtherClusters(fixture: FleetDemoContext, log: DemoLogger): Promise<string> {
   const [a, ...others] = fixture.clusters
   if (!a) throw new Error('expected three clusters')
+
   await a.server.stop()
   log('stopped: the API server of cluster a, as for an upgrade')
+
   const routes = [
     { name: 'the address', url: ANYCAST_URL, limitMs: MAX_ANYCAST_FAILOVER_MS },
     { name: 'the hostname', url: HOSTNAME_URL, limitMs: RESOLVER_LIMIT_MS },
@@ -173,9 +185,11 @@ async function loseOtherClusters(fixture: FleetDemoContext, log: DemoLogger): Pr
   )
   await sleep(STABILITY_WINDOW_MS)
   await waitForDnsTargets(fixture, others.slice(0, 1), [a])
+
   const lostMs = performance.now()
   await Promise.all(others.map(async (cluster) => await cluster.setLinks('down')))
   log('failed: all links of clusters b and c')
+
   const [dnsMs, ...times] = await Promise.all([
     measureDnsFailover(fixture, { target: a, servers: [a], lostMs }, log),
     ...all.map(async ({ name, traffic, limitMs }) => {
@@ -185,8 +199,10 @@ async function loseOtherClusters(fixture: FleetDemoContext, log: DemoLogger): Pr
       return { name, ms, limitMs }
     }),
   ])
+
   await Promise.all([a.server.start(), ...others.map(async (cluster) => await cluster.setLinks('up'))])
   await waitForServingCluster(fixture.clusters, 'b')
+
   for (const { ms, limitMs } of times) assertWithin(ms, limitMs * fixture.tolerance)
   assertWithin(dnsMs, MAX_FAILURE_DETECTION_MS * fixture.tolerance)
   return `a serves after ${times.map(({ name, ms }) => `${ms} ms via ${name}`).join(', ')}`
@@ -205,9 +221,11 @@ async function undrain(fixture: FleetFixture, log: DemoLogger): Promise<string> 
 async function failApplication(fixture: FleetDemoContext, log: DemoLogger): Promise<string> {
   const [a] = getFirstTwoClusters(fixture)
   const traffic = await startFleetTraffic(fixture)
+
   const failedMs = performance.now()
   a.toggleFailure()
   log('the application in cluster a responds with HTTP 500')
+
   const ms = Math.round(await traffic.waitForResponseContaining(formatClusterMarker('b'), failedMs, TIMEOUT_MS))
   await traffic.stop()
   log(`client: served by cluster b after ${ms} ms`)
@@ -229,16 +247,19 @@ async function recoverApplication(fixture: FleetFixture, log: DemoLogger): Promi
 async function partitionTwoClusters(fixture: FleetFixture, log: DemoLogger): Promise<string> {
   const [a, b] = getFirstTwoClusters(fixture)
   const traffic = await startFleetTraffic(fixture)
+
   const cutMs = performance.now()
   await partitionClusters(a, b)
   log('partitioned: clusters a and b; both still reach c, and the routers reach all three')
   await Promise.all([waitForUnknownHealth(a, 'b'), waitForUnknownHealth(b, 'a')])
   log("a and b report each other's health as Unknown; c sees both as healthy")
   await sleep(STABILITY_WINDOW_MS)
+
   const misrouted = traffic.countResponsesWithout(formatClusterMarker('a'), cutMs)
   await healPartitions()
   const result = await traffic.stop()
   log(`client: ${formatTrafficStats(result)}, all served by cluster a`)
+
   assertNoRequestsLost(result, 'during the partition')
   if (misrouted > 0) throw createExpectationError(`${misrouted} requests were served by another cluster.`)
   return `no failover; ${formatTrafficStats(result)}`
@@ -271,13 +292,16 @@ async function assertGracefulMove(
   move: () => unknown,
 ): Promise<string> {
   const traffic = await startFleetTraffic(fixture)
+
   const startMs = performance.now()
   await move()
   const ms = Math.round(await traffic.waitForResponseContaining(formatClusterMarker(name), startMs, TIMEOUT_MS))
+
   await waitForServingCluster(fixture.clusters, name)
   await traffic.waitForResponseContaining(formatClusterMarker(name), performance.now())
   const result: TrafficStats = await traffic.stop()
   log(`client: served by cluster ${name} after ${ms} ms; ${formatTrafficStats(result)}`)
+
   // The route of each node may change once.
   const pathChanges = fixture.clusters.flatMap(({ config }) => config.nodes).length
   assertOnlyResets(result, pathChanges, `while moving to cluster ${name}`)
