@@ -119,15 +119,16 @@ export async function checkWeightedPolicy(
     `every HAProxy has the weights and passing health checks for all clusters, ${waitedMs} ms after the status changed`,
   )
 
-  await waitForDnsTargets(fixture, clusters.slice(1), clusters.slice(0, 1)) // Before the change, only cluster a was in the answers.
-  const file = `${GLOBAL_HOSTNAME}\n`.repeat(DNS_QUERIES)
+  // Before the change, only cluster a was in the answers.
+  await waitForDnsTargets(fixture, clusters.slice(1), clusters.slice(0, 1))
+  const queries = `${GLOBAL_HOSTNAME}\n`.repeat(DNS_QUERIES)
   const [server] = clusters
-  const answers = await client.run(['dig', `@${server?.config.address}`, '+short', '-f', '-'], file)
-  const found = answers.trim().split('\n')
-  const shares = clusters.map(({ config }) => {
-    return (found.filter((ip) => ip === getSiteAddress(config)).length / DNS_QUERIES) * 100
+  const output = await client.run(['dig', `@${server?.config.address}`, '+short', '-f', '-'], queries)
+  const answers = output.trim().split('\n')
+  const dnsShares = clusters.map(({ config }) => {
+    return (answers.filter((ip) => ip === getSiteAddress(config)).length / DNS_QUERIES) * 100
   })
-  const text = shares.map((share, index) => `${clusters[index]?.name} ${share.toFixed(1)} %`).join(', ')
+  const text = dnsShares.map((share, index) => `${clusters[index]?.name} ${share.toFixed(1)} %`).join(', ')
 
   const responses = await repeatSequentially(
     BALANCER_REQUESTS,
@@ -137,34 +138,41 @@ export async function checkWeightedPolicy(
     ({ name }) =>
       responses.filter((response) => response.ok && response.body.includes(formatClusterMarker(name))).length,
   )
+  const balancerShares = counts.map((count) => (count / BALANCER_REQUESTS) * 100)
 
   log(`weights ${WEIGHTS.join(', ')}: distribution of ${DNS_QUERIES} single-address DNS responses: ${text}`)
   log(`distribution of ${BALANCER_REQUESTS} requests through the balancer: ${counts.join(', ')}`)
-  if (
-    counts.some(
-      (count, index) => Math.abs((count / BALANCER_REQUESTS) * 100 - (WEIGHTS[index] ?? 0)) > MAX_DEVIATION_PERCENT,
-    )
-  ) {
+  if (deviatesFromWeights(balancerShares)) {
     throw createExpectationError('The request counts deviate too much from the weights.')
   }
-  if (shares.some((share, index) => Math.abs(share - (WEIGHTS[index] ?? 0)) > MAX_DEVIATION_PERCENT)) {
+  if (deviatesFromWeights(dnsShares)) {
     throw createExpectationError(`The DNS distribution deviates too much from the weights ${WEIGHTS.join(', ')}.`)
   }
 
   return text
 }
 
+/** Returns whether any cluster's share of the traffic, in percent, is too far from its weight. */
+function deviatesFromWeights(shares: readonly number[]): boolean {
+  return shares.some((share, index) => Math.abs(share - (WEIGHTS[index] ?? 0)) > MAX_DEVIATION_PERCENT)
+}
+
 /**
- * Waits until every HAProxy has the weights and sees all clusters up. The status of the GlobalService does not show this: HAProxy
- * runs its own health checks, which need up to 2.3 s to pass again after a network partition. Resolves to the milliseconds it took.
+ * Waits until every HAProxy has the weights and sees all clusters up, and returns the milliseconds that this took. The
+ * status of the GlobalService does not show this state: HAProxy runs its own health checks, which need up to 2.3 s to
+ * pass again after a network partition.
  */
 async function waitForBalancerWeights({ clusters }: FleetFixture, limitMs: number): Promise<number> {
   const startMs = performance.now()
   const expected = WEIGHTS.map((weight, index) => ({ name: `active${index + 1}`, weight, isUp: true }))
 
   for (const cluster of clusters) {
-    const hasWeights = async () =>
-      isDeepStrictEqual(await cluster.readBalancerServers(), expected) || (await sleep(POLL_INTERVAL_MS, undefined))
+    const hasWeights = async () => {
+      if (isDeepStrictEqual(await cluster.readBalancerServers(), expected)) return true
+
+      await sleep(POLL_INTERVAL_MS)
+      return undefined
+    }
     const explain = async () =>
       `The HAProxy of cluster ${cluster.name} has the servers ${JSON.stringify(await cluster.readBalancerServers())}.`
     await pollUntil(hasWeights, explain, startMs + limitMs - performance.now())

@@ -96,7 +96,7 @@ async function shareAddress(fixture: FleetFixture, log: DemoLogger): Promise<str
     )
 
     const texts = new Set(paths.map(({ asPath }) => asPath.join(' ')))
-    const shortestFirst = [...texts].toSorted((one, other) => one.length - other.length)
+    const shortestFirst = [...texts].toSorted((a, b) => a.length - b.length)
     log(`${name}: ${ANYCAST_ADDRESS}/32 via ${paths.length} nodes, with AS paths ${shortestFirst.join(', ')}`)
   }
 
@@ -317,14 +317,15 @@ async function runWorkstationKubectl({ kubectl }: FleetFixture, log: DemoLogger,
 
 async function runKubectl(cluster: FleetCluster, log: DemoLogger, ...args: readonly string[]): Promise<void> {
   log(`$ kubectl ${args.join(' ')}`)
-  for (const line of (await cluster.kubectl(args)).trimEnd().split('\n')) log(`  ${line}`)
+  const output = await cluster.kubectl(args)
+  for (const line of output.trimEnd().split('\n')) log(`  ${line}`)
 }
 
 /** Waits until a cluster reports another member's health as Unknown, because its probes get no response. */
 async function waitForUnknownHealth({ server, name }: FleetCluster, member: string): Promise<void> {
   const isUnknown = (object: unknown) =>
     getNestedList(object, 'status', 'members').some(
-      (one) => getNestedField(one, 'cluster') === member && getNestedField(one, 'health') === 'Unknown',
+      (entry) => getNestedField(entry, 'cluster') === member && getNestedField(entry, 'health') === 'Unknown',
     )
   await waitForObject(server.client, DEMO_APP, isUnknown, `cluster ${name} reports the health of ${member} as Unknown`)
 }
