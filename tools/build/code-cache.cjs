@@ -19,7 +19,9 @@ vm.Script = class extends vm.Script {
   runInThisContext() {
     writeFileSync(join(directory, caches.shift()), this.createCachedData())
     // In place of the daemons' bundle, only load the CLI's bundle.
-    return (_exports, load) => caches.length > 0 && load('./cli/main.cjs')
+    return (_exports, load) => {
+      if (caches.length > 0) load('./cli/main.cjs')
+    }
   }
 }
 
