@@ -22,15 +22,14 @@ run_on_kind() {
   inspect_cluster
   check_existing_installation
   confirm
-  build_images --load
 
+  build_images --load
   for name in controller speaker; do
     "$engine" save -o "$work/$name.tar" "$registry/metallb-ts/$name:$tag"
     kind load image-archive "$work/$name.tar" --name "$TEST"
   done
 
   install_release
-
   # The Pod has to survive the failover. It runs on the control plane, which is excluded from announcing addresses.
   create_test_service "kubernetes.io/hostname: $TEST-control-plane"
   show_failover
