@@ -22,8 +22,6 @@ export type FlagRow = Readonly<{ name: string; helmValues: readonly string[]; ce
 
 /** Returns the content of docs/reference/flags.md. Throws if the hand-written text lacks a daemon or names an unknown flag. */
 export function emitFlagsReference(): string {
-  const hasOwnSection = (daemon: string) =>
-    SECTIONS.some(({ daemons }) => daemons.length === 1 && daemons[0] === daemon)
   const missing = DAEMONS.find(({ name }) => !hasOwnSection(name))
   if (missing) throw new Error(`${TEXT_FILE} has no section for the daemon ${missing.name}; add one`)
 
@@ -38,6 +36,10 @@ export function emitFlagsReference(): string {
 
   const variables = formatTable(['variable', 'component', 'description'], listVariableRows())
   return [INTRODUCTION, ...sections, VARIABLES_INTRODUCTION, variables, FILE_SECTIONS].join('\n\n')
+}
+
+function hasOwnSection(daemon: string): boolean {
+  return SECTIONS.some(({ daemons }) => daemons.length === 1 && daemons[0] === daemon)
 }
 
 /** Returns the flags of docs/reference/flags.md, in the order of the page. */

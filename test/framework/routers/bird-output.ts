@@ -57,8 +57,12 @@ function buildRoute(head: Pick<ReceivedRoute, 'prefix' | 'peer' | 'stale'>, attr
 
 /** Converts `(1, 2, 3) (4, 5, 6)` to `1:2:3` and `4:5:6`. */
 function parseCommunities(text = ''): string[] {
-  const splitFields = (community: string) => community.split(',').map((field) => field.trim())
-  return Array.from(text.matchAll(/\(([^)]*)\)/g), ([, community = '']) => splitFields(community).join(':'))
+  return Array.from(text.matchAll(/\(([^)]*)\)/g), ([, community = '']) => formatCommunity(community))
+}
+
+function formatCommunity(commaSeparated: string): string {
+  const fields = commaSeparated.split(',').map((field) => field.trim())
+  return fields.join(':')
 }
 
 /** Returns how often a BIRD protocol's session was established, and what the protocol has logged since it last was. */
