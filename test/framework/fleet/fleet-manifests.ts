@@ -108,7 +108,6 @@ export function buildBalancerObjects(cluster: FleetClusterConfig): Manifest[] {
   const { name, address, port, nodePort } = BALANCER
 
   const pool = buildMetallbObject('IPAddressPool', name, { addresses: [`${address}/32`], autoAssign: false })
-
   const ports = [{ protocol: 'TCP', port: 80, targetPort: port, nodePort }]
 
   const slice = buildDemoEndpointSlice(cluster)
