@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Web server of the demo. It serves one page with the names of its Pod and node, on port 8080 or PORT.
+#define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <signal.h>
 #include <stdio.h>
