@@ -31,27 +31,31 @@ export const CONTROL_PLANE_CHECK: DoctorCheck = defineCheck({
 
 function checkControlPlane({ controlPlane, overview }: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
   const { reports = [], serviceFindings = [] } = controlPlane ?? {}
-  // The statuses of a stale report have been dropped, which says nothing about the Pods.
+
+  // The statuses of a stale report have been dropped. Their absence does not mean that the Pods are missing.
   const isCurrent = overview.unreadable?.ControllerReport === undefined
   const visible = reports.filter(({ arePodsHidden }) => !arePodsHidden)
   const findings = [...(isCurrent ? visible.flatMap(diagnoseVip) : []), ...serviceFindings]
+
   const notChecked = reports.flatMap(({ address, arePodsHidden }) =>
     arePodsHidden ? `The static Pods of the VIP ${address} are not checked, because rbac.listPods is false.` : [],
   )
   if (visible.length === 0 && findings.length === 0) return { notApplicable: 'its Pods are not watched', notChecked }
+
   const clauses = (overview.controlPlane ?? []).map(formatControlPlaneHeadline)
   return { findings, summary: clauses.join('; '), notChecked }
 }
 
 function diagnoseVip({ address, observations }: ControlPlaneReport): readonly Finding[] {
   if (observations.length > 0) return diagnoseControlPlane(address, observations)
+
   const message = `No node has a control-plane speaker for the VIP ${address}. If it was removed on purpose, unset the Helm value controlPlane.address. The address is then released 10 minutes after its last Pod.`
   return [buildControlPlaneFinding('controlPlaneStatusUnavailable', message)]
 }
 
 /**
- * Returns a warning for each Service that has a VIP in spec.externalIPs, and for each one in `foreign` (of another
- * load balancer class) that has it in its status.
+ * Returns a warning for each Service that has a VIP in spec.externalIPs, and for each Service in `foreign` that has a
+ * VIP in its status. The Services in `foreign` belong to another load balancer class.
  */
 export function findServicesClaimingVip(
   vips: ReadonlySet<string>,

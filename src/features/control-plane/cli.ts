@@ -12,7 +12,7 @@ import type { ManifestOptions } from './cli/manifest.ts'
 import type { ControlPlaneStatusOptions } from './cli/status.ts'
 import { CONTROL_PLANE_FLAGS, MAX_PROXY_PORT } from './flags.ts'
 
-/** tools/build/bundle.ts defines it in a build. */
+/** The image registry of a release. tools/build/bundle.ts defines this constant at build time. */
 declare const RELEASE_REGISTRY: string | undefined
 const DEFAULT_REGISTRY = (typeof RELEASE_REGISTRY === 'string' && RELEASE_REGISTRY) || 'localhost'
 const MANIFEST_EXAMPLE = 'control-plane manifest --address 192.0.2.10 --peers 192.0.2.11,192.0.2.12,192.0.2.13'
@@ -73,6 +73,7 @@ function defineKeyCommand(): Command {
 
 function defineManifestCommand(): Command {
   const { memberlist, bfd, proxy, metrics, health } = CONTROL_PLANE_PORTS
+
   return new DocumentedCommand('manifest', MANIFEST_HELP)
     .option('--address <ip>', 'the VIP: an unused address in the network of the nodes (required)')
     .option('--peers <ips>', 'comma-separated addresses of the control-plane nodes (required)', appendList)

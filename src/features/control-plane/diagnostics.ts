@@ -10,16 +10,19 @@ export const CONTROL_PLANE_DIAGNOSTICS: DiagnosticsFeature = {
   async extendSnapshot(snapshot, { view }) {
     const reports = ((await view.readControlPlane?.()) ?? []).map(parseControlPlaneReport)
     if (reports.length === 0) return snapshot
+
     const serviceFindings = findServicesClaimingVip(new Set(reports.map(({ address }) => address)), {
       handled: Array.from(view.services.values(), ({ service }) => service),
       foreign: Array.from(view.services.foreign.values(), ({ service }) => service),
     })
+
     const summaries = reports.map(({ address, observations }) => summarizeControlPlane(address, observations))
     const overview = { ...snapshot.overview, controlPlane: summaries }
     return { ...snapshot, overview, controlPlane: { reports, serviceFindings } }
   },
   formatSection({ controlPlane: vips }) {
     if (!vips) return null
+
     const summary = vips.map(formatControlPlaneHeadline).join('; ')
     return { title: 'CONTROL PLANE', summary, rest: vips.flatMap(formatControlPlaneBackends) }
   },

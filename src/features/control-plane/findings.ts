@@ -29,6 +29,7 @@ export function diagnoseControlPlane(
   const summary = summarizeControlPlane(address, observations)
   const statuses = listControlPlaneStatuses(address, observations)
   const active = statuses.filter(({ phase }) => phase === 'Active')
+
   return [
     ...checkOwner(summary, active),
     ...statuses.flatMap(listNodeProblems),
@@ -56,9 +57,11 @@ function checkOwner(summary: ControlPlaneSummary, active: readonly ControlPlaneS
     const message = `${claimants.length} nodes answer for the VIP ${address}. Check that all nodes have the same key. Check that the firewall allows their memberlist port (by default 7950, TCP and UDP).`
     return [buildControlPlaneFinding('controlPlaneSeveralOwners', message, claimants)]
   }
+
   // During a migration, keepalived or kube-vip still answers for the VIP.
   const mayHaveOwner = nodes.some(({ phase }) => phase === null || phase === 'Standby')
   if (owners.length > 0 || nodes.length === 0 || mayHaveOwner) return []
+
   const message = `No control-plane speaker answers for the VIP ${address}. Clients cannot reach the API server through it. Read the logs of the control-plane speakers.`
   return [buildControlPlaneFinding('controlPlaneNoOwner', message)]
 }
@@ -73,6 +76,8 @@ function listNodeProblems({ node, phase, problems }: ControlPlaneStatus): readon
           ...(isWarning && { severity: 'warning' as const }),
         }
   })
+
+  // A blocked node always gets a finding that says so, even if none of its problems explains the phase.
   if (phase !== 'Blocked' || findings.some(({ code }) => code === 'controlPlaneBlocked')) return findings
   const message = 'The control-plane speaker neither forwards nor announces the VIP. Read its log for the cause.'
   return [buildControlPlaneFinding('controlPlaneBlocked', message, [node]), ...findings]
@@ -84,13 +89,16 @@ function checkAgreement(address: string, active: readonly ControlPlaneStatus[]):
     const missing = names.filter((name) => name !== node && !members.some((member) => member.node === name))
     return missing.length > 0 ? `${node} does not see ${formatList(missing)}` : []
   })
+
   const owners = listDifferences(active, ({ owner }) => `the owner is ${owner ?? 'unknown'}`)
   const ports = listDifferences(active, (status) => `--ports is ${status.ports.join(',')}`)
+
   const report = (clauses: readonly string[], advice: string) => {
     if (clauses.length === 0) return []
     const message = `The nodes of the VIP ${address} disagree: ${joinClauses(clauses, ', and ')}. ${advice}`
     return [buildControlPlaneFinding('controlPlaneMembersDisagree', message, names)]
   }
+
   const membership = report(
     unseen.length > 0 ? unseen : owners,
     'If this lasts, check the key and the firewall between the nodes.',
@@ -113,10 +121,12 @@ function listDifferences(
 
 function checkStandby({ address, owners }: ControlPlaneSummary, statuses: readonly ControlPlaneStatus[]): Finding[] {
   const nodes = statuses.flatMap(({ node, phase }) => (phase === 'Standby' ? node : []))
+
   const message =
     owners.length > 0
       ? `The control-plane speaker still waits for the VIP ${address}, although ${formatList(owners)} has taken it over. Stop keepalived or kube-vip on this node, and compare its key with the owner's.`
       : `The control-plane speaker runs with --migrate and waits for another program to release the VIP ${address}. Stop keepalived or kube-vip on each node to finish the migration.`
+
   const places = statuses.flatMap(({ node, interfaceWithVip: name }) =>
     name ? `the interface ${name} of ${node}` : [],
   )
@@ -124,12 +134,14 @@ function checkStandby({ address, owners }: ControlPlaneSummary, statuses: readon
     places.length > 0
       ? ` The VIP is on ${formatList(places)}. If it stays there after the program has stopped, remove it with "ip address delete".`
       : ''
+
   return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneStandby', message + leftover, nodes)] : []
 }
 
 function checkBackends({ address, backends, nodes }: ControlPlaneSummary): readonly Finding[] {
   const isAnyUsable = backends.some(({ states }) => states.some(({ state }) => isBackendReady(state)))
   const areAllActive = nodes.every(({ phase }) => phase === 'Active')
+
   return backends.flatMap((row) => {
     const known = row.states.filter(({ state }) => state !== 'Unknown')
     const isReady = known.some(({ state }) => isBackendReady(state))
@@ -154,6 +166,7 @@ function checkAssumedReadiness(address: string, statuses: readonly ControlPlaneS
   const nodes = statuses.flatMap(({ node, backends }) =>
     backends.some(({ state }) => state === 'AssumedReady') ? node : [],
   )
+
   const message = `API servers behind the VIP ${address} reject the probes. A server that loses etcd therefore keeps getting connections. With static Pods, allow anonymous requests for /readyz and /livez in an AuthenticationConfiguration. With the DaemonSet, check its ServiceAccount token, and that the servers' certificates are valid for kubernetes.default.svc.`
   return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneReadinessAssumed', message, nodes)] : []
 }
@@ -161,6 +174,7 @@ function checkAssumedReadiness(address: string, statuses: readonly ControlPlaneS
 function checkAvailability(address: string, observation: ControlPlaneObservation): readonly Finding[] {
   const { endpoint, node } = observation
   if ('status' in observation && observation.status.address === address) return []
+
   const reason =
     'error' in observation
       ? `${observation.error}. Check that it runs, and that the firewall allows this port.`

@@ -88,6 +88,7 @@ export function parseControlPlaneStatus(value: unknown): ControlPlaneStatus | nu
   return parseOrNull(ControlPlaneStatusSchema, value)
 }
 
+// Sorts shorter addresses first, so that 192.0.2.9 comes before 192.0.2.10.
 function compareAddresses(a: Readonly<{ address: string }>, b: Readonly<{ address: string }>): number {
   return a.address.length - b.address.length || Number(a.address > b.address) - Number(a.address < b.address)
 }

@@ -25,8 +25,10 @@ export function summarizeControlPlane(
 ): ControlPlaneSummary {
   const statuses = listControlPlaneStatuses(address, observations)
   const active = statuses.filter(({ phase }) => phase === 'Active')
+
   const claimants = active.flatMap(({ node, owner }) => (owner === node ? node : []))
   const named = active.flatMap(({ owner }) => owner ?? []).filter((name) => !statuses.some(({ node }) => node === name))
+
   return {
     address,
     ports: [...new Set(statuses.flatMap(({ ports }) => ports))],
@@ -41,6 +43,7 @@ export function summarizeControlPlane(
 
 function mergeBackends(statuses: readonly ControlPlaneStatus[]): readonly ControlPlaneBackendRow[] {
   const reports = statuses.flatMap(({ node, backends }) => backends.map((backend) => ({ ...backend, observer: node })))
+
   return Array.from(
     Map.groupBy(reports, ({ address }) => address),
     ([address, rows]) => ({
@@ -63,9 +66,11 @@ export function isBackendReady(state: BackendState): boolean {
 /** Formats one line, such as `192.0.2.10 is owned by cp-1, 3 of 3 nodes active, 3 of 3 API servers ready`. */
 export function formatControlPlaneHeadline({ address, owners, nodes, backends }: ControlPlaneSummary): string {
   const noOwner = nodes.length > 0 && nodes.every(({ phase }) => phase !== null) ? 'no owner' : 'no known owner'
+
   const active = nodes.filter(({ phase }) => phase === 'Active').length
   const ready = backends.filter(({ states }) => states.some(({ state }) => state === 'Ready')).length
   const assumed = backends.filter(({ states }) => states.some(({ state }) => isBackendReady(state))).length - ready
+
   return [
     owners.length > 0 ? `${address} is owned by ${formatList(owners)}` : `${address} has ${noOwner}`,
     ...(nodes.length > 0 ? [`${active} of ${formatPluralizedCount(nodes.length, 'node')} active`] : []),
@@ -89,6 +94,7 @@ export function formatBackendStates({ states }: ControlPlaneBackendRow): string 
 /** Formats a line for each backend, such as `API server 192.0.2.11 (cp-1)  Ready, used by cp-1`. */
 export function formatControlPlaneBackends({ backends }: ControlPlaneSummary): readonly string[] {
   const width = Math.max(0, ...backends.map((row) => formatBackendName(row).length))
+
   return backends.map((row) => {
     const users = row.selectedBy.length > 0 ? `, used by ${formatList(row.selectedBy)}` : ''
     return `API server ${formatBackendName(row).padEnd(width)}  ${formatBackendStates(row)}${users}`

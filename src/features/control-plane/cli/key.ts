@@ -15,6 +15,7 @@ const KEY_BYTES = 32
 export function runKey(io: CommandIo, directory: string): number {
   const path = join(directory, 'secretkey')
   const { isNew, key, mode } = ensureKeyFile(directory, path)
+
   const quoted = quoteShellArgument(path)
   if (Buffer.byteLength(key) < MIN_CONTROL_PLANE_KEY_BYTES) {
     io.warn(
@@ -23,11 +24,14 @@ export function runKey(io: CommandIo, directory: string): number {
     )
     return EXIT_CODE.problemsFound
   }
+
   io.print(isNew ? `Created ${path}.` : `${path} exists and was not changed.`)
   io.print(`Fingerprint: ${createHash('sha256').update(`fingerprint ${key}`).digest('hex').slice(0, 16)}`)
+
   io.print('')
   io.print('Every control-plane node needs this same file. Copy it to each of the others:')
   io.print(`  sudo cat ${quoted} | ssh NODE sudo install -D -m 600 /dev/stdin ${quoted}`)
+
   // Windows has no permission bits.
   if ((mode & 0o077) === 0 || process.platform === 'win32') return EXIT_CODE.ok
   io.warn(`warning: other users have access to ${path}; run: sudo chmod 600 ${quoted}`)

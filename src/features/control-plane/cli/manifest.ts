@@ -36,6 +36,7 @@ const IMAGE_REFERENCE =
 /** Prints the manifest, or writes it to `options.file`. Throws an OperationalError before any output. */
 export function runManifest(io: CommandIo, options: ManifestOptions): number {
   const manifest = formatManifest(options)
+
   if (options.file === undefined) io.write(manifest)
   else {
     replaceFile(options.file, manifest)
@@ -49,6 +50,7 @@ export function formatManifest(options: ManifestOptions): string {
   const { address = '', peers = [], ports = ['6443'], migrate = false, logLevel } = options
   const parsed = parseControlPlaneSettings({ address, peers, ports })
   if (!parsed.ok) throw createUsageError(parsed.message)
+
   const { settings } = parsed
   const hostPorts = {
     memberlist: options.memberlistPort,
@@ -57,6 +59,7 @@ export function formatManifest(options: ManifestOptions): string {
     metrics: options.metricsPort,
     health: options.healthPort,
   }
+
   requireDistinctPorts(hostPorts, settings)
   const pod = buildStaticPod({ settings, migrate, hostPorts, logLevel, image: selectImage(options) })
   return HEADER + stringify(pod, { lineWidth: 0, version: '1.1' })
@@ -64,6 +67,7 @@ export function formatManifest(options: ManifestOptions): string {
 
 function selectImage(options: ManifestOptions): string {
   const image = options.image ?? `${options.registry.replace(/\/$/, '')}/metallb-ts/speaker:${options.tag}`
+
   if (IMAGE_REFERENCE.test(image)) return image
   throw createUsageError(
     `${options.image === undefined ? '--registry and --tag' : '--image'}: ${JSON.stringify(image.slice(0, 200))} is not an image; ` +
@@ -76,6 +80,7 @@ function requireDistinctPorts(hostPorts: HostPorts, { ports }: ControlPlaneSetti
   if (hostPorts.bfd === hostPorts.memberlist) {
     throw createUsageError(`--bfd-port and --memberlist-port both use UDP port ${hostPorts.bfd}; change one of them`)
   }
+
   const users = new Map(ports.map(({ targetPort }) => [targetPort, '--ports']))
   const listeners = [
     { flag: '--memberlist-port', port: hostPorts.memberlist },
@@ -83,6 +88,7 @@ function requireDistinctPorts(hostPorts: HostPorts, { ports }: ControlPlaneSetti
     { flag: '--health-port', port: hostPorts.health },
     ...ports.map((_, index) => ({ flag: '--proxy-port', port: hostPorts.proxy + index })),
   ]
+
   for (const { flag, port } of listeners) {
     const other = users.get(port)
     if (other) throw createUsageError(`${flag} and ${other} both use TCP port ${port} of the node; change one of them`)
@@ -94,12 +100,14 @@ function requireDistinctPorts(hostPorts: HostPorts, { ports }: ControlPlaneSetti
 function replaceFile(path: string, text: string): void {
   const temporary = join(dirname(path), `.${basename(path)}.${process.pid}`)
   let isCreated = false
+
   try {
     writeFileSync(temporary, text, { mode: 0o600, flag: 'wx', flush: true })
     isCreated = true
     renameSync(temporary, path)
   } catch (error) {
     if (isCreated) rmSync(temporary, { force: true })
+
     const code = getErrorCode(error)
     const advice = code === 'EACCES' ? 'run the command as root' : 'expected a file in an existing, writable directory'
     throw new OperationalError({ code: 'unwritableFile' }, `--file: cannot write ${path} (${code}); ${advice}`)

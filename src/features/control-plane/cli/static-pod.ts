@@ -70,14 +70,15 @@ export function buildStaticPod(options: StaticPodOptions): object {
 }
 
 /**
- * The container declares no ports. On the host network they would become host ports, and the kubelet would reject the
- * Pod if another one had them, whereas the daemon names the port and retries.
+ * The container declares no ports. On the host network, declared ports become host ports, and the kubelet rejects the
+ * Pod if another Pod has one of them. The daemon handles such a conflict better: it reports the port and retries.
  */
 function buildSpeakerContainer(options: StaticPodOptions): object {
   const buildProbe = (path: string) => ({
     httpGet: { host: '127.0.0.1', port: options.hostPorts.health, path },
     timeoutSeconds: 5,
   })
+
   return {
     name: 'speaker',
     image: options.image,
@@ -101,6 +102,7 @@ function buildSpeakerContainer(options: StaticPodOptions): object {
 
 function formatSpeakerArguments({ settings, migrate, hostPorts, logLevel }: StaticPodOptions): string[] {
   const changedPorts = HOST_PORT_FLAGS.filter(({ name }) => hostPorts[name] !== CONTROL_PLANE_PORTS[name])
+
   return [
     `--address=${formatIp(settings.address)}`,
     `--peers=${settings.peers.map(formatIp).join(',')}`,
@@ -124,7 +126,7 @@ function buildAgentContainer(image: string): object {
   }
 }
 
-/** Kubernetes gives capabilities to no other user than root. */
+/** The containers run as root, because Kubernetes grants added capabilities only to that user. */
 function buildSecurityContext(capability: string): object {
   return {
     runAsUser: 0,
