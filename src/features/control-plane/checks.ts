@@ -61,30 +61,25 @@ export function findServicesClaimingVip(
   vips: ReadonlySet<string>,
   { handled, foreign }: Readonly<Record<'handled' | 'foreign', readonly Service[]>>,
 ): readonly Finding[] {
-  const warn = ({ key }: Service, addresses: readonly string[], advice: string) =>
-    addresses
-      .filter((address) => vips.has(address))
-      .map((address) => ({
-        ...buildControlPlaneFinding(
-          'controlPlaneAddressClaimed',
-          `The Service uses ${address}, which is the VIP of the API server. ${advice}`,
-        ),
+  const buildFindings = ({ key }: Service, addresses: readonly string[], advice: string) => {
+    const claimedVips = addresses.filter((address) => vips.has(address))
+    return claimedVips.map((address) => {
+      const message = `The Service uses ${address}, which is the VIP of the API server. ${advice}`
+      return {
+        ...buildControlPlaneFinding('controlPlaneAddressClaimed', message),
         concerns: [`Service ${key}` as const],
-      }))
-  return [
-    ...[...handled, ...foreign].flatMap((service) =>
-      warn(
-        service,
-        canonicalizeAddresses(service.externalIps),
-        'On worker nodes, kube-proxy may send API requests to this Service. Remove the address from spec.externalIPs.',
-      ),
-    ),
-    ...foreign.flatMap((service) =>
-      warn(
-        service,
-        getStatusAddresses(service),
-        'Another load balancer has assigned it to this Service. Choose another address there.',
-      ),
-    ),
-  ]
+      }
+    })
+  }
+
+  const externalIpAdvice =
+    'On worker nodes, kube-proxy may send API requests to this Service. Remove the address from spec.externalIPs.'
+  const externalIpFindings = [...handled, ...foreign].flatMap((service) =>
+    buildFindings(service, canonicalizeAddresses(service.externalIps), externalIpAdvice),
+  )
+
+  const statusAdvice = 'Another load balancer has assigned it to this Service. Choose another address there.'
+  const statusFindings = foreign.flatMap((service) => buildFindings(service, getStatusAddresses(service), statusAdvice))
+
+  return [...externalIpFindings, ...statusFindings]
 }

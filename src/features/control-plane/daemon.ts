@@ -6,5 +6,8 @@ export const CONTROL_PLANE_SPEAKER = defineCommand({
   name: 'control-plane-speaker',
   description: 'Provides a virtual IP for the Kubernetes API server. Run one per control-plane node. (alpha)',
   flags: CONTROL_PLANE_FLAGS,
-  run: async ({ values, warnings }) => await (await import('./speaker/main.ts')).main(values, warnings),
+  run: async ({ values, warnings }) => {
+    const { main } = await import('./speaker/main.ts')
+    return await main(values, warnings)
+  },
 })

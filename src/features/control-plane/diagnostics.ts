@@ -8,7 +8,8 @@ import { formatControlPlaneBackends, formatControlPlaneHeadline, summarizeContro
 export const CONTROL_PLANE_DIAGNOSTICS: DiagnosticsFeature = {
   checks: { first: [CONTROL_PLANE_CHECK] },
   async extendSnapshot(snapshot, { view }) {
-    const reports = ((await view.readControlPlane?.()) ?? []).map(parseControlPlaneReport)
+    const rawReports = (await view.readControlPlane?.()) ?? []
+    const reports = rawReports.map(parseControlPlaneReport)
     if (reports.length === 0) return snapshot
 
     const serviceFindings = findServicesClaimingVip(new Set(reports.map(({ address }) => address)), {
@@ -27,5 +28,5 @@ export const CONTROL_PLANE_DIAGNOSTICS: DiagnosticsFeature = {
     return { title: 'CONTROL PLANE', summary, rest: vips.flatMap(formatControlPlaneBackends) }
   },
   listRemarks: ({ controlPlane: vips = [] }) =>
-    vips.flatMap((vip) => [`the VIP ${formatControlPlaneHeadline(vip)}`].concat(formatControlPlaneBackends(vip))),
+    vips.flatMap((vip) => [`the VIP ${formatControlPlaneHeadline(vip)}`, ...formatControlPlaneBackends(vip)]),
 }

@@ -37,7 +37,7 @@ export function diagnoseControlPlane(
     ...checkStandby(summary, statuses),
     ...checkBackends(summary),
     ...checkAssumedReadiness(address, statuses),
-    ...observations.flatMap((one) => checkAvailability(address, one)),
+    ...observations.flatMap((observation) => checkAvailability(address, observation)),
   ]
 }
 
@@ -67,14 +67,12 @@ function checkOwner(summary: ControlPlaneSummary, active: readonly ControlPlaneS
 }
 
 function listNodeProblems({ node, phase, problems }: ControlPlaneStatus): readonly Finding[] {
-  const findings = problems.map(({ code, message }) => {
-    const isWarning = WARNING_CODES.has(code)
-    return phase === 'Blocked' && !isWarning
-      ? buildControlPlaneFinding('controlPlaneBlocked', `${code}: ${message}`, [node])
-      : {
-          ...buildControlPlaneFinding('controlPlaneProblem', `${code}: ${message}`, [node]),
-          ...(isWarning && { severity: 'warning' as const }),
-        }
+  const findings = problems.map(({ code, message }): Finding => {
+    const text = `${code}: ${message}`
+    if (WARNING_CODES.has(code)) {
+      return { ...buildControlPlaneFinding('controlPlaneProblem', text, [node]), severity: 'warning' }
+    }
+    return buildControlPlaneFinding(phase === 'Blocked' ? 'controlPlaneBlocked' : 'controlPlaneProblem', text, [node])
   })
 
   // A blocked node always gets a finding that says so, even if none of its problems explains the phase.
@@ -85,27 +83,28 @@ function listNodeProblems({ node, phase, problems }: ControlPlaneStatus): readon
 
 function checkAgreement(address: string, active: readonly ControlPlaneStatus[]): readonly Finding[] {
   const names = active.map(({ node }) => node)
-  const unseen = active.flatMap(({ node, members }) => {
-    const missing = names.filter((name) => name !== node && !members.some((member) => member.node === name))
-    return missing.length > 0 ? `${node} does not see ${formatList(missing)}` : []
-  })
-
-  const owners = listDifferences(active, ({ owner }) => `the owner is ${owner ?? 'unknown'}`)
-  const ports = listDifferences(active, (status) => `--ports is ${status.ports.join(',')}`)
-
-  const report = (clauses: readonly string[], advice: string) => {
+  const reportDisagreement = (clauses: readonly string[], advice: string) => {
     if (clauses.length === 0) return []
     const message = `The nodes of the VIP ${address} disagree: ${joinClauses(clauses, ', and ')}. ${advice}`
     return [buildControlPlaneFinding('controlPlaneMembersDisagree', message, names)]
   }
 
-  const membership = report(
-    unseen.length > 0 ? unseen : owners,
+  const unseenMembers = active.flatMap(({ node, members }) => {
+    const missing = names.filter((name) => name !== node && !members.some((member) => member.node === name))
+    return missing.length > 0 ? `${node} does not see ${formatList(missing)}` : []
+  })
+  const ownerDifferences = listDifferences(active, ({ owner }) => `the owner is ${owner ?? 'unknown'}`)
+  const portDifferences = listDifferences(active, (status) => `--ports is ${status.ports.join(',')}`)
+
+  const membershipFindings = reportDisagreement(
+    unseenMembers.length > 0 ? unseenMembers : ownerDifferences,
     'If this lasts, check the key and the firewall between the nodes.',
   )
   return [
-    ...membership.map((finding): Finding => ({ ...finding, causedBy: [{ code: 'controlPlaneSeveralOwners' }] })),
-    ...report(ports, 'Use the same manifest on all nodes.'),
+    ...membershipFindings.map(
+      (finding): Finding => ({ ...finding, causedBy: [{ code: 'controlPlaneSeveralOwners' }] }),
+    ),
+    ...reportDisagreement(portDifferences, 'Use the same manifest on all nodes.'),
   ]
 }
 
@@ -121,6 +120,7 @@ function listDifferences(
 
 function checkStandby({ address, owners }: ControlPlaneSummary, statuses: readonly ControlPlaneStatus[]): Finding[] {
   const nodes = statuses.flatMap(({ node, phase }) => (phase === 'Standby' ? node : []))
+  if (nodes.length === 0) return []
 
   const message =
     owners.length > 0
@@ -135,7 +135,7 @@ function checkStandby({ address, owners }: ControlPlaneSummary, statuses: readon
       ? ` The VIP is on ${formatList(places)}. If it stays there after the program has stopped, remove it with "ip address delete".`
       : ''
 
-  return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneStandby', message + leftover, nodes)] : []
+  return [buildControlPlaneFinding('controlPlaneStandby', message + leftover, nodes)]
 }
 
 function checkBackends({ address, backends, nodes }: ControlPlaneSummary): readonly Finding[] {
@@ -145,21 +145,27 @@ function checkBackends({ address, backends, nodes }: ControlPlaneSummary): reado
   return backends.flatMap((row) => {
     const known = row.states.filter(({ state }) => state !== 'Unknown')
     const isReady = known.some(({ state }) => isBackendReady(state))
+
     if (known.some(({ state }) => !isBackendReady(state))) {
       const advice = isReady
         ? 'Check the network and the firewall between these nodes.'
-        : `${row.node === null ? 'This is normal until that node has joined the cluster. ' : ''}Check kube-apiserver and etcd on that node, or remove it from --peers if it is gone.`
+        : adviseOnUnreadyServer(row.node)
       const message = `API server ${formatBackendName(row)} behind the VIP ${address} is ${formatBackendStates(row)}. ${advice}`
-      const severity = isAnyUsable ? 'warning' : 'error'
-      return {
-        ...buildControlPlaneFinding('controlPlaneBackendUnhealthy', message, row.node ? [row.node] : []),
-        severity,
-      }
+      const finding = buildControlPlaneFinding('controlPlaneBackendUnhealthy', message, row.node ? [row.node] : [])
+      return { ...finding, severity: isAnyUsable ? 'warning' : 'error' }
     }
-    if (!isReady || row.node !== null || !areAllActive) return []
+
+    const isMemberMissing = isReady && row.node === null && areAllActive
+    if (!isMemberMissing) return []
     const message = `Host ${row.address} runs an API server, but is not a member of the VIP ${address}. It cannot take the VIP over. Put the manifest and the key on that node.`
     return buildControlPlaneFinding('controlPlaneMemberMissing', message)
   })
+}
+
+/** Returns the advice for an API server that no node finds ready. `node` is null if no member has its address. */
+function adviseOnUnreadyServer(node: string | null): string {
+  const advice = 'Check kube-apiserver and etcd on that node, or remove it from --peers if it is gone.'
+  return node === null ? `This is normal until that node has joined the cluster. ${advice}` : advice
 }
 
 function checkAssumedReadiness(address: string, statuses: readonly ControlPlaneStatus[]): readonly Finding[] {
@@ -179,6 +185,7 @@ function checkAvailability(address: string, observation: ControlPlaneObservation
     'error' in observation
       ? `${observation.error}. Check that it runs, and that the firewall allows this port.`
       : `it reports the VIP ${observation.status.address} instead of ${address}. Use the same manifest on all nodes.`
-  const message = `The state of the control-plane speaker${endpoint && ` at ${endpoint}`} is unknown: ${reason}`
+  const location = endpoint === '' ? '' : ` at ${endpoint}`
+  const message = `The state of the control-plane speaker${location} is unknown: ${reason}`
   return [buildControlPlaneFinding('controlPlaneStatusUnavailable', message, node === null ? [] : [node])]
 }

@@ -90,5 +90,7 @@ export function parseControlPlaneStatus(value: unknown): ControlPlaneStatus | nu
 
 // Sorts shorter addresses first, so that 192.0.2.9 comes before 192.0.2.10.
 function compareAddresses(a: Readonly<{ address: string }>, b: Readonly<{ address: string }>): number {
-  return a.address.length - b.address.length || Number(a.address > b.address) - Number(a.address < b.address)
+  if (a.address.length !== b.address.length) return a.address.length - b.address.length
+  if (a.address === b.address) return 0
+  return a.address < b.address ? -1 : 1
 }

@@ -15,7 +15,9 @@ export function listControlPlaneStatuses(
   address: string,
   observations: readonly ControlPlaneObservation[],
 ): readonly ControlPlaneStatus[] {
-  return observations.flatMap((one) => ('status' in one && one.status.address === address ? one.status : []))
+  return observations.flatMap((observation) =>
+    'status' in observation && observation.status.address === address ? observation.status : [],
+  )
 }
 
 /** Summarizes what the nodes report about the VIP `address`, which is in canonical form. */
@@ -27,15 +29,17 @@ export function summarizeControlPlane(
   const active = statuses.filter(({ phase }) => phase === 'Active')
 
   const claimants = active.flatMap(({ node, owner }) => (owner === node ? node : []))
-  const named = active.flatMap(({ owner }) => owner ?? []).filter((name) => !statuses.some(({ node }) => node === name))
+  const electedOwners = active.flatMap(({ owner }) => owner ?? [])
+  // An owner whose own status is missing cannot claim the VIP, so the other nodes' elections stand in for its claim.
+  const ownersWithoutStatus = electedOwners.filter((name) => !statuses.some(({ node }) => node === name))
 
   return {
     address,
     ports: [...new Set(statuses.flatMap(({ ports }) => ports))],
-    owners: claimants.length > 0 ? claimants : [...new Set(named)],
-    nodes: observations.map((one) => ({
-      name: one.node ?? one.endpoint,
-      phase: listControlPlaneStatuses(address, [one])[0]?.phase ?? null,
+    owners: claimants.length > 0 ? claimants : [...new Set(ownersWithoutStatus)],
+    nodes: observations.map((observation) => ({
+      name: observation.node ?? observation.endpoint,
+      phase: listControlPlaneStatuses(address, [observation])[0]?.phase ?? null,
     })),
     backends: mergeBackends(statuses),
   }
@@ -44,18 +48,17 @@ export function summarizeControlPlane(
 function mergeBackends(statuses: readonly ControlPlaneStatus[]): readonly ControlPlaneBackendRow[] {
   const reports = statuses.flatMap(({ node, backends }) => backends.map((backend) => ({ ...backend, observer: node })))
 
-  return Array.from(
-    Map.groupBy(reports, ({ address }) => address),
-    ([address, rows]) => ({
-      address,
-      node: rows.find(({ node }) => node !== null)?.node ?? null,
-      states: BACKEND_STATES.flatMap((state) => {
-        const observers = rows.flatMap((row) => (row.state === state ? row.observer : []))
-        return observers.length > 0 ? { state, observers } : []
-      }),
-      selectedBy: rows.flatMap(({ isSelected, observer }) => (isSelected ? observer : [])),
-    }),
-  )
+  const reportsByAddress = Map.groupBy(reports, ({ address }) => address)
+
+  return Array.from(reportsByAddress, ([address, rows]) => {
+    const node = rows.find((row) => row.node !== null)?.node ?? null
+    const states = BACKEND_STATES.flatMap((state) => {
+      const observers = rows.flatMap((row) => (row.state === state ? row.observer : []))
+      return observers.length > 0 ? { state, observers } : []
+    })
+    const selectedBy = rows.flatMap(({ isSelected, observer }) => (isSelected ? observer : []))
+    return { address, node, states, selectedBy }
+  })
 }
 
 /** Reports whether an API server in this state passes its readiness check, or is assumed to. */
@@ -71,12 +74,11 @@ export function formatControlPlaneHeadline({ address, owners, nodes, backends }:
   const ready = backends.filter(({ states }) => states.some(({ state }) => state === 'Ready')).length
   const assumed = backends.filter(({ states }) => states.some(({ state }) => isBackendReady(state))).length - ready
 
-  return [
-    owners.length > 0 ? `${address} is owned by ${formatList(owners)}` : `${address} has ${noOwner}`,
-    ...(nodes.length > 0 ? [`${active} of ${formatPluralizedCount(nodes.length, 'node')} active`] : []),
-    ...(backends.length > 0 ? [`${ready} of ${formatPluralizedCount(backends.length, 'API server')} ready`] : []),
-    ...(assumed > 0 ? [`${assumed} assumed ready`] : []),
-  ].join(', ')
+  const clauses = [owners.length > 0 ? `${address} is owned by ${formatList(owners)}` : `${address} has ${noOwner}`]
+  if (nodes.length > 0) clauses.push(`${active} of ${formatPluralizedCount(nodes.length, 'node')} active`)
+  if (backends.length > 0) clauses.push(`${ready} of ${formatPluralizedCount(backends.length, 'API server')} ready`)
+  if (assumed > 0) clauses.push(`${assumed} assumed ready`)
+  return clauses.join(', ')
 }
 
 /** Formats a backend as its address and, if it is known, its node: `192.0.2.11 (cp-1)`. */

@@ -10,6 +10,8 @@ import { getErrorCode, OperationalError } from '../../../lib/errors.ts'
 import { MIN_CONTROL_PLANE_KEY_BYTES } from '../../../model/node/control-plane.ts'
 
 const KEY_BYTES = 32
+const FINGERPRINT_HEX_DIGITS = 16
+const GROUP_AND_OTHER_PERMISSIONS = 0o077
 
 /** Creates the key file unless it exists, and checks it. The key itself is never printed. */
 export function runKey(io: CommandIo, directory: string): number {
@@ -25,15 +27,16 @@ export function runKey(io: CommandIo, directory: string): number {
     return EXIT_CODE.problemsFound
   }
 
+  const fingerprint = createHash('sha256').update(`fingerprint ${key}`).digest('hex').slice(0, FINGERPRINT_HEX_DIGITS)
   io.print(isNew ? `Created ${path}.` : `${path} exists and was not changed.`)
-  io.print(`Fingerprint: ${createHash('sha256').update(`fingerprint ${key}`).digest('hex').slice(0, 16)}`)
+  io.print(`Fingerprint: ${fingerprint}`)
 
   io.print('')
   io.print('Every control-plane node needs this same file. Copy it to each of the others:')
   io.print(`  sudo cat ${quoted} | ssh NODE sudo install -D -m 600 /dev/stdin ${quoted}`)
 
   // Windows has no permission bits.
-  if ((mode & 0o077) === 0 || process.platform === 'win32') return EXIT_CODE.ok
+  if ((mode & GROUP_AND_OTHER_PERMISSIONS) === 0 || process.platform === 'win32') return EXIT_CODE.ok
   io.warn(`warning: other users have access to ${path}; run: sudo chmod 600 ${quoted}`)
   return EXIT_CODE.problemsFound
 }

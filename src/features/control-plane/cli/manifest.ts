@@ -37,8 +37,9 @@ const IMAGE_REFERENCE =
 export function runManifest(io: CommandIo, options: ManifestOptions): number {
   const manifest = formatManifest(options)
 
-  if (options.file === undefined) io.write(manifest)
-  else {
+  if (options.file === undefined) {
+    io.write(manifest)
+  } else {
     replaceFile(options.file, manifest)
     io.print(`Wrote ${options.file}.`)
   }
@@ -69,8 +70,10 @@ function selectImage(options: ManifestOptions): string {
   const image = options.image ?? `${options.registry.replace(/\/$/, '')}/metallb-ts/speaker:${options.tag}`
 
   if (IMAGE_REFERENCE.test(image)) return image
+
+  const flags = options.image === undefined ? '--registry and --tag' : '--image'
   throw createUsageError(
-    `${options.image === undefined ? '--registry and --tag' : '--image'}: ${JSON.stringify(image.slice(0, 200))} is not an image; ` +
+    `${flags}: ${JSON.stringify(image.slice(0, 200))} is not an image; ` +
       'expected a name such as registry.example.org/metallb-ts/speaker:v1.0.0',
   )
 }
@@ -81,7 +84,7 @@ function requireDistinctPorts(hostPorts: HostPorts, { ports }: ControlPlaneSetti
     throw createUsageError(`--bfd-port and --memberlist-port both use UDP port ${hostPorts.bfd}; change one of them`)
   }
 
-  const users = new Map(ports.map(({ targetPort }) => [targetPort, '--ports']))
+  const flagByPort = new Map(ports.map(({ targetPort }) => [targetPort, '--ports']))
   const listeners = [
     { flag: '--memberlist-port', port: hostPorts.memberlist },
     { flag: '--metrics-port', port: hostPorts.metrics },
@@ -90,9 +93,9 @@ function requireDistinctPorts(hostPorts: HostPorts, { ports }: ControlPlaneSetti
   ]
 
   for (const { flag, port } of listeners) {
-    const other = users.get(port)
+    const other = flagByPort.get(port)
     if (other) throw createUsageError(`${flag} and ${other} both use TCP port ${port} of the node; change one of them`)
-    users.set(port, flag)
+    flagByPort.set(port, flag)
   }
 }
 
