@@ -28,7 +28,7 @@ const MAX_QUOTED_CHARS = 64
 
 export type ControlPlaneStatusOptions = Readonly<{ host: string; metricsPort: number; output: string }>
 
-/** `unknown` says what the nodes have not found out yet. */
+/** The field `unknown` lists what the nodes have not found out yet. */
 type Report = ControlPlaneSummary & Readonly<{ findings: readonly Finding[]; unknown: readonly string[] }>
 
 /** Prints the state of the VIP and returns the exit status. Throws an OperationalError if `host` does not answer. */
@@ -39,6 +39,7 @@ export async function runControlPlaneStatus(io: CommandIo, options: ControlPlane
       `--host: ${JSON.stringify(options.host.slice(0, MAX_QUOTED_CHARS))} is not an IP address; expected the address of a control-plane node`,
     )
   }
+
   const first = await fetchControlPlaneStatus({ host, port: options.metricsPort })
   if ('error' in first) {
     throw new OperationalError(
@@ -47,20 +48,27 @@ export async function runControlPlaneStatus(io: CommandIo, options: ControlPlane
         'node, or give the address of one (not the VIP) with --host. On the node, "crictl ps -a" shows whether the Pod runs',
     )
   }
+
   const observations = [first, ...(await fetchOtherNodes(first.status, options.metricsPort))]
   const report = buildReport(first.status.address, observations)
+
   const text = renderReport(report, io.getLayout())
   await printDiagnostics(io, { response: { ...report, observations }, text, warnings: [] }, options.output)
   return computeExitStatus(report.findings, report.unknown)
 }
 
-/** Asks the backends too, because a node that is blocked or has another key is missing from the members. */
+/**
+ * Fetches the statuses of the other members, and of the nodes of the backends. The backends are included because a node
+ * that is blocked or has another key is missing from the members.
+ */
 async function fetchOtherNodes(status: ControlPlaneStatus, port: number): Promise<ControlPlaneObservation[]> {
   const nodes = new Map([...status.backends, ...status.members].map(({ address, node }) => [address, node]))
+
   const requests = [...nodes].flatMap(([address, node]) => {
     const host = parseIp(address)
     return host && node !== status.node ? fetchControlPlaneStatus({ host, port, ...(node !== null && { node }) }) : []
   })
+
   // A node that has not joined may not know which of the backends is its own.
   return (await Promise.all(requests)).filter(({ node }) => node !== status.node)
 }
@@ -68,12 +76,14 @@ async function fetchOtherNodes(status: ControlPlaneStatus, port: number): Promis
 function buildReport(address: string, observations: readonly ControlPlaneObservation[]): Report {
   const summary = summarizeControlPlane(address, observations)
   const findings = mergeFindings(diagnoseControlPlane(address, observations)).map(({ finding }) => finding)
+
   const unprobed = summary.backends.filter(({ states }) => states.every(({ state }) => state === 'Unknown'))
   const unknown = [
     ...summary.nodes.flatMap(({ name, phase }) => (phase === 'Starting' ? `${name} is still starting` : [])),
     ...unprobed.map((backend) => `the API server ${backend.address} has not been probed`),
     ...(summary.backends.length === 0 ? ['no node reports an API server'] : []),
   ]
+
   return { ...summary, findings, unknown }
 }
 
@@ -84,12 +94,14 @@ function renderReport(report: Report, layout: TerminalLayout): string {
     PHASE: ({ phase }) => phase ?? 'unknown',
     OWNER: ({ name }) => (report.owners.includes(name) ? 'yes' : '-'),
   })
+
   const backends = formatTable(report.backends, {
     'API SERVER': ({ address }) => address,
     NODE: ({ node }) => node ?? '-',
     STATE: formatBackendStates,
     'USED BY': ({ selectedBy }) => selectedBy.toSorted().join(', ') || '-',
   })
+
   const sections = [
     [`VIP ${formatControlPlaneHeadline(report)}`],
     [nodes.trimEnd()],

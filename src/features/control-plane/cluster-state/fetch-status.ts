@@ -15,8 +15,8 @@ const TIMEOUT_MS = 2000
 const MAX_RESPONSE_BYTES = 65_536
 
 /**
- * Gets /status without credentials, a proxy, name resolution or redirects. It never rejects: a failure is returned in
- * `error`, which quotes nothing from the response and stays the same while the cause does.
+ * Gets /status without credentials, a proxy, name resolution or redirects. The promise never rejects: a failure is
+ * returned in `error`. That message quotes nothing from the response, and is always the same for the same cause.
  */
 export async function fetchControlPlaneStatus(
   { host, port, node }: ControlPlaneStatusTarget,
@@ -24,10 +24,12 @@ export async function fetchControlPlaneStatus(
 ): Promise<ControlPlaneObservation> {
   const endpoint = host.family === 'ipv6' ? `[${formatIp(host)}]:${port}` : `${formatIp(host)}:${port}`
   const fail = (error: string) => ({ endpoint, node: node ?? null, error })
+
   try {
     const target = { host: formatIp(host), port, path: CONTROL_PLANE_STATUS_PATH }
     const response = await fetchText({ ...target, timeoutMs, maxBytes: MAX_RESPONSE_BYTES })
     if (response.status !== 200) return fail(`HTTP status ${response.status}`)
+
     const status = parseControlPlaneStatus(tryParseJson(response.text ?? ''))
     if (!status) return fail('the response is not the status of a control-plane speaker')
     return { endpoint, node: node ?? status.node, status }

@@ -15,14 +15,15 @@ const DEFAULT_MAX_AGE_MS = 1000
 const MAX_TOTAL_STATUS_BYTES = 150_000
 
 /**
- * Returns a function that reads the statuses, or reuses those of the last `maxAgeMs`. Its result is the same array as
- * long as nothing changes. Without a VIP, it sends no request.
+ * Returns a function that reads the statuses, or reuses the statuses that were read within the last `maxAgeMs`. The
+ * function returns the same array as long as nothing changes. Without a VIP, no request is sent.
  */
 export function createControlPlaneReader(
   options: ControlPlaneReaderOptions,
 ): (maxAgeMs?: number) => Promise<readonly ControlPlaneReport[]> {
   let last: readonly ControlPlaneReport[] = []
   let cached = { vips: [] as readonly ControlPlaneVip[], atMs: 0, reports: Promise.resolve(last) }
+
   const read = async (vips: readonly ControlPlaneVip[]) => {
     const maxBytes = MAX_TOTAL_STATUS_BYTES / vips.flatMap(({ pods }) => pods).length
     const reports = await Promise.all(
@@ -32,9 +33,11 @@ export function createControlPlaneReader(
         arePodsHidden: pods.length === 0 && options.watchesStaticPods === false,
       })),
     )
+
     if (!isDeepStrictEqual(reports, last)) last = reports
     return last
   }
+
   return (maxAgeMs = DEFAULT_MAX_AGE_MS) => {
     const vips = options.listVips()
     const atMs = options.clock.monotonicMs()
@@ -49,6 +52,7 @@ async function observePod(
 ): Promise<ControlPlaneObservation> {
   if (!host) return { endpoint: '', node, error: 'its Pod has not started' }
   if (port === 0) return { endpoint: '', node, error: 'its flag --port disables /status' }
+
   const observation = await fetchControlPlaneStatus({ host, port, node }, FETCH_TIMEOUT_MS)
   if (Buffer.byteLength(JSON.stringify(observation)) <= maxBytes) return observation
   return { endpoint: observation.endpoint, node, error: 'its status is too large for the report' }

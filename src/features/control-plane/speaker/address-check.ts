@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Probes the VIP with ARP or NDP, so that a node which has never joined it takes it from no other host. */
+/** Probes the VIP with ARP or NDP, so that a node that joins for the first time does not take it from another host. */
 import { AddressProbe } from '../../../l2/address-probe.ts'
 import { selectProbeSource } from '../../../l2/probe-sender-address.ts'
 import type { Clock, Timer } from '../../../lib/clock.ts'
@@ -41,8 +41,10 @@ export class AddressCheck {
   constructor(options: AddressCheckOptions) {
     const { settings, local, timing, clock } = options
     this.#options = options
+
     this.#controlAddresses = chooseControlAddresses(local.network, settings.peers, [settings.address, local.localIp])
     this.#tracker = new AddressUsageTracker(timing, formatIp(settings.address), this.#controlAddresses)
+
     this.#lastSentMs = clock.monotonicMs()
     this.#timer = clock.after(0, () => this.#tick())
   }
@@ -60,9 +62,11 @@ export class AddressCheck {
   #tick(): void {
     const { settings, timing, links, onChange, clock } = this.#options
     this.#timer = clock.after(timing.intervalMs, () => this.#tick())
+
     for (const reply of this.#prober?.probe.readReplies() ?? []) this.#tracker.recordReply(reply)
     const localInterface = findInterfaceWithVip(settings.address, links.list())
     if (localInterface !== null) this.#tracker.recordLocalInterface(localInterface)
+
     this.usage = this.#tracker.usage
     this.#sendProbes()
     onChange()
@@ -73,8 +77,11 @@ export class AddressCheck {
     const probe = this.#getProbe()
     if (!probe?.sendProbe(formatIp(this.#options.settings.address))) return
     this.#lastSentMs = nowMs
+
     const { holder } = this.#tracker
     this.#tracker.recordProbe()
+
+    // Replies for the control addresses reveal whether the holder only does proxy ARP.
     if (!holder || holder.isLocal || nowMs < this.#nextControlProbeMs) return
     this.#nextControlProbeMs = nowMs + CONTROL_PROBE_INTERVAL_MS
     for (const ip of this.#controlAddresses) probe.sendProbe(ip)
@@ -84,6 +91,7 @@ export class AddressCheck {
     const { getLink, local, log } = this.#options
     const link = getLink()
     if (!link?.up || !link.carrier) return null
+
     if (this.#prober?.link !== link) {
       this.#prober?.probe.close()
       // `getLink` omits the VIP from the addresses of the interface, so it is never the sender.
@@ -94,6 +102,7 @@ export class AddressCheck {
         probe: new AddressProbe({ links: [link], selectSource, openSocket: openArpNdpProbeSocket, log }),
       }
     }
+
     return this.#prober.probe
   }
 }

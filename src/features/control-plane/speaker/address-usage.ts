@@ -5,14 +5,17 @@ import { formatIp, type Ip } from '../../../net/ip.ts'
 import { type Cidr, convertCidrToRange, isIpInCidrPrefix } from '../../../net/prefix.ts'
 
 /**
- * The interval between two probes, and the numbers of probes that must go unanswered: from the start, and after a host has
- * replied.
+ * `intervalMs` is the time between two probes. The address is not judged before `initialProbes` probes have been sent.
+ * A host that has replied counts as the holder until it has left `silentProbes` probes unanswered.
  */
 export type ProbeTiming = Readonly<{ intervalMs: number; initialProbes: number; silentProbes: number }>
 
 /** A host that has the address may only be rebooting, so it must be silent for a minute. */
 export const FIRST_START_TIMING: ProbeTiming = { intervalMs: 500, initialProbes: 4, silentProbes: 120 }
-/** With --migrate, clients wait while the address is silent. The rate stays below the 15 per second of ARP inspection. */
+/**
+ * With --migrate, clients wait while the address is silent, so the probes are frequent. Their rate stays below the limit
+ * of ARP inspection, which is 15 per second.
+ */
 export const MIGRATION_TIMING: ProbeTiming = { intervalMs: 150, initialProbes: 14, silentProbes: 2 }
 
 /** `holder` is a MAC address, or the name of a local interface. */
@@ -28,8 +31,8 @@ const MAX_HOSTS = 64
 type Host = { lastProbe: number | null; isLocal: boolean; readonly controlReplies: Set<string> }
 
 /**
- * Time is counted in probes, so silence proves nothing while none can be sent. A host that also replies for all control
- * addresses does proxy ARP, and is ignored.
+ * Tracks which hosts reply for the VIP. Time is counted in probes, so it stands still while no probe can be sent. A host
+ * that also replies for all control addresses (see `chooseControlAddresses`) does proxy ARP, and is ignored.
  */
 export class AddressUsageTracker {
   readonly #timing: ProbeTiming
@@ -92,10 +95,12 @@ export class AddressUsageTracker {
 export function chooseControlAddresses(network: Cidr, peers: readonly Ip[], excluded: readonly Ip[]): string[] {
   const { family, first, last } = convertCidrToRange(network)
   const isAllowed = (ip: Ip) => isIpInCidrPrefix(network, ip) && !excluded.some(({ bits }) => bits === ip.bits)
+
   // The order puts the most distant sevenths of the network first, because only the first few are used.
   const spread = [1n, 6n, 3n, 5n, 2n, 4n]
     .map((sevenths) => ({ family, bits: first + ((last - first) * sevenths) / 7n }))
     .filter(({ bits }) => bits !== first)
+
   const candidates = [...peers.filter(isAllowed).slice(0, 2), ...spread.filter(isAllowed)]
   return [...new Set(candidates.map(formatIp))].slice(0, CONTROL_ADDRESSES)
 }

@@ -25,7 +25,7 @@ export type ProbeOutcome = 'passed' | 'unauthorized' | 'failed' | 'refused' | 'u
 
 /** The readiness and liveness probes take turns at this interval, so each runs twice per second. */
 export const PROBE_TICK_MS = 250
-/** Each of these allows for the interval between two probes, and adds one or two seconds for the answer. */
+/** Each of these three timeouts allows for the interval between two probes, plus one or two seconds for the answer. */
 const UNRESPONSIVE_AFTER_MS = PROBE_TICK_MS + 1000
 const READINESS_EXPIRES_AFTER_MS = 2 * PROBE_TICK_MS + 1000
 const RESET_UNRESPONSIVE_AFTER_MS = PROBE_TICK_MS + 2000
@@ -43,13 +43,14 @@ export class BackendHealth {
   #silentMs = 0
   #readinessAgeMs = 0
   #notReadyMs = 0
-  /** It starts at the threshold, because the wait applies only to a server that this node has seen fail. */
+  /** Starts at the threshold, because the wait for `AssumedReady` applies only to a server that was seen to fail. */
   #unauthorizedMs = ASSUME_READY_AFTER_MS
 
   record(kind: ProbeKind, outcome: ProbeOutcome): void {
     this.#outcomes[kind] = outcome
     if (outcome !== 'unreachable') this.#silentMs = 0
     if (kind === 'ready') this.#readinessAgeMs = 0
+
     if (outcome === 'refused' || outcome === 'unreachable') {
       this.#outcomes.ready = this.#outcomes.live = outcome
       // A lost path to the server says nothing about whether it has restarted, and the silence is counted separately.
@@ -61,6 +62,7 @@ export class BackendHealth {
   tick(): void {
     this.#silentMs += PROBE_TICK_MS
     this.#readinessAgeMs += PROBE_TICK_MS
+
     const { ready } = this.#outcomes
     const isCurrent = this.#readinessAgeMs < READINESS_EXPIRES_AFTER_MS
     const mayHaveRestarted = !isCurrent || this.#silentMs >= RESET_UNRESPONSIVE_AFTER_MS
@@ -68,6 +70,7 @@ export class BackendHealth {
     else if (ready === 'unauthorized') this.#unauthorizedMs += PROBE_TICK_MS
     // If the token expires, a server that was ready must stay ahead of one that was not.
     else if (ready === 'passed') this.#unauthorizedMs = ASSUME_READY_AFTER_MS
+
     const isNotReady = ready !== 'unauthorized' && (this.state === 'Alive' || this.state === 'Failing')
     this.#notReadyMs = isNotReady ? this.#notReadyMs + PROBE_TICK_MS : 0
     if (!isNotReady) this.#outcomes.readyButForShutdown = null
@@ -77,6 +80,7 @@ export class BackendHealth {
     if (this.#silentMs >= UNRESPONSIVE_AFTER_MS) return 'Unresponsive'
     const { live } = this.#outcomes
     const ready = this.#readinessAgeMs < READINESS_EXPIRES_AFTER_MS ? this.#outcomes.ready : 'failed'
+
     if (ready === 'passed') return 'Ready'
     if (ready === 'unauthorized') return this.#unauthorizedMs >= ASSUME_READY_AFTER_MS ? 'AssumedReady' : 'Alive'
     if (ready === null) return 'Unknown'
@@ -135,6 +139,7 @@ export function rankBackends(
   { local, current }: Readonly<{ local: string; current: string }>,
 ): string[] {
   const getPreference = (address: string) => (address === local ? 0 : address === current ? 1 : address > local ? 2 : 3)
+
   return [...states]
     .toSorted(
       ([a, stateOfA], [b, stateOfB]) =>

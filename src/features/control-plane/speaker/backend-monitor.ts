@@ -64,6 +64,7 @@ export class BackendMonitor {
       for (const probe of Object.values(probes)) probe.close()
       this.#backends.delete(address)
     }
+
     for (const address of wanted.difference(this.#backends)) this.#add(address)
     this.#select()
   }
@@ -101,20 +102,24 @@ export class BackendMonitor {
           this.#select()
         },
       })
+
     const probes = { ready: create('ready'), live: create('live'), readyButForShutdown: create('readyButForShutdown') }
     this.#backends.set(host, { health, probes, loggedState: 'Unknown', wasReset: false })
+
     probes.ready.send()
     probes.live.send()
   }
 
   #tick(): void {
     this.#timer = this.#options.clock.after(PROBE_TICK_MS, () => this.#tick())
+
     const isReadinessTurn = ++this.#ticks % 2 === 0
     for (const { health, probes } of this.#backends.values()) {
       health.tick()
       probes[isReadinessTurn ? 'ready' : 'live'].send()
       if (isReadinessTurn && health.needsShutdownProbe) probes.readyButForShutdown.send()
     }
+
     this.#select()
     for (const [address, backend] of this.#backends) this.#updateBackend(address, backend)
   }
@@ -126,6 +131,7 @@ export class BackendMonitor {
       log.info(`the API server at ${address} is ${state}`, { event: 'backendStateChanged', peer: address })
     }
     backend.loggedState = state
+
     const replacement = address === this.#selected ? undefined : this.#backends.get(this.#selected ?? '')
     if (!replacement || !backend.health.shouldResetConnections(replacement.health.state)) backend.wasReset = false
     else if (!backend.wasReset && resetConnections(address)) {
@@ -141,12 +147,16 @@ export class BackendMonitor {
   #select(): void {
     const { localAddress, log, onSelected, onStates } = this.#options
     onStates()
+
     const states = this.listStates()
     const [best = localAddress] = this.#rank(states)
+    // The first selection waits until this node's API server is ready, or until all API servers have been probed.
     const isUndecided = states.get(localAddress) !== 'Ready' && states.values().some((state) => state === 'Unknown')
     if (best === this.#selected || (this.#selected === null && isUndecided)) return
+
     if (this.#selected !== null) this.counters.changes++
     this.#selected = best
+
     const whose = best === localAddress ? 'this node’s API server' : 'the API server'
     log.info(`new connections go to ${whose} at ${best}, which is ${states.get(best)}`, {
       event: 'backendSelected',

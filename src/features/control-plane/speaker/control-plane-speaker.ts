@@ -60,6 +60,7 @@ export class ControlPlaneSpeaker {
     this.#host = host
     this.#resources = resources
     this.#startedMs = clock.monotonicMs()
+
     this.#source = new MemberObjectSource(settings.address)
     this.#speaker = new Speaker({
       planHooks: this.#gate.hooks,
@@ -76,6 +77,7 @@ export class ControlPlaneSpeaker {
       drainOnCordon: false,
     })
     probeSources.setSpeaker(this.#speaker)
+
     const onChange = () => this.#reconcile()
     const onStates = () => {
       if (this.#isStopping) return
@@ -94,8 +96,10 @@ export class ControlPlaneSpeaker {
       log,
       deps,
     })
+
     const listSuspects = () => (membership.speakerList.hasReceivedUndecryptableGossip ? this.#listMissingPeers() : [])
     this.#otherKeys = new OtherKeyDetector({ port: flags['ml-bindport'], listSuspects, clock })
+
     membership.speakerList.onChange(onChange)
     responder.onConflict(({ mac }) => {
       if (!membership.speakerList.hasMac(mac)) this.#conflict = { mac, atMs: clock.monotonicMs() }
@@ -121,6 +125,7 @@ export class ControlPlaneSpeaker {
         onChange: () => this.#reconcile(),
       })
     }
+
     this.#reconcile()
     await this.#speaker.start()
   }
@@ -131,6 +136,7 @@ export class ControlPlaneSpeaker {
     this.#check?.close()
     this.#otherKeys.close()
     this.#reannounceTimer?.cancel()
+
     await this.#speaker.stop()
     this.forwarder.close()
   }
@@ -139,6 +145,7 @@ export class ControlPlaneSpeaker {
     const { speakerList } = this.#resources.membership
     const members = speakerList.members()
     const { backends } = this.forwarder
+
     return {
       ...diagnoseNode(this.#observe()),
       owner: this.#findOwner(),
@@ -167,21 +174,24 @@ export class ControlPlaneSpeaker {
 
   #reconcile(): void {
     if (this.#isStopping) return
+
     if (this.#check && this.#mayUseAddress(this.#check)) {
       this.#check.close()
       this.#check = null
       this.forwarder.enable()
     }
+
     if (!this.#gate.isOpen && this.forwarder.isForwarding) {
       this.#gate.open()
       if (!this.#resources.hasJoined) runInBackground('recording the join', this.#recordJoined())
     }
+
     this.#updateMembers()
   }
 
   #mayUseAddress({ usage }: AddressCheck): boolean {
     const peers = this.#resources.membership.speakerList.listLivePeers()
-    // Only a holder of the key can claim this, and it has made the same check or has joined a node that did.
+    // Only a peer with the key can say that it announces. That peer has checked the address, or has joined a node that did.
     if (peers.some(({ meta }) => decodeSpeakerMetadata(meta)?.announces)) return true
     return usage.state === 'free' && !this.#isExcludedByKey
   }
@@ -190,7 +200,7 @@ export class ControlPlaneSpeaker {
     return this.#resources.membership.speakerList.isAlone && this.#otherKeys.listPeers().length > 0
   }
 
-  /** Unlike `SpeakerList.listMissing`, it does not wait for the first join, which an absent peer delays. */
+  /** Unlike `SpeakerList.listMissing`, this method does not wait for the first join, which an absent peer delays. */
   #listMissingPeers(): readonly string[] {
     const present = new Set([formatIp(this.localIp), ...this.#livePeers])
     return [...new Set(this.#host.settings.peers.map(formatIp)).difference(present)]
@@ -204,14 +214,17 @@ export class ControlPlaneSpeaker {
     const { node, settings } = this.#host
     const { membership, local } = this.#resources
     const others = membership.speakerList.members().filter(({ name }) => name !== node)
+
     // A node whose rules are not up to date keeps the VIP only if no other node can take it.
     const isDrained = this.#gate.isOpen && !this.forwarder.isForwarding
     this.#source.setNodes([
       { name: node, address: formatIp(local.localIp), isDrained },
       ...others.map(({ name, address }) => ({ name, address, isDrained: false })),
     ])
+
     const { backends } = this.forwarder
     backends.setBackends([...settings.peers.map(formatIp), ...others.map(({ address }) => address)])
+
     const dead = new Set(others.flatMap(({ state, address }) => (state === 'dead' ? [address] : [])))
     for (const address of dead.difference(this.#deadMembers)) backends.markUnreachable(address)
     this.#deadMembers = dead
@@ -238,11 +251,15 @@ export class ControlPlaneSpeaker {
     return this.#resources.membership.speakerList.listLivePeers().map(({ address }) => address)
   }
 
-  /** A change of the members gets here too, through `setBackends`, before the responder can announce a new claim. */
+  /**
+   * Makes the responder passive while this node is cut off. A change of the members also calls this method, through
+   * `setBackends`, before the responder can announce a new claim.
+   */
   #updatePassiveMode(): void {
     const { responder, log } = this.#host
     const isPassive = isCutOff(this.forwarder.backends.listStates(), this.#livePeers)
     if (isPassive === this.#isPassive) return
+
     this.#isPassive = isPassive
     responder.setPassive(isPassive)
     log.info(
@@ -256,11 +273,13 @@ export class ControlPlaneSpeaker {
     const { flags, settings, links, findNetwork, clock } = this.#host
     const { membership, key } = this.#resources
     const { speakerList } = membership
+
     const nowMs = clock.monotonicMs()
     const network = findNetwork()
     const usage = this.#check?.usage ?? null
     const isAgentDue = this.#gate.isOpen || nowMs - this.#startedMs > AGENT_START_GRACE_MS
     const missingPeers = this.#listMissingPeers()
+
     return {
       vip: formatIp(settings.address),
       memberlistPort: flags['ml-bindport'],
