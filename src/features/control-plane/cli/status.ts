@@ -66,11 +66,13 @@ async function fetchOtherNodes(status: ControlPlaneStatus, port: number): Promis
 
   const requests = [...nodes].flatMap(([address, node]) => {
     const host = parseIp(address)
-    return host && node !== status.node ? fetchControlPlaneStatus({ host, port, ...(node !== null && { node }) }) : []
+    if (!host || node === status.node) return []
+    return fetchControlPlaneStatus({ host, port, ...(node !== null && { node }) })
   })
 
+  const observations = await Promise.all(requests)
   // A node that has not joined may not know which of the backends is its own.
-  return (await Promise.all(requests)).filter(({ node }) => node !== status.node)
+  return observations.filter(({ node }) => node !== status.node)
 }
 
 function buildReport(address: string, observations: readonly ControlPlaneObservation[]): Report {
@@ -109,5 +111,6 @@ function renderReport(report: Report, layout: TerminalLayout): string {
     renderTerminalFindings(report.findings.toSorted(compareFindings).map(toTerminalFinding), layout, 0),
     report.unknown.map((reason) => `Unknown: ${reason}.`),
   ]
-  return `${sections.flatMap((lines) => (lines.length > 0 ? lines.join('\n') : [])).join('\n\n')}\n`
+  const paragraphs = sections.filter((lines) => lines.length > 0).map((lines) => lines.join('\n'))
+  return `${paragraphs.join('\n\n')}\n`
 }

@@ -36,6 +36,7 @@ export async function fetchControlPlaneStatus(
   } catch (error) {
     if (error instanceof OperationalError) return fail(error.message)
     const code = getErrorCode(error)
-    return fail(code === 'ECONNREFUSED' ? 'connection refused' : `the request failed${code && ` with ${code}`}`)
+    if (code === 'ECONNREFUSED') return fail('connection refused')
+    return fail(code ? `the request failed with ${code}` : 'the request failed')
   }
 }

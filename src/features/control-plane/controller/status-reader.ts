@@ -41,7 +41,8 @@ export function createControlPlaneReader(
   return (maxAgeMs = DEFAULT_MAX_AGE_MS) => {
     const vips = options.listVips()
     const atMs = options.clock.monotonicMs()
-    if (vips !== cached.vips || atMs - cached.atMs >= maxAgeMs) cached = { vips, atMs, reports: read(vips) }
+    const isStale = vips !== cached.vips || atMs - cached.atMs >= maxAgeMs
+    if (isStale) cached = { vips, atMs, reports: read(vips) }
     return cached.reports
   }
 }

@@ -74,7 +74,7 @@ export class AddressCheck {
 
   #sendProbes(): void {
     const nowMs = this.#options.clock.monotonicMs()
-    const probe = this.#getProbe()
+    const probe = this.#ensureProbe()
     if (!probe?.sendProbe(formatIp(this.#options.settings.address))) return
     this.#lastSentMs = nowMs
 
@@ -87,7 +87,8 @@ export class AddressCheck {
     for (const ip of this.#controlAddresses) probe.sendProbe(ip)
   }
 
-  #getProbe(): AddressProbe | null {
+  /** Returns the probe of the VIP's interface, and replaces it if the interface has changed. Null without a carrier. */
+  #ensureProbe(): AddressProbe | null {
     const { getLink, local, log } = this.#options
     const link = getLink()
     if (!link?.up || !link.carrier) return null
@@ -96,7 +97,7 @@ export class AddressCheck {
       this.#prober?.probe.close()
       // `getLink` omits the VIP from the addresses of the interface, so it is never the sender.
       const hints = { nodeAddress: formatIp(local.localIp), isServiceAddress: () => false }
-      const selectSource = (one: Link, target: string) => selectProbeSource(one, target, hints)
+      const selectSource = (sourceLink: Link, target: string) => selectProbeSource(sourceLink, target, hints)
       this.#prober = {
         link,
         probe: new AddressProbe({ links: [link], selectSource, openSocket: openArpNdpProbeSocket, log }),

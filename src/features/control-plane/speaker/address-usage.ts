@@ -52,25 +52,24 @@ export class AddressUsageTracker {
   }
 
   recordReply({ ip, mac }: Readonly<{ ip: string; mac: string }>): void {
-    if (ip === this.#vip) this.#getHost(mac).lastProbe = this.#probes
+    if (ip === this.#vip) this.#touchHost(mac).lastProbe = this.#probes
     else if (this.#controlAddresses.has(ip)) this.#hosts.get(mac)?.controlReplies.add(ip)
   }
 
   /** Records that an interface of this node has the VIP. A node does not receive its own replies. */
   recordLocalInterface(name: string): void {
-    Object.assign(this.#getHost(name), { lastProbe: this.#probes, isLocal: true })
+    const host = this.#touchHost(name)
+    host.lastProbe = this.#probes
+    host.isLocal = true
   }
 
   /** The host that has most recently answered for the VIP, unless that was too long ago or it does proxy ARP. */
   get holder(): Readonly<{ holder: string; isLocal: boolean }> | null {
-    const { size } = this.#controlAddresses
-    const found = [...this.#hosts].findLast(
-      ([, { lastProbe, controlReplies }]) =>
-        lastProbe !== null &&
-        this.#probes - lastProbe < this.#timing.silentProbes &&
-        (size < MIN_CONTROL_ADDRESSES || controlReplies.size < size),
-    )
-    return found ? { holder: found[0], isLocal: found[1].isLocal } : null
+    const found = [...this.#hosts].findLast(([, host]) => this.#hasRepliedRecently(host) && !this.#doesProxyArp(host))
+    if (!found) return null
+
+    const [holder, { isLocal }] = found
+    return { holder, isLocal }
   }
 
   /** Read it only after the last probe has had one interval for its replies. */
@@ -80,7 +79,17 @@ export class AddressUsageTracker {
     return holder ? { state: 'used', ...holder } : { state: 'free' }
   }
 
-  #getHost(key: string): Host {
+  #hasRepliedRecently({ lastProbe }: Host): boolean {
+    return lastProbe !== null && this.#probes - lastProbe < this.#timing.silentProbes
+  }
+
+  #doesProxyArp({ controlReplies }: Host): boolean {
+    const { size } = this.#controlAddresses
+    return size >= MIN_CONTROL_ADDRESSES && controlReplies.size >= size
+  }
+
+  /** Returns the entry of a host, which is created if necessary, and makes it the most recent entry. */
+  #touchHost(key: string): Host {
     const value = this.#hosts.get(key) ?? { lastProbe: null, isLocal: false, controlReplies: new Set<string>() }
     this.#hosts.delete(key)
     setEvictingOldest(this.#hosts, { key, value, maxSize: MAX_HOSTS })

@@ -52,7 +52,8 @@ export class BackendHealth {
     if (kind === 'ready') this.#readinessAgeMs = 0
 
     if (outcome === 'refused' || outcome === 'unreachable') {
-      this.#outcomes.ready = this.#outcomes.live = outcome
+      this.#outcomes.ready = outcome
+      this.#outcomes.live = outcome
       // A lost path to the server says nothing about whether it has restarted, and the silence is counted separately.
       if (outcome === 'refused') this.#unauthorizedMs = 0
     }
@@ -66,10 +67,14 @@ export class BackendHealth {
     const { ready } = this.#outcomes
     const isCurrent = this.#readinessAgeMs < READINESS_EXPIRES_AFTER_MS
     const mayHaveRestarted = !isCurrent || this.#silentMs >= RESET_UNRESPONSIVE_AFTER_MS
-    if (mayHaveRestarted || ready === 'failed') this.#unauthorizedMs = 0
-    else if (ready === 'unauthorized') this.#unauthorizedMs += PROBE_TICK_MS
-    // If the token expires, a server that was ready must stay ahead of one that was not.
-    else if (ready === 'passed') this.#unauthorizedMs = ASSUME_READY_AFTER_MS
+    if (mayHaveRestarted || ready === 'failed') {
+      this.#unauthorizedMs = 0
+    } else if (ready === 'unauthorized') {
+      this.#unauthorizedMs += PROBE_TICK_MS
+    } else if (ready === 'passed') {
+      // If the token expires, a server that was ready must stay ahead of one that was not.
+      this.#unauthorizedMs = ASSUME_READY_AFTER_MS
+    }
 
     const isNotReady = ready !== 'unauthorized' && (this.state === 'Alive' || this.state === 'Failing')
     this.#notReadyMs = isNotReady ? this.#notReadyMs + PROBE_TICK_MS : 0
@@ -122,7 +127,9 @@ export function isAnswering(state: BackendState): boolean {
  * memberlist of an isolated node needs many seconds to declare the others dead.
  */
 export function hasMajority(states: ReadonlyMap<string, BackendState>, livePeers: readonly string[]): boolean {
-  return livePeers.filter((address) => states.get(address) !== 'Unresponsive').length + 1 > states.size / 2
+  const responsivePeers = livePeers.filter((address) => states.get(address) !== 'Unresponsive')
+  const visibleNodeCount = responsivePeers.length + 1 // This node counts too.
+  return visibleNodeCount > states.size / 2
 }
 
 /** Returns whether this node sees no majority of the nodes, and reaches no ready API server. */
@@ -138,7 +145,11 @@ export function rankBackends(
   states: ReadonlyMap<string, BackendState>,
   { local, current }: Readonly<{ local: string; current: string }>,
 ): string[] {
-  const getPreference = (address: string) => (address === local ? 0 : address === current ? 1 : address > local ? 2 : 3)
+  const getPreference = (address: string) => {
+    if (address === local) return 0
+    if (address === current) return 1
+    return address > local ? 2 : 3
+  }
 
   return [...states]
     .toSorted(

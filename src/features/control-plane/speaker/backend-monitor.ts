@@ -87,7 +87,9 @@ export class BackendMonitor {
 
   close(): void {
     this.#timer.cancel()
-    for (const { probes } of this.#backends.values()) for (const probe of Object.values(probes)) probe.close()
+    for (const { probes } of this.#backends.values()) {
+      for (const probe of Object.values(probes)) probe.close()
+    }
   }
 
   #add(host: string): void {
@@ -113,7 +115,8 @@ export class BackendMonitor {
   #tick(): void {
     this.#timer = this.#options.clock.after(PROBE_TICK_MS, () => this.#tick())
 
-    const isReadinessTurn = ++this.#ticks % 2 === 0
+    this.#ticks++
+    const isReadinessTurn = this.#ticks % 2 === 0
     for (const { health, probes } of this.#backends.values()) {
       health.tick()
       probes[isReadinessTurn ? 'ready' : 'live'].send()
@@ -133,11 +136,14 @@ export class BackendMonitor {
     backend.loggedState = state
 
     const replacement = address === this.#selected ? undefined : this.#backends.get(this.#selected ?? '')
-    if (!replacement || !backend.health.shouldResetConnections(replacement.health.state)) backend.wasReset = false
-    else if (!backend.wasReset && resetConnections(address)) {
-      backend.wasReset = true
-      this.counters.resets++
+    if (!replacement || !backend.health.shouldResetConnections(replacement.health.state)) {
+      backend.wasReset = false
+      return
     }
+    if (backend.wasReset) return
+
+    backend.wasReset = resetConnections(address)
+    if (backend.wasReset) this.counters.resets++
   }
 
   #rank(states: ReadonlyMap<string, BackendState>): string[] {

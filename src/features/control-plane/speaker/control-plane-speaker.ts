@@ -84,9 +84,10 @@ export class ControlPlaneSpeaker {
       this.#updatePassiveMode()
       this.#reannounceAfterLoss()
     }
-    const ports = { proxyPort: flags['proxy-port'], socketPath: flags['nftables-agent-socket'] }
+
     this.forwarder = new Forwarder({
-      ...ports,
+      proxyPort: flags['proxy-port'],
+      socketPath: flags['nftables-agent-socket'],
       settings,
       localIp: local.localIp,
       proxies,
@@ -108,23 +109,8 @@ export class ControlPlaneSpeaker {
 
   /** Resolves when this node takes part in the election, which may be never. */
   async start(): Promise<void> {
-    const { flags, findNetwork } = this.#host
     if (this.#resources.hasJoined) this.forwarder.enable()
-    else {
-      const getLink = () => {
-        const network = findNetwork()
-        return network.ok ? network.link : null
-      }
-      const timing = flags.migrate ? MIGRATION_TIMING : FIRST_START_TIMING
-      const { local } = this.#resources
-      this.#check = new AddressCheck({
-        ...this.#host,
-        local,
-        timing,
-        getLink,
-        onChange: () => this.#reconcile(),
-      })
-    }
+    else this.#check = this.#startAddressCheck()
 
     this.#reconcile()
     await this.#speaker.start()
@@ -164,12 +150,28 @@ export class ControlPlaneSpeaker {
     return this.#resources.local.localIp
   }
 
+  #startAddressCheck(): AddressCheck {
+    const { flags, findNetwork } = this.#host
+    return new AddressCheck({
+      ...this.#host,
+      local: this.#resources.local,
+      timing: flags.migrate ? MIGRATION_TIMING : FIRST_START_TIMING,
+      getLink: () => {
+        const network = findNetwork()
+        return network.ok ? network.link : null
+      },
+      onChange: () => this.#reconcile(),
+    })
+  }
+
   #findOwner(): string | null {
     const { node, settings, responder } = this.#host
     if (responder.has(formatIp(settings.address))) return node
+
     // The election also counts this node while it is starting.
     const [elected] = this.#speaker.view.leaders()
-    return elected?.leader === node ? null : (elected?.leader ?? null)
+    const leader = elected?.leader ?? null
+    return leader === node ? null : leader
   }
 
   #reconcile(): void {
@@ -279,6 +281,8 @@ export class ControlPlaneSpeaker {
     const usage = this.#check?.usage ?? null
     const isAgentDue = this.#gate.isOpen || nowMs - this.#startedMs > AGENT_START_GRACE_MS
     const missingPeers = this.#listMissingPeers()
+    const holderPeer = missingPeers.find((ip) => usage?.state === 'used' && lookUpNeighborMac(ip) === usage.holder)
+    const recentConflict = this.#conflict && nowMs - this.#conflict.atMs < CONFLICT_REPORT_MS ? this.#conflict : null
 
     return {
       vip: formatIp(settings.address),
@@ -286,10 +290,10 @@ export class ControlPlaneSpeaker {
       isMigrating: flags.migrate,
       hasStarted: this.#gate.isOpen,
       usage,
-      holderPeer: missingPeers.find((ip) => usage?.state === 'used' && lookUpNeighborMac(ip) === usage.holder) ?? null,
+      holderPeer: holderPeer ?? null,
       isProbeStalled: this.#check?.isStalled ?? false,
       interfaceWithVip: findInterfaceWithVip(settings.address, links.list()),
-      conflictingMac: this.#conflict && nowMs - this.#conflict.atMs < CONFLICT_REPORT_MS ? this.#conflict.mac : null,
+      conflictingMac: recentConflict?.mac ?? null,
       peersWithOtherKey: this.#otherKeys.listPeers(),
       isAlone: speakerList.isAlone,
       networkError: network.ok ? null : network.message,
