@@ -46,7 +46,7 @@ const SYSTEM_DEPS: ForwarderDeps = {
 }
 
 const HEARTBEAT_INTERVAL_MS = 1000
-/** Counting intervals keeps a pause of this process from being mistaken for one of the agent. */
+/** Heartbeats are counted instead of timed, so that a pause of this process is not mistaken for a hung agent. */
 const MAX_MISSED_HEARTBEATS = 3
 
 export class Forwarder {
@@ -58,13 +58,18 @@ export class Forwarder {
   #heartbeatTimer: Timer
   #missedHeartbeats = 0
 
-  /** Starts probing the API servers. The table stays empty until `enable`, which already shows whether the agent works. */
+  /**
+   * Starts probing the API servers. The nftables table stays empty until `enable` is called, but even the empty table
+   * shows whether the agent works.
+   */
   constructor(options: ForwarderOptions) {
     const { settings, localIp, socketPath, onChange, onStates, clock, log, deps = SYSTEM_DEPS } = options
     this.#options = options
+
     this.#agent = deps.createAgent({ socketPath, tables: ['controlPlane'], clock, onChange })
     this.#agent.start()
     this.#heartbeatTimer = clock.after(HEARTBEAT_INTERVAL_MS, () => this.#checkAgent())
+
     this.backends = new BackendMonitor({
       localAddress: formatIp(localIp),
       port: settings.ports[0].targetPort,
@@ -104,7 +109,10 @@ export class Forwarder {
     return this.#options.proxies.reduce((sum, { connectionCount }) => sum + connectionCount, 0)
   }
 
-  /** The agent deletes its table when the connection closes. The proxies' resets come first, because they need its NAT. */
+  /**
+   * The agent deletes its table when the connection to the agent closes. The proxies are closed first, because their TCP
+   * resets need the NAT rules of that table.
+   */
   close(): void {
     this.#heartbeatTimer.cancel()
     this.backends.close()
@@ -120,6 +128,7 @@ export class Forwarder {
   #checkAgent(): void {
     const { clock, onChange } = this.#options
     this.#heartbeatTimer = clock.after(HEARTBEAT_INTERVAL_MS, () => this.#checkAgent())
+
     if (++this.#missedHeartbeats === 1) runInBackground('checking the nftables agent', this.#sendHeartbeat())
     if (this.#missedHeartbeats === MAX_MISSED_HEARTBEATS + 1) onChange()
   }
@@ -136,10 +145,12 @@ export class Forwarder {
     const { settings, localIp, proxyPort: firstProxyPort } = this.#options
     const { selected } = this.backends
     if (!this.#isEnabled || selected === null) return
+
     const ports = settings.ports.map(({ port, targetPort }, index) => {
       const proxyPort = firstProxyPort + index
       return { port, proxyPort, targetPort: selected === formatIp(localIp) ? targetPort : proxyPort }
     })
+
     this.#agent.setEntries('controlPlane', 'vip', listControlPlaneEntries(settings.address, localIp, ports))
     if (!this.#hasWrittenEntries) runInBackground('writing the rules of the VIP', this.#awaitFirstWrite())
   }
@@ -156,6 +167,7 @@ export class Forwarder {
     const { proxies, localIp, log } = this.#options
     if (!this.#isEnabled) return false
     if (address === formatIp(localIp) && !this.#agent.resetStaleConnections()) return false
+
     for (const proxy of proxies) proxy.resetConnections(address)
     log.info(`reset any connections to the failed API server at ${address}`, { event: 'backendReset', peer: address })
     return true

@@ -24,9 +24,11 @@ export async function readGossipKey(directory: string, vip: Ip): Promise<GossipK
     const fix = 'Create it on the first node with "metallb control-plane key", and copy that file to the others.'
     return new OperationalError({ code: 'keyUnusable' }, `The memberlist key ${path} ${reason}. ${fix}`)
   }
+
   const rethrow = (thrown: unknown) => Promise.reject(fail(`cannot be read (${getErrorMessage(thrown)})`))
   const content = await DISK_FILE_READER.read(path).catch(rethrow)
   if (content === null) throw fail('does not exist')
+
   // A key that was copied through a terminal often gains or loses its final newline.
   const secret = Buffer.from(content)
     .toString('latin1')
@@ -34,9 +36,11 @@ export async function readGossipKey(directory: string, vip: Ip): Promise<GossipK
   if (secret.length < MIN_CONTROL_PLANE_KEY_BYTES) {
     throw fail(`has ${secret.length} bytes, but needs at least ${MIN_CONTROL_PLANE_KEY_BYTES}`)
   }
+
   const { mode, uid } = await stat(path).catch(rethrow)
   const isExposed = (mode & GROUP_AND_OTHERS_MODE) !== 0 || (uid !== 0 && uid !== process.geteuid?.())
   const warning = `Users other than root can access the memberlist key ${path}, and could take over the VIP with it. Run "chown root ${path}; chmod 600 ${path}".`
+
   const bytes = createHmac('sha256', Buffer.from(secret, 'latin1'))
     .update(`control-plane ${formatIp(vip)}`)
     .digest()
@@ -54,14 +58,16 @@ export async function hasJoinedBefore(directory: string, key: GossipKey): Promis
   return content !== null && Buffer.from(content).toString() === formatRecord(key)
 }
 
-/** Records that this node has joined the VIP, so that it survives a power failure. Returns an error message, or null. */
+/** Records that this node has joined the VIP. The record survives a power failure. Returns an error message, or null. */
 export async function recordJoined(directory: string, key: GossipKey): Promise<string | null> {
   try {
     await mkdir(directory, { mode: 0o700 }).catch(() => {}) // It usually exists, and `writeFile` reports all else.
+
     // A kill between creating and writing the file would otherwise leave an empty record.
     const temporary = join(directory, `${JOINED_FILE}.tmp`)
     await writeFile(temporary, formatRecord(key), { mode: 0o600, flush: true })
     await rename(temporary, join(directory, JOINED_FILE))
+
     // The new name is durable only after the directory has been flushed too.
     const handle = await open(directory)
     try {

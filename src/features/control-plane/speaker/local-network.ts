@@ -25,14 +25,17 @@ export function findLocalNetwork(
 ): LocalNetworkResult {
   const links = omitVip(vip, allLinks)
   const listedIp = peers.find((peer) => links.some((link) => hasAddress(link, formatIp(peer))))
+
   const ethernet = listEthernetLinks(links, listedIp)
   const match = findOnLinkInterface(vip, ethernet)
   const network = match && findLongestPrefix(vip, match.link)
   if (!match || !network) return { ok: false, message: describeMissingNetwork(vip, ethernet) }
+
   if (isReservedAddress(vip, network)) {
     const message = `The VIP ${formatIp(vip)} is reserved in the network ${formatCidr(network)} of ${match.link.name}. Set --address to a host address.`
     return { ok: false, message }
   }
+
   const [besidePeer] = peers.flatMap((peer) => findOnLinkInterface(peer, ethernet)?.localIp ?? [])
   return { ok: true, link: match.link, network, localIp: listedIp ?? besidePeer ?? match.localIp }
 }
@@ -66,8 +69,9 @@ function isReservedAddress({ family, bits }: Ip, network: Cidr): boolean {
 }
 
 /**
- * Returns whether the node should use `current` instead of `bound`, to which its sockets and rules refer. That is the case
- * if it no longer has `bound`, or if its address in --peers has appeared only later, as it can during a boot.
+ * Returns whether the node should use the address `current` instead of `bound`, to which its sockets and rules refer.
+ * The node should switch if it no longer has `bound`. It should also switch if `current` is its address in --peers, which
+ * can appear late during a boot.
  */
 export function shouldRebind(
   { bound, current }: Readonly<{ bound: Ip; current: Ip }>,
@@ -95,6 +99,7 @@ function describeMissingNetwork(vip: Ip, links: readonly Link[]): string {
   if (idle) {
     return `The interface ${idle.name} is in the network of the VIP ${formatIp(vip)}, but is down or has no route to it. Check "ip link" and "ip route".`
   }
+
   const networks = links.flatMap((link) =>
     listAttachedNetworks(link.addresses.length > 0 ? [link] : [])
       .filter(({ family }) => family === vip.family)

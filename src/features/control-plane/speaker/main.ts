@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Entry point of `metallb control-plane-speaker`, which provides a virtual IP (VIP) for the Kubernetes API server. It
- * never uses the API, except to probe its health. Only an invalid flag or a new node address ends it: it waits for any other
- * problem to be fixed, because the kubelet would restart it with a delay of up to five minutes.
+ * Entry point of `metallb control-plane-speaker`, which provides a virtual IP (VIP) for the Kubernetes API server. The
+ * daemon never uses the API, except to probe its health.
+ *
+ * The daemon exits only for an invalid flag or a new node address. It waits for any other problem to be fixed, because
+ * the kubelet would restart it with a delay of up to five minutes.
  */
 import { hostname } from 'node:os'
 import { type DaemonContext, initializeDaemon, runUntilStopped } from '../../../daemon/lifecycle.ts'
@@ -35,10 +37,12 @@ export async function main(flags: ControlPlaneFlags, warnings: readonly string[]
   const settings = parseSettings(flags)
   const serverFlags = { ...parseFlags(COMMON_FLAGS, [], {}).values, ...flags, 'metrics-secure': false }
   const daemon = await initializeDaemon('control-plane-speaker', serverFlags, warnings)
+
   const node = flags['node-name'] || hostname().toLowerCase()
   const host = openHost({ flags, settings, node, clock: daemon.clock, log: daemon.log })
   const progress: Progress = { speaker: null, problem: null }
   registerObservability(daemon, host, progress)
+
   const speaker = await createSpeakerWhenPossible(daemon, host, progress)
   if (speaker) {
     const stopped = Promise.race([daemon.stopped, waitForNewAddress(host, speaker.localIp)])
@@ -53,10 +57,12 @@ function waitForNewAddress({ settings, links, findNetwork, log }: ControlPlaneHo
   const check = () => {
     const network = findNetwork()
     if (!network.ok || !shouldRebind({ bound, current: network.localIp }, settings.peers, links.list())) return
+
     const change = `from ${formatIp(bound)} to ${formatIp(network.localIp)}`
     log.warn(`the address of this node has changed ${change}; exiting, so that the kubelet restarts this container`)
     resolve()
   }
+
   links.onChange(check)
   check()
   return promise
@@ -65,6 +71,7 @@ function waitForNewAddress({ settings, links, findNetwork, log }: ControlPlaneHo
 function parseSettings(flags: ControlPlaneFlags): ControlPlaneSettings {
   const result = parseControlPlaneSettings(flags)
   if (!result.ok) throw new OperationalError({ code: 'badFlag' }, result.message)
+
   const conflict = findPortConflict(flags, result.settings)
   if (conflict !== null) throw new OperationalError({ code: 'badFlag' }, conflict)
   return result.settings
@@ -80,6 +87,7 @@ function findPortConflict(flags: ControlPlaneFlags, { ports }: ControlPlaneSetti
     })),
     ...ports.map((_, index) => ({ flag: 'proxy-port', port: flags['proxy-port'] + index })),
   ]
+
   for (const { flag, port } of listeners) {
     if (port !== 0 && used.has(port)) {
       return `--${flag} and --${used.get(port)} both use port ${port}; change one of them`
@@ -97,10 +105,12 @@ async function createSpeakerWhenPossible(
 ): Promise<ControlPlaneSpeaker | null> {
   const stopping = new AbortController()
   void stopped.then(() => stopping.abort())
+
   for (; !stopping.signal.aborted; await sleep(clock, RETRY_INTERVAL_MS, stopping.signal)) {
     const result = await acquireResources(host, () => progress.speaker?.forwarder.listCandidates() ?? [])
     progress.problem = result.ok ? null : result.problem
     if (!result.ok) continue
+
     progress.speaker = new ControlPlaneSpeaker(host, result)
     return progress.speaker
   }
@@ -127,12 +137,14 @@ function buildStatus({ node, settings, links }: ControlPlaneHost, { speaker, pro
 /** Serves the status as JSON, metrics and readiness, and logs its changes. */
 function registerObservability(daemon: DaemonContext, host: ControlPlaneHost, progress: Progress): void {
   const { metrics, readiness, exposed } = daemon
+
   const readStatus = (): ControlPlaneStatus => {
     const status = buildStatus(host, progress)
     const busyPorts = daemon.portConflicts().map((message) => ({ code: 'portInUse', message }) as const)
     return { ...status, problems: [...status.problems, ...busyPorts] }
   }
   exposed.readPublicStatus = readStatus
+
   const readCounters = () => {
     const forwarder = progress.speaker?.forwarder
     return {
@@ -143,12 +155,14 @@ function registerObservability(daemon: DaemonContext, host: ControlPlaneHost, pr
     }
   }
   registerControlPlaneMetrics(metrics, { readStatus, readCounters })
+
   readiness.markReady('files')
   readiness.setCheck('vip', () => {
     const { phase, problems } = readStatus()
     if (phase === 'Active' || phase === 'Standby') return null
     return phase === 'Blocked' ? `is Blocked: ${problems[0]?.message}` : `is ${phase}`
   })
+
   logChanges(daemon, readStatus)
 }
 
@@ -158,14 +172,17 @@ function logChanges(daemon: DaemonContext, readStatus: () => ControlPlaneStatus,
   clock.after(LOG_INTERVAL_MS, () => {
     const status = readStatus()
     const { phase, problems, address } = status
+
     for (const { code, message } of problems) {
       if (!before?.problems.some((one) => one.message === message)) {
         log[phase === 'Blocked' ? 'error' : 'warn'](message, { code })
       }
     }
+
     for (const { code } of before?.problems ?? []) {
       if (!problems.some((one) => one.code === code)) log.info(`the problem ${code} is resolved`, { code })
     }
+
     if (phase !== before?.phase) log.info(`this node is ${phase} for the VIP ${address}`, { event: 'phaseChanged' })
     logChanges(daemon, readStatus, status)
   })

@@ -28,8 +28,10 @@ export class MemberObjectSource implements ObjectSource {
   setNodes(nodes: readonly MemberNode[]): void {
     const before = this.#nodes
     this.#nodes = new Map(nodes.map((node) => [node.name, node]))
+
     const changed = nodes.filter((node) => JSON.stringify(node) !== JSON.stringify(before.get(node.name)))
     const removed = [...before.values()].filter(({ name }) => !this.#nodes.has(name))
+
     const events = [...toEvents('applied', changed.map(buildNode)), ...toEvents('deleted', removed.map(buildNode))]
     if (events.length > 0) this.#listener?.onEvents(events)
   }
@@ -63,11 +65,15 @@ function buildNode({ name, address, isDrained }: MemberNode): KubeObject {
   return { apiVersion: 'v1', kind: 'Node', metadata, status: { addresses: [{ type: 'InternalIP', address }] } }
 }
 
-/** The endpoint is always ready, because every node can forward to any API server, and the VIP must stay without one. */
+/**
+ * Builds the pool, the advertisement, the Service and the EndpointSlice of the VIP. The endpoint is always ready,
+ * because every node can forward to any API server, and the VIP must stay announced even if no API server is ready.
+ */
 function buildVipObjects(vip: Ip): KubeObject[] {
   const ip = formatIp(vip)
   const metadata = { name: VIP_NAME, namespace: VIP_NAMESPACE, labels: {}, annotations: {} }
   const metallb = { apiVersion: 'metallb.io/v1beta1', metadata }
+
   return [
     { ...metallb, kind: 'IPAddressPool', spec: { addresses: [`${ip}/${ADDRESS_BITS[vip.family]}`] } },
     { ...metallb, kind: 'L2Advertisement', spec: {} },

@@ -67,6 +67,7 @@ export function registerControlPlaneMetrics(
       return [[{ address: status.address }, read(status, readCounters())]]
     })
   }
+
   registerLabelledMetrics(metrics, readStatus)
 }
 
@@ -85,6 +86,7 @@ function registerLabelledMetrics(metrics: MetricRegistry, readStatus: () => Cont
         ),
       )
     })
+
   metrics
     .gauge('metallb_control_plane_backend_selected', 'Whether this node sends new connections to this API server.', [
       'address',
@@ -94,6 +96,7 @@ function registerLabelledMetrics(metrics: MetricRegistry, readStatus: () => Cont
       const { address, backends } = readStatus()
       return backends.map((backend) => [{ address, backend: backend.address }, Number(backend.isSelected)])
     })
+
   metrics
     .gauge('metallb_control_plane_problem', 'Whether the control-plane speaker of this node has this problem.', [
       'address',

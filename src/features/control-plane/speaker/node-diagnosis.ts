@@ -41,6 +41,7 @@ export function diagnoseNode(seen: NodeObservations): Pick<ControlPlaneStatus, '
   const keyMismatch = describeKeyMismatch(seen)
   // During a key rotation, the first node with the new key is alone, and waits for the owner as in any migration.
   const isExcludedByKey = isChecking && seen.isAlone && !(seen.isMigrating && usage.state === 'used')
+
   const blocking = toProblems({
     keyMismatch: isExcludedByKey ? keyMismatch : null,
     addressInUse: usage?.state === 'used' && !seen.isMigrating ? describeHolder(seen, usage) : null,
@@ -48,6 +49,7 @@ export function diagnoseNode(seen: NodeObservations): Pick<ControlPlaneStatus, '
     agentFailed: seen.agentError,
     nameConflict: nameConflict && `This node ${nameConflict}. Give each node its own name.`,
   })
+
   const others = toProblems({
     keyMismatch: isExcludedByKey ? null : keyMismatch,
     addressInUse: isChecking ? null : describeLateConflict(seen),
@@ -58,6 +60,7 @@ export function diagnoseNode(seen: NodeObservations): Pick<ControlPlaneStatus, '
     keyExposed: seen.keyWarning,
     stateNotSaved: seen.stateError,
   })
+
   return { phase: blocking.length > 0 ? 'Blocked' : getUnblockedPhase(seen), problems: [...blocking, ...others] }
 }
 

@@ -14,7 +14,7 @@ export type OtherKeyDetectorOptions = Readonly<{
   clock: Clock
 }>
 
-/** It is well below the 2 s for which a new node checks the VIP, so two nodes that start together notice each other. */
+/** Well below the 2 s for which a new node checks the VIP, so that two nodes that start together notice each other. */
 const PROBE_INTERVAL_MS = 500
 const CONNECT_TIMEOUT_MS = 2000
 
@@ -39,6 +39,7 @@ export class OtherKeyDetector {
 
   #tick(): void {
     this.#timer = this.#options.clock.after(PROBE_INTERVAL_MS, () => this.#tick())
+
     const suspects = new Set(this.#options.listSuspects())
     for (const address of this.#listening.difference(suspects)) this.#listening.delete(address)
     for (const address of suspects.difference(this.#probing)) this.#probe(address)
@@ -47,12 +48,14 @@ export class OtherKeyDetector {
   #probe(host: string): void {
     this.#probing.add(host)
     const socket = connect({ host, port: this.#options.port, timeout: CONNECT_TIMEOUT_MS }).unref()
+
     const finish = ({ isListening }: Readonly<{ isListening: boolean }>) => {
       socket.destroy()
       this.#probing.delete(host)
       if (isListening) this.#listening.add(host)
       else this.#listening.delete(host)
     }
+
     socket.on('connect', () => finish({ isListening: true }))
     for (const event of ['error', 'timeout']) socket.on(event, () => finish({ isListening: false }))
   }

@@ -62,24 +62,27 @@ export function openHost(
 ): ControlPlaneHost {
   const { flags, settings, log } = options
   const links = watchLinks(log)
+
   let cache: Readonly<{ links: readonly Link[]; result: LocalNetworkResult }> | undefined
   const findNetwork = () => {
     if (cache?.links !== links.list()) cache = { links: links.list(), result: findLocalNetwork(settings, links.list()) }
     return cache.result
   }
+
   const isOtherInterface = (name: string) => {
     const network = findNetwork()
     return !network.ok || network.link.name !== name
   }
   const excludeInterfaces = [{ test: isOtherInterface }]
+
   const pauseMs = getProcessPauseThresholdMs({ bfd: buildBfdConfig(flags) })
   const layer2 = createLayer2Responder({ log, links, excludeInterfaces, repeatSeconds: 0, pauseMs })
   return { ...options, ...layer2, findNetwork, excludeInterfaces }
 }
 
 /**
- * Reads the key and binds the ports. On failure it holds nothing, so it can be called again. `listCandidates` returns the
- * backends for the proxies.
+ * Reads the key and binds the ports. After a failure, nothing stays open, so the function can be called again.
+ * `listCandidates` returns the backends for the proxies.
  */
 export async function acquireResources(
   host: ControlPlaneHost,
@@ -92,6 +95,7 @@ export async function acquireResources(
       'This node cannot answer ARP or NDP for the VIP. Give the container the capability NET_RAW.',
     )
   }
+
   let key: GossipKey
   try {
     key = await readGossipKey(flags['key-dir'], settings.address)
@@ -99,6 +103,7 @@ export async function acquireResources(
     if (!(thrown instanceof OperationalError)) throw thrown
     return fail('keyUnusable', thrown.message)
   }
+
   const hasJoined = await hasJoinedBefore(flags['state-dir'], key)
   const local = host.findNetwork()
   if (!local.ok) return fail('noLocalNetwork', local.message)
@@ -126,6 +131,7 @@ export async function acquireResources(
 function handleBindError(thrown: unknown, portDescription: string, proxies: readonly TcpProxy[]): AcquireResult {
   if (!(thrown instanceof OperationalError)) throw thrown
   for (const proxy of proxies) proxy.close()
+
   if (thrown.kind.code !== 'addressInUse') return fail('noLocalNetwork', `${portDescription}: ${thrown.message}`)
   const fix =
     'Find it with "ss -tulpn" and stop it, or choose a free port on all nodes. A node can run only one control-plane speaker.'
@@ -148,6 +154,7 @@ export function createMembership(
 ): Promise<MembershipCoordinator> {
   const { flags, settings } = host
   const bind = { address: formatIp(local.localIp), port: flags['ml-bindport'] }
+
   return createSpeakerMembership({
     ...host,
     probeSources,
