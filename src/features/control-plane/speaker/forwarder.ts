@@ -129,8 +129,10 @@ export class Forwarder {
     const { clock, onChange } = this.#options
     this.#heartbeatTimer = clock.after(HEARTBEAT_INTERVAL_MS, () => this.#checkAgent())
 
-    if (++this.#missedHeartbeats === 1) runInBackground('checking the nftables agent', this.#sendHeartbeat())
-    if (this.#missedHeartbeats === MAX_MISSED_HEARTBEATS + 1) onChange()
+    this.#missedHeartbeats++
+    if (this.#missedHeartbeats === 1) runInBackground('checking the nftables agent', this.#sendHeartbeat())
+    const hasJustHung = this.#missedHeartbeats === MAX_MISSED_HEARTBEATS + 1
+    if (hasJustHung) onChange()
   }
 
   /** The agent answers this request without any work, because it has no Service addresses whose connections it counts. */
@@ -166,7 +168,10 @@ export class Forwarder {
   #resetConnections(address: string): boolean {
     const { proxies, localIp, log } = this.#options
     if (!this.#isEnabled) return false
-    if (address === formatIp(localIp) && !this.#agent.resetStaleConnections()) return false
+    if (address === formatIp(localIp)) {
+      const isReset = this.#agent.resetStaleConnections()
+      if (!isReset) return false
+    }
 
     for (const proxy of proxies) proxy.resetConnections(address)
     log.info(`reset any connections to the failed API server at ${address}`, { event: 'backendReset', peer: address })

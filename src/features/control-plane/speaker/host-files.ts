@@ -38,7 +38,8 @@ export async function readGossipKey(directory: string, vip: Ip): Promise<GossipK
   }
 
   const { mode, uid } = await stat(path).catch(rethrow)
-  const isExposed = (mode & GROUP_AND_OTHERS_MODE) !== 0 || (uid !== 0 && uid !== process.geteuid?.())
+  const hasForeignOwner = uid !== 0 && uid !== process.geteuid?.()
+  const isExposed = (mode & GROUP_AND_OTHERS_MODE) !== 0 || hasForeignOwner
   const warning = `Users other than root can access the memberlist key ${path}, and could take over the VIP with it. Run "chown root ${path}; chmod 600 ${path}".`
 
   const bytes = createHmac('sha256', Buffer.from(secret, 'latin1'))
@@ -61,7 +62,8 @@ export async function hasJoinedBefore(directory: string, key: GossipKey): Promis
 /** Records that this node has joined the VIP. The record survives a power failure. Returns an error message, or null. */
 export async function recordJoined(directory: string, key: GossipKey): Promise<string | null> {
   try {
-    await mkdir(directory, { mode: 0o700 }).catch(() => {}) // It usually exists, and `writeFile` reports all else.
+    // The directory usually exists, and `writeFile` reports any other problem.
+    await mkdir(directory, { mode: 0o700 }).catch(() => {})
 
     // A kill between creating and writing the file would otherwise leave an empty record.
     const temporary = join(directory, `${JOINED_FILE}.tmp`)

@@ -36,8 +36,8 @@ export function findLocalNetwork(
     return { ok: false, message }
   }
 
-  const [besidePeer] = peers.flatMap((peer) => findOnLinkInterface(peer, ethernet)?.localIp ?? [])
-  return { ok: true, link: match.link, network, localIp: listedIp ?? besidePeer ?? match.localIp }
+  const [ipInPeerNetwork] = peers.flatMap((peer) => findOnLinkInterface(peer, ethernet)?.localIp ?? [])
+  return { ok: true, link: match.link, network, localIp: listedIp ?? ipInPeerNetwork ?? match.localIp }
 }
 
 /** Returns the links without the VIP, and without kube-proxy's interface. */
@@ -51,9 +51,12 @@ function omitVip(vip: Ip, links: readonly Link[]): readonly Link[] {
 /** Returns the links that can use ARP once they are up. The one with this node's address in --peers comes first. */
 function listEthernetLinks(links: readonly Link[], listedIp: Ip | undefined): readonly Link[] {
   const isListed = (link: Link) => listedIp !== undefined && hasAddress(link, formatIp(listedIp))
-  return links
-    .filter((link) => (explainUnusableLink(link, 'arp') ?? 'down') === 'down')
-    .toSorted((a, b) => Number(isListed(b)) - Number(isListed(a)))
+  const usable = links.filter((link) => {
+    const obstacle = explainUnusableLink(link, 'arp')
+    return !obstacle || obstacle === 'down'
+  })
+
+  return [...usable.filter(isListed), ...usable.filter((link) => !isListed(link))]
 }
 
 function findLongestPrefix(ip: Ip, link: Link): Cidr | undefined {
@@ -65,7 +68,9 @@ function findLongestPrefix(ip: Ip, link: Link): Cidr | undefined {
 /** Reports whether an address is the network or the IPv4 broadcast address. A point-to-point link has neither (RFC 3021). */
 function isReservedAddress({ family, bits }: Ip, network: Cidr): boolean {
   const { first, last } = convertCidrToRange(network)
-  return last - first > 1n && (bits === first || (bits === last && family === 'ipv4'))
+  const hasMoreThanTwoAddresses = last - first > 1n
+  const isBroadcast = family === 'ipv4' && bits === last
+  return hasMoreThanTwoAddresses && (bits === first || isBroadcast)
 }
 
 /**
@@ -93,15 +98,16 @@ function hasAddress({ addresses }: Link, text: string): boolean {
 }
 
 function describeMissingNetwork(vip: Ip, links: readonly Link[]): string {
-  const idle = links.find(
-    (link) => link.addresses.length > 0 && listAttachedNetworks([link]).some((one) => isIpInCidrPrefix(one, vip)),
+  const addressedLinks = links.filter((link) => link.addresses.length > 0)
+  const idle = addressedLinks.find((link) =>
+    listAttachedNetworks([link]).some((network) => isIpInCidrPrefix(network, vip)),
   )
   if (idle) {
     return `The interface ${idle.name} is in the network of the VIP ${formatIp(vip)}, but is down or has no route to it. Check "ip link" and "ip route".`
   }
 
-  const networks = links.flatMap((link) =>
-    listAttachedNetworks(link.addresses.length > 0 ? [link] : [])
+  const networks = addressedLinks.flatMap((link) =>
+    listAttachedNetworks([link])
       .filter(({ family }) => family === vip.family)
       .map((network) => `${formatCidr(network)} on ${link.name}`),
   )

@@ -80,11 +80,9 @@ function parseSettings(flags: ControlPlaneFlags): ControlPlaneSettings {
 /** A listener of ours on a target port would keep the API server from starting, and the proxy would connect to itself. */
 function findPortConflict(flags: ControlPlaneFlags, { ports }: ControlPlaneSettings): string | null {
   const used = new Map(ports.map(({ targetPort }) => [targetPort, 'ports']))
+  const portFlags = ['ml-bindport', 'l2-bfd-port', 'port', 'health-probe-port'] as const
   const listeners = [
-    ...(['ml-bindport', 'l2-bfd-port', 'port', 'health-probe-port'] as const).map((flag) => ({
-      flag,
-      port: flags[flag],
-    })),
+    ...portFlags.map((flag) => ({ flag, port: flags[flag] })),
     ...ports.map((_, index) => ({ flag: 'proxy-port', port: flags['proxy-port'] + index })),
   ]
 
@@ -106,13 +104,16 @@ async function createSpeakerWhenPossible(
   const stopping = new AbortController()
   void stopped.then(() => stopping.abort())
 
-  for (; !stopping.signal.aborted; await sleep(clock, RETRY_INTERVAL_MS, stopping.signal)) {
+  while (!stopping.signal.aborted) {
     const result = await acquireResources(host, () => progress.speaker?.forwarder.listCandidates() ?? [])
-    progress.problem = result.ok ? null : result.problem
-    if (!result.ok) continue
+    if (result.ok) {
+      progress.problem = null
+      progress.speaker = new ControlPlaneSpeaker(host, result)
+      return progress.speaker
+    }
 
-    progress.speaker = new ControlPlaneSpeaker(host, result)
-    return progress.speaker
+    progress.problem = result.problem
+    await sleep(clock, RETRY_INTERVAL_MS, stopping.signal)
   }
   return null
 }
@@ -147,12 +148,8 @@ function registerObservability(daemon: DaemonContext, host: ControlPlaneHost, pr
 
   const readCounters = () => {
     const forwarder = progress.speaker?.forwarder
-    return {
-      changes: 0,
-      resets: 0,
-      ...forwarder?.backends.counters,
-      proxyConnections: forwarder?.proxyConnectionCount ?? 0,
-    }
+    const { changes, resets } = forwarder?.backends.counters ?? { changes: 0, resets: 0 }
+    return { changes, resets, proxyConnections: forwarder?.proxyConnectionCount ?? 0 }
   }
   registerControlPlaneMetrics(metrics, { readStatus, readCounters })
 
@@ -174,13 +171,15 @@ function logChanges(daemon: DaemonContext, readStatus: () => ControlPlaneStatus,
     const { phase, problems, address } = status
 
     for (const { code, message } of problems) {
-      if (!before?.problems.some((one) => one.message === message)) {
-        log[phase === 'Blocked' ? 'error' : 'warn'](message, { code })
-      }
+      const isKnown = before?.problems.some((problem) => problem.message === message)
+      if (isKnown) continue
+      if (phase === 'Blocked') log.error(message, { code })
+      else log.warn(message, { code })
     }
 
     for (const { code } of before?.problems ?? []) {
-      if (!problems.some((one) => one.code === code)) log.info(`the problem ${code} is resolved`, { code })
+      const isResolved = !problems.some((problem) => problem.code === code)
+      if (isResolved) log.info(`the problem ${code} is resolved`, { code })
     }
 
     if (phase !== before?.phase) log.info(`this node is ${phase} for the VIP ${address}`, { event: 'phaseChanged' })

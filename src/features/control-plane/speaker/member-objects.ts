@@ -4,6 +4,7 @@
  * thus elects the owner as for any other address, without an API server.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import type { Problem } from '../../../lib/config-problem.ts'
 import type { KubeObject, ObjectSource, ObjectWatchEvent, ObjectWatchListener } from '../../../lib/kube-object.ts'
 import { DRAIN_ANNOTATION } from '../../../model/node/node.ts'
@@ -29,7 +30,7 @@ export class MemberObjectSource implements ObjectSource {
     const before = this.#nodes
     this.#nodes = new Map(nodes.map((node) => [node.name, node]))
 
-    const changed = nodes.filter((node) => JSON.stringify(node) !== JSON.stringify(before.get(node.name)))
+    const changed = nodes.filter((node) => !isDeepStrictEqual(node, before.get(node.name)))
     const removed = [...before.values()].filter(({ name }) => !this.#nodes.has(name))
 
     const events = [...toEvents('applied', changed.map(buildNode)), ...toEvents('deleted', removed.map(buildNode))]

@@ -72,41 +72,41 @@ export function registerControlPlaneMetrics(
 }
 
 function registerLabelledMetrics(metrics: MetricRegistry, readStatus: () => ControlPlaneStatus): void {
-  metrics
-    .gauge('metallb_control_plane_backend_state', 'Whether an API server is in this state, as seen from this node.', [
-      'address',
-      'backend',
-      'state',
-    ])
-    .setCollector(() => {
-      const { address, backends } = readStatus()
-      return backends.flatMap((backend) =>
-        BACKEND_STATES.map(
-          (state) => [{ address, backend: backend.address, state }, Number(state === backend.state)] as const,
-        ),
-      )
-    })
+  const stateGauge = metrics.gauge(
+    'metallb_control_plane_backend_state',
+    'Whether an API server is in this state, as seen from this node.',
+    ['address', 'backend', 'state'],
+  )
+  stateGauge.setCollector(() => {
+    const { address, backends } = readStatus()
+    return backends.flatMap((backend) =>
+      BACKEND_STATES.map((state) => {
+        const labels = { address, backend: backend.address, state }
+        return [labels, Number(state === backend.state)] as const
+      }),
+    )
+  })
 
-  metrics
-    .gauge('metallb_control_plane_backend_selected', 'Whether this node sends new connections to this API server.', [
-      'address',
-      'backend',
-    ])
-    .setCollector(() => {
-      const { address, backends } = readStatus()
-      return backends.map((backend) => [{ address, backend: backend.address }, Number(backend.isSelected)])
-    })
+  const selectedGauge = metrics.gauge(
+    'metallb_control_plane_backend_selected',
+    'Whether this node sends new connections to this API server.',
+    ['address', 'backend'],
+  )
+  selectedGauge.setCollector(() => {
+    const { address, backends } = readStatus()
+    return backends.map((backend) => [{ address, backend: backend.address }, Number(backend.isSelected)])
+  })
 
-  metrics
-    .gauge('metallb_control_plane_problem', 'Whether the control-plane speaker of this node has this problem.', [
-      'address',
-      'code',
-    ])
-    .setCollector(() => {
-      const { address, problems } = readStatus()
-      return CONTROL_PLANE_PROBLEM_CODES.map((code) => [
-        { address, code },
-        Number(problems.some((one) => one.code === code)),
-      ])
+  const problemGauge = metrics.gauge(
+    'metallb_control_plane_problem',
+    'Whether the control-plane speaker of this node has this problem.',
+    ['address', 'code'],
+  )
+  problemGauge.setCollector(() => {
+    const { address, problems } = readStatus()
+    return CONTROL_PLANE_PROBLEM_CODES.map((code) => {
+      const hasProblem = problems.some((problem) => problem.code === code)
+      return [{ address, code }, Number(hasProblem)]
     })
+  })
 }

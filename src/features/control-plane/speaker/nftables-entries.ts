@@ -20,8 +20,13 @@ export function listControlPlaneEntries(vip: Ip, localIp: Ip, ports: readonly Co
   return [
     { type: TYPES.address, ip: vip, values: [target] },
     ...ports.flatMap(({ port, targetPort, proxyPort }) => [
-      { type: TYPES.port, ip: vip, port, values: [target, Uint8Array.of(targetPort >> 8, targetPort & 0xff)] },
+      { type: TYPES.port, ip: vip, port, values: [target, encodePort(targetPort)] },
       { type: TYPES.proxyPort, ip: localIp, port: proxyPort },
     ]),
   ]
+}
+
+/** Returns the two bytes of a port in network byte order. */
+function encodePort(port: number): Uint8Array {
+  return Uint8Array.of(port >> 8, port & 0xff)
 }

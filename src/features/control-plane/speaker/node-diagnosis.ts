@@ -35,33 +35,32 @@ export type NodeObservations = Readonly<{
   busyBfdPort: number | null
 }>
 
-export function diagnoseNode(seen: NodeObservations): Pick<ControlPlaneStatus, 'phase' | 'problems'> {
-  const { usage, nameConflict, busyBfdPort } = seen
+export function diagnoseNode(observed: NodeObservations): Pick<ControlPlaneStatus, 'phase' | 'problems'> {
+  const { usage, nameConflict, isMigrating } = observed
   const isChecking = usage !== null
-  const keyMismatch = describeKeyMismatch(seen)
+  const keyMismatch = describeKeyMismatch(observed)
   // During a key rotation, the first node with the new key is alone, and waits for the owner as in any migration.
-  const isExcludedByKey = isChecking && seen.isAlone && !(seen.isMigrating && usage.state === 'used')
+  const isWaitingForOwner = isMigrating && usage?.state === 'used'
+  const isExcludedByKey = isChecking && observed.isAlone && !isWaitingForOwner
 
   const blocking = toProblems({
     keyMismatch: isExcludedByKey ? keyMismatch : null,
-    addressInUse: usage?.state === 'used' && !seen.isMigrating ? describeHolder(seen, usage) : null,
-    noLocalNetwork: seen.networkError ?? (seen.isProbeStalled ? describeStalledProbe(seen) : null),
-    agentFailed: seen.agentError,
+    addressInUse: usage?.state === 'used' && !isMigrating ? describeHolder(observed, usage) : null,
+    noLocalNetwork: observed.networkError ?? describeStalledProbe(observed),
+    agentFailed: observed.agentError,
     nameConflict: nameConflict && `This node ${nameConflict}. Give each node its own name.`,
   })
 
-  const others = toProblems({
+  const nonBlocking = toProblems({
     keyMismatch: isExcludedByKey ? null : keyMismatch,
-    addressInUse: isChecking ? null : describeLateConflict(seen),
-    portInUse:
-      busyBfdPort === null
-        ? null
-        : `Port ${busyBfdPort}/UDP for BFD was in use by another program. A failure of this node is detected seconds later. Free the port and restart this Pod, or choose another with --l2-bfd-port.`,
-    keyExposed: seen.keyWarning,
-    stateNotSaved: seen.stateError,
+    addressInUse: isChecking ? null : describeLateConflict(observed),
+    portInUse: describeBusyBfdPort(observed),
+    keyExposed: observed.keyWarning,
+    stateNotSaved: observed.stateError,
   })
 
-  return { phase: blocking.length > 0 ? 'Blocked' : getUnblockedPhase(seen), problems: [...blocking, ...others] }
+  const phase = blocking.length > 0 ? 'Blocked' : getUnblockedPhase(observed)
+  return { phase, problems: [...blocking, ...nonBlocking] }
 }
 
 function getUnblockedPhase({ hasStarted, usage }: NodeObservations): ControlPlanePhase {
@@ -105,6 +104,12 @@ function describeKeyMismatch({ peersWithOtherKey }: NodeObservations): string | 
   return `This node cannot join ${peersWithOtherKey.join(', ')}, and receives gossip that it cannot decrypt. Give all control-plane nodes the same key file and --address. Then restart the Pod on each node that you have changed.`
 }
 
-function describeStalledProbe({ vip }: NodeObservations): string {
+function describeBusyBfdPort({ busyBfdPort }: NodeObservations): string | null {
+  if (busyBfdPort === null) return null
+  return `Port ${busyBfdPort}/UDP for BFD was in use by another program. A failure of this node is detected seconds later. Free the port and restart this Pod, or choose another with --l2-bfd-port.`
+}
+
+function describeStalledProbe({ vip, isProbeStalled }: NodeObservations): string | null {
+  if (!isProbeStalled) return null
   return `This node cannot check whether another host uses the VIP ${vip}. Give its interface a carrier and a permanent address.`
 }

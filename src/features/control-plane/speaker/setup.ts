@@ -167,8 +167,9 @@ export function createMembership(
     refreshObjects: () => Promise.resolve(),
     discover: ({ nodes, port }) => ({
       listPeers() {
-        const known = [...settings.peers, ...[...nodes()].flatMap(({ addresses }) => addresses)].map(formatIp)
-        const others = new Set(known).difference(new Set([bind.address]))
+        const nodeAddresses = [...nodes()].flatMap(({ addresses }) => addresses)
+        const others = new Set([...settings.peers, ...nodeAddresses].map(formatIp))
+        others.delete(bind.address)
         return Promise.resolve(Array.from(others, (address) => ({ address, port })))
       },
     }),

@@ -13,7 +13,9 @@ export class StartupGate {
     onServicePlanned() {},
     onServiceDeleted() {},
     onAllPlanned() {},
-    onReplanNeeded: (listener) => (this.#replan = listener),
+    onReplanNeeded: (listener) => {
+      this.#replan = listener
+    },
   }
 
   get isOpen(): boolean {
