@@ -30,7 +30,10 @@ const GATEWAY_REPORTS = createSpeakerCheck({
   codes: ['returnPathDisabled', 'gatewayUnreachable', 'gatewayAmbiguous', 'gatewayNotChecked'],
 })
 
-/** One gateway of one pool. `nodes` are the nodes that may announce the pool and have a live speaker, by their report. */
+/**
+ * One gateway of one pool. `nodes` has the nodes that may announce the pool and have a live speaker, grouped by the
+ * state that they report for the gateway.
+ */
 type PoolGateway = Readonly<{ pool: Pool; ip: Ip; nodes: Readonly<Record<GatewayStatusRow['state'], string[]>> }>
 
 function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
@@ -38,16 +41,19 @@ function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
   if (gateways.length === 0) return { notApplicable: 'no advertised pool has spec.gateways' }
   const states = listLiveSpeakerStates(snapshot)
   if (states.length === 0) return reportNoSpeakerStates(snapshot)
+
   const reported = GATEWAY_REPORTS.run(snapshot)
   const findings = [
     ...('findings' in reported ? reported.findings : []).map((finding) => addNotOnLinkCause(finding, gateways)),
     ...findSpeakersWithoutReturnPath(gateways, snapshot),
     ...gateways.flatMap((gateway) => checkOnLink(gateway, snapshot) ?? []),
   ]
+
   const unconfirmed = gateways.filter(({ nodes }) => nodes.Reachable.length === 0)
   const summary = `${gateways.length - unconfirmed.length} of ${formatPluralizedCount(gateways.length, 'gateway')} known to answer`
   if (findings.length > 0 || unconfirmed.length === 0) return { findings, summary }
   if (states.some(hasOutdatedCrd)) return { unknown: 'the outdated ConfigurationState CRD drops the state of gateways' }
+
   // On an interface without an address, a node can probe the gateway only while it announces an address.
   const used = unconfirmed.filter(({ pool, ip }) =>
     snapshot.overview.services.some(
@@ -58,13 +64,17 @@ function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
     ),
   )
   if (used.length > 0) return { unknown: `no speaker reports that gateway ${formatAddresses(used)} answers` }
+
   const notChecked = [`Gateway ${formatAddresses(unconfirmed)} is not checked, because no announced Service uses it.`]
   return unconfirmed.length === gateways.length
     ? { notApplicable: 'no announced Service uses a gateway', notChecked }
     : { findings, summary, notChecked }
 }
 
-/** A speaker that announces a pool reports its missing gateway too, which is the same problem if no node has it. */
+/**
+ * Marks a `returnPathDisabled` finding as caused by `gatewayNotOnLink`. A speaker that announces a pool reports its
+ * missing gateway too, which is the same problem if the gateway is on no link of any node.
+ */
 function addNotOnLinkCause(finding: Finding, gateways: readonly PoolGateway[]): Finding {
   const [node = ''] = finding.code === 'returnPathDisabled' ? getAffectedObjectNames(finding, 'Node') : []
   const causedBy = gateways
@@ -81,10 +91,12 @@ function listPoolGateways({ lintContext, overview }: ClusterSnapshot): readonly 
   const { pools, l2ByPool, bgpByPool } = lintContext.draft.model
   const rows = Map.groupBy(overview.gateways ?? [], ({ address }) => address)
   const gatewaysByPool = new Map(overview.pools.map(({ name, gateways }) => [name, gateways]))
+
   return pools.flatMap((pool) => {
     const ads = [...(l2ByPool.get(pool.name) ?? []), ...(bgpByPool.get(pool.name) ?? [])]
     // While the pools have an error, the speakers know only the gateways of the last known good ones.
     const inEffect = (ads.length > 0 && gatewaysByPool.get(pool.name)) || []
+
     return Object.values(pool.gateways)
       .filter((ip) => inEffect.includes(formatIp(ip)))
       .map((ip) => {
@@ -103,6 +115,7 @@ function findSpeakersWithoutReturnPath(
 ): readonly Finding[] {
   const affected = gateways.filter(({ nodes }) => nodes.Off.length > 0)
   if (affected.length === 0) return []
+
   const pools = [...new Set(affected.map(({ pool }) => pool.name))]
   const concerns = [...new Set(affected.flatMap(({ nodes }) => nodes.Off))].map((node) => `Node ${node}` as const)
   const isEnabledElsewhere = snapshot.overview.gateways?.some(({ state }) => state !== 'Off')
@@ -111,6 +124,7 @@ function findSpeakersWithoutReturnPath(
       buildTransitionNote('The gateways of pools are not used yet, because the speakers are being replaced.', concerns),
     ]
   }
+
   const remediation = isEnabledElsewhere
     ? 'Finish the rollout of the speakers with the Helm value speaker.returnPath=true.'
     : 'Set the Helm value speaker.returnPath=true.'
@@ -122,27 +136,32 @@ function findSpeakersWithoutReturnPath(
 function checkOnLink(gateway: PoolGateway, snapshot: ClusterSnapshot): Finding | null {
   const { pool, ip, nodes } = gateway
   if (nodes.Reachable.length + nodes.Unreachable.length + nodes.Unknown.length > 0) return null
+
   const isReported = nodes.NotOnLink.length > 0 && nodes.Off.length === 0
   const reason = isReported ? 'is on no link of the nodes that announce the pool' : compareNetworks(gateway, snapshot)
   if (reason === null) return null
+
   const message = `Gateway ${formatIp(ip)} of pool ${pool.name} ${reason}. Replies cannot be sent to it. Correct spec.gateways. If the nodes have no address on the gateway's interface, name it in spec.interfaces of an L2Advertisement.`
   const concerns = [`IPAddressPool ${pool.name}`] as const
   return createFinding('gatewayNotOnLink', message, { concerns, pools: [pool.name] })
 }
 
 /**
- * Describes a gateway that is outside the networks in `status.networks`. Returns null if it is inside, or if those prove
- * nothing: they omit interfaces without an address, and a network without a pool may have no speaker that reports it.
+ * Describes a gateway that is outside the networks in `status.networks`. Returns null if the gateway is inside one of
+ * them, or if the reported networks prove nothing. The reports omit interfaces without an address, and a network without
+ * a pool may have no speaker that reports it.
  */
 function compareNetworks({ pool, ip }: PoolGateway, snapshot: ClusterSnapshot): string | null {
   const networks = listLiveSpeakerStates(snapshot)
     .flatMap((state) => parseReportedNetworks(state.status))
     .flatMap(({ prefix }) => parseCidr(prefix) ?? [])
     .filter(({ family }) => family === ip.family)
+
   const { l2ByPool, bgpByPool } = snapshot.lintContext.draft.model
   const isPoolOnLink = l2ByPool.has(pool.name) && networks.some((network) => doesPoolOverlapNetwork(pool, network))
   const namesInterface = l2ByPool.get(pool.name)?.some(({ interfaces }) => interfaces.length > 0)
   if (!isPoolOnLink && (namesInterface || bgpByPool.has(pool.name))) return null
+
   if (networks.length === 0 || networks.some((network) => isIpInCidrPrefix(network, ip))) return null
   return `is in none of the networks that the speakers report (${formatList([...new Set(networks.map(formatCidr))])})`
 }

@@ -14,8 +14,8 @@ import { isLinkLocal } from '../../net/prefix.ts'
 export type PoolGateway = Readonly<{ ip: Ip; pools: readonly Pool[] }>
 
 /**
- * The interfaces on which a gateway may be, most likely first. If `isOnLink`, the routing table has determined the only
- * one. Otherwise the node has no address in the gateway's network, and only an ARP or NDP reply can tell.
+ * The interfaces on which a gateway may be, most likely first. If `isOnLink` is true, the routing table has determined
+ * the only interface. Otherwise the node has no address in the gateway's network, and only an ARP or NDP reply can tell.
  */
 export type GatewayPlacement = Readonly<{ isOnLink: boolean; links: readonly Link[] }>
 
@@ -61,6 +61,7 @@ export function placeGateway(gateway: PoolGateway, input: GatewayPlacementInput)
   const address = formatIp(gateway.ip)
   const isLocal = (link: Link) => link.linkLocal === address || link.addresses.some((one) => one.address === address)
   if (links.some(isLocal)) return { isOnLink: false, links: [] }
+
   const onLink = findAttachedLink(gateway, links)
   return onLink ? { isOnLink: true, links: [onLink] } : { isOnLink: false, links: listCandidateLinks(gateway, input) }
 }
@@ -76,19 +77,21 @@ function findAttachedLink({ ip, pools }: PoolGateway, links: readonly Link[]): L
 }
 
 /**
- * Returns the interfaces on which the pools are announced. One that belongs to another network counts only if an
- * L2Advertisement names it, because a Linux router answers ARP for all its addresses on every interface, and a router
- * with proxy ARP for every address that it can route.
+ * Returns the interfaces on which the pools are announced. An interface that belongs to another network counts only if
+ * an L2Advertisement names it, because an ARP reply there would prove nothing. A Linux router answers ARP for all its
+ * addresses on every interface, and a router with proxy ARP answers for every address that it can route.
  */
 function listCandidateLinks({ ip, pools }: PoolGateway, input: GatewayPlacementInput): readonly Link[] {
   const all = pools.flatMap(({ name }) => input.l2ByPool.get(name) ?? [])
   const local = all.filter(({ nodes }) => nodes.has(input.node))
   // A node that is no longer selected still sends the replies of forwarded connections.
   const ads = local.length > 0 ? local : all
+
   const isAdvertised = (link: Link) =>
     ads.some(({ interfaces }) =>
       interfaces.length === 0 ? !hasAddress(link, ip.family) : interfaces.includes(link.name),
     )
+
   const rank = (link: Link) => Number(hasAddress(link, ip.family)) + Number(link.addresses.length > 0)
   return input.links
     .filter((link) => isAdvertised(link) && input.canAnnounceOn(link))
@@ -101,20 +104,22 @@ function hasAddress({ addresses }: Link, family: IpFamily): boolean {
 }
 
 /**
- * Returns how replies are sent to the gateway, or null if the routing table sends them there already. `duplicate` is
- * preferred because it changes nothing outside nftables. It acts after routing, so the node must accept the request and
- * have some route for the reply, and the routing table must lead to the gateway.
+ * Returns how replies are sent to the gateway, or null if the routing table sends them there already. The method
+ * `duplicate` is preferred because it changes nothing outside nftables. That method acts after routing, so the node must
+ * accept the request and have some route for the reply, and the routing table must lead to the gateway.
  */
 export function chooseReturnPathMethod(
   gateway: Ip,
   { link, isOnLink, isStrict, hasDup, hasBgpPool, defaultRoute, links }: ReturnPathMethodInput,
 ): 'duplicate' | 'policyRouting' | null {
   if (!isOnLink || !defaultRoute) return 'policyRouting'
+
   const isDefault = defaultRoute.link === link.name && defaultRoute.gateway && isSameIp(defaultRoute.gateway, gateway)
   // Clients in another network of the node may come through the gateway too, and would get their replies directly.
   const others = listAttachedNetworks(links.filter(({ name }) => name !== link.name))
   const isOnlyPath = isDefault && !others.some(({ family }) => family === gateway.family)
   if (isOnlyPath && !hasBgpPool) return null
+
   const isFiltered = isStrict && gateway.family === 'ipv4' && !isOnlyPath
   return !hasDup || isLinkLocal(gateway) || isFiltered ? 'policyRouting' : 'duplicate'
 }

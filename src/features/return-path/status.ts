@@ -51,6 +51,7 @@ export function summarizeGateways(
     findNodesWithDeadSpeaker(nodes),
   )
   const speakers = states.filter((state) => live.has(state.node))
+
   return [...addresses].flatMap((address) => {
     const reports = speakers.map((state) => ({ node: state.node, report: parseReport(state, address) }))
     return [...Map.groupBy(reports, ({ report }) => JSON.stringify(report)).values()].flatMap((alike) =>
@@ -64,6 +65,7 @@ function parseReport(state: ConfigurationState, address: string): GatewayReport 
   const status = state.status.returnPath
   // An outdated CRD prunes the field, so its absence proves nothing.
   if (!isRecord(status)) return { address, state: hasOutdatedCrd(state) ? 'Unknown' : 'Off' }
+
   const entry = v.parse(ReturnPath, status).gateways.find((item) => item.address === address)
   return {
     address,
@@ -84,9 +86,11 @@ export function explainServiceReturnPath(row: ServiceStatusRow, status: StatusRe
     ({ code, pools }) => ASYMMETRY_CODES.some((one) => one === code) && pools?.includes(row.pool ?? ''),
   )
   if (gateways.length === 0 && !isAsymmetric) return []
+
   const announcers = new Set(row.announcers?.map(({ node }) => node))
   const isRelevant = (node: string) => announcers.size === 0 || announcers.has(node)
   const isBgpOnly = announcers.size > 0 && !row.announcers?.some(({ protocol }) => protocol === 'layer2')
+
   const facts = row.addresses.flatMap((address): readonly ExplainFact[] => {
     const gateway = gateways.find((one) => parseIp(one)?.family === parseIp(address)?.family)
     if (gateway) return describeGateway(gateway, status, { isRelevant, isBgpOnly })
@@ -122,6 +126,7 @@ function describeGateway(
     const result = row.state === 'Unknown' ? 'note' : verdict
     return nodes.length === 0 ? [] : buildFact(result, describeReport(row, isBgpOnly), formatList(nodes))
   })
+
   return facts.length > 0 ? facts : [buildFact('note', `no speaker has reported on gateway ${address}`)]
 }
 
@@ -132,6 +137,7 @@ function describeReport(
   const gateway = `gateway ${address}${name === undefined ? '' : ` on ${name}`}`
   const exception = isBgpOnly && method ? '' : ', except to clients on that link'
   const unused = 'so replies follow the routing table'
+
   switch (state) {
     case 'Reachable':
       if (mayLackRules) {

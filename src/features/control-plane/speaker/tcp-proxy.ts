@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Relays the connections to one port of the VIP to the API server of another node, while this node's own is not the best.
- * Unlike DNAT to that node, a proxy needs no masquerading, passes no FORWARD chain, and can reset its connections. It does
- * not terminate TLS.
+ * Relays the connections to one port of the VIP to the API server of another node, while this node's own API server is
+ * not the best one. Unlike DNAT to that node, a proxy needs no masquerading, passes no FORWARD chain, and can reset its
+ * connections. The proxy does not terminate TLS.
  */
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { ConnectionLimiter, getClientRateLimitKey } from '../../../lib/connection-limiter.ts'
@@ -16,7 +16,7 @@ export type TcpProxyOptions = Readonly<{
   maxConnections?: number
 }>
 
-/** It allows for three connections from each of the 5,000 nodes of the largest supported cluster. */
+/** Allows for three connections from each of the 5,000 nodes of the largest supported cluster. */
 const MAX_CONNECTIONS = 16_384
 /** A backend on the same LAN that needs longer has lost the SYN, which the kernel repeats only after a second. */
 const CONNECT_TIMEOUT_MS = 500
@@ -41,6 +41,7 @@ export class TcpProxy {
   async listen(host: string, port: number): Promise<number> {
     await startListening(this.#server, { host, port, backlog: 4096 }, `listen on TCP port ${port}`)
     this.#server.on('error', () => {}) // A failed accept affects only that client, which retries.
+
     const address = this.#server.address()
     return typeof address === 'object' && address ? address.port : port
   }
@@ -63,25 +64,31 @@ export class TcpProxy {
     const relay: Relay = { client, backend: null, backendAddress: '' }
     this.#relays.add(relay)
     this.#watch(relay, client)
+
     const source = getClientRateLimitKey(client.remoteAddress ?? '')
     for (const evicted of this.#limiter.admit(relay, { source, size: 1, trustLevel: 0 })) this.#reset(evicted)
+
     this.#connect(relay, new Set())
   }
 
-  /** Connects to the best backend that has not been tried. The client has sent nothing to the earlier ones. */
+  /** Connects to the best backend that has not been tried. No data of the client has reached the earlier backends. */
   #connect(relay: Relay, tried: ReadonlySet<string>): void {
     const { listCandidates, targetPort } = this.#options
     const [host, next] = listCandidates().filter((address) => !tried.has(address))
     if (host === undefined) return this.#reset(relay)
+
     const backend = connect({ ...SOCKET_OPTIONS, host, port: targetPort })
     Object.assign(relay, { backend, backendAddress: host })
+
     const tryNext = () => {
       clearTimeout(timer)
       backend.destroy()
       if (this.#relays.has(relay)) this.#connect(relay, new Set([...tried, host]))
     }
+    // The last candidate gets no timeout, because there is no other backend to try.
     const timer = next === undefined ? undefined : setTimeout(tryNext, CONNECT_TIMEOUT_MS)
     backend.on('error', tryNext)
+
     backend.once('connect', () => {
       clearTimeout(timer)
       backend.off('error', tryNext)
@@ -129,6 +136,7 @@ function copyStream(source: Socket, target: Socket): void {
     })
     if (target.writableLength > 0) source.pause()
   })
+
   source.on('end', () => target.end())
   source.resume()
 }

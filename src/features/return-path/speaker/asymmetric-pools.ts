@@ -62,6 +62,7 @@ export function findAsymmetricPools(input: AsymmetryInput): readonly AsymmetricP
   const links = input.links.filter((link) => supportsArp(link) && link.carrier && !link.isVrfMember)
   const networks = new Map(links.map((link) => [link, listAttachedNetworks([link]).map(convertCidrToRange)]))
   const context = { ...input, links, networks }
+
   return input.model.pools.flatMap((pool) => {
     const paths = new Map<IpFamily, AsymmetricPath>()
     for (const { range } of pool.blocks) {
@@ -81,20 +82,24 @@ function findPath(pool: Pool, range: IpRange, context: Context): AsymmetricPath 
   const egress = listEgressLinks(routes)
   const attached = links.filter((link) => networks.get(link)?.some((network) => doRangesOverlap(network, range)))
   if (egress[0] === undefined || attached.some(({ name }) => egress.includes(name))) return null
+
   const candidates = [...listL2Ingresses(pool, attached, context), ...listBgpIngresses(pool, family, context)]
   const ingresses = candidates.filter((one) => one !== null)
   const [ingress] = ingresses
   // Clients can use any of the paths, so one that is symmetric or cannot be checked is enough to report nothing.
   if (!ingress || candidates.some((one) => !one || egress.includes(one.link.name))) return null
+
   const own = routes.filter(({ link }) => ingresses.some((one) => one.link.name === link))
   const sources = own.filter((route) => !isAgentRoute(route, model)).flatMap(({ ruleSources }) => ruleSources ?? [])
   const local = [range, ...(networks.get(ingress.link) ?? [])]
   if (sources.some((source) => mayMatchPods(source, local))) return null
+
   const isDirect = ingress.peer
     ? ingresses.some((one) => routing.hasSpecificGatewayRoute(one.link.name, family))
     : ingresses.some((one) => hasAddress(one.link, family))
   const routers = [...own.map(({ gateway }) => gateway), ...ingresses.map((one) => one.peer?.onLinkAddress)]
   const hasSourceRule = sources.length > 0
+
   // A source rule does work with a data plane that reverses the NAT before routing, so its failure is not certain.
   const affectsAllClients = !isDirect && !hasSourceRule
   return { family, ip: selectRouter(routers, family), ingress, egress: egress[0], affectsAllClients, hasSourceRule }
@@ -130,11 +135,12 @@ function selectRouter(observed: readonly (Ip | null | undefined)[], family: IpFa
   return first && usable.every((ip) => isSameIp(ip, first)) ? first : null
 }
 
-/** Lists the links on which Layer 2 attracts requests. `attached` are those in whose network the addresses lie. */
+/** Lists the links on which Layer 2 attracts requests. `attached` has the links whose networks contain the addresses. */
 function listL2Ingresses(pool: Pool, attached: readonly Link[], { node, model, links }: Context): readonly Ingress[] {
   const ads = model.l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
   const isNamed = ({ name }: Link) => ads.some(({ interfaces }) => interfaces.includes(name))
   const isUnrestricted = ads.some(({ interfaces }) => interfaces.length === 0)
+
   const announcing = attached.filter((link) => isUnrestricted || isNamed(link))
   const candidates = announcing.length > 0 || isUnrestricted ? announcing : links.filter(isNamed)
   return candidates.map((link) => ({ link }))
@@ -148,6 +154,7 @@ function listBgpIngresses(pool: Pool, family: IpFamily, context: Context): reado
     (peer) =>
       peer.nodes.has(node) && supportsFamily(peer, family) && ads.some((ad) => doesAdvertisementTargetPeer(ad, peer)),
   )
+
   return selected.map((peer) => {
     const route = routing.lookUpPeer(peer)
     const link = peer.vrf === null && links.find(({ name }) => name === (peer.interface ?? route?.link))
@@ -163,6 +170,7 @@ export function describeAsymmetricPools(
   const described = found.slice(0, MAX_DESCRIBED_POOLS)
   const paths = described.flatMap((one) => one.paths)
   if (paths.length === 0) return null
+
   const listOnce = (select: (path: AsymmetricPath) => string | readonly string[]) =>
     formatList([...new Set(paths.flatMap(select))])
   const [ingress, egress] = [listOnce((path) => path.ingress.link.name), listOnce((path) => path.egress)]
@@ -180,10 +188,12 @@ export function describeAsymmetricPools(
     `${isCertain ? 'Set' : 'If there are such clients, set'} the Helm value speaker.returnPath=true, and spec.gateways of the pool to the router on ${ingress}`,
     placeholders === '' ? '' : `This node does not know which address that is, so replace ${placeholders} with it`,
   ]
+
   const patches = described.map(({ pool, paths: suggested }) => {
     const kept = Object.values(pool.gateways).map((ip) => ({ family: ip.family, ip }))
     return formatGatewayPatch(namespace, pool.name, [...kept, ...suggested])
   })
+
   const message = `${parts.filter((part) => part !== '').join('. ')}.`
   return { message, fix: patches.join(' && '), pools: found.map(({ pool }) => pool.name) }
 }
