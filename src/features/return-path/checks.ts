@@ -43,8 +43,9 @@ function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
   if (states.length === 0) return reportNoSpeakerStates(snapshot)
 
   const reported = GATEWAY_REPORTS.run(snapshot)
+  const reportedFindings = 'findings' in reported ? reported.findings : []
   const findings = [
-    ...('findings' in reported ? reported.findings : []).map((finding) => addNotOnLinkCause(finding, gateways)),
+    ...reportedFindings.map((finding) => addNotOnLinkCause(finding, gateways)),
     ...findSpeakersWithoutReturnPath(gateways, snapshot),
     ...gateways.flatMap((gateway) => checkOnLink(gateway, snapshot) ?? []),
   ]
@@ -55,14 +56,7 @@ function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
   if (states.some(hasOutdatedCrd)) return { unknown: 'the outdated ConfigurationState CRD drops the state of gateways' }
 
   // On an interface without an address, a node can probe the gateway only while it announces an address.
-  const used = unconfirmed.filter(({ pool, ip }) =>
-    snapshot.overview.services.some(
-      (row) =>
-        row.pool === pool.name &&
-        row.state === 'Announced' &&
-        row.addresses.some((address) => address.includes(':') === (ip.family === 'ipv6')),
-    ),
-  )
+  const used = unconfirmed.filter((gateway) => isUsedByAnnouncedService(gateway, snapshot))
   if (used.length > 0) return { unknown: `no speaker reports that gateway ${formatAddresses(used)} answers` }
 
   const notChecked = [`Gateway ${formatAddresses(unconfirmed)} is not checked, because no announced Service uses it.`]
@@ -71,12 +65,21 @@ function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
     : { findings, summary, notChecked }
 }
 
+function isUsedByAnnouncedService({ pool, ip }: PoolGateway, { overview }: ClusterSnapshot): boolean {
+  const isInGatewayFamily = (address: string) => address.includes(':') === (ip.family === 'ipv6')
+  return overview.services.some(
+    (row) => row.pool === pool.name && row.state === 'Announced' && row.addresses.some(isInGatewayFamily),
+  )
+}
+
 /**
  * Marks a `returnPathDisabled` finding as caused by `gatewayNotOnLink`. A speaker that announces a pool reports its
  * missing gateway too, which is the same problem if the gateway is on no link of any node.
  */
 function addNotOnLinkCause(finding: Finding, gateways: readonly PoolGateway[]): Finding {
-  const [node = ''] = finding.code === 'returnPathDisabled' ? getAffectedObjectNames(finding, 'Node') : []
+  if (finding.code !== 'returnPathDisabled') return finding
+
+  const [node = ''] = getAffectedObjectNames(finding, 'Node')
   const causedBy = gateways
     .filter(({ nodes }) => nodes.NotOnLink.includes(node))
     .map(({ pool }) => ({ code: 'gatewayNotOnLink', objects: [`IPAddressPool ${pool.name}`] }) as const)
@@ -94,18 +97,20 @@ function listPoolGateways({ lintContext, overview }: ClusterSnapshot): readonly 
 
   return pools.flatMap((pool) => {
     const ads = [...(l2ByPool.get(pool.name) ?? []), ...(bgpByPool.get(pool.name) ?? [])]
-    // While the pools have an error, the speakers know only the gateways of the last known good ones.
-    const inEffect = (ads.length > 0 && gatewaysByPool.get(pool.name)) || []
+    if (ads.length === 0) return []
+    const mayAnnounce = (node: string) => ads.some((ad) => ad.nodes.has(node))
 
-    return Object.values(pool.gateways)
-      .filter((ip) => inEffect.includes(formatIp(ip)))
-      .map((ip) => {
-        const nodes: PoolGateway['nodes'] = { Reachable: [], Unreachable: [], NotOnLink: [], Unknown: [], Off: [] }
-        for (const row of rows.get(formatIp(ip)) ?? []) {
-          nodes[row.state].push(...row.nodes.filter((node) => ads.some((ad) => ad.nodes.has(node))))
-        }
-        return { pool, ip, nodes }
-      })
+    // While the pools have an error, the speakers know only the gateways of the last known good pools.
+    const addressesInEffect = gatewaysByPool.get(pool.name) ?? []
+    const gatewaysInEffect = Object.values(pool.gateways).filter((ip) => addressesInEffect.includes(formatIp(ip)))
+
+    return gatewaysInEffect.map((ip) => {
+      const nodes: PoolGateway['nodes'] = { Reachable: [], Unreachable: [], NotOnLink: [], Unknown: [], Off: [] }
+      for (const row of rows.get(formatIp(ip)) ?? []) {
+        nodes[row.state].push(...row.nodes.filter(mayAnnounce))
+      }
+      return { pool, ip, nodes }
+    })
   })
 }
 
@@ -117,7 +122,9 @@ function findSpeakersWithoutReturnPath(
   if (affected.length === 0) return []
 
   const pools = [...new Set(affected.map(({ pool }) => pool.name))]
-  const concerns = [...new Set(affected.flatMap(({ nodes }) => nodes.Off))].map((node) => `Node ${node}` as const)
+  const nodesWithoutReturnPath = new Set(affected.flatMap(({ nodes }) => nodes.Off))
+  const concerns = [...nodesWithoutReturnPath].map((node) => `Node ${node}` as const)
+
   const isEnabledElsewhere = snapshot.overview.gateways?.some(({ state }) => state !== 'Off')
   if (isEnabledElsewhere && snapshot.overview.nodes.some(({ maintenance }) => maintenance === 'restarting')) {
     return [
@@ -135,7 +142,8 @@ function findSpeakersWithoutReturnPath(
 /** Returns a finding if the speakers' reports show that a gateway is on no link of the nodes that announce its pool. */
 function checkOnLink(gateway: PoolGateway, snapshot: ClusterSnapshot): Finding | null {
   const { pool, ip, nodes } = gateway
-  if (nodes.Reachable.length + nodes.Unreachable.length + nodes.Unknown.length > 0) return null
+  const mayBeOnLink = nodes.Reachable.length > 0 || nodes.Unreachable.length > 0 || nodes.Unknown.length > 0
+  if (mayBeOnLink) return null
 
   const isReported = nodes.NotOnLink.length > 0 && nodes.Off.length === 0
   const reason = isReported ? 'is on no link of the nodes that announce the pool' : compareNetworks(gateway, snapshot)

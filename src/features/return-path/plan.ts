@@ -8,7 +8,7 @@ import { doesPoolOverlapNetwork, type Pool } from '../../model/pool/pool.ts'
 import { formatIp, type Ip, type IpFamily, isSameIp } from '../../net/ip.ts'
 import { type Link, listAttachedNetworks, type RouteEgress } from '../../net/links.ts'
 import { findOnLinkInterface } from '../../net/on-link.ts'
-import { isLinkLocal } from '../../net/prefix.ts'
+import { type Cidr, isLinkLocal } from '../../net/prefix.ts'
 
 /** A gateway and the pools that name it. */
 export type PoolGateway = Readonly<{ ip: Ip; pools: readonly Pool[] }>
@@ -49,7 +49,9 @@ export function listPoolGateways(pools: readonly Pool[]): ReadonlyMap<string, Po
   const gateways = new Map<string, PoolGateway>()
   for (const pool of pools) {
     for (const ip of Object.values(pool.gateways)) {
-      gateways.set(formatIp(ip), { ip, pools: [...(gateways.get(formatIp(ip))?.pools ?? []), pool] })
+      const address = formatIp(ip)
+      const earlierPools = gateways.get(address)?.pools ?? []
+      gateways.set(address, { ip, pools: [...earlierPools, pool] })
     }
   }
   return gateways
@@ -59,7 +61,8 @@ export function listPoolGateways(pools: readonly Pool[]): ReadonlyMap<string, Po
 export function placeGateway(gateway: PoolGateway, input: GatewayPlacementInput): GatewayPlacement {
   const { links } = input
   const address = formatIp(gateway.ip)
-  const isLocal = (link: Link) => link.linkLocal === address || link.addresses.some((one) => one.address === address)
+  const isLocal = (link: Link) =>
+    link.linkLocal === address || link.addresses.some((assigned) => assigned.address === address)
   if (links.some(isLocal)) return { isOnLink: false, links: [] }
 
   const onLink = findAttachedLink(gateway, links)
@@ -69,11 +72,10 @@ export function placeGateway(gateway: PoolGateway, input: GatewayPlacementInput)
 /** An IPv6 link-local address is on-link everywhere, so the network of the pool selects its interface. */
 function findAttachedLink({ ip, pools }: PoolGateway, links: readonly Link[]): Link | undefined {
   if (!isLinkLocal(ip)) return findOnLinkInterface(ip, links)?.link
-  return links.find((link) =>
-    listAttachedNetworks([link]).some(
-      (network) => network.family === 'ipv6' && pools.some((pool) => doesPoolOverlapNetwork(pool, network)),
-    ),
-  )
+
+  const isPoolNetwork = (network: Cidr) =>
+    network.family === 'ipv6' && pools.some((pool) => doesPoolOverlapNetwork(pool, network))
+  return links.find((link) => listAttachedNetworks([link]).some(isPoolNetwork))
 }
 
 /**
@@ -92,7 +94,10 @@ function listCandidateLinks({ ip, pools }: PoolGateway, input: GatewayPlacementI
       interfaces.length === 0 ? !hasAddress(link, ip.family) : interfaces.includes(link.name),
     )
 
-  const rank = (link: Link) => Number(hasAddress(link, ip.family)) + Number(link.addresses.length > 0)
+  const rank = (link: Link) => {
+    if (hasAddress(link, ip.family)) return 2
+    return link.addresses.length > 0 ? 1 : 0
+  }
   return input.links
     .filter((link) => isAdvertised(link) && input.canAnnounceOn(link))
     .toSorted((a, b) => rank(a) - rank(b) || a.index - b.index) // Pod interfaces are created last.

@@ -10,6 +10,10 @@ export const RETURN_PATH: SpeakerFeature<typeof RETURN_PATH_FLAGS> = {
   async setUp(context, flags) {
     const { checkReturnPaths } = await import('./speaker/node-check.ts')
     context.extensions.nodeChecks.push(() => checkReturnPaths(context))
-    if (flags['return-path']) (await import('./speaker/setup.ts')).setUpReturnPath(context)
+
+    if (flags['return-path']) {
+      const { setUpReturnPath } = await import('./speaker/setup.ts')
+      setUpReturnPath(context)
+    }
   },
 }

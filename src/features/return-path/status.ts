@@ -47,16 +47,17 @@ export function summarizeGateways(
   nodes: readonly NodeStatusRow[],
 ): readonly GatewayStatusRow[] {
   const addresses = new Set(pools.flatMap(listGatewayAddresses))
-  const live = new Set(nodes.flatMap(({ name, speaker }) => (speaker === false ? [] : name))).difference(
-    findNodesWithDeadSpeaker(nodes),
-  )
+  const nodesWithSpeaker = new Set(nodes.filter(({ speaker }) => speaker !== false).map(({ name }) => name))
+  const live = nodesWithSpeaker.difference(findNodesWithDeadSpeaker(nodes))
   const speakers = states.filter((state) => live.has(state.node))
 
   return [...addresses].flatMap((address) => {
     const reports = speakers.map((state) => ({ node: state.node, report: parseReport(state, address) }))
-    return [...Map.groupBy(reports, ({ report }) => JSON.stringify(report)).values()].flatMap((alike) =>
-      alike[0] ? { ...alike[0].report, nodes: alike.map(({ node }) => node).toSorted() } : [],
-    )
+    const groups = Map.groupBy(reports, ({ report }) => JSON.stringify(report))
+    return [...groups.values()].flatMap((group) => {
+      const [first] = group
+      return first ? { ...first.report, nodes: group.map(({ node }) => node).toSorted() } : []
+    })
   })
 }
 
@@ -67,12 +68,13 @@ function parseReport(state: ConfigurationState, address: string): GatewayReport 
   if (!isRecord(status)) return { address, state: hasOutdatedCrd(state) ? 'Unknown' : 'Off' }
 
   const entry = v.parse(ReturnPath, status).gateways.find((item) => item.address === address)
+  const mayLackRules = MISSING_RULES_CODES.some((code) => parseSpeakerFinding(state, code))
   return {
     address,
     state: entry?.state ?? 'Unknown',
     ...(entry && entry.interface !== '' && { interface: sanitizeInterfaceName(entry.interface) }),
     ...(entry?.method && { method: entry.method }),
-    ...(MISSING_RULES_CODES.some((code) => parseSpeakerFinding(state, code)) && { mayLackRules: true }),
+    ...(mayLackRules && { mayLackRules }),
   }
 }
 
@@ -83,7 +85,8 @@ function parseReport(state: ConfigurationState, address: string): GatewayReport 
 export function explainServiceReturnPath(row: ServiceStatusRow, status: StatusResponse): readonly ExplainStep[] {
   const gateways = status.pools.find(({ name }) => name === row.pool)?.gateways ?? []
   const isAsymmetric = status.findings.some(
-    ({ code, pools }) => ASYMMETRY_CODES.some((one) => one === code) && pools?.includes(row.pool ?? ''),
+    ({ code, pools }) =>
+      ASYMMETRY_CODES.some((asymmetryCode) => asymmetryCode === code) && pools?.includes(row.pool ?? ''),
   )
   if (gateways.length === 0 && !isAsymmetric) return []
 
@@ -92,7 +95,7 @@ export function explainServiceReturnPath(row: ServiceStatusRow, status: StatusRe
   const isBgpOnly = announcers.size > 0 && !row.announcers?.some(({ protocol }) => protocol === 'layer2')
 
   const facts = row.addresses.flatMap((address): readonly ExplainFact[] => {
-    const gateway = gateways.find((one) => parseIp(one)?.family === parseIp(address)?.family)
+    const gateway = gateways.find((candidate) => parseIp(candidate)?.family === parseIp(address)?.family)
     if (gateway) return describeGateway(gateway, status, { isRelevant, isBgpOnly })
     const text = `replies from ${address} follow the node's routing table, because pool ${row.pool} has no gateway for it`
     return [buildFact('note', text)]
@@ -111,7 +114,9 @@ export function explainPoolReturnPath(
 ): readonly ExplainStep[] {
   const isRelevant = (node: string) => ads.some(({ nodes }) => nodes.has(node))
   const isBgpOnly = ads.every(({ kind }) => kind === 'BGPAdvertisement')
-  const facts = listGatewayAddresses(pool).flatMap((one) => describeGateway(one, status, { isRelevant, isBgpOnly }))
+  const facts = listGatewayAddresses(pool).flatMap((address) =>
+    describeGateway(address, status, { isRelevant, isBgpOnly }),
+  )
   return facts.length === 0 ? [] : [{ title: RETURN_PATH_STEP_TITLE, facts }]
 }
 
@@ -121,10 +126,13 @@ function describeGateway(
   { isRelevant, isBgpOnly }: Readonly<{ isRelevant: (node: string) => boolean; isBgpOnly: boolean }>,
 ): readonly ExplainFact[] {
   const facts = gateways.flatMap((row) => {
-    const nodes = row.address === address ? row.nodes.filter(isRelevant) : []
+    if (row.address !== address) return []
+    const nodes = row.nodes.filter(isRelevant)
+    if (nodes.length === 0) return []
+
     const verdict = row.state === 'Reachable' && !row.mayLackRules ? 'ok' : 'problem'
     const result = row.state === 'Unknown' ? 'note' : verdict
-    return nodes.length === 0 ? [] : buildFact(result, describeReport(row, isBgpOnly), formatList(nodes))
+    return buildFact(result, describeReport(row, isBgpOnly), formatList(nodes))
   })
 
   return facts.length > 0 ? facts : [buildFact('note', `no speaker has reported on gateway ${address}`)]

@@ -52,7 +52,9 @@ export class TcpProxy {
 
   /** Resets the connections to one backend, so that their clients reconnect. */
   resetConnections(address: string): void {
-    for (const relay of this.#relays) if (relay.backendAddress === address) this.#reset(relay)
+    for (const relay of this.#relays) {
+      if (relay.backendAddress === address) this.#reset(relay)
+    }
   }
 
   close(): void {
@@ -66,7 +68,8 @@ export class TcpProxy {
     this.#watch(relay, client)
 
     const source = getClientRateLimitKey(client.remoteAddress ?? '')
-    for (const evicted of this.#limiter.admit(relay, { source, size: 1, trustLevel: 0 })) this.#reset(evicted)
+    const evictedRelays = this.#limiter.admit(relay, { source, size: 1, trustLevel: 0 })
+    for (const evicted of evictedRelays) this.#reset(evicted)
 
     this.#connect(relay, new Set())
   }
@@ -75,10 +78,14 @@ export class TcpProxy {
   #connect(relay: Relay, tried: ReadonlySet<string>): void {
     const { listCandidates, targetPort } = this.#options
     const [host, next] = listCandidates().filter((address) => !tried.has(address))
-    if (host === undefined) return this.#reset(relay)
+    if (host === undefined) {
+      this.#reset(relay)
+      return
+    }
 
     const backend = connect({ ...SOCKET_OPTIONS, host, port: targetPort })
-    Object.assign(relay, { backend, backendAddress: host })
+    relay.backend = backend
+    relay.backendAddress = host
 
     const tryNext = () => {
       clearTimeout(timer)

@@ -66,7 +66,8 @@ export function findAsymmetricPools(input: AsymmetryInput): readonly AsymmetricP
   return input.model.pools.flatMap((pool) => {
     const paths = new Map<IpFamily, AsymmetricPath>()
     for (const { range } of pool.blocks) {
-      const path = !pool.gateways[range.family] && !paths.has(range.family) && findPath(pool, range, context)
+      if (pool.gateways[range.family] || paths.has(range.family)) continue
+      const path = findPath(pool, range, context)
       if (path) paths.set(range.family, path)
     }
     return paths.size === 0 ? [] : { pool, paths: [...paths.values()] }
@@ -84,20 +85,23 @@ function findPath(pool: Pool, range: IpRange, context: Context): AsymmetricPath 
   if (egress[0] === undefined || attached.some(({ name }) => egress.includes(name))) return null
 
   const candidates = [...listL2Ingresses(pool, attached, context), ...listBgpIngresses(pool, family, context)]
-  const ingresses = candidates.filter((one) => one !== null)
+  const ingresses = candidates.filter((candidate) => candidate !== null)
   const [ingress] = ingresses
-  // Clients can use any of the paths, so one that is symmetric or cannot be checked is enough to report nothing.
-  if (!ingress || candidates.some((one) => !one || egress.includes(one.link.name))) return null
+  if (!ingress) return null
+  // Clients can use any of the paths, so nothing is reported if one path is symmetric or cannot be checked.
+  if (candidates.some((candidate) => !candidate || egress.includes(candidate.link.name))) return null
 
-  const own = routes.filter(({ link }) => ingresses.some((one) => one.link.name === link))
-  const sources = own.filter((route) => !isAgentRoute(route, model)).flatMap(({ ruleSources }) => ruleSources ?? [])
-  const local = [range, ...(networks.get(ingress.link) ?? [])]
-  if (sources.some((source) => mayMatchPods(source, local))) return null
+  const ingressRoutes = routes.filter((route) => ingresses.some(({ link }) => link.name === route.link))
+  const sources = ingressRoutes
+    .filter((route) => !isAgentRoute(route, model))
+    .flatMap(({ ruleSources }) => ruleSources ?? [])
+  const localRanges = [range, ...(networks.get(ingress.link) ?? [])]
+  if (sources.some((source) => mayMatchPods(source, localRanges))) return null
 
+  const routers = [...ingressRoutes.map(({ gateway }) => gateway), ...ingresses.map(({ peer }) => peer?.onLinkAddress)]
   const isDirect = ingress.peer
-    ? ingresses.some((one) => routing.hasSpecificGatewayRoute(one.link.name, family))
-    : ingresses.some((one) => hasAddress(one.link, family))
-  const routers = [...own.map(({ gateway }) => gateway), ...ingresses.map((one) => one.peer?.onLinkAddress)]
+    ? ingresses.some(({ link }) => routing.hasSpecificGatewayRoute(link.name, family))
+    : ingresses.some(({ link }) => hasAddress(link, family))
   const hasSourceRule = sources.length > 0
 
   // A source rule does work with a data plane that reverses the NAT before routing, so its failure is not certain.
@@ -113,7 +117,11 @@ function listEgressLinks(routes: readonly DefaultNextHop[]): readonly string[] {
 
 /** The nftables agent adds routes through the gateways of other pools, which do not apply to a pool without one. */
 function isAgentRoute({ family, gateway }: DefaultNextHop, { pools }: ConfigModel): boolean {
-  return pools.some(({ gateways: { [family]: ip } }) => ip && gateway && isSameIp(ip, gateway))
+  if (!gateway) return false
+  return pools.some((pool) => {
+    const poolGateway = pool.gateways[family]
+    return poolGateway && isSameIp(poolGateway, gateway)
+  })
 }
 
 /** Returns whether an `ip rule` with this source prefix may match packets that do not come from the `local` ranges. */
@@ -121,7 +129,7 @@ function mayMatchPods(source: Cidr | null, local: readonly IpRange[]): boolean {
   if (!source) return true
   const range = convertCidrToRange(source)
   const isWide = source.prefixBits < MIN_POOL_RULE_PREFIX_BITS[source.family]
-  return isWide || !local.some((one) => doRangesOverlap(one, range))
+  return isWide || !local.some((localRange) => doRangesOverlap(localRange, range))
 }
 
 function hasAddress({ addresses }: Link, family: IpFamily): boolean {
@@ -157,8 +165,12 @@ function listBgpIngresses(pool: Pool, family: IpFamily, context: Context): reado
 
   return selected.map((peer) => {
     const route = routing.lookUpPeer(peer)
-    const link = peer.vrf === null && links.find(({ name }) => name === (peer.interface ?? route?.link))
-    return link ? { link, peer: { name: peer.name, onLinkAddress: route?.isOnLink ? peer.address : null } } : null
+    if (peer.vrf !== null) return null
+
+    const linkName = peer.interface ?? route?.link
+    const link = links.find(({ name }) => name === linkName)
+    if (!link) return null
+    return { link, peer: { name: peer.name, onLinkAddress: route?.isOnLink ? peer.address : null } }
   })
 }
 
@@ -168,41 +180,58 @@ export function describeAsymmetricPools(
   namespace: string,
 ): Readonly<{ message: string; fix: string; pools: readonly string[] }> | null {
   const described = found.slice(0, MAX_DESCRIBED_POOLS)
-  const paths = described.flatMap((one) => one.paths)
-  if (paths.length === 0) return null
+  if (described.every(({ paths }) => paths.length === 0)) return null
 
-  const listOnce = (select: (path: AsymmetricPath) => string | readonly string[]) =>
-    formatList([...new Set(paths.flatMap(select))])
-  const [ingress, egress] = [listOnce((path) => path.ingress.link.name), listOnce((path) => path.egress)]
-  const placeholders = listOnce((path) => (path.ip ? [] : formatSuggestedGateway(path)))
-  const isCertain = paths.some(({ affectsAllClients }) => affectsAllClients)
-  const omitted = found.length - described.length
-  const parts = [
-    `Replies ${isCertain ? '' : 'may '}leave this node on a different interface than their requests arrive on`,
-    ...described.map(describeIngress),
-    omitted > 0 ? `The same goes for ${omitted} more` : '',
-    `${isCertain ? 'Replies' : 'Replies to clients for which the node has no other route'} leave by the default route on ${egress}, where a stateful firewall would drop them`,
-    paths.some(({ hasSourceRule }) => hasSourceRule)
-      ? 'The ip rule for the source addresses does not help with kube-proxy, because replies are routed before they get the address of the Service'
-      : '',
-    `${isCertain ? 'Set' : 'If there are such clients, set'} the Helm value speaker.returnPath=true, and spec.gateways of the pool to the router on ${ingress}`,
-    placeholders === '' ? '' : `This node does not know which address that is, so replace ${placeholders} with it`,
-  ]
-
+  const message = formatAsymmetryMessage(described, found.length - described.length)
   const patches = described.map(({ pool, paths: suggested }) => {
     const kept = Object.values(pool.gateways).map((ip) => ({ family: ip.family, ip }))
     return formatGatewayPatch(namespace, pool.name, [...kept, ...suggested])
   })
-
-  const message = `${parts.filter((part) => part !== '').join('. ')}.`
   return { message, fix: patches.join(' && '), pools: found.map(({ pool }) => pool.name) }
+}
+
+function formatAsymmetryMessage(described: readonly AsymmetricPool[], omittedCount: number): string {
+  const paths = described.flatMap((asymmetricPool) => asymmetricPool.paths)
+  const listOnce = (select: (path: AsymmetricPath) => string | readonly string[]) =>
+    formatList([...new Set(paths.flatMap(select))])
+  const ingress = listOnce((path) => path.ingress.link.name)
+  const egress = listOnce((path) => path.egress)
+  const placeholders = listOnce((path) => (path.ip ? [] : formatSuggestedGateway(path)))
+  const isCertain = paths.some(({ affectsAllClients }) => affectsAllClients)
+
+  const sentences = [
+    `Replies ${isCertain ? '' : 'may '}leave this node on a different interface than their requests arrive on`,
+    ...described.map(describeIngress),
+  ]
+  if (omittedCount > 0) sentences.push(`The same goes for ${omittedCount} more`)
+
+  const affectedReplies = isCertain ? 'Replies' : 'Replies to clients for which the node has no other route'
+  sentences.push(
+    `${affectedReplies} leave by the default route on ${egress}, where a stateful firewall would drop them`,
+  )
+  if (paths.some(({ hasSourceRule }) => hasSourceRule)) {
+    sentences.push(
+      'The ip rule for the source addresses does not help with kube-proxy, because replies are routed before they get the address of the Service',
+    )
+  }
+
+  const instruction = isCertain ? 'Set' : 'If there are such clients, set'
+  sentences.push(
+    `${instruction} the Helm value speaker.returnPath=true, and spec.gateways of the pool to the router on ${ingress}`,
+  )
+  if (placeholders !== '') {
+    sentences.push(`This node does not know which address that is, so replace ${placeholders} with it`)
+  }
+
+  return `${sentences.join('. ')}.`
 }
 
 function describeIngress({ pool, paths }: AsymmetricPool): string {
   const clauses = paths.map(({ family, ingress: { link, peer } }) => {
     if (peer) return `${link.name} from BGPPeer ${formatList([peer.name])}`
     if (hasAddress(link, family)) return link.name
-    return `${link.name}, which has no ${link.addresses.length === 0 ? '' : `${IP_FAMILY_NAMES[family]} `}address`
+    if (link.addresses.length === 0) return `${link.name}, which has no address`
+    return `${link.name}, which has no ${IP_FAMILY_NAMES[family]} address`
   })
   return `Requests for pool ${formatList([pool.name])} arrive on ${[...new Set(clauses)].join(' and on ')}`
 }
