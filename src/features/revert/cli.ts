@@ -77,12 +77,14 @@ function defineRevertCommand(): DocumentedCommand {
 function runRevertCommand(command: DocumentedCommand): Promise<void> {
   const { values = [], chartVersion, checkManifests, metallbVersion, ...flags } = command.opts<RevertFlags>()
   const [release = '', chart = '', ...furtherFlags] = command.args
+
   const helmFlags = [
     ...values.map((file) => `--values=${file}`),
     ...(chartVersion === undefined ? [] : [`--version=${chartVersion}`]),
     ...furtherFlags,
   ]
   const usesHelm = command.args.length > 0 || helmFlags.length > 0
+
   return runCommand(command, async (context) =>
     (await import('./cli/main.ts')).runRevert(context, {
       connection: command.optsWithGlobals<ConnectionOptions>(),

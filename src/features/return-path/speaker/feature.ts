@@ -51,7 +51,7 @@ export class ReturnPath implements NftablesFeature {
   #model: ConfigModel | null = null
   #speakerCount = 1
   #unsupportedDataPlane: string | null = null
-  /** The messages of the current problems, which have been logged, by gateway address, or under '' if they concern all. */
+  /** The messages that have been logged about the current state, by gateway address or under `ALL_GATEWAYS`. */
   #logged: ReadonlyMap<string, string> = new Map()
   readonly #replanListeners: (() => void)[] = []
   readonly #firstResults = Promise.withResolvers<void>()
@@ -66,6 +66,7 @@ export class ReturnPath implements NftablesFeature {
 
   onServicePlanned({ service }: CachedService, _: ServicePlans, { clusterState }: Omit<PlanContext, 'node'>): void {
     this.#setCluster(clusterState)
+
     const assigned = this.#gateways.size > 0 ? resolveAssignedAddresses(service, clusterState.model) : null
     const ads = assigned?.ok ? findServiceAdvertisements(service, assigned.pool.name, clusterState) : null
     const isBgpOnly = ads?.l2.length === 0 && ads.bgp.length > 0
@@ -73,6 +74,7 @@ export class ReturnPath implements NftablesFeature {
       const route = this.findRoute(ip)
       return route ? listAddressEntries(ip, route, { isBgpOnly }) : []
     })
+
     this.#options.agent.setEntries('returnPath', service.key, entries)
   }
 
@@ -115,6 +117,7 @@ export class ReturnPath implements NftablesFeature {
     const findings = listGatewayFindings(this.#readGateways())
     const reason = this.#explainDisabled()
     if (reason === null) return findings
+
     return [
       createFinding('returnPathDisabled', reason),
       ...findings.filter(({ code }) => code !== 'returnPathDisabled'),
@@ -136,6 +139,7 @@ export class ReturnPath implements NftablesFeature {
     if (this.#unsupportedDataPlane !== null && this.#configured.size > 0) {
       return `The field spec.gateways has no effect, because ${this.#unsupportedDataPlane}. Route the replies on the nodes instead.`
     }
+
     const [service] = this.#options.agent.listOverQuota('returnPath')
     if (service === undefined) return null
     return `The replies of ${service} do not go to the gateway, because its namespace has too many addresses. Delete Services there, and then edit this one so that it is tried again.`
@@ -157,29 +161,37 @@ export class ReturnPath implements NftablesFeature {
   #setCluster({ model, speakers }: ClusterState): void {
     this.#speakerCount = speakers.size
     if (model === this.#model) return
+
     this.#model = model
     this.#configured = listPoolGateways(model.pools)
     this.#refresh({ isReconfigured: true })
   }
 
-  /** A change of the configuration replans all Services anyway. */
+  /** Updates the gateways, reports their state, and requests a new plan if the Services need other entries. */
   #refresh({ isReconfigured } = { isReconfigured: false }): void {
     const { links, responder, clock } = this.#options
     if (!this.#model || this.#isClosed) return
+
     const before = this.#describeAddressEntries()
     this.#unsupportedDataPlane = findUnsupportedDataPlane(links.list())
     const hasNewGateway = this.#updateGateways(this.#model)
+
     if (this.#gateways.size > 0 && (isReconfigured || hasNewGateway)) {
       for (const { claims } of this.#gateways.values()) claims.clear()
       for (const claim of responder.listClaims()) this.#recordClaim(claim.ip, claim)
     }
+
     this.#logChanges()
     this.#reportResults()
+
     this.#timer?.cancel()
     if (this.#gateways.size > 0) this.#timer = clock.after(REFRESH_INTERVAL_MS, () => this.#refresh())
+
+    // A change of the configuration replans all Services anyway.
     if (!isReconfigured && !isDeepStrictEqual(before, this.#describeAddressEntries())) {
       for (const listener of this.#replanListeners) listener()
     }
+
     if (!this.#gateways.values().some(({ isPending }) => isPending)) this.#firstResults.resolve()
   }
 
@@ -192,6 +204,7 @@ export class ReturnPath implements NftablesFeature {
       this.#gateways.delete(address)
       this.#setGatewayEntries(gateway, [])
     }
+
     const keptCount = this.#gateways.size
     for (const [address, config] of wanted) {
       const gateway = this.#gateways.get(address) ?? this.#createGateway(config)
@@ -200,6 +213,7 @@ export class ReturnPath implements NftablesFeature {
       gateway.update(config, model)
       this.#setGatewayEntries(gateway, gateway.route ? listGatewayEntries(gateway.route) : [])
     }
+
     return this.#gateways.size > keptCount
   }
 
@@ -208,6 +222,7 @@ export class ReturnPath implements NftablesFeature {
     const used = new Set(sameFamily.map(({ slot }) => slot))
     const slot = Array.from({ length: MAX_GATEWAYS_PER_FAMILY }, (_, at) => at + 1).find((one) => !used.has(one))
     if (slot === undefined) return null
+
     const hooks = { countSpeakers: () => this.#speakerCount, onChange: () => this.#refresh() }
     return new Gateway(config, slot, { ...this.#options, ...hooks })
   }
@@ -216,7 +231,7 @@ export class ReturnPath implements NftablesFeature {
     this.#options.agent.setEntries('returnPath', `gateway-${ip.family}-${slot}`, entries)
   }
 
-  /** Returns a value that changes when the Services need other entries, or connection forwarding other interfaces. */
+  /** Returns a value that changes when the Services need other entries, or connection forwarding needs other interfaces. */
   #describeAddressEntries(): unknown {
     return [...this.#gateways.values()].map(
       ({ ip, route }) => route && [route.interfaceName, listAddressEntries(ip, route)],
@@ -231,12 +246,16 @@ export class ReturnPath implements NftablesFeature {
     })
   }
 
-  /** Without an address on the link, only the owner can probe, so its result cannot be compared with that of others. */
+  /**
+   * Passes the results for the on-link gateways to the election. Any other gateway can be probed only by the node that
+   * announces an address, so that node's result cannot be compared with the results of other nodes.
+   */
   #reportResults(): void {
     const onLink = this.#readGateways().filter(({ isOnLink }) => isOnLink)
     const select = (state: GatewayObservation['state']) =>
       new Set(onLink.flatMap(({ address, observation }) => (observation?.state === state ? address : [])))
     const intervalMs = getProbeIntervalMs(this.#speakerCount)
+
     this.#options.membership?.lastResort.setGateways({
       answering: select('answering'),
       silent: select('silent'),
@@ -249,6 +268,7 @@ export class ReturnPath implements NftablesFeature {
     const disabled = this.#explainDisabled()
     const messages = new Map(disabled === null ? [] : [['', disabled]])
     if (disabled !== null && disabled !== this.#logged.get('')) log.warn(disabled, { code: 'returnPathDisabled' })
+
     for (const gateway of this.#readGateways()) {
       const problem = findGatewayProblem(gateway)
       const message = problem?.message ?? describeWorkingGateway(gateway) ?? this.#logged.get(gateway.address) ?? ''
@@ -257,6 +277,7 @@ export class ReturnPath implements NftablesFeature {
       if (problem) log[problem.severity === 'note' ? 'info' : 'warn'](message, { code: problem.code })
       else log.info(message, { event: 'gatewayReachable' })
     }
+
     this.#logged = messages
   }
 }
@@ -273,8 +294,9 @@ export function registerReturnPathMetrics(metrics: MetricRegistry, list: () => r
 
 function describeWorkingGateway({ address, observation, route }: GatewaySnapshot): string | null {
   if (observation?.state !== 'answering' || !observation.location) return null
+
   const { link, mac } = observation.location
   const methods = { duplicate: 'nftables dup', policyRouting: 'policy routing' }
-  // Whether the rules are in effect is for the agent to report.
+  // The message says "selected", because only the agent can report whether the rules are in effect.
   return `gateway ${address} answers on ${link} from ${mac}; selected ${route ? methods[route.method] : 'the default route'} for replies`
 }

@@ -77,8 +77,9 @@ export class GatewayMonitor {
   }
 
   /**
-   * Brings the next probe forward unless the gateway is known to answer. Call it when the interfaces or the announced
-   * addresses have changed. It also forgets a location that is no longer among the possible ones, without `onChange`.
+   * Brings the next probe forward unless the gateway is known to answer. Call this method when the interfaces or the
+   * announced addresses have changed. It also forgets a location whose interface is no longer a candidate, and does not
+   * call `onChange` for that.
    */
   probeSoon(): void {
     const { clock } = this.#options
@@ -103,9 +104,11 @@ export class GatewayMonitor {
     const next = await this.#probe()
     this.#isProbing = false
     if (this.#isClosed) return
+
     const previous = this.observation
     this.observation = next
     this.#forgetImpossibleLocation() // The interfaces may have changed during the round.
+
     this.#job.triggerAfter(getProbeIntervalMs(countSpeakers()))
     if (!isDeepStrictEqual(this.observation, previous)) onChange()
   }
@@ -120,13 +123,16 @@ export class GatewayMonitor {
       const to = isTrusted && otherLinks && attempt === 0 ? (location?.mac ?? null) : null
       const links = this.#isClosed ? [] : this.#selectLinks(isTrusted).filter((link) => transport.send(link, to))
       if (links.length === 0) return { ...this.observation, state: isTrusted ? 'kept' : 'skipped' }
+
       this.#lastSentMs = clock.monotonicMs()
       const replies = await this.#collectReplies(links, to, timeoutMs)
       const found = selectReply(replies, location)
+
       if (!found) continue
       const others = [...(otherLinks ?? []), ...replies.map(({ link }) => link)].filter((link) => link !== found.link)
       return { state: 'answering', location: found, otherLinks: [...new Set(others)] }
     }
+
     return { ...this.observation, state: 'silent' }
   }
 
@@ -145,6 +151,7 @@ export class GatewayMonitor {
       links.flatMap((link) =>
         transport.readReplies(link).flatMap((mac) => (from === null || mac === from ? { link: link.name, mac } : [])),
       )
+
     for (let waitedMs = 0; waitedMs < timeoutMs && !this.#isClosed; ) {
       const delayMs = Math.min(Math.max(FIRST_READ_DELAY_MS, waitedMs), timeoutMs - waitedMs)
       await sleep(clock, delayMs)

@@ -53,11 +53,14 @@ export class GatewayProbeSender implements GatewayProbeTransport {
     const permanent = isOnLink() && isUsable ? probeSources.select(link, this.#address) : null
     // Without an address of its own the kernel cannot resolve the gateway, so --l2-probes does not apply there.
     const sender = permanent ?? (isOnLink() && !probeSources.isEnabled ? null : this.#findAnnouncedAddress(link))
+
     this.readReplies(link)
     this.#macs.delete(link.index) // An earlier reply must not count for this probe.
+
     if (!link.carrier && (sender !== null || isOnLink())) return true // A probe would be lost.
     const socket = sender === null ? null : this.#probe.listen(protocol, link)
     if (sender === null || !socket) return false
+
     const frame = encodeProbe(link, sender, { ip: this.#address, to })
     if (permanent === null) return responder.sendAs(sender, link.name, frame)
     socket.send(frame)

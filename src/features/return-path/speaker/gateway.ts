@@ -76,12 +76,14 @@ export class Gateway {
       const isKnown = link.name === this.#monitor?.observation.location?.link
       return reason === null || (isKnown && (reason === 'down' || reason === 'noLinkLocal'))
     }
+
     const before = this.#placement
     this.#config = config
     this.#placement = placeGateway(config, { node, l2ByPool, links, canAnnounceOn })
     this.#sender.closeSockets(this.#placement.links)
     this.#monitor ??= this.#createMonitor()
     if (JSON.stringify(before) !== JSON.stringify(this.#placement)) this.probeSoon()
+
     const hasBgpPool = peers.length > 0 && config.pools.some(({ name }) => bgpByPool.get(name)?.length)
     this.#route = this.#buildRoute(
       this.#monitor,
@@ -122,6 +124,7 @@ export class Gateway {
       const mac = neighbors.get(index)
       return mac === undefined ? [] : { link: name, mac }
     })
+
     const listLinks = () => this.#placement.links
     return new GatewayMonitor({ ...this.#options, transport: this.#sender, listLinks, previous })
   }
@@ -137,6 +140,7 @@ export class Gateway {
     const found = links.find(({ name }) => name === location?.link)
     const link = found ?? links[0]
     if (!link) return null
+
     const hasDup = !agent.familiesWithoutDup.includes(this.ip.family)
     const defaultRoute = kernel.lookUpDefaultRoute(this.ip.family)
     const method = chooseReturnPathMethod(this.ip, {
@@ -148,6 +152,7 @@ export class Gateway {
       defaultRoute,
       links: nodeLinks,
     })
+
     const hasAnswered = found !== undefined && (state === 'answering' || state === 'kept')
     // If no probe may be sent on an addressed interface, the kernel resolves the gateway as it does for any route.
     const isReachable = hasAnswered || (isOnLink && state === 'skipped')

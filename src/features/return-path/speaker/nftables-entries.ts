@@ -52,6 +52,7 @@ function usesPolicyRouting({ method, gateway }: GatewayRoute): boolean {
 /** Returns the entries that all addresses with this gateway share. There are none unless it uses policy routing. */
 export function listGatewayEntries(route: GatewayRoute): TableEntry[] {
   if (!route.isReachable || !usesPolicyRouting(route)) return []
+
   const ip = { family: route.gateway.family, bits: BigInt(route.slot) }
   const mac = route.mac === null ? undefined : parseMac(route.mac)
   return [
@@ -70,8 +71,9 @@ export function listAddressEntries(ip: Ip, route: GatewayRoute, { isBgpOnly = fa
   // The mark has no effect without the gateway's route, so a node that takes addresses over has to add only that route.
   if (usesPolicyRouting(route)) entries.push({ type: TYPES.policy, ip, values: [Uint8Array.of(route.slot)] })
   if (!route.isReachable) return entries
-  // Policy routing skips replies that already leave through the gateway's interface. Where the node's own routes lead
-  // to the gateway, `dup` redirects those of them that would go to another router.
+
+  // Policy routing skips replies that already leave through the gateway's interface. If the node's own routes lead to
+  // the gateway, `dup` redirects the skipped replies that would go to another router.
   if (!usesPolicyRouting(route) || (route.mac === null && !isLinkLocal(route.gateway))) {
     const gateway = encodeIpToBytes(route.gateway)
     entries.push({ type: TYPES.nextHop, ip, match: gateway }, { type: TYPES.duplicate, ip, values: [gateway] })

@@ -24,6 +24,7 @@ export function checkReturnPaths({
   const local = [...filterExcludedLinks(links.list(), excludeInterfaces).values()]
   const { model } = speaker.view.configuration
   if (!model || local.length < 2) return []
+
   return listAsymmetryFindings(
     findAsymmetricPools({ node, model, links: local, routing: readRouting(links) }),
     namespace,

@@ -18,6 +18,7 @@ export function setUpReturnPath(context: SpeakerContext): void {
   const options = { ...context, kernel, openSocket: openNeighborReplySocket }
   const returnPath = context.nftables?.add((agent) => new ReturnPath({ ...options, agent }))
   if (!returnPath) return
+
   context.extensions.gateways = {
     list: () => returnPath.listGateways(),
     findLink: (ip) => returnPath.findRoute(ip)?.interfaceName ?? null,

@@ -27,6 +27,7 @@ export type GatewaySnapshot = Readonly<{
 export function buildGatewayStatus(gateway: GatewaySnapshot): GatewayStatus {
   const { address, links, observation, route } = gateway
   if (observation && links.length === 0) return { address, state: 'NotOnLink' }
+
   const name = gateway.isOnLink ? links[0] : observation?.location?.link
   const method = route?.method === 'duplicate' ? 'Duplicate' : 'PolicyRouting'
   const known = observation?.state === 'answering' ? 'Reachable' : 'Unreachable'
@@ -35,7 +36,7 @@ export function buildGatewayStatus(gateway: GatewaySnapshot): GatewayStatus {
   return route ? { address, interface: name, method, state } : { address, interface: name, state }
 }
 
-/** Returns the problems of the gateways, with one finding for each code. It describes the first affected gateway. */
+/** Returns the problems of the gateways, with one finding for each code. A finding describes the first affected gateway. */
 export function listGatewayFindings(gateways: readonly GatewaySnapshot[]): readonly Finding[] {
   const all = gateways.flatMap((gateway) => findGatewayProblem(gateway) ?? [])
   return [...Map.groupBy(all, ({ code }) => code).values()].flatMap(([first, ...others]) => {
@@ -50,23 +51,28 @@ export function findGatewayProblem(gateway: GatewaySnapshot): Finding | null {
   const { address, pools, links, isOnLink, isAnnouncing, observation } = gateway
   const subject = `Gateway ${address} of pool ${formatList(pools)}`
   const protocol = getNeighborProtocol(address).toUpperCase()
+
   if (!observation) {
     const message = `${subject} is not used, because at most ${MAX_GATEWAYS_PER_FAMILY} gateways of each IP family are supported. Let pools share their gateways.`
     return createFinding('returnPathDisabled', message)
   }
+
   if (links.length === 0) {
     const message = `${subject} is in no network of this node, so replies follow the routing table. Correct spec.gateways, or name the gateway's interface in spec.interfaces of the L2Advertisement.`
     return isAnnouncing ? createFinding('returnPathDisabled', message) : null
   }
+
   const { state, location, otherLinks } = observation
   if (state === 'silent') {
     const message = `${subject} does not answer ${protocol} on ${location?.link ?? formatList(links)}. Replies follow the routing table, so a stateful firewall may drop them. Check the router, the VLAN and spec.gateways.`
     return createFinding('gatewayUnreachable', message)
   }
+
   if (state === 'skipped' && isOnLink) {
     const message = `${subject} gets the replies, but nothing checks that it answers ${protocol}. Either --l2-probes is false, or this node cannot send a probe on ${formatList(links)}.`
     return createFinding('gatewayNotChecked', message)
   }
+
   const others = otherLinks?.filter((name) => links.includes(name)) ?? []
   if (!location || others.length === 0) return null
   const message = `${subject} answers ${protocol} on ${formatList([location.link, ...others])}, and only ${location.link} is used. Name only the gateway's interface in spec.interfaces of the L2Advertisement.`
