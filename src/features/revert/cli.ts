@@ -85,8 +85,9 @@ function runRevertCommand(command: DocumentedCommand): Promise<void> {
   ]
   const usesHelm = command.args.length > 0 || helmFlags.length > 0
 
-  return runCommand(command, async (context) =>
-    (await import('./cli/main.ts')).runRevert(context, {
+  return runCommand(command, async (context) => {
+    const { runRevert } = await import('./cli/main.ts')
+    return runRevert(context, {
       connection: command.optsWithGlobals<ConnectionOptions>(),
       upgrade: usesHelm ? { release, chart, flags: helmFlags } : null,
       checkManifests,
@@ -95,6 +96,6 @@ function runRevertCommand(command: DocumentedCommand): Promise<void> {
       skippedNodes: flags.skipNode ?? [],
       isDryRun: flags.dryRun !== 'none',
       isConfirmed: flags.yes ?? false,
-    }),
-  )
+    })
+  })
 }

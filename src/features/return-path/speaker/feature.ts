@@ -41,6 +41,8 @@ export type ReturnPathOptions = Omit<GatewayOptions, 'countSpeakers' | 'onChange
 
 /** Interval for polling rp_filter and the default route, because no event reports their changes. */
 const REFRESH_INTERVAL_MS = 5000
+/** The key of a logged problem that concerns all gateways. */
+const ALL_GATEWAYS = ''
 
 export class ReturnPath implements NftablesFeature {
   readonly #options: ReturnPathOptions
@@ -66,16 +68,7 @@ export class ReturnPath implements NftablesFeature {
 
   onServicePlanned({ service }: CachedService, _: ServicePlans, { clusterState }: Omit<PlanContext, 'node'>): void {
     this.#setCluster(clusterState)
-
-    const assigned = this.#gateways.size > 0 ? resolveAssignedAddresses(service, clusterState.model) : null
-    const ads = assigned?.ok ? findServiceAdvertisements(service, assigned.pool.name, clusterState) : null
-    const isBgpOnly = ads?.l2.length === 0 && ads.bgp.length > 0
-    const entries = [...(assigned?.ok ? assigned.ips.values() : [])].flatMap((ip) => {
-      const route = this.findRoute(ip)
-      return route ? listAddressEntries(ip, route, { isBgpOnly }) : []
-    })
-
-    this.#options.agent.setEntries('returnPath', service.key, entries)
+    this.#options.agent.setEntries('returnPath', service.key, this.#listServiceEntries(service, clusterState))
   }
 
   onServiceDeleted(key: string): void {
@@ -135,6 +128,19 @@ export class ReturnPath implements NftablesFeature {
     this.#firstResults.resolve()
   }
 
+  #listServiceEntries(service: CachedService['service'], clusterState: ClusterState): TableEntry[] {
+    if (this.#gateways.size === 0) return []
+    const assigned = resolveAssignedAddresses(service, clusterState.model)
+    if (!assigned.ok) return []
+
+    const ads = findServiceAdvertisements(service, assigned.pool.name, clusterState)
+    const isBgpOnly = ads.l2.length === 0 && ads.bgp.length > 0
+    return [...assigned.ips.values()].flatMap((ip) => {
+      const route = this.findRoute(ip)
+      return route ? listAddressEntries(ip, route, { isBgpOnly }) : []
+    })
+  }
+
   #explainDisabled(): string | null {
     if (this.#unsupportedDataPlane !== null && this.#configured.size > 0) {
       return `The field spec.gateways has no effect, because ${this.#unsupportedDataPlane}. Route the replies on the nodes instead.`
@@ -151,11 +157,17 @@ export class ReturnPath implements NftablesFeature {
   }
 
   #recordClaim(address: string, claim: AddressClaim | null): void {
-    const ip = this.#gateways.size > 0 ? parseIp(address) : undefined
+    if (this.#gateways.size === 0) return
+    const ip = parseIp(address)
     const gateway = ip && this.#findGateway(ip)
-    if (!claim) return void gateway?.claims.delete(address)
-    gateway?.claims.set(address, claim)
-    gateway?.probeSoon()
+    if (!gateway) return
+
+    if (claim) {
+      gateway.claims.set(address, claim)
+      gateway.probeSoon()
+    } else {
+      gateway.claims.delete(address)
+    }
   }
 
   #setCluster({ model, speakers }: ClusterState): void {
@@ -220,7 +232,8 @@ export class ReturnPath implements NftablesFeature {
   #createGateway(config: PoolGateway): Gateway | null {
     const sameFamily = this.#gateways.values().filter(({ ip }) => ip.family === config.ip.family)
     const used = new Set(sameFamily.map(({ slot }) => slot))
-    const slot = Array.from({ length: MAX_GATEWAYS_PER_FAMILY }, (_, at) => at + 1).find((one) => !used.has(one))
+    const allSlots = Array.from({ length: MAX_GATEWAYS_PER_FAMILY }, (_, index) => index + 1)
+    const slot = allSlots.find((candidate) => !used.has(candidate))
     if (slot === undefined) return null
 
     const hooks = { countSpeakers: () => this.#speakerCount, onChange: () => this.#refresh() }
@@ -266,16 +279,22 @@ export class ReturnPath implements NftablesFeature {
   #logChanges(): void {
     const { log } = this.#options
     const disabled = this.#explainDisabled()
-    const messages = new Map(disabled === null ? [] : [['', disabled]])
-    if (disabled !== null && disabled !== this.#logged.get('')) log.warn(disabled, { code: 'returnPathDisabled' })
+    const messages = new Map<string, string>()
+    if (disabled !== null) {
+      messages.set(ALL_GATEWAYS, disabled)
+      if (disabled !== this.#logged.get(ALL_GATEWAYS)) log.warn(disabled, { code: 'returnPathDisabled' })
+    }
 
     for (const gateway of this.#readGateways()) {
       const problem = findGatewayProblem(gateway)
-      const message = problem?.message ?? describeWorkingGateway(gateway) ?? this.#logged.get(gateway.address) ?? ''
+      const previousMessage = this.#logged.get(gateway.address) ?? ''
+      const message = problem?.message ?? describeWorkingGateway(gateway) ?? previousMessage
       messages.set(gateway.address, message)
-      if (message === (this.#logged.get(gateway.address) ?? '')) continue
-      if (problem) log[problem.severity === 'note' ? 'info' : 'warn'](message, { code: problem.code })
-      else log.info(message, { event: 'gatewayReachable' })
+      if (message === previousMessage) continue
+
+      if (!problem) log.info(message, { event: 'gatewayReachable' })
+      else if (problem.severity === 'note') log.info(message, { code: problem.code })
+      else log.warn(message, { code: problem.code })
     }
 
     this.#logged = messages

@@ -95,7 +95,10 @@ export class GatewayMonitor {
 
   #forgetImpossibleLocation(): void {
     const { location } = this.observation
-    if (location && !this.#options.listLinks().some(({ name }) => name === location.link)) this.observation = UNKNOWN
+    if (!location) return
+
+    const isPossible = this.#options.listLinks().some(({ name }) => name === location.link)
+    if (!isPossible) this.observation = UNKNOWN
   }
 
   async #runRound(): Promise<void> {
@@ -114,14 +117,15 @@ export class GatewayMonitor {
   }
 
   async #probe(): Promise<GatewayObservation> {
-    const { transport, clock } = this.#options
+    const { clock } = this.#options
     const timeoutsMs = this.observation.state === 'silent' ? [SILENT_PROBE_TIMEOUT_MS] : PROBE_TIMEOUTS_MS
     for (const [attempt, timeoutMs] of timeoutsMs.entries()) {
       const { state, location, otherLinks } = this.observation
       const isTrusted = state === 'answering' || state === 'kept'
       // While the known MAC address answers, no other host is asked or believed.
-      const to = isTrusted && otherLinks && attempt === 0 ? (location?.mac ?? null) : null
-      const links = this.#isClosed ? [] : this.#selectLinks(isTrusted).filter((link) => transport.send(link, to))
+      const isUnicast = isTrusted && otherLinks !== null && attempt === 0
+      const to = isUnicast && location ? location.mac : null
+      const links = this.#sendProbes(this.#isClosed ? [] : this.#selectLinks(isTrusted), to)
       if (links.length === 0) return { ...this.observation, state: isTrusted ? 'kept' : 'skipped' }
 
       this.#lastSentMs = clock.monotonicMs()
@@ -136,12 +140,29 @@ export class GatewayMonitor {
     return { ...this.observation, state: 'silent' }
   }
 
-  /** An interface that answered beside the chosen one is not asked again, or it would hide a failure of that one. */
+  /** Sends a probe on each link, and returns the links on which that was possible. */
+  #sendProbes(links: readonly Link[], to: string | null): readonly Link[] {
+    const probed: Link[] = []
+    for (const link of links) {
+      const isSent = this.#options.transport.send(link, to)
+      if (isSent) probed.push(link)
+    }
+    return probed
+  }
+
+  /**
+   * Returns the interfaces to probe. An interface that answered in addition to the chosen interface is not probed again,
+   * because its replies would hide a failure of the chosen interface.
+   */
   #selectLinks(isTrusted: boolean): readonly Link[] {
     const { location, otherLinks } = this.observation
-    return this.#options
-      .listLinks()
-      .filter(({ name }) => !otherLinks || name === location?.link || !(isTrusted || otherLinks.includes(name)))
+    const links = this.#options.listLinks()
+    if (!otherLinks) return links
+
+    return links.filter(({ name }) => {
+      if (name === location?.link) return true
+      return !isTrusted && !otherLinks.includes(name)
+    })
   }
 
   /** Returns the replies in the order of `links`, as soon as there are any. */
@@ -152,7 +173,8 @@ export class GatewayMonitor {
         transport.readReplies(link).flatMap((mac) => (from === null || mac === from ? { link: link.name, mac } : [])),
       )
 
-    for (let waitedMs = 0; waitedMs < timeoutMs && !this.#isClosed; ) {
+    let waitedMs = 0
+    while (waitedMs < timeoutMs && !this.#isClosed) {
       const delayMs = Math.min(Math.max(FIRST_READ_DELAY_MS, waitedMs), timeoutMs - waitedMs)
       await sleep(clock, delayMs)
       waitedMs += delayMs

@@ -51,15 +51,17 @@ export class GatewayProbeSender implements GatewayProbeTransport {
     const protocol = getNeighborProtocol(this.#address)
     const isUsable = explainUnusableLink(link, protocol) === null
     const permanent = isOnLink() && isUsable ? probeSources.select(link, this.#address) : null
-    // Without an address of its own the kernel cannot resolve the gateway, so --l2-probes does not apply there.
-    const sender = permanent ?? (isOnLink() && !probeSources.isEnabled ? null : this.#findAnnouncedAddress(link))
+    // --l2-probes applies only on-link. Elsewhere the node has no address, so the kernel cannot resolve the gateway.
+    const mayUseAnnouncedAddress = !isOnLink() || probeSources.isEnabled
+    const sender = permanent ?? (mayUseAnnouncedAddress ? this.#findAnnouncedAddress(link) : null)
 
     this.readReplies(link)
     this.#macs.delete(link.index) // An earlier reply must not count for this probe.
 
     if (!link.carrier && (sender !== null || isOnLink())) return true // A probe would be lost.
-    const socket = sender === null ? null : this.#probe.listen(protocol, link)
-    if (sender === null || !socket) return false
+    if (sender === null) return false
+    const socket = this.#probe.listen(protocol, link)
+    if (!socket) return false
 
     const frame = encodeProbe(link, sender, { ip: this.#address, to })
     if (permanent === null) return responder.sendAs(sender, link.name, frame)
@@ -71,7 +73,8 @@ export class GatewayProbeSender implements GatewayProbeTransport {
     const macs = this.#macs.get(link.index) ?? new Set()
     for (const { ip, mac } of this.#probe.readReplies(link)) {
       if (macs.size < MAX_MACS_PER_PROBE && ip === this.#address && this.#isOtherHost(mac)) {
-        this.#macs.set(link.index, macs.add(mac))
+        macs.add(mac)
+        this.#macs.set(link.index, macs)
       }
     }
     return [...macs]
@@ -80,7 +83,10 @@ export class GatewayProbeSender implements GatewayProbeTransport {
   /** Closes the sockets of all interfaces except the given ones. */
   closeSockets(keptLinks: readonly Link[] = []): void {
     this.#probe.close(keptLinks)
-    for (const index of this.#macs.keys()) if (!keptLinks.some((link) => link.index === index)) this.#macs.delete(index)
+    for (const index of this.#macs.keys()) {
+      const isKept = keptLinks.some((link) => link.index === index)
+      if (!isKept) this.#macs.delete(index)
+    }
   }
 
   #findAnnouncedAddress({ name }: Link): string | null {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Combines the placement of one gateway with the results of its probes into the route that the nftables agent gets. */
+import { isDeepStrictEqual } from 'node:util'
 import type { AddressClaim } from '../../../l2/claimed-address-table.ts'
 import { explainUnusableLink, filterExcludedLinks } from '../../../l2/interface-filter.ts'
 import type { ConfigModel } from '../../../model/config/config-model.ts'
@@ -82,14 +83,11 @@ export class Gateway {
     this.#placement = placeGateway(config, { node, l2ByPool, links, canAnnounceOn })
     this.#sender.closeSockets(this.#placement.links)
     this.#monitor ??= this.#createMonitor()
-    if (JSON.stringify(before) !== JSON.stringify(this.#placement)) this.probeSoon()
+    if (!isDeepStrictEqual(before, this.#placement)) this.probeSoon()
 
     const hasBgpPool = peers.length > 0 && config.pools.some(({ name }) => bgpByPool.get(name)?.length)
-    this.#route = this.#buildRoute(
-      this.#monitor,
-      [...filterExcludedLinks(links, excludeInterfaces).values()],
-      hasBgpPool,
-    )
+    const nodeLinks = [...filterExcludedLinks(links, excludeInterfaces).values()]
+    this.#route = this.#buildRoute(this.#monitor, nodeLinks, hasBgpPool)
   }
 
   probeSoon(): void {
@@ -153,13 +151,13 @@ export class Gateway {
       links: nodeLinks,
     })
 
+    if (!method) return null
+
     const hasAnswered = found !== undefined && (state === 'answering' || state === 'kept')
     // If no probe may be sent on an addressed interface, the kernel resolves the gateway as it does for any route.
     const isReachable = hasAnswered || (isOnLink && state === 'skipped')
     const mac = hasAnswered && !isOnLink ? (location?.mac ?? null) : null
     const needsTtlCheck = !hasDup && defaultRoute?.link === link.name && defaultRoute.gateway?.bits !== this.ip.bits
-    return (
-      method && { slot: this.slot, gateway: this.ip, interfaceName: link.name, method, isReachable, mac, needsTtlCheck }
-    )
+    return { slot: this.slot, gateway: this.ip, interfaceName: link.name, method, isReachable, mac, needsTtlCheck }
   }
 }

@@ -74,7 +74,8 @@ export function listAddressEntries(ip: Ip, route: GatewayRoute, { isBgpOnly = fa
 
   // Policy routing skips replies that already leave through the gateway's interface. If the node's own routes lead to
   // the gateway, `dup` redirects the skipped replies that would go to another router.
-  if (!usesPolicyRouting(route) || (route.mac === null && !isLinkLocal(route.gateway))) {
+  const isGatewayRouted = route.mac === null && !isLinkLocal(route.gateway)
+  if (!usesPolicyRouting(route) || isGatewayRouted) {
     const gateway = encodeIpToBytes(route.gateway)
     entries.push({ type: TYPES.nextHop, ip, match: gateway }, { type: TYPES.duplicate, ip, values: [gateway] })
   }

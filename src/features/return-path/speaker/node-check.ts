@@ -25,10 +25,8 @@ export function checkReturnPaths({
   const { model } = speaker.view.configuration
   if (!model || local.length < 2) return []
 
-  return listAsymmetryFindings(
-    findAsymmetricPools({ node, model, links: local, routing: readRouting(links) }),
-    namespace,
-  )
+  const pools = findAsymmetricPools({ node, model, links: local, routing: readRouting(links) })
+  return listAsymmetryFindings(pools, namespace)
 }
 
 /** Returns at most two findings: one for the pools where all clients are affected, and one for the others. */
@@ -53,8 +51,9 @@ export function readRouting(links: LinkMonitor): NodeRouting {
       return peerRoutes.get(peer) ?? null
     },
     hasSpecificGatewayRoute(link, family) {
-      const found = specificRoutes.get(`${family} ${link}`) ?? hasSpecificGatewayRoute(link, family)
-      specificRoutes.set(`${family} ${link}`, found)
+      const key = `${family} ${link}`
+      const found = specificRoutes.get(key) ?? hasSpecificGatewayRoute(link, family)
+      specificRoutes.set(key, found)
       return found
     },
   }

@@ -28,18 +28,26 @@ export function buildGatewayStatus(gateway: GatewaySnapshot): GatewayStatus {
   const { address, links, observation, route } = gateway
   if (observation && links.length === 0) return { address, state: 'NotOnLink' }
 
+  const state = getReportedState(observation)
   const name = gateway.isOnLink ? links[0] : observation?.location?.link
-  const method = route?.method === 'duplicate' ? 'Duplicate' : 'PolicyRouting'
-  const known = observation?.state === 'answering' ? 'Reachable' : 'Unreachable'
-  const state = observation?.state === 'answering' || observation?.state === 'silent' ? known : 'Unknown'
   if (name === undefined) return { address, state }
-  return route ? { address, interface: name, method, state } : { address, interface: name, state }
+  if (!route) return { address, interface: name, state }
+
+  const method = route.method === 'duplicate' ? 'Duplicate' : 'PolicyRouting'
+  return { address, interface: name, method, state }
+}
+
+function getReportedState(observation: GatewayObservation | null): GatewayStatus['state'] {
+  if (observation?.state === 'answering') return 'Reachable'
+  if (observation?.state === 'silent') return 'Unreachable'
+  return 'Unknown'
 }
 
 /** Returns the problems of the gateways, with one finding for each code. A finding describes the first affected gateway. */
 export function listGatewayFindings(gateways: readonly GatewaySnapshot[]): readonly Finding[] {
   const all = gateways.flatMap((gateway) => findGatewayProblem(gateway) ?? [])
-  return [...Map.groupBy(all, ({ code }) => code).values()].flatMap(([first, ...others]) => {
+  const groups = Map.groupBy(all, ({ code }) => code)
+  return [...groups.values()].flatMap(([first, ...others]) => {
     const more =
       others.length > 0 ? ` See status.returnPath of the node's ConfigurationState for ${others.length} more.` : ''
     return first ? { ...first, message: first.message + more } : []
