@@ -47,6 +47,7 @@ export function validateHelmUpgrade({ release, chart, flags }: HelmUpgrade): voi
   if (!flags.some((flag) => /^(?:-f|--values)/.test(flag))) {
     throw createUsageError('the values for MetalLB are missing; name the file that you saved before the switch with -f')
   }
+
   for (const [index, flag] of flags.entries()) {
     const files = FILE_FLAG.exec(flag)?.groups?.['value']
     if (files !== undefined && STREAM.test(files || (flags[index + 1] ?? ''))) {
@@ -54,6 +55,7 @@ export function validateHelmUpgrade({ release, chart, flags }: HelmUpgrade): voi
         'the values cannot come from stdin or a pipe, because Helm runs several times; save them in a file',
       )
     }
+
     const reserved = RESERVED_FLAGS.find(({ pattern }) => pattern.test(flag))
     if (reserved) throw createUsageError(`leave out Helm's flag ${quoteUserString(flag)}: ${reserved.reason}`)
   }
@@ -78,6 +80,7 @@ export function createHelmRunner(options: ConnectionOptions): HelmRunner {
       const allArgs = [...buildHelmConnectionFlags(options), ...args]
       execFile('helm', allArgs, { env, maxBuffer: MAX_OUTPUT_BYTES }, (error, stdout, stderr) => {
         if (!error) return resolve(stdout)
+
         // The error's own message repeats the command line, which may contain a repository password.
         const cause = stderr.trim().slice(-MAX_ERROR_LENGTH) || `it ended with ${error.signal ?? error.code}`
         const message =
@@ -101,6 +104,7 @@ export function findSpeakerManifest(text: string, source: string): unknown {
     (item) => v.parse(WorkloadFields, item).kind === 'DaemonSet' && findContainer(item, 'speaker'),
   )
   if (found !== undefined) return found
+
   throw new OperationalError(
     { code: 'unknownTarget' },
     `${source} has no speaker DaemonSet; check that it is MetalLB's, with speakers enabled`,
@@ -130,6 +134,7 @@ export class HelmRelease {
     const scope = `--namespace=${namespace}`
     const metadata = tryParseJson(await runHelm(['get', 'metadata', release, scope, '--output=json']))
     const { applyMethod, status } = v.parse(HelmOutput, metadata)
+
     if (status === 'pending-upgrade' || status === 'pending-rollback') {
       const selector = `owner=helm,name=${release},status=${status}`
       throw new OperationalError(
@@ -138,6 +143,7 @@ export class HelmRelease {
           `that revision and run this command again: ${formatKubectl(['-n', namespace, 'delete', 'secret', '-l', selector], connection)}`,
       )
     }
+
     // MetalLB's charts up to 0.14 set a caBundle that controllers own. Helm refuses the flag with client-side apply.
     const force = applyMethod === 'ssa' ? ['--force-conflicts'] : []
     return new HelmRelease(release, runHelm, ['upgrade', release, chart, scope, ...flags, ...force, '--reset-values'])
@@ -148,6 +154,7 @@ export class HelmRelease {
     const output = await this.#runHelm([...this.#args, ON_DELETE_FLAG, '--dry-run=server', '--output=json'])
     // Some Helm versions report the download of an OCI chart on stdout, before the JSON document.
     const release = tryParseJson(output.slice(Math.max(0, output.search(/^\{/m))))
+
     const daemonSet = findSpeakerManifest(v.parse(HelmOutput, release).manifest, 'the chart with these values')
     if (v.parse(WorkloadFields, daemonSet).spec.updateStrategy.type === 'OnDelete') return daemonSet
     throw createUsageError(
