@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Runs Helm, without a shell, against the cluster and as the user that the command line selects. */
 
-import { execFile } from 'node:child_process'
+import { type ExecFileException, execFile } from 'node:child_process'
 import * as v from 'valibot'
 import { parseAllDocuments } from 'yaml'
 import type { ConnectionOptions } from '../../../cli/cluster/cluster.ts'
@@ -49,8 +49,7 @@ export function validateHelmUpgrade({ release, chart, flags }: HelmUpgrade): voi
   }
 
   for (const [index, flag] of flags.entries()) {
-    const files = FILE_FLAG.exec(flag)?.groups?.['value']
-    if (files !== undefined && STREAM.test(files || (flags[index + 1] ?? ''))) {
+    if (readsFromStream(flag, flags[index + 1])) {
       throw createUsageError(
         'the values cannot come from stdin or a pipe, because Helm runs several times; save them in a file',
       )
@@ -59,6 +58,13 @@ export function validateHelmUpgrade({ release, chart, flags }: HelmUpgrade): voi
     const reserved = RESERVED_FLAGS.find(({ pattern }) => pattern.test(flag))
     if (reserved) throw createUsageError(`leave out Helm's flag ${quoteUserString(flag)}: ${reserved.reason}`)
   }
+}
+
+/** Returns whether a flag makes Helm read stdin or a pipe. The flag's value is attached, or is the next argument. */
+function readsFromStream(flag: string, nextArgument = ''): boolean {
+  const attachedValue = FILE_FLAG.exec(flag)?.groups?.['value']
+  if (attachedValue === undefined) return false
+  return STREAM.test(attachedValue || nextArgument)
 }
 
 /** Translates kubectl's connection flags into Helm's. */
@@ -79,17 +85,18 @@ export function createHelmRunner(options: ConnectionOptions): HelmRunner {
     new Promise((resolve, reject) => {
       const allArgs = [...buildHelmConnectionFlags(options), ...args]
       execFile('helm', allArgs, { env, maxBuffer: MAX_OUTPUT_BYTES }, (error, stdout, stderr) => {
-        if (!error) return resolve(stdout)
-
-        // The error's own message repeats the command line, which may contain a repository password.
-        const cause = stderr.trim().slice(-MAX_ERROR_LENGTH) || `it ended with ${error.signal ?? error.code}`
-        const message =
-          getErrorCode(error) === 'ENOENT'
-            ? 'there is no program helm in PATH; install Helm 3.13 or later'
-            : `Helm failed: ${cause}`
-        return reject(new OperationalError({ code: 'helmFailed' }, message))
+        if (error) reject(new OperationalError({ code: 'helmFailed' }, describeHelmFailure(error, stderr)))
+        else resolve(stdout)
       })
     })
+}
+
+function describeHelmFailure(error: ExecFileException, stderr: string): string {
+  if (getErrorCode(error) === 'ENOENT') return 'there is no program helm in PATH; install Helm 3.13 or later'
+
+  // The error's own message repeats the command line, which may contain a repository password.
+  const cause = stderr.trim().slice(-MAX_ERROR_LENGTH) || `it ended with ${error.signal ?? error.code}`
+  return `Helm failed: ${cause}`
 }
 
 /** `helm get metadata` prints `applyMethod` and `status`, and `helm upgrade` prints `manifest`. */
@@ -137,10 +144,11 @@ export class HelmRelease {
 
     if (status === 'pending-upgrade' || status === 'pending-rollback') {
       const selector = `owner=helm,name=${release},status=${status}`
+      const deleteCommand = formatKubectl(['-n', namespace, 'delete', 'secret', '-l', selector], connection)
       throw new OperationalError(
         { code: 'helmFailed' },
         `the Helm release ${release} has the status ${status}. If no Helm is running, do not use helm rollback, but delete ` +
-          `that revision and run this command again: ${formatKubectl(['-n', namespace, 'delete', 'secret', '-l', selector], connection)}`,
+          `that revision and run this command again: ${deleteCommand}`,
       )
     }
 
@@ -153,7 +161,8 @@ export class HelmRelease {
   async renderSpeakers(): Promise<unknown> {
     const output = await this.#runHelm([...this.#args, ON_DELETE_FLAG, '--dry-run=server', '--output=json'])
     // Some Helm versions report the download of an OCI chart on stdout, before the JSON document.
-    const release = tryParseJson(output.slice(Math.max(0, output.search(/^\{/m))))
+    const jsonStart = Math.max(0, output.search(/^\{/m))
+    const release = tryParseJson(output.slice(jsonStart))
 
     const daemonSet = findSpeakerManifest(v.parse(HelmOutput, release).manifest, 'the chart with these values')
     if (v.parse(WorkloadFields, daemonSet).spec.updateStrategy.type === 'OnDelete') return daemonSet
