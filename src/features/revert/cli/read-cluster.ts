@@ -62,6 +62,7 @@ export async function readPreflightObjects({ api, namespace }: Installation): Pr
     ),
   ])
   const objects = lists.flat()
+
   const peers = objects.filter(({ kind }) => kind === 'BGPPeer')
   const secretNames = new Set(peers.flatMap(({ spec }) => v.parse(PeerPasswordFields, spec).passwordSecret.name || []))
   const read = async (resource: ApiResource<AnyObject>, name: string) =>
@@ -70,6 +71,7 @@ export async function readPreflightObjects({ api, namespace }: Installation): Pr
     read(CONFIG_MAPS, 'bgpextras'),
     ...[...secretNames].map((name) => read(SECRETS, name)),
   ])
+
   return [...objects, ...named.flat()]
 }
 
@@ -86,8 +88,10 @@ export async function readSpeakerDaemonSet({ api, namespace }: Installation): Pr
       `${vip}. MetalLB has no such feature, so then set controlPlane.enabled=false`,
     )
   }
+
   const found = daemonSets.filter((daemonSet) => findContainer(daemonSet, 'speaker') !== undefined)
   if (found[0] && found.length === 1) return found[0]
+
   const message = `expected one speaker DaemonSet in namespace ${namespace}, but found ${found.length}; check --metallb-namespace`
   throw new OperationalError({ code: 'noSpeakers' }, message)
 }
@@ -116,8 +120,9 @@ async function listSelectedPods(api: KubeApi, workload: Json<V1DaemonSet | V1Dep
 
 /** Lists the Pods of a DaemonSet. */
 export async function listDaemonPods(api: KubeApi, daemonSet: Json<V1DaemonSet>): Promise<readonly PodSummary[]> {
-  // The API server counts the changes of the Pod template here. metadata.generation also counts those of the strategy.
+  // This annotation counts the changes of the Pod template. metadata.generation also counts changes of the strategy.
   const generation = daemonSet.metadata?.annotations?.['deprecated.daemonset.template.generation'] ?? ''
+
   const pods = await listSelectedPods(api, daemonSet)
   return pods
     .filter((pod) => isOwnedBy(pod, daemonSet.metadata?.uid ?? ''))
@@ -159,6 +164,7 @@ async function listControllerPods(
   const name = (speakerDaemonSet.metadata?.name ?? '').replace(/speaker$/, 'controller')
   const deployment = await getObject(api, DEPLOYMENTS, { namespace, name })
   if (!deployment || !isRolledOut(deployment)) return []
+
   const pods = (await listSelectedPods(api, deployment)).map((pod) => summarizePod(pod, { isUpdated: true }))
   return pods.filter(({ isReady, isTerminating }) => isReady && !isTerminating)
 }

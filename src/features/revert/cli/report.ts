@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Words the plan of a revert, the state in which it stopped, and its leftovers. */
+/** Formats the plan of a revert, the state in which it stopped, and its leftovers. */
 
 import type { ConnectionOptions } from '../../../cli/cluster/cluster.ts'
 import { quoteShellArgument } from '../../../diagnostics/suggested-object-edit.ts'
@@ -20,7 +20,9 @@ export type VerificationGap = Readonly<{
   hidesOutage: boolean
 }>
 
-/** Lists what the target does not report although the configuration uses it. `kinds` are those of the live objects. */
+/**
+ * Lists what the target does not report although the configuration uses it. `kinds` has the kinds of the live objects.
+ */
 export function listVerificationGaps(target: RevertTarget, kinds: ReadonlySet<string>): readonly VerificationGap[] {
   const gaps = [
     {
@@ -44,6 +46,7 @@ export function listVerificationGaps(target: RevertTarget, kinds: ReadonlySet<st
       hidesOutage: false,
     },
   ]
+
   return gaps.filter(({ applies }) => applies)
 }
 
@@ -54,6 +57,7 @@ export function listPlanSteps(release: string | null, nodes: readonly string[]):
       ? 'There is no speaker to replace.'
       : `Replace the speaker on ${formatList(nodes)}, one node at a time, and verify each node before the next.`
   if (release === null) return [replace]
+
   return [
     `Upgrade the Helm release ${release} to MetalLB's chart, with the update strategy OnDelete for the speakers.`,
     replace,
@@ -83,6 +87,7 @@ export function describeStoppedRevert(
   if (outdatedNodes?.length === 0 && release !== null) {
     lines.push(`No previous speaker is left, but the release ${release} still needs its final upgrade.`)
   }
+
   lines.push('To continue, fix the cause and run the same command again.')
   if (pending && !isRejected) {
     const { node, bgpSessions } = pending
@@ -95,6 +100,7 @@ export function describeStoppedRevert(
     }
     lines.push(`To continue without verifying ${node}, add --skip-node ${node}.`)
   }
+
   const undo =
     release === null
       ? 'switch to its manifests again, as you did the first time'

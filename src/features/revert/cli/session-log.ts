@@ -30,6 +30,7 @@ export async function readLoggedSessions(
 ): Promise<readonly LoggedSession[] | MissingEvidence> {
   const sessions = new Map<string, LoggedSession>()
   let peerLines = 0
+
   try {
     for await (const line of splitLines(streamPodLog(api, { namespace, name, query: { container: 'speaker' } }))) {
       const { event, peer, bgpPeer, ts } = v.parse(LogRecord, tryParseJson(line))
@@ -45,7 +46,8 @@ export async function readLoggedSessions(
       isPermanent: hasKubeErrorCode(thrown, 'forbidden'),
     }
   }
-  // Failed attempts to connect name the peer too, so a log without any says nothing about BGP.
+
+  // Failed attempts to connect name the peer too, so a log that names no peer says nothing about BGP.
   return peerLines > 0 ? [...sessions.values()] : { error: `the log of Pod ${name} names no BGP peer` }
 }
 
@@ -65,6 +67,7 @@ export class SessionAgeTracker {
     const startMs = this.#clock.monotonicMs()
     const sessions = await readLoggedSessions(this.#installation, pod)
     if ('error' in sessions) return sessions
+
     this.#firstSeenMs = new Map(sessions.map(({ id }) => [id, this.#firstSeenMs.get(id) ?? this.#clock.monotonicMs()]))
     return { sessions: [...this.#firstSeenMs.values()].filter((ms) => startMs - ms >= MIN_SESSION_AGE_MS).length }
   }
