@@ -41,7 +41,9 @@ export type Installation = Readonly<{ api: KubeApi; namespace: string }>
 
 /** Lists objects, or returns none if their CRD is not installed. Without a namespace, it lists all namespaces. */
 export async function listIfServed<T>(api: KubeApi, resource: ApiResource<T>, namespace?: string): Promise<T[]> {
-  return (await ignoreNotFound(listObjects(api, resource, namespace === undefined ? {} : { namespace }))) ?? []
+  const scope = namespace === undefined ? {} : { namespace }
+  const objects = await ignoreNotFound(listObjects(api, resource, scope))
+  return objects ?? []
 }
 
 function toKubeObjects(resource: ApiResource, items: readonly (AnyObject | null)[]): KubeObject[] {
@@ -53,13 +55,11 @@ function toKubeObjects(resource: ApiResource, items: readonly (AnyObject | null)
 
 /** Reads the input of the preflight. Of the Secrets, it reads only those that BGPPeers name. */
 export async function readPreflightObjects({ api, namespace }: Installation): Promise<readonly KubeObject[]> {
+  const list = async (resource: ApiResource<AnyObject>, scope?: string) =>
+    toKubeObjects(resource, await listIfServed(api, resource, scope))
   const lists = await Promise.all([
-    ...[SERVICES, NODES, NAMESPACES, GLOBAL_SERVICES].map(async (resource: ApiResource<AnyObject>) =>
-      toKubeObjects(resource, await listIfServed(api, resource)),
-    ),
-    ...[...CONFIG_RESOURCES, ADDRESS_RESERVATIONS].map(async (resource) =>
-      toKubeObjects(resource, await listIfServed(api, resource, namespace)),
-    ),
+    ...[SERVICES, NODES, NAMESPACES, GLOBAL_SERVICES].map((resource) => list(resource)),
+    ...[...CONFIG_RESOURCES, ADDRESS_RESERVATIONS].map((resource) => list(resource, namespace)),
   ])
   const objects = lists.flat()
 
@@ -102,11 +102,12 @@ export async function readFrrDaemonSet(
   target: RevertTarget,
 ): Promise<Json<V1DaemonSet> | undefined> {
   const daemonSets = await listObjects(api, DAEMON_SETS, { namespace: target.frrK8sNamespace ?? namespace })
-  return daemonSets.find(
-    (daemonSet) =>
-      findContainer(daemonSet, 'frr') !== undefined &&
-      (findContainer(daemonSet, 'speaker') !== undefined) === (target.bgpMode === 'frr'),
-  )
+  const shouldRunSpeaker = target.bgpMode === 'frr'
+  return daemonSets.find((daemonSet) => {
+    if (findContainer(daemonSet, 'frr') === undefined) return false
+    const runsSpeaker = findContainer(daemonSet, 'speaker') !== undefined
+    return runsSpeaker === shouldRunSpeaker
+  })
 }
 
 /** Lists the Pods that the selector of a DaemonSet or Deployment matches. */
@@ -133,12 +134,17 @@ export async function listDaemonPods(api: KubeApi, daemonSet: Json<V1DaemonSet>)
 /** Returns whether a DaemonSet or Deployment has Pods, and all of them are up to date and ready. */
 export function isRolledOut({ metadata, status }: Json<V1DaemonSet | V1Deployment>): boolean {
   if (!status) return false
-  const [desired = 0, ...others] =
-    'desiredNumberScheduled' in status
-      ? [status.desiredNumberScheduled, status.updatedNumberScheduled, status.numberReady]
-      : [status.replicas, status.updatedReplicas, status.readyReplicas]
+
+  const {
+    desired = 0,
+    updated,
+    ready,
+  } = 'desiredNumberScheduled' in status
+    ? { desired: status.desiredNumberScheduled, updated: status.updatedNumberScheduled, ready: status.numberReady }
+    : { desired: status.replicas, updated: status.updatedReplicas, ready: status.readyReplicas }
   const isObserved = (status.observedGeneration ?? 0) >= (metadata?.generation ?? 0)
-  return isObserved && desired > 0 && others.every((count) => count === desired)
+  const areAllUpToDateAndReady = updated === desired && ready === desired
+  return isObserved && desired > 0 && areAllUpToDateAndReady
 }
 
 /** Reads the Pods and status objects that show whether MetalLB has taken over. */
@@ -171,8 +177,11 @@ async function listControllerPods(
 
 /** Returns the names of the BGPPeers that select a node. */
 export async function listNodePeers({ api, namespace }: Installation, name: string): Promise<readonly string[]> {
-  const labels = (await getObject(api, NODES, { name }))?.metadata?.labels ?? {}
-  return (await listIfServed(api, BGP_PEERS, namespace))
+  const node = await getObject(api, NODES, { name })
+  const labels = node?.metadata?.labels ?? {}
+
+  const peers = await listIfServed(api, BGP_PEERS, namespace)
+  return peers
     .filter(({ spec }) =>
       matchesAnySelector(parseLabelSelectors(spec?.nodeSelectors, '', NOOP_PROBLEM_REPORTER), labels),
     )
@@ -181,7 +190,8 @@ export async function listNodePeers({ api, namespace }: Installation, name: stri
 
 /** Returns the keys of the Services that have an address and that the target handles. */
 export async function listHandledServices(api: KubeApi, target: RevertTarget): Promise<ReadonlySet<string>> {
-  const handled = (await listObjects(api, SERVICES)).filter(
+  const services = await listObjects(api, SERVICES)
+  const handled = services.filter(
     (service) =>
       (service.spec?.loadBalancerClass || null) === target.loadBalancerClass &&
       (service.status?.loadBalancer?.ingress ?? []).length > 0,

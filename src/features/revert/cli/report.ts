@@ -105,10 +105,8 @@ export function describeStoppedRevert(
     release === null
       ? 'switch to its manifests again, as you did the first time'
       : `run helm upgrade ${release} with its chart, your values for it, and --reset-values`
-  return [
-    ...lines,
-    `To return to metallb-ts, ${undo}. Then apply your configuration again, which may have lost fields.`,
-  ]
+  lines.push(`To return to metallb-ts, ${undo}. Then apply your configuration again, which may have lost fields.`)
+  return lines
 }
 
 /** Formats a kubectl command that selects the same cluster and user as this command. */
@@ -130,6 +128,6 @@ export function describeLeftovers(leftovers: readonly Leftover[], connection: Co
   return [
     '',
     'metallb-ts has left the following behind. MetalLB works with or without it.',
-    ...leftovers.flatMap(({ description, commands }) => [`  - ${description}:`].concat(commands.map(formatCommand))),
+    ...leftovers.flatMap(({ description, commands }) => [`  - ${description}:`, ...commands.map(formatCommand)]),
   ]
 }

@@ -69,6 +69,7 @@ export class SessionAgeTracker {
     if ('error' in sessions) return sessions
 
     this.#firstSeenMs = new Map(sessions.map(({ id }) => [id, this.#firstSeenMs.get(id) ?? this.#clock.monotonicMs()]))
-    return { sessions: [...this.#firstSeenMs.values()].filter((ms) => startMs - ms >= MIN_SESSION_AGE_MS).length }
+    const stable = [...this.#firstSeenMs.values()].filter((firstSeenMs) => startMs - firstSeenMs >= MIN_SESSION_AGE_MS)
+    return { sessions: stable.length }
   }
 }
