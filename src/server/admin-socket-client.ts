@@ -23,8 +23,8 @@ const MAX_RESPONSE_BYTES = 256 * 2 ** 20
 
 /**
  * Fetches an admin API endpoint from a local daemon and returns the JSON text. `query` holds the URL parameters. Any
- * user can bind a name in the abstract socket namespace, so there only a process of root or of the current user is
- * trusted. Throws an OperationalError with code `noDaemon` or `refused`.
+ * user can bind a name in the abstract socket namespace, so such a socket is trusted only if it belongs to root or to
+ * the current user. Throws an OperationalError with code `noDaemon` or `refused`.
  */
 export async function queryLocalDaemon(
   daemon: LocalDaemonAddress,
@@ -57,6 +57,7 @@ async function requestFromDaemon(daemon: LocalDaemonAddress, adminRequest: Admin
       )
     }
   }
+
   const message = `cannot reach a ${daemon.component} on this machine: ${reasons.join('; ').replaceAll('\0', '@')}`
   throw new OperationalError<LocalClientErrorDetails>({ code: 'noDaemon' }, message)
 }
@@ -69,6 +70,7 @@ async function sendRequest(
   const onSocket = (socket: Socket) => {
     if (socketPath.startsWith('\0')) socket.once('connect', () => verifyPeerUser(socket))
   }
+
   const { status, text } = await fetchText({
     socketPath,
     method,
@@ -77,6 +79,7 @@ async function sendRequest(
     timeoutMs: TIMEOUT_MS,
     maxBytes: MAX_RESPONSE_BYTES,
   })
+
   if (text === null) throw new Error(`its response is larger than ${MAX_RESPONSE_BYTES / 2 ** 20} MiB`)
   return { status, body: text }
 }

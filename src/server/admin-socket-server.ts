@@ -43,6 +43,7 @@ export async function openAdminSocket(
 ): Promise<AdminSocketServer | null> {
   const [file = '', abstract = ''] = listAdminSocketPaths(component, directory.path)
   const reasons: string[] = []
+
   for (const path of directory.usable ? [file, abstract] : [abstract]) {
     const server = createHttpServer(
       createRequestListener('the local socket', handler, (...request) =>
@@ -58,6 +59,7 @@ export async function openAdminSocket(
       reasons.push(error.message)
     }
   }
+
   log.warn(`cannot open the local socket: ${reasons.join('; ')}`)
   return null
 }
@@ -80,8 +82,10 @@ function checkPeerUser(socket: Socket, log: Log): void {
 async function listenOnSocketPath(server: Server, path: string): Promise<ListeningServer> {
   const isFile = !path.startsWith('\0')
   const name = `local socket ${isFile ? path : `@${path.slice(1)}`}`
+
   // unlink can fail if another process was faster or the directory forbids it. In that case listen reports the reason.
   if (isFile && (await isStaleSocket(path))) await unlink(path).catch(() => {})
+
   const mask = process.umask(0o177) // bind(2) applies the umask, so the file gets mode 0600.
   try {
     const listening = listen(server, { path }, name)
@@ -98,6 +102,7 @@ async function isStaleSocket(path: string): Promise<boolean> {
   const socket = connect(path)
   socket.once('connect', () => resolve(false))
   socket.once('error', (error) => resolve(getErrorCode(error) === 'ECONNREFUSED'))
+
   const isStale = await promise
   socket.destroy()
   return isStale

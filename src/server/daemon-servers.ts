@@ -89,6 +89,7 @@ export async function startDaemonServers(options: DaemonServersOptions): Promise
   const binder = new RetryingPortBinder(clock, log, { hasChartValues: component === 'speaker' })
   const usesHostNetwork = component === 'speaker' || component === 'control-plane-speaker'
   const bind: BindPortFn = usesHostNetwork ? (server, request) => binder.bind(server, request) : bindPortOnce
+
   const started: { close(): Promise<void> }[] = []
   const track = <L extends { close(): Promise<void> }>(listener: L | null): L | null => {
     if (listener) started.push(listener)
@@ -97,11 +98,13 @@ export async function startDaemonServers(options: DaemonServersOptions): Promise
   const close = async () => {
     await Promise.all(started.map((listener) => listener.close()))
   }
+
   try {
     // A speaker uses the host network. The kubelet probes it over loopback, and no other host should reach that port.
     const host = usesHostNetwork ? '127.0.0.1' : undefined
     const healthPort = flags['health-probe-port'] ?? (options.api ? DEFAULT_HEALTH_PORT : 0)
     const health = track(healthPort === 0 ? null : await startHealthServer(readiness, { port: healthPort, host }, bind))
+
     const metricsPort = flags.port ?? (options.api ? DEFAULT_METRICS_PORT : 0)
     const port = flags['secure-port']
     const metrics = track(
@@ -112,11 +115,13 @@ export async function startDaemonServers(options: DaemonServersOptions): Promise
         ? await startSecureMetricsServer(options, { port, flag: 'secure-port', settings: getTlsSettings(flags) }, bind)
         : null,
     )
+
     const socket = track(
       options.directory === NO_RUN_DIRECTORY
         ? null
         : await openAdminSocket(options, createLocalAdminHandler(options), log),
     )
+
     const ports = { health: health?.port, metrics: metrics?.port, secure: secure?.port }
     log.info('listening', { socket: socket?.path.replace('\0', '@'), details: ports })
     return {
@@ -156,6 +161,7 @@ async function startMetricsServer(
   if (flags['metrics-secure'] ?? port === HTTPS_METRICS_PORT) {
     return await startSecureMetricsServer(options, { port, flag: 'port', settings }, bind)
   }
+
   const server = createHttpServer(createRequestListener('the metrics server', createPublicMetricsHandler(options)))
   return await bind(server, { port, flag: 'port' })
 }
@@ -175,6 +181,7 @@ async function startSecureMetricsServer(
     const message = `serving metrics over HTTPS on port ${port} requires an API server for token reviews: ${hint}`
     throw new OperationalError<ListenErrorDetails>({ code: 'badFlag' }, message)
   }
+
   const getAuthorizer = () => {
     const client = authorizer === null ? api() : null
     if (client) authorizer = new DelegatedAuthorizer(client, clock)
@@ -184,12 +191,14 @@ async function startSecureMetricsServer(
   const handleLive = createLiveHandler({ getLiveApi: () => options.liveApi?.() ?? null, getAuthorizer, clock, log })
   const handler: RequestHandler = (request, path) =>
     path.startsWith(LIVE_PATH_PREFIX) ? handleLive(request, path) : handleAdmin(request, path)
+
   const firstAttempt = Promise.withResolvers<void>()
   const server = createHttpsServer(
     { ...settings, ALPNProtocols: ['http/1.1'] },
     createRequestListener('the secure metrics server', handler),
     directory === '' ? firstAttempt.promise : undefined,
   )
+
   const onChange = (certificate: PemKeyPair) => server.setSecureContext({ ...settings, ...certificate })
   const listener = await bind(server, { port, flag })
   const onState = (notReadyReason: string | null) => readiness.setCheck('certificate', () => notReadyReason)
@@ -197,6 +206,7 @@ async function startSecureMetricsServer(
     directory === ''
       ? issueCertificateOnDemand({ server, clock, log, onChange, onAttempt: firstAttempt.resolve })
       : watchCertificateDirectory({ directory, clock, log, onChange, onState })
+
   return {
     port: listener.port,
     close: async () => {

@@ -82,12 +82,15 @@ export class DelegatedAuthorizer {
     const key = createHash('sha256').update(subject).digest('base64')
     const cached = this.#cache.get(key)
     if (cached && this.#clock.monotonicMs() < cached.expiresAtMs) return cached.decision
+
     const inFlight = this.#inFlightReviews.get(source) ?? 0
     if (inFlight >= MAX_CONCURRENT_REVIEWS) return 'busy'
     this.#inFlightReviews.set(source, inFlight + 1)
+
     const expiresAtMs = this.#clock.monotonicMs() + CACHE_TTL_MS
     const entry: CacheEntry = { decision: review(), expiresAtMs, isAllowed: false }
     this.#addToCache(key, entry)
+
     try {
       const decision = await entry.decision
       entry.isAllowed = decision === 'allowed'
@@ -103,6 +106,7 @@ export class DelegatedAuthorizer {
   async #review(token: string, path: string): Promise<AccessDecision> {
     const user = await reviewToken(this.#api, token)
     if (!user) return 'unauthorized'
+
     for (const requiredPath of new Set([METRICS_PATH, path])) {
       if (!(await reviewAccess(this.#api, user, { verb: 'get', path: requiredPath }))) return 'forbidden'
     }

@@ -28,6 +28,7 @@ export async function startHealthServer(
 function buildHealthResponse(readiness: ReadinessChecks, path: string, verbose: boolean): HttpResponse {
   if (path === '/healthz') return buildTextResponse(200, 'ok')
   if (path !== '/readyz') return buildTextResponse(404, 'not found: this port serves /healthz and /readyz')
+
   const status = readiness.ready ? 200 : 503
   if (readiness.ready && !verbose) return buildTextResponse(status, 'ok')
   return buildTextResponse(status, `${readiness.describe()}readyz check ${readiness.ready ? 'passed' : 'failed'}`)

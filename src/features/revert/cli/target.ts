@@ -47,6 +47,7 @@ export function getContainerFlag(container: Container | undefined, name: string)
   const args = (container?.args ?? []).filter((arg) => typeof arg === 'string')
   const at = args.findLastIndex((arg) => /^--?([^=]+)/.exec(arg)?.[1] === name)
   if (at < 0) return null
+
   const [flag = '', next] = args.slice(at)
   if (flag.includes('=')) return flag.slice(flag.indexOf('=') + 1)
   return next === undefined || next.startsWith('-') ? 'true' : next
@@ -59,12 +60,14 @@ export function getContainerFlag(container: Container | undefined, name: string)
 export function parseTarget(daemonSet: unknown, givenVersion?: string): RevertTarget {
   const speaker = findContainer(daemonSet, 'speaker')
   const getVariable = (name: string): string => speaker?.env.find((item) => item.name === name)?.value ?? ''
+
   const modeName = getVariable('METALLB_BGP_TYPE') || 'native'
   const bgpMode = BGP_MODES.find((mode) => mode === modeName)
   if (bgpMode === undefined) {
     const message = `the speaker has METALLB_BGP_TYPE=${quoteUserString(modeName)}; expected ${BGP_MODES.join(', ')}`
     throw new OperationalError({ code: 'unknownTarget' }, message)
   }
+
   return {
     version: findVersion(daemonSet, givenVersion),
     bgpMode,
@@ -82,10 +85,12 @@ function findVersion(daemonSet: unknown, givenVersion: string | undefined): stri
   const image = findContainer(daemonSet, 'speaker')?.image ?? ''
   const tag = image.split('@')[0]?.split(':').at(-1) ?? ''
   const label = v.parse(WorkloadFields, daemonSet).metadata.labels['app.kubernetes.io/version'] ?? ''
+
   const version = (givenVersion === undefined ? [tag, label] : [givenVersion])
     .flatMap((text) => /^v?(\d{1,4}\.\d{1,4}\.\d{1,4})(?:$|[-+])/.exec(text)?.[1] ?? [])
     .find((candidate) => isAtLeast({ version: candidate }, OLDEST_VERSION))
   if (version !== undefined) return version
+
   const message =
     givenVersion === undefined
       ? `the speaker image ${quoteUserString(image)} is not recognizable as MetalLB ${OLDEST_VERSION} or later. ` +
