@@ -42,14 +42,12 @@ export async function openAdminSocket(
   log: Log,
 ): Promise<AdminSocketServer | null> {
   const [file = '', abstract = ''] = listAdminSocketPaths(component, directory.path)
-  const reasons: string[] = []
+  const paths = directory.usable ? [file, abstract] : [abstract]
+  const handleCommand = (method: string, path: string) => handleAdminCommand(adminCommands(), method, path)
 
-  for (const path of directory.usable ? [file, abstract] : [abstract]) {
-    const server = createHttpServer(
-      createRequestListener('the local socket', handler, (...request) =>
-        handleAdminCommand(adminCommands(), ...request),
-      ),
-    )
+  const reasons: string[] = []
+  for (const path of paths) {
+    const server = createHttpServer(createRequestListener('the local socket', handler, handleCommand))
     server.on('connection', (socket) => checkPeerUser(socket, log))
     try {
       const { close } = await listenOnSocketPath(server, path)

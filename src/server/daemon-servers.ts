@@ -103,24 +103,21 @@ export async function startDaemonServers(options: DaemonServersOptions): Promise
     // A speaker uses the host network. The kubelet probes it over loopback, and no other host should reach that port.
     const host = usesHostNetwork ? '127.0.0.1' : undefined
     const healthPort = flags['health-probe-port'] ?? (options.api ? DEFAULT_HEALTH_PORT : 0)
-    const health = track(healthPort === 0 ? null : await startHealthServer(readiness, { port: healthPort, host }, bind))
+    const health = healthPort === 0 ? null : track(await startHealthServer(readiness, { port: healthPort, host }, bind))
 
     const metricsPort = flags.port ?? (options.api ? DEFAULT_METRICS_PORT : 0)
-    const port = flags['secure-port']
-    const metrics = track(
-      metricsPort === 0 || metricsPort === port ? null : await startMetricsServer(options, metricsPort, bind),
-    )
-    const secure = track(
-      port
-        ? await startSecureMetricsServer(options, { port, flag: 'secure-port', settings: getTlsSettings(flags) }, bind)
-        : null,
-    )
+    const securePort = flags['secure-port']
+    const hasMetricsServer = metricsPort !== 0 && metricsPort !== securePort
+    const metrics = hasMetricsServer ? track(await startMetricsServer(options, metricsPort, bind)) : null
 
-    const socket = track(
-      options.directory === NO_RUN_DIRECTORY
-        ? null
-        : await openAdminSocket(options, createLocalAdminHandler(options), log),
-    )
+    let secure: ListeningServer | null = null
+    if (securePort) {
+      const secureOptions = { port: securePort, flag: 'secure-port', settings: getTlsSettings(flags) } as const
+      secure = track(await startSecureMetricsServer(options, secureOptions, bind))
+    }
+
+    const hasRunDirectory = options.directory !== NO_RUN_DIRECTORY
+    const socket = hasRunDirectory ? track(await openAdminSocket(options, createLocalAdminHandler(options), log)) : null
 
     const ports = { health: health?.port, metrics: metrics?.port, secure: secure?.port }
     log.info('listening', { socket: socket?.path.replace('\0', '@'), details: ports })
@@ -158,7 +155,8 @@ async function startMetricsServer(
 ): Promise<ListeningServer> {
   const { flags } = options
   const settings = getTlsSettings(flags) // Invalid TLS flags are reported even if HTTPS is not used.
-  if (flags['metrics-secure'] ?? port === HTTPS_METRICS_PORT) {
+  const isSecure = flags['metrics-secure'] ?? port === HTTPS_METRICS_PORT
+  if (isSecure) {
     return await startSecureMetricsServer(options, { port, flag: 'port', settings }, bind)
   }
 
@@ -174,16 +172,17 @@ async function startSecureMetricsServer(
   bind: BindPortFn,
 ): Promise<ListeningServer> {
   const { flags, api, clock, log, readiness } = options
-  let authorizer: DelegatedAuthorizer | null = null
-  const { 'metrics-cert-dir': directory } = flags
+  const directory = flags['metrics-cert-dir']
   if (!api) {
     const hint = port === flags['secure-port'] ? 'remove --secure-port' : 'add --metrics-secure=false'
     const message = `serving metrics over HTTPS on port ${port} requires an API server for token reviews: ${hint}`
     throw new OperationalError<ListenErrorDetails>({ code: 'badFlag' }, message)
   }
 
+  let authorizer: DelegatedAuthorizer | null = null
   const getAuthorizer = () => {
-    const client = authorizer === null ? api() : null
+    if (authorizer) return authorizer
+    const client = api()
     if (client) authorizer = new DelegatedAuthorizer(client, clock)
     return authorizer
   }

@@ -108,7 +108,8 @@ export class DelegatedAuthorizer {
     if (!user) return 'unauthorized'
 
     for (const requiredPath of new Set([METRICS_PATH, path])) {
-      if (!(await reviewAccess(this.#api, user, { verb: 'get', path: requiredPath }))) return 'forbidden'
+      const isAllowed = await reviewAccess(this.#api, user, { verb: 'get', path: requiredPath })
+      if (!isAllowed) return 'forbidden'
     }
     return 'allowed'
   }
@@ -127,7 +128,9 @@ export class DelegatedAuthorizer {
 
   #findEvictionCandidate(): string | undefined {
     const nowMs = this.#clock.monotonicMs()
-    for (const [key, { isAllowed, expiresAtMs }] of this.#cache) if (!isAllowed || expiresAtMs <= nowMs) return key
+    for (const [key, { isAllowed, expiresAtMs }] of this.#cache) {
+      if (!isAllowed || expiresAtMs <= nowMs) return key
+    }
     return undefined
   }
 }

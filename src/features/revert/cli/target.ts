@@ -8,6 +8,8 @@ import { type ContainerFields, WorkloadFields } from '../../../model/object-sche
 
 const BGP_MODES = ['native', 'frr', 'frr-k8s'] as const
 const OLDEST_VERSION = '0.13.2'
+/** Matches a tag such as `v0.16.1` or `0.16.1-rc1`, and captures `major.minor.patch`. */
+const VERSION_TAG = /^v?(\d{1,4}\.\d{1,4}\.\d{1,4})(?:$|[-+])/
 
 /** The MetalLB installation that replaces metallb-ts. */
 export type RevertTarget = Readonly<{
@@ -45,10 +47,10 @@ export function findContainer(workload: unknown, name: string): Container | unde
  */
 export function getContainerFlag(container: Container | undefined, name: string): string | null {
   const args = (container?.args ?? []).filter((arg) => typeof arg === 'string')
-  const at = args.findLastIndex((arg) => /^--?([^=]+)/.exec(arg)?.[1] === name)
-  if (at < 0) return null
+  const flagIndex = args.findLastIndex((arg) => /^--?([^=]+)/.exec(arg)?.[1] === name)
+  if (flagIndex < 0) return null
 
-  const [flag = '', next] = args.slice(at)
+  const [flag = '', next] = args.slice(flagIndex)
   if (flag.includes('=')) return flag.slice(flag.indexOf('=') + 1)
   return next === undefined || next.startsWith('-') ? 'true' : next
 }
@@ -86,8 +88,9 @@ function findVersion(daemonSet: unknown, givenVersion: string | undefined): stri
   const tag = image.split('@')[0]?.split(':').at(-1) ?? ''
   const label = v.parse(WorkloadFields, daemonSet).metadata.labels['app.kubernetes.io/version'] ?? ''
 
-  const version = (givenVersion === undefined ? [tag, label] : [givenVersion])
-    .flatMap((text) => /^v?(\d{1,4}\.\d{1,4}\.\d{1,4})(?:$|[-+])/.exec(text)?.[1] ?? [])
+  const sources = givenVersion === undefined ? [tag, label] : [givenVersion]
+  const version = sources
+    .flatMap((text) => VERSION_TAG.exec(text)?.[1] ?? [])
     .find((candidate) => isAtLeast({ version: candidate }, OLDEST_VERSION))
   if (version !== undefined) return version
 
