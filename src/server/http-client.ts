@@ -17,6 +17,7 @@ export type BoundedRequest = RequestOptions &
 export async function fetchText(request: BoundedRequest): Promise<Readonly<{ status: number; text: string | null }>> {
   const { body, timeoutMs, maxBytes, onSocket, ...options } = request
   const signal = AbortSignal.timeout(timeoutMs)
+
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const send = options.protocol === 'https:' ? httpsRequest : httpRequest
@@ -25,6 +26,7 @@ export async function fetchText(request: BoundedRequest): Promise<Readonly<{ sta
       // After a protocol upgrade, the request closes with neither a response nor an error.
       sent.on('close', () => reject(new Error('the connection was closed'))).end(body)
     })
+
     const text = await readStreamText(response, maxBytes)
     // A body without a length ends normally when the timeout closes the connection.
     signal.throwIfAborted()

@@ -74,11 +74,13 @@ async function handle(
   const { method = '', url = '/' } = request
   const isRead = method === 'GET' || method === 'HEAD'
   const path = url.replace(/\?.*$/s, '')
+
   const result = await schedule(() => {
     return isRead
       ? handleRead(request, path)
       : (handleCommand?.(method, path) ?? buildTextResponse(405, 'method not allowed: use GET or HEAD'))
   })
+
   const headers = { ...result.headers, 'Content-Type': result.type, 'X-Content-Type-Options': 'nosniff' }
   response.writeHead(result.status, headers)
   if (method !== 'HEAD') await sendChunks(response, result.chunks, schedule)

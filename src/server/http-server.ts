@@ -56,6 +56,7 @@ function delayHandshakes(server: SecureServer, until: Promise<void>): void {
     await until
     if (!socket.destroyed) for (const listener of listeners) listener.call(server, socket)
   }
+
   server.removeAllListeners('connection')
   server.on('connection', (socket: Socket) => runInBackground('starting a TLS handshake', startHandshake(socket)))
 }
@@ -83,6 +84,7 @@ export async function listen(
 ): Promise<ListeningServer> {
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   server.once('listening', resolve).once('error', reject).listen(options)
+
   try {
     await promise
   } catch (error) {
@@ -94,6 +96,7 @@ export async function listen(
   } finally {
     server.off('listening', resolve).off('error', reject)
   }
+
   const address = server.address()
   const port = typeof address === 'object' && address !== null ? address.port : 0
   return { port, close: () => closeServer(server) }
@@ -107,6 +110,7 @@ async function closeServer(server: Server | SecureServer): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   server.close(() => resolve())
   server.closeIdleConnections()
+
   const forceCloseTimer = setTimeout(() => server.closeAllConnections(), CLOSE_GRACE_MS)
   await promise
   clearTimeout(forceCloseTimer)

@@ -27,7 +27,7 @@ export type LiveHandlerOptions = Readonly<{
   log: Log
 }>
 
-/** Limits authenticated requests only, so that other clients cannot use it up. */
+/** Limits authenticated requests only, so that other clients cannot exhaust the limit. */
 const RATE_LIMIT: RateLimit = { burst: 40, refillMs: 200 }
 const MAX_CONCURRENT_REQUESTS = 8
 
@@ -35,12 +35,14 @@ const MAX_CONCURRENT_REQUESTS = 8
 export function createLiveHandler({ getLiveApi, getAuthorizer, clock, log }: LiveHandlerOptions): RequestHandler {
   let bucket: TokenBucket | undefined
   let inFlight = 0
+
   const handleWithinLimits = async (handle: () => ReturnType<RequestHandler>): Promise<HttpResponse> => {
     const atMs = clock.monotonicMs()
     const tokens = countBucketTokens(bucket, RATE_LIMIT, atMs)
     if (tokens < 1 || inFlight >= MAX_CONCURRENT_REQUESTS) {
       return buildTextResponse(429, 'too many live API requests: try again')
     }
+
     bucket = { tokens: tokens - 1, atMs }
     inFlight++
     try {
@@ -49,13 +51,16 @@ export function createLiveHandler({ getLiveApi, getAuthorizer, clock, log }: Liv
       inFlight--
     }
   }
+
   return async (request, path) => {
     const live = getLiveApi()
     const authorizer = getAuthorizer()
     if (!live || !authorizer) return buildTextResponse(503, 'the live API is not available: the daemon may be starting')
+
     const { namespace, audience } = live
     const username = `system:serviceaccount:${namespace}:${LIVE_SERVICE_ACCOUNT}`
     const source = getClientRateLimitKey(request.socket.remoteAddress ?? '')
+
     try {
       const decision = await authorizer.authenticate(getHeader(request, TOKEN_HEADER), { username, audience }, source)
       if (decision === 'allowed') return await handleWithinLimits(() => live.handle(request, path))

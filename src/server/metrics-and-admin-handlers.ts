@@ -37,6 +37,7 @@ export function createPublicMetricsHandler({ metrics, readPublicStatus }: Metric
     if (path === '/metrics') return buildMetricsResponse(metrics)
     const status = path === '/status' && readPublicStatus?.()
     if (status) return buildJsonResponse(status)
+
     if (matchAdminEndpoint(path, ALL_ADMIN_ENDPOINTS) === null) {
       return buildTextResponse(404, 'not found: this port serves only /metrics')
     }
@@ -70,6 +71,7 @@ export function createAuthorizedHandler(
   return async (request, path) => {
     const authorizer = getAuthorizer()
     if (!authorizer) return STARTING_RESPONSE
+
     try {
       const source = getClientRateLimitKey(request.socket.remoteAddress ?? '')
       const decision = await authorizer.authorize(request.headers.authorization, path, source)

@@ -37,6 +37,7 @@ function registerStandardMetrics({ standard }: MetricRegistry): void {
     eventLoopMonitoringPrecision: MAX_TIMER_DELAY_MS,
     eventLoopUtilizationTimeout: MAX_TIMER_DELAY_MS,
   })
+
   for (const { name } of standard.getMetricsAsArray()) {
     if (OMITTED_STANDARD_METRICS.test(name)) standard.removeSingleMetric(name)
   }
@@ -44,6 +45,7 @@ function registerStandardMetrics({ standard }: MetricRegistry): void {
 
 function registerLoopMetrics(metrics: MetricRegistry): void {
   const readStats = monitorEventLoop(ITERATION_BUCKETS_MS)
+
   metrics.histogram(
     'metallb_event_loop_iteration_duration_seconds',
     'Duration of event loop iterations in seconds, excluding idle time. Other work can be delayed by this much.',
@@ -52,6 +54,7 @@ function registerLoopMetrics(metrics: MetricRegistry): void {
       return { bounds: ITERATION_BUCKETS_MS.map((ms) => ms / 1000), counts, sum: totalMs / 1000 }
     },
   )
+
   metrics
     .gauge(
       'metallb_event_loop_iteration_max_seconds',

@@ -61,6 +61,7 @@ export class RecentLogBuffer {
         log[level](msg, fields)
         this.#record(JSON.stringify({ ts: new Date(this.#clock.wallMs()).toISOString(), level, msg, ...fields }))
       }
+
     return {
       debug: log.debug,
       info: createRecordingMethod('info'),
@@ -99,6 +100,7 @@ export class RecentLogBuffer {
     if (line.length > MAX_LINE_LENGTH) return
     this.#lines.push(line)
     if (this.#lines.length >= 2 * MAX_ENTRIES) this.#lines = this.#lines.slice(-MAX_ENTRIES)
+
     if (this.#memoryOnlyReason !== null) return
     this.#unwritten.push(line)
     this.#timer ??= this.#clock.after(FLUSH_INTERVAL_MS, () => {
@@ -109,9 +111,11 @@ export class RecentLogBuffer {
 
   #flush(): void {
     if (this.#path === null || this.#unwritten.length === 0) return
+
     const text = `${this.#unwritten.join('\n')}\n`
     const path = this.#path
     this.#unwritten = []
+
     this.#writing = this.#writing.then(() => this.#append(path, text))
     runInBackground('the flight recorder', this.#writing)
   }
@@ -122,6 +126,7 @@ export class RecentLogBuffer {
         await rename(path, `${path}.old`)
         this.#fileBytes = 0
       }
+
       await appendToFile(path, text)
       this.#fileBytes += Buffer.byteLength(text)
     } catch (error) {
@@ -135,6 +140,7 @@ export class RecentLogBuffer {
       const [old, latest] = [readRecorderFile(`${path}.old`), readRecorderFile(path)]
       this.#lines = `${old}\n${latest}`.split('\n').filter(isCompleteEntry).slice(-MAX_ENTRIES)
       this.#fileBytes = Buffer.byteLength(latest)
+      // An empty line ends a truncated last entry, so that the next entry starts on a line of its own.
       if (latest !== '' && !latest.endsWith('\n')) this.#unwritten.push('')
     } catch (error) {
       this.#memoryOnlyReason = `${path} cannot be read (${getErrorMessage(error)})`
@@ -148,6 +154,7 @@ export class RecentLogBuffer {
 function readRecorderFile(path: string): string {
   const file = openIfExists(path)
   if (file === null) return ''
+
   try {
     const stats = fstatSync(file)
     const unsafeReason =

@@ -86,11 +86,13 @@ export class RetryingPortBinder {
     } catch (error) {
       if (!(error instanceof OperationalError) || error.kind.code !== 'addressInUse') throw error
     }
+
     const { port, flag } = request
     const { name, effect, chartValue } = PORT_PURPOSES[flag]
     const message = `Port ${port}/TCP for ${name} is in use by another program, so ${effect}. Choose a free port with --${flag}${this.#hasChartValues ? ` (Helm: ${chartValue})` : ''}.`
     this.#conflicts.set(request, message)
     this.#log.warn(message, { code: 'hostPortInUse' })
+
     const closing = new AbortController()
     const bound = this.#retry(server, request, closing.signal)
     runInBackground('binding a port', bound)
@@ -105,6 +107,7 @@ export class RetryingPortBinder {
     for (;;) {
       await sleep(this.#clock, RETRY_INTERVAL_MS, signal)
       if (signal.aborted) return null
+
       try {
         const listener = await bindPortOnce(server, request)
         this.#conflicts.delete(request)

@@ -25,6 +25,7 @@ export function prepareRunDirectory(path: string): RunDirectory {
     // for a path in /proc.
     if (!existsSync(path)) mkdirSync(path, { mode: 0o700 })
     accessSync(path, constants.W_OK | constants.X_OK)
+
     const ownerProblem = checkFileOwner(statSync(path))
     if (ownerProblem !== null) return { usable: false, path, reason: `${path} ${ownerProblem}` }
     return { usable: true, path }
