@@ -21,10 +21,12 @@ export async function fetchText(request: BoundedRequest): Promise<Readonly<{ sta
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const send = options.protocol === 'https:' ? httpsRequest : httpRequest
-      const sent = send({ agent: false, ...options, signal }, resolve).on('error', reject)
-      if (onSocket) sent.on('socket', onSocket)
+      const outgoing = send({ agent: false, ...options, signal }, resolve)
+      outgoing.on('error', reject)
+      if (onSocket) outgoing.on('socket', onSocket)
       // After a protocol upgrade, the request closes with neither a response nor an error.
-      sent.on('close', () => reject(new Error('the connection was closed'))).end(body)
+      outgoing.on('close', () => reject(new Error('the connection was closed')))
+      outgoing.end(body)
     })
 
     const text = await readStreamText(response, maxBytes)
@@ -32,6 +34,7 @@ export async function fetchText(request: BoundedRequest): Promise<Readonly<{ sta
     signal.throwIfAborted()
     return { status: response.statusCode ?? 0, text }
   } catch (error) {
-    throw signal.aborted ? new OperationalError({ code: 'timeout' }, `no response within ${timeoutMs / 1000} s`) : error
+    if (signal.aborted) throw new OperationalError({ code: 'timeout' }, `no response within ${timeoutMs / 1000} s`)
+    throw error
   }
 }

@@ -57,18 +57,16 @@ function ignoreClientGone(error: unknown): void {
   if (!(error instanceof OperationalError && error.kind.code === 'gone')) throw error
 }
 
+type HandleOptions = Readonly<{
+  handleRead: RequestHandler
+  handleCommand: MutatingRequestHandler | undefined
+  schedule: ScheduleTaskFn
+}>
+
 async function handle(
   request: IncomingMessage,
   response: ServerResponse,
-  {
-    handleRead,
-    handleCommand,
-    schedule,
-  }: Readonly<{
-    handleRead: RequestHandler
-    handleCommand: MutatingRequestHandler | undefined
-    schedule: ScheduleTaskFn
-  }>,
+  { handleRead, handleCommand, schedule }: HandleOptions,
 ): Promise<void> {
   request.resume() // Request bodies are ignored.
   const { method = '', url = '/' } = request
@@ -76,9 +74,8 @@ async function handle(
   const path = url.replace(/\?.*$/s, '')
 
   const result = await schedule(() => {
-    return isRead
-      ? handleRead(request, path)
-      : (handleCommand?.(method, path) ?? buildTextResponse(405, 'method not allowed: use GET or HEAD'))
+    if (isRead) return handleRead(request, path)
+    return handleCommand?.(method, path) ?? buildTextResponse(405, 'method not allowed: use GET or HEAD')
   })
 
   const headers = { ...result.headers, 'Content-Type': result.type, 'X-Content-Type-Options': 'nosniff' }
@@ -96,7 +93,8 @@ async function sendChunks(
   let slice: Slice
   do {
     slice = await schedule(() => joinNextSlice(rest))
-    if (!response.write(slice.text) && !response.destroyed) await waitForDrain(response)
+    const canWriteMore = response.write(slice.text)
+    if (!canWriteMore && !response.destroyed) await waitForDrain(response)
   } while (!slice.isLast && !response.destroyed)
 }
 

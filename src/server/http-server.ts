@@ -54,7 +54,8 @@ function delayHandshakes(server: SecureServer, until: Promise<void>): void {
   const startHandshake = async (socket: Socket) => {
     socket.on('error', () => {}) // A client may reset the connection while it waits.
     await until
-    if (!socket.destroyed) for (const listener of listeners) listener.call(server, socket)
+    if (socket.destroyed) return
+    for (const listener of listeners) listener.call(server, socket)
   }
 
   server.removeAllListeners('connection')

@@ -35,7 +35,7 @@ const STARTING_RESPONSE = buildTextResponse(
 export function createPublicMetricsHandler({ metrics, readPublicStatus }: MetricsAndAdminSources): RequestHandler {
   return (_request, path) => {
     if (path === '/metrics') return buildMetricsResponse(metrics)
-    const status = path === '/status' && readPublicStatus?.()
+    const status = path === '/status' ? readPublicStatus?.() : null
     if (status) return buildJsonResponse(status)
 
     if (matchAdminEndpoint(path, ALL_ADMIN_ENDPOINTS) === null) {

@@ -36,8 +36,10 @@ export class ReadinessChecks {
 
   /** Formats one line per readiness condition, like /readyz?verbose of the Kubernetes API server. */
   describe(): string {
-    return Array.from(this.#conditions, ([name, check]) => [name, check()] as const)
-      .map(([name, reason]) => (reason === null ? `[+]${name} ok\n` : `[-]${name} ${reason}\n`))
-      .join('')
+    const lines = Array.from(this.#conditions, ([name, check]) => {
+      const reason = check()
+      return reason === null ? `[+]${name} ok\n` : `[-]${name} ${reason}\n`
+    })
+    return lines.join('')
   }
 }

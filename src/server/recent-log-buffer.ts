@@ -137,7 +137,8 @@ export class RecentLogBuffer {
   /** Loads the entries that the previous process wrote. */
   #loadPrevious(path: string): void {
     try {
-      const [old, latest] = [readRecorderFile(`${path}.old`), readRecorderFile(path)]
+      const old = readRecorderFile(`${path}.old`)
+      const latest = readRecorderFile(path)
       this.#lines = `${old}\n${latest}`.split('\n').filter(isCompleteEntry).slice(-MAX_ENTRIES)
       this.#fileBytes = Buffer.byteLength(latest)
       // An empty line ends a truncated last entry, so that the next entry starts on a line of its own.
@@ -157,9 +158,9 @@ function readRecorderFile(path: string): string {
 
   try {
     const stats = fstatSync(file)
-    const unsafeReason =
-      checkFileSafety(stats) ?? (stats.size > MAX_FILE_BYTES ? 'is too large to be a flight recorder file' : null)
+    const unsafeReason = checkFileSafety(stats)
     if (unsafeReason !== null) throw new Error(`it ${unsafeReason}`)
+    if (stats.size > MAX_FILE_BYTES) throw new Error('it is too large to be a flight recorder file')
     return readFileSync(file, 'utf8')
   } finally {
     closeSync(file)

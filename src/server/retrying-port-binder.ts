@@ -89,7 +89,8 @@ export class RetryingPortBinder {
 
     const { port, flag } = request
     const { name, effect, chartValue } = PORT_PURPOSES[flag]
-    const message = `Port ${port}/TCP for ${name} is in use by another program, so ${effect}. Choose a free port with --${flag}${this.#hasChartValues ? ` (Helm: ${chartValue})` : ''}.`
+    const helmHint = this.#hasChartValues ? ` (Helm: ${chartValue})` : ''
+    const message = `Port ${port}/TCP for ${name} is in use by another program, so ${effect}. Choose a free port with --${flag}${helmHint}.`
     this.#conflicts.set(request, message)
     this.#log.warn(message, { code: 'hostPortInUse' })
 
@@ -98,7 +99,8 @@ export class RetryingPortBinder {
     runInBackground('binding a port', bound)
     const close = async () => {
       closing.abort()
-      await (await bound)?.close()
+      const listener = await bound
+      await listener?.close()
     }
     return { port, close }
   }
