@@ -30,19 +30,23 @@ export function createUiHandler(serveEndpoint: ServeEndpointFn, clock: Pick<Cloc
   const getCachedResponse = (name: UiEndpoint, url: string): Promise<HttpResponse> => {
     const cached = cache.get(url)
     if (cached) return cached
+
     const response = bufferResponse(serveEndpoint(name, url))
     cache.set(url, response)
     clock.after(name === 'moves' ? EVENTS_CACHE_TTL_MS : CACHE_TTL_MS, () => cache.delete(url))
     return response
   }
+
   return async ({ headers, url = '' }, path) => {
     const denial = checkRequestOrigin(headers)
     if (denial !== null) return buildTextResponse(403, denial)
+
     if (path === '/') {
       const html = readUiHtml()
       if (html === null) return buildTextResponse(503, UI_MISSING_MESSAGE)
       return { status: 200, type: 'text/html; charset=utf-8', headers: SECURITY_HEADERS, chunks: [html] }
     }
+
     const name = matchAdminEndpoint(path, UI_ENDPOINTS)
     if (name === null) return buildTextResponse(404, 'not found: the web UI is at /')
     return { ...(await getCachedResponse(name, url)), headers: SECURITY_HEADERS }
@@ -72,6 +76,7 @@ export function checkRequestOrigin({ host = '', origin, ...others }: IncomingHtt
   if (!LOCALHOST_PATTERN.test(host)) {
     return 'invalid Host header: open the web UI at http://localhost or http://127.0.0.1'
   }
+
   const isSameOrigin =
     ALLOWED_FETCH_SITES.has(others['sec-fetch-site']) && (origin === undefined || origin === `http://${host}`)
   return isSameOrigin ? null : 'cross-origin requests are not allowed; enter the URL in the browser directly'
