@@ -23,5 +23,7 @@ const DATA_PLACEHOLDER = '<script type="application/json" id="data"></script>'
 /** Embeds JSON data in the HTML of the web UI. `<` is escaped, so that the data cannot close its script element. */
 export function embedUiData(html: string, data: object): string {
   const text = JSON.stringify(data).replaceAll('<', '\\u003c')
-  return html.replace(DATA_PLACEHOLDER, () => DATA_PLACEHOLDER.replace('><', () => `>${text}<`))
+  // The replacements are functions, so that `$` in the data is not read as a replacement pattern.
+  const element = DATA_PLACEHOLDER.replace('><', () => `>${text}<`)
+  return html.replace(DATA_PLACEHOLDER, () => element)
 }

@@ -49,7 +49,8 @@ export function createUiHandler(serveEndpoint: ServeEndpointFn, clock: Pick<Cloc
 
     const name = matchAdminEndpoint(path, UI_ENDPOINTS)
     if (name === null) return buildTextResponse(404, 'not found: the web UI is at /')
-    return { ...(await getCachedResponse(name, url)), headers: SECURITY_HEADERS }
+    const response = await getCachedResponse(name, url)
+    return { ...response, headers: SECURITY_HEADERS }
   }
 }
 
