@@ -48,7 +48,7 @@ export async function openAdminSocket(
   const reasons: string[] = []
   for (const path of paths) {
     const server = createHttpServer(createRequestListener('the local socket', handler, handleCommand))
-    server.on('connection', (socket) => checkPeerUser(socket, log))
+    server.on('connection', (socket) => rejectUntrustedPeer(socket, log))
     try {
       const { close } = await listenOnSocketPath(server, path)
       return { path, close }
@@ -70,7 +70,7 @@ export function isRootOrSameUser(user: number | null, selfUser: number): boolean
   return user !== null && (user === 0 || user === selfUser)
 }
 
-function checkPeerUser(socket: Socket, log: Log): void {
+function rejectUntrustedPeer(socket: Socket, log: Log): void {
   const user = getUnixSocketPeerUid(socket)
   if (isRootOrSameUser(user, process.geteuid?.() ?? 0)) return
   log.warn(`rejected a local connection from user ${user}: only root and the user of this process are allowed`)

@@ -81,8 +81,8 @@ const DEFAULT_HEALTH_PORT = 17_472
 
 /**
  * Starts the health, metrics and local admin servers that the flags enable. On failure, closes the servers already
- * started and throws an OperationalError with code `badFlag`, or `addressInUse` if a port is in use. A speaker instead starts
- * without a port that is in use and binds it later.
+ * started and throws an OperationalError with code `badFlag`, or `addressInUse` if a port is in use. A speaker instead
+ * starts without a port that is in use and binds it later.
  */
 export async function startDaemonServers(options: DaemonServersOptions): Promise<DaemonServers> {
   const { component, flags, readiness, clock, log } = options

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Sends one HTTP request to a daemon or a sidecar, bounded in time and size. It uses no proxy and follows no redirect. */
+/**
+ * Sends one HTTP request to a daemon or a sidecar, bounded in time and size. It uses no proxy and follows no redirect.
+ */
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { request as httpsRequest, type RequestOptions } from 'node:https'
 import type { Socket } from 'node:net'

@@ -75,8 +75,8 @@ function applyConnectionLimits<S extends Server | SecureServer>(server: S): S {
 export type ListeningServer = Readonly<{ port: number; close(): Promise<void> }>
 
 /**
- * Starts a server and resolves once it is listening. Throws an OperationalError with code `addressInUse` if the address is in
- * use, and `system` otherwise. `name` identifies the server in the error message.
+ * Starts a server and resolves once it is listening. Throws an OperationalError with code `addressInUse` if the address
+ * is in use, and `system` otherwise. `name` identifies the server in the error message.
  */
 export async function listen(
   server: Server | SecureServer,

@@ -20,8 +20,8 @@ export type TcpListenAddress = Readonly<{
 }>
 
 /**
- * Starts a server on a TCP port. Throws an OperationalError with code `addressInUse` if the port is in use, or `system` for
- * other errors.
+ * Starts a server on a TCP port. Throws an OperationalError with code `addressInUse` if the port is in use, or `system`
+ * for other errors.
  */
 export type BindPortFn = (server: Server, request: TcpListenAddress) => Promise<ListeningServer>
 
@@ -44,7 +44,8 @@ const PORT_PURPOSES = {
 } as const
 
 /**
- * Binds a server to a TCP port without retrying. Throws an OperationalError with code `addressInUse` if the port is in use.
+ * Binds a server to a TCP port without retrying. Throws an OperationalError with code `addressInUse` if the port is in
+ * use.
  */
 export async function bindPortOnce(server: Server, { port, host, flag }: TcpListenAddress): Promise<ListeningServer> {
   return await listen(

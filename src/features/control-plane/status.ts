@@ -88,7 +88,7 @@ export function parseControlPlaneStatus(value: unknown): ControlPlaneStatus | nu
   return parseOrNull(ControlPlaneStatusSchema, value)
 }
 
-// Sorts shorter addresses first, so that 192.0.2.9 comes before 192.0.2.10.
+/** Sorts shorter addresses first, so that 192.0.2.9 comes before 192.0.2.10. */
 function compareAddresses(a: Readonly<{ address: string }>, b: Readonly<{ address: string }>): number {
   if (a.address.length !== b.address.length) return a.address.length - b.address.length
   if (a.address === b.address) return 0

@@ -156,8 +156,8 @@ function checkOnLink(gateway: PoolGateway, snapshot: ClusterSnapshot): Finding |
 
 /**
  * Describes a gateway that is outside the networks in `status.networks`. Returns null if the gateway is inside one of
- * them, or if the reported networks prove nothing. The reports omit interfaces without an address, and a network without
- * a pool may have no speaker that reports it.
+ * them, or if the reported networks prove nothing. The reports omit interfaces without an address, and a network
+ * without a pool may have no speaker that reports it.
  */
 function compareNetworks({ pool, ip }: PoolGateway, snapshot: ClusterSnapshot): string | null {
   const networks = listLiveSpeakerStates(snapshot)

@@ -15,7 +15,8 @@ export type PoolGateway = Readonly<{ ip: Ip; pools: readonly Pool[] }>
 
 /**
  * The interfaces on which a gateway may be, most likely first. If `isOnLink` is true, the routing table has determined
- * the only interface. Otherwise the node has no address in the gateway's network, and only an ARP or NDP reply can tell.
+ * the only interface. Otherwise the node has no address in the gateway's network, and only an ARP or NDP reply can
+ * tell.
  */
 export type GatewayPlacement = Readonly<{ isOnLink: boolean; links: readonly Link[] }>
 
@@ -57,7 +58,9 @@ export function listPoolGateways(pools: readonly Pool[]): ReadonlyMap<string, Po
   return gateways
 }
 
-/** Returns the interfaces on which a node looks for a gateway. There are none if it cannot be on any link of the node. */
+/**
+ * Returns the interfaces on which a node looks for a gateway. There are none if it cannot be on any link of the node.
+ */
 export function placeGateway(gateway: PoolGateway, input: GatewayPlacementInput): GatewayPlacement {
   const { links } = input
   const address = formatIp(gateway.ip)
@@ -110,8 +113,8 @@ function hasAddress({ addresses }: Link, family: IpFamily): boolean {
 
 /**
  * Returns how replies are sent to the gateway, or null if the routing table sends them there already. The method
- * `duplicate` is preferred because it changes nothing outside nftables. That method acts after routing, so the node must
- * accept the request and have some route for the reply, and the routing table must lead to the gateway.
+ * `duplicate` is preferred because it changes nothing outside nftables. That method acts after routing, so the node
+ * must accept the request and have some route for the reply, and the routing table must lead to the gateway.
  */
 export function chooseReturnPathMethod(
   gateway: Ip,

@@ -3,7 +3,9 @@
 import type { SpeakerFeature } from '../../speaker/feature.ts'
 import { RETURN_PATH_FLAGS } from './flags.ts'
 
-/** Sends replies through the gateways of their pools. Without --return-path, only reports the pools that need a gateway. */
+/**
+ * Sends replies through the gateways of their pools. Without --return-path, only reports the pools that need a gateway.
+ */
 export const RETURN_PATH: SpeakerFeature<typeof RETURN_PATH_FLAGS> = {
   flags: RETURN_PATH_FLAGS,
   getRequirements: (flags) => (flags['return-path'] ? { table: 'returnPath' } : {}),

@@ -99,7 +99,9 @@ function requireDistinctPorts(hostPorts: HostPorts, { ports }: ControlPlaneSetti
   }
 }
 
-/** Replaces a file in one step. The kubelet ignores files whose name starts with a dot, so it never reads half a Pod. */
+/**
+ * Replaces a file in one step. The kubelet ignores files whose name starts with a dot, so it never reads half a Pod.
+ */
 function replaceFile(path: string, text: string): void {
   const temporary = join(dirname(path), `.${basename(path)}.${process.pid}`)
   let isCreated = false

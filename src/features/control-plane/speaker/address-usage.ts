@@ -13,8 +13,8 @@ export type ProbeTiming = Readonly<{ intervalMs: number; initialProbes: number; 
 /** A host that has the address may only be rebooting, so it must be silent for a minute. */
 export const FIRST_START_TIMING: ProbeTiming = { intervalMs: 500, initialProbes: 4, silentProbes: 120 }
 /**
- * With --migrate, clients wait while the address is silent, so the probes are frequent. Their rate stays below the limit
- * of ARP inspection, which is 15 per second.
+ * With --migrate, clients wait while the address is silent, so the probes are frequent. Their rate stays below the
+ * limit of ARP inspection, which is 15 per second.
  */
 export const MIGRATION_TIMING: ProbeTiming = { intervalMs: 150, initialProbes: 14, silentProbes: 2 }
 
@@ -31,8 +31,8 @@ const MAX_HOSTS = 64
 type Host = { lastProbe: number | null; isLocal: boolean; readonly controlReplies: Set<string> }
 
 /**
- * Tracks which hosts reply for the VIP. Time is counted in probes, so it stands still while no probe can be sent. A host
- * that also replies for all control addresses (see `chooseControlAddresses`) does proxy ARP, and is ignored.
+ * Tracks which hosts reply for the VIP. Time is counted in probes, so it stands still while no probe can be sent. A
+ * host that also replies for all control addresses (see `chooseControlAddresses`) does proxy ARP, and is ignored.
  */
 export class AddressUsageTracker {
   readonly #timing: ProbeTiming

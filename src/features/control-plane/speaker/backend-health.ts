@@ -35,8 +35,8 @@ const RESET_NOT_READY_AFTER_MS = 10_000
 const ASSUME_READY_AFTER_MS = 30_000
 
 /**
- * Tracks the health of one API server. Time advances only through `tick`, so a pause of this process is not mistaken for
- * silence of the server.
+ * Tracks the health of one API server. Time advances only through `tick`, so a pause of this process is not mistaken
+ * for silence of the server.
  */
 export class BackendHealth {
   readonly #outcomes: Record<ProbeKind, ProbeOutcome | null> = { ready: null, live: null, readyButForShutdown: null }
@@ -100,8 +100,8 @@ export class BackendHealth {
   }
 
   /**
-   * Returns whether the connections to this server should be reset, if new ones go to another server that is in the state
-   * `replacement`. A server that has exited or is shutting down closes its connections itself.
+   * Returns whether the connections to this server should be reset, if new ones go to another server that is in the
+   * state `replacement`. A server that has exited or is shutting down closes its connections itself.
    */
   shouldResetConnections(replacement: BackendState): boolean {
     if (this.#silentMs >= RESET_UNRESPONSIVE_AFTER_MS) return getRank(replacement) <= getRank('Alive')

@@ -69,7 +69,9 @@ export class BackendMonitor {
     this.#select()
   }
 
-  /** Stops using an API server until it answers again. BFD detects the failure of its node sooner than the probes do. */
+  /**
+   * Stops using an API server until it answers again. BFD detects the failure of its node sooner than the probes do.
+   */
   markUnreachable(address: string): void {
     this.#backends.get(address)?.health.record('live', 'unreachable')
     this.#select()

@@ -193,7 +193,8 @@ export class ControlPlaneSpeaker {
 
   #mayUseAddress({ usage }: AddressCheck): boolean {
     const peers = this.#resources.membership.speakerList.listLivePeers()
-    // Only a peer with the key can say that it announces. That peer has checked the address, or has joined a node that did.
+    // Only a peer with the key can say that it announces. That peer has checked the address, or has joined a node that
+    // did.
     if (peers.some(({ meta }) => decodeSpeakerMetadata(meta)?.announces)) return true
     return usage.state === 'free' && !this.#isExcludedByKey
   }

@@ -68,7 +68,7 @@ export class Forwarder {
 
     this.#agent = deps.createAgent({ socketPath, tables: ['controlPlane'], clock, onChange })
     this.#agent.start()
-    this.#heartbeatTimer = clock.after(HEARTBEAT_INTERVAL_MS, () => this.#checkAgent())
+    this.#heartbeatTimer = clock.after(HEARTBEAT_INTERVAL_MS, () => this.#tickHeartbeat())
 
     this.backends = new BackendMonitor({
       localAddress: formatIp(localIp),
@@ -110,8 +110,8 @@ export class Forwarder {
   }
 
   /**
-   * The agent deletes its table when the connection to the agent closes. The proxies are closed first, because their TCP
-   * resets need the NAT rules of that table.
+   * The agent deletes its table when the connection to the agent closes. The proxies are closed first, because their
+   * TCP resets need the NAT rules of that table.
    */
   close(): void {
     this.#heartbeatTimer.cancel()
@@ -125,9 +125,9 @@ export class Forwarder {
   }
 
   /** A hung agent keeps its socket open, but neither changes the backend nor renews the rules before they expire. */
-  #checkAgent(): void {
+  #tickHeartbeat(): void {
     const { clock, onChange } = this.#options
-    this.#heartbeatTimer = clock.after(HEARTBEAT_INTERVAL_MS, () => this.#checkAgent())
+    this.#heartbeatTimer = clock.after(HEARTBEAT_INTERVAL_MS, () => this.#tickHeartbeat())
 
     this.#missedHeartbeats++
     if (this.#missedHeartbeats === 1) runInBackground('checking the nftables agent', this.#sendHeartbeat())
@@ -135,7 +135,9 @@ export class Forwarder {
     if (hasJustHung) onChange()
   }
 
-  /** The agent answers this request without any work, because it has no Service addresses whose connections it counts. */
+  /**
+   * The agent answers this request without any work, because it has no Service addresses whose connections it counts.
+   */
   async #sendHeartbeat(): Promise<void> {
     await this.#agent.countOpenConnections()
     const wasHung = this.#isAgentHung

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads the memberlist key, and reads and writes the record that this node has joined the VIP. Both are on the host. */
+/**
+ * Reads the memberlist key, and reads and writes the record that this node has joined the VIP. Both are on the host.
+ */
 import { createHash, createHmac } from 'node:crypto'
 import { mkdir, open, rename, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -8,15 +10,17 @@ import { MIN_CONTROL_PLANE_KEY_BYTES } from '../../../model/node/control-plane.t
 import { formatIp, type Ip } from '../../../net/ip.ts'
 import { DISK_FILE_READER, SECRET_KEY_FILE } from '../../../speaker/membership/config.ts'
 
-/** `warning` says that other users can read the file. That does not justify an outage of the API, so the key is used. */
+/**
+ * `warning` says that other users can read the file. That does not justify an outage of the API, so the key is used.
+ */
 export type GossipKey = Readonly<{ bytes: Uint8Array; warning: string | null }>
 
 const JOINED_FILE = 'joined'
 const GROUP_AND_OTHERS_MODE = 0o077
 
 /**
- * Reads the key file and derives the gossip key from it and the VIP, so that neither the ordinary speakers nor the nodes
- * of another VIP can join, even with the same file. Throws an OperationalError with the code `keyUnusable`.
+ * Reads the key file and derives the gossip key from it and the VIP, so that neither the ordinary speakers nor the
+ * nodes of another VIP can join, even with the same file. Throws an OperationalError with the code `keyUnusable`.
  */
 export async function readGossipKey(directory: string, vip: Ip): Promise<GossipKey> {
   const path = join(directory, SECRET_KEY_FILE)
@@ -59,7 +63,9 @@ export async function hasJoinedBefore(directory: string, key: GossipKey): Promis
   return content !== null && Buffer.from(content).toString() === formatRecord(key)
 }
 
-/** Records that this node has joined the VIP. The record survives a power failure. Returns an error message, or null. */
+/**
+ * Records that this node has joined the VIP. The record survives a power failure. Returns an error message, or null.
+ */
 export async function recordJoined(directory: string, key: GossipKey): Promise<string | null> {
   try {
     // The directory usually exists, and `writeFile` reports any other problem.

@@ -11,7 +11,9 @@ import { type Cidr, convertCidrToRange, formatCidr, isIpInCidrPrefix } from '../
 export type LocalNetwork = Readonly<{ link: Link; network: Cidr; localIp: Ip }>
 export type LocalNetworkResult = (Readonly<{ ok: true }> & LocalNetwork) | Readonly<{ ok: false; message: string }>
 
-/** kube-proxy in IPVS mode puts every externalIP on this interface, so a tenant could add the VIP or a peer's address. */
+/**
+ * kube-proxy in IPVS mode puts every externalIP on this interface, so a tenant could add the VIP or a peer's address.
+ */
 const IPVS_INTERFACE = 'kube-ipvs0'
 const MAX_LISTED_NETWORKS = 8
 
@@ -65,7 +67,10 @@ function findLongestPrefix(ip: Ip, link: Link): Cidr | undefined {
     .toSorted((a, b) => b.prefixBits - a.prefixBits)[0]
 }
 
-/** Reports whether an address is the network or the IPv4 broadcast address. A point-to-point link has neither (RFC 3021). */
+/**
+ * Reports whether an address is the network or the IPv4 broadcast address. A point-to-point link has neither (RFC
+ * 3021).
+ */
 function isReservedAddress({ family, bits }: Ip, network: Cidr): boolean {
   const { first, last } = convertCidrToRange(network)
   const hasMoreThanTwoAddresses = last - first > 1n
@@ -75,8 +80,8 @@ function isReservedAddress({ family, bits }: Ip, network: Cidr): boolean {
 
 /**
  * Returns whether the node should use the address `current` instead of `bound`, to which its sockets and rules refer.
- * The node should switch if it no longer has `bound`. It should also switch if `current` is its address in --peers, which
- * can appear late during a boot.
+ * The node should switch if it no longer has `bound`. It should also switch if `current` is its address in --peers,
+ * which can appear late during a boot.
  */
 export function shouldRebind(
   { bound, current }: Readonly<{ bound: Ip; current: Ip }>,

@@ -51,7 +51,9 @@ export async function main(flags: ControlPlaneFlags, warnings: readonly string[]
   await daemon.close()
 }
 
-/** Resolves when the node has another address than `bound`. The memberlist cannot change its address without a restart. */
+/**
+ * Resolves when the node has another address than `bound`. The memberlist cannot change its address without a restart.
+ */
 function waitForNewAddress({ settings, links, findNetwork, log }: ControlPlaneHost, bound: Ip): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   const check = () => {
@@ -77,7 +79,9 @@ function parseSettings(flags: ControlPlaneFlags): ControlPlaneSettings {
   return result.settings
 }
 
-/** A listener of ours on a target port would keep the API server from starting, and the proxy would connect to itself. */
+/**
+ * A listener of ours on a target port would keep the API server from starting, and the proxy would connect to itself.
+ */
 function findPortConflict(flags: ControlPlaneFlags, { ports }: ControlPlaneSettings): string | null {
   const used = new Map(ports.map(({ targetPort }) => [targetPort, 'ports']))
   const portFlags = ['ml-bindport', 'l2-bfd-port', 'port', 'health-probe-port'] as const
@@ -95,7 +99,9 @@ function findPortConflict(flags: ControlPlaneFlags, { ports }: ControlPlaneSetti
   return null
 }
 
-/** Waits until the node has a key, a network for the VIP and free ports. Returns null if the daemon is stopped first. */
+/**
+ * Waits until the node has a key, a network for the VIP and free ports. Returns null if the daemon is stopped first.
+ */
 async function createSpeakerWhenPossible(
   { clock, stopped }: DaemonContext,
   host: ControlPlaneHost,

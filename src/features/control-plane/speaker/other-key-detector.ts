@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds the peers that run a control-plane speaker with another key. Unreadable gossip alone does not show that, because
- * any host can send it, and the node that sent it may have stopped since. The peer must also accept connections to its
- * memberlist port without being a member.
+ * Finds the peers that run a control-plane speaker with another key. Unreadable gossip alone does not show that,
+ * because any host can send it, and the node that sent it may have stopped since. The peer must also accept connections
+ * to its memberlist port without being a member.
  */
 import { connect } from 'node:net'
 import type { Clock, Timer } from '../../../lib/clock.ts'

@@ -35,7 +35,9 @@ export type ControlPlaneHost = Layer2Components &
     node: string
     clock: Clock
     log: Log
-    /** Returns this node's current place in the network of the VIP. The result is the same until an interface changes. */
+    /**
+     * Returns this node's current place in the network of the VIP. The result is the same until an interface changes.
+     */
     findNetwork(): LocalNetworkResult
     /** Matches every interface except the one in the network of the VIP. */
     excludeInterfaces: readonly InterfaceNamePattern[]

@@ -129,8 +129,8 @@ export class TcpProxy {
 }
 
 /**
- * Works like `source.pipe(target)`, but frees each chunk as soon as the kernel has it. Node allocates a buffer for every
- * read, and V8 collects them only after tens of megabytes, which is more than the Pod's memory request leaves.
+ * Works like `source.pipe(target)`, but frees each chunk as soon as the kernel has it. Node allocates a buffer for
+ * every read, and V8 collects them only after tens of megabytes, which is more than the Pod's memory request leaves.
  */
 function copyStream(source: Socket, target: Socket): void {
   source.on('data', (chunk: Buffer) => {

@@ -38,7 +38,9 @@ export type AsymmetryInput = Readonly<{
 /** How the requests for some addresses of a pool arrive. `peer` is set if a BGP peer sends them. */
 type Ingress = Readonly<{ link: Link; peer?: Readonly<{ name: string; onLinkAddress: Ip | null }> }>
 
-/** The asymmetric path of one family of a pool. `ip` is the router on the ingress interface, if exactly one is known. */
+/**
+ * The asymmetric path of one family of a pool. `ip` is the router on the ingress interface, if exactly one is known.
+ */
 export type AsymmetricPath = SuggestedGateway &
   Readonly<{
     ingress: Ingress
@@ -54,7 +56,9 @@ export type AsymmetricPool = Readonly<{ pool: Pool; paths: readonly AsymmetricPa
 
 /** Maximum number of pools in one message and command. After the command has run, the next ones are reported. */
 const MAX_DESCRIBED_POOLS = 3
-/** A rule for a slightly wider prefix is still meant for the pool, but one for a whole private range includes the Pods. */
+/**
+ * A rule for a slightly wider prefix is still meant for the pool, but one for a whole private range includes the Pods.
+ */
 const MIN_POOL_RULE_PREFIX_BITS = { ipv4: 20, ipv6: 56 } as const
 
 /** Returns the pools with an asymmetric path on this node, each with at most one path per family. */
@@ -143,7 +147,9 @@ function selectRouter(observed: readonly (Ip | null | undefined)[], family: IpFa
   return first && usable.every((ip) => isSameIp(ip, first)) ? first : null
 }
 
-/** Lists the links on which Layer 2 attracts requests. `attached` has the links whose networks contain the addresses. */
+/**
+ * Lists the links on which Layer 2 attracts requests. `attached` has the links whose networks contain the addresses.
+ */
 function listL2Ingresses(pool: Pool, attached: readonly Link[], { node, model, links }: Context): readonly Ingress[] {
   const ads = model.l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []
   const isNamed = ({ name }: Link) => ads.some(({ interfaces }) => interfaces.includes(name))

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Keeps the entries of the nftables agent's return path table in sync with the pools, the Services and the gateways. */
+/**
+ * Keeps the entries of the nftables agent's return path table in sync with the pools, the Services and the gateways.
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { createFinding, type Finding } from '../../../diagnostics/finding.ts'
@@ -244,7 +246,9 @@ export class ReturnPath implements NftablesFeature {
     this.#options.agent.setEntries('returnPath', `gateway-${ip.family}-${slot}`, entries)
   }
 
-  /** Returns a value that changes when the Services need other entries, or connection forwarding needs other interfaces. */
+  /**
+   * Returns a value that changes when the Services need other entries, or connection forwarding needs other interfaces.
+   */
   #describeAddressEntries(): unknown {
     return [...this.#gateways.values()].map(
       ({ ip, route }) => route && [route.interfaceName, listAddressEntries(ip, route)],

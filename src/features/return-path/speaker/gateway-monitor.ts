@@ -151,8 +151,8 @@ export class GatewayMonitor {
   }
 
   /**
-   * Returns the interfaces to probe. An interface that answered in addition to the chosen interface is not probed again,
-   * because its replies would hide a failure of the chosen interface.
+   * Returns the interfaces to probe. An interface that answered in addition to the chosen interface is not probed
+   * again, because its replies would hide a failure of the chosen interface.
    */
   #selectLinks(isTrusted: boolean): readonly Link[] {
     const { location, otherLinks } = this.observation

@@ -43,7 +43,9 @@ function getReportedState(observation: GatewayObservation | null): GatewayStatus
   return 'Unknown'
 }
 
-/** Returns the problems of the gateways, with one finding for each code. A finding describes the first affected gateway. */
+/**
+ * Returns the problems of the gateways, with one finding for each code. A finding describes the first affected gateway.
+ */
 export function listGatewayFindings(gateways: readonly GatewaySnapshot[]): readonly Finding[] {
   const all = gateways.flatMap((gateway) => findGatewayProblem(gateway) ?? [])
   const groups = Map.groupBy(all, ({ code }) => code)

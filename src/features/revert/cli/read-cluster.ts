@@ -96,7 +96,9 @@ export async function readSpeakerDaemonSet({ api, namespace }: Installation): Pr
   throw new OperationalError({ code: 'noSpeakers' }, message)
 }
 
-/** Reads the DaemonSet whose Pods run FRR, which is that of the speakers in frr mode. Returns undefined if none does. */
+/**
+ * Reads the DaemonSet whose Pods run FRR, which is that of the speakers in frr mode. Returns undefined if none does.
+ */
 export async function readFrrDaemonSet(
   { api, namespace }: Installation,
   target: RevertTarget,
@@ -135,13 +137,10 @@ export async function listDaemonPods(api: KubeApi, daemonSet: Json<V1DaemonSet>)
 export function isRolledOut({ metadata, status }: Json<V1DaemonSet | V1Deployment>): boolean {
   if (!status) return false
 
-  const {
-    desired = 0,
-    updated,
-    ready,
-  } = 'desiredNumberScheduled' in status
-    ? { desired: status.desiredNumberScheduled, updated: status.updatedNumberScheduled, ready: status.numberReady }
-    : { desired: status.replicas, updated: status.updatedReplicas, ready: status.readyReplicas }
+  const { desired, updated, ready } =
+    'desiredNumberScheduled' in status
+      ? { desired: status.desiredNumberScheduled, updated: status.updatedNumberScheduled, ready: status.numberReady }
+      : { desired: status.replicas ?? 0, updated: status.updatedReplicas, ready: status.readyReplicas }
   const isObserved = (status.observedGeneration ?? 0) >= (metadata?.generation ?? 0)
   const areAllUpToDateAndReady = updated === desired && ready === desired
   return isObserved && desired > 0 && areAllUpToDateAndReady

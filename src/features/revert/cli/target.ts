@@ -56,8 +56,9 @@ export function getContainerFlag(container: Container | undefined, name: string)
 }
 
 /**
- * Reads the target from MetalLB's speaker DaemonSet, rendered or live. `givenVersion` overrides the version in the image
- * tag and the labels. Throws an OperationalError with code `unknownTarget` if the version or the BGP mode is unknown.
+ * Reads the target from MetalLB's speaker DaemonSet, rendered or live. `givenVersion` overrides the version in the
+ * image tag and the labels. Throws an OperationalError with code `unknownTarget` if the version or the BGP mode is
+ * unknown.
  */
 export function parseTarget(daemonSet: unknown, givenVersion?: string): RevertTarget {
   const speaker = findContainer(daemonSet, 'speaker')
