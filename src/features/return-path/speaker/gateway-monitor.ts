@@ -131,8 +131,8 @@ export class GatewayMonitor {
       this.#lastSentMs = clock.monotonicMs()
       const replies = await this.#collectReplies(links, to, timeoutMs)
       const found = selectReply(replies, location)
-
       if (!found) continue
+
       const others = [...(otherLinks ?? []), ...replies.map(({ link }) => link)].filter((link) => link !== found.link)
       return { state: 'answering', location: found, otherLinks: [...new Set(others)] }
     }

@@ -150,7 +150,6 @@ export class Gateway {
       defaultRoute,
       links: nodeLinks,
     })
-
     if (!method) return null
 
     const hasAnswered = found !== undefined && (state === 'answering' || state === 'kept')
