@@ -86,9 +86,11 @@ export async function collectObjects(
     const objects = await tolerateFailure(request.resource.plural, listSelected(source, request), omissions)
     if (objects) lists.set(request.resource, [...(lists.get(request.resource) ?? []), ...objects])
   }
+
   // Each stage selects by the results of the earlier ones.
   await Promise.all(CONFIG_RESOURCES.map((resource) => collect({ resource, namespace })))
   for (const { spec } of [...lists.values()].flat()) selector.allowSelectedLabels(spec)
+
   const statuses = [CONFIGURATION_STATES, BGP_SESSION_STATES, SERVICE_L2_STATUSES, SERVICE_BGP_STATUSES]
   await Promise.all([
     ...[...statuses, ADDRESS_RESERVATIONS].map((resource: ApiResource) => collect({ resource, namespace })),
@@ -99,6 +101,7 @@ export async function collectObjects(
     collect({ resource: GLOBAL_SERVICES }),
     collect({ resource: NODES }),
   ])
+
   if (mayHaveVip && namespace !== STATIC_POD_NAMESPACE) {
     await collect({
       resource: PODS,
@@ -107,8 +110,10 @@ export async function collectObjects(
       onCopied,
     })
   }
+
   const { slices, namespaces, events } = buildDependentRequests(lists, namespace)
   await Promise.all([collect(slices), collect(namespaces), collect(events)])
+
   return { lists, pods: lists.has(PODS) ? pods : [] }
 }
 
@@ -119,12 +124,14 @@ function buildDependentRequests(lists: ObjectLists, namespace: string) {
   const namespaces = new Set([namespace, ...[...services].map((key) => key.slice(0, key.indexOf('/')))])
   const workloads = [DEPLOYMENTS, DAEMON_SETS].flatMap(listKeys)
   const pods = new Set(listKeys(PODS))
+
   const isRelevantEvent = (event: Json<CoreV1Event>): boolean => {
     if (event.source?.component?.startsWith('metallb-')) return true
     const key = getKey(event.involvedObject)
     // The names of ReplicaSets and of deleted Pods start with that of their workload.
     return pods.has(key) || workloads.some((workload) => key === workload || key.startsWith(`${workload}-`))
   }
+
   return {
     slices: { resource: ENDPOINT_SLICES, isWanted: (slice: AnyObject) => services.has(getServiceKey(slice)) },
     namespaces: { resource: NAMESPACES, isWanted: ({ metadata }: AnyObject) => namespaces.has(metadata?.name ?? '') },

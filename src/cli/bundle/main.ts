@@ -48,7 +48,7 @@ Removed values read <redacted>. Equal sharing keys have the same <sharing-key-N>
 
 /**
  * Runs `doctor` and then writes the bundle, also if `doctor` has failed. `runDoctor` passes its result to the callback.
- * Returns its exit status or throws its error. Throws a usage error if `file` cannot be written.
+ * Returns the exit status of `doctor` or rethrows its error. Throws a usage error if `file` cannot be written.
  */
 export async function runWithBundle(
   context: CommandContext,
@@ -57,6 +57,7 @@ export async function runWithBundle(
 ): Promise<number> {
   validateArchivePath(file)
   const cluster = await context.connect()
+
   const outcome: { result?: DoctorResult } = {}
   let status: number
   try {
@@ -67,11 +68,12 @@ export async function runWithBundle(
     }
     throw error
   }
+
   await writeBundle(context, cluster, { file, doctor: outcome.result ?? 'there is no result' })
   return status
 }
 
-/** `doctor` is the result of `doctor`, or the reason why there is none. */
+/** The `doctor` option holds the result of that command, or a string that says why there is no result. */
 async function writeBundle(
   { io, clock, trapInterrupts }: CommandContext,
   cluster: Cluster,
@@ -79,6 +81,7 @@ async function writeBundle(
 ): Promise<void> {
   io.showProgress('collecting the support bundle')
   const { files, omissions } = await collectFiles(cluster, doctor)
+
   const missing =
     omissions.length === 0
       ? 'Nothing is missing.\n'
@@ -88,12 +91,15 @@ async function writeBundle(
     new Map(entries.map(([name, text]) => [`${DIRECTORY}/${name}`, text])),
     new Date(clock.wallMs()),
   )
+
   trapInterrupts() // A signal must not end the process while the temporary file exists.
   writePrivateFile(file, archive)
+
   for (const line of omissions.slice(0, MAX_PRINTED_OMISSIONS)) io.warn(`not in the bundle: ${line}`)
   if (omissions.length > MAX_PRINTED_OMISSIONS) {
     io.warn(`not in the bundle: ${omissions.length - MAX_PRINTED_OMISSIONS} more, which its README.txt lists`)
   }
+
   io.warn(`Wrote the support bundle ${file}, without Secrets, passwords and sharing keys.`)
   io.warn(CONTENT_NOTICE)
 }
@@ -161,6 +167,7 @@ function addReportedPeers(
 ): ObjectLists {
   const reported = doctor?.reading.controller.report?.redactedObjects
   if (lists.has(BGP_PEERS) || !reported) return lists
+
   omissions.push("bgppeers: the file has the copies from the controller's last report instead, without status")
   const peers = reported
     .filter(({ kind }) => kind === BGP_PEERS.kind)
@@ -177,6 +184,7 @@ function listPublicNames(lists: ObjectLists): ReadonlySet<string> {
       ...['metallb.io/loadBalancerIPs', ...FOREIGN_ADDRESS_ANNOTATIONS].map((key) => annotations[key] ?? ''),
     ]
   })
+
   const names = objects
     .map(({ metadata }) => v.parse(CopyMetadata, metadata))
     .flatMap(({ name, namespace }) => [name, namespace])

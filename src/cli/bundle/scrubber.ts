@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Removes secrets from the text in a support bundle. It replaces the values that were seen in objects wherever they
- * occur, and recognizes others by their context, because old Events and logs outlive the objects and a viewer may not
- * read BGPPeers.
+ * Removes secrets from the text in a support bundle. The values that were seen in objects are replaced wherever they
+ * occur. Other secrets are recognized by their context, because old Events and logs outlive the objects, and because a
+ * viewer may not read BGPPeers.
  */
 import { isRecord, tryParseJson } from '../../lib/unstructured.ts'
 
@@ -10,7 +10,7 @@ export const REDACTED = '<redacted>'
 
 /** Longer strings are cut at a space, so that no part of a secret remains. */
 const MAX_STRING_CHARS = 8192
-/** A message quotes at most this many characters of a value, so a value is recognized by them alone. */
+/** A message quotes at most this many characters of a value, so that prefix alone must be recognized as the value. */
 const QUOTED_CHARS = 60
 /** Secrets are indexed by this many characters, so shorter ones are not searched for. */
 const PREFIX_CHARS = 4
@@ -60,6 +60,7 @@ export class Scrubber {
   /** Registers a password or another credential, also in the encodings in which programs print it. */
   addSecret(value: string): void {
     if (!isDistinctive(value.trim())) return
+
     const text = value.trim().toWellFormed()
     for (const form of [text, encodeURIComponent(text), Buffer.from(text).toString('base64')]) {
       this.#register(form, REDACTED)
@@ -90,6 +91,7 @@ export class Scrubber {
     if (depth > MAX_DEPTH) return REDACTED
     if (Array.isArray(value)) return value.map((item) => this.scrubValue(item, depth + 1))
     if (!isRecord(value)) return value
+
     const entries = Object.entries(value).map(([key, child]) => {
       if (typeof child === 'string' && SHARING_FIELD_PATTERN.test(key)) return [key, this.#getPseudonym(child)]
       const isSecret = SECRET_FIELD_PATTERN.test(key) && child !== '' && child !== null && typeof child !== 'boolean'
@@ -104,6 +106,7 @@ export class Scrubber {
       const record = line.startsWith('{') ? tryParseJson(line) : undefined
       return record === undefined ? this.#scrubLine(line) : JSON.stringify(this.scrubValue(record))
     })
+
     // A private key in plain text spans several lines.
     return lines.join('\n').replace(PRIVATE_KEY_PATTERN, REDACTED)
   }
@@ -116,9 +119,11 @@ export class Scrubber {
   #scrubLine(text: string): string {
     const bounded =
       text.length > MAX_STRING_CHARS ? `${text.slice(0, text.lastIndexOf(' ', MAX_STRING_CHARS) + 1)}…` : text
+
     const marked = bounded.replace(QUOTED_SHARING_KEYS_PATTERN, (keys) =>
       keys.replace(QUOTED_PATTERN, (quoted) => this.#quotePseudonym(quoted)),
     )
+
     // All rules read the same text. Otherwise a known value such as `password` would erase the context of another secret.
     return replaceMatches(marked, [
       ...this.#findKnownSecrets(marked),
@@ -147,6 +152,7 @@ export class Scrubber {
     if (key === '' || this.#issuedPseudonyms.has(key)) return key
     const known = this.#pseudonyms.get(key)
     if (known !== undefined) return known
+
     const pseudonym = `<sharing-key-${this.#issuedPseudonyms.size + 1}>`
     this.#issuedPseudonyms.add(pseudonym)
     this.#pseudonyms.set(key, pseudonym)
@@ -160,6 +166,7 @@ export class Scrubber {
       const prefix = form.slice(0, PREFIX_CHARS)
       const similar = this.#secrets.get(prefix) ?? new Map<string, string>()
       this.#secrets.set(prefix, similar.set(form, replacement))
+
       const lengths = this.#lengths.get(prefix) ?? []
       if (!lengths.includes(form.length)) {
         this.#lengths.set(
@@ -175,6 +182,7 @@ export class Scrubber {
     const prefix = text.slice(at, at + PREFIX_CHARS)
     const similar = this.#secrets.get(prefix)
     if (!similar) return null
+
     for (const length of this.#lengths.get(prefix) ?? []) {
       const secret = text.slice(at, at + length)
       const replacement = similar.get(secret)

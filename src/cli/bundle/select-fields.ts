@@ -46,9 +46,11 @@ export class FieldSelector {
   /** Allows the labels that the selectors in the spec of a configuration object use. */
   allowSelectedLabels(value: unknown): void {
     if (typeof value !== 'object' || value === null) return
+
     const { matchLabels, operator, key } = v.parse(SelectorTerm, value)
     for (const label of Object.keys(matchLabels)) this.#selectorLabels.add(label)
     if (operator !== '') this.#selectorLabels.add(key)
+
     for (const child of Object.values(value)) this.allowSelectedLabels(child)
   }
 
@@ -88,6 +90,7 @@ export class FieldSelector {
     if (tree.size === 0) return value
     if (Array.isArray(value)) return value.map((item) => this.#copy(item, tree))
     if (!isRecord(value)) return undefined
+
     const present = [...tree].filter(([key]) => Object.hasOwn(value, key))
     return Object.fromEntries(
       present.map(([key, subtree]) => [key, this.#reduce(key, this.#copy(value[key], subtree))]),
@@ -133,7 +136,9 @@ export class FieldSelector {
   #selectVariable(variable: unknown): object {
     const { name, value, valueFrom } = v.parse(NamedValue, variable)
     if (value === '') return { name, valueFrom }
+
     if (ALLOWED_VARIABLES.has(name)) return { name, value }
+
     if (SECRET_WORD_PATTERN.test(name)) this.#registerCredential(value)
     const password = /:\/\/[^:/@]*:([^/]+)@/.exec(value)?.[1]
     if (password !== undefined) this.#scrubber.addSecret(password)

@@ -13,6 +13,7 @@ const FILE_MODE = 0o600
 /** Throws a usage error if no archive can be written to `file`. Renaming onto a device or a link would replace it. */
 export function validateArchivePath(file: string): void {
   if (file === '' || file === '-') throw createUsageError('--bundle must name a file, such as metallb-support.tar.gz')
+
   try {
     accessSync(dirname(file), constants.W_OK)
     if (lstatSync(file, { throwIfNoEntry: false })?.isFile() === false) throw new Error('it is not a regular file')
@@ -26,6 +27,7 @@ export async function packArchive(files: ReadonlyMap<string, string>, mtime: Dat
   const archive = pack()
   for (const [name, text] of files) archive.entry({ name, mode: FILE_MODE, mtime }, text)
   archive.finalize()
+
   const chunks: Uint8Array[] = []
   for await (const chunk of archive) if (chunk instanceof Uint8Array) chunks.push(chunk)
   return gzipSync(Buffer.concat(chunks))
