@@ -28,22 +28,33 @@ export async function collectLogs(
   pods: readonly Json<V1Pod>[],
 ): Promise<ReadonlyMap<string, string>> {
   // During a migration, MetalLB's containers have the same names. At the debug level they log whole objects.
-  const own = pods.filter(isOwnPod)
-  const foreign = pods.filter((pod) => !isOwnPod(pod)).flatMap(listLogSources)
-  if (foreign.length > 0) source.omissions.push('logs: those of MetalLB are left out, because they may contain secrets')
-  const all = own.flatMap(listLogSources).toSorted((a, b) => a.rank - b.rank)
-  if (all.length > MAX_LOGS) source.omissions.push(`logs: ${all.length - MAX_LOGS} of ${all.length} exceed the limit`)
-  const queue = all.slice(0, MAX_LOGS)
+  const ownPods = pods.filter(isOwnPod)
+  const foreignLogs = pods.filter((pod) => !isOwnPod(pod)).flatMap(listLogSources)
+  if (foreignLogs.length > 0)
+    source.omissions.push('logs: those of MetalLB are left out, because they may contain secrets')
+
+  const ownLogs = ownPods.flatMap(listLogSources).toSorted((a, b) => a.rank - b.rank)
+  if (ownLogs.length > MAX_LOGS)
+    source.omissions.push(`logs: ${ownLogs.length - MAX_LOGS} of ${ownLogs.length} exceed the limit`)
+
+  const queue = ownLogs.slice(0, MAX_LOGS)
   const logs = new Map<string, string>()
   const readQueue = async (): Promise<void> => {
     for (let next = queue.shift(); next; next = queue.shift()) {
-      const path = `logs/${next.pod.replaceAll(/[^a-z0-9.-]/g, '_')}_${next.container}${next.previous ? '_previous' : ''}.log`
+      const path = formatLogPath(next)
       const text = await tolerateFailure(path, readLog(source.api, next), source.omissions)
       if (text !== null) logs.set(path, text)
     }
   }
+
   await Promise.all(Array.from({ length: MAX_CONCURRENT_LOGS }, readQueue))
   return logs
+}
+
+function formatLogPath({ pod, container, previous }: LogSource): string {
+  const safePodName = pod.replaceAll(/[^a-z0-9.-]/g, '_')
+  const suffix = previous ? '_previous' : ''
+  return `logs/${safePodName}_${container}${suffix}.log`
 }
 
 function isOwnPod(pod: Json<V1Pod>): boolean {
@@ -53,16 +64,17 @@ function isOwnPod(pod: Json<V1Pod>): boolean {
 function listLogSources(object: Json<V1Pod>): readonly LogSource[] {
   const namespace = object.metadata?.namespace ?? ''
   const pod = object.metadata?.name ?? ''
-  const names = (object.spec?.containers ?? []).map((container) => container.name)
-  return names
-    .filter((container) => DAEMON_CONTAINERS.has(container))
-    .flatMap((container) => {
-      const status = (object.status?.containerStatuses ?? []).find((one) => one.name === container)
-      const hasRestarted = Number(status?.restartCount) > 0
-      const isHealthy = status?.ready === true && !hasRestarted
-      const rank = rankLog({ container, isHealthy })
-      return (hasRestarted ? [false, true] : [false]).map((previous) => ({ namespace, pod, container, previous, rank }))
-    })
+  const containers = (object.spec?.containers ?? []).map((container) => container.name)
+  const daemonContainers = containers.filter((container) => DAEMON_CONTAINERS.has(container))
+
+  return daemonContainers.flatMap((container) => {
+    const status = (object.status?.containerStatuses ?? []).find(({ name }) => name === container)
+    const hasRestarted = Number(status?.restartCount) > 0
+    const isHealthy = status?.ready === true && !hasRestarted
+
+    const currentRun = { namespace, pod, container, previous: false, rank: rankLog({ container, isHealthy }) }
+    return hasRestarted ? [currentRun, { ...currentRun, previous: true }] : [currentRun]
+  })
 }
 
 /** Ranks controllers first, then unhealthy containers, then speakers, and the nftables agents last. */
@@ -82,6 +94,11 @@ async function readLog(api: KubeApi, { namespace, pod, container, previous }: Lo
     readBytes += chunk.length
     if (readBytes > MAX_READ_BYTES) break
   }
+
   const lines = Buffer.concat(chunks).subarray(-MAX_LOG_BYTES).toString().split('\n')
-  return lines.slice(readBytes > MAX_LOG_BYTES ? 1 : 0, readBytes > MAX_READ_BYTES ? -1 : undefined).join('\n')
+  const isFirstLineCut = readBytes > MAX_LOG_BYTES
+  const isLastLineCut = readBytes > MAX_READ_BYTES
+  if (isFirstLineCut) lines.shift()
+  if (isLastLineCut) lines.pop()
+  return lines.join('\n')
 }

@@ -81,10 +81,15 @@ export async function collectObjects(
   const { namespace, selector, omissions } = source
   const lists = new Map<ApiResource, readonly UnstructuredObject[]>()
   const pods: Json<V1Pod>[] = []
-  const onCopied = (pod: Json<V1Pod>) => void pods.push(pod)
+  const onCopied = (pod: Json<V1Pod>): void => {
+    pods.push(pod)
+  }
   const collect = async <T>(request: ListRequest<T>): Promise<void> => {
     const objects = await tolerateFailure(request.resource.plural, listSelected(source, request), omissions)
-    if (objects) lists.set(request.resource, [...(lists.get(request.resource) ?? []), ...objects])
+    if (!objects) return
+
+    const earlierObjects = lists.get(request.resource) ?? []
+    lists.set(request.resource, [...earlierObjects, ...objects])
   }
 
   // Each stage selects by the results of the earlier ones.
@@ -117,11 +122,13 @@ export async function collectObjects(
   return { lists, pods: lists.has(PODS) ? pods : [] }
 }
 
+/** Builds the requests for the EndpointSlices, Namespaces and Events that belong to the objects in `lists`. */
 function buildDependentRequests(lists: ObjectLists, namespace: string) {
   const listKeys = (resource: ApiResource) =>
     (lists.get(resource) ?? []).map(({ metadata }) => getKey(v.parse(CopyMetadata, metadata)))
   const services = new Set(listKeys(SERVICES))
-  const namespaces = new Set([namespace, ...[...services].map((key) => key.slice(0, key.indexOf('/')))])
+  const serviceNamespaces = [...services].map((key) => key.slice(0, key.indexOf('/')))
+  const namespaces = new Set([namespace, ...serviceNamespaces])
   const workloads = [DEPLOYMENTS, DAEMON_SETS].flatMap(listKeys)
   const pods = new Set(listKeys(PODS))
 
@@ -161,26 +168,33 @@ async function listSelected<T>(
 ): Promise<UnstructuredObject[]> {
   const { resource, namespace, labelSelector } = request
   const apiVersion = formatApiVersion(resource)
-  const objects: UnstructuredObject[] = []
-  let [usedChars, dropped] = [0, 0]
-  for await (const page of iterateListPages(api, resource, () => ({
+  const pages = iterateListPages(api, resource, () => ({
     namespace,
     query: { limit: String(PAGE_SIZE), ...(labelSelector && { labelSelector }) },
-  }))) {
+  }))
+
+  const objects: UnstructuredObject[] = []
+  let usedChars = 0
+  let dropped = 0
+  for await (const page of pages) {
     for (const object of page) {
       // Messages may also quote the secrets of objects that are left out.
       selector.registerSecrets(object)
       if (request.isWanted?.(object) === false) continue
+
       const selected = { apiVersion, kind: resource.kind, ...selector.select(resource.kind, object) }
       const chars = JSON.stringify(selected).length
-      if (usedChars + chars > MAX_KIND_CHARS) dropped++
-      else {
-        usedChars += chars
-        objects.push(selected)
-        request.onCopied?.(object)
+      if (usedChars + chars > MAX_KIND_CHARS) {
+        dropped++
+        continue
       }
+
+      usedChars += chars
+      objects.push(selected)
+      request.onCopied?.(object)
     }
   }
+
   if (dropped > 0) omissions.push(`${resource.plural}: ${dropped} of ${dropped + objects.length} exceed the size limit`)
   return objects
 }

@@ -61,7 +61,9 @@ export async function runWithBundle(
   const outcome: { result?: DoctorResult } = {}
   let status: number
   try {
-    status = await runDoctor((result) => void (outcome.result = result))
+    status = await runDoctor((result) => {
+      outcome.result = result
+    })
   } catch (error) {
     if (error instanceof OperationalError) {
       await writeBundle(context, cluster, { file, doctor: outcome.result ?? describeError(error) })
@@ -87,10 +89,8 @@ async function writeBundle(
       ? 'Nothing is missing.\n'
       : `Not included:\n${omissions.map((line) => `  ${line}\n`).join('')}`
   const entries = [['README.txt', `${README}\n${missing}`] as const, ...files]
-  const archive = await packArchive(
-    new Map(entries.map(([name, text]) => [`${DIRECTORY}/${name}`, text])),
-    new Date(clock.wallMs()),
-  )
+  const filesByPath = new Map(entries.map(([name, text]) => [`${DIRECTORY}/${name}`, text]))
+  const archive = await packArchive(filesByPath, new Date(clock.wallMs()))
 
   trapInterrupts() // A signal must not end the process while the temporary file exists.
   writePrivateFile(file, archive)
@@ -110,42 +110,49 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
   const scrubber = createScrubber(cluster)
   const omissions = typeof doctor === 'string' ? [`doctor.json and status.json: ${doctor}`] : []
   const result = typeof doctor === 'string' ? null : doctor
+
   const namespace = await tolerateFailure('objects and logs', cluster.findMetallbNamespace(), omissions)
-  const source = namespace === null ? null : { api, namespace, selector: new FieldSelector(scrubber), omissions }
   const report = result?.reading.controller.report
-  const mayHaveVip = !report || (report.controlPlane ?? []).length > 0
-  const collected = source && (await collectObjects(source, { mayHaveVip }))
-  const lists: ObjectLists = collected ? addReportedPeers(collected.lists, source, result) : new Map()
-  const logs = collected ? await collectLogs(source, collected.pods) : new Map<string, string>()
+  let lists: ObjectLists = new Map()
+  let logs: ReadonlyMap<string, string> = new Map()
+  if (namespace !== null) {
+    const source = { api, namespace, selector: new FieldSelector(scrubber), omissions }
+    const mayHaveVip = !report || (report.controlPlane ?? []).length > 0
+    const collected = await collectObjects(source, { mayHaveVip })
+    lists = addReportedPeers(collected.lists, source, result)
+    logs = await collectLogs(source, collected.pods)
+  }
   if (!lists.has(PODS)) omissions.push('logs: the Pods are unknown')
-  const server = await tolerateFailure(
-    'version of Kubernetes',
-    api.request({ method: 'GET', path: '/version' }),
-    omissions,
-  )
+
+  const versionRequest = api.request({ method: 'GET', path: '/version' })
+  const serverVersion = await tolerateFailure('version of Kubernetes', versionRequest, omissions)
   const versions = {
     cli: VERSION,
     controller: report?.version ?? null,
-    kubernetes: v.parse(ServerVersion, server).gitVersion || null,
+    kubernetes: v.parse(ServerVersion, serverVersion).gitVersion || null,
   }
   const results = result && { doctor: result.response, status: await buildClusterStatus(result.reading) }
+
   for (const name of listPublicNames(lists)) scrubber.addPublicName(name)
+
   const files = new Map<string, string>()
   for (const [name, value] of Object.entries({ ...results, versions })) {
     const text = `${JSON.stringify(scrubber.scrubValue(value), null, 1)}\n`
     if (text.length > MAX_RESULT_CHARS) omissions.push(`${name}.json: it exceeds the size limit`)
     else files.set(`${name}.json`, text)
   }
-  for (const [{ plural }, objects] of lists) {
-    const lines = objects.map((object) => `\n${JSON.stringify(scrubber.scrubValue(object))}`)
-    files.set(`objects/${plural}.json`, `{"apiVersion":"v1","kind":"List","items":[${lines.join()}\n]}\n`)
-  }
+  for (const [{ plural }, objects] of lists) files.set(`objects/${plural}.json`, formatScrubbedList(objects, scrubber))
   for (const [path, text] of logs) files.set(path, scrubber.scrubLog(text))
+
   const host = URL.parse(cluster.server)?.hostname || cluster.server
-  return {
-    files,
-    omissions: omissions.map((line) => scrubber.scrubText(line.replaceAll(host, '<api-server>'))).toSorted(),
-  }
+  const scrubbedOmissions = omissions.map((line) => scrubber.scrubText(line.replaceAll(host, '<api-server>')))
+  return { files, omissions: scrubbedOmissions.toSorted() }
+}
+
+/** Formats objects as a Kubernetes List in JSON, with one object on each line. */
+function formatScrubbedList(objects: readonly unknown[], scrubber: Scrubber): string {
+  const lines = objects.map((object) => `\n${JSON.stringify(scrubber.scrubValue(object))}`)
+  return `{"apiVersion":"v1","kind":"List","items":[${lines.join()}\n]}\n`
 }
 
 /**
@@ -155,7 +162,10 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
 function createScrubber({ server }: Cluster): Scrubber {
   const scrubber = new Scrubber()
   const url = URL.parse(server)
-  if (url) scrubber.addSecret(/\.[a-z]/.test(url.hostname) ? url.hostname : `${url.hostname}:${url.port || 443}`)
+  if (!url) return scrubber
+
+  const isDomainName = /\.[a-z]/.test(url.hostname)
+  scrubber.addSecret(isDomainName ? url.hostname : `${url.hostname}:${url.port || 443}`)
   return scrubber
 }
 
@@ -175,14 +185,16 @@ function addReportedPeers(
   return new Map([...lists, [BGP_PEERS, peers]])
 }
 
+/** Lists the names, namespaces and Service addresses that the bundle shows in any case. */
 function listPublicNames(lists: ObjectLists): ReadonlySet<string> {
   const objects = [...lists].flatMap(([resource, items]) => (resource === EVENTS ? [] : items))
   const addresses = (lists.get(SERVICES) ?? []).flatMap(({ metadata, status }) => {
     const { annotations } = v.parse(CopyMetadata, metadata)
-    return [
-      ...v.parse(LoadBalancerStatusFields, status).loadBalancer.ingress.map(({ ip }) => ip),
-      ...['metallb.io/loadBalancerIPs', ...FOREIGN_ADDRESS_ANNOTATIONS].map((key) => annotations[key] ?? ''),
-    ]
+    const assigned = v.parse(LoadBalancerStatusFields, status).loadBalancer.ingress.map(({ ip }) => ip)
+    const requested = ['metallb.io/loadBalancerIPs', ...FOREIGN_ADDRESS_ANNOTATIONS].map(
+      (key) => annotations[key] ?? '',
+    )
+    return [...assigned, ...requested]
   })
 
   const names = objects

@@ -94,7 +94,9 @@ export class Scrubber {
 
     const entries = Object.entries(value).map(([key, child]) => {
       if (typeof child === 'string' && SHARING_FIELD_PATTERN.test(key)) return [key, this.#getPseudonym(child)]
-      const isSecret = SECRET_FIELD_PATTERN.test(key) && child !== '' && child !== null && typeof child !== 'boolean'
+
+      const hasContent = child !== '' && child !== null && typeof child !== 'boolean'
+      const isSecret = SECRET_FIELD_PATTERN.test(key) && hasContent
       return [key, isSecret ? REDACTED : this.scrubValue(child, depth + 1)]
     })
     return Object.fromEntries(entries)
@@ -137,10 +139,14 @@ export class Scrubber {
   }
 
   #findSharingAssignments(text: string): readonly SecretMatch[] {
-    return Array.from(text.matchAll(SHARING_ASSIGNMENT_PATTERN), ({ index, 1: name = '', 2: value = '' }) => {
+    return Array.from(text.matchAll(SHARING_ASSIGNMENT_PATTERN), (match) => {
+      const [, name = '', value = ''] = match
       const key = value.replace(/[,;]$/, '')
-      const getReplacement = () => (/^\\?["']/.test(key) ? this.#quotePseudonym(key) : this.#getPseudonym(key))
-      return { start: index + name.length, end: index + name.length + key.length, getReplacement }
+      const isQuoted = /^\\?["']/.test(key)
+
+      const start = match.index + name.length
+      const getReplacement = () => (isQuoted ? this.#quotePseudonym(key) : this.#getPseudonym(key))
+      return { start, end: start + key.length, getReplacement }
     })
   }
 
@@ -161,18 +167,19 @@ export class Scrubber {
   }
 
   #register(secret: string, replacement: string): void {
+    // A secret may appear in full or shortened, and either form may be escaped as in a JSON string.
     const forms = [secret, secret.slice(0, QUOTED_CHARS)].flatMap((form) => [form, JSON.stringify(form).slice(1, -1)])
+
     for (const form of forms) {
       const prefix = form.slice(0, PREFIX_CHARS)
       const similar = this.#secrets.get(prefix) ?? new Map<string, string>()
-      this.#secrets.set(prefix, similar.set(form, replacement))
+      similar.set(form, replacement)
+      this.#secrets.set(prefix, similar)
 
       const lengths = this.#lengths.get(prefix) ?? []
       if (!lengths.includes(form.length)) {
-        this.#lengths.set(
-          prefix,
-          [...lengths, form.length].toSorted((a, b) => b - a),
-        )
+        const descending = [...lengths, form.length].toSorted((a, b) => b - a)
+        this.#lengths.set(prefix, descending)
       }
     }
   }
@@ -192,8 +199,10 @@ export class Scrubber {
   }
 
   #findKnownSecrets(text: string): readonly SecretMatch[] {
+    if (this.#secrets.size === 0) return []
+
     const matches: SecretMatch[] = []
-    for (let start = 0; this.#secrets.size > 0 && start < text.length; start++) {
+    for (let start = 0; start < text.length; start++) {
       const found = this.#findSecret(text, start)
       if (found) matches.push({ start, end: start + found.secret.length, getReplacement: () => found.replacement })
     }
@@ -203,23 +212,24 @@ export class Scrubber {
 
 function findSecretsByContext(text: string): readonly SecretMatch[] {
   return SECRET_PATTERNS.flatMap((pattern) =>
-    Array.from(text.matchAll(pattern), ({ index, 0: match, 1: kept = '' }) => ({
-      start: index + kept.length,
-      end: index + match.length,
-      getReplacement: () => REDACTED,
-    })),
+    Array.from(text.matchAll(pattern), (match) => {
+      const [matched, kept = ''] = match
+      return { start: match.index + kept.length, end: match.index + matched.length, getReplacement: () => REDACTED }
+    }),
   )
 }
 
 /** Replaces the matches. Overlapping ones are removed together, and get the replacement of the first and longest. */
 function replaceMatches(text: string, matches: readonly SecretMatch[]): string {
+  const firstAndLongestFirst = matches.toSorted((a, b) => a.start - b.start || b.end - a.end)
+
   let result = ''
-  let copied = 0
-  for (const { start, end, getReplacement } of matches.toSorted((a, b) => a.start - b.start || b.end - a.end)) {
-    if (start >= copied) result += text.slice(copied, start) + getReplacement()
-    copied = Math.max(copied, end)
+  let consumedChars = 0
+  for (const { start, end, getReplacement } of firstAndLongestFirst) {
+    if (start >= consumedChars) result += text.slice(consumedChars, start) + getReplacement()
+    consumedChars = Math.max(consumedChars, end)
   }
-  return result + text.slice(copied)
+  return result + text.slice(consumedChars)
 }
 
 /**
@@ -227,11 +237,12 @@ function replaceMatches(text: string, matches: readonly SecretMatch[]): string {
  * replaced only where the context marks it, because a gap in a known message would give it away.
  */
 function isDistinctive(value: string): boolean {
-  if (/^<?(?:sharing-?|redacted)(?:-?key)?(?:-\d*)?>?$/.test(value)) return false // These occur in the replacements.
-  return (
-    value.length >= MIN_DISTINCTIVE_CHARS ||
-    (value.length >= PREFIX_CHARS && /[a-z]/i.test(value) && /[^a-z]/i.test(value))
-  )
+  const occursInReplacements = /^<?(?:sharing-?|redacted)(?:-?key)?(?:-\d*)?>?$/.test(value)
+  if (occursInReplacements) return false
+  if (value.length >= MIN_DISTINCTIVE_CHARS) return true
+
+  const mixesLettersAndOtherChars = /[a-z]/i.test(value) && /[^a-z]/i.test(value)
+  return value.length >= PREFIX_CHARS && mixesLettersAndOtherChars
 }
 
 function unquote(quoted: string): string {

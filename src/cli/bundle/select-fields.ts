@@ -57,13 +57,19 @@ export class FieldSelector {
   /** Registers the secrets in an object with the scrubber, including earlier ones in its last-applied annotation. */
   registerSecrets(value: unknown): void {
     if (typeof value !== 'object' || value === null) return
+
     for (const [key, child] of Object.entries(value)) {
       if (key === 'httpHeaders' && Array.isArray(child)) {
         for (const header of child) this.#registerCredential(v.parse(NamedValue, header).value)
-      } else if (typeof child !== 'string') this.registerSecrets(child)
-      else if (key === 'password') this.#scrubber.addSecret(child)
-      else if (key === 'sharingKey' || isSharingAnnotation(key)) this.#scrubber.addSharingKey(child)
-      else if (key.endsWith('/last-applied-configuration')) this.#registerLastApplied(tryParseJson(child))
+      } else if (typeof child !== 'string') {
+        this.registerSecrets(child)
+      } else if (key === 'password') {
+        this.#scrubber.addSecret(child)
+      } else if (key === 'sharingKey' || isSharingAnnotation(key)) {
+        this.#scrubber.addSharingKey(child)
+      } else if (key.endsWith('/last-applied-configuration')) {
+        this.#registerLastApplied(tryParseJson(child))
+      }
     }
   }
 
@@ -83,7 +89,9 @@ export class FieldSelector {
 
   /** The value may also be printed without its scheme, as in `Bearer VALUE`. */
   #registerCredential(value: string): void {
-    for (const text of [value, value.slice(value.lastIndexOf(' ') + 1)]) this.#scrubber.addSecret(text)
+    const withoutScheme = value.slice(value.lastIndexOf(' ') + 1)
+    this.#scrubber.addSecret(value)
+    this.#scrubber.addSecret(withoutScheme)
   }
 
   #copy(value: unknown, tree: FieldTree): unknown {
@@ -92,9 +100,11 @@ export class FieldSelector {
     if (!isRecord(value)) return undefined
 
     const present = [...tree].filter(([key]) => Object.hasOwn(value, key))
-    return Object.fromEntries(
-      present.map(([key, subtree]) => [key, this.#reduce(key, this.#copy(value[key], subtree))]),
-    )
+    const entries = present.map(([key, subtree]) => {
+      const copy = this.#copy(value[key], subtree)
+      return [key, this.#reduce(key, copy)]
+    })
+    return Object.fromEntries(entries)
   }
 
   #reduce(key: string, value: unknown): unknown {
@@ -107,9 +117,8 @@ export class FieldSelector {
         return selectEntries(value, (name) => ALLOWED_LABELS.has(name) || this.#selectorLabels.has(name))
       case 'command':
       case 'args':
-        return Array.isArray(value)
-          ? value.map((arg, at) => this.#selectArgument(String(arg), String(value[at - 1])))
-          : []
+        if (!Array.isArray(value)) return []
+        return value.map((arg, index) => this.#selectArgument(String(arg), String(value[index - 1])))
       case 'env':
         return Array.isArray(value) ? value.map((variable) => this.#selectVariable(variable)) : []
       default:
@@ -117,19 +126,30 @@ export class FieldSelector {
     }
   }
 
+  /** Returns a command-line argument, or a redacted form of it. `previous` is the argument before it. */
   #selectArgument(argument: string, previous: string): string {
+    // For `--name=value`, `flag` is `--name`. It is empty if the argument does not look like a flag.
     const [, flag = '', name = '', value] = /^(--?([a-z][a-z0-9-]{0,63}))(?:=(.*))?$/s.exec(argument) ?? []
     const previousName = /^--?([a-z][a-z0-9-]*)$/.exec(previous)?.[1]
     const previousFlag = ALLOWED_FLAGS.get(previousName ?? '')
+
     const isSubcommand = DAEMON_CONTAINERS.has(argument) || argument === CONTROL_PLANE_COMMAND
-    if (ALLOWED_FLAGS.has(name) || isSubcommand || previousFlag?.isBoolean === false) return argument
+    const isValueOfAllowedFlag = previousFlag?.isBoolean === false
+    if (ALLOWED_FLAGS.has(name) || isSubcommand || isValueOfAllowedFlag) return argument
+
     if (flag !== '' && value !== undefined) {
       if (SECRET_WORD_PATTERN.test(name)) this.#registerCredential(value)
       return `${flag}=${REDACTED}`
     }
-    const mayBeValue = previousName !== undefined && !previousFlag
-    if (mayBeValue && SECRET_WORD_PATTERN.test(previous)) this.#registerCredential(argument)
-    return argument.startsWith('--') && flag !== '' && !mayBeValue ? flag : REDACTED
+
+    const mayBeValueOfUnknownFlag = previousName !== undefined && !previousFlag
+    if (mayBeValueOfUnknownFlag) {
+      if (SECRET_WORD_PATTERN.test(previous)) this.#registerCredential(argument)
+      return REDACTED
+    }
+
+    const isLongFlag = argument.startsWith('--') && flag !== ''
+    return isLongFlag ? flag : REDACTED
   }
 
   /** `valueFrom` contains only the names of other objects and fields. */
@@ -140,8 +160,8 @@ export class FieldSelector {
     if (ALLOWED_VARIABLES.has(name)) return { name, value }
 
     if (SECRET_WORD_PATTERN.test(name)) this.#registerCredential(value)
-    const password = /:\/\/[^:/@]*:([^/]+)@/.exec(value)?.[1]
-    if (password !== undefined) this.#scrubber.addSecret(password)
+    const urlPassword = /:\/\/[^:/@]*:([^/]+)@/.exec(value)?.[1]
+    if (urlPassword !== undefined) this.#scrubber.addSecret(urlPassword)
     return { name, value: REDACTED }
   }
 }
@@ -158,7 +178,10 @@ function isSharingAnnotation(key: string): boolean {
 function selectEntries(map: unknown, isAllowed: (key: string) => boolean): object {
   const entries = Object.entries(toStringMap(map)).flatMap(([key, value]) => {
     if (isAllowed(key)) return [[key, value]]
-    return OWN_KEY_PATTERN.test(key) ? [[key, key.endsWith('/allow-shared-ip') ? value : REDACTED]] : []
+    if (!OWN_KEY_PATTERN.test(key)) return []
+
+    // The scrubber replaces a sharing key with its pseudonym.
+    return [[key, key.endsWith('/allow-shared-ip') ? value : REDACTED]]
   })
   return Object.fromEntries(entries)
 }

@@ -29,7 +29,9 @@ export async function packArchive(files: ReadonlyMap<string, string>, mtime: Dat
   archive.finalize()
 
   const chunks: Uint8Array[] = []
-  for await (const chunk of archive) if (chunk instanceof Uint8Array) chunks.push(chunk)
+  for await (const chunk of archive) {
+    if (chunk instanceof Uint8Array) chunks.push(chunk)
+  }
   return gzipSync(Buffer.concat(chunks))
 }
 
