@@ -21,16 +21,19 @@ export function checkAgainstCluster(
   options: CollectProblemsOptions,
 ): readonly Problem[] {
   if (options.compatibility) return findCausedProblems(files, live, options)
+
   // The controller's setting is unknown, so a problem is certain only if it exists with and without it.
   const off = findCausedProblems(files, live, options)
   const on = findCausedProblems(files, live, { ...options, compatibility: COMPATIBILITY_MODES })
   const keysWithModes = new Set(on.map(getProblemKey))
   const certain = off.filter((problem) => keysWithModes.has(getProblemKey(problem)))
+
   if (certain.length < Math.max(off.length, on.length)) {
     options.onMissingFact?.(
       "the annotations and classes of Cilium and kube-vip, because the controller's setting is unknown. Pass --compatibility.",
     )
   }
+
   return certain
 }
 
@@ -50,6 +53,7 @@ function findCausedProblems(
   const caused = collectProblems(files, options, others).filter((problem) => {
     return problem.file !== undefined || !existingKeys.has(getProblemKey(problem))
   })
+
   return [...caused, ...checkAddressLoss(files, live, options)]
 }
 

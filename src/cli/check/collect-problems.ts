@@ -55,7 +55,7 @@ export type CollectProblemsOptions = Readonly<{
   namespace: string
   /** Value of --lb-class, which selects the Services to check. */
   classes: readonly string[]
-  /** Value of --compatibility. If it is undefined, no mode is on, and `checkAgainstCluster` treats it as unknown. */
+  /** Value of --compatibility. If undefined, no mode is on, and `checkAgainstCluster` treats the setting as unknown. */
   compatibility?: readonly CompatibilityMode[] | undefined
   networks: readonly ClusterNetwork[]
   /** Kinds whose live objects were not read, so that a reference to one must not be reported as dangling. */
@@ -130,6 +130,7 @@ function markAcknowledged(problems: readonly Problem[], context: LintContext, na
     context.services.map((service) => [service.key, getAnnotation(service, 'address-pool') || null]),
   )
   const acknowledgements = new Acknowledgements(context.objects, namespace, (key) => pools.get(key) ?? null)
+
   return problems.map((problem) => {
     const { kind, namespace: own, name } = problem.object
     const concerns = [formatObjectLabel({ kind, name: kind === 'Service' ? `${own}/${name}` : name })]
@@ -154,6 +155,7 @@ function parseServices(
     const { type, externalIPs } = v.parse(ServiceSpecFields, object.spec)
     const isLoadBalancer = type === 'LoadBalancer'
     if (!isLoadBalancer && externalIPs.length === 0) continue
+
     const parsed = parseService(object, { fillDefaults: true, compatibility })
     if (parsed.ok) services.push(parsed.service)
     else if (isLoadBalancer) problems.push(...parsed.problems)

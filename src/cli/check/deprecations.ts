@@ -30,10 +30,12 @@ export function* checkDeprecations(subject: LintContext): Generator<Problem> {
     const message = `BGPPeer ${BGP_PEER_API_V1BETA1} is deprecated. Use ${BGP_PEER_API_V1BETA2}, which has the same field names.`
     yield buildLintWarning(object, { field: 'apiVersion', code: 'deprecatedVersion', message })
   }
+
   for (const object of subject.objects) {
     if (object.kind === 'ConfigMap' && LEGACY_CONFIG_PATTERN.test(v.parse(StringMap, object['data'])['config'] ?? '')) {
       yield buildLintWarning(object, { field: 'data.config', code: 'obsoleteKind', message: LEGACY_CONFIG_MESSAGE })
     }
+
     if (object.kind !== 'Service') continue
     const spec = v.parse(ServiceSpecFields, object.spec)
     yield* spec.type === 'LoadBalancer' ? checkServiceAnnotations(object) : checkServiceType(object, spec)
@@ -64,6 +66,7 @@ export function* checkServiceAnnotations(object: KubeObject): Generator<Problem>
       message,
     })
   }
+
   for (const key of Object.keys(annotations).filter(isDeprecatedAnnotation)) {
     const current = ANNOTATION_PREFIX + key.slice(LEGACY_ANNOTATION_PREFIX.length)
     const hint = Object.hasOwn(annotations, current)

@@ -37,6 +37,7 @@ export function checkEmbeddedAnnotations({ embeddedAnnotations }: ManifestObject
     const entries = Object.entries(annotations).filter(([key]) => suggestAnnotation(key) !== undefined)
     const literal = entries.filter(([, value]) => !PLACEHOLDER_PATTERN.test(value))
     const found = [...checkServiceAnnotations(buildService(entries)), ...checkRequest(buildService(literal), table)]
+
     return found.map(({ field, code, message }): Problem => {
       const key = field.startsWith(ANNOTATIONS_FIELD) ? field.slice(ANNOTATIONS_FIELD.length) : ''
       const ownField = formatFieldPath(path) + key
@@ -61,6 +62,7 @@ function checkRequest(
 ): Pick<Problem, 'field' | 'code' | 'message'>[] {
   const parsed = parseService(object, { fillDefaults: true })
   if (!parsed.ok) return []
+
   const service = chooseIpFamilies(parsed.service, listPossibleFamilies(parsed.service, object), table)
   const error = findAllocationError(service, table)
   return error && CERTAIN_ERROR_CODES.has(error.code) ? [{ ...error, field: findErrorField(service, error.code) }] : []

@@ -14,8 +14,8 @@ import { chooseIpFamilies, listNamespacesWithUnknownLabels, listPossibleFamilies
 import { buildOtherClassAllocationTable } from './unsatisfiable-address-requests.ts'
 
 /**
- * Returns the Services with the IP families that the cluster gives them. If those of the cluster are unknown, they get
- * the ones that they need, and `guessed` has the keys of those that need more than the default.
+ * Returns the Services with the IP families that the cluster gives them. If the cluster's families are unknown, each
+ * Service gets the families that it needs. `guessed` then has the keys of the Services that need more than the default.
  */
 export function resolveIpFamilies(
   context: LintContext,
@@ -25,10 +25,12 @@ export function resolveIpFamilies(
   const clusterFamilies = findClusterFamilies(context, flagNetworks)
   const table = buildOtherClassAllocationTable(context)
   if (table) loadAndLintReservations(table, context.objects)
+
   const services = context.services.map((service) => {
     const object = objects.get(buildObjectKey('Service', service.namespace, service.name))
     return object ? chooseIpFamilies(service, listPossibleFamilies(service, object, clusterFamilies), table) : service
   })
+
   const changed = services.filter((service, index) => service !== context.services[index])
   return { services, guessed: clusterFamilies.length > 0 ? [] : changed.map(({ key }) => key) }
 }
@@ -37,6 +39,7 @@ export function resolveIpFamilies(
 function findClusterFamilies({ objects }: LintContext, flagNetworks: readonly ClusterNetwork[]): readonly IpFamily[] {
   const fromFlags = flagNetworks.filter(({ use }) => use === 'Service').map(({ range }) => range.family)
   if (fromFlags.length > 0) return [...new Set(fromFlags)]
+
   const serviceCidr = objects.find(({ kind, metadata }) => kind === 'ServiceCIDR' && metadata.name === 'kubernetes')
   const { cidrs } = v.parse(ServiceCidrSpecFields, serviceCidr?.spec)
   return cidrs.flatMap((text) => parseCidr(String(text))?.family ?? [])

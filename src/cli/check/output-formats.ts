@@ -101,6 +101,7 @@ function formatSarif({ problems }: CheckReport): string {
     columnKind: 'utf16CodeUnits', // This is the unit of the reported columns (SARIF §3.14.17).
     results: problems.map((problem) => toSarifResult(problem, indexes.get(problem.code) ?? -1)),
   }
+
   return formatJsonOutput({ $schema: SARIF_SCHEMA_URL, version: '2.1.0', runs: [run] })
 }
 
@@ -117,6 +118,7 @@ function toSarifResult(problem: Problem, ruleIndex: number): object {
   const { code, severity, file, line, column } = problem
   const region = line === undefined ? {} : { region: { startLine: line, startColumn: column ?? 1 } }
   const physicalLocation = { artifactLocation: { uri: toSarifUri(file ?? '') }, ...region }
+
   return {
     ruleId: code,
     ruleIndex,

@@ -47,10 +47,12 @@ export async function readLiveObjects(cluster: Cluster, clock: Clock): Promise<L
   const listOptional = async (resource: ApiResource): Promise<readonly KubeObject[]> =>
     (await ignoreForbidden(ignoreNotFound(list(resource)), (missing) => unreadKinds.set(resource.kind, missing))) ?? []
   const lists = await Promise.all([...REQUIRED_RESOURCES.map(list), ...OPTIONAL_RESOURCES.map(listOptional)])
+
   const failures = new ReadFailures()
   const { report } = await readControllerState(cluster, { clock, failures })
   const reportedPeers = unreadKinds.has(BGP_PEERS.kind) ? getReportedPeers(report, failures) : null
   if (reportedPeers) unreadKinds.delete(BGP_PEERS.kind)
+
   return {
     objects: [...lists.flat(), ...(reportedPeers ?? [])],
     namespace,
