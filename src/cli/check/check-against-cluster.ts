@@ -22,13 +22,13 @@ export function checkAgainstCluster(
 ): readonly Problem[] {
   if (options.compatibility) return findCausedProblems(files, live, options)
 
-  // The controller's setting is unknown, so a problem is certain only if it exists with and without it.
-  const off = findCausedProblems(files, live, options)
-  const on = findCausedProblems(files, live, { ...options, compatibility: COMPATIBILITY_MODES })
-  const keysWithModes = new Set(on.map(getProblemKey))
-  const certain = off.filter((problem) => keysWithModes.has(getProblemKey(problem)))
+  // The controller's setting is unknown, so a problem is certain only if it exists with and without compatibility modes.
+  const withoutModes = findCausedProblems(files, live, options)
+  const withModes = findCausedProblems(files, live, { ...options, compatibility: COMPATIBILITY_MODES })
+  const keysWithModes = new Set(withModes.map(getProblemKey))
+  const certain = withoutModes.filter((problem) => keysWithModes.has(getProblemKey(problem)))
 
-  if (certain.length < Math.max(off.length, on.length)) {
+  if (certain.length < Math.max(withoutModes.length, withModes.length)) {
     options.onMissingFact?.(
       "the annotations and classes of Cilium and kube-vip, because the controller's setting is unknown. Pass --compatibility.",
     )
@@ -43,15 +43,15 @@ function findCausedProblems(
   options: CollectProblemsOptions,
 ): readonly Problem[] {
   const manifestKeys = new Set(files.entries.map(({ ref }) => getObjectRefKey(ref)))
-  const others = live.filter((object) => !manifestKeys.has(getObjectKey(object)))
-  const existingProblems = collectProblems(
-    { ...files, entries: [], problems: [], embeddedAnnotations: [] },
-    { ...options, onMissingFact: () => {} },
-    live,
-  )
+  const untouched = live.filter((object) => !manifestKeys.has(getObjectKey(object)))
+
+  const noManifests = { ...files, entries: [], problems: [], embeddedAnnotations: [] }
+  const existingProblems = collectProblems(noManifests, { ...options, onMissingFact: () => {} }, live)
   const existingKeys = new Set(existingProblems.map(getProblemKey))
-  const caused = collectProblems(files, options, others).filter((problem) => {
-    return problem.file !== undefined || !existingKeys.has(getProblemKey(problem))
+
+  const caused = collectProblems(files, options, untouched).filter((problem) => {
+    const isInManifests = problem.file !== undefined
+    return isInManifests || !existingKeys.has(getProblemKey(problem))
   })
 
   return [...caused, ...checkAddressLoss(files, live, options)]
@@ -67,17 +67,22 @@ function checkAddressLoss(
   { namespace, compatibility }: CollectProblemsOptions,
 ): readonly Problem[] {
   const services = live.flatMap((object) => {
-    const parsed = object.kind === SERVICES.kind ? parseService(object, { fillDefaults: false, compatibility }) : null
-    return parsed?.ok ? parsed.service : []
+    if (object.kind !== SERVICES.kind) return []
+    const parsed = parseService(object, { fillDefaults: false, compatibility })
+    return parsed.ok ? parsed.service : []
   })
+
   const manifestObjects = files.entries.flatMap(({ object }) => object ?? [])
   const liveByKey = new Map(live.map((object) => [getObjectKey(object), object]))
-  const objects = [
-    ...new Map([...liveByKey, ...manifestObjects.map((one) => [getObjectKey(one), one] as const)]).values(),
-  ]
-  return manifestObjects.flatMap((fresh) => {
-    const old = liveByKey.get(getObjectKey(fresh))
-    const losses = old ? buildImpactWarnings({ old, updated: fresh }, { objects, namespace, services }) : []
-    return losses.map((message) => files.locate(buildLintWarning(fresh, { field: 'spec', code: 'inUse', message })))
+  const appliedByKey = new Map(liveByKey)
+  for (const object of manifestObjects) appliedByKey.set(getObjectKey(object), object)
+  const objects = [...appliedByKey.values()]
+
+  return manifestObjects.flatMap((updated) => {
+    const old = liveByKey.get(getObjectKey(updated))
+    if (!old) return []
+
+    const losses = buildImpactWarnings({ old, updated }, { objects, namespace, services })
+    return losses.map((message) => files.locate(buildLintWarning(updated, { field: 'spec', code: 'inUse', message })))
   })
 }

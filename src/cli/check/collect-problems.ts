@@ -77,13 +77,10 @@ export function collectProblems(
   const unusable = new Set([...findUnusableKinds(files), ...(options.unreadKinds ?? [])])
   const parsed = parseServices(objects, options)
   const features = evaluateFeatureManifests(CLI_FEATURES, objects)
+
   const isHandled = (service: Service) =>
     service.type === 'LoadBalancer' && isHandledLoadBalancerClass(options.classes, service)
-  // A Service that has an address comes first, so that a conflict is reported on the one that requests it.
-  const services = parsed.services
-    .filter(isHandled)
-    .map(features.mutateService)
-    .toSorted((a, b) => Number(a.ingress.length === 0) - Number(b.ingress.length === 0) || compareStrings(a.key, b.key))
+  const services = parsed.services.filter(isHandled).map(features.mutateService).toSorted(compareAssignedFirst)
   const draft = loadConfig(addNamespaceDefaults(objects), { namespace: options.namespace })
   const given: LintContext = {
     draft,
@@ -94,35 +91,53 @@ export function collectProblems(
     taken: listTakenAddresses(draft, services),
     invalidKinds: unusable,
   }
-  const { guessed, ...resolved } = resolveIpFamilies(given, options.networks)
-  const subject = { ...given, ...resolved }
-  for (const fact of listMissingFacts(subject, guessed)) options.onMissingFact?.(fact)
+
+  const resolved = resolveIpFamilies(given, options.networks)
+  const subject = { ...given, services: resolved.services }
+  for (const fact of listMissingFacts(subject, resolved.guessed)) options.onMissingFact?.(fact)
+
   const warnings = [...RULES.flatMap((rule) => [...rule(subject)]), ...checkEmbeddedAnnotations(files, subject)]
   const configProblems = draft.problems.filter(
     (problem) => !mayReferToUnrenderedTemplate(problem, subject.invalidKinds),
   )
-  const reservations = objects.flatMap((one) =>
-    one.kind === RESERVATION_KIND ? validateReservationObject(one, options.namespace) : [],
-  )
-  const found = [...configProblems, ...reservations, ...parsed.problems, ...features.problems, ...warnings]
+  const reservationProblems = objects
+    .filter(({ kind }) => kind === RESERVATION_KIND)
+    .flatMap((reservation) => validateReservationObject(reservation, options.namespace))
+  const found = [...configProblems, ...reservationProblems, ...parsed.problems, ...features.problems, ...warnings]
+
   const marked = markAcknowledged(found, subject, options.namespace)
-  // Locate the problems one object at a time, because locating reparses the YAML document and only the last one is
-  // cached.
-  const byObject = Map.groupBy(truncateSimilar(marked.map(downgradeTransient)), ({ object }) => getObjectRefKey(object))
-  const located = [...byObject.values()].flat().map((problem) => files.locate(problem))
-  return deduplicate([...truncateSimilar(files.problems.map(escalateUnknownField)), ...located]).toSorted(
-    compareByPosition,
-  )
+  const objectProblems = locateProblems(truncateSimilar(marked.map(downgradeTransient)), files)
+  const fileProblems = truncateSimilar(files.problems.map(escalateUnknownField))
+  return deduplicate([...fileProblems, ...objectProblems]).toSorted(compareByPosition)
+}
+
+/** Sorts the Services that have an address first, so that a conflict is reported on the Service that requests it. */
+function compareAssignedFirst(a: Service, b: Service): number {
+  const isAAssigned = a.ingress.length > 0
+  const isBAssigned = b.ingress.length > 0
+  if (isAAssigned !== isBAssigned) return isAAssigned ? -1 : 1
+  return compareStrings(a.key, b.key)
+}
+
+/**
+ * Adds the source positions to problems. It works through one object at a time, because locating a problem reparses the
+ * YAML document, and only the last document is cached.
+ */
+function locateProblems(problems: readonly Problem[], files: ManifestObjects): readonly Problem[] {
+  const byObject = Map.groupBy(problems, ({ object }) => getObjectRefKey(object))
+  return [...byObject.values()].flat().map((problem) => files.locate(problem))
 }
 
 /** Returns the addresses of nodes and other infrastructure that no pool should contain. */
 function listTakenAddresses({ model }: LintContext['draft'], services: readonly Service[]) {
   const allocations = new AllocationTable(model.pools)
   const assigned = services.map((service) => withKnownAddresses(service, allocations))
-  // A Service gets the address of a single server from a dedicated pool without requesting it.
-  return listInfrastructureAddresses(buildExcludedAddresses(model), assigned).filter(
-    ({ isShareable, isDedicated }) => !(isShareable && isDedicated && services.length > 0),
-  )
+
+  return listInfrastructureAddresses(buildExcludedAddresses(model), assigned).filter(({ isShareable, isDedicated }) => {
+    // A Service gets the address of a single server from a dedicated pool without requesting it.
+    const isMeantForService = isShareable && isDedicated && services.length > 0
+    return !isMeantForService
+  })
 }
 
 function markAcknowledged(problems: readonly Problem[], context: LintContext, namespace: string): readonly Problem[] {
@@ -132,8 +147,9 @@ function markAcknowledged(problems: readonly Problem[], context: LintContext, na
   const acknowledgements = new Acknowledgements(context.objects, namespace, (key) => pools.get(key) ?? null)
 
   return problems.map((problem) => {
-    const { kind, namespace: own, name } = problem.object
-    const concerns = [formatObjectLabel({ kind, name: kind === 'Service' ? `${own}/${name}` : name })]
+    const { object } = problem
+    const name = object.kind === 'Service' ? `${object.namespace}/${object.name}` : object.name
+    const concerns = [formatObjectLabel({ kind: object.kind, name })]
     const acknowledgedBy = acknowledgements.find({ ...problem, concerns })
     return acknowledgedBy === undefined ? problem : { ...problem, acknowledgedBy }
   })
@@ -181,17 +197,20 @@ function truncateSimilar(problems: readonly Problem[]): Problem[] {
   return [...groups.values()].flatMap((similar) => {
     const [first, ...others] = similar
     if (!first || similar.length <= MAX_PROBLEMS_PER_CODE) return similar
-    const message = `${first.message} This ${first.object.kind === '' ? 'file' : 'object'} has ${similar.length - MAX_PROBLEMS_PER_CODE} more similar problems that are not listed.`
+
+    const scope = first.object.kind === '' ? 'file' : 'object'
+    const omitted = similar.length - MAX_PROBLEMS_PER_CODE
+    const message = `${first.message} This ${scope} has ${omitted} more similar problems that are not listed.`
     return [{ ...first, message }, ...others.slice(0, MAX_PROBLEMS_PER_CODE - 1)]
   })
 }
 
 function deduplicate(problems: readonly Problem[]): Problem[] {
-  const byIdentity = new Map(
-    problems.map((problem) => {
-      const { object, file, line, column, field, code, message } = problem
-      return [JSON.stringify([getObjectRefKey(object), file, line, column, field, code, message]), problem]
-    }),
-  )
+  const byIdentity = new Map<string, Problem>()
+  for (const problem of problems) {
+    const { object, file, line, column, field, code, message } = problem
+    const identity = JSON.stringify([getObjectRefKey(object), file, line, column, field, code, message])
+    byIdentity.set(identity, problem)
+  }
   return [...byIdentity.values()]
 }

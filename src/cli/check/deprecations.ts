@@ -32,14 +32,21 @@ export function* checkDeprecations(subject: LintContext): Generator<Problem> {
   }
 
   for (const object of subject.objects) {
-    if (object.kind === 'ConfigMap' && LEGACY_CONFIG_PATTERN.test(v.parse(StringMap, object['data'])['config'] ?? '')) {
+    if (isLegacyConfigMap(object)) {
       yield buildLintWarning(object, { field: 'data.config', code: 'obsoleteKind', message: LEGACY_CONFIG_MESSAGE })
     }
 
     if (object.kind !== 'Service') continue
     const spec = v.parse(ServiceSpecFields, object.spec)
-    yield* spec.type === 'LoadBalancer' ? checkServiceAnnotations(object) : checkServiceType(object, spec)
+    if (spec.type === 'LoadBalancer') yield* checkServiceAnnotations(object)
+    else yield* checkServiceType(object, spec)
   }
+}
+
+function isLegacyConfigMap(object: KubeObject): boolean {
+  if (object.kind !== 'ConfigMap') return false
+  const data = v.parse(StringMap, object['data'])
+  return LEGACY_CONFIG_PATTERN.test(data['config'] ?? '')
 }
 
 /** A Service without ports is a patch, such as one for Kustomize, whose base may set the type. */

@@ -65,5 +65,6 @@ function checkRequest(
 
   const service = chooseIpFamilies(parsed.service, listPossibleFamilies(parsed.service, object), table)
   const error = findAllocationError(service, table)
-  return error && CERTAIN_ERROR_CODES.has(error.code) ? [{ ...error, field: findErrorField(service, error.code) }] : []
+  if (!error || !CERTAIN_ERROR_CODES.has(error.code)) return []
+  return [{ ...error, field: findErrorField(service, error.code) }]
 }

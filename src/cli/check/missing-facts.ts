@@ -28,7 +28,8 @@ export function resolveIpFamilies(
 
   const services = context.services.map((service) => {
     const object = objects.get(buildObjectKey('Service', service.namespace, service.name))
-    return object ? chooseIpFamilies(service, listPossibleFamilies(service, object, clusterFamilies), table) : service
+    if (!object) return service
+    return chooseIpFamilies(service, listPossibleFamilies(service, object, clusterFamilies), table)
   })
 
   const changed = services.filter((service, index) => service !== context.services[index])
@@ -47,16 +48,28 @@ function findClusterFamilies({ objects }: LintContext, flagNetworks: readonly Cl
 
 /** Describes what could not be checked, each as a phrase that follows "not checked:". */
 export function listMissingFacts({ objects, services }: LintContext, guessedFamilies: readonly string[]): string[] {
-  const namespaces = [...listNamespacesWithUnknownLabels(objects)]
-  const bound = objects.some(({ kind }) => kind === RESERVATION_KIND)
-    ? []
-    : services.filter(({ annotations }) => Object.hasOwn(annotations, RESERVATION_ANNOTATION)).map(({ key }) => key)
-  return [
-    guessedFamilies.length > 0 &&
+  const facts: string[] = []
+  if (guessedFamilies.length > 0) {
+    facts.push(
       `whether the cluster has the IP families needed by ${formatList(guessedFamilies)}. Pass --service-network.`,
-    namespaces.length > 0 &&
+    )
+  }
+
+  const namespaces = [...listNamespacesWithUnknownLabels(objects)]
+  if (namespaces.length > 0) {
+    facts.push(
       `which pools Namespace ${formatList(namespaces)} may use. Pools select Namespaces by label, so add the Namespaces to these files.`,
-    bound.length > 0 &&
-      `whether the AddressReservation of ${formatList(bound)} exists. Add the AddressReservations to these files.`,
-  ].filter((fact) => fact !== false)
+    )
+  }
+
+  const hasReservations = objects.some(({ kind }) => kind === RESERVATION_KIND)
+  const boundServices = services.filter(({ annotations }) => Object.hasOwn(annotations, RESERVATION_ANNOTATION))
+  if (!hasReservations && boundServices.length > 0) {
+    const keys = boundServices.map(({ key }) => key)
+    facts.push(
+      `whether the AddressReservation of ${formatList(keys)} exists. Add the AddressReservations to these files.`,
+    )
+  }
+
+  return facts
 }

@@ -32,7 +32,8 @@ const EXCERPT_LEADING_COLUMNS = 40
 /** Formats problems for a person: each with its headline, source line and details, and then a summary. */
 function formatText({ problems, objects, skippedDocuments, getSourceLine }: CheckReport): string {
   const blocks = problems.map((problem) => formatProblemBlock(problem, getSourceLine))
-  return `${blocks.join('\n')}${blocks.length > 0 ? '\n' : ''}${formatSummary(problems, objects)}${formatSkippedCount(skippedDocuments)}\n`
+  const summary = `${formatSummary(problems, objects)}${formatSkippedCount(skippedDocuments)}\n`
+  return [...blocks, summary].join('\n')
 }
 
 function formatProblemBlock(problem: Problem, getSourceLine: CheckReport['getSourceLine']): string {
@@ -41,17 +42,26 @@ function formatProblemBlock(problem: Problem, getSourceLine: CheckReport['getSou
   return `${headline}\n${formatExcerpt(problem, getSourceLine)}${detailLines.join('')}`
 }
 
-function formatExcerpt({ object, file, line, column = 1 }: Problem, lineOf: CheckReport['getSourceLine']): string {
-  const sourceLine =
-    file === undefined || line === undefined || object.kind === 'Secret' ? undefined : lineOf(file, line)
+/** Formats the source line of a problem, with a caret below its column. A line of a Secret is never shown. */
+function formatExcerpt(
+  { object, file, line, column = 1 }: Problem,
+  getSourceLine: CheckReport['getSourceLine'],
+): string {
+  if (file === undefined || line === undefined || object.kind === 'Secret') return ''
+  const sourceLine = getSourceLine(file, line)
   if (sourceLine === undefined) return ''
+
   const text = redactPasswords(sourceLine)
   const start = text.length <= MAX_EXCERPT_COLUMNS ? 0 : Math.max(0, column - 1 - EXCERPT_LEADING_COLUMNS)
-  const ellipsis = start > 0 ? '…' : ''
-  const shown = `${ellipsis}${sanitizeForTerminal(text.slice(start, start + MAX_EXCERPT_COLUMNS))}${start + MAX_EXCERPT_COLUMNS < text.length ? '…' : ''}`
+  const end = start + MAX_EXCERPT_COLUMNS
+  const leadingEllipsis = start > 0 ? '…' : ''
+  const trailingEllipsis = end < text.length ? '…' : ''
+  const shown = `${leadingEllipsis}${sanitizeForTerminal(text.slice(start, end))}${trailingEllipsis}`
+
   const margin = String(line)
-  const mark = ' '.repeat(ellipsis.length + column - 1 - start)
-  return `  ${margin} | ${shown}\n  ${' '.repeat(margin.length)} | ${mark}^\n`
+  const blankMargin = ' '.repeat(margin.length)
+  const caretIndent = ' '.repeat(leadingEllipsis.length + column - 1 - start)
+  return `  ${margin} | ${shown}\n  ${blankMargin} | ${caretIndent}^\n`
 }
 
 /** Redacts passwords in a source line, because the output is retained in CI logs. */
@@ -62,16 +72,18 @@ function redactPasswords(line: string): string {
 
 function formatSummary(problems: readonly Problem[], objects: number): string {
   const { errors, warnings } = countBySeverity(problems)
-  const parts = [
-    ...(errors > 0 ? [formatPluralizedCount(errors, 'error')] : []),
-    ...(warnings > 0 ? [formatPluralizedCount(warnings, 'warning')] : []),
-  ]
-  return `${parts.length === 0 ? 'no problems' : parts.join(' and ')} in ${formatPluralizedCount(objects, 'object')}`
+  const counts: string[] = []
+  if (errors > 0) counts.push(formatPluralizedCount(errors, 'error'))
+  if (warnings > 0) counts.push(formatPluralizedCount(warnings, 'warning'))
+
+  const result = counts.length === 0 ? 'no problems' : counts.join(' and ')
+  return `${result} in ${formatPluralizedCount(objects, 'object')}`
 }
 
-function formatSkippedCount(others: number): string {
-  if (others === 0) return ''
-  return ` (skipped ${others === 1 ? '1 document that is not a Kubernetes object' : `${others} documents that are not Kubernetes objects`})`
+function formatSkippedCount(count: number): string {
+  if (count === 0) return ''
+  if (count === 1) return ' (skipped 1 document that is not a Kubernetes object)'
+  return ` (skipped ${count} documents that are not Kubernetes objects)`
 }
 
 /**
@@ -79,11 +91,10 @@ function formatSkippedCount(others: number): string {
  * are 0.
  */
 function formatJson({ problems }: CheckReport): string {
-  const rows = problems.map(
-    ({ severity, object, field, code, message, file = '', line = 0, column = 0, acknowledgedBy }) => {
-      return { severity, acknowledgedBy, ...object, field, code, message, file, line, column }
-    },
-  )
+  const rows = problems.map((problem) => {
+    const { severity, object, field, code, message, file = '', line = 0, column = 0, acknowledgedBy } = problem
+    return { severity, acknowledgedBy, ...object, field, code, message, file, line, column }
+  })
   return formatJsonOutput({ problems: rows, ...countBySeverity(problems) })
 }
 
@@ -152,7 +163,10 @@ function formatWorkflowCommand(problem: Problem): string {
   const pairs = properties.flatMap(([key, value]) =>
     value === undefined ? [] : `${key}=${escapeWorkflowProperty(String(value))}`,
   )
-  return `::${needsAttention(problem) ? severity : 'notice'} ${pairs.join(',')}::${escapeWorkflowData(formatProblemLine(problem))}`
+
+  const level = needsAttention(problem) ? severity : 'notice'
+  const message = escapeWorkflowData(formatProblemLine(problem))
+  return `::${level} ${pairs.join(',')}::${message}`
 }
 
 /** Escapes the characters that the GitHub Actions runner decodes in the message of a workflow command. */

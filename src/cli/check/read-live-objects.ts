@@ -41,11 +41,19 @@ const OPTIONAL_RESOURCES = [NODES, NAMESPACES, SERVICE_CIDRS, ADDRESS_RESERVATIO
 export async function readLiveObjects(cluster: Cluster, clock: Clock): Promise<LiveObjects> {
   const namespace = await cluster.findMetallbNamespace()
   const unreadKinds = new Map<string, string>()
-  const list = async (resource: ApiResource): Promise<readonly KubeObject[]> =>
-    toValidObjects(resource, await listObjects(cluster.api, resource, resource === SERVICES ? {} : { namespace }))
-  // ServiceCIDRs do not exist before Kubernetes 1.33, and AddressReservations do not exist with MetalLB's CRDs.
-  const listOptional = async (resource: ApiResource): Promise<readonly KubeObject[]> =>
-    (await ignoreForbidden(ignoreNotFound(list(resource)), (missing) => unreadKinds.set(resource.kind, missing))) ?? []
+
+  const list = async (resource: ApiResource): Promise<readonly KubeObject[]> => {
+    const scope = resource === SERVICES ? {} : { namespace }
+    return toValidObjects(resource, await listObjects(cluster.api, resource, scope))
+  }
+  const listOptional = async (resource: ApiResource): Promise<readonly KubeObject[]> => {
+    // ServiceCIDRs do not exist before Kubernetes 1.33, and AddressReservations do not exist with MetalLB's CRDs.
+    const listing = ignoreNotFound(list(resource))
+    const objects = await ignoreForbidden(listing, (missingPermission) =>
+      unreadKinds.set(resource.kind, missingPermission),
+    )
+    return objects ?? []
+  }
   const lists = await Promise.all([...REQUIRED_RESOURCES.map(list), ...OPTIONAL_RESOURCES.map(listOptional)])
 
   const failures = new ReadFailures()
@@ -64,10 +72,9 @@ export async function readLiveObjects(cluster: Cluster, clock: Clock): Promise<L
 /** Returns the password-free copies of the BGPPeers in the controller's report, or null if there is no current one. */
 function getReportedPeers(report: ControllerReport | null, failures: ReadFailures): readonly KubeObject[] | null {
   if (!report?.redactedObjects || failures.reasons.ControllerReport !== undefined) return null
-  return toValidObjects(
-    BGP_PEERS,
-    report.redactedObjects.filter(({ kind }) => kind === BGP_PEERS.kind),
-  )
+
+  const peers = report.redactedObjects.filter(({ kind }) => kind === BGP_PEERS.kind)
+  return toValidObjects(BGP_PEERS, peers)
 }
 
 function toValidObjects(resource: ApiResource, items: readonly unknown[]): readonly KubeObject[] {
