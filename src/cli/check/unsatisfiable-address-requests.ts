@@ -47,20 +47,25 @@ export function* checkAddressRequests(subject: LintContext): Generator<Problem> 
   const objects = new Map(subject.objects.map((object) => [getObjectKey(object), object]))
   const allocations = buildOtherClassAllocationTable(subject)
   if (allocations) yield* loadAndLintReservations(allocations, subject.objects)
+
   const isUncertain = createUncertaintyCheck(subject)
   const findPool = allocations ? (ip: Ip) => allocations.findPool(ip) : undefined
   const usages = new Map<string, ServicesSharingAddress>()
+
   for (const service of subject.services) {
     const object = objects.get(buildObjectKey('Service', service.namespace, service.name))
     if (!object) continue
+
     const error = findAllocationError(service, allocations)
     if (error && !isUncertain(error, service) && !isReportedOnOtherObject(error, service)) {
       const { code, message } = error
       yield buildLintWarning(object, { field: findErrorField(service, code), code, message })
     }
+
     for (const { key, code, message } of checkForeignAnnotations(service, findPool)) {
       yield buildLintWarning(object, { field: formatFieldPath(['metadata', 'annotations', key]), code, message })
     }
+
     const request = parseAllocationRequest(service, allocations ?? undefined)
     const requestedIps = error ? listUnallocatedReservation(request, error) : listRequestedIps(request, allocations)
     yield* checkDuplicateRequests({ ...request, requestedIps }, object, usages)
@@ -73,6 +78,7 @@ export function* checkAddressRequests(subject: LintContext): Generator<Problem> 
  */
 export function buildOtherClassAllocationTable(subject: LintContext): AllocationTable | null {
   if (!arePoolsKnown(subject)) return null
+
   const allocations = new AllocationTable(subject.draft.model.pools)
   for (const service of subject.others ?? []) allocations.setForeignAddresses(service.key, getStatusAddresses(service))
   return allocations
@@ -98,6 +104,7 @@ export function findAllocationError(service: Service, allocations: AllocationTab
     const { requested } = parseAllocationRequest(service)
     return requested.ok ? null : requested.error
   }
+
   const { error } = convergeService(allocations, service)
   allocations.release(service.key)
   return error
@@ -213,9 +220,11 @@ function describeSharingConflict(conflict: SharingConflict, sharing: SharingPara
   if (conflict.type === 'port') {
     return `is also requested by ${conflict.user} with the same port ${conflict.port}. ${effect} Change the port or the address.`
   }
+
   const { users, existing } = conflict
   const prefixText = `is also requested by ${formatList(users)}`
   const mismatch = findSharingMismatch(sharing, existing)
+
   if (mismatch === 'namespace') {
     return `${prefixText}. ${effect} ${CROSS_NAMESPACE_RULE}. Set that annotation, or request another address.`
   }

@@ -86,6 +86,7 @@ export async function waitForDrain(
   drain: DrainRequest & Readonly<{ id: string; before: readonly Announcement[] }>,
 ): Promise<DrainResult> {
   const { node, id, before, service, timeoutMs, signal } = drain
+
   io.showProgress(`waiting for the speaker on ${node} to hand over its announcements`)
   const reported = await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS, signal }, async () => {
     const state = await readSpeakerState(cluster, node)
@@ -94,8 +95,10 @@ export async function waitForDrain(
     return hasFinding(parseConfigurationState(state ?? {}), 'nodeDrained') ? 'crdOutdated' : undefined
   })
   if (reported.outcome !== 'done') return reported
+
   const report = reported.value
   if (report === 'crdOutdated') return { outcome: report }
+
   let handovers: readonly Handover[] = []
   await pollUntil({ clock, signal, ...SUCCESSOR_POLL }, async () => {
     const others = await listAnnouncements(cluster, { exceptNode: node, service })
@@ -104,6 +107,7 @@ export async function waitForDrain(
     io.showProgress('waiting for the other nodes to report their new announcements')
     return undefined
   })
+
   return { outcome: 'drained', report, handovers }
 }
 

@@ -30,6 +30,7 @@ export async function runFailback(
   const { io, clock } = context
   const named = [...new Set(joinKindAndName(args, NODE_KIND_NAMES).map(parseNodeName))]
   if (all ? named.length > 0 : named.length === 0) throw createUsageError('expected either the names of nodes or --all')
+
   const cluster = await context.connect()
   for (const node of named) await requireSpeakerState(cluster, node)
   const isPendingByNode = await readFailbackStates(cluster)
@@ -37,6 +38,7 @@ export async function runFailback(
   for (const node of named) if (!nodes.includes(node)) io.print(`node ${node} has no pending failback; nothing to do`)
   if (all && nodes.length === 0) io.print('no speaker reports a pending failback; nothing to do')
   if (nodes.length === 0) return EXIT_CODE.ok
+
   const signal = context.trapInterrupts()
   // A speaker acts on each new value of the annotation.
   const change = { annotation: FAILBACK_ANNOTATION, value: new Date(clock.wallMs()).toISOString() }
@@ -46,6 +48,7 @@ export async function runFailback(
       throw error
     })
   }
+
   if (dryRun === 'none') return await waitForFailback(context, cluster, { nodes, timeoutMs: timeout, signal })
   for (const node of nodes) io.print(`node ${node} would fail back (dry run)`)
   return EXIT_CODE.ok
@@ -73,10 +76,12 @@ async function waitForFailback(
       waiting.delete(node)
       io.print(`node ${node} has failed back`)
     }
+
     if (waiting.size === 0) return true
     io.showProgress(`waiting for ${formatList([...waiting])} to fail back`)
     return undefined
   })
+
   if (outcome === 'done') return EXIT_CODE.ok
   const cause = outcome === 'timeout' ? 'timed out' : 'interrupted'
   io.warn(`error: ${cause} before ${formatList([...waiting])} confirmed the failback, which may still take place`)

@@ -63,6 +63,7 @@ const DrainStatus = v.object({
 export function parseDrainReport(state: Readonly<{ status?: unknown }> | null): DrainReport | null {
   const drain = parseOrNull(DrainStatus, parseConfigurationState(state ?? {}).status.drain)
   if (!drain) return null
+
   const listed = PROTOCOLS.flatMap((protocol) =>
     drain[`${protocol}Services`].map((service) => ({ service: truncateName(service), protocol })),
   )
@@ -79,10 +80,12 @@ export function evaluateHandovers({ report, before, others, service }: HandoverI
   const successors = Map.groupBy(others, formatAnnouncement)
   const all = new Map([...before, ...listed].map((announcement) => [formatAnnouncement(announcement), announcement]))
   const unexplained = [...all.keys()].filter((key) => !staying.has(key) && !successors.has(key))
+
   // If the speaker's lists are truncated, its count can still show that all unexplained announcements stay.
   if (service === undefined && unexplained.length === report.remaining - listed.length) {
     for (const key of unexplained) staying.add(key)
   }
+
   return [...all]
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(([key, { service: name, protocol }]): Handover => {
@@ -112,6 +115,7 @@ export function formatHandover(handover: Handover): string {
 /** Summarizes a drain in one line. It counts Services, whereas `report.remaining` counts announcements. */
 export function formatDrainSummary(node: string, report: DrainReport, handovers: readonly Handover[]): string {
   if (report.remaining === 0) return `node ${node} is drained and announces nothing`
+
   const staying = handovers.filter(({ outcome }) => outcome === 'stays')
   const services = formatPluralizedCount(new Set(staying.map(({ service }) => service)).size, 'Service')
   return `node ${node} is drained, but still announces ${staying.length < report.remaining ? 'at least ' : ''}${services}`

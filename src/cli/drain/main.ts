@@ -42,16 +42,19 @@ export async function runDrain(
 ): Promise<number> {
   const { io, formatCommand } = context
   const [node, reason] = [parseSingleNode(args), parseReason(options.reason)]
+
   const cluster = await context.connect()
   const before = await prepareDrain(cluster, { node })
   const ownsAddress = before.some(({ protocol }) => protocol === 'layer2')
   if (ownsAddress && !(await approveSuccessors(context, cluster, { ...options, node }))) return EXIT_CODE.problemsFound
+
   if (options.dryRun !== 'none') {
     if (options.dryRun === 'server') await requestDrain(context, cluster, { node, reason, isDryRun: true })
     io.print(`node ${node} would be drained (dry run); it announces${before.length === 0 ? ' nothing' : ':'}`)
     for (const announcement of before.map(formatAnnouncement).toSorted()) io.print(announcement)
     return EXIT_CODE.ok
   }
+
   const request = { node, reason, timeoutMs: options.timeout, signal: context.trapInterrupts() }
   const id = await requestDrain(context, cluster, request).catch((error: unknown) => {
     // Any other error is a response with which the API server has rejected the write.
@@ -61,6 +64,7 @@ export async function runDrain(
     }
     throw error
   })
+
   let status: number = EXIT_CODE.fatal
   try {
     const result = await waitForDrain(context, cluster, { ...request, id, before })
@@ -83,12 +87,14 @@ export async function runUndrain(
   const node = parseSingleNode(args)
   const cluster = await connect()
   const object = await requireNode(cluster, node)
+
   if (object.metadata?.annotations?.[DRAIN_ANNOTATION] === undefined) {
     io.print(`node ${node} has no annotation ${DRAIN_ANNOTATION}; nothing to do`)
   } else {
     if (dryRun !== 'client') await undrainNode(cluster, node, { isDryRun: dryRun === 'server' })
     io.print(dryRun === 'none' ? `node ${node} undrained` : `node ${node} would be undrained (dry run)`)
   }
+
   if (object.spec?.unschedulable) {
     io.warn(
       `Warning: node ${node} is cordoned; a speaker with --drain-on-cordon keeps it drained until you uncordon it`,
@@ -105,13 +111,16 @@ async function approveSuccessors(
 ): Promise<boolean> {
   const { checkDrain } = CLI_FEATURES.find((feature) => feature.checkDrain) ?? {}
   if (!checkDrain) return true
+
   io.showProgress(`probing through the nodes that would take over from ${node}`)
   const { problems, notChecked } = await checkDrain(cluster, node).catch((error: unknown) => {
     if (!(error instanceof OperationalError)) throw error
     return { problems: [], notChecked: [`the nodes that would take over: ${error.message}`] }
   })
+
   for (const text of notChecked) io.warn(`Warning: not checked: ${text}`)
   for (const problem of problems) io.warn(`${force ? 'Warning' : 'error'}: ${problem}`)
+
   if (problems.length === 0 || force) return true
   io.warn(`Nothing was changed, because clients would fail. To drain ${node} anyway, add --force.`)
   return false
@@ -127,8 +136,10 @@ async function reportDrain(
     context.io.warn(`error: ${describeUnconfirmedDrain(node, result)}`)
     return EXIT_CODE.fatal
   }
+
   for (const handover of result.handovers) context.io.print(formatHandover(handover))
   context.io.print(formatDrainSummary(node, result.report, result.handovers))
+
   const status = await reportOpenConnections(context, cluster, drain)
   return Math.max(status, result.report.remaining === 0 ? EXIT_CODE.ok : EXIT_CODE.problemsFound)
 }
@@ -141,6 +152,7 @@ function parseSingleNode(args: readonly string[]): string {
 
 function parseReason(reason: string | undefined): string {
   if (reason === undefined) return ''
+
   if (reason === '' || reason.includes('\n') || escapeForTerminal(reason) !== reason) {
     throw createUsageError('--reason must be one line of text without control characters')
   }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads what the speakers report about their nodes. Only speakers can write these objects, whereas Events can be forged. */
+/**
+ * Reads what the speakers report about their nodes. Only speakers can write these objects, whereas Events can be
+ * forged.
+ */
 
 import type { V1Node } from '@kubernetes/client-node'
 import { type L2BgpStatusObject, reportsAnnouncement } from '../../cluster-state/l2-bgp-status-object-index.ts'
@@ -53,6 +56,7 @@ export async function requireSpeakerState(cluster: Cluster, node: string): Promi
   await requireNode(cluster, node)
   const state = await readSpeakerState(cluster, node)
   if (state !== null) return state
+
   const namespace = await cluster.findMetallbNamespace()
   throw new OperationalError(
     { code: 'noSpeaker' },

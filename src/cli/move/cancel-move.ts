@@ -20,6 +20,7 @@ export async function cancelMove(client: MoveClient, dryRun: DryRunMode = 'none'
     const current = findMoveStage(await client.readState())
     if (current.stage !== 'requested') return current.stage
     if (dryRun !== 'client') await client.undoRequest(current.reservation, { isDryRun: dryRun === 'server' })
+
     // The precondition does not cover the Services, which the controller writes before the reservation's status.
     const target = await client.readService(client.move.to)
     return listHeldAddresses(target, current.reservation.addresses).length > 0 ? 'overtaken' : 'cancelled'
