@@ -57,7 +57,8 @@ export function* checkAddressRequests(subject: LintContext): Generator<Problem> 
     if (!object) continue
 
     const error = findAllocationError(service, allocations)
-    if (error && !isUncertain(error, service) && !isReportedOnOtherObject(error, service)) {
+    const shouldReport = error && !isUncertain(error, service) && !isReportedOnOtherObject(error, service)
+    if (shouldReport) {
       const { code, message } = error
       yield buildLintWarning(object, { field: findErrorField(service, code), code, message })
     }
@@ -153,13 +154,15 @@ function findAddressField(service: Service): string | undefined {
   if (Object.hasOwn(service.annotations, RESERVATION_ANNOTATION)) {
     return formatFieldPath(['metadata', 'annotations', RESERVATION_ANNOTATION])
   }
+
   const { foreignAnnotation } = parseAllocationRequest(service)
   if (foreignAnnotation) return formatFieldPath(['metadata', 'annotations', foreignAnnotation])
-  const external = service.externalIps.length === 0 ? undefined : 'spec.externalIPs'
-  return (
-    findAnnotationField(service, 'loadBalancerIPs') ??
-    (service.loadBalancerIp === '' ? external : 'spec.loadBalancerIP')
-  )
+
+  const annotationField = findAnnotationField(service, 'loadBalancerIPs')
+  if (annotationField !== undefined) return annotationField
+
+  if (service.loadBalancerIp !== '') return 'spec.loadBalancerIP'
+  return service.externalIps.length > 0 ? 'spec.externalIPs' : undefined
 }
 
 function findAnnotationField({ annotations }: Service, name: ServiceAnnotationName): string | undefined {
@@ -177,7 +180,9 @@ function listRequestedIps(
   { service, requested }: AllocationRequest,
   allocations: AllocationTable | null,
 ): readonly string[] {
-  const addresses = requested.ok && requested.ips.length > 0 ? requested.ips.map(formatIp) : getStatusAddresses(service)
+  const hasExplicitRequest = requested.ok && requested.ips.length > 0
+  const addresses = hasExplicitRequest ? requested.ips.map(formatIp) : getStatusAddresses(service)
+
   return addresses.filter((address) => {
     const reservation = allocations?.reservations.findReservations(address)[0]
     return !reservation || findPendingMoveSourceService(reservation) !== service.key
@@ -194,6 +199,7 @@ function listUnallocatedReservation({ reservation }: AllocationRequest, { code }
 
 type ResolvedRequest = AllocationRequest & Readonly<{ requestedIps: readonly string[] }>
 
+/** Records the Service in `usages` for each of its addresses, or yields a warning if it cannot share that address. */
 function* checkDuplicateRequests(
   { service, sharing, requestedIps }: ResolvedRequest,
   object: KubeObject,
@@ -202,16 +208,16 @@ function* checkDuplicateRequests(
   for (const address of requestedIps) {
     const usage = usages.get(address) ?? new ServicesSharingAddress()
     usages.set(address, usage)
+
     const conflict = usage.findConflict(service.key, sharing)
-    if (!conflict) usage.add(service.key, sharing)
-    else {
-      const message = `${address} ${describeSharingConflict(conflict, sharing)}`
-      yield buildLintWarning(object, {
-        field: findAddressField(service) ?? '',
-        code: 'duplicateAddressRequest',
-        message,
-      })
+    if (!conflict) {
+      usage.add(service.key, sharing)
+      continue
     }
+
+    const field = findAddressField(service) ?? ''
+    const message = `${address} ${describeSharingConflict(conflict, sharing)}`
+    yield buildLintWarning(object, { field, code: 'duplicateAddressRequest', message })
   }
 }
 

@@ -74,7 +74,9 @@ export async function requestDrain(
   cluster: Cluster,
   { node, reason, isDryRun = false }: Readonly<{ node: string; reason: string; isDryRun?: boolean }>,
 ): Promise<string> {
-  const value = `${reason === '' ? '' : `${reason}, `}${formatTime(clock.wallMs())}`
+  const time = formatTime(clock.wallMs())
+  const value = reason === '' ? time : `${reason}, ${time}`
+
   await annotateNode(cluster, { node, annotation: DRAIN_ANNOTATION, value, isDryRun })
   return value
 }
@@ -92,6 +94,8 @@ export async function waitForDrain(
     const state = await readSpeakerState(cluster, node)
     const report = parseDrainReport(state)
     if (report) return report.id === id ? report : undefined
+
+    // The speaker says that it is drained but has no report, so the API server must have dropped `status.drain`.
     return hasFinding(parseConfigurationState(state ?? {}), 'nodeDrained') ? 'crdOutdated' : undefined
   })
   if (reported.outcome !== 'done') return reported

@@ -29,24 +29,31 @@ export async function runFailback(
 ): Promise<number> {
   const { io, clock } = context
   const named = [...new Set(joinKindAndName(args, NODE_KIND_NAMES).map(parseNodeName))]
-  if (all ? named.length > 0 : named.length === 0) throw createUsageError('expected either the names of nodes or --all')
+  const hasNames = named.length > 0
+  if ((all && hasNames) || (!all && !hasNames)) throw createUsageError('expected either the names of nodes or --all')
 
   const cluster = await context.connect()
   for (const node of named) await requireSpeakerState(cluster, node)
+
   const isPendingByNode = await readFailbackStates(cluster)
-  const nodes = (all ? [...isPendingByNode.keys()] : named).filter((node) => isPendingByNode.get(node))
-  for (const node of named) if (!nodes.includes(node)) io.print(`node ${node} has no pending failback; nothing to do`)
+  const candidates = all ? [...isPendingByNode.keys()] : named
+  const nodes = candidates.filter((node) => isPendingByNode.get(node))
+  for (const node of named) {
+    if (!nodes.includes(node)) io.print(`node ${node} has no pending failback; nothing to do`)
+  }
   if (all && nodes.length === 0) io.print('no speaker reports a pending failback; nothing to do')
   if (nodes.length === 0) return EXIT_CODE.ok
 
   const signal = context.trapInterrupts()
   // A speaker acts on each new value of the annotation.
   const change = { annotation: FAILBACK_ANNOTATION, value: new Date(clock.wallMs()).toISOString() }
-  for (const [index, node] of dryRun === 'client' ? [] : nodes.entries()) {
-    await annotateNode(cluster, { ...change, node, isDryRun: dryRun === 'server' }).catch((error: unknown) => {
-      if (dryRun === 'none') reportFailedRequest(context, nodes, index)
-      throw error
-    })
+  if (dryRun !== 'client') {
+    for (const [index, node] of nodes.entries()) {
+      await annotateNode(cluster, { ...change, node, isDryRun: dryRun === 'server' }).catch((error: unknown) => {
+        if (dryRun === 'none') reportFailedRequest(context, nodes, index)
+        throw error
+      })
+    }
   }
 
   if (dryRun === 'none') return await waitForFailback(context, cluster, { nodes, timeoutMs: timeout, signal })

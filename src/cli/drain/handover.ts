@@ -78,25 +78,29 @@ export function evaluateHandovers({ report, before, others, service }: HandoverI
   const listed = report.listed.filter((announcement) => service === undefined || announcement.service === service)
   const staying = new Set(listed.map(formatAnnouncement))
   const successors = Map.groupBy(others, formatAnnouncement)
-  const all = new Map([...before, ...listed].map((announcement) => [formatAnnouncement(announcement), announcement]))
-  const unexplained = [...all.keys()].filter((key) => !staying.has(key) && !successors.has(key))
+  const announcements = new Map(
+    [...before, ...listed].map((announcement) => [formatAnnouncement(announcement), announcement]),
+  )
+  const unexplained = [...announcements.keys()].filter((key) => !staying.has(key) && !successors.has(key))
 
   // If the speaker's lists are truncated, its count can still show that all unexplained announcements stay.
-  if (service === undefined && unexplained.length === report.remaining - listed.length) {
+  const unlistedCount = report.remaining - listed.length
+  if (service === undefined && unexplained.length === unlistedCount) {
     for (const key of unexplained) staying.add(key)
   }
 
-  return [...all]
-    .toSorted(([a], [b]) => (a < b ? -1 : 1))
-    .map(([key, { service: name, protocol }]): Handover => {
-      const announcement = { service: name, protocol }
+  const sorted = [...announcements].toSorted(([a], [b]) => (a < b ? -1 : 1))
+  return sorted.map(([key, { service: name, protocol }]): Handover => {
+    const announcement = { service: name, protocol }
+    if (staying.has(key)) {
       const reason = protocol === 'layer2' && report.memberlistDisabled ? 'memberlistDisabled' : 'noOtherNode'
-      if (staying.has(key)) return { ...announcement, outcome: 'stays', reason }
-      const nodes = [...new Set(successors.get(key)?.map(({ node }) => node))].toSorted()
-      return nodes.length > 0
-        ? { ...announcement, outcome: 'moved', nodes }
-        : { ...announcement, outcome: 'unreported' }
-    })
+      return { ...announcement, outcome: 'stays', reason }
+    }
+
+    const nodes = [...new Set(successors.get(key)?.map(({ node }) => node))].toSorted()
+    if (nodes.length === 0) return { ...announcement, outcome: 'unreported' }
+    return { ...announcement, outcome: 'moved', nodes }
+  })
 }
 
 /** Formats an announcement as `default/web (layer2)`. */
@@ -117,6 +121,7 @@ export function formatDrainSummary(node: string, report: DrainReport, handovers:
   if (report.remaining === 0) return `node ${node} is drained and announces nothing`
 
   const staying = handovers.filter(({ outcome }) => outcome === 'stays')
-  const services = formatPluralizedCount(new Set(staying.map(({ service }) => service)).size, 'Service')
-  return `node ${node} is drained, but still announces ${staying.length < report.remaining ? 'at least ' : ''}${services}`
+  const serviceCount = new Set(staying.map(({ service }) => service)).size
+  const qualifier = staying.length < report.remaining ? 'at least ' : ''
+  return `node ${node} is drained, but still announces ${qualifier}${formatPluralizedCount(serviceCount, 'Service')}`
 }

@@ -41,12 +41,16 @@ export async function runDrain(
   options: DrainOptions,
 ): Promise<number> {
   const { io, formatCommand } = context
-  const [node, reason] = [parseSingleNode(args), parseReason(options.reason)]
+  const node = parseSingleNode(args)
+  const reason = parseReason(options.reason)
 
   const cluster = await context.connect()
   const before = await prepareDrain(cluster, { node })
   const ownsAddress = before.some(({ protocol }) => protocol === 'layer2')
-  if (ownsAddress && !(await approveSuccessors(context, cluster, { ...options, node }))) return EXIT_CODE.problemsFound
+  if (ownsAddress) {
+    const isApproved = await approveSuccessors(context, cluster, { ...options, node })
+    if (!isApproved) return EXIT_CODE.problemsFound
+  }
 
   if (options.dryRun !== 'none') {
     if (options.dryRun === 'server') await requestDrain(context, cluster, { node, reason, isDryRun: true })
@@ -109,7 +113,7 @@ async function approveSuccessors(
   cluster: Cluster,
   { node, force = false }: Readonly<{ node: string; force?: boolean }>,
 ): Promise<boolean> {
-  const { checkDrain } = CLI_FEATURES.find((feature) => feature.checkDrain) ?? {}
+  const checkDrain = CLI_FEATURES.find((feature) => feature.checkDrain)?.checkDrain
   if (!checkDrain) return true
 
   io.showProgress(`probing through the nodes that would take over from ${node}`)
@@ -140,8 +144,9 @@ async function reportDrain(
   for (const handover of result.handovers) context.io.print(formatHandover(handover))
   context.io.print(formatDrainSummary(node, result.report, result.handovers))
 
-  const status = await reportOpenConnections(context, cluster, drain)
-  return Math.max(status, result.report.remaining === 0 ? EXIT_CODE.ok : EXIT_CODE.problemsFound)
+  const connectionStatus = await reportOpenConnections(context, cluster, drain)
+  const handoverStatus = result.report.remaining === 0 ? EXIT_CODE.ok : EXIT_CODE.problemsFound
+  return Math.max(connectionStatus, handoverStatus)
 }
 
 function parseSingleNode(args: readonly string[]): string {

@@ -68,26 +68,31 @@ export async function requireSpeakerState(cluster: Cluster, node: string): Promi
 /** Lists the announcements that ServiceL2Status and ServiceBGPStatus objects report. Throws KubeError. */
 export async function listAnnouncements(cluster: Cluster, filter: AnnouncementFilter): Promise<NodeAnnouncement[]> {
   const namespace = await cluster.findMetallbNamespace()
-  const [serviceNamespace, serviceName] = filter.service?.split('/') ?? []
-  const labelSelector = [
-    filter.node === undefined ? LABELS.node : `${LABELS.node}=${filter.node}`,
-    ...(filter.exceptNode === undefined ? [] : [`${LABELS.node}!=${filter.exceptNode}`]),
-    ...(serviceName === undefined ? [] : [`${LABELS.namespace}=${serviceNamespace}`, `${LABELS.name}=${serviceName}`]),
-  ].join()
+  const labelSelector = buildLabelSelector(filter)
+
   const lists = PROTOCOLS.map(async (protocol) => {
-    const objects = await listObjects<L2BgpStatusObject>(cluster.api, STATUS_RESOURCES[protocol], {
-      namespace,
-      labelSelector,
-    })
+    const resource = STATUS_RESOURCES[protocol]
+    const objects = await listObjects<L2BgpStatusObject>(cluster.api, resource, { namespace, labelSelector })
+
     return objects.flatMap((object) => {
       if (!reportsAnnouncement(protocol, object)) return []
+
       const getLabel = (label: string) => object.metadata?.labels?.[label] ?? ''
-      return {
-        protocol,
-        service: `${getLabel(LABELS.namespace)}/${getLabel(LABELS.name)}`,
-        node: getLabel(LABELS.node),
-      }
+      const service = `${getLabel(LABELS.namespace)}/${getLabel(LABELS.name)}`
+      return { protocol, service, node: getLabel(LABELS.node) }
     })
   })
   return (await Promise.all(lists)).flat()
+}
+
+function buildLabelSelector({ node, exceptNode, service }: AnnouncementFilter): string {
+  const requirements = [node === undefined ? LABELS.node : `${LABELS.node}=${node}`]
+  if (exceptNode !== undefined) requirements.push(`${LABELS.node}!=${exceptNode}`)
+
+  const [serviceNamespace, serviceName] = service?.split('/') ?? []
+  if (serviceName !== undefined) {
+    requirements.push(`${LABELS.namespace}=${serviceNamespace}`, `${LABELS.name}=${serviceName}`)
+  }
+
+  return requirements.join(',')
 }

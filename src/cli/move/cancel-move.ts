@@ -31,16 +31,20 @@ export async function cancelMove(client: MoveClient, dryRun: DryRunMode = 'none'
 export async function runCancel(context: CommandContext, client: MoveClient, dryRun: DryRunMode): Promise<number> {
   const { from, to } = client.move
   const outcome = await cancelMove(client, dryRun)
-  if (outcome === 'none') context.io.print(`no move from ${from} to ${to} is pending; nothing to do`)
-  else if (outcome === 'cancelled') {
-    context.io.print(
-      `the move from ${from} to ${to} ${dryRun === 'none' ? 'is cancelled' : 'would be cancelled (dry run)'}`,
-    )
-  } else {
-    reportTooLate(context, client.move, outcome)
-    return EXIT_CODE.problemsFound
+
+  if (outcome === 'none') {
+    context.io.print(`no move from ${from} to ${to} is pending; nothing to do`)
+    return EXIT_CODE.ok
   }
-  return EXIT_CODE.ok
+
+  if (outcome === 'cancelled') {
+    const result = dryRun === 'none' ? 'is cancelled' : 'would be cancelled (dry run)'
+    context.io.print(`the move from ${from} to ${to} ${result}`)
+    return EXIT_CODE.ok
+  }
+
+  reportTooLate(context, client.move, outcome)
+  return EXIT_CODE.problemsFound
 }
 
 /** Says that a move can no longer be cancelled, and how to get the address back. */
