@@ -42,7 +42,7 @@ export function checkTarget(input: TargetCheckInput): TargetCheckResult {
   return { problems, warnings: listWarnings(input) }
 }
 
-/** Returns the families that clients use: those of the source's addresses, or else of those that are kept for it. */
+/** Returns the IP families that clients use. If the source has no address, the addresses kept for it decide. */
 function listUsedFamilies({ source, addresses }: TargetCheckInput): readonly string[] {
   const inUse = listServiceAddresses(source)
   return [
@@ -59,6 +59,7 @@ function checkClass({ to, source, target }: TargetCheckInput): readonly string[]
     name === (source?.spec?.loadBalancerClass ?? '') ||
     name.startsWith(ANNOTATION_PREFIX)
   if (isHandled) return []
+
   const described = name === '' ? 'no loadBalancerClass' : `the loadBalancerClass ${quoteUserString(name)}`
   return [`${to} has ${described} and no address from a pool, so it may belong to another load balancer`]
 }
@@ -70,6 +71,7 @@ function checkEndpoints(
 ): readonly string[] {
   const families = target?.spec?.ipFamilies ?? []
   if (families.length > 0 && !families.includes(family)) return [`${to} lacks ${family} in spec.ipFamilies`]
+
   const isLocal = getTrafficPolicy(target) === 'Local'
   const serving = slices.filter(
     (slice) =>
@@ -82,19 +84,24 @@ function checkEndpoints(
     const hasSelector = target?.spec?.selector !== undefined
     return [`${problem}${where}; ${hasSelector ? 'check its Pods' : 'it has no selector, so check its EndpointSlices'}`]
   }
+
   // An EndpointSlice omits a port whose named targetPort the Pods do not have.
   const served = new Set(serving.flatMap((slice) => (slice.ports ?? []).map((port) => port.name ?? '')))
   const unreadyPorts = ports.filter(({ name }) => !served.has(name)).map(({ id }) => id)
   return unreadyPorts.length === 0 ? [] : [`${problem} for ${formatPorts(unreadyPorts)}; check the targetPort`]
 }
 
-/** An absent `ready` means ready. A terminating endpoint can be ready, with publishNotReadyAddresses, but not for long. */
+/**
+ * An absent `ready` means ready. With publishNotReadyAddresses, a terminating endpoint can be ready too. It does not
+ * count, because it will soon be gone.
+ */
 function isReady({ conditions }: Json<V1Endpoint>): boolean {
   return conditions?.ready !== false && conditions?.terminating !== true
 }
 
 function listWarnings({ from, to, source, target }: TargetCheckInput): readonly string[] {
   if (source === null) return [`${from} does not exist, so its ports cannot be compared with those of ${to}`]
+
   const policy = getTrafficPolicy(target)
   if (policy === getTrafficPolicy(source)) return []
   const effect =

@@ -23,7 +23,10 @@ import { listHeldAddresses, type MovePlan, type MoveState, planMove } from './pl
 /** The flags of `move`. `timeout` is in milliseconds. */
 export type MoveOptions = Readonly<{ force?: boolean; cancel?: boolean; timeout: number; dryRun: DryRunMode }>
 
-/** One run of the command. `moveId` identifies its request, so that an answer to an earlier one is not mistaken for its own. */
+/**
+ * One run of the command. `moveId` identifies the request of this run, so that an answer to an earlier request is not
+ * mistaken for the answer to this one.
+ */
 type MoveRun = Readonly<{
   context: CommandContext
   cluster: Cluster
@@ -49,11 +52,14 @@ export async function runMove(
   if (move.from === move.to) {
     throw createUsageError(`the source and the target are both ${move.from}; name two Services`)
   }
+
   const client = new MoveClient(cluster.api, await cluster.findMetallbNamespace(), move)
   if (options.cancel) return await runCancel(context, client, options.dryRun)
+
   const run = { context, cluster, client, options, moveId: randomUUID() }
   const submitted = await retryOnConflict(() => submitMove(run))
   if (typeof submitted === 'number') return submitted
+
   try {
     return await waitForMove(run, submitted.request, submitted.signal)
   } catch (thrown) {
@@ -70,19 +76,23 @@ async function submitMove(run: MoveRun): Promise<number | Readonly<{ request: Mo
     const hint = await suggestOtherNamespaces(run, state, state.to)
     throw new OperationalError({ code: 'unknownService' }, `Service ${state.to} does not exist${hint}`)
   }
+
   const plan = planMove(state)
   if (plan.type !== 'write') return await reportNothingToWrite(run, plan, state)
+
   const { request, stage } = plan
   // Once the source may have lost the address, refusing would only prolong the outage.
   if (stage !== 'started' && !(await approveTarget(run, state, request))) {
     if (stage === 'requested') reportPending(run, request)
     return EXIT_CODE.problemsFound
   }
+
   if (options.dryRun !== 'none') return await printDryRun(run, request)
   await requireLeader(cluster, context.clock).catch((thrown: unknown) => {
     if (stage !== 'none') reportPending(run, request)
     throw thrown
   })
+
   const signal = context.trapInterrupts()
   await client.writeRequest(request, { moveId, isDryRun: false }).catch((thrown: unknown) => {
     // The API server may have stored the request although its response was lost.
@@ -92,7 +102,10 @@ async function submitMove(run: MoveRun): Promise<number | Readonly<{ request: Mo
   return { request, signal }
 }
 
-/** Suggests the move with the missing Service `key` in another namespace. Whoever forgot -n forgot it for both Services. */
+/**
+ * Suggests the same move with the missing Service `key` in another namespace. If both Services are missing, the
+ * suggestion relocates both, because a forgotten -n affects both.
+ */
 async function suggestOtherNamespaces({ context, cluster }: MoveRun, state: MoveState, key: string): Promise<string> {
   const buildArgs = (_service: string, namespace: string) => {
     const relocate = (service: string, object: unknown) =>
@@ -109,11 +122,13 @@ async function reportNothingToWrite(
 ): Promise<number> {
   const { context, options } = run
   const { from, to, source, target } = state
+
   if (plan.type === 'noAddress') {
     const problem = source === null ? 'does not exist, and no address is' : 'has no address, and none is'
     const hint = source === null ? await suggestOtherNamespaces(run, state, from) : ''
     throw new OperationalError({ code: 'noAddress' }, `Service ${from} ${problem} retained or reserved for it${hint}`)
   }
+
   const { name, addresses, takeFrom, service } = plan.reservation
   if (plan.type === 'completed') {
     const moved = listHeldAddresses(target, addresses).join(' and ')
@@ -122,6 +137,7 @@ async function reportNothingToWrite(
     context.io.print(options.dryRun === 'none' ? line : `# ${line}`)
     return EXIT_CODE.ok
   }
+
   context.io.warn(`error: AddressReservation ${name} already requests a move from ${takeFrom} to ${service}`)
   context.io.warn(
     `To cancel that move, run: ${formatMoveCommand(context, { from: takeFrom, to: service }, '--cancel')}`,
@@ -139,10 +155,12 @@ async function approveTarget(
     io.warn(`error: ${state.to} cannot have an address, because it is not a Service of type LoadBalancer`)
     return false
   }
+
   const { problems, warnings } = checkTarget({ ...state, addresses, slices: await client.listTargetSlices() })
   for (const warning of warnings) io.warn(`Warning: ${warning}`)
   for (const problem of problems) io.warn(`${options.force ? 'Warning' : 'error'}: ${problem}`)
   if (problems.length === 0 || options.force) return true
+
   io.warn(`Nothing was changed, because clients of ${addresses.join(' and ')} would fail. To move anyway, add --force.`)
   return false
 }
@@ -152,6 +170,7 @@ async function printDryRun({ context, client, options, moveId }: MoveRun, reques
     options.dryRun === 'server'
       ? await client.writeRequest(request, { moveId, isDryRun: true })
       : buildRequestObject(request, { namespace: client.namespace, moveId })
+
   const { managedFields: _, ...metadata } = object.metadata ?? {}
   // Kubernetes reads YAML 1.1, in which more strings need quotes than in YAML 1.2.
   context.io.write(stringify({ ...object, metadata }, { version: '1.1', lineWidth: 0 }))
@@ -162,6 +181,7 @@ async function waitForMove(run: MoveRun, request: MoveRequest, signal: AbortSign
   const { context, client, options, moveId } = run
   const { io, clock } = context
   const name = getReservationName(request)
+
   let lastMessage = ''
   io.showProgress(`waiting for the controller to move the address to ${request.to}`)
   const result = await pollUntil(
@@ -173,14 +193,17 @@ async function waitForMove(run: MoveRun, request: MoveRequest, signal: AbortSign
       return undefined
     },
   )
+
   if (result.outcome !== 'done') {
     const cause = result.outcome === 'timeout' ? 'timed out' : 'interrupted'
     io.warn(`error: ${cause} before the controller confirmed the move${lastMessage && `; it reports: ${lastMessage}`}`)
     reportPending(run, request)
     return EXIT_CODE.fatal
   }
+
   if (result.value.state === 'rejected') return await withdrawRejectedMove(run, result.value.message)
   if (result.value.state === 'completed') return await reportCompleted(run, request)
+
   io.warn(`error: someone else has changed or deleted AddressReservation ${name}, so the result of the move is unknown`)
   io.warn(
     `To see which Service has the address, run: ${context.formatCommand('explain', 'address', request.addresses[0] ?? '')}`,
@@ -193,6 +216,7 @@ async function reportCompleted({ context, client }: MoveRun, request: MoveReques
   // A single-stack target gets only one address of a dual-stack reservation.
   const held = listHeldAddresses(await client.readService(to), addresses)
   const moved = (held.length > 0 ? held : addresses).join(' and ')
+
   context.io.print(`${moved} moved from ${from} to ${to} (AddressReservation ${getReservationName(request)})`)
   context.io.print(`To move it back, run: ${formatMoveCommand(context, { from: to, to: from })}`)
   return EXIT_CODE.ok
@@ -201,11 +225,13 @@ async function reportCompleted({ context, client }: MoveRun, request: MoveReques
 /** Undoes a rejected request, which would otherwise take effect as soon as the reason for the rejection is gone. */
 async function withdrawRejectedMove({ context, client }: MoveRun, message: string): Promise<number> {
   context.io.warn(`error: the controller rejected the move: ${message}`)
+
   const outcome = await cancelMove(client)
   if (outcome === 'cancelled' || outcome === 'none') {
     context.io.warn('The request is withdrawn, and nothing has moved.')
     return EXIT_CODE.problemsFound
   }
+
   reportTooLate(context, client.move, outcome)
   return EXIT_CODE.fatal
 }

@@ -39,7 +39,7 @@ export class MoveClient {
     this.move = move
   }
 
-  /** Reads the reservations before the Services, so that the Services are at least as recent as a status about them. */
+  /** Reads the reservations first, so that the Services are at least as recent as what a reservation says about them. */
   async readState(): Promise<MoveState> {
     const objects = await listObjects(this.#api, ADDRESS_RESERVATIONS, { namespace: this.namespace })
     const [source, target] = await Promise.all([this.readService(this.move.from), this.readService(this.move.to)])
@@ -71,6 +71,7 @@ export class MoveClient {
     const { namespace } = this
     // An outdated CRD would otherwise drop spec.moveId silently, and the move would run without ever being confirmed.
     const query = { fieldValidation: 'Strict', ...(isDryRun && { dryRun: 'All' }) }
+
     if (request.existing) {
       const patch = buildRequestPatch(request, moveId)
       return await patchObject(this.#api, ADDRESS_RESERVATIONS, {
@@ -80,6 +81,7 @@ export class MoveClient {
         query,
       })
     }
+
     const object = buildRequestObject(request, { namespace, moveId })
     return await createObject(this.#api, ADDRESS_RESERVATIONS, { namespace, query, object })
   }
@@ -90,11 +92,13 @@ export class MoveClient {
     const resourceVersion = reservation.object.metadata?.resourceVersion ?? ''
     const { previous } = readUndoRecord(reservation)
     const query: Record<string, string> = isDryRun ? { dryRun: 'All' } : {}
+
     if (previous) {
       const patch = { ...previous, metadata: { resourceVersion, annotations: { [UNDO_ANNOTATION]: null } } }
       await patchObject(this.#api, ADDRESS_RESERVATIONS, { ...name, patch, query })
       return
     }
+
     const body = { preconditions: { resourceVersion }, ...(isDryRun && { dryRun: ['All'] }) }
     await deleteObject(this.#api, ADDRESS_RESERVATIONS, { ...name, query, body })
   }

@@ -63,7 +63,8 @@ const RestoredFields = lenientObject({
 })
 
 const UndoAnnotation = lenientObject({ from: RawText, to: RawText, sourceHadAddress: RawValue, previous: RawValue })
-/** `NotAllocated` is missing, because the controller also reports it just before it reconciles the target. */
+
+/** `NotAllocated` is not final, because the controller also reports it just before it reconciles the target. */
 const FINAL_REASONS: readonly string[] = [
   'Unusable',
   'ServiceNotHandled',
@@ -87,8 +88,8 @@ export function snapshotReservation(object: unknown): UnstructuredObject {
 }
 
 /**
- * Returns how to undo the move that a reservation requests. If it was written by hand, its earlier state is unknown, and
- * undoing it reserves the address for the source.
+ * Returns how to undo the move that a reservation requests. If the reservation was written by hand, its earlier state
+ * is unknown, and undoing the move reserves the address for the source.
  */
 export function readUndoRecord({ object, takeFrom: from, service: to }: StoredReservation): UndoRecord {
   const record = v.parse(UndoAnnotation, tryParseJson(object.metadata?.annotations?.[UNDO_ANNOTATION] ?? ''))
@@ -96,6 +97,7 @@ export function readUndoRecord({ object, takeFrom: from, service: to }: StoredRe
     const spec = { addresses: object.spec?.addresses, service: from }
     return { from, to, sourceHadAddress: true, previous: snapshotReservation({ spec }) }
   }
+
   const { previous } = record
   const sourceHadAddress = record.sourceHadAddress !== false
   return { from, to, sourceHadAddress, previous: previous === null ? null : snapshotReservation(previous) }
@@ -126,6 +128,7 @@ export function buildRequestObject(
     metadata: { name: getReservationName(request), namespace },
     spec: { namespaces },
   }
+
   const patch = buildRequestPatch(request, moveId)
   const annotations = { ...base.metadata?.annotations, ...patch.metadata.annotations }
   return {
@@ -146,6 +149,7 @@ export function evaluateProgress(
     return { state: 'superseded' }
   }
   if (!hasPendingMove(reservation)) return { state: 'completed' }
+
   const { status } = reservation.object
   if (!isStatusOfMove(status, moveId)) return { state: 'pending', message: '' }
   const state = FINAL_REASONS.includes(status?.reason ?? '') ? 'rejected' : 'pending'

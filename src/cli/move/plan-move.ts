@@ -46,13 +46,18 @@ export function listHeldAddresses(service: Json<V1Service> | null, reserved: rea
   return listServiceAddresses(service).filter((address) => reserved.includes(address))
 }
 
-/** Determines how far the move has come. It relies on the Services, because the reservation's status is written last. */
+/**
+ * Determines how far the move has come. The Services decide, because the controller writes the reservation's status
+ * last.
+ */
 export function findMoveStage({ from, to, source, target, reservations }: MoveState): MoveStage {
   const reservation = reservations.find(({ takeFrom, service }) => takeFrom === from && service === to)
   if (!reservation) return { stage: 'none' }
+
   const hasAddress = (service: Json<V1Service> | null) => listHeldAddresses(service, reservation.addresses).length > 0
   if (hasAddress(target) && !hasAddress(source)) return { stage: 'completed', reservation }
   if (!hasPendingMove(reservation)) return { stage: 'none' }
+
   const hasSourceLostAddress = source !== null && !hasAddress(source) && readUndoRecord(reservation).sourceHadAddress
   return { stage: hasAddress(target) || hasSourceLostAddress ? 'started' : 'requested', reservation }
 }
@@ -64,8 +69,10 @@ export function findMoveStage({ from, to, source, target, reservations }: MoveSt
 export function planMove(state: MoveState): MovePlan {
   const current = findMoveStage(state)
   if (current.stage === 'none') return planNewMove(state)
+
   const { stage, reservation: existing } = current
   if (stage === 'completed') return { type: 'completed', reservation: existing }
+
   const { from, to } = state
   const request = { from, to, existing, addresses: existing.addresses, undo: readUndoRecord(existing) }
   return { type: 'write', stage, request }
@@ -84,6 +91,7 @@ function planNewMove({ from, to, source, reservations }: MoveState): MovePlan {
   if (existing && hasPendingMove(existing) && !(existing.service === from && inUse.length > 0)) {
     return { type: 'otherMovePending', reservation: existing }
   }
+
   // Both IP families move, even if only the Service or only its reservation has both.
   const addresses = held.length > 1 || !existing ? held : existing.addresses
   const previous = existing && snapshotReservation(existing.object)
