@@ -30,35 +30,34 @@ type Port = Readonly<{ id: string; name: string }>
 /** Returns the reasons why clients would fail after the move, and what else changes for them. */
 export function checkTarget(input: TargetCheckInput): TargetCheckResult {
   const { from, to, source, target } = input
-  const sourcePorts = new Set(listPorts(source).map(({ id }) => id))
+  const sourcePortIds = new Set(listPorts(source).map(({ id }) => id))
   const targetPorts = listPorts(target)
-  const missing = [...sourcePorts.difference(new Set(targetPorts.map(({ id }) => id)))]
-  const usedPorts = targetPorts.filter(({ id }) => sourcePorts.has(id))
-  const problems = [
-    ...checkClass(input),
-    ...(missing.length > 0 ? [`${to} lacks ${formatPorts(missing)} of ${from}`] : []),
-    ...listUsedFamilies(input).flatMap((family) => checkEndpoints(input, family, usedPorts)),
-  ]
+  const targetPortIds = new Set(targetPorts.map(({ id }) => id))
+  const missingPortIds = [...sourcePortIds.difference(targetPortIds)]
+  const usedPorts = targetPorts.filter(({ id }) => sourcePortIds.has(id))
+
+  const problems = [...checkClass(input)]
+  if (missingPortIds.length > 0) problems.push(`${to} lacks ${formatPorts(missingPortIds)} of ${from}`)
+  for (const family of listUsedFamilies(input)) problems.push(...checkEndpoints(input, family, usedPorts))
+
   return { problems, warnings: listWarnings(input) }
 }
 
 /** Returns the IP families that clients use. If the source has no address, the addresses kept for it decide. */
 function listUsedFamilies({ source, addresses }: TargetCheckInput): readonly string[] {
   const inUse = listServiceAddresses(source)
-  return [
-    ...new Set((inUse.length > 0 ? inUse : addresses).map((address) => (address.includes(':') ? 'IPv6' : 'IPv4'))),
-  ]
+  const clientFacing = inUse.length > 0 ? inUse : addresses
+  const families = clientFacing.map((address) => (address.includes(':') ? 'IPv6' : 'IPv4'))
+  return [...new Set(families)]
 }
 
 /** The controller's --lb-class is unknown here, so a class counts as handled if the objects suggest that it is. */
 function checkClass({ to, source, target }: TargetCheckInput): readonly string[] {
   const name = target?.spec?.loadBalancerClass ?? ''
   const poolAnnotation = `${ANNOTATION_PREFIX}${ALLOCATED_FROM_POOL_ANNOTATION_NAME}`
-  const isHandled =
-    Boolean(target?.metadata?.annotations?.[poolAnnotation]) ||
-    name === (source?.spec?.loadBalancerClass ?? '') ||
-    name.startsWith(ANNOTATION_PREFIX)
-  if (isHandled) return []
+  const hasPoolAddress = Boolean(target?.metadata?.annotations?.[poolAnnotation])
+  const hasClassOfSource = name === (source?.spec?.loadBalancerClass ?? '')
+  if (hasPoolAddress || hasClassOfSource || name.startsWith(ANNOTATION_PREFIX)) return []
 
   const described = name === '' ? 'no loadBalancerClass' : `the loadBalancerClass ${quoteUserString(name)}`
   return [`${to} has ${described} and no address from a pool, so it may belong to another load balancer`]
@@ -73,16 +72,15 @@ function checkEndpoints(
   if (families.length > 0 && !families.includes(family)) return [`${to} lacks ${family} in spec.ipFamilies`]
 
   const isLocal = getTrafficPolicy(target) === 'Local'
-  const serving = slices.filter(
-    (slice) =>
-      slice.addressType === family &&
-      (slice.endpoints ?? []).some((endpoint) => isReady(endpoint) && (!isLocal || Boolean(endpoint.nodeName))),
-  )
+  const canServe = (endpoint: Json<V1Endpoint>) => isReady(endpoint) && (!isLocal || Boolean(endpoint.nodeName))
+  const serving = slices.filter((slice) => slice.addressType === family && (slice.endpoints ?? []).some(canServe))
+
   const problem = `${to} has no ready ${family} endpoint`
   if (serving.length === 0) {
     const where = isLocal ? ' on a node, which externalTrafficPolicy Local requires' : ''
     const hasSelector = target?.spec?.selector !== undefined
-    return [`${problem}${where}; ${hasSelector ? 'check its Pods' : 'it has no selector, so check its EndpointSlices'}`]
+    const advice = hasSelector ? 'check its Pods' : 'it has no selector, so check its EndpointSlices'
+    return [`${problem}${where}; ${advice}`]
   }
 
   // An EndpointSlice omits a port whose named targetPort the Pods do not have.

@@ -58,7 +58,7 @@ export async function runMove(
 
   const run = { context, cluster, client, options, moveId: randomUUID() }
   const submitted = await retryOnConflict(() => submitMove(run))
-  if (typeof submitted === 'number') return submitted
+  if (typeof submitted === 'number') return submitted // This is the exit status.
 
   try {
     return await waitForMove(run, submitted.request, submitted.signal)
@@ -82,9 +82,12 @@ async function submitMove(run: MoveRun): Promise<number | Readonly<{ request: Mo
 
   const { request, stage } = plan
   // Once the source may have lost the address, refusing would only prolong the outage.
-  if (stage !== 'started' && !(await approveTarget(run, state, request))) {
-    if (stage === 'requested') reportPending(run, request)
-    return EXIT_CODE.problemsFound
+  if (stage !== 'started') {
+    const isApproved = await approveTarget(run, state, request)
+    if (!isApproved) {
+      if (stage === 'requested') reportPending(run, request)
+      return EXIT_CODE.problemsFound
+    }
   }
 
   if (options.dryRun !== 'none') return await printDryRun(run, request)
@@ -138,10 +141,9 @@ async function reportNothingToWrite(
     return EXIT_CODE.ok
   }
 
+  const cancelCommand = formatMoveCommand(context, { from: takeFrom, to: service }, '--cancel')
   context.io.warn(`error: AddressReservation ${name} already requests a move from ${takeFrom} to ${service}`)
-  context.io.warn(
-    `To cancel that move, run: ${formatMoveCommand(context, { from: takeFrom, to: service }, '--cancel')}`,
-  )
+  context.io.warn(`To cancel that move, run: ${cancelCommand}`)
   return EXIT_CODE.problemsFound
 }
 
@@ -156,7 +158,8 @@ async function approveTarget(
     return false
   }
 
-  const { problems, warnings } = checkTarget({ ...state, addresses, slices: await client.listTargetSlices() })
+  const slices = await client.listTargetSlices()
+  const { problems, warnings } = checkTarget({ ...state, addresses, slices })
   for (const warning of warnings) io.warn(`Warning: ${warning}`)
   for (const problem of problems) io.warn(`${options.force ? 'Warning' : 'error'}: ${problem}`)
   if (problems.length === 0 || options.force) return true
@@ -184,19 +187,18 @@ async function waitForMove(run: MoveRun, request: MoveRequest, signal: AbortSign
 
   let lastMessage = ''
   io.showProgress(`waiting for the controller to move the address to ${request.to}`)
-  const result = await pollUntil(
-    { clock, signal, timeoutMs: options.timeout, intervalMs: POLL_INTERVAL_MS },
-    async () => {
-      const progress = evaluateProgress(await client.readReservation(name), { ...request, moveId })
-      if (progress.state !== 'pending') return progress
-      lastMessage = progress.message
-      return undefined
-    },
-  )
+  const pollOptions = { clock, signal, timeoutMs: options.timeout, intervalMs: POLL_INTERVAL_MS }
+  const result = await pollUntil(pollOptions, async () => {
+    const progress = evaluateProgress(await client.readReservation(name), { ...request, moveId })
+    if (progress.state !== 'pending') return progress
+    lastMessage = progress.message
+    return undefined
+  })
 
   if (result.outcome !== 'done') {
     const cause = result.outcome === 'timeout' ? 'timed out' : 'interrupted'
-    io.warn(`error: ${cause} before the controller confirmed the move${lastMessage && `; it reports: ${lastMessage}`}`)
+    const detail = lastMessage === '' ? '' : `; it reports: ${lastMessage}`
+    io.warn(`error: ${cause} before the controller confirmed the move${detail}`)
     reportPending(run, request)
     return EXIT_CODE.fatal
   }
@@ -204,10 +206,9 @@ async function waitForMove(run: MoveRun, request: MoveRequest, signal: AbortSign
   if (result.value.state === 'rejected') return await withdrawRejectedMove(run, result.value.message)
   if (result.value.state === 'completed') return await reportCompleted(run, request)
 
+  const explainCommand = context.formatCommand('explain', 'address', request.addresses[0] ?? '')
   io.warn(`error: someone else has changed or deleted AddressReservation ${name}, so the result of the move is unknown`)
-  io.warn(
-    `To see which Service has the address, run: ${context.formatCommand('explain', 'address', request.addresses[0] ?? '')}`,
-  )
+  io.warn(`To see which Service has the address, run: ${explainCommand}`)
   return EXIT_CODE.fatal
 }
 
@@ -238,9 +239,10 @@ async function withdrawRejectedMove({ context, client }: MoveRun, message: strin
 
 function reportPending({ context, options }: MoveRun, request: MoveRequest, verb = 'still requests'): void {
   const { io } = context
-  io.warn(
-    `AddressReservation ${getReservationName(request)} ${verb} the move, so a controller can carry it out at any time.`,
-  )
-  io.warn(`To finish it, run: ${formatMoveCommand(context, request, ...(options.force ? ['--force'] : []))}`)
+  const name = getReservationName(request)
+  const forceFlag = options.force ? ['--force'] : []
+
+  io.warn(`AddressReservation ${name} ${verb} the move, so a controller can carry it out at any time.`)
+  io.warn(`To finish it, run: ${formatMoveCommand(context, request, ...forceFlag)}`)
   io.warn(`To cancel it, run: ${formatMoveCommand(context, request, '--cancel')}`)
 }

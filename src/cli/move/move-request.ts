@@ -74,7 +74,8 @@ const FINAL_REASONS: readonly string[] = [
 /** Parses an AddressReservation from the API server. Returns null if there is none. */
 export function parseStoredReservation(object: AddressReservationObject | null): StoredReservation | null {
   const trimmed = new ObjectTrimmer(ADDRESS_RESERVATIONS).trim(object)
-  return object && trimmed && { ...parseReservation(trimmed), object }
+  if (!object || !trimmed) return null
+  return { ...parseReservation(trimmed), object }
 }
 
 /** Returns whether a reservation requests a move that the controller has not recorded as completed. */
@@ -104,8 +105,11 @@ export function readUndoRecord({ object, takeFrom: from, service: to }: StoredRe
 }
 
 /** Returns the name of the reservation that carries a request. */
-export function getReservationName({ existing, addresses: [first = ''] }: MoveRequest): string {
-  return existing?.name ?? `ip-${first.replaceAll(/[.:]/g, '-')}-moved`
+export function getReservationName({ existing, addresses }: MoveRequest): string {
+  if (existing) return existing.name
+
+  const firstAddress = addresses[0] ?? ''
+  return `ip-${firstAddress.replaceAll(/[.:]/g, '-')}-moved`
 }
 
 /** Builds the merge patch that adds a request to an existing reservation, provided that it has not changed. */

@@ -59,7 +59,8 @@ export function findMoveStage({ from, to, source, target, reservations }: MoveSt
   if (!hasPendingMove(reservation)) return { stage: 'none' }
 
   const hasSourceLostAddress = source !== null && !hasAddress(source) && readUndoRecord(reservation).sourceHadAddress
-  return { stage: hasAddress(target) || hasSourceLostAddress ? 'started' : 'requested', reservation }
+  const hasStarted = hasAddress(target) || hasSourceLostAddress
+  return { stage: hasStarted ? 'started' : 'requested', reservation }
 }
 
 /**
@@ -80,16 +81,17 @@ export function planMove(state: MoveState): MovePlan {
 
 function planNewMove({ from, to, source, reservations }: MoveState): MovePlan {
   const inUse = listServiceAddresses(source)
-  const held = inUse.length > 0 ? inUse : (reservations.find((one) => getHolder(one) === from)?.addresses ?? [])
+  const keptForSource = reservations.find((reservation) => getHolder(reservation) === from)?.addresses ?? []
+  const held = inUse.length > 0 ? inUse : keptForSource
   if (held.length === 0) return { type: 'noAddress' }
-  const existing =
-    reservations.find(
-      ({ name, addresses }) =>
-        !isAddressRetentionRecord({ kind: RESERVATION_KIND, name }) && addresses.some((one) => held.includes(one)),
-    ) ?? null
-  // If the source is the target of the reservation's move, that move has given it the address and is over.
-  if (existing && hasPendingMove(existing) && !(existing.service === from && inUse.length > 0)) {
-    return { type: 'otherMovePending', reservation: existing }
+
+  const reservesHeldAddress = ({ name, addresses }: StoredReservation) =>
+    !isAddressRetentionRecord({ kind: RESERVATION_KIND, name }) && addresses.some((address) => held.includes(address))
+  const existing = reservations.find(reservesHeldAddress) ?? null
+  if (existing && hasPendingMove(existing)) {
+    // If the source is the target of the reservation's move, that move has given it the address and is over.
+    const isOver = existing.service === from && inUse.length > 0
+    if (!isOver) return { type: 'otherMovePending', reservation: existing }
   }
 
   // Both IP families move, even if only the Service or only its reservation has both.
