@@ -98,6 +98,7 @@ export class AnnouncementSimulator {
   getAnnouncements(assigned: SimulatedService): ServiceAnnouncements {
     if (!isAnnounced(assigned)) return NO_ANNOUNCEMENTS
     if (!this.#state) return { ...NO_ANNOUNCEMENTS, notAnnounced: this.#speakers.flatMap(buildUnconfiguredRows) }
+
     const service = assigned.announced ?? assigned.service
     const survey = planL2ForAllNodes(service, this.#getEndpoints(assigned), this.#state)
     const plans = this.#planBgpByNode(assigned)
@@ -117,7 +118,7 @@ export class AnnouncementSimulator {
     return { l2: l2.toSorted((a, b) => compareStrings(a.ip, b.ip)), bgp, notAnnounced }
   }
 
-  /** Returns the nodes over which a Service is balanced, if it is. */
+  /** Returns the nodes over which a Service is balanced. The list is empty if the Service is not balanced. */
   listShares(assigned: SimulatedService): readonly NodeShare[] {
     const [state, service] = [this.#state, assigned.announced]
     if (!state || !service) return []
@@ -126,7 +127,10 @@ export class AnnouncementSimulator {
     )
   }
 
-  /** Returns whether the manifests contain an EndpointSlice of the Service, as even an idle one has, or it needs none. */
+  /**
+   * Returns whether the endpoints of the Service are known or irrelevant. They are known if the manifests contain one
+   * of its EndpointSlices, because even a Service without endpoints has an EndpointSlice.
+   */
   hasEndpointFacts({ service }: SimulatedService): boolean {
     return this.#endpoints.has(service.key) || isAnnouncedWithoutEndpoints(service)
   }
@@ -144,6 +148,7 @@ export class AnnouncementSimulator {
   explainNotAnnounced(assigned: SimulatedService): NotAnnouncedStatus | 'Nodes' | 'EndpointSlices' | null {
     const clusterState = this.#state
     if (!clusterState) return null
+
     const service = assigned.announced ?? assigned.service
     const isKnown = this.hasEndpointFacts(assigned)
     // A reason that remains with an endpoint on every node does not depend on the absent EndpointSlices.
@@ -151,9 +156,11 @@ export class AnnouncementSimulator {
     const status =
       checkServiceHasAdvertisement(service, clusterState) ?? checkAnyNodeAnnounces(service, endpoints, clusterState)
     if (!status) return isKnown ? null : 'EndpointSlices'
+
     const isServed = endpoints.some(({ canServe }) => canServe) || isAnnouncedWithoutEndpoints(service)
     if (!this.#hasNodes && this.hasAdvertisement(assigned) && isServed) return 'Nodes'
     if (status.reason === 'announceFailed') return status
+
     // A speaker's report also says whether a node without a running speaker would announce the Service.
     const reporter = { clusterState, node: '', interfaces: new Set<string>(), arpInterfaces: [] }
     return getNotAnnouncedReport(service, endpoints, reporter) ?? status
@@ -164,11 +171,13 @@ export class AnnouncementSimulator {
     const plans = new Map<string, BgpPlan>()
     const clusterState = this.#state
     if (!clusterState) return plans
+
     const endpoints = this.#getEndpoints(assigned)
     const local = new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? []))
     const isLocal = assigned.service.externalTrafficPolicy === 'Local'
     const isShared = this.sharers.get(assigned.service.key) !== undefined
     const planOn = (node: string) => planBgp(assigned.announced ?? assigned.service, endpoints, { clusterState, node })
+
     for (const group of this.#groups) {
       let common: BgpPlan | undefined
       for (const node of group) {
@@ -181,6 +190,7 @@ export class AnnouncementSimulator {
 
   #buildBgpRows(node: string, plan: BgpPlan | undefined): readonly BgpRouteRow[] {
     if (!plan?.announce) return []
+
     const rows = plan.routes.map(({ peer, route }) => {
       const prefix = formatCidr(route.prefix)
       const merged = this.#sharedPrefixes.has(prefix)
@@ -217,9 +227,11 @@ export class AnnouncementSimulator {
 
   #mergeRoutes(node: string, plan: BgpPlan, shared: ReadonlySet<string>): void {
     if (!plan.announce) return
+
     for (const { peer, route } of plan.routes) {
       const prefix = formatCidr(route.prefix)
       if (!shared.has(prefix)) continue
+
       const key = formatRouteKey(node, peer, prefix)
       const before = this.#mergedRoutes.get(key)
       this.#mergedRoutes.set(key, before ? mergeRoutes(before, route) : route)
@@ -240,6 +252,7 @@ function groupEndpointsByService(cluster: SimulatedCluster): ReadonlyMap<string,
   for (const object of listGivenObjects(cluster)) {
     const slice = object.kind === 'EndpointSlice' ? parseEndpointSlice(object) : null
     if (!slice) continue
+
     const known = all.get(slice.service)
     if (known) known.push(...slice.endpoints)
     else all.set(slice.service, slice.endpoints)

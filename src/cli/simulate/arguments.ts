@@ -65,6 +65,7 @@ export function parseSimulateArguments({ steps: texts, flags, namespace }: Simul
   if (steps.flatMap(({ paths }) => paths).filter((path) => path === '-').length > 1) {
     throw createUsageError('"-" (stdin) may be specified only once')
   }
+
   return {
     steps,
     output: flags.output ?? (process.stdout.isTTY ? 'table' : 'json'),
@@ -95,10 +96,12 @@ function parseDeletion(text: string): ObjectDeletion {
     const kinds = [...NAMESPACED_KINDS, ...CLUSTER_SCOPED_KINDS].join(', ')
     throw createUsageError(`--delete ${text}: unsupported kind "${kind}"; expected one of: ${kinds}`)
   }
+
   const expectedForm = isClusterScoped ? `${kind}/NAME` : `${kind}/NAMESPACE/NAME`
   if (rest.length !== (isClusterScoped ? 1 : 2) || rest.includes('')) {
     throw createUsageError(`--delete ${text}: expected ${expectedForm}`)
   }
+
   const [namespace = '', name = ''] = isClusterScoped ? ['', ...rest] : rest
   return { key: buildObjectKey(kind, namespace, name), text }
 }
@@ -113,6 +116,7 @@ function parsePerNodeFlag(
   for (const text of texts) {
     const equals = text.indexOf('=')
     if (equals < 1) throw createUsageError(`${flag} ${text}: expected NODE=${example}`)
+
     const node = text.slice(0, equals)
     valuesByNode.set(node, new Set([...(valuesByNode.get(node) ?? []), ...splitCommaList(text.slice(equals + 1))]))
   }
@@ -126,6 +130,7 @@ function parseNetworks(texts: readonly string[]): ReadonlyMap<string, readonly C
     if (!network) throw createUsageError(`--networks: invalid CIDR "${text}"; expected NODE=${example}`)
     return network
   }
+
   return new Map(
     [...parsePerNodeFlag('--networks', texts, example)].map(([node, cidrs]) => [node, [...cidrs].map(parseNetwork)]),
   )

@@ -27,7 +27,7 @@ export type AssumptionInput = Readonly<{
   settings: Pick<SimulateArguments, 'speakers' | 'interfaces' | 'networks'>
 }>
 
-/** `findSubjects` returns the names of what the assumption affects. It applies only if there are any. */
+/** `findSubjects` returns the names of what the assumption affects. The assumption is listed only if there are any. */
 type AssumptionRule = Readonly<{
   code: string
   findSubjects(input: AssumptionInput): readonly string[]
@@ -129,6 +129,7 @@ function listAdvertised({ services, announcements }: AssumptionInput): readonly 
 /** Without an IPv6 pool, IPv4 is the only family with which a Service can get an address, so it is no guess. */
 function findServicesWithOpenFamilies({ cluster, model, services }: AssumptionInput): readonly string[] {
   if (!hasIpv6Pool(model?.pools ?? [])) return []
+
   const handled = new Set(listKeys(services.filter((one) => one.handled)))
   return [...cluster.objects.values()].flatMap(({ service, object }) =>
     service && handled.has(service.key) && listPossibleFamilies(service, object).length > 1 ? service.key : [],
@@ -148,6 +149,7 @@ function findDanglingReferences({ problems, services }: AssumptionInput): readon
 function listLayer2Candidates(input: AssumptionInput): readonly { nodes: string[]; namesInterfaces: boolean }[] {
   const { model, settings, announcements } = input
   const served = listAdvertised(input).filter((one) => announcements.hasEndpointFacts(one))
+
   return [...new Set(served.map(({ pool }) => pool ?? ''))].map((pool) => {
     const advertisements = model?.l2ByPool.get(pool) ?? []
     const selected = new Set(advertisements.flatMap(({ nodes }) => [...nodes]))

@@ -49,14 +49,17 @@ export function applyManifests(
   const unreadable = new Map(before.unreadable)
   const problems = new Map(before.documentProblems)
   const partialObjects = new Map(before.partialObjects)
+
   for (const { key, rest } of from.entries) {
     problems.delete(key)
     if (rest) partialObjects.set(key, rest)
     else partialObjects.delete(key)
   }
+
   for (const [key, found] of Map.groupBy(from.problems, ({ object }) => getProblemKey(object))) {
     problems.set(key, [...(problems.get(key) ?? []), ...found])
   }
+
   for (const { key, object } of from.entries) {
     if (!object) continue
     const parsed = object.kind === 'Service' ? parseService(object, { fillDefaults: true, compatibility }) : null
@@ -68,6 +71,7 @@ export function applyManifests(
     objects.set(key, { object, service: parsed?.service ?? null, from })
     unreadable.delete(key)
   }
+
   return {
     objects,
     unreadable,

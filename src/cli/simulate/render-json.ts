@@ -22,15 +22,19 @@ export function* renderSimulationJson({
 }: SimulationResult): Generator<string> {
   yield `{"problems":`
   yield* streamArray(problems, problemToJson)
+
   yield `,\n"configured":${configured},\n"services":`
   yield* streamArray(snapshot.services.values(), (assigned) => serviceToJson(assigned, snapshot))
+
   yield `,\n"pools":`
   yield* streamArray(pools, ({ name, ...counters }) => ({
     name,
     ...Object.fromEntries(Object.entries(counters).map(([key, count]) => [key, toLosslessJsonInt64(count)])),
   }))
+
   yield `,\n"changes":`
   yield* streamArray(diffSnapshots(before, snapshot), (change) => change)
+
   const counted = [...ignored].toSorted(([a], [b]) => (a < b ? -1 : 1))
   yield `,\n"ignored":${JSON.stringify(Object.fromEntries(counted))},\n"assumptions":`
   yield* streamArray(assumptions, (assumption) => assumption)
@@ -61,6 +65,7 @@ function serviceToJson(assigned: SimulatedService, { announcements }: StepSnapsh
   const errorJson = error && { code: error.code, message: error.message }
   const { namespace, name } = service
   const shares = announcements.listShares(assigned)
+
   return {
     namespace,
     name,

@@ -25,12 +25,14 @@ export type ServiceChange = Readonly<{ namespace: string; name: string }> &
  */
 export function* diffSnapshots(before: StepSnapshot | null, after: StepSnapshot): Generator<ServiceChange> {
   if (!before) return
+
   const all = new Map([...before.services, ...after.services])
   const sorted = [...all.values()].toSorted((a, b) => compareNamespacedNames(a.service, b.service))
   for (const { service } of sorted) {
     const [old, now] = [getServiceState(before, service.key), getServiceState(after, service.key)]
     const { namespace, name } = service
     const identity = { namespace, name }
+
     const isAddedOrDeleted = !old || !now
     if (isAddedOrDeleted || !isDeepStrictEqual(old.ips, now.ips)) {
       yield { ...identity, what: 'address', before: old && old.ips, after: now && now.ips }
@@ -49,6 +51,7 @@ type ServiceState = Readonly<{ ips: readonly string[]; owners: readonly L2Owner[
 function getServiceState({ services, announcements }: StepSnapshot, key: string): ServiceState | null {
   const assigned: SimulatedService | undefined = services.get(key)
   if (!assigned) return null
+
   const { l2, bgp } = announcements.getAnnouncements(assigned)
   return { ips: assigned.ips, owners: l2.map(({ ip, node }) => ({ ip, node })), routes: bgp }
 }
