@@ -83,12 +83,16 @@ export class AnnouncementSimulator {
     this.#features = features
     this.#groups = state ? groupEquivalentBgpNodes(state) : []
     this.#endpoints = groupEndpointsByService(cluster)
-    for (const one of services.filter(isAnnounced)) {
-      this.sharers.set(one.service.key, { service: one.announced ?? one.service, endpoints: this.#getEndpoints(one) })
+
+    const announcedServices = services.filter(isAnnounced)
+    for (const assigned of announcedServices) {
+      const service = assigned.announced ?? assigned.service
+      this.sharers.set(assigned.service.key, { service, endpoints: this.#getEndpoints(assigned) })
     }
+
     this.#state = state && { ...state, sharers: this.sharers }
     this.#hasNodes = hasNodes(cluster)
-    this.#sharedPrefixes = this.#mergeSharedRoutes(services.filter(isAnnounced))
+    this.#sharedPrefixes = this.#mergeSharedRoutes(announcedServices)
   }
 
   /**
@@ -103,25 +107,27 @@ export class AnnouncementSimulator {
     const survey = planL2ForAllNodes(service, this.#getEndpoints(assigned), this.#state)
     const plans = this.#planBgpByNode(assigned)
     const { announcer } = survey
-    const notAnnounced = this.#speakers.flatMap((node): NotAnnouncedRow[] => {
+
+    const notAnnounced: NotAnnouncedRow[] = []
+    for (const node of this.#speakers) {
       const plan = plans.get(node)
-      const isSkipped = plan && !plan.announce
-      return [
-        ...(isSkipped ? [{ node, protocol: 'bgp' as const, reason: plan.reason }] : []),
-        ...(node === announcer?.node
-          ? []
-          : [{ node, protocol: 'layer2' as const, reason: toMetallbReason(survey.getSkipReason(node)) }]),
-      ]
-    })
-    const l2 = (announcer?.claims ?? []).map(({ ip, interfaces }) => ({ ip, node: announcer?.node ?? '', interfaces }))
+      if (plan && !plan.announce) notAnnounced.push({ node, protocol: 'bgp', reason: plan.reason })
+      if (node !== announcer?.node) {
+        notAnnounced.push({ node, protocol: 'layer2', reason: toMetallbReason(survey.getSkipReason(node)) })
+      }
+    }
+
+    const l2 = announcer ? announcer.claims.map(({ ip, interfaces }) => ({ ip, node: announcer.node, interfaces })) : []
     const bgp = this.#speakers.flatMap((node) => this.#buildBgpRows(node, plans.get(node)))
     return { l2: l2.toSorted((a, b) => compareStrings(a.ip, b.ip)), bgp, notAnnounced }
   }
 
   /** Returns the nodes over which a Service is balanced. The list is empty if the Service is not balanced. */
   listShares(assigned: SimulatedService): readonly NodeShare[] {
-    const [state, service] = [this.#state, assigned.announced]
+    const state = this.#state
+    const service = assigned.announced
     if (!state || !service) return []
+
     return this.#features.flatMap(
       (feature) => feature.simulateShares?.(service, this.#getEndpoints(assigned), state) ?? [],
     )
@@ -137,8 +143,11 @@ export class AnnouncementSimulator {
 
   /** Returns whether the Service has an address from a pool with an advertisement, whichever nodes that selects. */
   hasAdvertisement(assigned: SimulatedService): boolean {
-    const { l2ByPool, bgpByPool } = this.#state?.model ?? {}
-    return isAnnounced(assigned) && [l2ByPool, bgpByPool].some((byPool) => byPool?.get(assigned.pool ?? '')?.length)
+    if (!this.#state || !isAnnounced(assigned)) return false
+
+    const { l2ByPool, bgpByPool } = this.#state.model
+    const pool = assigned.pool ?? ''
+    return [l2ByPool, bgpByPool].some((byPool) => (byPool.get(pool) ?? []).length > 0)
   }
 
   /**
@@ -173,16 +182,21 @@ export class AnnouncementSimulator {
     if (!clusterState) return plans
 
     const endpoints = this.#getEndpoints(assigned)
-    const local = new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? []))
+    const nodesWithEndpoints = new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? []))
     const isLocal = assigned.service.externalTrafficPolicy === 'Local'
     const isShared = this.sharers.get(assigned.service.key) !== undefined
     const planOn = (node: string) => planBgp(assigned.announced ?? assigned.service, endpoints, { clusterState, node })
 
     for (const group of this.#groups) {
-      let common: BgpPlan | undefined
+      let groupPlan: BgpPlan | undefined
       for (const node of group) {
-        const hasOwnPlan = isShared || (isLocal && local.has(node))
-        plans.set(node, hasOwnPlan ? planOn(node) : (common ??= planOn(node)))
+        const hasOwnPlan = isShared || (isLocal && nodesWithEndpoints.has(node))
+        if (hasOwnPlan) {
+          plans.set(node, planOn(node))
+        } else {
+          groupPlan ??= planOn(node)
+          plans.set(node, groupPlan)
+        }
       }
     }
     return plans
@@ -198,9 +212,9 @@ export class AnnouncementSimulator {
         : undefined
       return toBgpRow(node, { peer, prefix, route: merged ?? route })
     })
-    return rows.length < 2
-      ? rows
-      : rows.toSorted((a, b) => compareStrings(a.peer, b.peer) || compareStrings(a.prefix, b.prefix))
+
+    if (rows.length < 2) return rows
+    return rows.toSorted((a, b) => compareStrings(a.peer, b.peer) || compareStrings(a.prefix, b.prefix))
   }
 
   /**
@@ -208,21 +222,26 @@ export class AnnouncementSimulator {
    * a single Service.
    */
   #mergeSharedRoutes(services: readonly SimulatedService[]): ReadonlySet<string> {
-    const seen = new Map<string, SimulatedService[]>()
+    const servicesByPrefix = new Map<string, SimulatedService[]>()
     for (const assigned of services) {
       const plans = new Set(this.#planBgpByNode(assigned).values())
       const routes = [...plans].flatMap((plan) => (plan.announce ? plan.routes : []))
-      for (const prefix of new Set(routes.map(({ route }) => formatCidr(route.prefix)))) {
-        const others = seen.get(prefix)
+      const prefixes = new Set(routes.map(({ route }) => formatCidr(route.prefix)))
+      for (const prefix of prefixes) {
+        const others = servicesByPrefix.get(prefix)
         if (others) others.push(assigned)
-        else seen.set(prefix, [assigned])
+        else servicesByPrefix.set(prefix, [assigned])
       }
     }
-    const shared = new Set([...seen].flatMap(([prefix, users]) => (users.length > 1 ? prefix : [])))
-    for (const assigned of new Set([...shared].flatMap((prefix) => seen.get(prefix) ?? []))) {
-      for (const [node, plan] of this.#planBgpByNode(assigned)) this.#mergeRoutes(node, plan, shared)
+
+    const sharedEntries = [...servicesByPrefix].filter(([, originators]) => originators.length > 1)
+    const sharedPrefixes = new Set(sharedEntries.map(([prefix]) => prefix))
+    const sharingServices = new Set(sharedEntries.flatMap(([, originators]) => originators))
+
+    for (const assigned of sharingServices) {
+      for (const [node, plan] of this.#planBgpByNode(assigned)) this.#mergeRoutes(node, plan, sharedPrefixes)
     }
-    return shared
+    return sharedPrefixes
   }
 
   #mergeRoutes(node: string, plan: BgpPlan, shared: ReadonlySet<string>): void {
@@ -248,16 +267,16 @@ function isAnnounced({ announced, service, ips }: SimulatedService): boolean {
 }
 
 function groupEndpointsByService(cluster: SimulatedCluster): ReadonlyMap<string, readonly Endpoint[]> {
-  const all = new Map<string, Endpoint[]>()
+  const endpointsByService = new Map<string, Endpoint[]>()
   for (const object of listGivenObjects(cluster)) {
     const slice = object.kind === 'EndpointSlice' ? parseEndpointSlice(object) : null
     if (!slice) continue
 
-    const known = all.get(slice.service)
+    const known = endpointsByService.get(slice.service)
     if (known) known.push(...slice.endpoints)
-    else all.set(slice.service, slice.endpoints)
+    else endpointsByService.set(slice.service, slice.endpoints)
   }
-  return all
+  return endpointsByService
 }
 
 /** Returns the skip reasons of a node when there is no configuration and therefore no advertisement selects it. */

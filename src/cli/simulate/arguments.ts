@@ -62,7 +62,9 @@ export function parseSimulateArguments({ steps: texts, flags, namespace }: Simul
       '--then needs a change to simulate. After it, name a file or a directory ("-" reads stdin), or pass --delete',
     )
   }
-  if (steps.flatMap(({ paths }) => paths).filter((path) => path === '-').length > 1) {
+
+  const stdinPaths = steps.flatMap(({ paths }) => paths).filter((path) => path === '-')
+  if (stdinPaths.length > 1) {
     throw createUsageError('"-" (stdin) may be specified only once')
   }
 
@@ -98,7 +100,8 @@ function parseDeletion(text: string): ObjectDeletion {
   }
 
   const expectedForm = isClusterScoped ? `${kind}/NAME` : `${kind}/NAMESPACE/NAME`
-  if (rest.length !== (isClusterScoped ? 1 : 2) || rest.includes('')) {
+  const expectedParts = isClusterScoped ? 1 : 2
+  if (rest.length !== expectedParts || rest.includes('')) {
     throw createUsageError(`--delete ${text}: expected ${expectedForm}`)
   }
 
@@ -118,7 +121,9 @@ function parsePerNodeFlag(
     if (equals < 1) throw createUsageError(`${flag} ${text}: expected NODE=${example}`)
 
     const node = text.slice(0, equals)
-    valuesByNode.set(node, new Set([...(valuesByNode.get(node) ?? []), ...splitCommaList(text.slice(equals + 1))]))
+    const earlierValues = valuesByNode.get(node) ?? []
+    const values = splitCommaList(text.slice(equals + 1))
+    valuesByNode.set(node, new Set([...earlierValues, ...values]))
   }
   return valuesByNode
 }
@@ -131,7 +136,6 @@ function parseNetworks(texts: readonly string[]): ReadonlyMap<string, readonly C
     return network
   }
 
-  return new Map(
-    [...parsePerNodeFlag('--networks', texts, example)].map(([node, cidrs]) => [node, [...cidrs].map(parseNetwork)]),
-  )
+  const textsByNode = parsePerNodeFlag('--networks', texts, example)
+  return new Map([...textsByNode].map(([node, cidrs]) => [node, [...cidrs].map(parseNetwork)]))
 }

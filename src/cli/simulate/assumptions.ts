@@ -50,7 +50,7 @@ const RULES: readonly AssumptionRule[] = [
   {
     code: 'endpoints',
     findSubjects: (input) =>
-      listKeys(listAdvertised(input).filter((one) => !input.announcements.hasEndpointFacts(one))),
+      listKeys(listAdvertised(input).filter((assigned) => !input.announcements.hasEndpointFacts(assigned))),
     describe: (keys) =>
       `The endpoints of ${keys} are unknown. A Service without endpoints is not announced. Add the EndpointSlices to these files.`,
   },
@@ -93,8 +93,10 @@ const RULES: readonly AssumptionRule[] = [
   },
   {
     code: 'readiness',
-    findSubjects: ({ model }) =>
-      [...(model?.nodes.values() ?? [])].flatMap((node) => (node.isNotReady ? node.name : [])),
+    findSubjects: ({ model }) => {
+      const nodes = [...(model?.nodes.values() ?? [])]
+      return nodes.filter(({ isNotReady }) => isNotReady).map(({ name }) => name)
+    },
     describe: (nodes) =>
       `Some nodes are not ready (${nodes}), so the simulation chooses them last to announce an address. In a real cluster, a node is chosen last only if it has never been ready since its speaker started.`,
   },
@@ -123,34 +125,38 @@ function listKeys(services: readonly SimulatedService[]): readonly string[] {
 }
 
 function listAdvertised({ services, announcements }: AssumptionInput): readonly SimulatedService[] {
-  return services.filter((one) => announcements.hasAdvertisement(one))
+  return services.filter((assigned) => announcements.hasAdvertisement(assigned))
 }
 
 /** Without an IPv6 pool, IPv4 is the only family with which a Service can get an address, so it is no guess. */
 function findServicesWithOpenFamilies({ cluster, model, services }: AssumptionInput): readonly string[] {
   if (!hasIpv6Pool(model?.pools ?? [])) return []
 
-  const handled = new Set(listKeys(services.filter((one) => one.handled)))
-  return [...cluster.objects.values()].flatMap(({ service, object }) =>
-    service && handled.has(service.key) && listPossibleFamilies(service, object).length > 1 ? service.key : [],
-  )
+  const handledKeys = new Set(listKeys(services.filter(({ handled }) => handled)))
+  return [...cluster.objects.values()].flatMap(({ service, object }) => {
+    if (!service || !handledKeys.has(service.key)) return []
+    return listPossibleFamilies(service, object).length > 1 ? service.key : []
+  })
 }
 
 function findDanglingReferences({ problems, services }: AssumptionInput): readonly string[] {
-  const objects = problems.filter(({ transient, severity }) => transient && severity === 'error')
-  const codes = new Set<AllocationErrorCode>(['noPools', 'unknownPool', 'unknownReservation'])
+  const transientErrors = problems.filter(({ transient, severity }) => transient && severity === 'error')
+  const missingObjectCodes = new Set<AllocationErrorCode>(['noPools', 'unknownPool', 'unknownReservation'])
+  const failedServices = services.filter(({ error }) => error && missingObjectCodes.has(error.code))
+
   return [
-    ...objects.map(({ object }) => `${object.kind} ${object.name}`),
-    ...listKeys(services.filter(({ error }) => error && codes.has(error.code))).map((key) => `Service ${key}`),
+    ...transientErrors.map(({ object }) => `${object.kind} ${object.name}`),
+    ...listKeys(failedServices).map((key) => `Service ${key}`),
   ]
 }
 
 /** Returns, for each pool in use, the running speakers that its L2Advertisements select. */
 function listLayer2Candidates(input: AssumptionInput): readonly { nodes: string[]; namesInterfaces: boolean }[] {
   const { model, settings, announcements } = input
-  const served = listAdvertised(input).filter((one) => announcements.hasEndpointFacts(one))
+  const served = listAdvertised(input).filter((assigned) => announcements.hasEndpointFacts(assigned))
+  const poolsInUse = new Set(served.map(({ pool }) => pool ?? ''))
 
-  return [...new Set(served.map(({ pool }) => pool ?? ''))].map((pool) => {
+  return [...poolsInUse].map((pool) => {
     const advertisements = model?.l2ByPool.get(pool) ?? []
     const selected = new Set(advertisements.flatMap(({ nodes }) => [...nodes]))
     return {

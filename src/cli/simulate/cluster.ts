@@ -49,6 +49,10 @@ export function applyManifests(
   const unreadable = new Map(before.unreadable)
   const problems = new Map(before.documentProblems)
   const partialObjects = new Map(before.partialObjects)
+  const addProblems = (key: string, found: readonly Problem[]): void => {
+    const earlier = problems.get(key) ?? []
+    problems.set(key, [...earlier, ...found])
+  }
 
   for (const { key, rest } of from.entries) {
     problems.delete(key)
@@ -56,18 +60,20 @@ export function applyManifests(
     else partialObjects.delete(key)
   }
 
-  for (const [key, found] of Map.groupBy(from.problems, ({ object }) => getProblemKey(object))) {
-    problems.set(key, [...(problems.get(key) ?? []), ...found])
-  }
+  const problemsByKey = Map.groupBy(from.problems, ({ object }) => getProblemKey(object))
+  for (const [key, found] of problemsByKey) addProblems(key, found)
 
   for (const { key, object } of from.entries) {
     if (!object) continue
+
     const parsed = object.kind === 'Service' ? parseService(object, { fillDefaults: true, compatibility }) : null
     if (parsed?.ok === false) {
-      problems.set(key, [...(problems.get(key) ?? []), ...parsed.problems.map((problem) => from.locate(problem))])
+      const located = parsed.problems.map((problem) => from.locate(problem))
+      addProblems(key, located)
       if (!objects.has(key)) unreadable.set(key, object)
       continue
     }
+
     objects.set(key, { object, service: parsed?.service ?? null, from })
     unreadable.delete(key)
   }

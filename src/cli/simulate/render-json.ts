@@ -27,16 +27,13 @@ export function* renderSimulationJson({
   yield* streamArray(snapshot.services.values(), (assigned) => serviceToJson(assigned, snapshot))
 
   yield `,\n"pools":`
-  yield* streamArray(pools, ({ name, ...counters }) => ({
-    name,
-    ...Object.fromEntries(Object.entries(counters).map(([key, count]) => [key, toLosslessJsonInt64(count)])),
-  }))
+  yield* streamArray(pools, poolToJson)
 
   yield `,\n"changes":`
   yield* streamArray(diffSnapshots(before, snapshot), (change) => change)
 
-  const counted = [...ignored].toSorted(([a], [b]) => (a < b ? -1 : 1))
-  yield `,\n"ignored":${JSON.stringify(Object.fromEntries(counted))},\n"assumptions":`
+  const ignoredByKind = Object.fromEntries([...ignored].toSorted(([a], [b]) => (a < b ? -1 : 1)))
+  yield `,\n"ignored":${JSON.stringify(ignoredByKind)},\n"assumptions":`
   yield* streamArray(assumptions, (assumption) => assumption)
   yield '}\n'
 }
@@ -45,12 +42,18 @@ export function* renderSimulationJson({
  * Yields a JSON array with one item per line, so that each line in a diff of two outputs corresponds to one Service.
  */
 function* streamArray<T>(items: Iterable<T>, toJson: (item: T) => object): Generator<string> {
-  let separator = '['
+  let isEmpty = true
   for (const item of items) {
+    const separator = isEmpty ? '[' : ','
     yield `${separator}\n${JSON.stringify(toJson(item))}`
-    separator = ','
+    isEmpty = false
   }
-  yield separator === '[' ? '[]' : '\n]'
+  yield isEmpty ? '[]' : '\n]'
+}
+
+function poolToJson({ name, ...counters }: SimulationResult['pools'][number]): object {
+  const entries = Object.entries(counters).map(([key, count]) => [key, toLosslessJsonInt64(count)])
+  return { name, ...Object.fromEntries(entries) }
 }
 
 function problemToJson({ severity, object, field, code, message, file = '', line = 0 }: Problem): object {

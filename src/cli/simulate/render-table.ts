@@ -19,30 +19,36 @@ import type { SimulationResult } from './simulation.ts'
 
 /** Maximum number of nodes listed in a table cell. The JSON output lists all of them. */
 const MAX_NODES_PER_CELL = 3
+const MAX_INT64 = 2n ** 63n - 1n
 
 /** Yields the simulation result as human-readable tables, one section at a time. */
 export function* renderSimulationTable(result: SimulationResult): Generator<string> {
   const { problems, held, snapshot, before, pools, ignored, assumptions } = result
+
   if (before) {
-    yield formatTableSection(
-      'CHANGES',
-      ['SERVICE', 'CHANGE', 'BEFORE', 'AFTER'],
-      buildChangeRows([...diffSnapshots(before, snapshot)]),
-    )
+    const changeRows = buildChangeRows([...diffSnapshots(before, snapshot)])
+    yield formatTableSection('CHANGES', ['SERVICE', 'CHANGE', 'BEFORE', 'AFTER'], changeRows)
   }
+
   if (problems.length > 0) yield `PROBLEMS\n${problems.map(formatProblem).join('')}\n`
   if (held.length > 0) yield formatMessageSection('NOT APPLIED', buildStaleConfigWarnings(held))
-  const rows = [...snapshot.services.values()].flatMap((one) => buildServiceRows(one, snapshot.announcements))
-  yield formatTableSection('SERVICES', ['SERVICE', 'ADDRESS', 'POOL', 'ANNOUNCED'], rows)
+
+  const serviceRows = [...snapshot.services.values()].flatMap((assigned) =>
+    buildServiceRows(assigned, snapshot.announcements),
+  )
+  yield formatTableSection('SERVICES', ['SERVICE', 'ADDRESS', 'POOL', 'ANNOUNCED'], serviceRows)
+
   const poolRows = pools.map(({ name, ...count }) => [
     name,
     formatPoolUsage(count.assignedIPv4, count.availableIPv4),
     formatPoolUsage(count.assignedIPv6, count.availableIPv6),
   ])
   yield formatTableSection('POOLS', ['POOL', 'IPV4 IN USE', 'IPV6 IN USE'], poolRows)
+
   if (assumptions.length > 0) yield formatMessageSection('ASSUMPTIONS', assumptions)
-  const others = [...ignored].map(([kind, count]) => `${count} ${kind}`)
-  if (others.length > 0) yield `Ignored objects: ${sanitizeForTerminal(others.toSorted().join(', '))}.\n`
+
+  const ignoredCounts = [...ignored].map(([kind, count]) => `${count} ${kind}`).toSorted()
+  if (ignoredCounts.length > 0) yield `Ignored objects: ${sanitizeForTerminal(ignoredCounts.join(', '))}.\n`
 }
 
 function formatMessageSection(title: string, items: readonly Readonly<{ message: string }>[]): string {
@@ -66,15 +72,15 @@ function formatCause(label: string, code: string, message: string): string[] {
  */
 function formatPoolUsage(assigned: bigint, available: bigint): string {
   const capacity = assigned + available
-  return `${assigned} of ${capacity === 2n ** 63n - 1n ? '2^63 or more' : capacity}`
+  return `${assigned} of ${capacity === MAX_INT64 ? '2^63 or more' : capacity}`
 }
 
 const CHANGE_LABELS = { address: 'address', l2Node: 'layer 2 node', routes: 'routes' } as const
 
 function buildChangeRows(changes: readonly ServiceChange[]): TableRow[] {
   return changes.map((change) => {
-    const formatSide = (at: 'before' | 'after'): string =>
-      change[at] === null ? '(no Service)' : formatChangeCell(change, at)
+    const formatSide = (side: 'before' | 'after'): string =>
+      change[side] === null ? '(no Service)' : formatChangeCell(change, side)
     return [`${change.namespace}/${change.name}`, CHANGE_LABELS[change.what], formatSide('before'), formatSide('after')]
   })
 }
@@ -90,25 +96,30 @@ function formatChangeCell(change: ServiceChange, side: 'before' | 'after'): stri
   }
 }
 
+/** Builds the rows of one Service. Each further line of its ANNOUNCED cell gets a row whose other cells are empty. */
 function buildServiceRows(assigned: SimulatedService, announcements: AnnouncementSimulator): TableRow[] {
-  const { service, handled, ips, pool, error, events } = assigned
+  const { service, handled, ips, pool } = assigned
+  const isPending = handled && ips.length === 0
   const address = ips.join(', ') || (handled ? '<pending>' : 'none')
-  const announced = assigned.announced
+
+  const announcementLines = assigned.announced
     ? describeAnnouncements(assigned, announcements)
     : ['ignored (different loadBalancerClass)']
   const sharers = announcements.sharers.get(service.key)
-  const announcementLines = [
-    ...announced,
-    ...(sharers ? [describeSharers(sharers)] : []),
-    ...describeGlobalAddress(assigned),
-  ]
+  if (sharers) announcementLines.push(describeSharers(sharers))
+  announcementLines.push(...describeGlobalAddress(assigned))
+
+  const problemLines = describeAllocationProblems(assigned)
+  const [firstLine = '', ...otherLines] = isPending ? problemLines : [...announcementLines, ...problemLines]
+  return [[service.key, address, pool ?? '', firstLine], ...otherLines.map((line) => ['', '', '', line])]
+}
+
+/** Describes the allocation error of a Service and its address conflicts. */
+function describeAllocationProblems({ error, events }: SimulatedService): readonly string[] {
+  const errorLines = error ? formatCause('error', error.code, error.message) : []
   const conflicts = events.filter(({ reason }) => ADDRESS_CONFLICT_CODES.some((code) => code === reason))
-  const reasons = [
-    ...(error ? formatCause('error', error.code, error.message) : []),
-    ...conflicts.flatMap(({ reason, message }) => formatCause('warning', reason, message)),
-  ]
-  const [first = '', ...rest] = ips.length > 0 || !handled ? [...announcementLines, ...reasons] : reasons
-  return [[service.key, address, pool ?? '', first], ...rest.map((text) => ['', '', '', text])]
+  const conflictLines = conflicts.flatMap(({ reason, message }) => formatCause('warning', reason, message))
+  return [...errorLines, ...conflictLines]
 }
 
 /**
@@ -123,40 +134,58 @@ function describeGlobalAddress({ service, ips }: SimulatedService): readonly str
 
 function describeAnnouncements(assigned: SimulatedService, announcements: AnnouncementSimulator): string[] {
   const { l2, bgp } = announcements.getAnnouncements(assigned)
-  const owners = new Map(l2.map((row) => [row.node, row.interfaces]))
-  const l2Lines = [...owners].map(([node, names]) => {
-    return `layer 2: ${node}${names === 'all' ? '' : ` on ${names.join(', ')}`}`
-  })
-  const routes = bgp.length === 0 ? [] : [`bgp: ${formatRoutes(bgp)}`]
-  const shares = announcements
-    .listShares(assigned)
-    .map(({ node, readyPods, percent }) => `${node}: ${formatPluralizedCount(readyPods, 'ready Pod')}, ${percent}%`)
-  const heading =
-    shares.length === 0 ? [] : ['share of connections within each subnet, if all nodes have connection forwarding:']
-  const announcementLines = [...l2Lines, ...routes, ...heading, ...shares]
-  const uncarried = assigned.ips
-    .filter((ip) => l2.length === 0 && !bgp.some(({ prefix }) => prefix.includes(':') === ip.includes(':')))
-    .flatMap((ip) => formatCause('not announced', 'noPeer', describeUncarriedAddress(ip)))
-  if (announcementLines.length > 0) return [...announcementLines, ...uncarried]
+
+  const lines: string[] = []
+  const interfacesByNode = new Map(l2.map((row) => [row.node, row.interfaces]))
+  for (const [node, interfaces] of interfacesByNode) {
+    lines.push(interfaces === 'all' ? `layer 2: ${node}` : `layer 2: ${node} on ${interfaces.join(', ')}`)
+  }
+  if (bgp.length > 0) lines.push(`bgp: ${formatRoutes(bgp)}`)
+  lines.push(...describeShares(assigned, announcements))
+  if (lines.length === 0) return describeWhyNotAnnounced(assigned, announcements)
+
+  const hasRouteOfSameFamily = (ip: string) => bgp.some(({ prefix }) => prefix.includes(':') === ip.includes(':'))
+  const uncarriedIps = assigned.ips.filter((ip) => l2.length === 0 && !hasRouteOfSameFamily(ip))
+  for (const ip of uncarriedIps) lines.push(...formatCause('not announced', 'noPeer', describeUncarriedAddress(ip)))
+  return lines
+}
+
+function describeShares(assigned: SimulatedService, announcements: AnnouncementSimulator): string[] {
+  const shares = announcements.listShares(assigned)
+  if (shares.length === 0) return []
+
+  return [
+    'share of connections within each subnet, if all nodes have connection forwarding:',
+    ...shares.map(
+      ({ node, readyPods, percent }) => `${node}: ${formatPluralizedCount(readyPods, 'ready Pod')}, ${percent}%`,
+    ),
+  ]
+}
+
+function describeWhyNotAnnounced(assigned: SimulatedService, announcements: AnnouncementSimulator): string[] {
   const cause = announcements.explainNotAnnounced(assigned)
   if (typeof cause === 'string') return [`unknown (no ${cause} in these files)`]
   return cause ? formatCause('not announced', cause.reason, cause.message) : ['not announced']
 }
 
+/** Formats each distinct route once, with the nodes that send it. */
 function formatRoutes(rows: readonly BgpRouteRow[]): string {
-  const nodesByRoute = new Map<string, string[]>()
-  for (const { node, peer, prefix, communities, largeCommunities, localPref, med, prepend } of rows) {
-    const extras = [
-      ...communities,
-      ...largeCommunities,
-      ...(localPref === null ? [] : [`localPref ${localPref}`]),
-      ...(med === null ? [] : [`med ${med}`]),
-      ...(prepend.length === 0 ? [] : [`prepend ${prepend.join(' ')}`]),
-    ]
-    const route = `${prefix} to ${peer}${extras.length === 0 ? '' : ` (${extras.join(', ')})`}`
-    nodesByRoute.set(route, [...(nodesByRoute.get(route) ?? []), node])
+  const descriptions: string[] = []
+  for (const [route, equalRows] of Map.groupBy(rows, formatRoute)) {
+    const nodes = equalRows.map(({ node }) => node)
+    descriptions.push(`${route} from ${formatNodeList(nodes)}`)
   }
-  return [...nodesByRoute].map(([route, nodes]) => `${route} from ${formatNodeList(nodes)}`).join('; ')
+  return descriptions.join('; ')
+}
+
+function formatRoute({ peer, prefix, communities, largeCommunities, localPref, med, prepend }: BgpRouteRow): string {
+  const attributes = [...communities, ...largeCommunities]
+  if (localPref !== null) attributes.push(`localPref ${localPref}`)
+  if (med !== null) attributes.push(`med ${med}`)
+  if (prepend.length > 0) attributes.push(`prepend ${prepend.join(' ')}`)
+
+  const route = `${prefix} to ${peer}`
+  return attributes.length === 0 ? route : `${route} (${attributes.join(', ')})`
 }
 
 function formatNodeList(names: readonly string[]): string {

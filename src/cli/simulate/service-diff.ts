@@ -29,19 +29,20 @@ export function* diffSnapshots(before: StepSnapshot | null, after: StepSnapshot)
   const all = new Map([...before.services, ...after.services])
   const sorted = [...all.values()].toSorted((a, b) => compareNamespacedNames(a.service, b.service))
   for (const { service } of sorted) {
-    const [old, now] = [getServiceState(before, service.key), getServiceState(after, service.key)]
+    const old = getServiceState(before, service.key)
+    const now = getServiceState(after, service.key)
     const { namespace, name } = service
     const identity = { namespace, name }
 
     const isAddedOrDeleted = !old || !now
     if (isAddedOrDeleted || !isDeepStrictEqual(old.ips, now.ips)) {
-      yield { ...identity, what: 'address', before: old && old.ips, after: now && now.ips }
+      yield { ...identity, what: 'address', before: old?.ips ?? null, after: now?.ips ?? null }
     }
     if (!isDeepStrictEqual(old?.owners ?? [], now?.owners ?? [])) {
-      yield { ...identity, what: 'l2Node', before: old && old.owners, after: now && now.owners }
+      yield { ...identity, what: 'l2Node', before: old?.owners ?? null, after: now?.owners ?? null }
     }
     if (!isDeepStrictEqual(old?.routes ?? [], now?.routes ?? [])) {
-      yield { ...identity, what: 'routes', before: old && old.routes, after: now && now.routes }
+      yield { ...identity, what: 'routes', before: old?.routes ?? null, after: now?.routes ?? null }
     }
   }
 }
