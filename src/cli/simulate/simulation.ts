@@ -79,20 +79,24 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     .flat()
     .map((network) => ({ prefix: formatCidr(network), isSubnet: true }))
   const allocator = new AllocationSimulator(settings, networks)
+
   const snapshots: StepSnapshot[] = []
   const nodes = new Set<string>()
   let cluster = EMPTY_CLUSTER
   let activeConfig: ConfigWithLastGoodFallback = EMPTY_MERGED_CONFIG
   let configErrors: readonly Problem[] = []
   let featureProblems: readonly Problem[] = []
+
   for (const { objects, deletions } of steps) {
     cluster = applyDeletions(applyManifests(cluster, objects, settings), deletions)
     for (const node of listNodeNames(cluster)) nodes.add(node)
+
     configErrors = listConfigErrors(cluster)
     const configInput = { objects: listClusterObjects(cluster), unparsable: listInvalidObjects(cluster, configErrors) }
     activeConfig = mergeWithLastGoodConfig(configInput, activeConfig.lastGood, settings)
     const { model } = activeConfig
     const blockingError = formatStaleConfigCause('pools', [...configErrors, ...activeConfig.problems])
+
     const features = evaluateFeatureManifests(settings.features, listClusterObjects(cluster))
     featureProblems = features.problems
     const mutated = mutateServices(cluster, features.mutateService)
@@ -100,10 +104,12 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
       buildSnapshot(mutated, { model, assignment: allocator.step(mutated, { model, blockingError }), settings }),
     )
   }
+
   validateNodeNames(settings, nodes)
   const snapshot = snapshots.at(-1)
   if (!snapshot) throw createUsageError('no simulation steps were given')
   const before = snapshots.at(-2) ?? null
+
   const configured = ![...configErrors, ...activeConfig.problems].some(({ severity }) => severity === 'error')
   const problems = collectProblems(cluster, [
     ...omitInapplicableProblems(activeConfig.problems, cluster, settings),
@@ -174,6 +180,7 @@ function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings 
       addNamespaceHint(addSkippedPoolHint(assigned, skippedPoolMessage), unknownNamespaces),
     ]),
   )
+
   const nodes = model ? [...model.nodes.keys()] : listNodeNames(cluster)
   const { speakers: speakerNodes, interfaces, features } = settings
   const speakers = speakerNodes ? nodes.filter((node) => speakerNodes.includes(node)) : nodes
@@ -201,6 +208,7 @@ function describeSkippedPool({ documentProblems }: SimulatedCluster): string | n
   const problems = [...documentProblems.values()].flat()
   const found = problems.find(({ code, object }) => code === 'unrendered' && object.kind === 'IPAddressPool')
   if (!found) return null
+
   const poolName = found.object.name === '' ? 'An IPAddressPool' : `IPAddressPool ${found.object.name}`
   return `${poolName} was skipped because it contains template placeholders. Render the template first.`
 }
@@ -208,6 +216,7 @@ function describeSkippedPool({ documentProblems }: SimulatedCluster): string | n
 function addSkippedPoolHint(assigned: SimulatedService, skippedPoolMessage: string | null): SimulatedService {
   const { error } = assigned
   if (!error || skippedPoolMessage === null || !MISSING_POOL_CODES.has(error.code)) return assigned
+
   const message = error.code === 'noPools' ? skippedPoolMessage : `${error.message} ${skippedPoolMessage}`
   return { ...assigned, error: { ...error, message } }
 }
@@ -217,6 +226,7 @@ function addNamespaceHint(assigned: SimulatedService, unknownNamespaces: Readonl
   if (!error || !unknownNamespaces.has(service.namespace) || !NAMESPACE_DEPENDENT_ERROR_CODES.has(error.code)) {
     return assigned
   }
+
   const caveat = `Namespace ${service.namespace} is not in these files. If a pool selects that Namespace by its labels, this error may not occur in your cluster.`
   return { ...assigned, error: { ...error, message: `${error.message} ${caveat}` } }
 }
@@ -263,6 +273,7 @@ function validateNodeNames({ speakers, interfaces, networks }: SimulationSetting
       }
     }
   }
+
   validateFlag('--speakers', speakers ?? [])
   validateFlag('--interfaces', interfaces.keys())
   validateFlag('--networks', networks.keys())

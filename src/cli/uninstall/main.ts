@@ -37,6 +37,7 @@ export async function runUninstall(context: CommandContext, options: UninstallOp
   const cluster = await context.connect()
   const namespace = options.namespace ?? (await findFormerNamespace(cluster.api))
   await requireDaemonsStopped(context, cluster, { ...options, namespace })
+
   const plan = await planUninstall(cluster.api, { ...options, namespace })
   const where = `context ${JSON.stringify(cluster.contextName)}`
   const lines = formatPlan(plan, options.isDryRun ? Number.POSITIVE_INFINITY : MAX_LINES_PER_SECTION)
@@ -44,6 +45,7 @@ export async function runUninstall(context: CommandContext, options: UninstallOp
     for (const line of [`Nothing of metallb-ts is left in ${where}.`, ...plan.kept]) io.print(line)
     return EXIT_CODE.ok
   }
+
   for (const line of [`To remove metallb-ts from ${where}, this command will:`, ...lines, '', ...plan.kept]) {
     io.print(line)
   }
@@ -51,11 +53,13 @@ export async function runUninstall(context: CommandContext, options: UninstallOp
     io.print('This was a dry run, so nothing was changed.')
     return EXIT_CODE.ok
   }
+
   const answer = options.isConfirmed || (await io.confirm('This cannot be undone. Continue?'))
   if (answer !== true) {
     io.warn(`Nothing was changed.${answer === null ? ' To accept the above, add --yes.' : ''}`)
     return EXIT_CODE.problemsFound
   }
+
   // The prompt may have been open while somebody, or a GitOps tool, installed the release again.
   await requireDaemonsStopped(context, cluster, { ...options, namespace })
   const confirmed = options.isConfirmed ? plan : await keepNamespaceIfUsed(context, cluster.api, plan)
@@ -67,6 +71,7 @@ export async function runUninstall(context: CommandContext, options: UninstallOp
 /** Takes the namespace out of the plan if somebody has created an object in it while the prompt was open. */
 async function keepNamespaceIfUsed({ io }: CommandContext, api: KubeApi, plan: UninstallPlan): Promise<UninstallPlan> {
   if (!plan.namespace) return plan
+
   const { namespace, kept } = await planUninstall(api, { namespace: plan.namespace.name, keepsNamespace: false })
   if (namespace) return plan
   for (const line of kept.filter((one) => !plan.kept.includes(one))) io.print(line)
@@ -124,12 +129,15 @@ async function execute(
 ): Promise<void> {
   io.showProgress('Removing the leftovers')
   for (const service of plan.services) await cleanService(api, service, plan.hasReplacedMetallb)
+
   const annotations = Object.fromEntries(NODE_ANNOTATIONS.map((key) => [key, null]))
   for (const name of plan.nodes) {
     await ignoreNotFound(patchObject(api, NODES, { name, patch: { metadata: { annotations } } }))
   }
+
   let remaining = [...plan.objects, ...(plan.namespace ? [plan.namespace] : []), ...plan.crds]
   for (const deletion of remaining) await deleteIfUnchanged(api, deletion)
+
   const { outcome } = await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS }, async () => {
     const found = await Promise.all(remaining.map((deletion) => getObject(api, deletion.resource, deletion)))
     for (const object of found) await requeueFailedCrdDeletion(api, object)
@@ -138,6 +146,7 @@ async function execute(
     )
     return remaining.length === 0 ? true : undefined
   })
+
   if (outcome === 'done') return
   const message =
     `Kubernetes has not finished deleting ${formatList(remaining.map(formatDeletion))}. metallb-ts sets no finalizers, so look ` +
@@ -167,6 +176,7 @@ async function deleteIfUnchanged(api: KubeApi, { resource, namespace, name, uid 
     const patch = { spec: { conversion: { strategy: 'None', webhook: null } } }
     await ignoreNotFound(patchObject(api, resource, { name, patch }))
   }
+
   try {
     await deleteObject(api, resource, { namespace, name, body: { preconditions: { uid } } })
   } catch (error) {
@@ -176,12 +186,13 @@ async function deleteIfUnchanged(api: KubeApi, { resource, namespace, name, uid 
 }
 
 /**
- * The API server's CRD finalizer fails while the kind's watch cache starts, and drops its retry after a conflict. The CRD
- * then stays until the next resync, up to five minutes later, unless it changes.
+ * The API server's CRD finalizer fails while the kind's watch cache starts, and drops its retry after a conflict. The
+ * CRD then stays until the next resync, up to five minutes later. A change to the CRD makes the finalizer retry at once.
  */
 async function requeueFailedCrdDeletion(api: KubeApi, object: unknown): Promise<void> {
   const { reason } = findCondition(object, 'Terminating')
   if (reason !== 'InstanceDeletionFailed' && reason !== 'InstanceDeletionCheck') return
+
   const name = getNestedString(object, 'metadata', 'name')
   const annotations = { 'metallb.io/requeued': getNestedString(object, 'metadata', 'resourceVersion') }
   await ignoreNotFound(patchObject(api, CUSTOM_RESOURCE_DEFINITIONS, { name, patch: { metadata: { annotations } } }))

@@ -53,7 +53,10 @@ export type UninstallPlan = Readonly<{
 export const NODE_ANNOTATIONS = [DRAIN_ANNOTATION, FAILBACK_ANNOTATION, ACKNOWLEDGED_WARNINGS_ANNOTATION]
 
 const OWN_RESOURCES = [ADDRESS_RESERVATIONS, GLOBAL_SERVICES, BGP_SESSION_STATES]
-/** MetalLB has these, too. The pools come last, because their CRD shows a repeated run whose CRDs these are. */
+/**
+ * MetalLB has these resources too. The pools come last, because a repeated run needs their CRD to tell whether the
+ * shared CRDs are ours or MetalLB's.
+ */
 const SHARED_RESOURCES = [
   SERVICE_L2_STATUSES,
   SERVICE_BGP_STATUSES,
@@ -85,6 +88,7 @@ export async function planUninstall(
   const crdNames = new Set(crds.map(({ name }) => name))
   const report = await getObject(api, CONFIG_MAPS, { namespace, name: CONTROLLER_REPORT_CONFIG_MAP })
   const hasReplacedMetallb = !hasMetallbCrds || report !== null
+
   const [services, nodes, namespaceObject, clusterObjects, configuration] = await Promise.all([
     listObjects(api, SERVICES),
     listObjects(api, NODES),
@@ -92,6 +96,7 @@ export async function planUninstall(
     findObjects(api, CLUSTER_RESOURCES, { labelSelector: 'app=metallb', keep: hasOurLabels }),
     findConfiguration(api, crdNames),
   ])
+
   const { ours, others } =
     namespaceObject === null ? { ours: [], others: [] } : await readNamespaceContents(api, namespace, crdNames)
   // An empty namespace is deleted only if something shows that it was ours, because its name may be a typo.
@@ -116,7 +121,10 @@ export async function planUninstall(
   }
 }
 
-/** Lists what users have written. Listing BGPPeers fails if one is stored as v1beta1, because the conversion webhook is gone. */
+/**
+ * Lists the objects that users have written. Listing BGPPeers fails if one is stored as v1beta1, because the conversion
+ * webhook is gone.
+ */
 async function findConfiguration(
   api: KubeApi,
   crdNames: ReadonlySet<string>,
@@ -131,6 +139,7 @@ async function findConfiguration(
       return []
     }
   })
+
   const objects = (await Promise.all(lists)).flat()
   const configuration = objects.filter(({ resource: { kind }, name }) => !isAddressRetentionRecord({ kind, name }))
   return { configuration, unlistedKinds }
@@ -143,9 +152,11 @@ async function findCrds(api: KubeApi) {
     const found = await Promise.all(names.map((name) => getObject(api, CUSTOM_RESOURCE_DEFINITIONS, { name })))
     return found.filter((crd) => crd !== null)
   }
+
   const [own, shared] = await Promise.all([fetchCrds(OWN_RESOURCES), fetchCrds(SHARED_RESOURCES)])
   const hasMetallbCrds = shared.some(isMetallbCrd)
   const ours = [...own, ...(hasMetallbCrds ? [] : shared)]
+
   return {
     crds: ours.map((crd) => toDeletion(CUSTOM_RESOURCE_DEFINITIONS, crd)),
     hasMetallbCrds,

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Verifies that neither metallb-ts nor MetalLB runs in the cluster. All namespaces count, because they share the CRDs. */
+/**
+ * Verifies that neither metallb-ts nor MetalLB runs in the cluster. All namespaces count, because they share the CRDs.
+ */
 import type { V1DaemonSet, V1Deployment, V1Pod } from '@kubernetes/client-node'
 import { quoteShellArgument } from '../../diagnostics/suggested-object-edit.ts'
 import type { KubeApi } from '../../kube/api.ts'
@@ -31,6 +33,7 @@ export async function requireDaemonsStopped(
   { namespace, timeoutMs }: Readonly<{ namespace: string; timeoutMs: number }>,
 ): Promise<void> {
   await requireNoWorkloads(cluster.api, namespace)
+
   let remaining = ''
   const { outcome } = await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS }, async () => {
     const pods = (await listLabeled(cluster.api, PODS, SELECTORS.slice(0, 2))).filter(isDaemonPod).map(formatName)
@@ -40,6 +43,7 @@ export async function requireDaemonsStopped(
     io.showProgress(`Waiting for ${remaining} to stop`)
     return undefined
   })
+
   if (outcome !== 'done') {
     throw refuse(
       `${remaining} did not stop in time. If a node is down, delete its Pod with "kubectl delete pod --force"`,
@@ -56,8 +60,10 @@ async function requireNoWorkloads(api: KubeApi, namespace: string): Promise<void
       `${formatName(foreign)} belongs to MetalLB itself, which needs the CRDs and the addresses of the Services`,
     )
   }
+
   const [first] = workloads
   if (!first) return
+
   // Tenants can imitate our labels and Helm's annotations, so only our namespace may suggest a command.
   const ours = workloads.find((one) => one.metadata?.namespace === namespace)
   if (ours === undefined) {
@@ -65,6 +71,7 @@ async function requireNoWorkloads(api: KubeApi, namespace: string): Promise<void
       `${formatName(first)} has the labels of metallb-ts, but is not in the namespace ${namespace}. If it is an installation, name its namespace with --metallb-namespace. Otherwise remove its labels`,
     )
   }
+
   const release = ours.metadata?.annotations?.['meta.helm.sh/release-name'] ?? ''
   const advice =
     release === ''
@@ -86,6 +93,7 @@ async function listLabeled<T extends AnyObject>(
 function isMetallbWorkload(workload: Json<V1DaemonSet | V1Deployment>): boolean {
   const names = ['app', 'app.kubernetes.io/name'].map((key) => workload.metadata?.labels?.[key])
   if (names.includes('metallb') || /^metallb-\d/.test(workload.metadata?.labels?.['helm.sh/chart'] ?? '')) return true
+
   // The alias of a subchart replaces the chart's name in all labels.
   const containers = workload.spec?.template?.spec?.containers ?? []
   return containers.some((container) => /metallb[/-](?:controller|speaker)\b/.test(container.image ?? ''))

@@ -10,7 +10,10 @@ import { FLEET_ANNOTATIONS } from '../../model/fleet/fleet-annotations.ts'
 /** `patch` is a merge patch of the status subresource. `addresses` are those that it removes. */
 export type ServiceCleanup = Readonly<{ namespace: string; name: string; addresses: readonly string[]; patch: object }>
 
-/** The field managers of our controller and of MetalLB's, whose unchanged addresses ours adopts without a write. */
+/**
+ * The field managers of our controller and of MetalLB's. Our controller adopts MetalLB's addresses without a write, so
+ * an unchanged address keeps MetalLB's field manager.
+ */
 const OUR_MANAGER = 'metallb-controller'
 const METALLB_MANAGER = 'controller'
 const POOL_ANNOTATIONS = [ALLOCATED_FROM_POOL_ANNOTATION, 'metallb.universe.tf/ip-allocated-from-pool']
