@@ -88,7 +88,8 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
   let featureProblems: readonly Problem[] = []
 
   for (const { objects, deletions } of steps) {
-    cluster = applyDeletions(applyManifests(cluster, objects, settings), deletions)
+    cluster = applyManifests(cluster, objects, settings)
+    cluster = applyDeletions(cluster, deletions)
     for (const node of listNodeNames(cluster)) nodes.add(node)
 
     configErrors = listConfigErrors(cluster)
@@ -100,9 +101,8 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     const features = evaluateFeatureManifests(settings.features, listClusterObjects(cluster))
     featureProblems = features.problems
     const mutated = mutateServices(cluster, features.mutateService)
-    snapshots.push(
-      buildSnapshot(mutated, { model, assignment: allocator.step(mutated, { model, blockingError }), settings }),
-    )
+    const assignment = allocator.step(mutated, { model, blockingError })
+    snapshots.push(buildSnapshot(mutated, { model, assignment, settings }))
   }
 
   validateNodeNames(settings, nodes)
@@ -116,6 +116,16 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     ...featureProblems,
     ...allocator.getReservationProblems(),
   ])
+  const assumptions = listAssumptions({
+    cluster,
+    model: activeConfig.model,
+    services: [...snapshot.services.values()],
+    announcements: snapshot.announcements,
+    problems,
+    manifests: steps.map(({ objects }) => objects),
+    settings,
+  })
+
   return {
     problems,
     configured,
@@ -124,15 +134,7 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     before,
     pools: allocator.getPoolCounters(),
     ignored: cluster.ignored,
-    assumptions: listAssumptions({
-      cluster,
-      model: activeConfig.model,
-      services: [...snapshot.services.values()],
-      announcements: snapshot.announcements,
-      problems,
-      manifests: steps.map(({ objects }) => objects),
-      settings,
-    }),
+    assumptions,
   }
 }
 
@@ -152,14 +154,13 @@ function omitInapplicableProblems(
 function applyDeletions(cluster: SimulatedCluster, deletions: readonly ObjectDeletion[]): SimulatedCluster {
   for (const { key, text } of deletions) {
     if (cluster.objects.has(key) || cluster.unreadable.has(key) || cluster.documentProblems.has(key)) continue
-    throw createUsageError(
-      `--delete ${text}: object not found. ${formatDidYouMeanHint(key, [...cluster.objects.keys()].toSorted(), 'objects')}`,
-    )
+
+    const hint = formatDidYouMeanHint(key, [...cluster.objects.keys()].toSorted(), 'objects')
+    throw createUsageError(`--delete ${text}: object not found. ${hint}`)
   }
-  return removeObjects(
-    cluster,
-    deletions.map(({ key }) => key),
-  )
+
+  const keys = deletions.map(({ key }) => key)
+  return removeObjects(cluster, keys)
 }
 
 type SnapshotInput = Readonly<{
@@ -172,14 +173,14 @@ function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings 
   const sorted = [...assignment.values()]
     .filter(({ service }) => service.type === 'LoadBalancer')
     .toSorted((a, b) => compareNamespacedNames(a.service, b.service))
+
   const skippedPoolMessage = describeSkippedPool(cluster)
   const unknownNamespaces = listNamespacesWithUnknownLabels(listGivenObjects(cluster))
-  const services = new Map(
-    sorted.map((assigned) => [
-      assigned.service.key,
-      addNamespaceHint(addSkippedPoolHint(assigned, skippedPoolMessage), unknownNamespaces),
-    ]),
-  )
+  const services = new Map<string, SimulatedService>()
+  for (const assigned of sorted) {
+    const withPoolHint = addSkippedPoolHint(assigned, skippedPoolMessage)
+    services.set(assigned.service.key, addNamespaceHint(withPoolHint, unknownNamespaces))
+  }
 
   const nodes = model ? [...model.nodes.keys()] : listNodeNames(cluster)
   const { speakers: speakerNodes, interfaces, features } = settings
@@ -193,7 +194,9 @@ function buildSnapshot(cluster: SimulatedCluster, { model, assignment, settings 
     treatsTerminatingAsReady: !settings.prefersReady,
     drained: listDrainedNodes(model.nodes),
   }
-  return { services, announcements: new AnnouncementSimulator(cluster, { state, speakers, features }, sorted) }
+
+  const announcements = new AnnouncementSimulator(cluster, { state, speakers, features }, sorted)
+  return { services, announcements }
 }
 
 /**
@@ -243,34 +246,31 @@ export function compareNamespacedNames(a: Named, b: Named): number {
  * does not matter.
  */
 function collectProblems(cluster: SimulatedCluster, modelProblems: readonly Problem[]): readonly Problem[] {
-  const all = [
-    ...[...cluster.documentProblems.values()].flat(),
-    ...modelProblems.map((problem) =>
-      addProblemSourcePosition(
-        cluster,
-        CEL_VALIDATED_CODES.has(problem.code) ? { ...problem, code: 'schema' } : problem,
-      ),
-    ),
-  ]
-  const keyed = all.map((problem) => ({ problem, key: getSortKey(problem) }))
+  const documentProblems = [...cluster.documentProblems.values()].flat()
+  const locatedModelProblems = modelProblems.map((problem) => {
+    const reported = CEL_VALIDATED_CODES.has(problem.code) ? { ...problem, code: 'schema' } : problem
+    return addProblemSourcePosition(cluster, reported)
+  })
+
+  const keyed = [...documentProblems, ...locatedModelProblems].map((problem) => ({ problem, key: getSortKey(problem) }))
   keyed.sort((a, b) => compareStrings(a.key, b.key))
-  return keyed.filter(({ key }, at) => key !== keyed[at - 1]?.key).map(({ problem }) => problem)
+  const distinct = keyed.filter(({ key }, index) => key !== keyed[index - 1]?.key)
+  return distinct.map(({ problem }) => problem)
 }
 
 function getSortKey({ object, field, code, message, file = '', line = 0 }: Problem): string {
   const { kind, namespace, name } = object
-  return [kind, namespace, name, field, code, file, String(line).padStart(9, '0'), message].join('\0')
+  const sortableLine = String(line).padStart(9, '0')
+  return [kind, namespace, name, field, code, file, sortableLine, message].join('\0')
 }
 
 /** Throws a usage error if a flag names an unknown Node, which would otherwise silently change the result. */
 function validateNodeNames({ speakers, interfaces, networks }: SimulationSettings, nodes: ReadonlySet<string>): void {
   const validateFlag = (flag: string, names: Iterable<string>): void => {
     for (const name of names) {
-      if (!nodes.has(name)) {
-        throw createUsageError(
-          `${flag} ${name}: Node not found. ${formatDidYouMeanHint(name, [...nodes].toSorted(), 'Nodes')}`,
-        )
-      }
+      if (nodes.has(name)) continue
+      const hint = formatDidYouMeanHint(name, [...nodes].toSorted(), 'Nodes')
+      throw createUsageError(`${flag} ${name}: Node not found. ${hint}`)
     }
   }
 

@@ -56,7 +56,9 @@ export async function runUninstall(context: CommandContext, options: UninstallOp
 
   const answer = options.isConfirmed || (await io.confirm('This cannot be undone. Continue?'))
   if (answer !== true) {
-    io.warn(`Nothing was changed.${answer === null ? ' To accept the above, add --yes.' : ''}`)
+    // The answer is null if the user could not be asked.
+    const hint = answer === null ? ' To accept the above, add --yes.' : ''
+    io.warn(`Nothing was changed.${hint}`)
     return EXIT_CODE.problemsFound
   }
 
@@ -74,51 +76,54 @@ async function keepNamespaceIfUsed({ io }: CommandContext, api: KubeApi, plan: U
 
   const { namespace, kept } = await planUninstall(api, { namespace: plan.namespace.name, keepsNamespace: false })
   if (namespace) return plan
-  for (const line of kept.filter((one) => !plan.kept.includes(one))) io.print(line)
+
+  const newlyKept = kept.filter((line) => !plan.kept.includes(line))
+  for (const line of newlyKept) io.print(line)
   return { ...plan, namespace: null }
 }
 
 function formatPlan(plan: UninstallPlan, maxLinesPerSection: number): readonly string[] {
   const { services, nodes, objects, namespace, crds, configuration, unlistedKinds } = plan
-  const count = formatPluralizedCount
-  const formatSection = (title: string, items: readonly string[]): readonly string[] => {
-    const more = items.length - maxLinesPerSection
-    const shown = [
-      ...items.slice(0, maxLinesPerSection),
-      ...(more > 0 ? [`and ${more} more, which --dry-run lists`] : []),
-    ]
-    return items.length === 0 ? [] : ['', `${title}:`, ...shown.map((item) => `  ${item}`)]
+  const lines: string[] = []
+  const addSection = (title: string, items: readonly string[]): void => {
+    if (items.length === 0) return
+
+    lines.push('', `${title}:`)
+    for (const item of items.slice(0, maxLinesPerSection)) lines.push(`  ${item}`)
+    const omitted = items.length - maxLinesPerSection
+    if (omitted > 0) lines.push(`  and ${omitted} more, which --dry-run lists`)
   }
-  const released = services.filter(({ addresses }) => addresses.length > 0)
-  const others = services.filter(({ addresses }) => addresses.length === 0)
-  return [
-    ...formatSection(
-      `Remove the external addresses of ${count(released.length, 'Service')}`,
-      released.map(formatService),
-    ),
-    ...formatSection(
-      `Remove only its conditions and annotations from ${count(others.length, 'Service')}`,
-      others.map(formatService),
-    ),
-    ...formatSection(`Remove its annotations from ${count(nodes.length, 'Node')}`, nodes),
-    ...formatSection('Delete your configuration', [
-      ...unlistedKinds.map((kind) => `every ${kind}, which cannot be listed at present`),
-      ...configuration.map(formatDeletion),
-    ]),
-    ...formatSection(
-      `Delete ${count(crds.length, 'CRD')} with all their objects`,
-      crds.map(({ name }) => name).toSorted(),
-    ),
-    ...formatSection('Delete what else is left', [...objects, ...(namespace ? [namespace] : [])].map(formatDeletion)),
+
+  const withAddresses = services.filter(({ addresses }) => addresses.length > 0).map(formatService)
+  const withoutAddresses = services.filter(({ addresses }) => addresses.length === 0).map(formatService)
+  const configurationItems = [
+    ...unlistedKinds.map((kind) => `every ${kind}, which cannot be listed at present`),
+    ...configuration.map(formatDeletion),
   ]
+  const crdNames = crds.map(({ name }) => name).toSorted()
+  const leftovers = namespace ? [...objects, namespace] : objects
+
+  const count = formatPluralizedCount
+  addSection(`Remove the external addresses of ${count(withAddresses.length, 'Service')}`, withAddresses)
+  addSection(
+    `Remove only its conditions and annotations from ${count(withoutAddresses.length, 'Service')}`,
+    withoutAddresses,
+  )
+  addSection(`Remove its annotations from ${count(nodes.length, 'Node')}`, nodes)
+  addSection('Delete your configuration', configurationItems)
+  addSection(`Delete ${count(crds.length, 'CRD')} with all their objects`, crdNames)
+  addSection('Delete what else is left', leftovers.map(formatDeletion))
+  return lines
 }
 
 function formatService({ namespace, name, addresses }: ServiceCleanup): string {
-  return `${namespace}/${name}${addresses.length > 0 ? ` (${addresses.join(', ')})` : ''}`
+  const key = `${namespace}/${name}`
+  return addresses.length > 0 ? `${key} (${addresses.join(', ')})` : key
 }
 
 function formatDeletion({ resource, namespace, name }: Deletion): string {
-  return `${resource.kind} ${namespace && `${namespace}/`}${name}`
+  const qualifiedName = namespace === '' ? name : `${namespace}/${name}`
+  return `${resource.kind} ${qualifiedName}`
 }
 
 /** The Services come first and the CRDs last, so that a run that is interrupted finds the rest when it is repeated. */
@@ -141,9 +146,12 @@ async function execute(
   const { outcome } = await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS }, async () => {
     const found = await Promise.all(remaining.map((deletion) => getObject(api, deletion.resource, deletion)))
     for (const object of found) await requeueFailedCrdDeletion(api, object)
-    remaining = remaining.filter(
-      ({ uid }, index) => found[index] !== null && (found[index]?.metadata?.uid ?? '') === uid,
-    )
+
+    // An object with another UID has replaced the one that was deleted.
+    remaining = remaining.filter(({ uid }, index) => {
+      const object = found[index]
+      return object !== null && (object?.metadata?.uid ?? '') === uid
+    })
     return remaining.length === 0 ? true : undefined
   })
 

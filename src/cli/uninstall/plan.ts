@@ -102,22 +102,29 @@ export async function planUninstall(
   // An empty namespace is deleted only if something shows that it was ours, because its name may be a typo.
   const wasOurs = namespaceObject !== null && (ours.length > 0 || namedNamespace === namespace)
   const reasonToKeep = keepsNamespace ? 'as requested' : explainWhyNamespaceStays(namespace, others)
+  const deletesNamespace = wasOurs && hasReplacedMetallb && reasonToKeep === null
+
   // The report goes last, because a repeated run needs it for `hasReplacedMetallb`.
-  const ordered = ours.toSorted((a, b) => Number(isReport(a)) - Number(isReport(b)))
-  const hint = `The namespace ${namespace} contains nothing of metallb-ts. If it was installed in another one, name that with --metallb-namespace.`
+  const reportLast = [...ours.filter((deletion) => !isReport(deletion)), ...ours.filter(isReport)]
+
+  const kept: string[] = []
+  if (wasOurs && reasonToKeep !== null) kept.push(`The namespace ${namespace} stays, ${reasonToKeep}.`)
+  if (!wasOurs && crds.length > 0 && namedNamespace !== namespace) {
+    kept.push(
+      `The namespace ${namespace} contains nothing of metallb-ts. If it was installed in another one, name that with --metallb-namespace.`,
+    )
+  }
+  if (hasMetallbCrds) kept.push("MetalLB's CRDs and their objects stay, because metallb-ts did not install them.")
+
   return {
     hasReplacedMetallb,
     services: services.flatMap((service) => planServiceCleanup(service, hasReplacedMetallb) ?? []),
     nodes: nodes.filter(hasNodeAnnotation).map((node) => node.metadata?.name ?? ''),
-    objects: [...clusterObjects, ...(hasReplacedMetallb ? ordered : [])],
-    namespace: wasOurs && hasReplacedMetallb && reasonToKeep === null ? toDeletion(NAMESPACES, namespaceObject) : null,
+    objects: hasReplacedMetallb ? [...clusterObjects, ...reportLast] : clusterObjects,
+    namespace: deletesNamespace ? toDeletion(NAMESPACES, namespaceObject) : null,
     crds,
     ...configuration,
-    kept: [
-      ...(wasOurs && reasonToKeep !== null ? [`The namespace ${namespace} stays, ${reasonToKeep}.`] : []),
-      ...(!wasOurs && crds.length > 0 && namedNamespace !== namespace ? [hint] : []),
-      ...(hasMetallbCrds ? ["MetalLB's CRDs and their objects stay, because metallb-ts did not install them."] : []),
-    ],
+    kept,
   }
 }
 
@@ -129,12 +136,16 @@ async function findConfiguration(
   api: KubeApi,
   crdNames: ReadonlySet<string>,
 ): Promise<Pick<UninstallPlan, 'configuration' | 'unlistedKinds'>> {
+  const resources = USER_RESOURCES.filter((resource) => crdNames.has(getCrdName(resource)))
   const unlistedKinds: string[] = []
-  const lists = USER_RESOURCES.filter((resource) => crdNames.has(getCrdName(resource))).map(async (resource) => {
+  const lists = resources.map(async (resource) => {
     try {
       return await findObjects(api, [resource])
     } catch (error) {
-      if (resource !== BGP_PEERS || !(error instanceof KubeError) || hasKubeErrorCode(error, 'forbidden')) throw error
+      const mayBeConversionFailure =
+        resource === BGP_PEERS && error instanceof KubeError && !hasKubeErrorCode(error, 'forbidden')
+      if (!mayBeConversionFailure) throw error
+
       unlistedKinds.push(resource.kind)
       return []
     }
@@ -155,7 +166,7 @@ async function findCrds(api: KubeApi) {
 
   const [own, shared] = await Promise.all([fetchCrds(OWN_RESOURCES), fetchCrds(SHARED_RESOURCES)])
   const hasMetallbCrds = shared.some(isMetallbCrd)
-  const ours = [...own, ...(hasMetallbCrds ? [] : shared)]
+  const ours = hasMetallbCrds ? own : [...own, ...shared]
 
   return {
     crds: ours.map((crd) => toDeletion(CUSTOM_RESOURCE_DEFINITIONS, crd)),

@@ -17,8 +17,10 @@ import { readLeaderIn } from '../cluster/installation.ts'
 import type { CommandContext } from '../command-context.ts'
 import { pollUntil } from '../poll.ts'
 
-/** MetalLB's manifests and our objects have the first label. MetalLB's chart has the second, or with `nameOverride` or an alias the third. */
-const SELECTORS = ['app=metallb', 'app.kubernetes.io/name=metallb', 'helm.sh/chart']
+/** MetalLB's manifests and our objects have the first label. MetalLB's chart has the second. */
+const APP_SELECTORS = ['app=metallb', 'app.kubernetes.io/name=metallb']
+/** With `nameOverride` or an alias, the workloads of MetalLB's chart can be found only by the chart label. */
+const WORKLOAD_SELECTORS = [...APP_SELECTORS, 'helm.sh/chart']
 const POLL_INTERVAL_MS = 1000
 
 const formatName = ({ metadata }: AnyObject) => `${metadata?.namespace ?? ''}/${metadata?.name ?? ''}`
@@ -36,10 +38,16 @@ export async function requireDaemonsStopped(
 
   let remaining = ''
   const { outcome } = await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS }, async () => {
-    const pods = (await listLabeled(cluster.api, PODS, SELECTORS.slice(0, 2))).filter(isDaemonPod).map(formatName)
-    const leader = pods.length > 0 ? null : await readLeaderIn(cluster, clock, { namespace })
-    if (pods.length === 0 && !leader?.isActive) return true
-    remaining = pods.length > 0 ? `the Pods ${formatList(pods)}` : `the controller ${leader?.pod}`
+    const labeledPods = await listLabeled(cluster.api, PODS, APP_SELECTORS)
+    const pods = labeledPods.filter(isDaemonPod).map(formatName)
+    if (pods.length > 0) {
+      remaining = `the Pods ${formatList(pods)}`
+    } else {
+      const leader = await readLeaderIn(cluster, clock, { namespace })
+      if (!leader?.isActive) return true
+      remaining = `the controller ${leader.pod}`
+    }
+
     io.showProgress(`Waiting for ${remaining} to stop`)
     return undefined
   })
@@ -52,9 +60,15 @@ export async function requireDaemonsStopped(
 }
 
 async function requireNoWorkloads(api: KubeApi, namespace: string): Promise<void> {
-  const lists = await Promise.all([listLabeled(api, DEPLOYMENTS, SELECTORS), listLabeled(api, DAEMON_SETS, SELECTORS)])
-  const workloads = lists.flat().filter((one) => isMetallbWorkload(one) && !one.metadata?.deletionTimestamp)
-  const foreign = workloads.find((one) => !hasOurLabels(one))
+  const lists = await Promise.all([
+    listLabeled(api, DEPLOYMENTS, WORKLOAD_SELECTORS),
+    listLabeled(api, DAEMON_SETS, WORKLOAD_SELECTORS),
+  ])
+  const workloads = lists
+    .flat()
+    .filter((workload) => isMetallbWorkload(workload) && !workload.metadata?.deletionTimestamp)
+
+  const foreign = workloads.find((workload) => !hasOurLabels(workload))
   if (foreign !== undefined) {
     throw refuse(
       `${formatName(foreign)} belongs to MetalLB itself, which needs the CRDs and the addresses of the Services`,
@@ -65,7 +79,7 @@ async function requireNoWorkloads(api: KubeApi, namespace: string): Promise<void
   if (!first) return
 
   // Tenants can imitate our labels and Helm's annotations, so only our namespace may suggest a command.
-  const ours = workloads.find((one) => one.metadata?.namespace === namespace)
+  const ours = workloads.find((workload) => workload.metadata?.namespace === namespace)
   if (ours === undefined) {
     throw refuse(
       `${formatName(first)} has the labels of metallb-ts, but is not in the namespace ${namespace}. If it is an installation, name its namespace with --metallb-namespace. Otherwise remove its labels`,
@@ -78,7 +92,8 @@ async function requireNoWorkloads(api: KubeApi, namespace: string): Promise<void
       ? 'First delete the manifests that you applied'
       : `First run "helm uninstall ${quoteShellArgument(release)} -n ${namespace}"`
   const vip = describeChartVip(workloads)
-  throw refuse(`metallb-ts is still installed (${formatName(ours)}). ${advice}${vip ? `. Warning: ${vip}` : ''}`)
+  const vipWarning = vip ? `. Warning: ${vip}` : ''
+  throw refuse(`metallb-ts is still installed (${formatName(ours)}). ${advice}${vipWarning}`)
 }
 
 async function listLabeled<T extends AnyObject>(
@@ -87,12 +102,14 @@ async function listLabeled<T extends AnyObject>(
   selectors: readonly string[],
 ): Promise<T[]> {
   const lists = await Promise.all(selectors.map((labelSelector) => listObjects(api, resource, { labelSelector })))
-  return [...new Map(lists.flat().map((object) => [formatName(object), object])).values()]
+  const objectsByName = new Map(lists.flat().map((object) => [formatName(object), object]))
+  return [...objectsByName.values()]
 }
 
 function isMetallbWorkload(workload: Json<V1DaemonSet | V1Deployment>): boolean {
   const names = ['app', 'app.kubernetes.io/name'].map((key) => workload.metadata?.labels?.[key])
-  if (names.includes('metallb') || /^metallb-\d/.test(workload.metadata?.labels?.['helm.sh/chart'] ?? '')) return true
+  const chart = workload.metadata?.labels?.['helm.sh/chart'] ?? ''
+  if (names.includes('metallb') || /^metallb-\d/.test(chart)) return true
 
   // The alias of a subchart replaces the chart's name in all labels.
   const containers = workload.spec?.template?.spec?.containers ?? []

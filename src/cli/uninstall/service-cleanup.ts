@@ -25,35 +25,41 @@ const POOL_ANNOTATIONS = [ALLOCATED_FROM_POOL_ANNOTATION, 'metallb.universe.tf/i
 export function planServiceCleanup(service: Json<V1Service>, hasReplacedMetallb: boolean): ServiceCleanup | null {
   const { namespace = '', name = '', resourceVersion = '', annotations = {} } = service.metadata ?? {}
   const conditions = service.status?.conditions ?? []
-  const others = conditions.filter((condition) => !MANAGED_CONDITIONS.has(condition.type))
-  const writers = listAddressWriters(service)
-  const hasPool = POOL_ANNOTATIONS.some((key) => key in annotations)
-  const isOurWriter = (manager: string) =>
-    manager === OUR_MANAGER || (manager === METALLB_MANAGER && hasReplacedMetallb)
-  // MetalLB's field manager has a common name, and managedFields may be missing. Both cases need the annotation as well.
-  const ownsAddresses =
-    writers.every(isOurWriter) &&
-    (writers.includes(OUR_MANAGER) || (hasPool && (writers.length > 0 || hasReplacedMetallb)))
+  const otherConditions = conditions.filter((condition) => !MANAGED_CONDITIONS.has(condition.type))
+  const hasOurConditions = otherConditions.length < conditions.length
+
+  const ownsAddresses = areAddressesOurs(service, hasReplacedMetallb)
   const ingress = ownsAddresses ? (service.status?.loadBalancer?.ingress ?? []) : []
-  const removed = [...FLEET_ANNOTATIONS, ...(ownsAddresses || hasReplacedMetallb ? POOL_ANNOTATIONS : [])].filter(
-    (key) => key in annotations,
-  )
-  if (ingress.length === 0 && removed.length === 0 && others.length === conditions.length) return null
-  return {
-    namespace,
-    name,
-    addresses: ingress.map((entry) => entry.ip ?? ''),
-    patch: {
-      metadata: {
-        resourceVersion,
-        ...(removed.length > 0 && { annotations: Object.fromEntries(removed.map((key) => [key, null])) }),
-      },
-      status: {
-        conditions: others.length > 0 ? others : null,
-        ...(ownsAddresses && { loadBalancer: { ingress: null } }),
-      },
+
+  const poolAnnotations = ownsAddresses || hasReplacedMetallb ? POOL_ANNOTATIONS : []
+  const ourAnnotations = [...FLEET_ANNOTATIONS, ...poolAnnotations].filter((key) => key in annotations)
+  if (ingress.length === 0 && ourAnnotations.length === 0 && !hasOurConditions) return null
+
+  const patch = {
+    metadata: {
+      resourceVersion,
+      ...(ourAnnotations.length > 0 && { annotations: Object.fromEntries(ourAnnotations.map((key) => [key, null])) }),
+    },
+    status: {
+      conditions: otherConditions.length > 0 ? otherConditions : null,
+      ...(ownsAddresses && { loadBalancer: { ingress: null } }),
     },
   }
+  return { namespace, name, addresses: ingress.map((entry) => entry.ip ?? ''), patch }
+}
+
+function areAddressesOurs(service: Json<V1Service>, hasReplacedMetallb: boolean): boolean {
+  const writers = listAddressWriters(service)
+  const isOurWriter = (manager: string) =>
+    manager === OUR_MANAGER || (manager === METALLB_MANAGER && hasReplacedMetallb)
+  if (!writers.every(isOurWriter)) return false
+  if (writers.includes(OUR_MANAGER)) return true
+
+  // What remains is weak evidence: the name of MetalLB's field manager is common, and managedFields may be missing. So
+  // the Service must also have a pool annotation.
+  const annotations = service.metadata?.annotations ?? {}
+  const hasPoolAnnotation = POOL_ANNOTATIONS.some((key) => key in annotations)
+  return hasPoolAnnotation && (writers.length > 0 || hasReplacedMetallb)
 }
 
 function listAddressWriters(service: Json<V1Service>): readonly string[] {
