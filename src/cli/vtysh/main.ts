@@ -39,10 +39,12 @@ async function runCommand(text: string, runDirectory: string): Promise<string> {
   if (request === null) {
     throw createCommandError(`unknown command ${JSON.stringify(text)}; supported commands: ${listSupportedCommands()}`)
   }
+
   if (request.what === 'debug') {
     const adminRequest = buildDebugBgpRequest(request.neighbor, request.on)
     return `${await sendLocalCommand({ component: 'speaker', runDirectory }, adminRequest)}\n`
   }
+
   // The JSON output includes the number of routes per address family.
   const needsRoutes = request.what === 'routes' || request.what === 'advertised' || request.json
   const only = needsRoutes && !request.what.startsWith('bfd') ? [] : ['node', 'planned', 'peers', 'bfd']
@@ -64,6 +66,7 @@ export function renderShowCommand(
       'the controller has no BGP sessions and supports only "show ip bgp"; run vtysh in a speaker container',
     )
   }
+
   switch (request.what) {
     case 'summary':
       return request.json
@@ -97,10 +100,12 @@ export function renderShowCommand(
  */
 function findPeers({ peers }: PeersResponse, neighbor: string | null): readonly PeerEntry[] {
   if (neighbor === null) return peers
+
   const matches = peers.filter((peer) => {
     return [getNeighborAddressOrInterface(peer), peer.address ?? '', peer.name].includes(neighbor)
   })
   if (matches.length > 0) return matches
+
   const neighborNames = peers.map(getNeighborAddressOrInterface)
   const available =
     neighborNames.length === 0 ? 'no neighbors are configured' : `available neighbors: ${neighborNames.join(', ')}`

@@ -38,10 +38,12 @@ export function parseVtyshCommand(text: string): VtyshCommand | null {
   const normalized = text.trim().replaceAll(/\s+/g, ' ')
   const debug = DEBUG_PATTERN.exec(normalized)
   if (debug) return { what: 'debug', neighbor: debug[2] ?? '', on: debug[1] === undefined }
+
   const command = normalized.replace(/ json$/i, '')
   const json = command !== normalized
   const bfd = BFD_PATTERN.exec(command)
   if (bfd) return { what: bfd[1] === undefined ? 'bfd' : 'bfdCounters', json }
+
   const bgp = BGP_PATTERN.exec(command)
   if (!bgp) return null
   const [, ip, familyText, unicast, rest = ''] = bgp
@@ -49,6 +51,7 @@ export function parseVtyshCommand(text: string): VtyshCommand | null {
     familyText === undefined ? (ip === undefined ? null : 'ipv4') : familyText.endsWith('4') ? 'ipv4' : 'ipv6'
   if (rest === '') return { what: 'routes', family, json }
   if (rest.toLowerCase() === 'summary') return { what: 'summary', family, unicast: unicast !== undefined, json }
+
   const neighborsMatch = NEIGHBORS_PATTERN.exec(rest)
   if (!neighborsMatch) return null
   const [, neighbor = null, advertised] = neighborsMatch

@@ -12,6 +12,7 @@ export function renderBfdPeers(response: PeersResponse, nowMs: number): string {
   if (sessions.length === 0) {
     return 'no BFD sessions: no BGPPeer of this node has a bfdProfile, or no peer address is known yet\n'
   }
+
   const table = formatTable(sessions, {
     Peer: (session) => session.address,
     Local: (session) => session.local,

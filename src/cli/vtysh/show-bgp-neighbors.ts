@@ -22,6 +22,7 @@ export function renderBgpSummary(response: PeersResponse, family: AddressFamilyN
   const peers = filterPeersByFamily(response, family)
   const [first] = peers
   if (first === undefined) return 'no BGP neighbors: no BGPPeer selects this node\n'
+
   const table = formatTable(peers, {
     Neighbor: getNeighborKey,
     V: () => String(BGP_VERSION),
@@ -33,6 +34,7 @@ export function renderBgpSummary(response: PeersResponse, family: AddressFamilyN
     PfxSnt: (peer) => String(isEstablished(peer) ? (peer.routes.sent ?? 0) : 0),
     Peer: (peer) => peer.name,
   })
+
   const localRouter = `router identifier ${first.routerId}, local AS ${first.localAsn ?? ''}`
   const up = peers.filter(isEstablished).length
   return `node ${response.node}, ${localRouter}\n\n${table}\n${peers.length} neighbors, ${up} established\n`
@@ -48,6 +50,7 @@ export function buildBgpSummaryJson(
   nowMs: number,
 ): unknown {
   if (family !== null && unicast) return buildFamilySummaryJson(response, family, nowMs)
+
   const requested = family === null ? ADDRESS_FAMILIES : [family]
   const families = requested.filter((one) => filterPeersByFamily(response, one).length > 0)
   return Object.fromEntries(families.map((one) => [`${one}Unicast`, buildFamilySummaryJson(response, one, nowMs)]))
@@ -56,6 +59,7 @@ export function buildBgpSummaryJson(
 function buildFamilySummaryJson(response: PeersResponse, family: AddressFamilyName, nowMs: number): unknown {
   const peers = filterPeersByFamily(response, family)
   const sent = groupRoutesByPeer(response)
+
   const entries = peers.map((peer) => {
     const { name } = peer
     const upMs = isEstablished(peer) ? nowMs - Date.parse(peer.since) : 0
@@ -74,6 +78,7 @@ function buildFamilySummaryJson(response: PeersResponse, family: AddressFamilyNa
     }
     return [getNeighborKey(peer), fields]
   })
+
   return {
     routerId: peers[0]?.routerId ?? '',
     as: peers[0]?.localAsn ?? 0,

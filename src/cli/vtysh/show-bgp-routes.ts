@@ -42,6 +42,7 @@ export function renderRoutes(response: PeersResponse, family: AddressFamilyName 
     const [first] = identicalRoutes
     if (first) peers.set(first, [...new Set(identicalRoutes.map((route) => route.peer))].join(', '))
   }
+
   const table = formatTable([...peers.keys()], {
     ...COLUMNS,
     ...(planned && { Node: (route: RouteEntry) => route.node ?? '' }),
@@ -104,6 +105,7 @@ function buildRouteJson(route: RouteEntry): unknown {
     const afi = getFamily(ip)
     return { ip, afi, scope: afi === 'ipv6' ? getScope(ip) : undefined, used: true }
   })
+
   return {
     valid: true,
     bestpath: true,

@@ -19,8 +19,9 @@ export type AdvertisementDraft = AdvertisedServices &
   }>
 
 /**
- * Adds the BGPAdvertisements. Ours must agree on the localPref of a route, so those that can select the same Service for
- * one peer and pool all get the highest, and a draft is split if that differs between its peers or pools.
+ * Adds the BGPAdvertisements. In metallb-ts, all advertisements of a route must agree on its localPref. So the drafts
+ * that can select the same Service for one peer and pool all get the highest localPref among them. A draft is split if
+ * the result differs between its peers or pools.
  */
 export function addBgpAdvertisements(translation: Translation, drafts: readonly AdvertisementDraft[]): void {
   for (const draft of drafts) {
@@ -46,6 +47,7 @@ function splitByLocalPref(translation: Translation, draft: AdvertisementDraft, d
   if (draft.pools.length === 0) {
     return [{ localPref: resolveLocalPref(translation, draft, drafts), ipAddressPools: undefined }]
   }
+
   const groups = Map.groupBy(draft.pools, (pool) => {
     const candidates = drafts.filter(({ pools }) => pools.includes(pool))
     return resolveLocalPref(translation, draft, candidates)
@@ -64,6 +66,7 @@ function resolveLocalPref(
   for (const { labels } of connected) {
     for (const other of candidates) if (!areDisjoint(labels, other.labels)) connected.add(other)
   }
+
   const highest = Math.max(...Array.from(connected, ({ localPref = 0 }) => localPref))
   const coversDraft = ({ localPref = 0, labels }: AdvertisementDraft): boolean =>
     localPref === highest && (labels.requirements.length === 0 || isDeepStrictEqual(labels, draft.labels))
@@ -85,6 +88,7 @@ function hasContradiction(first: Selector, second: Selector): boolean {
     if (operator === 'DoesNotExist') {
       return others.some((other) => other.operator === 'In' || other.operator === 'Exists')
     }
+
     const isRejected = (value: string): boolean =>
       others.some((other) => other.operator === (other.values.includes(value) ? 'NotIn' : 'In'))
     return operator === 'In' && values.every(isRejected)
