@@ -47,8 +47,12 @@ async function runCommand(text: string, runDirectory: string): Promise<string> {
 
   // The JSON output includes the number of routes per address family.
   const needsRoutes = request.what === 'routes' || request.what === 'advertised' || request.json
-  const only = needsRoutes && !request.what.startsWith('bfd') ? [] : ['node', 'planned', 'peers', 'bfd']
-  return renderShowCommand(request, await queryLocalPeers(runDirectory, only), Date.now())
+  const isBfdCommand = request.what.startsWith('bfd')
+  // An empty list requests all fields.
+  const fields = needsRoutes && !isBfdCommand ? [] : ['node', 'planned', 'peers', 'bfd']
+
+  const response = await queryLocalPeers(runDirectory, fields)
+  return renderShowCommand(request, response, Date.now())
 }
 
 /**
@@ -133,7 +137,8 @@ function isNoDaemonError(thrown: unknown): boolean {
 }
 
 function listSupportedCommands(): string {
-  return `${SUPPORTED_VTYSH_COMMANDS.map((syntax) => `"${syntax}"`).join(', ')}; append json to any show command for JSON output`
+  const commands = SUPPORTED_VTYSH_COMMANDS.map((syntax) => `"${syntax}"`).join(', ')
+  return `${commands}; append json to any show command for JSON output`
 }
 
 function createCommandError(message: string): OperationalError<Readonly<{ code: 'refused' }>> {

@@ -37,18 +37,25 @@ const NEIGHBORS_PATTERN = /^neighbors?(?: (\S+)( advertised-routes)?)?$/i
 export function parseVtyshCommand(text: string): VtyshCommand | null {
   const normalized = text.trim().replaceAll(/\s+/g, ' ')
   const debug = DEBUG_PATTERN.exec(normalized)
-  if (debug) return { what: 'debug', neighbor: debug[2] ?? '', on: debug[1] === undefined }
+  if (debug) {
+    const [, negation, neighbor = ''] = debug
+    return { what: 'debug', neighbor, on: negation === undefined }
+  }
 
   const command = normalized.replace(/ json$/i, '')
   const json = command !== normalized
+
   const bfd = BFD_PATTERN.exec(command)
-  if (bfd) return { what: bfd[1] === undefined ? 'bfd' : 'bfdCounters', json }
+  if (bfd) {
+    const [, counters] = bfd
+    return { what: counters === undefined ? 'bfd' : 'bfdCounters', json }
+  }
 
   const bgp = BGP_PATTERN.exec(command)
   if (!bgp) return null
-  const [, ip, familyText, unicast, rest = ''] = bgp
-  const family =
-    familyText === undefined ? (ip === undefined ? null : 'ipv4') : familyText.endsWith('4') ? 'ipv4' : 'ipv6'
+
+  const [, ipKeyword, familyKeyword, unicast, rest = ''] = bgp
+  const family = parseFamily(ipKeyword, familyKeyword)
   if (rest === '') return { what: 'routes', family, json }
   if (rest.toLowerCase() === 'summary') return { what: 'summary', family, unicast: unicast !== undefined, json }
 
@@ -57,4 +64,10 @@ export function parseVtyshCommand(text: string): VtyshCommand | null {
   const [, neighbor = null, advertised] = neighborsMatch
   if (neighbor === null || advertised === undefined) return { what: 'neighbors', neighbor, json }
   return { what: 'advertised', neighbor, family, json }
+}
+
+/** Without `ipv4` or `ipv6`, `show ip bgp` means IPv4, and `show bgp` means both families. */
+function parseFamily(ipKeyword: string | undefined, familyKeyword: string | undefined): AddressFamilyName | null {
+  if (familyKeyword !== undefined) return familyKeyword.endsWith('4') ? 'ipv4' : 'ipv6'
+  return ipKeyword === undefined ? null : 'ipv4'
 }

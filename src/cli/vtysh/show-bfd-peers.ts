@@ -34,14 +34,17 @@ export function renderBfdPeers(response: PeersResponse, nowMs: number): string {
  */
 export function buildBfdPeersJson(response: PeersResponse, nowMs: number): unknown {
   return response.bfd.map((session) => {
-    const seconds = Math.floor((nowMs - Date.parse(session.since)) / 1000)
+    const status = formatStatus(session)
+    const durationField = status === 'up' ? 'uptime' : 'downtime'
+    const durationSeconds = Math.floor((nowMs - Date.parse(session.since)) / 1000)
+
     return {
       ...buildSessionKeyFields(session),
       id: session.localDiscriminator,
       'remote-id': session.remoteDiscriminator,
       'passive-mode': session.timers.passive,
-      status: formatStatus(session),
-      [formatStatus(session) === 'up' ? 'uptime' : 'downtime']: seconds,
+      status,
+      [durationField]: durationSeconds,
       diagnostic: formatDiagnostic(session.diag),
       'remote-diagnostic': formatDiagnostic(session.remoteDiag),
       'receive-interval': session.timers.receiveMs,

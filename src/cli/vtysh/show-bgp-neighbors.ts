@@ -52,8 +52,8 @@ export function buildBgpSummaryJson(
   if (family !== null && unicast) return buildFamilySummaryJson(response, family, nowMs)
 
   const requested = family === null ? ADDRESS_FAMILIES : [family]
-  const families = requested.filter((one) => filterPeersByFamily(response, one).length > 0)
-  return Object.fromEntries(families.map((one) => [`${one}Unicast`, buildFamilySummaryJson(response, one, nowMs)]))
+  const families = requested.filter((name) => filterPeersByFamily(response, name).length > 0)
+  return Object.fromEntries(families.map((name) => [`${name}Unicast`, buildFamilySummaryJson(response, name, nowMs)]))
 }
 
 function buildFamilySummaryJson(response: PeersResponse, family: AddressFamilyName, nowMs: number): unknown {
@@ -96,25 +96,27 @@ function buildFamilySummaryJson(response: PeersResponse, family: AddressFamilyNa
 export function buildNeighborsJson(response: PeersResponse, peers: readonly PeerEntry[], nowMs: number): unknown {
   const sent = groupRoutesByPeer(response)
   const entries = peers.map((peer) => {
-    const families = ADDRESS_FAMILIES.filter((family) => peer.families.includes(family)).map((family) => {
+    const families = ADDRESS_FAMILIES.filter((family) => peer.families.includes(family))
+    const familyEntries = families.map((family) => {
       const sentPrefixCounter = sent.get(`${family} ${peer.name}`)?.length ?? 0
       return [`${family}Unicast`, { acceptedPrefixCounter: 0, sentPrefixCounter }]
     })
-    return [
-      getNeighborKey(peer),
-      { ...buildNeighborJson(peer, nowMs), addressFamilyInfo: Object.fromEntries(families) },
-    ]
+
+    const fields = { ...buildNeighborJson(peer, nowMs), addressFamilyInfo: Object.fromEntries(familyEntries) }
+    return [getNeighborKey(peer), fields]
   })
   return Object.fromEntries(entries)
 }
 
 /** Builds FRR's JSON for one neighbor. Undefined fields are omitted during serialization. */
 function buildNeighborJson(peer: PeerEntry, nowMs: number): object {
-  const internal = peer.peerAsn === peer.localAsn || peer.expectedAsn === 'internal'
+  const isInternal = peer.peerAsn === peer.localAsn || peer.expectedAsn === 'internal'
+  const linkField = isInternal ? 'nbrInternalLink' : 'nbrExternalLink'
   const sinceMs = isEstablished(peer) ? Date.parse(peer.since) : undefined
+
   return {
     ...buildCommonFields(peer),
-    [internal ? 'nbrInternalLink' : 'nbrExternalLink']: true,
+    [linkField]: true,
     nbrDesc: peer.name,
     bgpVersion: BGP_VERSION,
     remoteRouterId: peer.peerRouterId || '0.0.0.0',
@@ -177,7 +179,10 @@ function filterPeersByFamily({ peers }: PeersResponse, family: AddressFamilyName
   if (family === null) return peers
   return peers.filter(({ families, address }) => {
     if (families.length > 0) return families.includes(family)
-    return !address || address.includes(':') === (family === 'ipv6')
+    if (!address) return true
+
+    const addressFamily = address.includes(':') ? 'ipv6' : 'ipv4'
+    return addressFamily === family
   })
 }
 

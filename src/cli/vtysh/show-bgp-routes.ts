@@ -34,21 +34,29 @@ const COLUMNS = {
  */
 export function renderRoutes(response: PeersResponse, family: AddressFamilyName | null): string {
   const { planned } = response
-  const groups = Map.groupBy(listRoutes(response, family), (route) =>
-    JSON.stringify([route.node ?? '', ...Object.values(COLUMNS).map((cell) => cell(route))]),
-  )
-  const peers = new Map<RouteEntry, string>()
+  const getRowKey = (route: RouteEntry): string => {
+    const cells = Object.values(COLUMNS).map((formatCell) => formatCell(route))
+    return JSON.stringify([route.node ?? '', ...cells])
+  }
+  const groups = Map.groupBy(listRoutes(response, family), getRowKey)
+
+  const peersByRoute = new Map<RouteEntry, string>()
   for (const identicalRoutes of groups.values()) {
     const [first] = identicalRoutes
-    if (first) peers.set(first, [...new Set(identicalRoutes.map((route) => route.peer))].join(', '))
+    const peers = new Set(identicalRoutes.map((route) => route.peer))
+    if (first) peersByRoute.set(first, [...peers].join(', '))
   }
 
-  const table = formatTable([...peers.keys()], {
+  const routes = [...peersByRoute.keys()]
+  const table = formatTable(routes, {
     ...COLUMNS,
     ...(planned && { Node: (route: RouteEntry) => route.node ?? '' }),
-    'Advertised to': (route) => peers.get(route) ?? '',
+    'Advertised to': (route) => peersByRoute.get(route) ?? '',
   })
-  return `${planned ? PLANNED_ROUTES_NOTICE : SENT_ROUTES_NOTICE}\n\n${peers.size === 0 ? '' : `${table}\n`}${formatPluralizedCount(peers.size, 'route')}\n`
+
+  const notice = planned ? PLANNED_ROUTES_NOTICE : SENT_ROUTES_NOTICE
+  const body = routes.length === 0 ? '' : `${table}\n`
+  return `${notice}\n\n${body}${formatPluralizedCount(routes.length, 'route')}\n`
 }
 
 /**
@@ -61,7 +69,7 @@ export function buildRoutesJson(response: PeersResponse, family: AddressFamilyNa
     vrfName: 'default',
     planned: response.planned || undefined,
     ...buildLocalRouterFields(response, 'routerId'),
-    routes: Object.fromEntries([...routes].map(([prefix, all]) => [prefix, all.map(buildRouteJson)])),
+    routes: Object.fromEntries([...routes].map(([prefix, paths]) => [prefix, paths.map(buildRouteJson)])),
   }
 }
 
@@ -130,7 +138,8 @@ function buildAdvertisedRouteJson(route: RouteEntry): unknown {
 function buildCommonFields(route: RouteEntry) {
   const network = route.prefix
   const [addrPrefix = '', length = ''] = network.split('/')
-  const [metric, locPrf] = [route.med ?? undefined, route.localPref ?? undefined]
+  const metric = route.med ?? undefined
+  const locPrf = route.localPref ?? undefined
   return { addrPrefix, prefixLen: Number(length), network, metric, locPrf, path: route.asPath }
 }
 

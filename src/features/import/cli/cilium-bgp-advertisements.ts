@@ -27,10 +27,12 @@ export function addBgpAdvertisements(translation: Translation, drafts: readonly 
   for (const draft of drafts) {
     const { name, source, labels, peers, pools: _pools, localPref: _localPref, ...attributes } = draft
     const parts = peers.flatMap((peer) => {
-      const ofPeer = drafts.filter((other) => other.peers.includes(peer))
-      return splitByLocalPref(translation, draft, ofPeer).map((part) => ({ ...part, peer }))
+      const draftsOfPeer = drafts.filter((other) => other.peers.includes(peer))
+      return splitByLocalPref(translation, draft, draftsOfPeer).map((part) => ({ ...part, peer }))
     })
-    for (const group of Map.groupBy(parts, (part) => JSON.stringify([part.localPref, part.ipAddressPools])).values()) {
+
+    const groups = Map.groupBy(parts, (part) => JSON.stringify([part.localPref, part.ipAddressPools]))
+    for (const group of groups.values()) {
       translation.add('BGPAdvertisement', name, source, {
         ipAddressPools: group[0]?.ipAddressPools,
         peers: group.map(({ peer }) => peer),
@@ -64,7 +66,9 @@ function resolveLocalPref(
   // A Set also visits the entries that are added during the loop, so this finds indirect overlaps.
   const connected = new Set([draft])
   for (const { labels } of connected) {
-    for (const other of candidates) if (!areDisjoint(labels, other.labels)) connected.add(other)
+    for (const other of candidates) {
+      if (!areDisjoint(labels, other.labels)) connected.add(other)
+    }
   }
 
   const highest = Math.max(...Array.from(connected, ({ localPref = 0 }) => localPref))
@@ -90,7 +94,10 @@ function hasContradiction(first: Selector, second: Selector): boolean {
     }
 
     const isRejected = (value: string): boolean =>
-      others.some((other) => other.operator === (other.values.includes(value) ? 'NotIn' : 'In'))
+      others.some((other) => {
+        const isListed = other.values.includes(value)
+        return isListed ? other.operator === 'NotIn' : other.operator === 'In'
+      })
     return operator === 'In' && values.every(isRejected)
   })
 }
