@@ -64,7 +64,9 @@ export function translateCiliumBgp(translation: Translation): void {
     for (const router of spec.get('virtualRouters').getItems()) translateVirtualRouter(translation, router, nodes)
     translation.dropUnread(spec)
   }
+
   translateClusterConfigs(translation)
+
   for (const root of translation.list('CiliumBGPNodeConfigOverride')) {
     translation.drop(root.get('spec'), PER_NODE_MESSAGE)
   }
@@ -115,6 +117,7 @@ function readPathAttributes(
     translation.drop(attributes, POD_ROUTES_MESSAGE)
     return null
   }
+
   const selector = readSelector(attributes.get('selector'))
   const pools = advertised?.pools.filter(({ source }) => matchesSelector(selector, source.object.metadata.labels))
   if (advertised && pools?.length) return { ...advertised, ...readAttributes(attributes), source: attributes, pools }
@@ -139,10 +142,12 @@ function translateClusterConfigs(translation: Translation): void {
   const peers = translation
     .list('CiliumBGPClusterConfig')
     .flatMap((root) => addClusterPeers(translation, root, configs))
+
   const drafts = translation
     .list('CiliumBGPAdvertisement')
     .flatMap((root) => readAdvertisements(translation, root, peers))
   addBgpAdvertisements(translation, drafts)
+
   for (const root of configs) {
     if (peers.some(({ config }) => config.object === root.object)) translation.dropUnread(root.get('spec'))
     else translation.drop(root.get('spec'), 'no peer of the input refers to it, so it is left out')
@@ -158,11 +163,13 @@ function addClusterPeers(
   const spec = root.get('spec')
   const nodes = readSelector(spec.get('nodeSelector'))
   const routers = spec.get('bgpInstances').getItems()
+
   const added = routers.flatMap((router) => {
     router.get('name') // Marks the name as read: it has no effect that could be lost.
     const peers = router.get('peers').getItems()
     return peers.flatMap((peer) => translateInstancePeer(translation, { router, peer, nodes }, configs) ?? [])
   })
+
   translation.dropUnread(spec)
   return added
 }
@@ -180,9 +187,11 @@ function readAdvertisements(
     translation.drop(spec, 'no peer of the input selects it, so it is left out')
     return []
   }
+
   if (users.some(({ families }) => !families.every(isSelected))) {
     translation.drop(root.get('metadata', 'labels'), 'selected for only one address family, but now applies to both')
   }
+
   const entries = spec.get('advertisements').getItems()
   const drafts = entries.flatMap((entry) => readAdvertisement(translation, entry, users) ?? [])
   translation.dropUnread(spec)
@@ -212,6 +221,7 @@ function translateInstancePeer(
     translation.drop(peer, reason)
     return null
   }
+
   const reference = peer.get('peerConfigRef')
   const configName = reference.get('name').getString()
   reference.skip()
@@ -219,6 +229,7 @@ function translateInstancePeer(
   if (!root) translation.review(reference, 'names no CiliumBGPPeerConfig of the input, so the peer gets no routes')
   // A peer has no field `spec`, so every setting has its default without a CiliumBGPPeerConfig.
   const config = (root ?? peer).get('spec')
+
   const address = peer.get('peerAddress').getIp()
   const name = addPeer(translation, {
     name: `${peer.object.metadata.name}-${peer.get('name').getString()}`,
@@ -231,6 +242,7 @@ function translateInstancePeer(
     port: config.get('transport', 'peerPort'),
     multihopTtl: config.get('ebgpMultihop'),
   })
+
   const families = config.get('families').getItems().filter(isUnicastFamily)
   // The selectors count as read even if the input has no advertisement.
   for (const family of families) readSelector(family.get('advertisements'))
@@ -246,6 +258,7 @@ function explainUntranslatablePeer(router: SourceField, peer: SourceField): stri
   if (address.getString().includes('%') || peer.get('peerInterface').isSet) {
     return 'the peer is reached through a named interface; write a BGPPeer with spec.interface'
   }
+
   if (router.get('localASN').isSet) return null
   return 'its instance has no localASN, so each node has its own; write a BGPPeer for each node'
 }
@@ -261,10 +274,13 @@ function addPeer(translation: Translation, session: Session): string {
   if (peerASN === 0) {
     translation.review(peer.get('peerASN'), 'accepts any AS, and became dynamicASN: external; use internal for iBGP')
   }
+
   const isMultihop = multihopTtl.getInteger(1, MAX_UINT8, 1) > 1 && peerASN !== myASN
   if (isMultihop) translation.review(multihopTtl, 'became ebgpMultiHop: true, which does not limit the number of hops')
+
   const restart = config.get('gracefulRestart')
   const restartTime = readSeconds(restart.get('restartTimeSeconds'), MAX_RESTART_SECONDS)
+
   const secret = config.get('authSecretRef')
   if (!/^[a-z0-9.-]*$/.test(secret.getString())) secret.fail('expected the name of a Secret')
   return translation.add('BGPPeer', session.name, peer, {
@@ -286,6 +302,7 @@ function readTimers(timers: SourceField) {
   const hold = timers.get('holdTimeSeconds')
   const keepalive = timers.get('keepAliveTimeSeconds')
   const holdSeconds = hold.getInteger(MIN_HOLD_SECONDS, MAX_UINT16, DEFAULT_HOLD_SECONDS)
+
   return {
     holdTime: hold.isSet || keepalive.isSet ? `${holdSeconds}s` : undefined,
     keepaliveTime: readSeconds(keepalive, holdSeconds),
@@ -314,10 +331,12 @@ function needsOtherFamily(translation: Translation, { address, config }: Session
   for (const family of families) {
     if (!isUnicastFamily(family)) translation.drop(family, 'only IPv4 and IPv6 unicast are supported')
   }
+
   const names = new Set(families.filter(isUnicastFamily).map((family) => family.get('afi').getString()))
   if (names.size === 1 && names.has(other)) {
     translation.review(config.get('families'), `the session now also carries ${address.family} routes`)
   }
+
   if (translation.pools.length === 0) return names.has(other)
   const hasAddresses = translation.pools.some(({ ranges }) => ranges.some(({ family }) => family === other))
   return hasAddresses && (families.length === 0 || names.has(other))
@@ -334,10 +353,12 @@ function selectServices(
     else if (item.value === 'ClusterIP') translation.drop(item, `cluster IPs: ${POD_ROUTES_MESSAGE}`)
     else if (item.value !== 'LoadBalancerIP') item.fail('expected LoadBalancerIP, ExternalIP or ClusterIP')
   }
+
   if (!selector.isSet) {
     translation.review(selector, 'is not set, so Cilium advertises no Service, and there is no BGPAdvertisement')
     return null
   }
+
   return translateServiceSelector(translation, selector, {
     protocol: 'bgp',
     announcers,
@@ -357,32 +378,39 @@ function readAdvertisement(
     translation.drop(entry, `${type.getString()}: ${POD_ROUTES_MESSAGE}`)
     return null
   }
+
   const announcers = peers.map((peer) =>
     buildAnnouncer(
       peer,
       peer.families.filter((family) => selectsAdvertisement(family, entry)),
     ),
   )
+
   const types = entry.get('service', 'addresses')
   if (!types.isSet) {
     translation.review(types, 'is not set, and LoadBalancerIP is assumed; Cilium may have advertised nothing')
   }
+
   const selected = selectServices(translation, entry.get('selector'), { types, announcers })
   if (!selected) {
     entry.skip()
     return null
   }
+
   const readAggregation = (key: string, family: string, maxBits: number): number | undefined => {
     const field = entry.get('service', key)
     if (!field.isSet) return undefined
+
     const bits = field.getInteger(0, maxBits)
     const ranges = selected.pools.flatMap((pool) => pool.ranges).filter((range) => range.family === family)
     const fitsPools = ranges.every((range) => findWidestPrefixLength(range) <= bits)
     if (fitsPools && selected.labels.requirements.length === 0) return bits
+
     const cause = fitsPools ? 'cannot be combined with a Service selector' : 'must not be wider than the pools'
     translation.drop(field, `an aggregate ${cause}, so each address gets its own route; the routers must accept these`)
     return undefined
   }
+
   return {
     ...selected,
     name: entry.object.metadata.name,
@@ -409,6 +437,7 @@ function readAttributes(attributes: SourceField): Pick<AdvertisementDraft, 'comm
     ),
     ...list('large').map((item) => `large:${item.getString()}`),
   ]
+
   return {
     communities: communities.length > 0 ? [...new Set(communities)] : undefined,
     localPref: attributes.get('localPreference').getInteger(0, MAX_UINT32, 0) || undefined,

@@ -30,7 +30,7 @@ type Announcement = Readonly<{
   announcesExternalIps: boolean
 }>
 
-/** The pools and Services of an advertisement. No pools means all pools. */
+/** The pools and Services of an advertisement. An empty list of pools stands for all pools. */
 export type AdvertisedServices = Readonly<{ pools: readonly PoolDraft[]; labels: Selector }>
 
 /** Records what Cilium announces for the Service selector in `field`. Returns null if no advertisement is needed. */
@@ -56,6 +56,7 @@ export function translateServiceSelector(
     translation.review(field, 'selects no namespace that has a pool, so there is no advertisement')
     return null
   }
+
   const isExact = pools.length > 0 && pools.every(({ namespaces }) => namespaces?.every(allowsNamespace))
   if (selectsName || (namespace.length > 0 && !isExact)) {
     translation.drop(
@@ -63,6 +64,7 @@ export function translateServiceSelector(
       'an advertisement cannot select Services by namespace or name, so it also announces the others in its pools; select them by a label',
     )
   }
+
   return { pools, labels }
 }
 
@@ -71,16 +73,19 @@ export function translateCiliumL2Policies(translation: Translation): void {
   for (const root of translation.list('CiliumL2AnnouncementPolicy')) {
     const spec = root.get('spec')
     const nodes = [readSelector(spec.get('nodeSelector'))]
+
     const announcesLoadBalancerIps = spec.get('loadBalancerIPs').getBoolean()
     const announcesExternalIps = spec.get('externalIPs').getBoolean()
     if (announcesExternalIps) dropExternalIps(translation, spec.get('externalIPs'))
     if (!announcesLoadBalancerIps) {
       translation.review(spec.get('loadBalancerIPs'), 'is not true, so there is no L2Advertisement for this policy')
     }
+
     const patterns = readStrings(spec.get('interfaces'))
     const isUnlimited = patterns.length === 0 || patterns.some((pattern) => MATCH_ALL_PATTERN.test(pattern))
     const interfaces = isUnlimited ? undefined : translateInterfaces(translation, spec.get('interfaces'))
     const announcers = [{ nodes, listTargets: () => (isUnlimited ? [ALL_INTERFACES] : (interfaces ?? patterns)) }]
+
     const announcement = { protocol: 'layer2', announcers, announcesLoadBalancerIps, announcesExternalIps } as const
     const selected = translateServiceSelector(translation, spec.get('serviceSelector'), announcement)
     if (selected) {
@@ -91,11 +96,12 @@ export function translateCiliumL2Policies(translation: Translation): void {
         serviceSelectors: formatSelectors(selected.labels),
       })
     }
+
     translation.dropUnread(spec)
   }
 }
 
-/** Names a setting that announces external IPs, unless the Services of the input show that it is unused. */
+/** Reports a setting that announces external IPs as dropped, unless the Services of the input show that it is unused. */
 export function dropExternalIps(translation: Translation, field: SourceField): void {
   const { services } = translation
   if (services.length === 0 || services.some(({ service }) => service.externalIps.length > 0)) {
@@ -115,6 +121,7 @@ function translateInterfaces(translation: Translation, field: SourceField): read
       )
       return undefined
     }
+
     if (!isAnchored(pattern)) {
       translation.review(field, `${quoteUserString(pattern)} is taken as a whole name; Cilium also matched longer ones`)
     }
@@ -129,7 +136,8 @@ function parseInterfaceNames(pattern: string): readonly string[] | null {
   const names = alternatives.map((text) => text.replaceAll('\\.', '.'))
   // A dot is a wildcard unless a VLAN ID follows it.
   if (names.some((name) => !isInterfaceName(name) || /\.(?!\d)/.test(name))) return null
-  // Without anchors, `enp` and `enp1` are prefixes. Taken for names, they would stop all announcements.
+
+  // Without anchors, `enp` and `enp1` are prefixes. Treating them as whole names would stop all announcements.
   const hasPrefix = names.some((name) => !/\d$/.test(name) || /^enp\d+$/.test(name))
   return hasPrefix && !isAnchored(pattern) ? null : names
 }

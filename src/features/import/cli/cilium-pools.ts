@@ -19,6 +19,7 @@ const FIRST_MINOR_WITH_ENDS = 16
 export function translateCiliumPools(translation: Translation): void {
   // Of two overlapping pools, Cilium uses the older one.
   const roots = translation.list('CiliumLoadBalancerIPPool').toSorted((a, b) => compareStrings(getRank(a), getRank(b)))
+
   for (const root of roots) {
     const pool = readPool(translation, root)
     for (const other of translation.pools) {
@@ -27,9 +28,11 @@ export function translateCiliumPools(translation: Translation): void {
       const outcome = pool.ranges.length > 0 ? 'its other addresses have autoAssign: false' : 'it is left out'
       translation.review(root, `overlaps pool ${other.name}, and Cilium allocates from only one of them; ${outcome}`)
     }
+
     translation.pools.push(pool)
     translation.dropUnread(pool.source)
   }
+
   joinDualStackPools(translation)
 }
 
@@ -37,9 +40,11 @@ function readPool(translation: Translation, root: SourceField): PoolDraft {
   const spec = root.get('spec')
   const blocks = [...spec.get('blocks').getItems(), ...spec.get('cidrs').getItems()]
   if (blocks.length === 0) translation.review(spec, 'has no blocks, so the pool is left out')
+
   const skipsEnds = shouldSkipEnds(translation, spec, blocks)
   // For a /24, avoidBuggyIPs has the same effect, and the whole prefix can still be advertised as an aggregate.
   const avoidBuggyIPs = skipsEnds && blocks.every((block) => /^[\d.]+\/24$/.test(block.get('cidr').getString()))
+
   const ranges = blocks.map((block): IpRange => {
     const [cidr, start, stop] = [block.get('cidr'), block.get('start'), block.get('stop')]
     if (cidr.isSet && !start.isSet && !stop.isSet) {
@@ -48,10 +53,12 @@ function readPool(translation: Translation, root: SourceField): PoolDraft {
     if (cidr.isSet || !start.isSet) block.fail('expected either cidr, or start and an optional stop')
     return buildRange(block, start.getIp(), (stop.isSet ? stop : start).getIp())
   })
+
   const isDisabled = spec.get('disabled').getBoolean()
   if (isDisabled) {
     translation.review(spec.get('disabled'), 'became autoAssign: false; a Service can still request an address')
   }
+
   const { autoAssign, ...selection } = translatePoolSelector(translation, spec.get('serviceSelector'))
   return {
     name: root.object.metadata.name,
@@ -63,7 +70,7 @@ function readPool(translation: Translation, root: SourceField): PoolDraft {
   }
 }
 
-/** Translates the serviceSelector of a pool. One that has no equivalent turns `autoAssign` off. */
+/** Translates the serviceSelector of a pool. A selector that has no equivalent turns `autoAssign` off. */
 function translatePoolSelector(
   translation: Translation,
   field: SourceField,
@@ -74,12 +81,14 @@ function translatePoolSelector(
   const selectsNothing =
     namespaces?.length === 0 || selector.namespace.some(({ operator }) => operator === 'DoesNotExist')
   if (selectsNothing) translation.review(field, 'selects no namespace, so the pool has autoAssign: false')
+
   if (selector.selectsName) {
     translation.drop(
       field,
       `a pool cannot select a Service by name, so it has autoAssign: false; a Service keeps its address, but needs the annotation metallb.io/address-pool or a requested address before it is recreated`,
     )
   }
+
   const byName = selector.namespace.map((requirement) => ({ ...requirement, key: 'kubernetes.io/metadata.name' }))
   return {
     autoAssign: !selectsNothing && !selector.selectsName,
@@ -98,16 +107,20 @@ function shouldSkipEnds(translation: Translation, spec: SourceField, blocks: rea
     if (field.value !== 'Yes' && field.value !== 'No') field.fail('expected "Yes" or "No", in quotes')
     return field.value === 'No'
   }
+
   const cidrs = blocks.map((block) => block.get('cidr')).filter(({ isSet }) => isSet)
   if (spec.object.apiVersion === 'cilium.io/v2' || cidrs.length === 0) return false
   const minor = findCiliumMinorVersion(translation)
   if (minor !== null) return minor < FIRST_MINOR_WITH_ENDS
+
+  // The version is unknown, but a Service that has a first or last address shows that Cilium does not reserve them.
   const ends = cidrs.flatMap((cidr) => {
     const { family, first, last } = readCidrRange(cidr, cidr.getString())
     return last - first > 1n ? [first, last].map((bits) => ({ family, first: bits, last: bits })) : []
   })
   const addresses = translation.services.flatMap((service) => service.addresses)
   if (ends.length === 0 || addresses.some((ip) => containsIp({ ranges: ends }, ip))) return false
+
   const isOld = spec.get('cidrs').isSet
   translation.review(
     field,
@@ -129,16 +142,19 @@ function joinDualStackPools(translation: Translation): void {
     if (new Set(addresses.map(({ family }) => family)).size < 2) continue
     const [first, second] = translation.pools.filter((pool) => addresses.some((ip) => containsIp(pool, ip)))
     if (!first || !second) continue
+
     if (!isDeepStrictEqual(getSettings(first), getSettings(second))) {
       const reason = `its addresses are in pools ${first.name} and ${second.name}, whose settings differ; put both into one pool`
       translation.changeReasons.set(service.key, reason)
       continue
     }
+
     first.ranges = normalizeRanges([...first.ranges, ...second.ranges])
     first.avoidBuggyIPs ||= second.avoidBuggyIPs ?? false
     second.ranges = []
     translation.review(second.source, `joined with pool ${first.name}, because a dual-stack Service needs one pool`)
   }
+
   if (listFamilies(translation.pools).size > 1 && translation.pools.every((pool) => listFamilies([pool]).size < 2)) {
     translation.reviewInput('no pool has both IPv4 and IPv6 addresses; join two before you add a dual-stack Service')
   }

@@ -27,6 +27,7 @@ export function compareAnnouncements(
   { model, ignoreExcludeLabel }: Readonly<{ model: ConfigModel; ignoreExcludeLabel: true | null }>,
 ): readonly AnnouncementChange[] {
   if (translation.oldAnnouncements.length === 0) return []
+
   const nodes = [...model.nodes.values()]
   const excluded = new Set(nodes.filter((node) => isNodeExcluded(node, ignoreExcludeLabel)).map(({ name }) => name))
   const uses = services.flatMap(({ service, root, addresses }) =>
@@ -68,16 +69,19 @@ function listOldScopes({ oldAnnouncements }: Translation, { service, ip, model }
 
 function listNewScopes(pool: string, { service, ip, model }: ScopeInput): readonly Scope[] {
   const { l2, bgp } = findServiceAdvertisements(service, pool, { model })
+
   const links = l2.flatMap(({ interfaces, nodes }) =>
     (interfaces.length > 0 ? interfaces : [ALL_INTERFACES]).map(
       (target): Scope => ({ protocol: 'layer2', target, nodes }),
     ),
   )
+
   const sessions = model.peers.flatMap((peer) => {
     const target = peer.address ? formatIp(peer.address) : (peer.interface ?? '')
     const ads = bgp.filter((ad) => buildPeerRoutes(peer, { ads: [ad], ips: [ip] }).length > 0)
     return ads.map(({ nodes }): Scope => ({ protocol: 'bgp', target, nodes: nodes.intersection(peer.nodes) }))
   })
+
   return [...links, ...sessions]
 }
 
@@ -88,6 +92,7 @@ function describeDifference(translation: Translation, scopes: readonly Scope[], 
       .filter((other) => other.protocol === protocol && [target, ALL_INTERFACES].includes(other.target))
       .reduce((left, other) => left.difference(other.nodes), nodes)
     if (rest.size === 0) return []
+
     // Without Nodes in the input, the names are those of stand-ins.
     const names = translation.nodes.length > 0 ? formatList([...rest].toSorted()) : 'some nodes'
     return `${protocol === 'bgp' ? 'to peer' : 'on'} ${target} by ${names}`

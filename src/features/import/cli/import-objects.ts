@@ -55,6 +55,7 @@ export function importObjects(input: ImportInput, features: readonly CliFeature[
   const { tools } = translation
   if (input.objects.some(({ kind }) => kind.startsWith('Cilium'))) tools.add('cilium')
   if (input.objects.some((object) => getServiceLbKey(object) !== null)) tools.add('k3s')
+
   translateCiliumPools(translation)
   const kubeVip = translateKubeVipPools(translation)
   if (tools.size === 0 && kubeVip.workloads.length === 0) {
@@ -62,16 +63,19 @@ export function importObjects(input: ImportInput, features: readonly CliFeature[
       "found no objects of Cilium, kube-vip or k3s ServiceLB; expected Cilium's pools and policies, kube-vip's ConfigMap and DaemonSet, or the Services and Nodes of k3s. Helm values are not read. Without a path, import reads the current cluster",
     )
   }
+
   translation.addPools()
   translateCiliumL2Policies(translation)
   translateCiliumBgp(translation)
   translateKubeVipAnnouncements(translation, kubeVip)
   dropServiceSettings(translation)
+
   const services = translation.services.filter(({ service }) => service.type === 'LoadBalancer').length
   noteMissingInput(translation, services)
   const compatibility = COMPATIBILITY_MODES.filter((mode) => tools.has(mode))
   const { changes, unannounced, widened, needsExcludedNodes } = simulateSwitch(translation, { compatibility, features })
   const speakerValues = noteSpeakerDifferences(translation, kubeVip)
+
   return {
     tools: IMPORT_TOOLS.filter((tool) => tools.has(tool)),
     helmValues: {
@@ -99,22 +103,26 @@ function noteSpeakerDifferences(translation: Translation, { workloads }: KubeVip
       'the addresses stop answering ping without speaker.ping=true, which needs a container with NET_ADMIN',
     )
   }
+
   const rejectsUnusedPorts = workloads.some((one) => one.servesServices && one.isEnabled('bgp_enable'))
   if (rejectsUnusedPorts) {
     translation.reviewInput(
       'packets for unused ports loop between a node and its router without speaker.rejectUnusedPorts=true',
     )
   }
+
   if (workloads.some((one) => one.servesServices && one.isEnabled('vip_arp'))) {
     translation.reviewInput(
       'periodic gratuitous ARP stops; speaker.extraArgs={--gratuitous-arp-interval=3} restores it',
     )
   }
+
   if (translation.oldAnnouncements.some(({ protocol }) => protocol === 'layer2')) {
     translation.reviewInput(
       'an address now moves back to a recovered node; speaker.layer2.failback=manual prevents that',
     )
   }
+
   return {
     ...(answersPing && { 'speaker.ping': true }),
     ...(rejectsUnusedPorts && { 'speaker.rejectUnusedPorts': true }),
@@ -136,6 +144,7 @@ function dropServiceSettings(translation: Translation): void {
         )
       }
     }
+
     for (const key of Object.keys(service.labels).filter((name) => name.startsWith('svccontroller.k3s.cattle.io/'))) {
       translation.drop(root.get('metadata', 'labels', key), 'choose the nodes with nodeSelectors of an advertisement')
     }
@@ -145,6 +154,7 @@ function dropServiceSettings(translation: Translation): void {
 function noteMissingInput(translation: Translation, services: number): void {
   const { tools, pools, nodes, input } = translation
   if (tools.size === 0) return
+
   const tainted = nodes
     .filter(({ spec }) => v.parse(NodeSpecFields, spec).taints.length > 0)
     .map(({ metadata }) => metadata.name)
@@ -153,17 +163,20 @@ function noteMissingInput(translation: Translation, services: number): void {
       `the taints of ${formatList(tainted)} were not compared; speakers tolerate those of the control plane, and others only with speaker.tolerations`,
     )
   }
+
   if (pools.length === 0 && !input.objects.some(({ kind }) => kind === 'IPAddressPool')) {
     const advice = tools.has('k3s')
       ? 'write an IPAddressPool with free addresses and an L2Advertisement, and add them to the input to see the new addresses'
       : "add the old load balancer's pools and Services"
     translation.reviewInput(`the input has no pool; ${advice}`)
   }
+
   for (const name of input.serviceGenerators ?? []) {
     translation.reviewInput(
       `${name} may create a LoadBalancer Service, which was not compared and may be in no pool unless it is in the input; add the rendered Service, or import from the cluster`,
     )
   }
+
   if (services === 0) translation.reviewInput('the input has no LoadBalancer Service, so no address was compared')
   else if (nodes.length === 0) {
     translation.reviewInput('the input has no Nodes, so each node selector is assumed to match one that may announce')
