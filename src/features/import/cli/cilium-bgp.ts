@@ -81,30 +81,44 @@ function translateVirtualRouter(translation: Translation, router: SourceField, n
   const policy = router.object.metadata.name
   if (router.get('exportPodCIDR').getBoolean()) translation.drop(router.get('exportPodCIDR'), POD_ROUTES_MESSAGE)
   if (router.get('podIPPoolSelector').isSet) translation.drop(router.get('podIPPoolSelector'), POD_ROUTES_MESSAGE)
+
   const types = router.get('serviceAdvertisements')
-  const neighbors = router
-    .get('neighbors')
-    .getItems()
-    .map((peer) => {
-      const field = peer.get('peerAddress')
-      return { peer, address: field.getIp(field.getString().replace(/\/\d+$/, '')) }
-    })
+  const neighborFields = router.get('neighbors').getItems()
+  const neighbors = neighborFields.map((peer) => {
+    const field = peer.get('peerAddress')
+    const withoutPrefixLength = field.getString().replace(/\/\d+$/, '')
+    return { peer, address: field.getIp(withoutPrefixLength) }
+  })
   const announcers = neighbors.map(({ peer, address }) =>
     buildAnnouncer({ nodes, address }, peer.get('families').getItems()),
   )
   const selected = selectServices(translation, router.get('serviceSelector'), { types, announcers })
+
+  const peerNames: string[] = []
   const drafts: AdvertisementDraft[] = []
-  const peers = neighbors.map(({ peer, address }) => {
-    const [port, multihopTtl] = [peer.get('peerPort'), peer.get('eBGPMultihopTTL')]
-    const session = { router, peer, address, nodes, config: peer, timers: peer, port, multihopTtl }
-    const name = addPeer(translation, { ...session, name: `${policy}-${formatIp(address)}` })
+  for (const { peer, address } of neighbors) {
+    const name = addPeer(translation, {
+      name: `${policy}-${formatIp(address)}`,
+      router,
+      peer,
+      address,
+      nodes,
+      config: peer,
+      timers: peer,
+      port: peer.get('peerPort'),
+      multihopTtl: peer.get('eBGPMultihopTTL'),
+    })
+    peerNames.push(name)
+
     for (const attributes of peer.get('advertisedPathAttributes').getItems()) {
       const draft = readPathAttributes(translation, attributes, selected)
       if (draft) drafts.push({ ...draft, name, peers: [name] })
     }
-    return name
-  })
-  if (selected) addBgpAdvertisements(translation, [{ ...selected, name: policy, source: router, peers }, ...drafts])
+  }
+
+  if (!selected) return
+  const routerDraft = { ...selected, name: policy, source: router, peers: peerNames }
+  addBgpAdvertisements(translation, [routerDraft, ...drafts])
 }
 
 /** Reads an entry of a neighbor's advertisedPathAttributes, which applies to some of the `advertised` pools. */
@@ -120,9 +134,12 @@ function readPathAttributes(
 
   const selector = readSelector(attributes.get('selector'))
   const pools = advertised?.pools.filter(({ source }) => matchesSelector(selector, source.object.metadata.labels))
-  if (advertised && pools?.length) return { ...advertised, ...readAttributes(attributes), source: attributes, pools }
-  translation.drop(attributes, 'selects no advertised pool of the input')
-  return null
+  if (!advertised || !pools?.length) {
+    translation.drop(attributes, 'selects no advertised pool of the input')
+    return null
+  }
+
+  return { ...advertised, ...readAttributes(attributes), source: attributes, pools }
 }
 
 /** Returns what a session announces. Without `families`, it carries both address families. */
@@ -264,7 +281,9 @@ function explainUntranslatablePeer(router: SourceField, peer: SourceField): stri
 }
 
 function isUnicastFamily(family: SourceField): boolean {
-  return /^ipv[46]\/unicast$/.test(`${family.get('afi').getString()}/${family.get('safi').getString()}`)
+  const afi = family.get('afi').getString()
+  const safi = family.get('safi').getString()
+  return (afi === 'ipv4' || afi === 'ipv6') && safi === 'unicast'
 }
 
 function addPeer(translation: Translation, session: Session): string {
@@ -282,16 +301,19 @@ function addPeer(translation: Translation, session: Session): string {
   const restartTime = readSeconds(restart.get('restartTimeSeconds'), MAX_RESTART_SECONDS)
 
   const secret = config.get('authSecretRef')
-  if (!/^[a-z0-9.-]*$/.test(secret.getString())) secret.fail('expected the name of a Secret')
+  const secretName = secret.getString()
+  if (!/^[a-z0-9.-]*$/.test(secretName)) secret.fail('expected the name of a Secret')
+
+  const isDefaultPort = port.getInteger(1, MAX_UINT16, BGP_PORT) === BGP_PORT
   return translation.add('BGPPeer', session.name, peer, {
     myASN,
     ...(peerASN === 0 ? { dynamicASN: 'external' } : { peerASN }),
     peerAddress: formatIp(address),
-    peerPort: port.getInteger(1, MAX_UINT16, BGP_PORT) === BGP_PORT ? undefined : port.value,
+    peerPort: isDefaultPort ? undefined : port.value,
     ebgpMultiHop: isMultihop || undefined,
     ...readTimers(timers),
     gracefulRestart: restart.get('enabled').getBoolean() ? { enabled: true, restartTime } : undefined,
-    passwordSecret: secret.getString() ? translation.referToPasswordSecret(secret, secret.getString()) : undefined,
+    passwordSecret: secretName ? translation.referToPasswordSecret(secret, secretName) : undefined,
     bfdProfile: addBfdProfile(translation, config.get('bfd')),
     dualStackAddressFamily: needsOtherFamily(translation, session) || undefined,
     nodeSelectors: formatSelectors(session.nodes),
@@ -379,12 +401,10 @@ function readAdvertisement(
     return null
   }
 
-  const announcers = peers.map((peer) =>
-    buildAnnouncer(
-      peer,
-      peer.families.filter((family) => selectsAdvertisement(family, entry)),
-    ),
-  )
+  const announcers = peers.map((peer) => {
+    const families = peer.families.filter((family) => selectsAdvertisement(family, entry))
+    return buildAnnouncer(peer, families)
+  })
 
   const types = entry.get('service', 'addresses')
   if (!types.isSet) {
@@ -425,16 +445,8 @@ function readAdvertisement(
 function readAttributes(attributes: SourceField): Pick<AdvertisementDraft, 'communities' | 'localPref'> {
   const list = (key: string): readonly SourceField[] => attributes.get('communities', key).getItems()
   const communities = [
-    ...list('standard').map((item) => {
-      const text = item.getString()
-      if (/^\d+$/.test(text) && Number(text) <= MAX_UINT32) return formatCommunity(Number(text))
-      return /^\d+:\d+$/.test(text) ? text : item.reject(text, 'a community such as 64500:100')
-    }),
-    ...list('wellKnown').map((item) =>
-      formatCommunity(
-        WELL_KNOWN_COMMUNITIES.get(item.getString()) ?? item.reject(item.getString(), 'a well-known community'),
-      ),
-    ),
+    ...list('standard').map(readStandardCommunity),
+    ...list('wellKnown').map(readWellKnownCommunity),
     ...list('large').map((item) => `large:${item.getString()}`),
   ]
 
@@ -442,6 +454,19 @@ function readAttributes(attributes: SourceField): Pick<AdvertisementDraft, 'comm
     communities: communities.length > 0 ? [...new Set(communities)] : undefined,
     localPref: attributes.get('localPreference').getInteger(0, MAX_UINT32, 0) || undefined,
   }
+}
+
+/** Reads a community that is written as `64500:100` or as one 32-bit number. */
+function readStandardCommunity(field: SourceField): string {
+  const text = field.getString()
+  if (/^\d+$/.test(text) && Number(text) <= MAX_UINT32) return formatCommunity(Number(text))
+  return /^\d+:\d+$/.test(text) ? text : field.reject(text, 'a community such as 64500:100')
+}
+
+function readWellKnownCommunity(field: SourceField): string {
+  const name = field.getString()
+  const value = WELL_KNOWN_COMMUNITIES.get(name)
+  return value === undefined ? field.reject(name, 'a well-known community') : formatCommunity(value)
 }
 
 function formatCommunity(value: number): string {

@@ -40,13 +40,19 @@ export function translateServiceSelector(
   { protocol, announcers, announcesLoadBalancerIps, announcesExternalIps }: Announcement,
 ): AdvertisedServices | null {
   const { matches, allowsNamespace, selectsName, namespace, labels } = readServiceSelector(field)
-  const selects: typeof matches = (service) =>
-    (service.loadBalancerClass ?? CLASSES[protocol]) === CLASSES[protocol] && matches(service)
-  const record = (addresses: OldAnnouncement['addresses']) =>
-    translation.oldAnnouncements.push(...announcers.map((one) => ({ ...one, protocol, selects, addresses })))
+  const selects: typeof matches = (service) => {
+    const ciliumClass = CLASSES[protocol]
+    return (service.loadBalancerClass ?? ciliumClass) === ciliumClass && matches(service)
+  }
+  const record = (addresses: OldAnnouncement['addresses']): void => {
+    for (const announcer of announcers)
+      translation.oldAnnouncements.push({ ...announcer, protocol, selects, addresses })
+  }
+
   if (announcesExternalIps) record('external')
   if (!announcesLoadBalancerIps) return null
   record('loadBalancer')
+
   const ofOtherClass = translation.services.filter(({ service }) => matches(service) && !selects(service))
   const pools = translation.pools
     .filter(({ namespaces }) => namespaces?.some(allowsNamespace) ?? true)
@@ -84,7 +90,8 @@ export function translateCiliumL2Policies(translation: Translation): void {
     const patterns = readStrings(spec.get('interfaces'))
     const isUnlimited = patterns.length === 0 || patterns.some((pattern) => MATCH_ALL_PATTERN.test(pattern))
     const interfaces = isUnlimited ? undefined : translateInterfaces(translation, spec.get('interfaces'))
-    const announcers = [{ nodes, listTargets: () => (isUnlimited ? [ALL_INTERFACES] : (interfaces ?? patterns)) }]
+    const listTargets = () => (isUnlimited ? [ALL_INTERFACES] : (interfaces ?? patterns))
+    const announcers = [{ nodes, listTargets }]
 
     const announcement = { protocol: 'layer2', announcers, announcesLoadBalancerIps, announcesExternalIps } as const
     const selected = translateServiceSelector(translation, spec.get('serviceSelector'), announcement)
@@ -132,7 +139,8 @@ function translateInterfaces(translation: Translation, field: SourceField): read
 
 /** Returns the names in a regular expression such as `eth0`, `^eth0\.10$` or `^(eth0|eth1)$`, or null for any other. */
 function parseInterfaceNames(pattern: string): readonly string[] | null {
-  const alternatives = /^\^\((.*)\)\$$/.exec(pattern)?.[1]?.split('|') ?? [pattern.replaceAll(/^\^|\$$/g, '')]
+  const group = /^\^\((.*)\)\$$/.exec(pattern)?.[1]
+  const alternatives = group === undefined ? [pattern.replaceAll(/^\^|\$$/g, '')] : group.split('|')
   const names = alternatives.map((text) => text.replaceAll('\\.', '.'))
   // A dot is a wildcard unless a VLAN ID follows it.
   if (names.some((name) => !isInterfaceName(name) || /\.(?!\d)/.test(name))) return null

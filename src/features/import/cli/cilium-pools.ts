@@ -23,7 +23,9 @@ export function translateCiliumPools(translation: Translation): void {
   for (const root of roots) {
     const pool = readPool(translation, root)
     for (const other of translation.pools) {
-      if (!removeRanges(pool, other.ranges)) continue
+      const hasOverlapped = removeRanges(pool, other.ranges)
+      if (!hasOverlapped) continue
+
       pool.autoAssign = false
       const outcome = pool.ranges.length > 0 ? 'its other addresses have autoAssign: false' : 'it is left out'
       translation.review(root, `overlaps pool ${other.name}, and Cilium allocates from only one of them; ${outcome}`)
@@ -46,12 +48,16 @@ function readPool(translation: Translation, root: SourceField): PoolDraft {
   const avoidBuggyIPs = skipsEnds && blocks.every((block) => /^[\d.]+\/24$/.test(block.get('cidr').getString()))
 
   const ranges = blocks.map((block): IpRange => {
-    const [cidr, start, stop] = [block.get('cidr'), block.get('start'), block.get('stop')]
+    const cidr = block.get('cidr')
+    const start = block.get('start')
+    const stop = block.get('stop')
     if (cidr.isSet && !start.isSet && !stop.isSet) {
       return readCidrRange(cidr, cidr.getString(), { skipsEnds: skipsEnds && !avoidBuggyIPs })
     }
+
     if (cidr.isSet || !start.isSet) block.fail('expected either cidr, or start and an optional stop')
-    return buildRange(block, start.getIp(), (stop.isSet ? stop : start).getIp())
+    const last = stop.isSet ? stop : start
+    return buildRange(block, start.getIp(), last.getIp())
   })
 
   const isDisabled = spec.get('disabled').getBoolean()
@@ -121,12 +127,12 @@ function shouldSkipEnds(translation: Translation, spec: SourceField, blocks: rea
   const addresses = translation.services.flatMap((service) => service.addresses)
   if (ends.length === 0 || addresses.some((ip) => containsIp({ ranges: ends }, ip))) return false
 
-  const isOld = spec.get('cidrs').isSet
+  const assumesOldVersion = spec.get('cidrs').isSet
   translation.review(
     field,
-    `is not set, and defaults to No before Cilium 1.16 and to Yes since; ${isOld ? 'No' : 'Yes'} is assumed; set it, or add Cilium's DaemonSet to the input`,
+    `is not set, and defaults to No before Cilium 1.16 and to Yes since; ${assumesOldVersion ? 'No' : 'Yes'} is assumed; set it, or add Cilium's DaemonSet to the input`,
   )
-  return isOld
+  return assumesOldVersion
 }
 
 function findCiliumMinorVersion({ input }: Translation): number | null {
@@ -139,7 +145,9 @@ function findCiliumMinorVersion({ input }: Translation): number | null {
 /** Cilium takes each family from any pool, while our dual-stack Services have both addresses from one pool. */
 function joinDualStackPools(translation: Translation): void {
   for (const { addresses, service } of translation.services) {
-    if (new Set(addresses.map(({ family }) => family)).size < 2) continue
+    const families = new Set(addresses.map(({ family }) => family))
+    if (families.size < 2) continue
+
     const [first, second] = translation.pools.filter((pool) => addresses.some((ip) => containsIp(pool, ip)))
     if (!first || !second) continue
 
@@ -155,7 +163,9 @@ function joinDualStackPools(translation: Translation): void {
     translation.review(second.source, `joined with pool ${first.name}, because a dual-stack Service needs one pool`)
   }
 
-  if (listFamilies(translation.pools).size > 1 && translation.pools.every((pool) => listFamilies([pool]).size < 2)) {
+  const hasBothFamilies = listFamilies(translation.pools).size > 1
+  const hasDualStackPool = translation.pools.some((pool) => listFamilies([pool]).size > 1)
+  if (hasBothFamilies && !hasDualStackPool) {
     translation.reviewInput('no pool has both IPv4 and IPv6 addresses; join two before you add a dual-stack Service')
   }
 }
@@ -164,7 +174,9 @@ function joinDualStackPools(translation: Translation): void {
 function getRank({ object }: SourceField): string {
   const types = ['cilium.io/PoolConflict', 'io.cilium/conflict']
   const isConflicting = types.some((type) => findCondition(object, type)['status'] === 'True')
-  return `${Number(isConflicting)}${object.metadata.creationTimestamp ?? '~'}`
+  const conflictRank = isConflicting ? '1' : '0'
+  const ageRank = object.metadata.creationTimestamp ?? '~' // A tilde sorts after every digit.
+  return `${conflictRank}${ageRank}`
 }
 
 function getSettings({ autoAssign, namespaces, selectors }: PoolDraft) {

@@ -33,27 +33,31 @@ export function compareAnnouncements(
   const uses = services.flatMap(({ service, root, addresses }) =>
     addresses.map((ip) => ({ service, root, ip, before: listOldScopes(translation, { service, ip, model }) })),
   )
-  return [...Map.groupBy(uses, ({ ip }) => formatIp(ip))].flatMap(([address, sharers]) =>
-    sharers.flatMap(({ service, root, ip, before }) => {
+  const usesByAddress = Map.groupBy(uses, ({ ip }) => formatIp(ip))
+
+  const widened: AnnouncementChange[] = []
+  for (const [address, sharers] of usesByAddress) {
+    const scopesOfAllSharers = sharers.flatMap(({ before }) => before)
+    for (const { service, root, ip, before } of sharers) {
       const pool = model.poolIndex.find(ip)?.name ?? ''
-      // Such a Service is not part of the switch.
-      if (before.length === 0 && !translation.findSource('IPAddressPool', pool)) return []
-      const after = listNewScopes(pool, { service, ip, model }).map((one) => ({
-        ...one,
-        nodes: one.nodes.difference(excluded),
+      const isPartOfSwitch = before.length > 0 || translation.findSource('IPAddressPool', pool)
+      if (!isPartOfSwitch) continue
+
+      const after = listNewScopes(pool, { service, ip, model }).map((scope) => ({
+        ...scope,
+        nodes: scope.nodes.difference(excluded),
       }))
+
       // The loss of a whole protocol is reported with its reason (simulate-switch.ts).
-      const remaining = before.filter(({ protocol }) => after.some((one) => one.protocol === protocol))
+      const remaining = before.filter(({ protocol }) => after.some((scope) => scope.protocol === protocol))
       const removed = describeDifference(translation, remaining, after)
       if (removed) translation.review(root, `${address} would no longer be announced ${removed}`)
-      const added = describeDifference(
-        translation,
-        after,
-        sharers.flatMap((one) => one.before),
-      )
-      return added ? { service: service.key, addresses: [address], reason: `newly announced ${added}` } : []
-    }),
-  )
+
+      const added = describeDifference(translation, after, scopesOfAllSharers)
+      if (added) widened.push({ service: service.key, addresses: [address], reason: `newly announced ${added}` })
+    }
+  }
+  return widened
 }
 
 type ScopeInput = Readonly<{ service: Service; ip: Ip; model: ConfigModel }>
@@ -70,11 +74,10 @@ function listOldScopes({ oldAnnouncements }: Translation, { service, ip, model }
 function listNewScopes(pool: string, { service, ip, model }: ScopeInput): readonly Scope[] {
   const { l2, bgp } = findServiceAdvertisements(service, pool, { model })
 
-  const links = l2.flatMap(({ interfaces, nodes }) =>
-    (interfaces.length > 0 ? interfaces : [ALL_INTERFACES]).map(
-      (target): Scope => ({ protocol: 'layer2', target, nodes }),
-    ),
-  )
+  const links = l2.flatMap(({ interfaces, nodes }) => {
+    const targets = interfaces.length > 0 ? interfaces : [ALL_INTERFACES]
+    return targets.map((target): Scope => ({ protocol: 'layer2', target, nodes }))
+  })
 
   const sessions = model.peers.flatMap((peer) => {
     const target = peer.address ? formatIp(peer.address) : (peer.interface ?? '')
@@ -88,14 +91,16 @@ function listNewScopes(pool: string, { service, ip, model }: ScopeInput): readon
 /** Describes the part of `scopes` that `others` do not cover, or returns ''. */
 function describeDifference(translation: Translation, scopes: readonly Scope[], others: readonly Scope[]): string {
   const clauses = scopes.flatMap(({ protocol, target, nodes }) => {
-    const rest = others
-      .filter((other) => other.protocol === protocol && [target, ALL_INTERFACES].includes(other.target))
-      .reduce((left, other) => left.difference(other.nodes), nodes)
-    if (rest.size === 0) return []
+    const covering = others.filter(
+      (other) => other.protocol === protocol && [target, ALL_INTERFACES].includes(other.target),
+    )
+    const uncovered = covering.reduce((remaining, other) => remaining.difference(other.nodes), nodes)
+    if (uncovered.size === 0) return []
 
     // Without Nodes in the input, the names are those of stand-ins.
-    const names = translation.nodes.length > 0 ? formatList([...rest].toSorted()) : 'some nodes'
-    return `${protocol === 'bgp' ? 'to peer' : 'on'} ${target} by ${names}`
+    const names = translation.nodes.length > 0 ? formatList([...uncovered].toSorted()) : 'some nodes'
+    const preposition = protocol === 'bgp' ? 'to peer' : 'on'
+    return `${preposition} ${target} by ${names}`
   })
   return [...new Set(clauses)].toSorted().join('; ')
 }

@@ -74,16 +74,16 @@ export function importObjects(input: ImportInput, features: readonly CliFeature[
   noteMissingInput(translation, services)
   const compatibility = COMPATIBILITY_MODES.filter((mode) => tools.has(mode))
   const { changes, unannounced, widened, needsExcludedNodes } = simulateSwitch(translation, { compatibility, features })
+
+  const helmValues: Record<string, ImportResult['helmValues'][string]> = {}
+  if (compatibility.length > 0) helmValues['compatibility'] = compatibility
+  if (translation.classes.length > 0) helmValues['loadBalancerClass'] = translation.classes.join()
+  if (needsExcludedNodes) helmValues['speaker.ignoreExcludeLB'] = true
   const speakerValues = noteSpeakerDifferences(translation, kubeVip)
 
   return {
     tools: IMPORT_TOOLS.filter((tool) => tools.has(tool)),
-    helmValues: {
-      ...(compatibility.length > 0 && { compatibility }),
-      ...(translation.classes.length > 0 && { loadBalancerClass: translation.classes.join() }),
-      ...(needsExcludedNodes && { 'speaker.ignoreExcludeLB': true }),
-      ...speakerValues,
-    },
+    helmValues: { ...helmValues, ...speakerValues },
     manifests: translation.listManifests(),
     services,
     changes,
@@ -104,14 +104,14 @@ function noteSpeakerDifferences(translation: Translation, { workloads }: KubeVip
     )
   }
 
-  const rejectsUnusedPorts = workloads.some((one) => one.servesServices && one.isEnabled('bgp_enable'))
+  const rejectsUnusedPorts = workloads.some((workload) => workload.servesServices && workload.isEnabled('bgp_enable'))
   if (rejectsUnusedPorts) {
     translation.reviewInput(
       'packets for unused ports loop between a node and its router without speaker.rejectUnusedPorts=true',
     )
   }
 
-  if (workloads.some((one) => one.servesServices && one.isEnabled('vip_arp'))) {
+  if (workloads.some((workload) => workload.servesServices && workload.isEnabled('vip_arp'))) {
     translation.reviewInput(
       'periodic gratuitous ARP stops; speaker.extraArgs={--gratuitous-arp-interval=3} restores it',
     )
@@ -132,12 +132,16 @@ function noteSpeakerDifferences(translation: Translation, { workloads }: KubeVip
 function dropServiceSettings(translation: Translation): void {
   for (const { root, service, usesDhcp } of translation.services) {
     if (usesDhcp) translation.drop(root.get('spec'), 'requests a DHCP lease; addresses come only from pools')
+
     for (const [key, field] of root.get('metadata', 'annotations').getEntries()) {
       const isCovered = REQUEST_ANNOTATIONS.includes(key) || COVERED_ANNOTATION_PATTERN.test(key)
       if (isCovered || key === INTERFACE_ANNOTATION || field.value === 'false') continue
-      if (key === KUBE_VIP_IGNORE_ANNOTATION) translation.drop(field, 'only a loadBalancerClass exempts a Service')
-      else if (KUBE_VIP_KEY_PATTERN.test(key)) translation.drop(field, describeKubeVipSetting(key))
-      else if (CILIUM_KEY_PATTERN.test(key)) {
+
+      if (key === KUBE_VIP_IGNORE_ANNOTATION) {
+        translation.drop(field, 'only a loadBalancerClass exempts a Service')
+      } else if (KUBE_VIP_KEY_PATTERN.test(key)) {
+        translation.drop(field, describeKubeVipSetting(key))
+      } else if (CILIUM_KEY_PATTERN.test(key)) {
         translation.drop(
           field,
           'only Cilium reads this annotation, so it no longer affects allocation and announcements',
@@ -145,7 +149,8 @@ function dropServiceSettings(translation: Translation): void {
       }
     }
 
-    for (const key of Object.keys(service.labels).filter((name) => name.startsWith('svccontroller.k3s.cattle.io/'))) {
+    const k3sLabels = Object.keys(service.labels).filter((key) => key.startsWith('svccontroller.k3s.cattle.io/'))
+    for (const key of k3sLabels) {
       translation.drop(root.get('metadata', 'labels', key), 'choose the nodes with nodeSelectors of an advertisement')
     }
   }
@@ -177,8 +182,9 @@ function noteMissingInput(translation: Translation, services: number): void {
     )
   }
 
-  if (services === 0) translation.reviewInput('the input has no LoadBalancer Service, so no address was compared')
-  else if (nodes.length === 0) {
+  if (services === 0) {
+    translation.reviewInput('the input has no LoadBalancer Service, so no address was compared')
+  } else if (nodes.length === 0) {
     translation.reviewInput('the input has no Nodes, so each node selector is assumed to match one that may announce')
   }
 }
