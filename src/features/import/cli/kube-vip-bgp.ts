@@ -18,7 +18,7 @@ type Peer = Readonly<{
   port?: number | undefined
 }>
 
-/** Says which pools a workload announces. An idle one has none, and must get no advertisement. */
+/** Says which pools a workload announces. An idle workload has no pools, and must get no advertisement. */
 export type WorkloadPools = Readonly<{
   listPools: (workload: KubeVipWorkload) => readonly PoolDraft[]
   isIdle: (workload: KubeVipWorkload) => boolean
@@ -35,10 +35,12 @@ export function translateKubeVipBgp(
 ): void {
   const families = new Set(workloads.flatMap(listPools).flatMap(({ ranges }) => ranges.map(({ family }) => family)))
   const uses = addPeers(translation, workloads, families)
+
   const byPools = Map.groupBy(uses, ({ workload }) => listPoolNames(listPools(workload))?.join())
   for (const group of byPools.values()) {
     const [first] = group
     if (!first || isIdle(first.workload)) continue
+
     const users = group.map(({ workload }) => workload)
     translation.add('BGPAdvertisement', 'kube-vip', first.source, {
       ipAddressPools: listPoolNames(listPools(first.workload)),
@@ -57,6 +59,7 @@ function addPeers(
 ): readonly PeerUse[] {
   const sessions = workloads.flatMap((workload) => readSessions(translation, workload, families))
   const groups = Map.groupBy(sessions, ({ spec, hasPassword }) => JSON.stringify([spec, hasPassword]))
+
   return [...groups.values()].flatMap((group) => {
     if (!group[0]) return []
     const { name, source, spec, hasPassword } = group[0]
@@ -77,10 +80,13 @@ function readSessions(translation: Translation, workload: KubeVipWorkload, famil
     const seconds = readNumber(workload.get(name), MAX_UINT16)
     return seconds === undefined ? undefined : `${seconds}s`
   }
+
   const myASN = readNumber(workload.get('bgp_as'), MAX_UINT32) ?? DEFAULT_ASN
   const timers = { holdTime: readSeconds('bgp_hold_time'), keepaliveTime: readSeconds('bgp_keepalive_interval') }
+
   const peers = readPeers(translation, workload)
   if (peers.length === 0) translation.review(workload.container, 'names no BGP peer; write the BGPPeers yourself')
+
   return peers.map(({ source, endpoint, asn, hasPassword, isMultihop, port }) => {
     const family = 'peerAddress' in endpoint ? parseIp(endpoint.peerAddress)?.family : undefined
     const spec = {
@@ -108,11 +114,13 @@ export function readPeers(translation: Translation, workload: KubeVipWorkload): 
   const list = workload.get('bgp_peers')
   const texts = list?.getString().split(',') ?? []
   const peers = texts.flatMap((text) => (list && text.trim() ? parsePeer(translation, list, text.trim()) : []))
+
   const source = workload.get('bgp_peeraddress')
   const asn = readNumber(workload.get('bgp_peeras'), MAX_UINT32) ?? DEFAULT_ASN
   const hasPassword = workload.has('bgp_peerpass')
   const isMultihop = workload.isEnabled('bgp_multihop')
   if (!source) return peers
+
   const endpoint = { peerAddress: formatIp(source.getIp()) }
   const isListed = peers.some((peer) => Object.values(peer.endpoint).includes(endpoint.peerAddress))
   return isListed ? peers : [...peers, { source, endpoint, asn, hasPassword, isMultihop }]
@@ -124,16 +132,19 @@ function parsePeer(translation: Translation, source: SourceField, text: string):
     /^(?:unnumbered:([^:]*)|\[(.*?)\]|([^:]*))(?::(.*))?$/.exec(text) ?? []
   const [asnText = '', password = '', multihopText = '', portText = '', ...options] = rest.split(':')
   const [multihop = '', ...legacyOptions] = multihopText.split('/')
+
   const address = parseIp(bracketed ?? plain ?? '')
   const hasEndpoint = device === undefined ? address !== undefined && asnText !== '' : isInterfaceName(device)
   const isMultihop = parseGoBoolean(multihop)
   if (!hasEndpoint || isMultihop === undefined) {
     source.fail('bgp_peers: expected ADDRESS:AS[:PASSWORD[:MULTIHOP[:PORT]]] for each peer, separated by commas')
   }
+
   const [port = '', ...portOptions] = portText.split('/')
   if ([...options, ...legacyOptions, ...portOptions].some(Boolean)) {
     translation.drop(source, 'bgp_peers: the MP-BGP and BFD options are not translated; for BFD, add a BFDProfile')
   }
+
   return {
     source,
     endpoint: address ? { peerAddress: formatIp(address) } : { interface: device ?? '' },

@@ -37,6 +37,7 @@ export function translateKubeVipConfigMap(
   const skipsEnds = readKubeVipFlag(data.get('skip-end-ips-in-cidr'))
   const interfaces = new Map<string, SourceField>()
   const pools: PoolDraft[] = []
+
   for (const [key, field] of data.getEntries()) {
     const [, type, scope = ''] = /^(cidr|range|interface|allow-share)-([a-z0-9-]+)$/.exec(key) ?? []
     if (type === 'interface') interfaces.set(scope, field)
@@ -49,11 +50,14 @@ export function translateKubeVipConfigMap(
       pools.push(readPool(translation, data, { type, scope, skipsEnds }))
     } else if (key !== 'skip-end-ips-in-cidr') translation.drop(field, 'this key is not translated')
   }
+
   for (const pool of pools.toSorted(compareClaims)) addWithoutOverlap(translation, pool)
   return interfaces
 }
 
-/** Reads the key `TYPE-SCOPE` of the ConfigMap, where the type is `cidr` or `range`, and the scope a namespace or `global`. */
+/**
+ * Reads the key `TYPE-SCOPE` of the ConfigMap. The type is `cidr` or `range`, and the scope is a namespace or `global`.
+ */
 function readPool(
   translation: Translation,
   data: SourceField,
@@ -65,6 +69,7 @@ function readPool(
   if (preferred) {
     translation.review(field, `the cloud provider prefers ${preferred}, so this pool has autoAssign: false`)
   }
+
   const ranges = readRanges(field, { isCidr, skipsEnds })
   return {
     name: `kube-vip-${scope}${preferred === `cidr-${scope}` ? '-range' : ''}`,
@@ -104,6 +109,7 @@ function addWithoutOverlap(translation: Translation, pool: PoolDraft): void {
       translation.review(pool.source, `overlaps pool ${other.name}, which gets the common addresses`)
     }
   }
+
   translation.pools.push(pool)
 }
 
@@ -122,16 +128,19 @@ export function deriveStaticPools(
     ...objects.flatMap(listNodeAddresses).map((address) => [address, 'belongs to a node'] as const),
     ...vips.map((ip) => [formatIp(ip), 'is the VIP of the API server'] as const),
   ])
+
   const own = translation.pools.filter(({ source }) => source.object.kind === 'ConfigMap')
   const existing = objects.filter(
     ({ kind, metadata }) => kind === 'IPAddressPool' && !metadata.name.startsWith('kube-vip-'),
   )
   const otherPools = [...translation.pools.filter((pool) => !own.includes(pool)), ...existing.map(readPoolRanges)]
+
   const candidates = services.filter(({ service, addresses, usesDhcp }) => {
     const taken = addresses.map(formatIp).find((address) => users.has(address))
     if (taken) translation.changeReasons.set(service.key, `${taken} ${users.get(taken)}; request another address`)
     return !taken && !usesDhcp && !addresses.some((ip) => otherPools.some((pool) => containsIp(pool, ip)))
   })
+
   if (isPerClass) deriveClassPools(translation, candidates, own)
   else deriveSharedPool(translation, candidates, own)
 }
@@ -153,6 +162,7 @@ function deriveSharedPool(
       for (const pool of own) removeRanges(pool, one.addresses.map(convertIpToRange))
     }
   } while (pinned.size > sizeBefore)
+
   const [first] = pinned
   if (!first) return
   const ranges = normalizeRanges([...pinned].flatMap(({ addresses }) => addresses.map(convertIpToRange)))
@@ -169,12 +179,14 @@ function deriveClassPools(
   own: readonly PoolDraft[],
 ): void {
   for (const pool of own) pool.autoAssign = false
+
   const byClass = Map.groupBy(services, ({ service }) => service.loadBalancerClass ?? NO_LB_CLASS)
   for (const [name, users] of [...byClass].toSorted(([a], [b]) => compareStrings(a, b))) {
     const ranges = normalizeRanges(users.flatMap(({ addresses }) => addresses.map(convertIpToRange)))
     for (const pool of translation.pools) removeRanges(pool, ranges)
     if (users[0]) translation.pools.push({ name: `kube-vip-${name}`, source: users[0].root, ranges, autoAssign: false })
   }
+
   translation.reviewInput(
     'each class of kube-vip gets a pool with the addresses in use; new Services must request their pool with metallb.io/address-pool, after you have added free addresses to it',
   )
@@ -200,7 +212,10 @@ function isAvoided({ family, bits }: Ip): boolean {
   return family === 'ipv4' && [0n, 255n].includes(bits & 255n)
 }
 
-/** Returns whether a range has an address that ends in .0 or .255. Its outer neighbors are then in different /24s. */
+/**
+ * Returns whether a range has an address that ends in .0 or .255. That is the case if the address before the range and
+ * the address after it are in different /24s.
+ */
 function hasAvoidedAddress({ family, first, last }: IpRange): boolean {
   return family === 'ipv4' && (first - 1n) >> 8n !== (last + 1n) >> 8n
 }

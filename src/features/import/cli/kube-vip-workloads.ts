@@ -75,6 +75,7 @@ export class KubeVipWorkload {
     this.container = containers.find(({ value }) => isKubeVipContainer(value)) ?? root
     const variables = this.container.get('env').getItems()
     this.#variables = new Map(variables.map((variable) => [variable.get('name').getString(), variable]))
+
     this.servesServices = this.isEnabled('svc_enable')
     const address = this.getText('address') || this.getText('vip_address')
     this.controlPlaneVip = this.isEnabled('cp_enable') ? parseIp(address) : undefined
@@ -85,12 +86,13 @@ export class KubeVipWorkload {
         : 'see docs/guides/control-plane-vip/migration.md'
       translation.review(root, `${message}; ${advice}`)
     }
+
     const flags = readStrings(this.container.get('args')).flatMap((arg) => /^--[\w-]+/.exec(arg)?.[0] ?? [])
     if (flags.length > 0) translation.drop(this.container.get('args'), `flags are not read: ${flags.join(', ')}`)
     if (this.container.get('envFrom').isSet) translation.drop(this.container.get('envFrom'), 'these are not read')
   }
 
-  /** Returns whether a variable is set, even if its value is in another object. */
+  /** Returns whether a variable is set, even if its value is in another object. Marks the variable as read. */
   has(name: string): boolean {
     this.#readNames.add(name)
     const variable = this.#variables.get(name)
@@ -137,12 +139,15 @@ export class KubeVipWorkload {
       }
       return [parseSelector({ matchLabels: hostname ? { [HOSTNAME_LABEL]: hostname } : {} }, pod)]
     }
+
     const labels = pod.get('nodeSelector').getEntries()
     const matchLabels = Object.fromEntries(labels.map(([key, value]) => [key, value.getString()]))
     const common = parseSelector({ matchLabels }, pod.get('nodeSelector'))
+
     const affinity = pod.get('affinity', 'nodeAffinity', 'requiredDuringSchedulingIgnoredDuringExecution')
     const terms = affinity.get('nodeSelectorTerms').getItems().map(readSelector)
     this.#translation.dropUnread(affinity)
+
     if (terms.length === 0) return [common]
     return terms.map(({ requirements }) => ({ requirements: [...common.requirements, ...requirements] }))
   }
@@ -159,6 +164,7 @@ export class KubeVipWorkload {
       ([name, variable]) =>
         !this.#readNames.has(name) && this.has(name) && variable.get('value').value !== 'false' && !isUnused(name),
     )
+
     const internal = unread.map(([name]) => name).filter((name) => INTERNAL_VARIABLE_PATTERN.test(name))
     if (internal.length > 0) {
       this.#translation.drop(this.container.get('env'), `only kube-vip itself needs ${internal.join(', ')}`)
@@ -179,13 +185,14 @@ export function readKubeVipWorkloads(translation: Translation): readonly KubeVip
 }
 
 /**
- * Returns spec.nodeSelectors for the nodes of some workloads. Static Pods on exactly the control-plane nodes give that
- * role, which survives the replacement of a node.
+ * Returns spec.nodeSelectors for the nodes of some workloads. If static Pods run on exactly the control-plane nodes,
+ * the result selects that role instead of the host names, because the role survives the replacement of a node.
  */
 export function formatWorkloadNodes({ nodes }: Translation, workloads: readonly KubeVipWorkload[]): unknown {
   const selectors = workloads.flatMap((workload) => workload.readNodeSelectors())
   const formatted = formatSelectors(...selectors)
   if (!formatted || workloads.some(({ container }) => container.object.kind !== 'Pod')) return formatted
+
   const role = CONTROL_PLANE_LABELS.find((key) =>
     nodes.every(({ metadata: { labels } }) => Object.hasOwn(labels, key) === matchesAnySelector(selectors, labels)),
   )

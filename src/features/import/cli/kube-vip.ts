@@ -36,6 +36,7 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
   const configMaps = translation.list('ConfigMap').filter(({ object }) => isKubeVipConfigMap(object))
   if (serving.length + configMaps.length > 0) translation.tools.add('kube-vip')
   const interfaces = new Map(configMaps.flatMap((root) => [...translateKubeVipConfigMap(translation, root)]))
+
   for (const { object } of [...configMaps, ...workloads.map(({ container }) => container)]) {
     const { uid, namespace, name } = object.metadata
     if (uid === undefined || namespace === 'kube-system') continue
@@ -43,6 +44,7 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
       `${object.kind} ${namespace}/${name} is outside of kube-system; check that no tenant wrote it`,
     )
   }
+
   const classes = readClasses(translation, serving)
   const services = listKubeVipServices(translation, classes)
   const vips = workloads.flatMap(({ controlPlaneVip }) => controlPlaneVip ?? [])
@@ -51,6 +53,7 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
       translation.review(pool.source, 'contains the VIP of the API server, which is left out of the pool')
     }
   }
+
   const isPerClass = serving.some((workload) => workload.readClasses().length < classes.size)
   deriveStaticPools(translation, services, { vips, isPerClass })
   return { workloads, interfaces, services, isPerClass }
@@ -61,6 +64,7 @@ function listKubeVipServices(translation: Translation, classes: ReadonlySet<stri
   const { tools, pools, services } = translation
   const isOnlyTool = tools.has('kube-vip') && !tools.has('cilium')
   const inPools = new Set(pools.filter(isKubeVipPool).flatMap((pool) => listUsers(pool, services)))
+
   return services.filter((one) => {
     const { type, annotations, loadBalancerClass } = one.service
     if (type !== 'LoadBalancer' || annotations[KUBE_VIP_IGNORE_ANNOTATION] === 'true') return false
@@ -70,11 +74,15 @@ function listKubeVipServices(translation: Translation, classes: ReadonlySet<stri
   })
 }
 
-/** Returns the classes that kube-vip handles, and sets ours if the compatibility mode does not give the same. */
+/**
+ * Returns the classes that kube-vip handles. Also sets `translation.classes` if the compatibility mode alone would make
+ * metallb-ts handle other classes than those.
+ */
 function readClasses(translation: Translation, workloads: readonly KubeVipWorkload[]): ReadonlySet<string> {
   const classes = new Set(
     workloads.length === 0 ? [NO_LB_CLASS, DEFAULT_CLASS] : workloads.flatMap((one) => one.readClasses()),
   )
+
   const hasOtherTool = translation.tools.size > 1
   const ours = hasOtherTool ? new Set([...classes, NO_LB_CLASS]) : classes
   if (!ours.has(NO_LB_CLASS) || [...ours].some((name) => name !== NO_LB_CLASS && name !== DEFAULT_CLASS)) {
@@ -91,19 +99,23 @@ export function translateKubeVipAnnouncements(translation: Translation, setup: K
   const pool = translation.pools.find(isKubeVipPool)
   const pools = translation.pools.filter((one) => isKubeVipPool(one) || listUsers(one, setup.services).length > 0)
   const { listPools, isIdle } = matchPoolsToWorkloads(translation, setup, pools)
+
   if (pool && serving.length === 0 && translation.oldAnnouncements.length === 0) {
     translation.reviewInput('the input has no kube-vip DaemonSet or Pod with svc_enable, so ARP mode is assumed')
     recordAnnouncements(translation, setup)
     addL2Advertisements(translation, setup, { pools, source: pool.source, device: '', nodeSelectors: undefined })
   }
+
   for (const workload of serving) {
     if (isIdle(workload)) translation.review(workload.container, 'has no addresses, so it gets no advertisement')
     recordAnnouncements(translation, { ...setup, services: listServed(workload, setup.services) }, workload)
   }
+
   const alike = Map.groupBy(arp, (workload) => `${readDevice(workload)} ${workload.readClasses().join()}`)
   for (const group of alike.values()) {
     const [first] = group
     if (!first || isIdle(first)) continue
+
     const nodeSelectors = formatWorkloadNodes(translation, group)
     addL2Advertisements(translation, setup, {
       pools: listPools(first),
@@ -113,6 +125,7 @@ export function translateKubeVipAnnouncements(translation: Translation, setup: K
     })
   }
   translateKubeVipBgp(translation, bgp, { listPools, isIdle })
+
   for (const workload of serving) workload.dropUnreadVariables()
   if (serving.length > 0 && arp.length === 0) {
     for (const field of setup.interfaces.values()) translation.drop(field, 'only an L2Advertisement has interfaces')
@@ -129,6 +142,7 @@ function matchPoolsToWorkloads(
     // The cloud provider's free addresses are for Services without a class.
     return users.length > 0 ? listServed(workload, users).length > 0 : workload.readClasses().includes(NO_LB_CLASS)
   }
+
   const listPools = (workload: KubeVipWorkload) => pools.filter((pool) => !isPerClass || isAnnouncedBy(workload, pool))
   // Without ipAddressPools, an advertisement would apply to the pools of Cilium and of other classes too.
   const needsPoolNames = isPerClass || translation.pools.length > 0
@@ -160,15 +174,19 @@ function listServed(workload: KubeVipWorkload, services: readonly SourceService[
   return services.filter(({ service }) => classes.includes(service.loadBalancerClass ?? NO_LB_CLASS))
 }
 
-/** Records where a workload announces the Services of `setup`. Without one, all nodes are assumed to use ARP. */
+/**
+ * Records where a workload announces the Services of `setup`. Without a workload, all nodes are assumed to use ARP.
+ */
 function recordAnnouncements(translation: Translation, setup: KubeVipSetup, workload?: KubeVipWorkload): void {
   const namespace = workload?.get('svc_namespace')
   if (namespace) translation.drop(namespace, 'svc_namespace: the Services of all namespaces are announced')
+
   const keys = new Set(setup.services.map(({ service }) => service.key))
   const selects = (service: Service) => keys.has(service.key) && (!namespace || namespace.value === service.namespace)
   const nodes = workload?.readNodeSelectors() ?? []
   const record = (how: Pick<OldAnnouncement, 'protocol' | 'listTargets'>) =>
     translation.oldAnnouncements.push({ addresses: 'loadBalancer', selects, nodes, ...how })
+
   const isArp = workload?.isEnabled('vip_arp') ?? true
   if (isArp) {
     const device = workload ? readDevice(workload) : ''
@@ -180,6 +198,7 @@ function recordAnnouncements(translation: Translation, setup: KubeVipSetup, work
     const unknown = hasOther ? "the interface of kube-vip's choice" : ALL_INTERFACES
     record({ protocol: 'layer2', listTargets: (service) => [findInterface(setup, service, device) || unknown] })
   }
+
   if (workload?.isEnabled('bgp_enable')) {
     const peers = readPeers(translation, workload).flatMap(({ endpoint }) => Object.values(endpoint))
     record({ protocol: 'bgp', listTargets: () => peers })
@@ -194,21 +213,25 @@ function addL2Advertisements(
   setup: KubeVipSetup,
   { pools, source, device, nodeSelectors }: L2Settings,
 ): void {
+  // The result is a comma-separated list of interfaces, or '' for all interfaces.
   const listInterfaces = (pool: PoolDraft): string => {
     const current = listUsers(pool, setup.services).map(({ service }) => service)
     const scopes = pool.autoAssign ? (pool.namespaces ?? [GLOBAL_SCOPE]) : []
     const future = scopes.map((namespace) => ({ namespace, annotations: {} }))
     const names = new Set([...current, ...future].map((service) => findInterface(setup, service, device)))
+
     if (names.size > 1) {
       translation.reviewInput(`the Services of pool ${pool.name} use different interfaces, and now each uses all`)
     }
     return names.has('') ? '' : [...names].toSorted().join() || device
   }
+
   for (const [scope, field] of setup.interfaces) {
     if (scope !== GLOBAL_SCOPE && !translation.pools.some(({ namespaces }) => namespaces?.includes(scope))) {
       translation.drop(field, 'interfaces are chosen per pool, and this namespace has no pool of its own')
     }
   }
+
   const groups = pools.length > 0 ? Map.groupBy(pools, listInterfaces) : new Map([[device, []]])
   for (const [names, group] of groups) {
     const name = translation.add('L2Advertisement', groups.size > 1 ? `kube-vip-${names}` : 'kube-vip', source, {

@@ -29,9 +29,11 @@ export async function runImportCommand(
   { output, namespace = DEFAULT_METALLB_NAMESPACE, features }: ImportOptions,
 ): Promise<number> {
   if (!DNS_LABEL.test(namespace)) throw createUsageError(`invalid namespace ${quoteUserString(namespace)}`)
+
   const input =
     paths.length > 0 ? await readFiles(paths, namespace) : await readCluster((await context.connect()).api, namespace)
   const result = importObjects(input, features)
+
   if (output === 'json') context.io.write(formatJsonOutput(result))
   else {
     const documents = await Promise.all(result.manifests.map((manifest) => formatStructuredOutput(manifest, 'yaml')))

@@ -27,7 +27,7 @@ export type PoolDraft = {
   readonly selectors?: Readonly<Record<string, unknown>>
 }
 
-/** Parses a CIDR in `field`. With `skipsEnds`, one of more than two addresses loses its first and last. */
+/** Parses a CIDR in `field`. With `skipsEnds`, a CIDR of more than two addresses loses its first and last address. */
 export function readCidrRange(field: SourceField, text: string, { skipsEnds = false } = {}): IpRange {
   const range = convertCidrToRange(parseCidr(text.trim()) ?? field.reject(text, 'a CIDR such as 192.0.2.0/24'))
   const { family, first, last } = range
