@@ -61,8 +61,10 @@ function addPeers(
   const groups = Map.groupBy(sessions, ({ spec, hasPassword }) => JSON.stringify([spec, hasPassword]))
 
   return [...groups.values()].flatMap((group) => {
-    if (!group[0]) return []
-    const { name, source, spec, hasPassword } = group[0]
+    const [first] = group
+    if (!first) return []
+
+    const { name, source, spec, hasPassword } = first
     const secretName = `${name.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-')}-password`
     const users = group.map(({ workload }) => workload)
     const peer = translation.add('BGPPeer', name, source, {
@@ -89,6 +91,8 @@ function readSessions(translation: Translation, workload: KubeVipWorkload, famil
 
   return peers.map(({ source, endpoint, asn, hasPassword, isMultihop, port }) => {
     const family = 'peerAddress' in endpoint ? parseIp(endpoint.peerAddress)?.family : undefined
+    const carriesOtherFamily = family !== undefined && [...families].some((other) => other !== family)
+
     const spec = {
       myASN,
       ...(asn === 0 ? { dynamicASN: 'external' } : { peerASN: asn }),
@@ -96,24 +100,30 @@ function readSessions(translation: Translation, workload: KubeVipWorkload, famil
       peerPort: port,
       ebgpMultiHop: (isMultihop && asn !== myASN) || undefined,
       ...timers,
-      dualStackAddressFamily: (family && [...families].some((other) => other !== family)) || undefined,
+      dualStackAddressFamily: carriesOtherFamily || undefined,
     }
     return { source, spec, workload, hasPassword, name: `kube-vip-${Object.values(endpoint).join()}` }
   })
 }
 
-/** Parses a field, or `text` if that is a part of it, as a number from 1 to `max`. Returns undefined if it is empty. */
-function readNumber(field: SourceField | undefined, max: number, text = field?.getString() ?? ''): number | undefined {
+/** Reads a field as a number from 1 to `max`. Returns undefined if the field is absent or empty. */
+function readNumber(field: SourceField | undefined, max: number): number | undefined {
+  if (!field) return undefined
+  return parseNumber(field, field.getString(), max)
+}
+
+/** Parses `text`, which is `field` or a part of it, as a number from 1 to `max`. Returns undefined if it is empty. */
+function parseNumber(field: SourceField, text: string, max: number): number | undefined {
   if (text === '') return undefined
+
   const isValid = /^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= max
-  return isValid ? Number(text) : field?.fail(`expected a whole number from 1 to ${max}`)
+  return isValid ? Number(text) : field.fail(`expected a whole number from 1 to ${max}`)
 }
 
 /** Returns the BGP peers of a workload. Throws a usage error for a malformed one. */
 export function readPeers(translation: Translation, workload: KubeVipWorkload): readonly Peer[] {
   const list = workload.get('bgp_peers')
-  const texts = list?.getString().split(',') ?? []
-  const peers = texts.flatMap((text) => (list && text.trim() ? parsePeer(translation, list, text.trim()) : []))
+  const peers = list ? parsePeerList(translation, list) : []
 
   const source = workload.get('bgp_peeraddress')
   const asn = readNumber(workload.get('bgp_peeras'), MAX_UINT32) ?? DEFAULT_ASN
@@ -124,6 +134,14 @@ export function readPeers(translation: Translation, workload: KubeVipWorkload): 
   const endpoint = { peerAddress: formatIp(source.getIp()) }
   const isListed = peers.some((peer) => Object.values(peer.endpoint).includes(endpoint.peerAddress))
   return isListed ? peers : [...peers, { source, endpoint, asn, hasPassword, isMultihop }]
+}
+
+function parsePeerList(translation: Translation, source: SourceField): readonly Peer[] {
+  const texts = source
+    .getString()
+    .split(',')
+    .map((text) => text.trim())
+  return texts.filter((text) => text !== '').map((text) => parsePeer(translation, source, text))
 }
 
 /** Parses `ADDRESS:AS[:PASSWORD[:MULTIHOP[:PORT]]]`, where ADDRESS may be `[IPv6]` or `unnumbered:INTERFACE`. */
@@ -148,9 +166,9 @@ function parsePeer(translation: Translation, source: SourceField, text: string):
   return {
     source,
     endpoint: address ? { peerAddress: formatIp(address) } : { interface: device ?? '' },
-    asn: readNumber(source, MAX_UINT32, asnText) ?? 0,
+    asn: parseNumber(source, asnText, MAX_UINT32) ?? 0,
     hasPassword: password !== '',
     isMultihop,
-    port: readNumber(source, MAX_UINT16, port),
+    port: parseNumber(source, port, MAX_UINT16),
   }
 }

@@ -40,15 +40,18 @@ export function translateKubeVipConfigMap(
 
   for (const [key, field] of data.getEntries()) {
     const [, type, scope = ''] = /^(cidr|range|interface|allow-share)-([a-z0-9-]+)$/.exec(key) ?? []
-    if (type === 'interface') interfaces.set(scope, field)
-    else if (type === 'allow-share') {
+    if (type === 'interface') {
+      interfaces.set(scope, field)
+    } else if (type === 'allow-share') {
       const message = 'a new Service shares an address only if it requests it, and only within its namespace'
       if (readKubeVipFlag(field)) translation.drop(field, message)
     } else if (key === 'search-order') {
       if (field.getString() === 'desc') translation.drop(field, 'addresses are allocated in ascending order')
     } else if (type) {
       pools.push(readPool(translation, data, { type, scope, skipsEnds }))
-    } else if (key !== 'skip-end-ips-in-cidr') translation.drop(field, 'this key is not translated')
+    } else if (key !== 'skip-end-ips-in-cidr') {
+      translation.drop(field, 'this key is not translated')
+    }
   }
 
   for (const pool of pools.toSorted(compareClaims)) addWithoutOverlap(translation, pool)
@@ -71,8 +74,9 @@ function readPool(
   }
 
   const ranges = readRanges(field, { isCidr, skipsEnds })
+  const suffix = preferred === `cidr-${scope}` ? '-range' : ''
   return {
-    name: `kube-vip-${scope}${preferred === `cidr-${scope}` ? '-range' : ''}`,
+    name: `kube-vip-${scope}${suffix}`,
     source: field,
     ranges,
     autoAssign: preferred === undefined,
@@ -90,6 +94,7 @@ function readRanges(
   const ranges = texts.flatMap((text) => {
     if (text.trim() === '') return []
     if (isCidr) return readCidrRange(field, text, { skipsEnds: skipsEnds && !text.includes(':') })
+
     const [start = '', end, extra] = text.split('-')
     if (end === undefined || extra !== undefined) return field.reject(text, 'a range such as 192.0.2.10-192.0.2.20')
     return buildRange(field, field.getIp(start), field.getIp(end))
@@ -100,12 +105,16 @@ function readRanges(
 /** The cloud provider allows pools to overlap, and we do not. */
 function addWithoutOverlap(translation: Translation, pool: PoolDraft): void {
   for (const other of translation.pools) {
-    const isTwin = isDeepStrictEqual([other.ranges, other.autoAssign], [pool.ranges, pool.autoAssign])
+    const isTwin = other.autoAssign === pool.autoAssign && isDeepStrictEqual(other.ranges, pool.ranges)
     if (isTwin && other.source.object === pool.source.object) {
-      other.namespaces = other.namespaces && pool.namespaces && [...other.namespaces, ...pool.namespaces]
-      return translation.review(pool.source, `has the same addresses as pool ${other.name}, which now serves both`)
+      // If either pool is open to all namespaces, so is the joined pool.
+      other.namespaces = other.namespaces && pool.namespaces ? [...other.namespaces, ...pool.namespaces] : undefined
+      translation.review(pool.source, `has the same addresses as pool ${other.name}, which now serves both`)
+      return
     }
-    if (removeRanges(pool, other.ranges)) {
+
+    const hasOverlapped = removeRanges(pool, other.ranges)
+    if (hasOverlapped) {
       translation.review(pool.source, `overlaps pool ${other.name}, which gets the common addresses`)
     }
   }
@@ -124,42 +133,54 @@ export function deriveStaticPools(
   { vips, isPerClass }: Readonly<{ vips: readonly Ip[]; isPerClass: boolean }>,
 ): void {
   const { objects } = translation.input
-  const users = new Map<string, string>([
+  const reservedUses = new Map<string, string>([
     ...objects.flatMap(listNodeAddresses).map((address) => [address, 'belongs to a node'] as const),
     ...vips.map((ip) => [formatIp(ip), 'is the VIP of the API server'] as const),
   ])
 
-  const own = translation.pools.filter(({ source }) => source.object.kind === 'ConfigMap')
+  const providerPools = translation.pools.filter(({ source }) => source.object.kind === 'ConfigMap')
   const existing = objects.filter(
     ({ kind, metadata }) => kind === 'IPAddressPool' && !metadata.name.startsWith('kube-vip-'),
   )
-  const otherPools = [...translation.pools.filter((pool) => !own.includes(pool)), ...existing.map(readPoolRanges)]
+  const otherPools = [
+    ...translation.pools.filter((pool) => !providerPools.includes(pool)),
+    ...existing.map(readPoolRanges),
+  ]
 
-  const candidates = services.filter(({ service, addresses, usesDhcp }) => {
-    const taken = addresses.map(formatIp).find((address) => users.has(address))
-    if (taken) translation.changeReasons.set(service.key, `${taken} ${users.get(taken)}; request another address`)
-    return !taken && !usesDhcp && !addresses.some((ip) => otherPools.some((pool) => containsIp(pool, ip)))
-  })
+  const candidates: SourceService[] = []
+  for (const candidate of services) {
+    const { service, addresses, usesDhcp } = candidate
+    const taken = addresses.map(formatIp).find((address) => reservedUses.has(address))
+    if (taken) {
+      translation.changeReasons.set(service.key, `${taken} ${reservedUses.get(taken)}; request another address`)
+      continue
+    }
 
-  if (isPerClass) deriveClassPools(translation, candidates, own)
-  else deriveSharedPool(translation, candidates, own)
+    const isInOtherPool = addresses.some((ip) => otherPools.some((pool) => containsIp(pool, ip)))
+    if (!usesDhcp && !isInOtherPool) candidates.push(candidate)
+  }
+
+  if (isPerClass) deriveClassPools(translation, candidates, providerPools)
+  else deriveSharedPool(translation, candidates, providerPools)
 }
 
-/** Moves the addresses of the Services that none of kube-vip's `own` pools admits into one further pool. */
+/** Moves the addresses of the Services that none of the cloud provider's pools admits into one further pool. */
 function deriveSharedPool(
   translation: Translation,
   services: readonly SourceService[],
-  own: readonly PoolDraft[],
+  providerPools: readonly PoolDraft[],
 ): void {
   const pinned = new Set<SourceService>()
   // Taking an address out of a pool affects the other Services that share it, so this repeats until nothing changes.
   let sizeBefore: number
   do {
     sizeBefore = pinned.size
-    for (const one of services) {
-      if (one.addresses.length === 0 || pinned.has(one) || own.some((pool) => admitsService(pool, one))) continue
-      pinned.add(one)
-      for (const pool of own) removeRanges(pool, one.addresses.map(convertIpToRange))
+    for (const service of services) {
+      if (service.addresses.length === 0 || pinned.has(service)) continue
+      if (providerPools.some((pool) => admitsService(pool, service))) continue
+
+      pinned.add(service)
+      for (const pool of providerPools) removeRanges(pool, service.addresses.map(convertIpToRange))
     }
   } while (pinned.size > sizeBefore)
 
@@ -172,13 +193,16 @@ function deriveSharedPool(
   )
 }
 
-/** A pool cannot select a class, so with autoAssign a new Service could be announced in the network of another. */
+/**
+ * Adds one pool for each load balancer class, and turns off autoAssign everywhere. A pool cannot select a class, so
+ * with autoAssign a new Service could be announced in the network of another class.
+ */
 function deriveClassPools(
   translation: Translation,
   services: readonly SourceService[],
-  own: readonly PoolDraft[],
+  providerPools: readonly PoolDraft[],
 ): void {
-  for (const pool of own) pool.autoAssign = false
+  for (const pool of providerPools) pool.autoAssign = false
 
   const byClass = Map.groupBy(services, ({ service }) => service.loadBalancerClass ?? NO_LB_CLASS)
   for (const [name, users] of [...byClass].toSorted(([a], [b]) => compareStrings(a, b))) {
@@ -202,9 +226,15 @@ function readPoolRanges({ spec }: KubeObject): Pick<PoolDraft, 'ranges'> {
   return { ranges: blocks.flatMap((block) => ('range' in block ? block.range : [])) }
 }
 
-/** Orders the pools by their claim to common addresses: those with autoAssign first, and a namespace's before the global one. */
+/**
+ * Orders the pools by their claim to common addresses. Pools with autoAssign come first, and the pool of a namespace
+ * comes before the global pool.
+ */
 function compareClaims(a: PoolDraft, b: PoolDraft): number {
-  return Number(!a.autoAssign) - Number(!b.autoAssign) || Number(!a.namespaces) - Number(!b.namespaces)
+  if (a.autoAssign !== b.autoAssign) return a.autoAssign ? -1 : 1
+  if (a.namespaces && !b.namespaces) return -1
+  if (!a.namespaces && b.namespaces) return 1
+  return 0
 }
 
 /** Returns whether an address ends in .0 or .255. */

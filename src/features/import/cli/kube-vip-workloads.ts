@@ -99,12 +99,19 @@ export class KubeVipWorkload {
     return variable !== undefined && (variable.get('valueFrom').isSet || (variable.get('value').value ?? '') !== '')
   }
 
-  /** Returns the value of a variable, or undefined if it is empty or in another object. */
+  /**
+   * Returns the value of a variable, and marks the variable as read. Returns undefined if the value is empty, or if it
+   * is in another object, which is also reported.
+   */
   get(name: string): SourceField | undefined {
     const variable = this.has(name) ? this.#variables.get(name) : undefined
-    if (!variable?.get('valueFrom').isSet) return variable?.get('value')
-    this.#translation.drop(variable, `${name} comes from valueFrom, which is not read; import a copy with its value`)
-    return undefined
+    if (!variable) return undefined
+
+    if (variable.get('valueFrom').isSet) {
+      this.#translation.drop(variable, `${name} comes from valueFrom, which is not read; import a copy with its value`)
+      return undefined
+    }
+    return variable.get('value')
   }
 
   getText(name: string): string {
@@ -119,26 +126,17 @@ export class KubeVipWorkload {
   readClasses(): readonly string[] {
     const name = this.getText('lb_class_name')
     if (!/^[\w./-]*$/.test(name)) this.get('lb_class_name')?.reject(name, 'a loadBalancerClass')
+
     const isLegacy = !this.has('lb_class_legacy_handling') || this.isEnabled('lb_class_legacy_handling')
     const isClassOnly = this.isEnabled('lb_class_only') || (!isLegacy && name !== '')
-    return [name || DEFAULT_CLASS, ...(isClassOnly ? [] : [NO_LB_CLASS])]
+    const className = name || DEFAULT_CLASS
+    return isClassOnly ? [className] : [className, NO_LB_CLASS]
   }
 
   /** Returns the selectors of the nodes that run kube-vip, one of which must match. */
   readNodeSelectors(): readonly Selector[] {
     const pod = this.#pod
-    if (pod.object.kind === 'Pod') {
-      const name = pod.get('nodeName').getString()
-      const node = this.#translation.nodes.find(({ metadata }) => metadata.name === name)
-      const hostname = node?.metadata.labels[HOSTNAME_LABEL]
-      if (!hostname) {
-        this.#translation.review(
-          pod,
-          'the node of this static Pod is unknown and was not compared, so all nodes announce',
-        )
-      }
-      return [parseSelector({ matchLabels: hostname ? { [HOSTNAME_LABEL]: hostname } : {} }, pod)]
-    }
+    if (pod.object.kind === 'Pod') return [this.#readStaticPodSelector()]
 
     const labels = pod.get('nodeSelector').getEntries()
     const matchLabels = Object.fromEntries(labels.map(([key, value]) => [key, value.getString()]))
@@ -152,6 +150,18 @@ export class KubeVipWorkload {
     return terms.map(({ requirements }) => ({ requirements: [...common.requirements, ...requirements] }))
   }
 
+  /** Returns a selector for the node of a static Pod, or for all nodes if that node is unknown. */
+  #readStaticPodSelector(): Selector {
+    const pod = this.#pod
+    const name = pod.get('nodeName').getString()
+    const node = this.#translation.nodes.find(({ metadata }) => metadata.name === name)
+    const hostname = node?.metadata.labels[HOSTNAME_LABEL]
+    if (hostname) return parseSelector({ matchLabels: { [HOSTNAME_LABEL]: hostname } }, pod)
+
+    this.#translation.review(pod, 'the node of this static Pod is unknown and was not compared, so all nodes announce')
+    return parseSelector({ matchLabels: {} }, pod)
+  }
+
   /** Names the variables that no translator has read. Their values are never shown. */
   dropUnreadVariables(): void {
     const hasServices = this.#translation.services.length > 0
@@ -160,10 +170,11 @@ export class KubeVipWorkload {
       name.startsWith('dhcp_') ||
       (name.startsWith('egress_') && hasServices) ||
       (name.startsWith('bgp_') && !this.isEnabled('bgp_enable'))
-    const unread = [...this.#variables].filter(
-      ([name, variable]) =>
-        !this.#readNames.has(name) && this.has(name) && variable.get('value').value !== 'false' && !isUnused(name),
-    )
+    const unread = [...this.#variables].filter(([name, variable]) => {
+      if (this.#readNames.has(name)) return false
+      const isInEffect = this.has(name) && variable.get('value').value !== 'false'
+      return isInEffect && !isUnused(name)
+    })
 
     const internal = unread.map(([name]) => name).filter((name) => INTERNAL_VARIABLE_PATTERN.test(name))
     if (internal.length > 0) {
@@ -179,9 +190,10 @@ export class KubeVipWorkload {
 export function readKubeVipWorkloads(translation: Translation): readonly KubeVipWorkload[] {
   const roots = translation.list('DaemonSet', 'Pod').filter(({ object }) => isKubeVipWorkload(object))
   const hasDaemonSet = roots.some(({ object }) => object.kind === 'DaemonSet')
-  return roots
-    .filter(({ object }) => !hasDaemonSet || !Object.hasOwn(object.metadata.labels, 'controller-revision-hash'))
-    .map((root) => new KubeVipWorkload(translation, root))
+  const isPodOfDaemonSet = ({ object }: SourceField) =>
+    hasDaemonSet && Object.hasOwn(object.metadata.labels, 'controller-revision-hash')
+
+  return roots.filter((root) => !isPodOfDaemonSet(root)).map((root) => new KubeVipWorkload(translation, root))
 }
 
 /**

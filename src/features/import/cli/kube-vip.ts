@@ -49,7 +49,8 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
   const services = listKubeVipServices(translation, classes)
   const vips = workloads.flatMap(({ controlPlaneVip }) => controlPlaneVip ?? [])
   for (const pool of translation.pools) {
-    if (removeRanges(pool, vips.map(convertIpToRange))) {
+    const hadVip = removeRanges(pool, vips.map(convertIpToRange))
+    if (hadVip) {
       translation.review(pool.source, 'contains the VIP of the API server, which is left out of the pool')
     }
   }
@@ -65,12 +66,12 @@ function listKubeVipServices(translation: Translation, classes: ReadonlySet<stri
   const isOnlyTool = tools.has('kube-vip') && !tools.has('cilium')
   const inPools = new Set(pools.filter(isKubeVipPool).flatMap((pool) => listUsers(pool, services)))
 
-  return services.filter((one) => {
-    const { type, annotations, loadBalancerClass } = one.service
+  return services.filter((candidate) => {
+    const { type, annotations, loadBalancerClass } = candidate.service
     if (type !== 'LoadBalancer' || annotations[KUBE_VIP_IGNORE_ANNOTATION] === 'true') return false
     if (!classes.has(loadBalancerClass ?? NO_LB_CLASS)) return false
-    if (one.tool !== null) return one.tool === 'kube-vip'
-    return isOnlyTool || inPools.has(one) || loadBalancerClass !== null
+    if (candidate.tool !== null) return candidate.tool === 'kube-vip'
+    return isOnlyTool || inPools.has(candidate) || loadBalancerClass !== null
   })
 }
 
@@ -80,14 +81,14 @@ function listKubeVipServices(translation: Translation, classes: ReadonlySet<stri
  */
 function readClasses(translation: Translation, workloads: readonly KubeVipWorkload[]): ReadonlySet<string> {
   const classes = new Set(
-    workloads.length === 0 ? [NO_LB_CLASS, DEFAULT_CLASS] : workloads.flatMap((one) => one.readClasses()),
+    workloads.length === 0 ? [NO_LB_CLASS, DEFAULT_CLASS] : workloads.flatMap((workload) => workload.readClasses()),
   )
 
   const hasOtherTool = translation.tools.size > 1
   const ours = hasOtherTool ? new Set([...classes, NO_LB_CLASS]) : classes
-  if (!ours.has(NO_LB_CLASS) || [...ours].some((name) => name !== NO_LB_CLASS && name !== DEFAULT_CLASS)) {
-    translation.classes = [...ours].toSorted()
-  }
+  const hasCustomClass = [...ours].some((name) => name !== NO_LB_CLASS && name !== DEFAULT_CLASS)
+  if (!ours.has(NO_LB_CLASS) || hasCustomClass) translation.classes = [...ours].toSorted()
+
   return classes
 }
 
@@ -96,14 +97,14 @@ export function translateKubeVipAnnouncements(translation: Translation, setup: K
   const serving = setup.workloads.filter(({ servesServices }) => servesServices)
   const arp = serving.filter((workload) => workload.isEnabled('vip_arp'))
   const bgp = serving.filter((workload) => workload.isEnabled('bgp_enable'))
-  const pool = translation.pools.find(isKubeVipPool)
-  const pools = translation.pools.filter((one) => isKubeVipPool(one) || listUsers(one, setup.services).length > 0)
+  const firstPool = translation.pools.find(isKubeVipPool)
+  const pools = translation.pools.filter((pool) => isKubeVipPool(pool) || listUsers(pool, setup.services).length > 0)
   const { listPools, isIdle } = matchPoolsToWorkloads(translation, setup, pools)
 
-  if (pool && serving.length === 0 && translation.oldAnnouncements.length === 0) {
+  if (firstPool && serving.length === 0 && translation.oldAnnouncements.length === 0) {
     translation.reviewInput('the input has no kube-vip DaemonSet or Pod with svc_enable, so ARP mode is assumed')
     recordAnnouncements(translation, setup)
-    addL2Advertisements(translation, setup, { pools, source: pool.source, device: '', nodeSelectors: undefined })
+    addL2Advertisements(translation, setup, { pools, source: firstPool.source, device: '', nodeSelectors: undefined })
   }
 
   for (const workload of serving) {
@@ -164,9 +165,10 @@ function findInterface(
 ): string {
   const name = annotations[INTERFACE_ANNOTATION] ?? ''
   if (name === 'auto') return ''
-  return isInterfaceName(name)
-    ? name
-    : readInterface(interfaces.get(namespace) ?? interfaces.get(GLOBAL_SCOPE)) || device
+  if (isInterfaceName(name)) return name
+
+  const configured = interfaces.get(namespace) ?? interfaces.get(GLOBAL_SCOPE)
+  return readInterface(configured) || device
 }
 
 function listServed(workload: KubeVipWorkload, services: readonly SourceService[]): readonly SourceService[] {
@@ -184,25 +186,35 @@ function recordAnnouncements(translation: Translation, setup: KubeVipSetup, work
   const keys = new Set(setup.services.map(({ service }) => service.key))
   const selects = (service: Service) => keys.has(service.key) && (!namespace || namespace.value === service.namespace)
   const nodes = workload?.readNodeSelectors() ?? []
-  const record = (how: Pick<OldAnnouncement, 'protocol' | 'listTargets'>) =>
+  const record = (how: Pick<OldAnnouncement, 'protocol' | 'listTargets'>): void => {
     translation.oldAnnouncements.push({ addresses: 'loadBalancer', selects, nodes, ...how })
+  }
 
   const isArp = workload?.isEnabled('vip_arp') ?? true
   if (isArp) {
     const device = workload ? readDevice(workload) : ''
     // The interface that kube-vip chooses may be the only one, unless the input names another.
-    const hasOther =
-      setup.workloads.some((one) => one.servesServices && one.isEnabled('vip_arp') && readDevice(one)) ||
-      setup.interfaces.values().some(readInterface) ||
-      setup.services.some(({ service }) => findInterface(setup, service, ''))
-    const unknown = hasOther ? "the interface of kube-vip's choice" : ALL_INTERFACES
-    record({ protocol: 'layer2', listTargets: (service) => [findInterface(setup, service, device) || unknown] })
+    const fallback = namesAnyInterface(setup) ? "the interface of kube-vip's choice" : ALL_INTERFACES
+    record({ protocol: 'layer2', listTargets: (service) => [findInterface(setup, service, device) || fallback] })
   }
 
   if (workload?.isEnabled('bgp_enable')) {
     const peers = readPeers(translation, workload).flatMap(({ endpoint }) => Object.values(endpoint))
     record({ protocol: 'bgp', listTargets: () => peers })
-  } else if (!isArp) record({ protocol: null, listTargets: () => [] })
+  } else if (!isArp) {
+    record({ protocol: null, listTargets: () => [] })
+  }
+}
+
+/** Returns whether a workload, the cloud provider's ConfigMap or a Service names an interface. */
+function namesAnyInterface(setup: KubeVipSetup): boolean {
+  return (
+    setup.workloads.some(
+      (workload) => workload.servesServices && workload.isEnabled('vip_arp') && readDevice(workload),
+    ) ||
+    setup.interfaces.values().some(readInterface) ||
+    setup.services.some(({ service }) => findInterface(setup, service, ''))
+  )
 }
 
 type L2Settings = Readonly<{ pools: readonly PoolDraft[]; source: SourceField; device: string; nodeSelectors: unknown }>
@@ -223,7 +235,9 @@ function addL2Advertisements(
     if (names.size > 1) {
       translation.reviewInput(`the Services of pool ${pool.name} use different interfaces, and now each uses all`)
     }
-    return names.has('') ? '' : [...names].toSorted().join() || device
+
+    if (names.has('')) return ''
+    return [...names].toSorted().join() || device
   }
 
   for (const [scope, field] of setup.interfaces) {
@@ -234,7 +248,8 @@ function addL2Advertisements(
 
   const groups = pools.length > 0 ? Map.groupBy(pools, listInterfaces) : new Map([[device, []]])
   for (const [names, group] of groups) {
-    const name = translation.add('L2Advertisement', groups.size > 1 ? `kube-vip-${names}` : 'kube-vip', source, {
+    const preferredName = groups.size > 1 ? `kube-vip-${names}` : 'kube-vip'
+    const name = translation.add('L2Advertisement', preferredName, source, {
       ipAddressPools: listPoolNames(group),
       interfaces: names === '' ? undefined : names.split(','),
       nodeSelectors,
@@ -248,6 +263,7 @@ function addL2Advertisements(
 }
 
 function readDevice(workload: KubeVipWorkload): string {
-  const [services, general] = [workload.get('vip_servicesinterface'), workload.get('vip_interface')]
-  return readInterface(services ?? general)
+  const servicesInterface = workload.get('vip_servicesinterface')
+  const generalInterface = workload.get('vip_interface')
+  return readInterface(servicesInterface ?? generalInterface)
 }

@@ -34,53 +34,61 @@ export async function runImportCommand(
     paths.length > 0 ? await readFiles(paths, namespace) : await readCluster((await context.connect()).api, namespace)
   const result = importObjects(input, features)
 
-  if (output === 'json') context.io.write(formatJsonOutput(result))
-  else {
+  if (output === 'json') {
+    context.io.write(formatJsonOutput(result))
+  } else {
     const documents = await Promise.all(result.manifests.map((manifest) => formatStructuredOutput(manifest, 'yaml')))
     context.io.write(documents.join('---\n'))
     for (const line of renderReport(result)) context.io.warn(line)
   }
-  return result.changes.length + result.unannounced.length + result.widened.length > 0
-    ? EXIT_CODE.problemsFound
-    : EXIT_CODE.ok
+
+  const isDisruptive = result.changes.length > 0 || result.unannounced.length > 0 || result.widened.length > 0
+  return isDisruptive ? EXIT_CODE.problemsFound : EXIT_CODE.ok
 }
 
-function renderReport({
-  tools,
-  helmValues,
-  notes,
-  changes,
-  unannounced,
-  widened,
-  services,
-}: ImportResult): readonly string[] {
-  const listNotes = (wanted: ImportNote['type']): readonly string[] =>
-    notes
-      .filter(({ type }) => type === wanted)
-      .map(({ object, field, message }) => [`${object} ${field}`.trim(), message].filter(Boolean).join(': '))
-  const values = Object.entries(helmValues).map(([key, value]) => {
-    const text = typeof value === 'object' ? `{${value.join()}}` : String(value).replaceAll(',', '\\,')
-    return `--set '${key}=${text}'`
-  })
-  const lost = new Set(unannounced.map(({ service }) => service)).size
-  const wider = new Set(widened.map(({ service }) => service)).size
+function renderReport(result: ImportResult): readonly string[] {
+  const { tools, helmValues, notes, changes, unannounced, widened } = result
+  const toolNames = tools.map((tool) => TOOL_NAMES[tool]).join(', ') || 'kube-vip, for the control plane only'
+  const helmFlags = Object.entries(helmValues).map(([key, value]) => `--set '${key}=${formatHelmValue(value)}'`)
+  const listNotes = (wanted: ImportNote['type']) => notes.filter(({ type }) => type === wanted).map(formatNote)
+
   return [
-    `Found: ${tools.map((tool) => TOOL_NAMES[tool]).join(', ') || 'kube-vip, for the control plane only'}`,
+    `Found: ${toolNames}`,
     ...tools.map((tool) => `Before you apply anything, read docs/guides/migrate-from-${GUIDE_NAMES[tool]}.md`),
-    ...renderSection('Helm values to set:', values),
+    ...renderSection('Helm values to set:', helmFlags),
     ...renderSection('No equivalent:', listNotes('noEquivalent')),
     ...renderSection('To review:', listNotes('review')),
     ...renderSection('Would no longer be announced:', unannounced.map(formatChange)),
     ...renderSection('Would be announced more widely:', widened.map(formatChange)),
-    ...renderSection(
-      'Addresses that would change:',
-      changes.map(({ service, from, to, reason }) => `${service}: ${from.join()} -> ${to.join() || 'none'}: ${reason}`),
-    ),
+    ...renderSection('Addresses that would change:', changes.map(formatAddressChange)),
     '',
-    `${changes.length} of ${services} LoadBalancer Services would change their address.`,
-    ...(lost > 0 ? [`${lost} would no longer be announced.`] : []),
-    ...(wider > 0 ? [`${wider} would be announced more widely.`] : []),
+    ...renderSummary(result),
   ]
+}
+
+function renderSummary({ changes, unannounced, widened, services }: ImportResult): readonly string[] {
+  const unannouncedServices = new Set(unannounced.map(({ service }) => service)).size
+  const widenedServices = new Set(widened.map(({ service }) => service)).size
+
+  const lines = [`${changes.length} of ${services} LoadBalancer Services would change their address.`]
+  if (unannouncedServices > 0) lines.push(`${unannouncedServices} would no longer be announced.`)
+  if (widenedServices > 0) lines.push(`${widenedServices} would be announced more widely.`)
+  return lines
+}
+
+/** Formats a value for `helm --set`, where a list is written as `{a,b}` and any other comma must be escaped. */
+function formatHelmValue(value: ImportResult['helmValues'][string]): string {
+  if (typeof value === 'object') return `{${value.join()}}`
+  return String(value).replaceAll(',', '\\,')
+}
+
+function formatNote({ object, field, message }: ImportNote): string {
+  const subject = `${object} ${field}`.trim()
+  return [subject, message].filter(Boolean).join(': ')
+}
+
+function formatAddressChange({ service, from, to, reason }: ImportResult['changes'][number]): string {
+  return `${service}: ${from.join()} -> ${to.join() || 'none'}: ${reason}`
 }
 
 function formatChange({ service, addresses, reason }: AnnouncementChange): string {

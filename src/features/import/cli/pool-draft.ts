@@ -29,7 +29,9 @@ export type PoolDraft = {
 
 /** Parses a CIDR in `field`. With `skipsEnds`, a CIDR of more than two addresses loses its first and last address. */
 export function readCidrRange(field: SourceField, text: string, { skipsEnds = false } = {}): IpRange {
-  const range = convertCidrToRange(parseCidr(text.trim()) ?? field.reject(text, 'a CIDR such as 192.0.2.0/24'))
+  const cidr = parseCidr(text.trim()) ?? field.reject(text, 'a CIDR such as 192.0.2.0/24')
+  const range = convertCidrToRange(cidr)
+
   const { family, first, last } = range
   return skipsEnds && last - first > 1n ? { family, first: first + 1n, last: last - 1n } : range
 }
@@ -80,15 +82,18 @@ export function listUsers(pool: PoolDraft, services: readonly SourceService[]): 
 export function buildPoolSpec({ ranges, autoAssign, avoidBuggyIPs, namespaces, selectors }: PoolDraft): object {
   const serviceAllocation = { namespaces, ...selectors }
   return {
-    addresses: ranges.map((range) => {
-      const cidr = { ...range, prefixBits: findWidestPrefixLength(range) }
-      const isCidr = parseCidr(formatCidr(cidr))?.first === range.first && convertCidrToRange(cidr).last === range.last
-      return isCidr ? formatCidr(cidr) : formatRange(range)
-    }),
-    autoAssign: autoAssign && undefined,
+    addresses: ranges.map(formatCidrOrRange),
+    autoAssign: autoAssign ? undefined : false,
     avoidBuggyIPs: avoidBuggyIPs || undefined,
     serviceAllocation: Object.values(serviceAllocation).some(Boolean) ? serviceAllocation : undefined,
   }
+}
+
+/** Formats a range as a CIDR if it covers exactly one prefix. */
+function formatCidrOrRange(range: IpRange): string {
+  const cidr = { ...range, prefixBits: findWidestPrefixLength(range) }
+  const isCidr = parseCidr(formatCidr(cidr))?.first === range.first && convertCidrToRange(cidr).last === range.last
+  return isCidr ? formatCidr(cidr) : formatRange(range)
 }
 
 function getStart({ family, first }: IpRange): Ip {
