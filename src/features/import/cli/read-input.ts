@@ -62,6 +62,7 @@ export async function readFiles(paths: readonly string[], namespace: string): Pr
   )
   const problem = merged.problems.find(isFatal)
   if (problem) throw createUsageError(formatInputProblem(problem))
+
   const objects = merged.entries.flatMap(({ object }) => object ?? [])
   const serviceGenerators = merged.embeddedAnnotations.map(({ ref, locate }) =>
     ref.name ? `${ref.kind} ${ref.namespace}/${ref.name}` : (locate('').file ?? ''),
@@ -85,10 +86,12 @@ export async function readCluster(api: KubeApi, namespace: string): Promise<Impo
     const validated = parsed?.flatMap((result) => (result.ok ? validateAgainstCrdSchema(result.object) : []))
     return validated?.flatMap((result) => (result.ok ? result.object : [])) ?? null
   }
+
   const listCilium = async ([kind, plural]: readonly [string, string]) => {
     const listVersion = (version: string) => list(defineResource<AnyObject>(`cilium.io/${version}`, plural, kind))
     return (await listVersion('v2')) ?? (await listVersion('v2alpha1'))
   }
+
   const listConfigMaps = async () => {
     const names = new Set([KUBE_VIP_CONFIG_MAP, ...((await list(DEPLOYMENTS)) ?? []).flatMap(listConfigMapNames)])
     const lists = await Promise.all(
@@ -96,6 +99,7 @@ export async function readCluster(api: KubeApi, namespace: string): Promise<Impo
     )
     return lists.flatMap((found) => found ?? [])
   }
+
   const lists = await Promise.all([
     ...[SERVICES, NODES, NAMESPACES, ENDPOINT_SLICES, DAEMON_SETS].map((resource) => list(resource)),
     ...[...CONFIG_RESOURCES, ADDRESS_RESERVATIONS].map((resource) => list(resource, { namespace })),

@@ -17,6 +17,7 @@ const PLACEHOLDER_VALUE = 'never-used-value'
 export function readSelector(field: SourceField): Selector {
   const labels = field.get('matchLabels').getEntries()
   const expressions = field.get('matchExpressions').getItems()
+
   const selector = {
     matchLabels: Object.fromEntries(labels.map(([key, value]) => [key, value.getString()])),
     matchExpressions: expressions.map((expression) => ({
@@ -54,6 +55,7 @@ function formatSelector({ requirements }: Selector): LabelSelector {
     matchLabels.set(key, values.join())
     return []
   })
+
   return {
     ...(matchLabels.size > 0 && { matchLabels: Object.fromEntries(matchLabels) }),
     ...(matchExpressions.length > 0 && { matchExpressions }),
@@ -80,6 +82,7 @@ export function readServiceSelector(field: SourceField): ServiceSelector {
     return operator !== 'NotIn' || values.join() !== PLACEHOLDER_VALUE
   })
   const namespace = requirements.filter(({ key }) => key === NAMESPACE_KEY)
+
   return {
     labels: { requirements: requirements.filter(({ key }) => key !== NAMESPACE_KEY && key !== NAME_KEY) },
     namespace,

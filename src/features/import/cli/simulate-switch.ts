@@ -44,11 +44,14 @@ export function simulateSwitch(translation: Translation, settings: SwitchSetting
     const unannounced = services.flatMap((one) => findLostAnnouncements(translation, one, snapshot))
     return { snapshot, unannounced }
   }
+
+  // The speakers need --ignore-exclude-lb only if fewer announcements are lost with that flag.
   const plain = run()
   const hasExcludedNode = translation.nodes.some(({ metadata }) => EXCLUDE_FROM_LB_LABEL in metadata.labels)
   const relaxed = hasExcludedNode && plain.unannounced.length > 0 ? run({ ignoreExcludeLabel: true }) : plain
   const needsExcludedNodes = relaxed.unannounced.length < plain.unannounced.length
   const { snapshot, unannounced } = needsExcludedNodes ? relaxed : plain
+
   const changes = services.flatMap((one) => compareAddresses(translation, one, snapshot) ?? [])
   const changed = new Set(changes.map(({ service }) => service))
   const kept = services.filter(({ service, addresses }) => {
@@ -56,6 +59,7 @@ export function simulateSwitch(translation: Translation, settings: SwitchSetting
   })
   noteSplitAddresses(translation, kept, snapshot)
   changes.push(...simulateRecreation(translation, kept, { objects, settings }))
+
   const { model } = loadConfig(objects, { namespace: translation.input.namespace })
   const widened = compareAnnouncements(translation, kept, { model, ignoreExcludeLabel: needsExcludedNodes || null })
   return { changes, unannounced, widened, needsExcludedNodes }
@@ -69,9 +73,11 @@ function simulateRecreation(
 ): readonly AddressChange[] {
   const requesting = kept.filter(({ hasRequest }) => hasRequest)
   if (requesting.length === 0) return []
+
   const services = kept.map(({ root: { object }, hasRequest }) => (hasRequest ? { ...object, status: {} } : object))
   const others = objects.filter(({ kind }) => kind !== 'Service' && kind !== 'EndpointSlice')
   const snapshot = runSimulation(translation, [...others, ...services], settings)
+
   return requesting.flatMap((before) => {
     const after = snapshot.services.get(before.service.key)
     if (!after || keepsAddresses(before, after)) return []
@@ -113,6 +119,7 @@ function runSimulation(
     networks: new Map(),
     prefersReady: true,
   })
+
   for (const problem of problems) {
     const { kind, name } = problem.object
     const source = translation.findSource(kind, name)
@@ -135,6 +142,7 @@ function listSimulatedObjects(translation: Translation): readonly KubeObject[] {
     translation.findSource(kind, name)?.fail(`cannot be translated into a valid ${kind}: ${reasons}`)
     return result.rest
   })
+
   const existing = objects.filter(({ kind }) => METALLB_KINDS.has(kind))
   for (const object of existing) {
     const { kind, metadata, spec } = object
@@ -143,18 +151,21 @@ function listSimulatedObjects(translation: Translation): readonly KubeObject[] {
       translation.reviewInput(`${kind} ${metadata.name} exists with another spec, which the output replaces`)
     }
   }
+
   const config = [...new Map([...existing, ...generated].map((object) => [getObjectKey(object), object])).values()]
   const secrets = config.flatMap(({ spec }) => {
     const { name, key } = v.parse(PeerPasswordFields, spec).passwordSecret
     const stringData = { [key || 'password']: 'unknown' }
     return name === '' ? [] : buildObject('v1', 'Secret', { name, namespace }, { stringData })
   })
+
   const nodes = translation.nodes.length > 0 ? translation.nodes : buildStandInNodes(config)
   const slices = objects.filter((object) => {
     return object.kind === 'EndpointSlice' && parseEndpointSlice(object)?.endpoints.some(({ canServe }) => canServe)
   })
   const served = new Set(slices.map((slice) => parseEndpointSlice(slice)?.service))
   const idle = translation.services.filter(({ service }) => !served.has(service.key))
+
   return [
     ...config,
     ...secrets,
@@ -199,11 +210,12 @@ function buildStandInEndpoints({ service }: SourceService, nodes: readonly KubeO
   const endpoints = nodes
     .slice(0, externalTrafficPolicy === 'Local' ? nodes.length : 1)
     .map(({ metadata }, index) => ({ addresses: [`10.0.${index >> 8}.${index & 255}`], nodeName: metadata.name }))
+
   const metadata = { name: `${name}.stand-in`, namespace, labels: { 'kubernetes.io/service-name': name } }
   return buildObject('discovery.k8s.io/v1', 'EndpointSlice', metadata, { addressType: 'IPv4', endpoints })
 }
 
-/** Without any pool, a Service keeps its addresses only until the first one is created. */
+/** Without any pool, a Service keeps its addresses only until the first pool is created. */
 function listLastingAddresses({ ips, error }: SimulatedService): readonly string[] {
   return error?.code === 'noPools' ? [] : ips
 }
@@ -225,12 +237,15 @@ function findLostAnnouncements(
   const { service } = before
   const after = snapshot.services.get(service.key)
   const lost: AnnouncementChange[] = []
+
   const external = service.externalIps.filter((address) => !after?.ips.includes(address))
   if (external.length > 0 && translation.listOldProtocols(service, 'external').size > 0) {
     const reason = 'spec.externalIPs are not announced; request the address for a LoadBalancer Service instead'
     lost.push({ service: service.key, addresses: external, reason })
   }
+
   if (!after || !keepsAddresses(before, after)) return lost
+
   const now = listProtocols(after, snapshot)
   for (const protocol of translation.listOldProtocols(service, 'loadBalancer')) {
     if (protocol === null ? now.length > 0 : now.includes(protocol)) continue
@@ -257,6 +272,7 @@ function compareAddresses(
     if (before.tool) translation.review(root.get('spec', 'loadBalancerClass'), `${message} loadBalancerClass`)
     return null
   }
+
   const from = before.addresses.map(formatIp)
   if (from.length > 0 && !keepsAddresses(before, after)) {
     return {
@@ -266,15 +282,18 @@ function compareAddresses(
       reason: explainChange(translation, before, after),
     }
   }
+
   if (after.error) {
     const outcome = from.length > 0 ? 'keeps its address, but with an error' : 'has no address, and would get none'
     translation.review(root, `${outcome}: ${after.error.message}`)
   } else if (from.length === 0 && service.type === 'LoadBalancer') {
     translation.review(root, 'has no address in the input, so it was not compared')
   }
+
   if (from.length === 0) return null
   const added = after.ips.filter((address) => !from.includes(address))
   if (added.length > 0) translation.review(root, `would also get ${added.join(', ')}`)
+
   const old = translation.listOldProtocols(service, 'loadBalancer')
   const now = listProtocols(after, snapshot)
   if (old.size === 0 && now.length === 0) {
@@ -292,8 +311,10 @@ function explainChange(translation: Translation, before: SourceService, after: S
   if (before.usesDhcp) {
     return 'DHCP is not supported; reserve the address on the DHCP server, add it to a pool and request it'
   }
+
   const families = before.addresses.map(({ family }) => family)
   if (new Set(families).size < families.length) return 'a Service can have only one address of each family'
+
   const event = after.events.find(({ reason }) => reason === 'ClearAssignment')
   const cause = translation.changeReasons.get(before.service.key) ?? after.error?.message ?? event?.message
   return cause ?? 'its address is not the one that it requests'

@@ -76,6 +76,7 @@ export class SourceField {
     if (this.isSet && !isRecord(this.value)) this.fail('expected an object')
     const child = new SourceField(this.#source, [...this.#path, key], getNestedField(this.value, key))
     this.#source.readPaths.add(child.path)
+
     const [next, ...others] = rest
     return next === undefined ? child : child.get(next, ...others)
   }
@@ -129,6 +130,7 @@ export class SourceField {
 
   /** Records all nested fields as read, because a note covers the whole field. */
   skip(): void {
+    // `listUnread` stops at the first unread level, so each round marks one more level.
     for (let unread = this.listUnread(); unread.length > 0; unread = this.listUnread()) {
       for (const { path } of unread) this.#source.readPaths.add(path)
     }

@@ -37,16 +37,19 @@ const K3S_LABEL_PREFIX = 'svccontroller.k3s.cattle.io/'
 export function readSourceServices(input: ImportInput): readonly SourceService[] {
   const nodeAddresses = new Set(input.objects.flatMap(listNodeAddresses))
   const serviceLbKeys = new Set(input.objects.flatMap((object) => getServiceLbKey(object) ?? []))
+
   return input.objects.filter(isExposedService).map((object) => {
     const parsed = parseService(object, { fillDefaults: true })
     if (!parsed.ok) {
       throw createUsageError(parsed.problems.map((problem) => formatInputProblem(input.locate(problem))).join('; '))
     }
+
     const { service } = parsed
     const root = SourceField.fromObject(object, input)
     if (service.type !== 'LoadBalancer') {
       return { service, root, addresses: [], tool: null, usesDhcp: false, hasRequest: false }
     }
+
     const requested = readRequestedAddresses(service, root, input)
     const held = root
       .get('status', 'loadBalancer', 'ingress')
@@ -83,6 +86,7 @@ function readRequestedAddresses(service: Service, root: SourceField, input: Impo
   const texts = (own || field.getString()).split(',').filter((text) => text.trim() !== '')
   const ips = texts.flatMap((text) => parseIp(text.trim()) ?? [])
   if (own || ips.length === texts.length) return ips
+
   // In a cluster, one tenant's mistake must not block the import. The simulation reports it for that Service.
   const problem = { object: toObjectRef(root.object), field: '', code: '', message: '', transient: false }
   const isFromFile = input.locate({ ...problem, severity: 'error' }).file !== undefined
@@ -93,6 +97,7 @@ function detectTool({ annotations, labels, loadBalancerClass }: Service, object:
   const conditions = v.parse(LoadBalancerStatusFields, object['status']).conditions.map(({ type }) => type)
   const keys = [...Object.keys(annotations), loadBalancerClass ?? '']
   if (keys.some((key) => KUBE_VIP_KEY_PATTERN.test(key)) || labels['implementation'] === 'kube-vip') return 'kube-vip'
+
   const pattern = /^(?:lbipam\.cilium\.io\/|io\.cilium\/(?:lb-ipam|l2-announcer|bgp-control)|cilium\.io\/IPAM)/
   if ([...keys, ...conditions].some((key) => pattern.test(key))) return 'cilium'
   return Object.keys({ ...labels, ...annotations }).some((key) => key.startsWith(K3S_LABEL_PREFIX)) ? 'k3s' : null

@@ -9,7 +9,10 @@ import { buildPoolSpec, type PoolDraft } from './pool-draft.ts'
 import { type ImportInput, SourceField } from './source-field.ts'
 import { type ImportTool, readSourceServices, type SourceService } from './source-services.ts'
 
-/** `noEquivalent`: a setting is lost. `review`: it was translated with a difference or an assumption, or needs a step. */
+/**
+ * A note of type `noEquivalent` says that a setting is lost. A note of type `review` says that a setting was translated
+ * with a difference or an assumption, or that the user must take a further step.
+ */
 export type ImportNote = Readonly<{ type: 'noEquivalent' | 'review'; object: string; field: string; message: string }>
 
 export type Manifest = Readonly<{
@@ -27,7 +30,7 @@ export type OldAnnouncement = Readonly<{
   addresses: 'loadBalancer' | 'external'
   nodes: readonly Selector[]
   selects(service: Service): boolean
-  /** Returns the interfaces for Layer 2, and for BGP the addresses of the peers or the interfaces of unnumbered ones. */
+  /** Returns the interfaces for Layer 2. For BGP, returns the address of each peer, or its interface if unnumbered. */
   listTargets(service: Service, family: IpFamily): readonly string[]
 }>
 
@@ -73,12 +76,15 @@ export class Translation {
   add(kind: string, wanted: string, source: SourceField, spec: object): string {
     const words = wanted.toLowerCase().match(/[a-z0-9]+/g) ?? []
     const base = words.join('-').slice(0, MAX_BASE_NAME_LENGTH).replace(/-$/, '')
+
     let name = base
     for (let count = 2; this.#generated.has(`${kind}/${name}`); count++) name = `${base}-${count}`
+
     const apiVersion = `metallb.io/${kind === 'BGPPeer' ? 'v1beta2' : 'v1beta1'}`
     const metadata = { name, namespace: this.input.namespace }
     const manifest = { apiVersion, kind, metadata, spec: JSON.parse(JSON.stringify(spec)) }
     this.#generated.set(`${kind}/${name}`, { manifest, source })
+
     if (JSON.stringify(manifest.spec.nodeSelectors ?? []).includes(HOSTNAME_LABEL)) {
       this.reviewInput(
         `${kind} ${name} selects nodes by ${HOSTNAME_LABEL}; use a label that a replacement node has too`,
