@@ -55,11 +55,13 @@ const RELEVANT_TEXT_PATTERN = /\bCilium(?:LoadBalancer|L2|BGP)|kube-?vip|\b(?:ci
 /** Loads files, directories and `-`. Throws a usage error if a relevant document is malformed or still a template. */
 export async function readFiles(paths: readonly string[], namespace: string): Promise<ImportInput> {
   const otherObjects = { isRelevantKind: isImportedKind, textPattern: RELEVANT_TEXT_PATTERN }
-  const merged = mergeManifestFiles(await loadManifests(paths, { namespace, otherObjects }), (object) =>
-    isExposedService(object) || object.kind.startsWith('Cilium') || object.metadata.name === KUBE_VIP_CONFIG_MAP
-      ? object
-      : null,
-  )
+  const files = await loadManifests(paths, { namespace, otherObjects })
+  const merged = mergeManifestFiles(files, (object) => {
+    const affectsImport =
+      isExposedService(object) || object.kind.startsWith('Cilium') || object.metadata.name === KUBE_VIP_CONFIG_MAP
+    return affectsImport ? object : null
+  })
+
   const problem = merged.problems.find(isFatal)
   if (problem) throw createUsageError(formatInputProblem(problem))
 
@@ -79,12 +81,15 @@ function isFatal({ severity, code }: Problem): boolean {
  * if a list is forbidden, because the result would otherwise look complete.
  */
 export async function readCluster(api: KubeApi, namespace: string): Promise<ImportInput> {
+  // The result is null if the cluster does not serve the resource. Invalid objects are skipped.
   const list = async (resource: ApiResource<AnyObject>, filter = {}): Promise<readonly KubeObject[] | null> => {
     const items = await ignoreNotFound(listObjects(api, resource, filter))
+    if (!items) return null
+
     const typeMeta = { apiVersion: formatApiVersion(resource), kind: resource.kind }
-    const parsed = items?.map((item) => parseKubeObject({ ...item, ...typeMeta }, namespace))
-    const validated = parsed?.flatMap((result) => (result.ok ? validateAgainstCrdSchema(result.object) : []))
-    return validated?.flatMap((result) => (result.ok ? result.object : [])) ?? null
+    const parsed = items.map((item) => parseKubeObject({ ...item, ...typeMeta }, namespace))
+    const validated = parsed.flatMap((result) => (result.ok ? validateAgainstCrdSchema(result.object) : []))
+    return validated.flatMap((result) => (result.ok ? result.object : []))
   }
 
   const listCilium = async ([kind, plural]: readonly [string, string]) => {
@@ -93,7 +98,8 @@ export async function readCluster(api: KubeApi, namespace: string): Promise<Impo
   }
 
   const listConfigMaps = async () => {
-    const names = new Set([KUBE_VIP_CONFIG_MAP, ...((await list(DEPLOYMENTS)) ?? []).flatMap(listConfigMapNames)])
+    const deployments = (await list(DEPLOYMENTS)) ?? []
+    const names = new Set([KUBE_VIP_CONFIG_MAP, ...deployments.flatMap(listConfigMapNames)])
     const lists = await Promise.all(
       [...names].map((name) => list(CONFIG_MAPS, { fieldSelector: `metadata.name=${name}` })),
     )
@@ -113,9 +119,9 @@ export async function readCluster(api: KubeApi, namespace: string): Promise<Impo
 
 /** Returns the name that a Deployment of kube-vip's cloud provider gives its ConfigMap, if it is not the default. */
 function listConfigMapNames(deployment: KubeObject): readonly string[] {
-  return v
-    .parse(WorkloadFields, deployment)
-    .spec.template.spec.containers.flatMap(({ env }) => env)
+  const { containers } = v.parse(WorkloadFields, deployment).spec.template.spec
+  return containers
+    .flatMap(({ env }) => env)
     .filter(({ name }) => name === 'KUBEVIP_CONFIG_MAP')
     .map(({ value }) => value)
     .filter((name) => DNS_SUBDOMAIN.test(name))

@@ -48,13 +48,13 @@ export function formatSelectors(...selectors: readonly Selector[]): readonly Lab
 
 function formatSelector({ requirements }: Selector): LabelSelector {
   const matchLabels = new Map<string, string>()
-  const matchExpressions = removeDuplicates(requirements).flatMap(({ key, operator, values }) => {
-    if (operator !== 'In' || values.length !== 1 || matchLabels.has(key)) {
-      return { key, operator, ...(values.length > 0 && { values }) }
-    }
-    matchLabels.set(key, values.join())
-    return []
-  })
+  const matchExpressions = []
+  for (const { key, operator, values } of removeDuplicates(requirements)) {
+    const [value] = values
+    const fitsMatchLabels = operator === 'In' && values.length === 1 && !matchLabels.has(key)
+    if (fitsMatchLabels && value !== undefined) matchLabels.set(key, value)
+    else matchExpressions.push({ key, operator, ...(values.length > 0 && { values }) })
+  }
 
   return {
     ...(matchLabels.size > 0 && { matchLabels: Object.fromEntries(matchLabels) }),
@@ -77,10 +77,7 @@ export type ServiceSelector = Readonly<{
 
 /** Reads a Cilium Service selector. An absent one selects all Services. */
 export function readServiceSelector(field: SourceField): ServiceSelector {
-  const requirements = readSelector(field).requirements.filter(({ key, operator, values }) => {
-    if (operator === 'Exists') return key !== NAMESPACE_KEY && key !== NAME_KEY
-    return operator !== 'NotIn' || values.join() !== PLACEHOLDER_VALUE
-  })
+  const requirements = readSelector(field).requirements.filter((requirement) => !selectsAllServices(requirement))
   const namespace = requirements.filter(({ key }) => key === NAMESPACE_KEY)
 
   return {
@@ -88,10 +85,15 @@ export function readServiceSelector(field: SourceField): ServiceSelector {
     namespace,
     selectsName: requirements.some(({ key }) => key === NAME_KEY),
     allowsNamespace: (name) => matchesSelector({ requirements: namespace }, { [NAMESPACE_KEY]: name }),
-    matches: (service) =>
-      matchesSelector(
-        { requirements },
-        { ...service.labels, [NAMESPACE_KEY]: service.namespace, [NAME_KEY]: service.name },
-      ),
+    matches: (service) => {
+      const labels = { ...service.labels, [NAMESPACE_KEY]: service.namespace, [NAME_KEY]: service.name }
+      return matchesSelector({ requirements }, labels)
+    },
   }
+}
+
+/** Returns whether a requirement is one of the ways to select all Services in Cilium. */
+function selectsAllServices({ key, operator, values }: LabelRequirement): boolean {
+  if (operator === 'Exists') return key === NAMESPACE_KEY || key === NAME_KEY
+  return operator === 'NotIn' && values.length === 1 && values[0] === PLACEHOLDER_VALUE
 }

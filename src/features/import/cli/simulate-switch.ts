@@ -18,7 +18,7 @@ import { formatIp } from '../../../net/ip.ts'
 import { type AnnouncementChange, compareAnnouncements } from './compare-announcements.ts'
 import { formatInputProblem } from './source-field.ts'
 import type { SourceService } from './source-services.ts'
-import type { Protocol, Translation } from './translation.ts'
+import type { Manifest, Protocol, Translation } from './translation.ts'
 
 /** A Service whose address would change. `to` is empty if it would have none. */
 export type AddressChange = Readonly<{ service: string; from: string[]; to: readonly string[]; reason: string }>
@@ -41,7 +41,7 @@ export function simulateSwitch(translation: Translation, settings: SwitchSetting
   const services = translation.services.toSorted((a, b) => compareStrings(a.service.key, b.service.key))
   const run = (flags: Readonly<{ ignoreExcludeLabel?: true }> = {}) => {
     const snapshot = runSimulation(translation, objects, { ...settings, ...flags })
-    const unannounced = services.flatMap((one) => findLostAnnouncements(translation, one, snapshot))
+    const unannounced = services.flatMap((before) => findLostAnnouncements(translation, before, snapshot))
     return { snapshot, unannounced }
   }
 
@@ -52,7 +52,7 @@ export function simulateSwitch(translation: Translation, settings: SwitchSetting
   const needsExcludedNodes = relaxed.unannounced.length < plain.unannounced.length
   const { snapshot, unannounced } = needsExcludedNodes ? relaxed : plain
 
-  const changes = services.flatMap((one) => compareAddresses(translation, one, snapshot) ?? [])
+  const changes = services.flatMap((before) => compareAddresses(translation, before, snapshot) ?? [])
   const changed = new Set(changes.map(({ service }) => service))
   const kept = services.filter(({ service, addresses }) => {
     return addresses.length > 0 && !changed.has(service.key) && snapshot.services.get(service.key)?.handled
@@ -91,10 +91,13 @@ function noteSplitAddresses(translation: Translation, kept: readonly SourceServi
   const announcers = new Map<string, Readonly<{ key: string; node: string }>>()
   for (const { service, root } of kept) {
     const after = snapshot.services.get(service.key)
-    for (const { ip, node } of after ? snapshot.announcements.getAnnouncements(after).l2 : []) {
+    if (!after) continue
+
+    for (const { ip, node } of snapshot.announcements.getAnnouncements(after).l2) {
       const first = announcers.get(ip) ?? { key: service.key, node }
       announcers.set(ip, first)
       if (first.node === node) continue
+
       const advice = 'give both the same L2Advertisements, first address and, with the policy Local, Pods'
       translation.review(root, `shares ${ip} with ${first.key}, but another node would answer for it; ${advice}`)
     }
@@ -124,10 +127,13 @@ function runSimulation(
     const { kind, name } = problem.object
     const source = translation.findSource(kind, name)
     const message = `${kind} ${name}: ${problem.message}`
-    if (problem.severity !== 'error') {
-      if (source) translation.review(source, message)
-    } else if (source) source.fail(`cannot be translated into a valid ${message}`)
-    else if (METALLB_KINDS.has(kind)) throw createUsageError(formatInputProblem(problem))
+
+    if (problem.severity === 'error') {
+      if (source) source.fail(`cannot be translated into a valid ${message}`)
+      if (METALLB_KINDS.has(kind)) throw createUsageError(formatInputProblem(problem))
+    } else if (source) {
+      translation.review(source, message)
+    }
   }
   return snapshot
 }
@@ -135,29 +141,20 @@ function runSimulation(
 /** Returns the generated objects and those of the input, with stand-ins for absent Nodes, endpoints and Secrets. */
 function listSimulatedObjects(translation: Translation): readonly KubeObject[] {
   const { objects, namespace } = translation.input
-  const generated = translation.listManifests().map(({ kind, apiVersion, metadata: { name }, spec }) => {
-    const result = validateAgainstCrdSchema(buildObject(apiVersion, kind, { name, namespace }, { spec }))
-    if (result.ok) return result.object
-    const reasons = result.problems.map(({ field, message }) => `${field}: ${message}`).join('; ')
-    translation.findSource(kind, name)?.fail(`cannot be translated into a valid ${kind}: ${reasons}`)
-    return result.rest
-  })
+  const generated = translation.listManifests().map((manifest) => validateManifest(translation, manifest))
 
   const existing = objects.filter(({ kind }) => METALLB_KINDS.has(kind))
   for (const object of existing) {
     const { kind, metadata, spec } = object
-    const replacement = generated.find((one) => getObjectKey(one) === getObjectKey(object))
+    const replacement = generated.find((candidate) => getObjectKey(candidate) === getObjectKey(object))
     if (replacement && !isDeepStrictEqual(replacement.spec, spec)) {
       translation.reviewInput(`${kind} ${metadata.name} exists with another spec, which the output replaces`)
     }
   }
 
-  const config = [...new Map([...existing, ...generated].map((object) => [getObjectKey(object), object])).values()]
-  const secrets = config.flatMap(({ spec }) => {
-    const { name, key } = v.parse(PeerPasswordFields, spec).passwordSecret
-    const stringData = { [key || 'password']: 'unknown' }
-    return name === '' ? [] : buildObject('v1', 'Secret', { name, namespace }, { stringData })
-  })
+  const configByKey = new Map([...existing, ...generated].map((object) => [getObjectKey(object), object]))
+  const config = [...configByKey.values()]
+  const secrets = buildStandInSecrets(config, namespace)
 
   const nodes = translation.nodes.length > 0 ? translation.nodes : buildStandInNodes(config)
   const slices = objects.filter((object) => {
@@ -171,10 +168,31 @@ function listSimulatedObjects(translation: Translation): readonly KubeObject[] {
     ...secrets,
     ...nodes,
     ...slices,
-    ...idle.map((one) => buildStandInEndpoints(one, nodes)),
+    ...idle.map((service) => buildStandInEndpoints(service, nodes)),
     ...objects.filter(({ kind }) => kind === 'Namespace'),
     ...translation.services.map(({ root }) => root.object),
   ]
+}
+
+/** Converts a generated manifest into an object. Throws a usage error about its source field if it is invalid. */
+function validateManifest(translation: Translation, { kind, apiVersion, metadata, spec }: Manifest): KubeObject {
+  const result = validateAgainstCrdSchema(buildObject(apiVersion, kind, metadata, { spec }))
+  if (result.ok) return result.object
+
+  const reasons = result.problems.map(({ field, message }) => `${field}: ${message}`).join('; ')
+  translation.findSource(kind, metadata.name)?.fail(`cannot be translated into a valid ${kind}: ${reasons}`)
+  return result.rest
+}
+
+/** Returns a Secret with a dummy password for each BGPPeer that refers to one. */
+function buildStandInSecrets(config: readonly KubeObject[], namespace: string): readonly KubeObject[] {
+  return config.flatMap(({ spec }) => {
+    const { name, key } = v.parse(PeerPasswordFields, spec).passwordSecret
+    if (name === '') return []
+
+    const stringData = { [key || 'password']: 'unknown' }
+    return buildObject('v1', 'Secret', { name, namespace }, { stringData })
+  })
 }
 
 function buildObject(apiVersion: string, kind: string, metadata: object, sections: object = {}): KubeObject {
@@ -194,11 +212,14 @@ const NodeSelection = lenientObject({ nodeSelectors: RawList })
 
 /** Returns a Node for each node selector, so that absent Nodes do not look like lost announcements. */
 function buildStandInNodes(config: readonly KubeObject[]): readonly KubeObject[] {
-  return [{}, ...config.flatMap(({ spec }) => v.parse(NodeSelection, spec).nodeSelectors)].map((selector, index) => {
+  const selectors = config.flatMap(({ spec }) => v.parse(NodeSelection, spec).nodeSelectors)
+
+  // The empty selector adds a Node without labels.
+  return [{}, ...selectors].map((selector, index) => {
     const { matchLabels, matchExpressions } = v.parse(Selector, selector)
     const labels = { ...matchLabels }
     for (const { key, operator, values } of matchExpressions) {
-      if (operator === 'In' || operator === 'Exists') labels[key] = values.slice(0, 1).join()
+      if (operator === 'In' || operator === 'Exists') labels[key] = String(values[0] ?? '')
     }
     return buildObject('v1', 'Node', { name: `node-${index + 1}`, labels })
   })
@@ -207,9 +228,11 @@ function buildStandInNodes(config: readonly KubeObject[]): readonly KubeObject[]
 /** Returns ready endpoints for a Service, because one that is idle today must be announced when it has Pods again. */
 function buildStandInEndpoints({ service }: SourceService, nodes: readonly KubeObject[]): KubeObject {
   const { name, namespace, externalTrafficPolicy } = service
-  const endpoints = nodes
-    .slice(0, externalTrafficPolicy === 'Local' ? nodes.length : 1)
-    .map(({ metadata }, index) => ({ addresses: [`10.0.${index >> 8}.${index & 255}`], nodeName: metadata.name }))
+  const hosts = externalTrafficPolicy === 'Local' ? nodes : nodes.slice(0, 1)
+  const endpoints = hosts.map(({ metadata }, index) => ({
+    addresses: [`10.0.${index >> 8}.${index & 255}`],
+    nodeName: metadata.name,
+  }))
 
   const metadata = { name: `${name}.stand-in`, namespace, labels: { 'kubernetes.io/service-name': name } }
   return buildObject('discovery.k8s.io/v1', 'EndpointSlice', metadata, { addressType: 'IPv4', endpoints })
@@ -226,7 +249,11 @@ function keepsAddresses({ addresses }: SourceService, after: SimulatedService): 
 
 function listProtocols(after: SimulatedService, { announcements }: StepSnapshot): readonly Protocol[] {
   const { l2, bgp } = announcements.getAnnouncements(after)
-  return [...(l2.length > 0 ? (['layer2'] as const) : []), ...(bgp.length > 0 ? (['bgp'] as const) : [])]
+
+  const protocols: Protocol[] = []
+  if (l2.length > 0) protocols.push('layer2')
+  if (bgp.length > 0) protocols.push('bgp')
+  return protocols
 }
 
 function findLostAnnouncements(
@@ -246,17 +273,22 @@ function findLostAnnouncements(
 
   if (!after || !keepsAddresses(before, after)) return lost
 
-  const now = listProtocols(after, snapshot)
+  const newProtocols = listProtocols(after, snapshot)
   for (const protocol of translation.listOldProtocols(service, 'loadBalancer')) {
-    if (protocol === null ? now.length > 0 : now.includes(protocol)) continue
-    const status = now.length === 0 ? snapshot.announcements.explainNotAnnounced(after) : null
-    const general = protocol
-      ? `no node would announce it with ${PROTOCOL_NAMES[protocol]}`
-      : 'only ARP, NDP and BGP exist'
-    const reason = protocol && status && typeof status === 'object' ? status.message : general
-    lost.push({ service: service.key, addresses: after.ips, reason })
+    // Any announcement replaces a protocol that has no equivalent.
+    const isStillAnnounced = protocol === null ? newProtocols.length > 0 : newProtocols.includes(protocol)
+    if (isStillAnnounced) continue
+
+    const status = newProtocols.length === 0 ? snapshot.announcements.explainNotAnnounced(after) : null
+    lost.push({ service: service.key, addresses: after.ips, reason: explainLostProtocol(protocol, status) })
   }
   return lost
+}
+
+function explainLostProtocol(protocol: Protocol | null, status: Readonly<{ message: string }> | string | null): string {
+  if (protocol === null) return 'only ARP, NDP and BGP exist'
+  if (status && typeof status === 'object') return status.message
+  return `no node would announce it with ${PROTOCOL_NAMES[protocol]}`
 }
 
 /** Returns the change of a Service's address. Smaller differences become notes. */
@@ -294,9 +326,9 @@ function compareAddresses(
   const added = after.ips.filter((address) => !from.includes(address))
   if (added.length > 0) translation.review(root, `would also get ${added.join(', ')}`)
 
-  const old = translation.listOldProtocols(service, 'loadBalancer')
-  const now = listProtocols(after, snapshot)
-  if (old.size === 0 && now.length === 0) {
+  const oldProtocols = translation.listOldProtocols(service, 'loadBalancer')
+  const newProtocols = listProtocols(after, snapshot)
+  if (oldProtocols.size === 0 && newProtocols.length === 0) {
     translation.review(root, 'keeps its address, but nothing in the input announces it; add an advertisement')
   } else if (translation.oldAnnouncements.length === 0) {
     translation.reviewInput('the input does not say where the old load balancer announces, so that was not compared')

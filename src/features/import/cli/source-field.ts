@@ -31,9 +31,8 @@ export const MAX_UINT32 = 4_294_967_295
 export function formatInputProblem(problem: Problem): string {
   const { kind, namespace, name } = problem.object
   const position = formatFileLine(problem)
-  const subject = [kind, !position && namespace ? `${namespace}/${name}` : name, problem.field]
-    .filter(Boolean)
-    .join(' ')
+  const objectName = !position && namespace ? `${namespace}/${name}` : name
+  const subject = [kind, objectName, problem.field].filter(Boolean).join(' ')
   const advice = position ? '' : '. Correct the object, or import from files that leave it out'
   return [position, subject, problem.message + advice].filter(Boolean).join(': ')
 }
@@ -121,7 +120,9 @@ export class SourceField {
   /** Returns the nested fields that were never read. */
   listUnread(): readonly SourceField[] {
     if (Array.isArray(this.value)) return this.getItems().flatMap((item) => item.listUnread())
-    return Object.entries(isRecord(this.value) ? this.value : {}).flatMap(([key, value]) => {
+    if (!isRecord(this.value)) return []
+
+    return Object.entries(this.value).flatMap(([key, value]) => {
       const child = new SourceField(this.#source, [...this.#path, key], value)
       if (this.#source.readPaths.has(child.path)) return child.listUnread()
       return child.isSet ? child : []

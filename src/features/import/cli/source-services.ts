@@ -51,24 +51,19 @@ export function readSourceServices(input: ImportInput): readonly SourceService[]
     }
 
     const requested = readRequestedAddresses(service, root, input)
-    const held = root
-      .get('status', 'loadBalancer', 'ingress')
-      .getItems()
-      .flatMap((entry) => (entry.get('ip').getString() === '' ? [] : entry.get('ip').getIp()))
+    const held = readStatusAddresses(root)
     const usesDhcp = requested.some(({ bits }) => bits === 0n)
     const isFromCluster = object.metadata.uid !== undefined || object.metadata.resourceVersion !== undefined
+    const addresses = held.length > 0 || isFromCluster ? held : requested.filter(({ bits }) => bits !== 0n)
+
     const isOnNodes = held.length > 0 && held.every((ip) => nodeAddresses.has(formatIp(ip)))
-    const marked = detectTool(service, object)
-    const isServiceLb = isOnNodes && marked === null && requested.length === 0
-    const hasServiceLbPods = serviceLbKeys.has(service.key) && (isOnNodes || marked === null)
-    return {
-      service,
-      root,
-      addresses: held.length > 0 || isFromCluster ? held : requested.filter(({ bits }) => bits !== 0n),
-      tool: service.loadBalancerClass === null && (isServiceLb || hasServiceLbPods) ? 'k3s' : marked,
-      usesDhcp,
-      hasRequest: requested.length > 0 || REQUEST_ANNOTATIONS.some((key) => service.annotations[key]),
-    }
+    const markedTool = detectTool(service, object)
+    const looksLikeServiceLb = isOnNodes && markedTool === null && requested.length === 0
+    const hasServiceLbPods = serviceLbKeys.has(service.key) && (isOnNodes || markedTool === null)
+    const isServiceLb = service.loadBalancerClass === null && (looksLikeServiceLb || hasServiceLbPods)
+
+    const hasRequest = requested.length > 0 || REQUEST_ANNOTATIONS.some((key) => service.annotations[key])
+    return { service, root, addresses, tool: isServiceLb ? 'k3s' : markedTool, usesDhcp, hasRequest }
   })
 }
 
@@ -79,13 +74,22 @@ export function isExposedService({ kind, spec }: KubeObject): boolean {
   return type === 'LoadBalancer' || externalIPs.length > 0
 }
 
+function readStatusAddresses(root: SourceField): readonly Ip[] {
+  const ingress = root.get('status', 'loadBalancer', 'ingress').getItems()
+  return ingress.flatMap((entry) => {
+    const ip = entry.get('ip')
+    return ip.getString() === '' ? [] : ip.getIp()
+  })
+}
+
 function readRequestedAddresses(service: Service, root: SourceField, input: ImportInput): readonly Ip[] {
   const key = REQUEST_ANNOTATIONS.find((name) => service.annotations[name])
   const field = key === undefined ? root.get('spec', 'loadBalancerIP') : root.get('metadata', 'annotations', key)
-  const own = getAnnotation(service, 'loadBalancerIPs')
-  const texts = (own || field.getString()).split(',').filter((text) => text.trim() !== '')
+  const metallbRequest = getAnnotation(service, 'loadBalancerIPs')
+
+  const texts = (metallbRequest || field.getString()).split(',').filter((text) => text.trim() !== '')
   const ips = texts.flatMap((text) => parseIp(text.trim()) ?? [])
-  if (own || ips.length === texts.length) return ips
+  if (metallbRequest || ips.length === texts.length) return ips
 
   // In a cluster, one tenant's mistake must not block the import. The simulation reports it for that Service.
   const problem = { object: toObjectRef(root.object), field: '', code: '', message: '', transient: false }
@@ -98,9 +102,11 @@ function detectTool({ annotations, labels, loadBalancerClass }: Service, object:
   const keys = [...Object.keys(annotations), loadBalancerClass ?? '']
   if (keys.some((key) => KUBE_VIP_KEY_PATTERN.test(key)) || labels['implementation'] === 'kube-vip') return 'kube-vip'
 
-  const pattern = /^(?:lbipam\.cilium\.io\/|io\.cilium\/(?:lb-ipam|l2-announcer|bgp-control)|cilium\.io\/IPAM)/
-  if ([...keys, ...conditions].some((key) => pattern.test(key))) return 'cilium'
-  return Object.keys({ ...labels, ...annotations }).some((key) => key.startsWith(K3S_LABEL_PREFIX)) ? 'k3s' : null
+  const ciliumPattern = /^(?:lbipam\.cilium\.io\/|io\.cilium\/(?:lb-ipam|l2-announcer|bgp-control)|cilium\.io\/IPAM)/
+  if ([...keys, ...conditions].some((key) => ciliumPattern.test(key))) return 'cilium'
+
+  const hasK3sKey = Object.keys({ ...labels, ...annotations }).some((key) => key.startsWith(K3S_LABEL_PREFIX))
+  return hasK3sKey ? 'k3s' : null
 }
 
 /** Returns the internal and external addresses of a Node in canonical form, and none for another kind. */
@@ -110,7 +116,10 @@ export function listNodeAddresses(object: KubeObject): readonly string[] {
 }
 
 /** Returns the key of the Service for which k3s ServiceLB runs this DaemonSet, or null for any other object. */
-export function getServiceLbKey({ kind, metadata: { labels, namespace } }: KubeObject): string | null {
-  const name = labels[`${K3S_LABEL_PREFIX}svcname`]
-  return kind === 'DaemonSet' && name ? `${labels[`${K3S_LABEL_PREFIX}svcnamespace`] ?? namespace}/${name}` : null
+export function getServiceLbKey({ kind, metadata }: KubeObject): string | null {
+  const name = metadata.labels[`${K3S_LABEL_PREFIX}svcname`]
+  if (kind !== 'DaemonSet' || !name) return null
+
+  const namespace = metadata.labels[`${K3S_LABEL_PREFIX}svcnamespace`] ?? metadata.namespace
+  return `${namespace}/${name}`
 }

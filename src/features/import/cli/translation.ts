@@ -61,7 +61,9 @@ export class Translation {
     this.input = input
     this.services = readSourceServices(input)
     this.nodes = input.objects.filter(({ kind }) => kind === 'Node')
-    for (const { tool } of this.services) if (tool) this.tools.add(tool)
+    for (const { tool } of this.services) {
+      if (tool) this.tools.add(tool)
+    }
   }
 
   /** Returns the input objects of the given kinds, sorted by name so that the output does not depend on their order. */
@@ -82,10 +84,12 @@ export class Translation {
 
     const apiVersion = `metallb.io/${kind === 'BGPPeer' ? 'v1beta2' : 'v1beta1'}`
     const metadata = { name, namespace: this.input.namespace }
-    const manifest = { apiVersion, kind, metadata, spec: JSON.parse(JSON.stringify(spec)) }
+    const definedFields = JSON.parse(JSON.stringify(spec))
+    const manifest = { apiVersion, kind, metadata, spec: definedFields }
     this.#generated.set(`${kind}/${name}`, { manifest, source })
 
-    if (JSON.stringify(manifest.spec.nodeSelectors ?? []).includes(HOSTNAME_LABEL)) {
+    const selectsByHostname = JSON.stringify(definedFields.nodeSelectors ?? []).includes(HOSTNAME_LABEL)
+    if (selectsByHostname) {
       this.reviewInput(
         `${kind} ${name} selects nodes by ${HOSTNAME_LABEL}; use a label that a replacement node has too`,
       )
@@ -130,8 +134,10 @@ export class Translation {
 
   #addNote(type: ImportNote['type'], message: string, field?: SourceField): void {
     const note = { type, object: field ? describeObject(field.object) : '', field: field?.path ?? '', message }
+
     // kube-vip's static Pods repeat their settings on each node, so only the first one is named.
-    const key = Object.values(field?.object.kind === 'Pod' ? { ...note, object: 'Pod' } : note).join('\0')
+    const objectKey = field?.object.kind === 'Pod' ? 'Pod' : note.object
+    const key = [type, objectKey, note.field, message].join('\0')
     if (!this.#notes.has(key)) this.#notes.set(key, note)
   }
 
@@ -139,7 +145,9 @@ export class Translation {
   listOldProtocols(service: Service, addresses: OldAnnouncement['addresses']): ReadonlySet<Protocol | null> {
     const hasNode = ({ nodes }: OldAnnouncement): boolean =>
       this.nodes.length === 0 || this.nodes.some(({ metadata }) => matchesAnySelector(nodes, metadata.labels))
-    const found = this.oldAnnouncements.filter((one) => one.addresses === addresses && one.selects(service))
+    const found = this.oldAnnouncements.filter(
+      (announcement) => announcement.addresses === addresses && announcement.selects(service),
+    )
     return new Set(found.filter(hasNode).map(({ protocol }) => protocol))
   }
 
@@ -149,9 +157,10 @@ export class Translation {
   }
 
   listManifests(): readonly Manifest[] {
-    return Array.from(this.#generated.values(), ({ manifest }) => manifest).toSorted(
-      (a, b) =>
-        KIND_ORDER.indexOf(a.kind) - KIND_ORDER.indexOf(b.kind) || compareStrings(a.metadata.name, b.metadata.name),
+    const manifests = Array.from(this.#generated.values(), ({ manifest }) => manifest)
+    const getKindRank = ({ kind }: Manifest) => KIND_ORDER.indexOf(kind)
+    return manifests.toSorted(
+      (a, b) => getKindRank(a) - getKindRank(b) || compareStrings(a.metadata.name, b.metadata.name),
     )
   }
 
