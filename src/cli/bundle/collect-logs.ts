@@ -30,12 +30,14 @@ export async function collectLogs(
   // During a migration, MetalLB's containers have the same names. At the debug level they log whole objects.
   const ownPods = pods.filter(isOwnPod)
   const foreignLogs = pods.filter((pod) => !isOwnPod(pod)).flatMap(listLogSources)
-  if (foreignLogs.length > 0)
+  if (foreignLogs.length > 0) {
     source.omissions.push('logs: those of MetalLB are left out, because they may contain secrets')
+  }
 
   const ownLogs = ownPods.flatMap(listLogSources).toSorted((a, b) => a.rank - b.rank)
-  if (ownLogs.length > MAX_LOGS)
+  if (ownLogs.length > MAX_LOGS) {
     source.omissions.push(`logs: ${ownLogs.length - MAX_LOGS} of ${ownLogs.length} exceed the limit`)
+  }
 
   const queue = ownLogs.slice(0, MAX_LOGS)
   const logs = new Map<string, string>()

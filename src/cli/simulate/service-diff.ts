@@ -29,21 +29,26 @@ export function* diffSnapshots(before: StepSnapshot | null, after: StepSnapshot)
   const all = new Map([...before.services, ...after.services])
   const sorted = [...all.values()].toSorted((a, b) => compareNamespacedNames(a.service, b.service))
   for (const { service } of sorted) {
-    const old = getServiceState(before, service.key)
-    const now = getServiceState(after, service.key)
-    const { namespace, name } = service
-    const identity = { namespace, name }
+    const { key, namespace, name } = service
+    yield* diffService({ namespace, name }, getServiceState(before, key), getServiceState(after, key))
+  }
+}
 
-    const isAddedOrDeleted = !old || !now
-    if (isAddedOrDeleted || !isDeepStrictEqual(old.ips, now.ips)) {
-      yield { ...identity, what: 'address', before: old?.ips ?? null, after: now?.ips ?? null }
-    }
-    if (!isDeepStrictEqual(old?.owners ?? [], now?.owners ?? [])) {
-      yield { ...identity, what: 'l2Node', before: old?.owners ?? null, after: now?.owners ?? null }
-    }
-    if (!isDeepStrictEqual(old?.routes ?? [], now?.routes ?? [])) {
-      yield { ...identity, what: 'routes', before: old?.routes ?? null, after: now?.routes ?? null }
-    }
+/** Yields the changes of one Service. `old` or `now` is null if the Service does not exist at that point. */
+function* diffService(
+  identity: Pick<ServiceChange, 'namespace' | 'name'>,
+  old: ServiceState | null,
+  now: ServiceState | null,
+): Generator<ServiceChange> {
+  const isAddedOrDeleted = !old || !now
+  if (isAddedOrDeleted || !isDeepStrictEqual(old.ips, now.ips)) {
+    yield { ...identity, what: 'address', before: old && old.ips, after: now && now.ips }
+  }
+  if (!isDeepStrictEqual(old?.owners ?? [], now?.owners ?? [])) {
+    yield { ...identity, what: 'l2Node', before: old && old.owners, after: now && now.owners }
+  }
+  if (!isDeepStrictEqual(old?.routes ?? [], now?.routes ?? [])) {
+    yield { ...identity, what: 'routes', before: old && old.routes, after: now && now.routes }
   }
 }
 

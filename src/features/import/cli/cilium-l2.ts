@@ -45,8 +45,9 @@ export function translateServiceSelector(
     return (service.loadBalancerClass ?? ciliumClass) === ciliumClass && matches(service)
   }
   const record = (addresses: OldAnnouncement['addresses']): void => {
-    for (const announcer of announcers)
+    for (const announcer of announcers) {
       translation.oldAnnouncements.push({ ...announcer, protocol, selects, addresses })
+    }
   }
 
   if (announcesExternalIps) record('external')

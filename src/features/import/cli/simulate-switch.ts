@@ -219,7 +219,8 @@ function buildStandInNodes(config: readonly KubeObject[]): readonly KubeObject[]
     const { matchLabels, matchExpressions } = v.parse(Selector, selector)
     const labels = { ...matchLabels }
     for (const { key, operator, values } of matchExpressions) {
-      if (operator === 'In' || operator === 'Exists') labels[key] = String(values[0] ?? '')
+      const firstValue = typeof values[0] === 'string' ? values[0] : ''
+      if (operator === 'In' || operator === 'Exists') labels[key] = firstValue
     }
     return buildObject('v1', 'Node', { name: `node-${index + 1}`, labels })
   })
