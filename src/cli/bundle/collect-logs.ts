@@ -86,7 +86,9 @@ function rankLog({ container, isHealthy }: Readonly<{ container: string; isHealt
   return container === 'speaker' ? 2 : 3
 }
 
-/** Returns the end of a log. A line that the size limit cuts is dropped, because half a secret would go unrecognized. */
+/**
+ * Returns the end of a log. A line that the size limit cuts is dropped, because half a secret would go unrecognized.
+ */
 async function readLog(api: KubeApi, { namespace, pod, container, previous }: LogSource): Promise<string> {
   const query = { container, tailLines: String(MAX_LOG_LINES), ...(previous && { previous: 'true' }) }
   const chunks: Buffer[] = []

@@ -156,8 +156,8 @@ function formatScrubbedList(objects: readonly unknown[], scrubber: Scrubber): st
 }
 
 /**
- * Creates a scrubber that also removes the address of the API server, which errors quote and which may be reachable from
- * the internet. An IP address is removed only together with its port, because it may be that of a node.
+ * Creates a scrubber that also removes the address of the API server, which errors quote and which may be reachable
+ * from the internet. An IP address is removed only together with its port, because it may be that of a node.
  */
 function createScrubber({ server }: Cluster): Scrubber {
   const scrubber = new Scrubber()

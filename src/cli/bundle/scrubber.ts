@@ -74,8 +74,8 @@ export class Scrubber {
   }
 
   /**
-   * Stops searching for the secrets that occur in `name`, which the bundle shows anyway. Many sharing keys equal the name
-   * or the address of their Service, and replacing that would both reveal the key and garble the bundle.
+   * Stops searching for the secrets that occur in `name`, which the bundle shows anyway. Many sharing keys equal the
+   * name or the address of their Service, and replacing that would both reveal the key and garble the bundle.
    */
   addPublicName(name: string): void {
     for (let at = 0; at < name.length; at++) {
@@ -126,7 +126,8 @@ export class Scrubber {
       keys.replace(QUOTED_PATTERN, (quoted) => this.#quotePseudonym(quoted)),
     )
 
-    // All rules read the same text. Otherwise a known value such as `password` would erase the context of another secret.
+    // All rules read the same text. Otherwise a known value such as `password` would erase the context of another
+    // secret.
     return replaceMatches(marked, [
       ...this.#findKnownSecrets(marked),
       ...this.#findSharingAssignments(marked),
@@ -151,8 +152,8 @@ export class Scrubber {
   }
 
   /**
-   * Pseudonyms are serial numbers, because a hash of a short key could be reversed with a dictionary. An empty key means
-   * that the Service does not share, so it stays empty.
+   * Pseudonyms are serial numbers, because a hash of a short key could be reversed with a dictionary. An empty key
+   * means that the Service does not share, so it stays empty.
    */
   #getPseudonym(key: string): string {
     if (key === '' || this.#issuedPseudonyms.has(key)) return key

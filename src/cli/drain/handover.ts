@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Determines what became of a drained node's announcements, from its speaker's report and the other nodes' statuses. */
+/**
+ * Determines what became of a drained node's announcements, from its speaker's report and the other nodes' statuses.
+ */
 
 import * as v from 'valibot'
 import { formatPluralizedCount } from '../../lib/plural.ts'

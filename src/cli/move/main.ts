@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements `move`. One write to an AddressReservation requests the move, and the leading controller carries it out. */
+/**
+ * Implements `move`. One write to an AddressReservation requests the move, and the leading controller carries it out.
+ */
 
 import { randomUUID } from 'node:crypto'
 import { stringify } from 'yaml'

@@ -39,7 +39,9 @@ export class MoveClient {
     this.move = move
   }
 
-  /** Reads the reservations first, so that the Services are at least as recent as what a reservation says about them. */
+  /**
+   * Reads the reservations first, so that the Services are at least as recent as what a reservation says about them.
+   */
   async readState(): Promise<MoveState> {
     const objects = await listObjects(this.#api, ADDRESS_RESERVATIONS, { namespace: this.namespace })
     const [source, target] = await Promise.all([this.readService(this.move.from), this.readService(this.move.to)])

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements `uninstall`: prints the plan, asks for confirmation, removes the leftovers and waits until they are gone. */
+/**
+ * Implements `uninstall`: prints the plan, asks for confirmation, removes the leftovers and waits until they are gone.
+ */
 import { hasKubeErrorCode, ignoreNotFound, type KubeApi } from '../../kube/api.ts'
 import { BGP_PEERS, CUSTOM_RESOURCE_DEFINITIONS, NODES, SERVICES } from '../../kube/api-resources.ts'
 import { deleteObject, getObject, patchObject } from '../../kube/objects.ts'
@@ -195,7 +197,8 @@ async function deleteIfUnchanged(api: KubeApi, { resource, namespace, name, uid 
 
 /**
  * The API server's CRD finalizer fails while the kind's watch cache starts, and drops its retry after a conflict. The
- * CRD then stays until the next resync, up to five minutes later. A change to the CRD makes the finalizer retry at once.
+ * CRD then stays until the next resync, up to five minutes later. A change to the CRD makes the finalizer retry at
+ * once.
  */
 async function requeueFailedCrdDeletion(api: KubeApi, object: unknown): Promise<void> {
   const { reason } = findCondition(object, 'Terminating')

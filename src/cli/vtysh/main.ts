@@ -19,7 +19,9 @@ import { buildAdvertisedRoutesJson, buildRoutesJson, renderAdvertisedRoutes, ren
 
 export type VtyshOptions = Readonly<{ command: readonly string[]; runDir: string }>
 
-/** Runs the vtysh commands in order. The first one that fails prints an error to stderr and results in exit status 1. */
+/**
+ * Runs the vtysh commands in order. The first one that fails prints an error to stderr and results in exit status 1.
+ */
 export async function main(io: CommandIo, { command, runDir }: VtyshOptions): Promise<number> {
   try {
     if (command.length === 0) {

@@ -109,7 +109,9 @@ export function translateCiliumL2Policies(translation: Translation): void {
   }
 }
 
-/** Reports a setting that announces external IPs as dropped, unless the Services of the input show that it is unused. */
+/**
+ * Reports a setting that announces external IPs as dropped, unless the Services of the input show that it is unused.
+ */
 export function dropExternalIps(translation: Translation, field: SourceField): void {
   const { services } = translation
   if (services.length === 0 || services.some(({ service }) => service.externalIps.length > 0)) {

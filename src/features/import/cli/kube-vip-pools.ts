@@ -194,8 +194,8 @@ function deriveSharedPool(
 }
 
 /**
- * Adds one pool for each load balancer class, and turns off autoAssign everywhere. A pool cannot select a class, so
- * with autoAssign a new Service could be announced in the network of another class.
+ * Adds one pool for each load balancer class, and turns off autoAssign in the cloud provider's pools. A pool cannot
+ * select a class, so with autoAssign a new Service could be announced in the network of another class.
  */
 function deriveClassPools(
   translation: Translation,

@@ -25,8 +25,8 @@ export const MAX_UINT16 = 65_535
 export const MAX_UINT32 = 4_294_967_295
 
 /**
- * Formats a problem as `file:line: Kind name field: message`, without the parts that are unknown. An object of a cluster
- * has no file, so its namespace identifies it instead.
+ * Formats a problem as `file:line: Kind name field: message`, without the parts that are unknown. An object of a
+ * cluster has no file, so its namespace identifies it instead.
  */
 export function formatInputProblem(problem: Problem): string {
   const { kind, namespace, name } = problem.object
