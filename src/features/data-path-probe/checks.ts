@@ -41,8 +41,9 @@ export const DATA_PATH_CHECKS: readonly DoctorCheck[] = [
 ]
 
 /**
- * A Service that has not been probed yet is listed as not checked and is not unknown, because every start of a speaker
- * and every new Service passes through that state. A speaker whose probes have stalled is in `errors`.
+ * A Service that has not been probed yet is listed as not checked. It does not make the outcome unknown, because every
+ * new Service, and every Service after the start of a speaker, passes through that state. A speaker whose probes have
+ * stalled is in `errors`.
  */
 function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOutcome {
   const {
@@ -51,23 +52,26 @@ function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOu
     dataPath: { findings = [], notChecked: skipped = [], errors = [], unprobed } = {},
   } = snapshot
   const { services, dataPath: counts } = overview
+
   const isAnnounced = services.some(({ state }) => state === 'Announced')
   const isIncomplete = counts ? counts.pending > 0 : isAnnounced
   const notChecked = [...skipped, ...(isIncomplete ? [describeUnprobedPaths(counts, unprobed)] : [])]
   const limits = counts?.ok ? PROBE_LIMITS : []
   const summary = counts ? formatDataPathSummary(counts) : 'no speaker has reported a probe yet'
+
   if (findings.length > 0) return { findings, summary, notChecked: [...notChecked, ...errors], limits }
   if (errors.length > 0) return { unknown: errors.map(endSentence).join(' '), notChecked, limits }
   if (!counts && !isAnnounced) return { notApplicable: 'no Service is announced', notChecked }
   // An outdated CRD prunes the status field that holds the probe results.
   if (listLiveSpeakerStates(snapshot).some(hasOutdatedCrd)) return { unknown: 'the ConfigurationState CRD is outdated' }
   if (!counts?.oldestProbeAt) return { notApplicable: summary, notChecked, limits }
+
   const age = formatApproximateAge(counts.oldestProbeAt, nowMs)
   const verified = `${formatPluralizedCount(counts.ok, 'data path')} connected`
   return { findings, summary: `${summary} (the oldest result is ${age} old)`, notChecked, limits, verified }
 }
 
-/** `names` is present if `doctor --probe` has just run, so that it is no use to suggest it. */
+/** `names` is present if `doctor --probe` has just run. The text then does not suggest that command. */
 function describeUnprobedPaths(counts: DataPathSummary | undefined, names: readonly string[] | undefined): string {
   if (names?.length) return `The data path of ${formatList(names)} is not probed yet.`
 

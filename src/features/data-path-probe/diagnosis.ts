@@ -59,6 +59,7 @@ export function diagnoseDataPath(
     ports: new Set(passed.filter(({ outcome }) => outcome === 'ok').map(getPortKey)),
     paths: new Set(passed.map(getPathKey)),
   }
+
   const suspects = failures.filter(
     (failure) =>
       failure.outcome !== 'intermittent' &&
@@ -84,7 +85,7 @@ export function diagnoseDataPath(
   ]
 }
 
-/** Turns a closed port back into a failure if something listens on it, so that the path must be what rejects it. */
+/** Turns a closed port back into a failure if something listens on the port: then the path must be what refuses. */
 export function reviseClosedPorts(
   results: readonly ObservedDataPathResult[],
   doPodsListen: (service: string) => boolean,
@@ -97,12 +98,13 @@ export function reviseClosedPorts(
   )
 }
 
-/** If the check of the Pods reports the same code, its finding replaces this one. */
+/** If the check of the Pods reports the same code, the finding of that check replaces this finding. */
 function buildClosedPortFinding(result: ObservedDataPathResult, facts: DataPathServiceFacts): Finding {
   const { service, port } = result
   const named = facts.getPolicyVerdict(result)?.policy
   const filter = named ? `the NetworkPolicy ${named}` : (nameUnreadPolicy(result, facts) ?? 'a firewall')
   const message = `Port ${port} of Service ${service} refuses connections. The Service has other ports, so this port may be unused. If clients need the port, check that the Pods listen on its targetPort, and not only on 127.0.0.1. Also check that ${filter} does not reject the connections.`
+
   const code = 'targetPortClosed'
   const concerns = [`Service ${service}`] as const
   const causedBy = [{ code, objects: concerns }] as const
@@ -110,9 +112,9 @@ function buildClosedPortFinding(result: ObservedDataPathResult, facts: DataPathS
 }
 
 /**
- * A node is the cause if a port that fails through it works through another node, or if several Services get no
- * reply through it. Its successes prove nothing, because they may be older than the fault. A refused connection usually
- * comes from a Pod, so it counts only if nothing works through the node.
+ * A node is the cause if a port that fails through the node works through another node, or if several Services get no
+ * reply through the node. Successful probes through the node prove nothing, because they may be older than the fault.
+ * A refused connection usually comes from a Pod, so it counts only if nothing works through the node.
  */
 function isNodeTheCause(ofNode: readonly Failure[], successes: Successes): boolean {
   const significant = ofNode.filter(({ node, outcome }) => outcome !== 'reset' || !successes.nodes.has(node))
@@ -139,6 +141,7 @@ function buildNodeFinding(
 ): readonly Finding[] {
   const [first] = failures
   if (!first) return []
+
   const { node, outcome, from } = first
   const count = countServices(failures)
   const scope = successes.nodes.has(node) ? `Probes of ${count} Services fail` : 'No probed Service connects'
@@ -147,6 +150,7 @@ function buildNodeFinding(
       ? `${describeServiceFailure(first.service, facts)} ${describeFailedPath(first, outcome, from)}`
       : `${scope} through ${node} (${DATA_PATH_FAILURE_LABELS[outcome]}, probed from ${from}).`
   const concerns = [`Node ${node}` as const, ...new Set(failures.map(({ service }) => `Service ${service}` as const))]
+
   const unread = nameUnreadPolicy(first, facts)
   const suspectsSwitch = outcome === 'timeout' && failures.every(({ service }) => facts.isBalanced(service))
   // A host firewall may admit only the clients of these Services. The node is still named: see `isNodeTheCause`.
@@ -161,6 +165,7 @@ function buildNodeFinding(
       describeAlternative(unread, choosePolicyHint(first, facts)),
       mayBeFirewall && FIREWALL_HINT,
     ])
+
   // Nodes that fail in the same way share a finding, because the cause is then likely to be the same.
   const sharedMessage = `Probes fail through several nodes (${DATA_PATH_FAILURE_LABELS[outcome]}). ${describeCauses('each node')}`
   return [
@@ -188,6 +193,7 @@ function buildServiceFinding(
   // A port that admits its clients on purpose must not hide another that is broken.
   const first = failures.find(({ networkPolicy }) => networkPolicy === undefined) ?? failures[0]
   if (!first) return []
+
   const { service, address, port, outcome, from } = first
   const nodes = [...new Set(failures.map(({ node }) => node))].toSorted()
   const symptom = describeFailedPath({ address, port, node: formatList(nodes) }, outcome, from)
@@ -224,13 +230,14 @@ function describeServiceFailure(service: string, facts: DataPathServiceFacts): s
 function mayAdmitOnlyClients(failure: Failure, facts: DataPathServiceFacts): boolean {
   const verdict = facts.getPolicyVerdict(failure)
   if (verdict?.type === 'outsideOnly') return true
+
   const blocksClients = verdict?.type === 'noClients' && !facts.mayHavePluginPolicies
   return facts.keepsClientAddress(failure.service) && failure.outcome !== 'intermittent' && !blocksClients
 }
 
 /**
- * Lists what to check for a Service that fails through `nodes`, the likeliest cause first. With `isIsolated`, its probes
- * are lost although others get through these nodes.
+ * Lists what to check for a Service that fails through `nodes`, the likeliest cause first. `isIsolated` means that the
+ * probes of this Service are lost, although other probes get through these nodes.
  */
 function describeServiceCauses(
   failure: Failure,
@@ -242,11 +249,13 @@ function describeServiceCauses(
     outcome === 'reset' && successes.paths.has(getPathKey(failure))
       ? 'The probe succeeds in the other IP family, so check that the Pods listen on both 0.0.0.0 and [::].'
       : describeLikelyCauses(outcome, nodes.length === 1 ? node : 'each node')
+
   const policyHint = choosePolicyHint(failure, facts)
   const named = facts.getPolicyVerdict(failure)?.policy
   const unread = nameUnreadPolicy(failure, facts)
   const suspect = named ? `the NetworkPolicy ${named}` : isIsolated && unread
   if (suspect) return `Check first whether ${suspect} blocks the Pods. ${policyHint} ${others}`
+
   const mayBeEndpoints = isIsolated && outcome !== 'intermittent'
   return joinSentences([others, describeAlternative(unread, policyHint), mayBeEndpoints && ENDPOINTS_HINT])
 }
@@ -256,6 +265,7 @@ function describePolicyCause(verdict: PolicyVerdict | undefined, facts: DataPath
   if (verdict?.type === 'outsideOnly') {
     return `The NetworkPolicy ${verdict.policy} admits only outside clients. ${MASQUERADING_HINT}`
   }
+
   if (verdict?.type !== 'noClients') return null
   const unless = facts.mayHavePluginPolicies ? ', unless a policy of the network plugin does' : ''
   return `The NetworkPolicy ${verdict.policy} selects the Pods, and no NetworkPolicy admits outside clients to this port. Add an ingress rule that admits these clients${unless}.`

@@ -47,10 +47,13 @@ export function describeUnprobedPorts(ports: readonly ServicePort[]): string | n
 
 export const UNPROBED_PORTS_REASON = 'probes cover only the first four TCP ports, and no UDP'
 
-/** The way out if a firewall, or a policy of a `Local` Service, rejects the probes on purpose. */
+/** The remedy if a firewall, or a policy of a `Local` Service, rejects the probes on purpose. */
 export const DATA_PATH_OPT_OUT_HINT = `If it admits only outside clients on purpose, annotate the Service with ${DATA_PATH_PROBE_ANNOTATION}=false.`
 
-/** The way out with `Cluster`. Admitting the nodes is none, because an overlay masquerades to the tunnel's address. */
+/**
+ * The remedy for a Service with the policy `Cluster`. It would not help to admit the addresses of the nodes, because an
+ * overlay masquerades to the address of its tunnel.
+ */
 export const MASQUERADING_HINT =
   "With externalTrafficPolicy: Cluster, Pods may see the address of a node or its tunnel instead of the client's. To admit clients by address, set externalTrafficPolicy: Local."
 

@@ -47,6 +47,7 @@ export function evaluateNetworkPolicies(
   const candidates = policies.filter(restrictsIngress).flatMap(({ metadata, spec }) => {
     const selection = matchPodSelector(spec?.podSelector, podLabels)
     if (selection === 'no') return []
+
     const rules = (spec?.ingress ?? []).flatMap(({ ports = [], from = [] }) => {
       const port = matchPort(ports, targetPort)
       return port === 'no' ? [] : { port, from }
@@ -54,15 +55,18 @@ export function evaluateNetworkPolicies(
     const admitsAll = rules.some(({ port, from }) => port === 'yes' && from.length === 0)
     return { name: metadata?.name ?? '', isSure: selection === 'yes', admitsAll, rules }
   })
+
   const selecting = candidates.filter(({ isSure }) => isSure)
   const blocking = [...selecting, ...candidates].find(({ admitsAll }) => !admitsAll)
   if (!blocking || selecting.some(({ admitsAll }) => admitsAll)) return { type: 'ruledOut' }
+
   const admitsProbe = ({ ipBlock }: Peer) => sources.some((source) => isInIpBlock(ipBlock, source))
   const mayAdmitProbe = candidates.some(({ rules }) =>
     rules.some(({ from }) => from.length === 0 || from.some(admitsProbe)),
   )
   const possible = { type: 'possible', policy: blocking.name } as const
   if (!blocking.isSure || sources.length === 0 || mayAdmitProbe) return possible
+
   const admitsClients = ({ ipBlock }: Peer) => parseCidr(ipBlock?.cidr ?? '')?.family === sources[0]?.family
   const forClients = candidates.filter(({ rules }) => rules.some(({ from }) => from.some(admitsClients)))
   const policy = forClients.find(({ isSure }) => isSure)?.name
@@ -88,18 +92,20 @@ function matchPodSelector(selector: Json<V1LabelSelector> | undefined, labels: L
       }),
     ),
   ]
+
   const known = requirements.filter(({ key }) => Object.hasOwn(labels, key))
   if (!matchesSelector({ requirements: known }, labels)) return 'no'
   return known.length === requirements.length ? 'yes' : 'maybe'
 }
 
-/** A name and a number may be the same port. */
+/** Returns `maybe` if one side has a port name and the other a number, because the two may be the same port. */
 function matchPort(ports: readonly Json<V1NetworkPolicyPort>[], targetPort: number | string): Match {
   const tcp = ports.filter(({ protocol }) => (protocol || 'TCP') === 'TCP')
   const matches = ({ port = targetPort, endPort }: Json<V1NetworkPolicyPort>) =>
     typeof port === 'number' && typeof targetPort === 'number'
       ? targetPort >= port && targetPort <= (endPort ?? port)
       : port === targetPort
+
   if (ports.length === 0 || tcp.some(matches)) return 'yes'
   return tcp.some(({ port }) => typeof port !== typeof targetPort) ? 'maybe' : 'no'
 }

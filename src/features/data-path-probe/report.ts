@@ -51,7 +51,10 @@ export type DataPathReport = Readonly<{
   results: readonly DataPathResult[]
 }>
 
-/** Asks a speaker to probe now: the given Services (`namespace/name`, separated by commas), or with null those that most need a probe. */
+/**
+ * Asks a speaker to probe now. `service` lists Services as `namespace/name`, separated by commas. With null, the speaker
+ * chooses the Services that most need a probe.
+ */
 export type OnDemandDataPathRequest = Readonly<{ service: string | null }>
 
 /**
@@ -129,6 +132,7 @@ function countResults(node: string, results: readonly DataPathResult[]): DataPat
 /** Builds `status.dataPath`. Returns null if the speaker has nothing to probe. */
 export function buildDataPathStatus({ updatedAtMs, nodes, results }: DataPathReport) {
   if (nodes.length === 0) return null
+
   return {
     updateTime: formatApiTime(updatedAtMs),
     nodes: nodes.map(({ oldestProbeAtMs, ...counts }) => ({
@@ -189,8 +193,11 @@ const OnDemandResult = v.object({
 /** Parses `status.dataPath` of a ConfigurationState, which may come from a compromised node. Skips invalid entries. */
 export function parseDataPathReport(state: ConfigurationState): DataPathReport {
   const { updateTime, nodes, results } = parseWithFallbacks(Status, state.status.dataPath)
+
+  // A time of 0 means that there is none, and stays 0.
   const updatedAtMs = updateTime && readServerTimeMs(state, 'updateTime', updateTime)
   const toServerTime = (atMs: number) => atMs && atMs + updatedAtMs - updateTime
+
   return {
     updatedAtMs,
     nodes: nodes.map((node) => ({ ...node, oldestProbeAtMs: toServerTime(node.oldestProbeAtMs) })),
