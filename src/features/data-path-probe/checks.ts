@@ -46,11 +46,8 @@ export const DATA_PATH_CHECKS: readonly DoctorCheck[] = [
  * stalled is in `errors`.
  */
 function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOutcome {
-  const {
-    overview,
-    nowMs,
-    dataPath: { findings = [], notChecked: skipped = [], errors = [], unprobed } = {},
-  } = snapshot
+  const { overview, nowMs, dataPath } = snapshot
+  const { findings = [], notChecked: skipped = [], errors = [], unprobed } = dataPath ?? {}
   const { services, dataPath: counts } = overview
 
   const isAnnounced = services.some(({ state }) => state === 'Announced')

@@ -60,23 +60,21 @@ export function diagnoseDataPath(
     paths: new Set(passed.map(getPathKey)),
   }
 
-  const suspects = failures.filter(
-    (failure) =>
-      failure.outcome !== 'intermittent' &&
-      !facts.hasClosedTargetPort(failure.service) &&
-      !facts.getPolicyVerdict(failure)?.policy,
-  )
-  const byNode = [...Map.groupBy(suspects, ({ node, outcome }) => `${node} ${outcome}`).values()]
-  const ofBrokenNodes = byNode.filter((ofNode) => isNodeTheCause(ofNode, successes))
+  const mayBeFaultOfNode = (failure: Failure) =>
+    failure.outcome !== 'intermittent' &&
+    !facts.hasClosedTargetPort(failure.service) &&
+    !facts.getPolicyVerdict(failure)?.policy
+  const byNode = Map.groupBy(failures.filter(mayBeFaultOfNode), ({ node, outcome }) => `${node} ${outcome}`)
+  const ofBrokenNodes = [...byNode.values()].filter((ofNode) => isNodeTheCause(ofNode, successes))
+
   const explained = new Set(ofBrokenNodes.flat())
-  const byService = Map.groupBy(
-    failures.filter((failure) => !explained.has(failure)),
-    ({ service }) => service,
-  )
-  const listedNodes = new Set(failures.map(({ node }) => node))
-  const unlistedNodes = new Set(unlisted.flatMap(({ node, failed }) => (failed > 0 ? node : []))).difference(
-    listedNodes,
-  )
+  const unexplained = failures.filter((failure) => !explained.has(failure))
+  const byService = Map.groupBy(unexplained, ({ service }) => service)
+
+  const nodesWithListedFailures = new Set(failures.map(({ node }) => node))
+  const nodesWithUnlistedFailures = new Set(unlisted.flatMap(({ node, failed }) => (failed > 0 ? node : [])))
+  const unlistedNodes = nodesWithUnlistedFailures.difference(nodesWithListedFailures)
+
   return [
     ...ofBrokenNodes.flatMap((ofNode) => buildNodeFinding(ofNode, successes, facts)),
     ...Array.from(unlistedNodes, buildUnlistedFinding),
@@ -197,21 +195,25 @@ function buildServiceFinding(
   const { service, address, port, outcome, from } = first
   const nodes = [...new Set(failures.map(({ node }) => node))].toSorted()
   const symptom = describeFailedPath({ address, port, node: formatList(nodes) }, outcome, from)
+
   const verdict = facts.getPolicyVerdict(first)
   const isIsolated = outcome !== 'reset' && nodes.every((node) => successes.nodes.has(node))
   const causes =
     describePolicyCause(verdict, facts) ?? describeServiceCauses(first, { nodes, isIsolated, successes }, facts)
+
   // A host firewall sees the source of a probe before kube-proxy masquerades it.
-  const mayBeFirewall = isIsolated && outcome !== 'intermittent' && !verdict?.policy && !facts.hasSilentPods(service)
+  const isAlwaysLost = isIsolated && outcome !== 'intermittent'
+  const mayBeFirewall = isAlwaysLost && !verdict?.policy && !facts.hasSilentPods(service)
+
   const concerns = [`Service ${service}`] as const
   return [
     {
       ...BASE,
       severity: mayBeFirewall || mayAdmitOnlyClients(first, facts) ? 'warning' : 'error',
       message: joinSentences([describeServiceFailure(service, facts), symptom, causes, mayBeFirewall && FIREWALL_HINT]),
-      ...(failures.every((one) => one.outcome === 'intermittent') && {
+      ...(failures.every((failure) => failure.outcome === 'intermittent') && {
         sharedMessage: `Some probes fail through ${formatList(nodes)}. ${causes}`,
-        // With the policy Cluster, the lossy link may also be that of a Pod's node, which can be any.
+        // With the policy Cluster, the lossy link may also be that of a Pod's node, which can be any node.
         causedBy: facts.keepsClientAddress(service)
           ? [from, ...nodes].map((node) => ({ code: 'packetLoss', objects: [`Node ${node}`] }))
           : [{ code: 'packetLoss' }],

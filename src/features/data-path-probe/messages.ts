@@ -42,7 +42,9 @@ export const PROBE_LIMITS = [
 export function describeUnprobedPorts(ports: readonly ServicePort[]): string | null {
   const probed = new Set(selectDataPathProbePorts(ports))
   const others = ports.filter((port) => !probed.has(port)).map(({ port, protocol }) => `${port}/${protocol}`)
-  return probed.size === 0 || others.length === 0 ? null : `port${others.length === 1 ? '' : 's'} ${formatList(others)}`
+  if (probed.size === 0 || others.length === 0) return null
+
+  return `port${others.length === 1 ? '' : 's'} ${formatList(others)}`
 }
 
 export const UNPROBED_PORTS_REASON = 'probes cover only the first four TCP ports, and no UDP'

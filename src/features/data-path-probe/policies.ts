@@ -69,8 +69,8 @@ export function evaluateNetworkPolicies(
 
   const admitsClients = ({ ipBlock }: Peer) => parseCidr(ipBlock?.cidr ?? '')?.family === sources[0]?.family
   const forClients = candidates.filter(({ rules }) => rules.some(({ from }) => from.some(admitsClients)))
-  const policy = forClients.find(({ isSure }) => isSure)?.name
-  if (policy !== undefined) return { type: 'outsideOnly', policy }
+  const sureName = forClients.find(({ isSure }) => isSure)?.name
+  if (sureName !== undefined) return { type: 'outsideOnly', policy: sureName }
   return forClients.length > 0 ? possible : { type: 'noClients', policy: blocking.name }
 }
 
@@ -80,18 +80,17 @@ function restrictsIngress(policy: Json<V1NetworkPolicy>): boolean {
 }
 
 function matchPodSelector(selector: Json<V1LabelSelector> | undefined, labels: Labels): Match {
-  const requirements = [
-    ...Object.entries(selector?.matchLabels ?? {}).map(
-      ([key, value]): LabelRequirement => ({ key, operator: 'In', values: [value] }),
-    ),
-    ...(selector?.matchExpressions ?? []).map(
-      (expression): LabelRequirement => ({
-        key: expression.key,
-        operator: OPERATORS.find((known) => known === expression.operator) ?? 'In',
-        values: expression.values ?? [],
-      }),
-    ),
-  ]
+  const fromLabels = Object.entries(selector?.matchLabels ?? {}).map(
+    ([key, value]): LabelRequirement => ({ key, operator: 'In', values: [value] }),
+  )
+  const fromExpressions = (selector?.matchExpressions ?? []).map(
+    (expression): LabelRequirement => ({
+      key: expression.key,
+      operator: OPERATORS.find((known) => known === expression.operator) ?? 'In',
+      values: expression.values ?? [],
+    }),
+  )
+  const requirements = [...fromLabels, ...fromExpressions]
 
   const known = requirements.filter(({ key }) => Object.hasOwn(labels, key))
   if (!matchesSelector({ requirements: known }, labels)) return 'no'

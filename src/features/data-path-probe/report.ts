@@ -93,38 +93,44 @@ export function getDataPathTargetKey({ service, address, port, protocol, node }:
  */
 export function buildDataPathReport(all: Iterable<DataPathResult>, wallMs: number): DataPathReport {
   const results = [...all]
-  const select = (isListed: (outcome: DataPathOutcome) => boolean, limit: number) =>
-    interleaveByTenant(
-      results.filter(({ outcome }) => isListed(outcome)),
-      ({ service }) => service,
-    )
-      .slice(0, limit)
-      .map((result) => ({ ...result })) // The prober modifies its results in place.
+  const select = (isListed: (outcome: DataPathOutcome) => boolean, limit: number) => {
+    const candidates = results.filter(({ outcome }) => isListed(outcome))
+    const selected = interleaveByTenant(candidates, ({ service }) => service).slice(0, limit)
+    // The report needs copies, because the prober modifies its results in place.
+    return selected.map((result) => ({ ...result }))
+  }
+
+  const failures = select(isDataPathFailure, MAX_LISTED_DATA_PATH_FAILURES)
   const closed = select((outcome) => outcome === 'closed', MAX_LISTED_OTHER_RESULTS)
-  const nodes = Array.from(
-    Map.groupBy(results, ({ node }) => node),
-    ([node, ofNode]) => countResults(node, ofNode),
+  const others = select(
+    (outcome) => outcome === 'ok' || isDataPathSkipReason(outcome),
+    MAX_LISTED_OTHER_RESULTS - closed.length,
   )
+
+  const byNode = Map.groupBy(results, ({ node }) => node)
+  const nodes = Array.from(byNode, ([node, ofNode]) => countResults(node, ofNode))
+  const mostFailuresFirst = nodes.toSorted((a, b) => b.failed - a.failed || (a.node < b.node ? -1 : 1))
+
   return {
     updatedAtMs: wallMs,
-    nodes: nodes.toSorted((a, b) => b.failed - a.failed || (a.node < b.node ? -1 : 1)).slice(0, MAX_NODES),
-    results: [
-      ...select(isDataPathFailure, MAX_LISTED_DATA_PATH_FAILURES),
-      ...closed,
-      ...select(
-        (outcome) => outcome === 'ok' || isDataPathSkipReason(outcome),
-        MAX_LISTED_OTHER_RESULTS - closed.length,
-      ),
-    ],
+    nodes: mostFailuresFirst.slice(0, MAX_NODES),
+    results: [...failures, ...closed, ...others],
   }
 }
 
 function countResults(node: string, results: readonly DataPathResult[]): DataPathNodeCounts {
   const counts = { node, ok: 0, failed: 0, pending: 0, skipped: 0, oldestProbeAtMs: 0 }
   for (const { outcome, probedAtMs } of results) {
-    if (outcome === 'ok' || outcome === 'pending') counts[outcome]++
-    else if (outcome !== 'closed') counts[isDataPathFailure(outcome) ? 'failed' : 'skipped']++
-    if (outcome === 'ok') counts.oldestProbeAtMs = Math.min(counts.oldestProbeAtMs || probedAtMs, probedAtMs)
+    if (outcome === 'ok') {
+      counts.ok++
+      counts.oldestProbeAtMs = Math.min(counts.oldestProbeAtMs || probedAtMs, probedAtMs)
+    } else if (outcome === 'pending') {
+      counts.pending++
+    } else if (isDataPathFailure(outcome)) {
+      counts.failed++
+    } else if (outcome !== 'closed') {
+      counts.skipped++
+    }
   }
   return counts
 }
