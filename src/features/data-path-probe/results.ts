@@ -42,8 +42,8 @@ type Cluster = Pick<ClusterOverview, 'nodes' | 'services'> &
 type CountField = 'ok' | 'failed' | 'pending' | 'skipped'
 
 /**
- * Returns the results that count. A speaker cannot retract its report once it is dead or cut off from the API server,
- * and retracts the result for a former announcer only after a delay.
+ * Returns the results that still apply. A report can contain others: a speaker cannot retract its report once it is
+ * dead or cut off from the API server, and it retracts the result for a former announcer only after a delay.
  */
 export function collectDataPathResults(
   cluster: Cluster,
@@ -51,15 +51,18 @@ export function collectDataPathResults(
 ): CurrentDataPathResults {
   const live = new Set(cluster.nodes.filter(hasRunningSpeaker).map(({ name }) => name))
   const published = new Map(states.map((state) => [state.node, parseDataPathReport(state)]))
+
   const isStale = ({ updatedAtMs }: DataPathReport) => Math.abs(nowMs - updatedAtMs) > MAX_DATA_PATH_REPORT_AGE_MS
   const staleNodes = [...published].flatMap(([node, report]) =>
     live.has(node) && report.updatedAtMs > 0 && isStale(report) ? node : [],
   )
+
   const isCurrent = createAnnouncerFilter(cluster)
   const announcing = new Set([
     ...cluster.nodes.flatMap(({ name, announces }) => (announces?.layer2 || announces?.bgp ? name : [])),
     ...cluster.services.flatMap(({ balancingTargets = [] }) => balancingTargets),
   ])
+
   const bySpeaker = [...live].map((from) => {
     const report = published.get(from)
     const { results, nodes } = report && !isStale(report) ? report : { results: [], nodes: [] }
@@ -72,6 +75,7 @@ export function collectDataPathResults(
       ),
     }
   })
+
   return {
     listed: bySpeaker.flatMap(({ listed }) => listed),
     unlisted: bySpeaker.flatMap(({ unlisted }) => unlisted),
@@ -132,7 +136,7 @@ export function getCountField(outcome: Exclude<DataPathOutcome, 'closed'>): Coun
   return isDataPathSkipReason(outcome) ? 'skipped' : outcome
 }
 
-/** Any other state has a cause that is reported already, and that also explains a failed probe. */
+/** In any other state, the Service has a problem that is reported already and that also explains a failed probe. */
 function isAnnounced({ state, unannouncedAddress }: ServiceStatusRow): boolean {
   return state === 'Announced' || state === 'RequestRejected' || unannouncedAddress !== undefined
 }
@@ -149,12 +153,16 @@ function createAnnouncerFilter({ services, mayBgpBeSampled }: Cluster): (result:
   return ({ service, address, protocol, node }) => {
     const row = rows.get(service)
     if (!row?.addresses.includes(address) || address === row.unannouncedAddress) return false
+
     const isAnyNode = protocol === 'bgp' && mayBgpBeSampled
     return listProbedNodes(row).some((one) => one.protocol === protocol && (isAnyNode || one.node === node))
   }
 }
 
-/** A result that only an on-demand probe lists may still be counted as pending. */
+/**
+ * Returns the counts without the given results. A result that only an on-demand probe lists may still be counted as
+ * pending, and is then subtracted from that count.
+ */
 function subtractListed(
   nodes: readonly DataPathNodeCounts[],
   results: readonly DataPathResult[],
@@ -167,5 +175,6 @@ function subtractListed(
     if (counts && counts[field] > 0) counts[field]--
     else if (counts && counts.pending > 0) counts.pending--
   }
+
   return [...remaining.values()]
 }

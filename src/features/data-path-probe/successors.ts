@@ -30,8 +30,8 @@ export function omitOwnerFaults(results: Results, throughOwners: Results): Resul
 }
 
 /**
- * Returns the failures of ports that connect through their owner, and one line for each reason for having no verdict.
- * If `throughOwners` has several results for a port, the first counts.
+ * Returns the failures through a successor of those ports that connect through their owner. `notChecked` has one line
+ * for each reason why a path has no verdict. If `throughOwners` has several results for a port, the first one counts.
  */
 export function evaluateSuccessors(
   results: Results,
@@ -58,8 +58,11 @@ export function evaluateSuccessors(
 }
 
 /**
- * Returns one warning for each failing successor. It does not concern the Services, which work. `findPolicy` names the
- * NetworkPolicy that may explain a failure, as one does that admits only the traffic of the Pod's own node.
+ * Returns one warning for each successor through which probes fail. The warning concerns only that node, because the
+ * Services still work through their owners.
+ *
+ * `findPolicy` returns the name of a NetworkPolicy that may explain a failure. An example is a policy that admits only
+ * traffic from the Pod's own node.
  */
 export function diagnoseSuccessors(
   failures: SuccessorFailures,
@@ -77,6 +80,8 @@ export function diagnoseSuccessors(
   )
 }
 
+// Reports whether `result` is about the same port as a probe through a successor, but through the owner that sent that
+// probe.
 function isThroughOwner(
   result: ObservedDataPathResult,
   { service, address, port, from }: ObservedDataPathResult,

@@ -56,13 +56,14 @@ export function mergeDataPathResults(
   })
 }
 
-/** Counts the results, and as pending the `unreported` announced paths of `findUnprobedPaths`. */
+/** Counts the results. `unreported` is the number of paths from `findUnprobedPaths`, which count as pending. */
 export function summarizeDataPath({ listed, unlisted }: CurrentDataPathResults, unreported: number): DataPathSummary {
   const counts = { ok: 0, failed: 0, pending: unreported, skipped: 0 }
   for (const ofNode of unlisted) {
     for (const field of ['ok', 'failed', 'pending', 'skipped'] as const) counts[field] += ofNode[field]
   }
   for (const { outcome } of listed) if (outcome !== 'closed') counts[getCountField(outcome)]++
+
   const times = [
     ...listed.flatMap(({ outcome, probedAtMs }) => (outcome === 'ok' ? probedAtMs : [])),
     ...unlisted.flatMap(({ ok, oldestProbeAtMs }) => (ok > 0 ? oldestProbeAtMs : [])),
@@ -107,17 +108,21 @@ export function explainDataPath(
   ports: readonly ServicePort[],
 ): readonly ExplainStep[] {
   if (dataPath.length === 0 && state !== 'Announced') return []
+
   const facts = dataPath.map((result) => buildResultFact(result, Date.parse(at)))
+
   const command = `doctor --probe=${service}`
   const missing =
     summary?.pending === 0 && summary.failed === 0
       ? `no speaker reports a failure (for a fresh result, run ${command})`
       : `Not probed yet. ${adviseOnPendingDataPaths(summary, command)}`
+
   const unprobed = describeUnprobedPorts(ports)
   const notes = [
     ...(facts.length === 0 ? [missing] : []),
     ...(unprobed === null ? [] : [`not checked: ${unprobed} (${UNPROBED_PORTS_REASON})`]),
   ]
+
   return [
     { title: 'Data path', facts: [...facts, ...notes.map((text) => buildFact('note', text))] },
     ...(facts.some(({ ok }) => ok) ? [buildLimitStep(...PROBE_LIMITS)] : []),
@@ -127,6 +132,7 @@ export function explainDataPath(
 function buildResultFact(result: ObservedDataPathResult, nowMs: number): ExplainFact {
   const { address: subject, port, node, outcome, from, probedAtMs } = result
   const origin = `${from} ${formatApproximateAge(probedAtMs, nowMs)} ago`
+
   if (isDataPathFailure(outcome)) {
     return {
       ...buildFact('problem', describeDataPathFailure(result, outcome, origin), subject),
@@ -137,6 +143,7 @@ function buildResultFact(result: ObservedDataPathResult, nowMs: number): Explain
     return { ...buildFact('note', describeClosedPort(port), subject), restates: 'targetPortClosed' }
   }
   if (outcome === 'ok') return buildFact('ok', `port ${port} connects through ${node} (probed from ${origin})`, subject)
+
   const reason = isDataPathSkipReason(outcome) ? describeSkipReason(outcome, result.networkPolicy) : 'not probed yet'
   return buildFact('note', `not checked through ${node}: ${reason}`, subject)
 }

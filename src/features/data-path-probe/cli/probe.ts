@@ -23,7 +23,7 @@ import { diagnoseSuccessors, evaluateSuccessors, omitOwnerFaults } from '../succ
 /** Queries the speakers. `request` returns the untrusted response, and throws an OperationalError if there is none. */
 export type SpeakerProbeClient = Readonly<{ nodes: readonly string[]; request(node: string): Promise<unknown> }>
 
-/** `errors` names failed speakers and unconfirmed failures, and `leftOut` what exceeded the limits. */
+/** `errors` names the failed speakers and the unconfirmed failures. `leftOut` names what exceeded the limits. */
 type SpeakerProbes = Pick<OnDemandDataPathProbes, 'results' | 'l2Statuses' | 'errors'> &
   Readonly<{ leftOut: readonly string[] }>
 
@@ -32,8 +32,9 @@ const MAX_SPEAKERS = 32
 const MAX_CONCURRENT_REQUESTS = 6
 
 /**
- * Probes the Service that `argument` names, or with `true` those that most need it, through the announcing nodes and then
- * through the Layer 2 successors. Throws a KubeError if the speakers cannot be listed.
+ * Probes the Service that `argument` names. With `true`, it probes the Services that most need a probe. The probes go
+ * through the announcing nodes, and then through the Layer 2 successors. Throws a KubeError if the speakers cannot be
+ * listed.
  */
 export async function probeClusterDataPaths(
   cluster: Cluster,
@@ -43,15 +44,19 @@ export async function probeClusterDataPaths(
   const name = argument === true ? null : parseNamespacedName(argument, cluster.objectNamespace)
   const service = name ? `${name.namespace}/${name.name}` : ''
   const announcers = [...(view.listAnnouncers() ?? [])].flatMap(([key, all]) => (name && key !== service ? [] : all))
+
   const probes = await probeAnnouncers(cluster, service, name ? announcers[0]?.node : '')
   const results = listObserved(probes)
+
   const owners = new Set(announcers.flatMap(({ node, protocol }) => (protocol === 'layer2' ? node : [])))
   const nodes = [...probes.results.keys()].filter((node) => owners.has(node))
   const successors = await probeSuccessors(cluster, { nodes, service, cause: 'failure', known: results })
+
   const isMissing = name && probes.errors.length === 0 && results.length === 0
   const errors = isMissing
     ? [`no speaker has probed ${service}`]
     : [...new Set([...probes.errors, ...successors.errors])]
+
   const onDemandProbes = {
     results: probes.results,
     l2Statuses: probes.l2Statuses ?? new Map(),
@@ -72,6 +77,7 @@ export async function checkDrain(cluster: Cluster, node: string): Promise<DrainC
     service: '',
     cause: 'drain',
   })
+
   return {
     problems: diagnoseSuccessors(failures).map(
       ({ message }) => `${message} To see whether a NetworkPolicy is the cause, run doctor --probe.`,
@@ -93,8 +99,10 @@ async function probeAnnouncers(cluster: Cluster, service: string, announcer = ''
 
 /**
  * Has the owners in `nodes` probe through their successors. A failure counts only if the port then passes a series of
- * probes through its owner. `known` has fresh results through the owners, whose faults the caller reports.
- * They stand in for a series that gives no result.
+ * probes through its owner.
+ *
+ * `known` has fresh results through the owners. The caller reports the faults among these results. A known result is
+ * also used for a port of which the series gives no result.
  */
 async function probeSuccessors(
   cluster: Cluster,
@@ -112,6 +120,7 @@ async function probeSuccessors(
       requestSpeaker(cluster, { node, endpoint: 'data-path-probe', params: { service, successors: cause } }),
   })
   const results = known ? omitOwnerFaults(listObserved(probes), known) : listObserved(probes)
+
   const failed = results.filter(({ outcome }) => isDataPathFailure(outcome))
   const services = [...new Set(interleaveByTenant(failed, ({ node }) => `${node}/`).map((one) => one.service))]
   const named = services.slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS).join()
@@ -120,6 +129,7 @@ async function probeSuccessors(
     ...(series ? listObserved(series) : []),
     ...(known ?? []),
   ])
+
   const leftOut = probes.leftOut.map(
     (what) => `The limit of a probe left out ${what} through the nodes that would take over.`,
   )
@@ -142,6 +152,7 @@ export async function probeDataPaths({ nodes, request }: SpeakerProbeClient): Pr
   const errors = new Set<string>()
   const l2Statuses = new Map<string, unknown>()
   let omitted = 0
+
   const queue = nodes.slice(0, MAX_SPEAKERS)
   const work = async () => {
     for (let node = queue.shift(); node !== undefined; node = queue.shift()) {
@@ -161,11 +172,13 @@ export async function probeDataPaths({ nodes, request }: SpeakerProbeClient): Pr
     }
   }
   await Promise.all(Array.from({ length: MAX_CONCURRENT_REQUESTS }, work))
+
   const unconfirmed = [...results.values()].flat().filter(({ outcome }) => outcome === 'pending')
   const services = [...new Set(unconfirmed.map(({ service }) => service))].toSorted()
   if (services.length > 0) {
     errors.add(`the first probes of ${formatList(services)} failed (run it again to confirm that)`)
   }
+
   const unasked = nodes.length - MAX_SPEAKERS
   const leftOut = [
     ...(omitted > 0 ? [formatPluralizedCount(omitted, 'more data path')] : []),

@@ -37,23 +37,28 @@ export async function evaluatePolicies(
   ]
   const namespaces = [...new Set(suspects.map(getTenantOfKey))].slice(0, MAX_POLICY_NAMESPACES)
   const lists = await Promise.all(namespaces.map((namespace) => sources.listNetworkPolicies(namespace)))
+
   const evaluate = (service: string, targetPort: number | string, from: readonly Ip[]) => {
     const policies = lists[namespaces.indexOf(getTenantOfKey(service))]
     const podLabels = view.services.get(service)?.service.podSelector ?? {}
     return policies ? evaluateNetworkPolicies(policies, { podLabels, targetPort, sources: from }) : undefined
   }
+
   // Some network plugins enforce a policy by refusing connections, and policies apply per port.
   const discountRefusal = (service: string, probe: TargetPortProbe): TargetPortProbe => {
     if (!isRefused(probe)) return probe
+
     const { target } = probe
     const connects = (result: ObservedDataPathResult) =>
       result.service === service &&
       result.outcome === 'ok' &&
       nowMs - result.probedAtMs < MAX_DATA_PATH_REPORT_AGE_MS &&
       findTargetPort(result, view) === target
+
     const isInconclusive = listed.some(connects) || evaluate(service, target, [])?.policy !== undefined
     return isInconclusive ? { target, result: 'timeout' } : probe
   }
+
   return {
     getVerdict: (result) =>
       evaluate(result.service, findTargetPort(result, view), listProbeSources(result, overview, sources)),
@@ -88,10 +93,12 @@ function listProbeSources(
 ): readonly Ip[] {
   const target = parseIp(address)
   const state = cluster.states?.find((one) => one.node === from)
+
   const onLink = parseReportedNetworks(state?.status).flatMap(({ prefix, nodeAddresses = [] }) => {
     const network = parseCidr(prefix)
     return target && network && isIpInCidrPrefix(network, target) ? nodeAddresses : []
   })
+
   const addresses = onLink.length > 0 ? onLink : (nodes.find(({ name }) => name === from)?.addresses ?? [])
   return addresses.flatMap((text) => parseIp(text) ?? []).filter(({ family }) => family === target?.family)
 }

@@ -35,16 +35,19 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
   const sources = { ...statusSources, ...statusSources.cluster }
   const { view, states, nowMs, onDemandProbes: onDemand } = sources
   const { overview, mayBgpBeSampled = false } = snapshot
+
   const reported = collectDataPathResults({ ...overview, mayBgpBeSampled }, { states: states ?? [], nowMs, onDemand })
   const listed = reviseClosedPorts(reported.listed, (service) => {
     const ports = snapshot.backends.get(service)?.ports ?? []
     return ports.length > 0 && ports.every(({ result }) => result === 'open')
   })
+
   const { getVerdict, backends } = await evaluatePolicies(
     [...listed, ...(onDemand?.successorFailures ?? [])],
     overview,
     sources,
   )
+
   const hasFailure = listed.some(mayBeFiltered)
   const withSuccess = findServicesWithSuccess(overview.services, { ...reported, listed })
   const facts: DataPathServiceFacts = {
@@ -59,6 +62,7 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
     getPolicyVerdict: getVerdict,
     mayHavePluginPolicies: hasFailure && (await sources.mayHavePluginPolicies()),
   }
+
   const results = { ...reported, listed: listed.map((result) => markIfIntended(result, facts)) }
   const findings = diagnoseDataPath(results, facts)
   const partlyProbed = overview.services.flatMap(({ service, state }) =>
@@ -71,6 +75,7 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
       : []),
     ...(onDemand?.notChecked ?? []),
   ]
+
   const successorFailures = (onDemand?.successorFailures ?? []).filter(
     ({ node }) => !findings.some(({ concerns }) => concerns?.includes(`Node ${node}`)),
   )
@@ -81,7 +86,9 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
     notChecked,
     errors: [...listStalledProbes(results, sources), ...(onDemand?.errors ?? [])],
   }
+
   if (results.listed.length === 0 && results.unlisted.length === 0) return { ...snapshot, backends, dataPath }
+
   const services = mergeDataPathResults(overview.services, results, withSuccess).toSorted(compareServiceRows)
   return {
     ...snapshot,
@@ -92,12 +99,13 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
 }
 
 /**
- * Marks a failure whose NetworkPolicy admits only outside clients. If the Pods see the clients' addresses, that is
- * intended. Otherwise it depends on the data plane and on the Pod's node whether a client gets through.
+ * Marks a failure whose NetworkPolicy admits only outside clients. If the Pods see the clients' addresses, the failure
+ * is intended. Otherwise, whether a client gets through depends on the data plane and on the Pod's node.
  */
 function markIfIntended(result: ObservedDataPathResult, facts: DataPathServiceFacts): ObservedDataPathResult {
   const verdict = mayBeFiltered(result) ? facts.getPolicyVerdict(result) : undefined
   if (verdict?.type !== 'outsideOnly') return result
+
   const outcome = facts.keepsClientAddress(result.service) ? 'sourceRanges' : result.outcome
   return { ...result, outcome, networkPolicy: verdict.policy }
 }
@@ -110,19 +118,23 @@ function listStalledProbes(
   const isOld = (atMs: number) => nowMs - atMs > MAX_DATA_PATH_REPORT_AGE_MS
   const started = rollout?.pods.filter(({ component, changedMs }) => component === 'speaker' && !isOld(changedMs)) ?? []
   const stalled = staleNodes.filter((name) => !started.some(({ node }) => node === name))
+
   const advice = `for ${MAX_DATA_PATH_REPORT_AGE_MS / 60_000} minutes (read the speakers' logs)`
   if (stalled.length > 0) return [`no data path probe has been reported from ${formatList(stalled)} ${advice}`]
+
   const speakerStates = (states ?? []).filter((state) => state.node !== '')
   const isSettledWithoutReport = (state: ConfigurationState) => {
     const writtenMs = readLastWriteMs(state)
     return writtenMs > 0 && nowMs - writtenMs > REPORT_HANDOVER_MS && parseDataPathReport(state).updatedAtMs === 0
   }
   if (started.length > 0 || speakerStates.length === 0 || !speakerStates.every(isSettledWithoutReport)) return []
+
   const isLongAnnounced = Iterator.from(view.services.values()).some(({ object }) => {
     const { conditions } = v.parse(LoadBalancerStatusFields, object.status)
     const condition = conditions.find(({ type }) => type === ANNOUNCED_CONDITION)
     return condition?.status === 'True' && isOld(Date.parse(condition.lastTransitionTime))
   })
+
   return isLongAnnounced
     ? [`no speaker has reported a data path probe, although Services have been announced ${advice}`]
     : []

@@ -13,7 +13,10 @@ const PASSES_TO_CLEAR = 24
 const MAX_TARGETS = 4
 
 export class FlapDetector<Target> {
-  /** `recoveries` counts the successes that directly followed a failure, and `passes` those since the last failure. */
+  /**
+   * `recoveries` counts the successes that directly followed a failure. `passes` counts the successes since the last
+   * failure.
+   */
   readonly #observed = new Map<Target, { recoveries: number; passes: number }>()
 
   /** Starts to observe a target, unless too many are observed already. */
@@ -30,6 +33,7 @@ export class FlapDetector<Target> {
   recordPass(target: Target, isRecovery: boolean): void {
     const counts = this.#observed.get(target)
     if (!counts) return
+
     counts.recoveries += Number(isRecovery)
     counts.passes = isRecovery ? 1 : counts.passes + 1
     if (counts.passes >= (this.isFlapping(target) ? PASSES_TO_CLEAR : PASSES_TO_DISMISS)) this.delete(target)
