@@ -66,13 +66,17 @@ export function collectDataPathResults(
   const bySpeaker = [...live].map((from) => {
     const report = published.get(from)
     const { results, nodes } = report && !isStale(report) ? report : { results: [], nodes: [] }
+
+    // The result of an on-demand probe replaces the published result for the same target.
     const fresh = onDemand?.results.get(from) ?? []
-    const merged = [...new Map([...results, ...fresh].map((result) => [getDataPathTargetKey(result), result])).values()]
+    const byTarget = new Map([...results, ...fresh].map((result) => [getDataPathTargetKey(result), result]))
+    const merged = [...byTarget.values()]
+    const onlyFresh = merged.slice(results.length)
+
+    const unlisted = subtractListed(nodes, [...results, ...onlyFresh])
     return {
       listed: merged.flatMap((result) => (live.has(result.node) && isCurrent(result) ? { ...result, from } : [])),
-      unlisted: subtractListed(nodes, [...results, ...merged.slice(results.length)]).filter(
-        ({ node }) => live.has(node) && announcing.has(node),
-      ),
+      unlisted: unlisted.filter(({ node }) => live.has(node) && announcing.has(node)),
     }
   })
 
@@ -93,23 +97,31 @@ export function findUnprobedPaths(
   { listed, unlisted }: CurrentDataPathResults,
 ): Readonly<{ unreported: number; names: readonly string[] }> {
   const byPath = Map.groupBy(listed, ({ service, node }) => `${service} through ${node}`)
-  const missing = rows.filter(isAnnounced).flatMap((row) =>
-    [...Map.groupBy(listProbedNodes(row), ({ node }) => node)].flatMap(([node, protocols]) => {
+  const missing: Readonly<{ name: string; node: string }>[] = []
+  for (const row of rows.filter(isAnnounced)) {
+    for (const [node, announcements] of Map.groupBy(listProbedNodes(row), (probed) => probed.node)) {
       const name = `${row.service} through ${node}`
-      const probed = new Set(byPath.get(name)?.map(({ address }) => address))
+      const probedAddresses = new Set(byPath.get(name)?.map(({ address }) => address))
       // A node may send routes of only one IP family.
-      const expected = protocols.some(({ protocol }) => protocol === 'layer2') ? row.addresses.length : 1
-      return Array.from({ length: expected - probed.size }, () => ({ name, node }))
-    }),
-  )
+      const expected = announcements.some(({ protocol }) => protocol === 'layer2') ? row.addresses.length : 1
+      for (let count = probedAddresses.size; count < expected; count++) missing.push({ name, node })
+    }
+  }
+
+  // A path without a listed result may still have a result that its speaker has only counted.
   const names = new Set<string>()
   let unreported = 0
   for (const [node, paths] of Map.groupBy(missing, (path) => path.node)) {
-    const counts = unlisted.filter((one) => one.node === node)
+    const counts = unlisted.filter((ofSpeaker) => ofSpeaker.node === node)
     const finished = counts.reduce((sum, { ok, failed, skipped }) => sum + ok + failed + skipped, 0)
-    unreported += Math.max(0, paths.length - counts.reduce((sum, { pending }) => sum + pending, finished))
-    if (finished === 0) for (const { name } of paths) names.add(name)
+    const unfinished = counts.reduce((sum, { pending }) => sum + pending, 0)
+    unreported += Math.max(0, paths.length - finished - unfinished)
+
+    if (finished === 0) {
+      for (const { name } of paths) names.add(name)
+    }
   }
+
   return { unreported, names: [...names] }
 }
 
@@ -155,7 +167,7 @@ function createAnnouncerFilter({ services, mayBgpBeSampled }: Cluster): (result:
     if (!row?.addresses.includes(address) || address === row.unannouncedAddress) return false
 
     const isAnyNode = protocol === 'bgp' && mayBgpBeSampled
-    return listProbedNodes(row).some((one) => one.protocol === protocol && (isAnyNode || one.node === node))
+    return listProbedNodes(row).some((probed) => probed.protocol === protocol && (isAnyNode || probed.node === node))
   }
 }
 
@@ -169,11 +181,12 @@ function subtractListed(
 ): readonly DataPathNodeCounts[] {
   const remaining = new Map(nodes.map((counts) => [counts.node, { ...counts }]))
   for (const { node, outcome } of results) {
-    if (outcome === 'closed') continue
     const counts = remaining.get(node)
+    if (!counts || outcome === 'closed') continue
+
     const field = getCountField(outcome)
-    if (counts && counts[field] > 0) counts[field]--
-    else if (counts && counts.pending > 0) counts.pending--
+    if (counts[field] > 0) counts[field]--
+    else if (counts.pending > 0) counts.pending--
   }
 
   return [...remaining.values()]

@@ -25,7 +25,7 @@ export function omitOwnerFaults(results: Results, throughOwners: Results): Resul
     (result) =>
       result.outcome !== 'noTcpPort' &&
       result.outcome !== 'turnedOff' &&
-      !faults.some((one) => isThroughOwner(one, result)),
+      !faults.some((fault) => isThroughOwner(fault, result)),
   )
 }
 
@@ -42,18 +42,24 @@ export function evaluateSuccessors(
   for (const result of results) {
     const { service, node, outcome } = result
     const path = `${service} through ${node}`
-    if (outcome === 'noPeerOnLink') unchecked.push({ path, reason: 'the two nodes share no link' })
-    else if (isDataPathSkipReason(outcome)) unchecked.push({ path, reason: describeSkipReason(outcome) })
-    if (!isDataPathFailure(outcome)) continue
-    if (throughOwners.find((one) => isThroughOwner(one, result))?.outcome === 'ok') {
-      failures.push({ ...result, outcome })
-    } else unchecked.push({ path, reason: 'the probes fail, and may also fail through the current node' })
+
+    if (outcome === 'noPeerOnLink') {
+      unchecked.push({ path, reason: 'the two nodes share no link' })
+    } else if (isDataPathSkipReason(outcome)) {
+      unchecked.push({ path, reason: describeSkipReason(outcome) })
+    } else if (isDataPathFailure(outcome)) {
+      const throughOwner = throughOwners.find((candidate) => isThroughOwner(candidate, result))
+      if (throughOwner?.outcome === 'ok') failures.push({ ...result, outcome })
+      else unchecked.push({ path, reason: 'the probes fail, and may also fail through the current node' })
+    }
   }
-  const notChecked = Array.from(
-    Map.groupBy(unchecked, ({ reason }) => reason),
-    ([reason, all]) =>
-      `There is no probe result for ${formatList([...new Set(all.map(({ path }) => path))])} after a failover: ${reason}.`,
-  )
+
+  const byReason = Map.groupBy(unchecked, ({ reason }) => reason)
+  const notChecked = Array.from(byReason, ([reason, entries]) => {
+    const paths = [...new Set(entries.map(({ path }) => path))]
+    return `There is no probe result for ${formatList(paths)} after a failover: ${reason}.`
+  })
+
   return { failures, notChecked }
 }
 
@@ -68,16 +74,21 @@ export function diagnoseSuccessors(
   failures: SuccessorFailures,
   findPolicy?: (failure: ObservedDataPathResult) => string | undefined,
 ): readonly Finding[] {
-  return [...Map.groupBy(failures, ({ node }) => node)].flatMap(([node, ofNode]) =>
-    ofNode.slice(0, 1).map((first) => {
-      const services = formatList([...new Set(ofNode.map(({ service }) => service))].toSorted())
-      const symptom = describeFailedPath(first, first.outcome, first.from)
-      const policy = ofNode.map((failure) => findPolicy?.(failure)).find(Boolean)
-      const suspect = policy ? `Check first whether the NetworkPolicy ${policy} blocks the Pods. ` : ''
-      const message = `Node ${node} would take over ${services}, but probes through it fail. ${symptom} They succeed through ${first.from}, which has the address now. ${suspect}${describeNodeCauses(node)}`
-      return { code: DATA_PATH_FAILED_CODE, severity: 'warning', message, fix: '', concerns: [`Node ${node}`] }
-    }),
-  )
+  const findings: Finding[] = []
+  for (const [node, ofNode] of Map.groupBy(failures, (failure) => failure.node)) {
+    const [first] = ofNode
+    if (!first) continue
+
+    const services = formatList([...new Set(ofNode.map(({ service }) => service))].toSorted())
+    const symptom = describeFailedPath(first, first.outcome, first.from)
+    const policy = ofNode.map((failure) => findPolicy?.(failure)).find(Boolean)
+    const suspect = policy ? `Check first whether the NetworkPolicy ${policy} blocks the Pods. ` : ''
+
+    const message = `Node ${node} would take over ${services}, but probes through it fail. ${symptom} They succeed through ${first.from}, which has the address now. ${suspect}${describeNodeCauses(node)}`
+    findings.push({ code: DATA_PATH_FAILED_CODE, severity: 'warning', message, fix: '', concerns: [`Node ${node}`] })
+  }
+
+  return findings
 }
 
 // Reports whether `result` is about the same port as a probe through a successor, but through the owner that sent that

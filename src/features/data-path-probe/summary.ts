@@ -40,11 +40,12 @@ export function mergeDataPathResults(
 ): readonly ServiceStatusRow[] {
   const byService = Map.groupBy(listed, ({ service }) => service)
   return rows.map((row) => {
-    const dataPath = byService
-      .get(row.service)
-      ?.toSorted((a, b) => Number(isDataPathFailure(b.outcome)) - Number(isDataPathFailure(a.outcome)))
-      .slice(0, MAX_RESULTS_PER_SERVICE)
-    if (!dataPath) return row
+    const results = byService.get(row.service)
+    if (!results) return row
+
+    const failures = results.filter(({ outcome }) => isDataPathFailure(outcome))
+    const others = results.filter(({ outcome }) => !isDataPathFailure(outcome))
+    const dataPath = [...failures, ...others].slice(0, MAX_RESULTS_PER_SERVICE)
     const first = dataPath.find(({ networkPolicy }) => networkPolicy === undefined)
     if (row.state !== 'Announced' || !first || !isDataPathFailure(first.outcome)) return { ...row, dataPath }
 
@@ -62,18 +63,22 @@ export function summarizeDataPath({ listed, unlisted }: CurrentDataPathResults, 
   for (const ofNode of unlisted) {
     for (const field of ['ok', 'failed', 'pending', 'skipped'] as const) counts[field] += ofNode[field]
   }
-  for (const { outcome } of listed) if (outcome !== 'closed') counts[getCountField(outcome)]++
+  for (const { outcome } of listed) {
+    if (outcome !== 'closed') counts[getCountField(outcome)]++
+  }
 
   const times = [
     ...listed.flatMap(({ outcome, probedAtMs }) => (outcome === 'ok' ? probedAtMs : [])),
     ...unlisted.flatMap(({ ok, oldestProbeAtMs }) => (ok > 0 ? oldestProbeAtMs : [])),
   ]
   const oldestMs = times.reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY)
+  const exceedsOneRound = counts.ok + counts.pending > MAX_TARGETS_PER_ROUND
+  const hasBacklog = exceedsOneRound && unlisted.some(({ pending }) => pending > 0)
+
   return {
     ...counts,
     oldestProbeAt: times.length === 0 ? null : new Date(oldestMs).toISOString(),
-    ...(counts.ok + counts.pending > MAX_TARGETS_PER_ROUND &&
-      unlisted.some(({ pending }) => pending > 0) && { hasBacklog: true }),
+    ...(hasBacklog && { hasBacklog: true }),
   }
 }
 
@@ -88,17 +93,18 @@ export function adviseOnPendingDataPaths(summary: DataPathSummary | undefined, c
 export function listSkippedDataPaths({ listed, unlisted }: CurrentDataPathResults): readonly string[] {
   const byOutcome = Map.groupBy(listed, ({ outcome }) => outcome)
   const lines = DATA_PATH_SKIP_REASONS.flatMap((reason) => {
-    const byText = Map.groupBy(byOutcome.get(reason) ?? [], (one) => describeSkipReason(reason, one.networkPolicy))
+    const skipped = byOutcome.get(reason) ?? []
+    const byText = Map.groupBy(skipped, ({ networkPolicy }) => describeSkipReason(reason, networkPolicy))
     return Array.from(byText, ([text, results]) => {
       const services = [...new Set(results.map(({ service }) => service))].toSorted()
       return `There is no probe result for ${formatList(services)}: ${text}.`
     })
   })
+
   const more = unlisted.reduce((sum, { skipped }) => sum + skipped, 0)
-  return [
-    ...lines,
-    ...(more > 0 ? [`There is no probe result for ${formatPluralizedCount(more, 'more address')}.`] : []),
-  ]
+  if (more > 0) lines.push(`There is no probe result for ${formatPluralizedCount(more, 'more address')}.`)
+
+  return lines
 }
 
 /** Builds the step of `metallb explain` about a Service's data path. There is none unless a node announces it. */

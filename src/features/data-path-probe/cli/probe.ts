@@ -43,7 +43,8 @@ export async function probeClusterDataPaths(
 ): Promise<Readonly<{ onDemandProbes: OnDemandDataPathProbes; remark: string | null }>> {
   const name = argument === true ? null : parseNamespacedName(argument, cluster.objectNamespace)
   const service = name ? `${name.namespace}/${name.name}` : ''
-  const announcers = [...(view.listAnnouncers() ?? [])].flatMap(([key, all]) => (name && key !== service ? [] : all))
+  const announcersByService = [...(view.listAnnouncers() ?? [])]
+  const announcers = announcersByService.flatMap(([key, ofService]) => (!name || key === service ? ofService : []))
 
   const probes = await probeAnnouncers(cluster, service, name ? announcers[0]?.node : '')
   const results = listObserved(probes)
@@ -90,9 +91,12 @@ export async function checkDrain(cluster: Cluster, node: string): Promise<DrainC
 async function probeAnnouncers(cluster: Cluster, service: string, announcer = ''): Promise<SpeakerProbes> {
   const nodes = await listSpeakerNodes(cluster)
   if (nodes.length === 0) return { results: new Map(), errors: ['no speaker is running'], leftOut: [] }
+
+  // A node is probed by the next speaker in the order of names, so in a large cluster the requests start there.
+  const fromAnnouncer = nodes.filter((node) => node >= announcer)
+  const beforeAnnouncer = nodes.filter((node) => node < announcer)
   return await probeDataPaths({
-    // A node is probed by the next speaker in the order of names, so in a large cluster the requests start there.
-    nodes: nodes.toSorted((a, b) => Number(a < announcer) - Number(b < announcer)),
+    nodes: [...fromAnnouncer, ...beforeAnnouncer],
     request: (node) => requestSpeaker(cluster, { node, endpoint: 'data-path-probe', params: { service } }),
   })
 }
@@ -122,13 +126,13 @@ async function probeSuccessors(
   const results = known ? omitOwnerFaults(listObserved(probes), known) : listObserved(probes)
 
   const failed = results.filter(({ outcome }) => isDataPathFailure(outcome))
-  const services = [...new Set(interleaveByTenant(failed, ({ node }) => `${node}/`).map((one) => one.service))]
+  const failedByTurns = interleaveByTenant(failed, ({ node }) => `${node}/`)
+  const services = [...new Set(failedByTurns.map((result) => result.service))]
   const named = services.slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS).join()
   const series = named === '' ? null : await probeAnnouncers(cluster, named, failed[0]?.from)
-  const { failures, notChecked } = evaluateSuccessors(results, [
-    ...(series ? listObserved(series) : []),
-    ...(known ?? []),
-  ])
+
+  const throughOwners = [...(series ? listObserved(series) : []), ...(known ?? [])]
+  const { failures, notChecked } = evaluateSuccessors(results, throughOwners)
 
   const leftOut = probes.leftOut.map(
     (what) => `The limit of a probe left out ${what} through the nodes that would take over.`,
@@ -153,18 +157,27 @@ export async function probeDataPaths({ nodes, request }: SpeakerProbeClient): Pr
   const l2Statuses = new Map<string, unknown>()
   let omitted = 0
 
+  const askSpeaker = async (node: string) => {
+    const response = parseOnDemandDataPathResult(await request(node))
+    if (!response) {
+      errors.add(`the speaker on node ${node} sent an invalid response`)
+      return
+    }
+
+    results.set(node, response.results)
+    omitted += response.omitted
+
+    if (response.l2Probe) l2Statuses.set(node, response.l2Probe.status)
+    if (response.l2Probe?.isUnconfirmed) {
+      errors.add(`the first ARP/NDP probes from ${node} failed (run it again to confirm that)`)
+    }
+  }
+
   const queue = nodes.slice(0, MAX_SPEAKERS)
   const work = async () => {
     for (let node = queue.shift(); node !== undefined; node = queue.shift()) {
       try {
-        const response = parseOnDemandDataPathResult(await request(node))
-        if (response) results.set(node, response.results)
-        else errors.add(`the speaker on node ${node} sent an invalid response`)
-        if (response?.l2Probe) l2Statuses.set(node, response.l2Probe.status)
-        if (response?.l2Probe?.isUnconfirmed) {
-          errors.add(`the first ARP/NDP probes from ${node} failed (run it again to confirm that)`)
-        }
-        omitted += response?.omitted ?? 0
+        await askSpeaker(node)
       } catch (error) {
         if (!(error instanceof OperationalError)) throw error
         errors.add(error.message)

@@ -59,15 +59,15 @@ export async function evaluatePolicies(
     return isInconclusive ? { target, result: 'timeout' } : probe
   }
 
+  const backends = new Map<string, ServiceBackends>()
+  for (const [service, pods] of cluster.backends) {
+    backends.set(service, { ...pods, ports: pods.ports.map((probe) => discountRefusal(service, probe)) })
+  }
+
   return {
     getVerdict: (result) =>
       evaluate(result.service, findTargetPort(result, view), listProbeSources(result, overview, sources)),
-    backends: new Map(
-      Array.from(cluster.backends, ([service, pods]) => [
-        service,
-        { ...pods, ports: pods.ports.map((probe) => discountRefusal(service, probe)) },
-      ]),
-    ),
+    backends,
   }
 }
 
@@ -82,7 +82,8 @@ function isRefused({ result }: TargetPortProbe): boolean {
 
 function findTargetPort({ service, port }: ObservedDataPathResult, view: StatusSources['view']): number | string {
   const { ports } = v.parse(ServiceSpecFields, view.services.get(service)?.object.spec)
-  return ports.find((one) => one.port === port && (one.protocol || 'TCP') === 'TCP')?.targetPort ?? port
+  const servicePort = ports.find((candidate) => candidate.port === port && (candidate.protocol || 'TCP') === 'TCP')
+  return servicePort?.targetPort ?? port
 }
 
 /** Returns the addresses that a probe may have had as its source: those in the network of the target, or the Node's. */
@@ -92,7 +93,7 @@ function listProbeSources(
   { cluster }: StatusSources,
 ): readonly Ip[] {
   const target = parseIp(address)
-  const state = cluster.states?.find((one) => one.node === from)
+  const state = cluster.states?.find(({ node }) => node === from)
 
   const onLink = parseReportedNetworks(state?.status).flatMap(({ prefix, nodeAddresses = [] }) => {
     const network = parseCidr(prefix)

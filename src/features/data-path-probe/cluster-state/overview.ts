@@ -65,16 +65,15 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
 
   const results = { ...reported, listed: listed.map((result) => markIfIntended(result, facts)) }
   const findings = diagnoseDataPath(results, facts)
+
   const partlyProbed = overview.services.flatMap(({ service, state }) =>
     state === 'Announced' && describeUnprobedPorts(view.services.get(service)?.service.ports ?? []) ? service : [],
   )
-  const notChecked = [
-    ...listSkippedDataPaths(results),
-    ...(partlyProbed.length > 0
-      ? [`Some ports of ${formatList(partlyProbed)} are not probed: ${UNPROBED_PORTS_REASON}.`]
-      : []),
-    ...(onDemand?.notChecked ?? []),
-  ]
+  const notChecked = [...listSkippedDataPaths(results)]
+  if (partlyProbed.length > 0) {
+    notChecked.push(`Some ports of ${formatList(partlyProbed)} are not probed: ${UNPROBED_PORTS_REASON}.`)
+  }
+  notChecked.push(...(onDemand?.notChecked ?? []))
 
   const successorFailures = (onDemand?.successorFailures ?? []).filter(
     ({ node }) => !findings.some(({ concerns }) => concerns?.includes(`Node ${node}`)),

@@ -34,9 +34,11 @@ export class FlapDetector<Target> {
     const counts = this.#observed.get(target)
     if (!counts) return
 
-    counts.recoveries += Number(isRecovery)
+    if (isRecovery) counts.recoveries++
     counts.passes = isRecovery ? 1 : counts.passes + 1
-    if (counts.passes >= (this.isFlapping(target) ? PASSES_TO_CLEAR : PASSES_TO_DISMISS)) this.delete(target)
+
+    const requiredPasses = this.isFlapping(target) ? PASSES_TO_CLEAR : PASSES_TO_DISMISS
+    if (counts.passes >= requiredPasses) this.delete(target)
   }
 
   isObserved(target: Target): boolean {
