@@ -125,11 +125,14 @@ export class DataPathProber {
     const { clock } = this.#options
     const all = this.#listRequestedTargets(service)
     const chosen = all.toSorted(compareByUrgency).slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
+
     const startMs = clock.monotonicMs()
     const startWallMs = clock.wallMs()
     for (const target of chosen) if (service !== null && target.outcome === 'ok') this.#table.flaps.observe(target)
+
     // A retry keeps its delay, or frequent requests would confirm a failure within a moment.
     this.#addOnDemand(chosen.filter((target) => !this.#hasState(target, 'retrying', 'retryingInSeries')))
+
     const isDone = (target: DataPathTarget) =>
       !this.#table.has(target) || (isFresh(target, startWallMs) && this.#hasState(target, 'settled', 'retrying'))
     while (this.#isRunning && !chosen.every(isDone) && clock.monotonicMs() - startMs < timeoutMs) {
@@ -141,12 +144,14 @@ export class DataPathProber {
       }
       await sleep(clock, ON_DEMAND_POLL_INTERVAL_MS)
     }
+
     const results = chosen.flatMap((target) => this.#getOnDemandResult(target, startWallMs) ?? [])
     return { results, omitted: all.length - results.length }
   }
 
   #listRequestedTargets(service: OnDemandDataPathRequest['service']): readonly DataPathTarget[] {
     if (service === null) return [...this.#table.values()].filter((target) => !isSkipped(target))
+
     const named = service.split(',', MAX_ON_DEMAND_DATA_PATH_TARGETS)
     for (const key of named) this.#syncService(key)
     return named.flatMap((key) => this.#table.get(key))
@@ -157,6 +162,7 @@ export class DataPathProber {
     if (this.#hasState(target, 'retrying', 'retryingInSeries', 'suspected')) {
       return { ...target, outcome: 'pending', probedAtMs: 0 }
     }
+
     return isFresh(target, startWallMs) ? target : null
   }
 
@@ -173,6 +179,7 @@ export class DataPathProber {
 
   #scheduleSync(delayMs: number): void {
     if (!this.#isRunning || this.#syncTimer) return
+
     this.#syncTimer = this.#options.clock.after(delayMs, () => {
       this.#syncTimer = null
       for (const service of this.#planned.keys().take(SERVICES_PER_BATCH)) this.#syncService(service)
@@ -190,11 +197,14 @@ export class DataPathProber {
   /** Waits until a probe is due and then for a slot, and only then selects the target, so that a new one goes first. */
   #probeNext(): void {
     if (!this.#isRunning || this.#isWaitingForSlot) return
+
     const { clock } = this.#options
     this.#probeTimer?.cancel()
+
     const delayMs = this.#table.schedule.dueMs - clock.monotonicMs()
     const isIdle = delayMs === Number.POSITIVE_INFINITY && this.#inFlight.size === 0
     this.#progressMs = isIdle ? null : (this.#progressMs ?? clock.monotonicMs())
+
     if (delayMs <= 0) runInBackground('probing the data path', this.#probeInNextSlot())
     else if (Number.isFinite(delayMs)) this.#probeTimer = clock.after(Math.ceil(delayMs), () => this.#probeNext())
   }
@@ -204,9 +214,11 @@ export class DataPathProber {
     this.#isWaitingForSlot = true
     await waitForSlot()
     this.#isWaitingForSlot = false
+
     const target = this.#isRunning ? this.#table.schedule.take(clock.monotonicMs()) : undefined
     // The Service may have opted out, or its address may have been released, since its targets were last updated.
     if (target && this.#planned.has(target.service)) this.#syncService(target.service)
+
     if (target && this.#table.has(target)) await this.#probe(target)
     else this.#probeNext()
   }
@@ -215,14 +227,17 @@ export class DataPathProber {
     const { clock, transport } = this.#options
     this.#inFlight.add(target)
     this.#probeNext()
+
     const outcome = await transport.probe(target, { verifiesLink: this.#table.isFailing(target) })
     this.#inFlight.delete(target)
     if (!this.#isRunning) return
     if (outcome !== 'pending') this.#progressMs = clock.monotonicMs()
+
     // In a large cluster, an address can move between two other nodes without a new plan on this node.
     if (outcome !== 'ok') this.#syncService(target.service)
     if (transport.hasSeenDirectServerReturn) this.#table.flaps.delete(target)
     this.#table.record(target, outcome, { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() })
+
     this.#probeNext()
   }
 

@@ -24,8 +24,9 @@ export type DataPathReporterOptions = Readonly<{
 }>
 
 /**
- * When a change is published: `delayMs` after it, so that changes that come together share a write, and at least
- * `spacingMs` after the previous report, so that the write rate does not depend on the number of Services.
+ * Decides when a change is published. The report follows the change by `delayMs`, so that changes that come together
+ * share a write. It follows the previous report by at least `spacingMs`, so that the write rate does not depend on the
+ * number of Services.
  */
 const PACING = {
   failure: { delayMs: 500, spacingMs: 5000 },
@@ -80,6 +81,7 @@ export class DataPathReporter {
     const lastMs = this.#lastEventMs.get(key) ?? Number.NEGATIVE_INFINITY
     if (!isDataPathFailure(outcome) || nowMs - lastMs < DATA_PATH_EVENT_INTERVAL_MS) return
     this.#lastEventMs.set(key, nowMs)
+
     // An Event names no cause: a speaker reads no NetworkPolicies, and tenants must not learn about other Services.
     const symptom = describeFailedPath(result, outcome, this.#options.node)
     const message = `${symptom} An administrator can find the cause with kubectl metallb doctor.`
@@ -102,6 +104,7 @@ export class DataPathReporter {
     const [{ delayMs, spacingMs }, nowMs] = [PACING[cause], clock.monotonicMs()]
     const dueMs = Math.max(nowMs + delayMs, this.#publishedAtMs + spacingMs)
     if (this.#isClosed || (this.#next && this.#next.dueMs <= dueMs)) return
+
     this.#next?.timer.cancel()
     this.#next = { dueMs, timer: clock.after(dueMs - nowMs, () => this.#publish()) }
   }
@@ -110,12 +113,15 @@ export class DataPathReporter {
     const { clock, buildReport } = this.#options
     this.#next = null
     this.#publishedAtMs = clock.monotonicMs()
+
     this.#report = buildReport()
     this.#options.publish(this.#report)
+
     for (const [key, atMs] of this.#lastEventMs) {
       if (this.#publishedAtMs - atMs >= DATA_PATH_EVENT_INTERVAL_MS) this.#lastEventMs.delete(key)
     }
     for (const result of this.#report.results) this.#emitFailure(result)
+
     if (this.#report.nodes.length > 0) this.#schedule('refresh')
   }
 }

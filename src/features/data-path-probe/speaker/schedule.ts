@@ -53,6 +53,7 @@ class PeriodicQueue<Target extends ScheduledTarget> {
 
   takeDue(nowMs: number): Target | undefined {
     if (this.dueMs > nowMs) return undefined
+
     this.#lastMs = nowMs
     return this.take()
   }

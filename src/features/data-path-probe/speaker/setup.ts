@@ -66,6 +66,7 @@ export function setUpDataPathProbes(context: SpeakerContext, isEnabled: boolean)
   const { node, speaker, status, extensions, metrics, signal, clock } = context
   const deps = { ...context, isEnabled }
   const prober = createDataPathProber(deps)
+
   const reporter = new DataPathReporter({
     node,
     buildReport: () => prober.report(),
@@ -76,8 +77,10 @@ export function setUpDataPathProbes(context: SpeakerContext, isEnabled: boolean)
   })
   prober.listen((previous, current) => reporter.onChange(previous, current))
   registerDataPathMetrics(metrics, () => reporter.report)
+
   extensions.liveEndpoints['data-path-probe'] = createDataPathProbeHandler(async (request, cause) => {
     if (cause) return await probeSuccessors(deps, request, cause)
+
     // A SYN goes to a cached MAC address, so it does not show whether clients can resolve the Service's address.
     const [l2Probe, result] = await Promise.all([
       extensions.probeAddresses?.(request.service, ON_DEMAND_DATA_PATH_TIMEOUT_MS),
@@ -85,6 +88,7 @@ export function setUpDataPathProbes(context: SpeakerContext, isEnabled: boolean)
     ])
     return { ...result, ...(l2Probe && { l2Probe }) }
   })
+
   extensions.onStart.push(() => prober.start())
   signal.addEventListener('abort', () => {
     prober.stop()
@@ -98,6 +102,7 @@ export function createDataPathProber(deps: DataPathProberDeps): DataPathProber {
   const { services } = speaker
   const sender = new SynSender({ clock, log })
   const transport = createTransport(deps, { probeQueue, sender })
+
   let fullSync: Timer | null = null
   const prober = new DataPathProber({
     listTargets: createTargetLister(deps, transport, (service, endpoints, context) =>
@@ -115,6 +120,7 @@ export function createDataPathProber(deps: DataPathProberDeps): DataPathProber {
     clock,
     log,
   })
+
   // Any field of the cluster state may decide which node announces or probes, so none is compared.
   const scheduleFullSync = () => {
     fullSync ??= clock.after([...services.keys()].length * FULL_SYNC_DELAY_MS_PER_SERVICE, () => {
@@ -122,18 +128,21 @@ export function createDataPathProber(deps: DataPathProberDeps): DataPathProber {
       for (const key of services.keys()) prober.onServicePlanned(key)
     })
   }
+
   speaker.observe({
     onPlanned: ({ key }) => prober.onServicePlanned(key),
     onMembersChanged: () => transport.clearMacCache(),
     onClusterStateChanged: scheduleFullSync,
   })
   deps.membership?.link.onChange(scheduleFullSync)
+
   let knownLinks = probeQueue.links
   links.onChange(() => {
     // The source address decides whether loadBalancerSourceRanges admit a probe.
     if (!isDeepStrictEqual(knownLinks, probeQueue.links)) scheduleFullSync()
     knownLinks = probeQueue.links
   })
+
   return prober
 }
 
@@ -145,6 +154,7 @@ export async function probeSuccessors(
 ): Promise<OnDemandDataPathResult> {
   const { speaker, probeQueue, clock, log } = deps
   const sender = new SynSender({ clock, log })
+
   // In a large cluster, this node gets too few time slots to confirm a failure while a drain waits.
   const unlimited = {
     links: probeQueue.links,
@@ -155,9 +165,11 @@ export async function probeSuccessors(
   const listTargets = createTargetLister(deps, transport, (cached, endpoints, context) =>
     assignSuccessorProbes(cached, endpoints, { ...context, cause }),
   )
+
   const owned = [...speaker.view.decisions('layer2')].flatMap(([key, { ips }]) =>
     ips.length > 0 && (service ?? key) === key ? key : [],
   )
+
   return await probeSuccessorPaths(owned, { listTargets, transport, clock }).finally(() => sender.closeSockets())
 }
 
@@ -184,17 +196,21 @@ function createTargetLister(
     const cached = services.get(key)
     // Without the memberlist's link, this node does not know which nodes announce.
     if (!cached || (membership && membership.link.state !== 'up')) return []
+
     const { service, endpoints } = cached
     return (view.query(key, assign) ?? []).flatMap((assignment): readonly DataPathTargetSpec[] => {
       const skip = (outcome: DataPathTargetSpec['outcome']) => [{ ...assignment, port: 0, revision: 0, outcome }]
       // Without ARP and NDP probes, the MAC address of the announcing node is unknown.
       if (!isEnabled || !probeQueue.isEnabled) return skip('turnedOff')
+
       const ports = selectDataPathPorts(service, endpoints, assignment)
       if (typeof ports === 'string') return skip(ports)
+
       if (service.sourceRanges) {
         const path = transport.findPath(assignment)
         if (!path || !isAllowedSource(service, path.source)) return skip(path ? 'sourceRanges' : 'noPeerOnLink')
       }
+
       const revision = computeRevision(cached)
       const hasUnprobedPort = ports.length < service.ports.length
       return ports.map((port) => ({ ...assignment, port, revision, hasUnprobedPort, outcome: 'pending' }))
@@ -206,11 +222,13 @@ function createTargetLister(
 function createSourceSelector({ speaker: { view, services }, probeSources }: DataPathProberDeps) {
   return (link: Link, target: Ip, node: string): Ip | null => {
     if (link.isVrfMember) return null // The source port is reserved in the default VRF, which lacks this link's addresses.
+
     // The sender of NDP probes is link-local, and a node does not forward packets from such an address.
     const candidates =
       target.family === 'ipv4'
         ? [probeSources.select(link, formatIp(target)) ?? '']
         : link.addresses.flatMap(({ address, mayFloat }) => (mayFloat || services.hasAddress(address) ? [] : address))
+
     const sources = candidates.flatMap((address) => parseIp(address) ?? [])
     return sources.find((source) => source.family === target.family && view.isOnLink(node, source)) ?? null
   }
@@ -235,6 +253,7 @@ export function createDataPathProbeHandler(
   let isProbing = false
   return async (params) => {
     if (isProbing) return buildTextResponse(429, 'another on-demand data path probe is running on this node')
+
     isProbing = true
     try {
       const cause = HANDOVER_CAUSES.find((one) => one === params.get('successors'))
@@ -256,6 +275,7 @@ export function registerDataPathMetrics(metrics: MetricRegistry, getReport: () =
         getReport().nodes.reduce((sum, counts) => sum + counts[result], 0),
       ]),
     )
+
   metrics
     .gauge('metallb_data_path_probe_failed', 'The first 100 data paths whose TCP probe failed. Always 1.', [
       'service',

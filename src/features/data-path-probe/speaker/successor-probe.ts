@@ -32,19 +32,23 @@ export async function probeSuccessorPaths(
     // Each Service needs an election, and thousands of them must not delay the memberlist.
     if ((index + 1) % SERVICES_PER_BATCH === 0) await sleep(options.clock, 1)
   }
+
   const chosen = interleaveByTenant(targets, ({ node, address }) => `${node} ${address.includes(':')}/`)
     .toSorted((a, b) => Number(isSkipped(a)) - Number(isSkipped(b)))
     .slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
+
   const results = await Promise.all(chosen.map((target) => probeWithRetries(target, options)))
   return { results, omitted: targets.length - chosen.length }
 }
 
 async function probeWithRetries(target: Target, { transport, clock }: SuccessorProbeOptions): Promise<DataPathResult> {
   if (isSkipped(target)) return { ...target, probedAtMs: 0 }
+
   let outcome = await transport.probe(target, { verifiesLink: true })
   for (let attempts = 1; attempts < ATTEMPTS_TO_CONFIRM && isDataPathFailure(outcome); attempts++) {
     await sleep(clock, RETRY_DELAY_MS)
     outcome = await transport.probe(target, { verifiesLink: true })
   }
+
   return { ...target, outcome, probedAtMs: clock.wallMs() }
 }

@@ -67,7 +67,7 @@ export class DataPathTargetTable {
   readonly #onChange: DataPathResultListener
   readonly #targets = new Map<string, readonly DataPathTarget[]>()
   readonly #streaks = new Map<DataPathTarget, FailureStreak>()
-  /** When a probe last passed, and when the other targets last got priority, by `formatPathKey`. */
+  /** By `formatPathKey`: when a probe last passed, and when the targets of that path last got priority. */
   readonly #passedMs = new Map<string, number>()
   readonly #prioritizedMs = new Map<string, number>()
 
@@ -96,15 +96,17 @@ export class DataPathTargetTable {
   getState(target: DataPathTarget): DataPathTargetState {
     const { flaps } = this
     const isFailing = this.isFailing(target)
+
     if (target.outcome === 'ok' && flaps.isObserved(target)) {
       if (isFailing) return 'retryingInSeries'
       return flaps.isSuspected(target) ? 'suspected' : 'inSeries'
     }
+
     if (isFailing) return isDataPathFailure(target.outcome) ? 'settled' : 'retrying'
     return flaps.isFlapping(target) || flaps.isSuspected(target) ? 'recovering' : 'settled'
   }
 
-  /** Replaces the targets of a Service. Unchanged ones keep their results, and with `isChange` new ones get priority. */
+  /** Replaces the targets of a Service. Unchanged targets keep their results. With `isChange`, new targets get priority. */
   set(service: string, specs: readonly DataPathTargetSpec[], isChange: boolean): void {
     const before = this.get(service)
     const targets = specs.map((spec) => before.find((one) => isSameTarget(one, spec)) ?? createTarget(service, spec))
@@ -143,14 +145,18 @@ export class DataPathTargetTable {
     const streak = this.#streaks.get(target)
     const hadFailed = isCompleteFailure(target.outcome)
     this.#streaks.delete(target)
+
     if (streak && target.outcome === 'ok') this.flaps.observe(target)
     this.flaps.recordPass(target, streak !== undefined)
+
     if (this.flaps.isObserved(target)) this.schedule.addSuspect(target)
     else this.schedule.addPeriodic(target, 'healthy')
     this.#setOutcome(target, this.flaps.isFlapping(target) ? 'intermittent' : 'ok', wallMs)
+
     const path = formatPathKey(target)
     this.#passedMs.set(path, monotonicMs)
     if (!hadFailed) return
+    // The end of a failure suggests that the other failures through the node have ended, too.
     this.schedule.prioritizePath(path, 'failed')
     if (!streak?.isIsolated) this.#withdrawNodeFailures(path)
   }
@@ -161,6 +167,7 @@ export class DataPathTargetTable {
     const count = (streak?.count ?? 0) + 1
     const hasOtherPassed = (this.#passedMs.get(path) ?? -Infinity) > (streak?.lastMs ?? Infinity)
     this.#streaks.set(target, { count, lastMs: monotonicMs, isIsolated: streak?.isIsolated === true || hasOtherPassed })
+
     // kube-proxy rejects a port without endpoints with an ICMP message, and a Pod that does not listen with a reset.
     const isRefused = outcome === 'reset' || outcome === 'unreachable'
     const otherPorts = isRefused ? this.#listOtherPorts(target) : []
@@ -173,21 +180,26 @@ export class DataPathTargetTable {
       return this.schedule.addRetry(target, monotonicMs + RETRY_DELAY_MS)
     }
     if (isIdle) return this.#recordInconclusive(target, 'closed', wallMs)
+
     this.schedule.addPeriodic(target, 'failed')
     if (count >= ATTEMPTS_TO_CONFIRM_FLAPPING) this.flaps.delete(target)
     this.#setOutcome(target, this.flaps.isFlapping(target) ? 'intermittent' : outcome, wallMs)
   }
 
-  /** Returns the targets for the Service's other ports at the same address and node whose last probe has not failed. */
+  /**
+   * Returns the targets for the Service's other ports at the same address and node. A target whose last probe has
+   * failed is left out.
+   */
   #listOtherPorts({ service, address, node, port }: DataPathTarget): readonly DataPathTarget[] {
     return this.get(service).filter(
       (other) => other.address === address && other.node === node && other.port !== port && !this.isFailing(other),
     )
   }
 
-  /** Has the targets probed soon that may share a new failure, because their results may be older than its cause. */
+  /** Gives priority to the targets that may share a new failure, because their results may be older than its cause. */
   #prioritizeRelated(path: string, otherPorts: readonly DataPathTarget[], monotonicMs: number): void {
     for (const other of otherPorts) this.schedule.addRetry(other, monotonicMs)
+
     if (monotonicMs - (this.#prioritizedMs.get(path) ?? -Infinity) < MIN_PRIORITIZE_INTERVAL_MS) return
     this.#prioritizedMs.set(path, monotonicMs)
     this.schedule.prioritizePath(path, 'healthy')
@@ -200,6 +212,7 @@ export class DataPathTargetTable {
   #withdrawNodeFailures(path: string): void {
     for (const [target, { isIsolated }] of this.#streaks) {
       if (isIsolated || formatPathKey(target) !== path || !isCompleteFailure(target.outcome)) continue
+
       this.#streaks.delete(target)
       this.#setOutcome(target, 'pending', 0)
     }
