@@ -86,10 +86,8 @@ export class DataPathProber {
   report(): DataPathReport {
     const { clock } = this.#options
     const stalledMs = this.#progressMs === null ? 0 : clock.monotonicMs() - this.#progressMs
-    return buildDataPathReport(
-      this.results(),
-      clock.wallMs() - (stalledMs > MAX_DATA_PATH_REPORT_AGE_MS ? stalledMs : 0),
-    )
+    const isStalled = stalledMs > MAX_DATA_PATH_REPORT_AGE_MS
+    return buildDataPathReport(this.results(), clock.wallMs() - (isStalled ? stalledMs : 0))
   }
 
   /** Queues a Service whose plan, ports or endpoints may have changed, so that its targets are updated later. */
@@ -128,7 +126,11 @@ export class DataPathProber {
 
     const startMs = clock.monotonicMs()
     const startWallMs = clock.wallMs()
-    for (const target of chosen) if (service !== null && target.outcome === 'ok') this.#table.flaps.observe(target)
+    if (service !== null) {
+      for (const target of chosen) {
+        if (target.outcome === 'ok') this.#table.flaps.observe(target)
+      }
+    }
 
     // A retry keeps its delay, or frequent requests would confirm a failure within a moment.
     this.#addOnDemand(chosen.filter((target) => !this.#hasState(target, 'retrying', 'retryingInSeries')))
@@ -242,15 +244,22 @@ export class DataPathProber {
   }
 
   #notify(previous: DataPathResult | null, current: DataPathResult | null): void {
-    const hadFailed = previous !== null && isDataPathFailure(previous.outcome)
-    if (current && (hadFailed ? current.outcome === 'ok' : isDataPathFailure(current.outcome))) {
-      const { service, address, port, node, protocol, outcome } = current
-      const subject = `the data path probe of ${address} port ${port} through ${node}`
-      const fields = { service, ips: [address], node, protocol }
-      if (hadFailed) this.#options.log.info(`${subject} no longer fails`, { event: 'dataPathRecovered', ...fields })
-      else this.#options.log.warn(`${subject} failed: ${outcome}`, { event: 'dataPathFailed', ...fields })
-    }
+    if (current) this.#logChange(previous, current)
     for (const listener of this.#listeners) listener(previous, current)
+  }
+
+  /** Logs the start and the end of a failure. */
+  #logChange(previous: DataPathResult | null, current: DataPathResult): void {
+    const hadFailed = previous !== null && isDataPathFailure(previous.outcome)
+    const hasRecovered = hadFailed && current.outcome === 'ok'
+    const isNewFailure = !hadFailed && isDataPathFailure(current.outcome)
+    if (!hasRecovered && !isNewFailure) return
+
+    const { service, address, port, node, protocol, outcome } = current
+    const subject = `the data path probe of ${address} port ${port} through ${node}`
+    const fields = { service, ips: [address], node, protocol }
+    if (hasRecovered) this.#options.log.info(`${subject} no longer fails`, { event: 'dataPathRecovered', ...fields })
+    else this.#options.log.warn(`${subject} failed: ${outcome}`, { event: 'dataPathFailed', ...fields })
   }
 }
 
@@ -261,5 +270,8 @@ function isFresh(target: DataPathTarget, sinceWallMs: number): boolean {
 
 /** Orders failed targets first, and the others by the age of their results. */
 function compareByUrgency(a: DataPathTarget, b: DataPathTarget): number {
-  return Number(isDataPathFailure(b.outcome)) - Number(isDataPathFailure(a.outcome)) || a.probedAtMs - b.probedAtMs
+  const hasFailed = isDataPathFailure(a.outcome)
+  if (hasFailed !== isDataPathFailure(b.outcome)) return hasFailed ? -1 : 1
+
+  return a.probedAtMs - b.probedAtMs
 }

@@ -60,12 +60,15 @@ export class DataPathReporter {
   onChange(previous: DataPathResult | null, current: DataPathResult | null): void {
     const hadFailed = previous !== null && isDataPathFailure(previous.outcome)
     const isFailing = current !== null && isDataPathFailure(current.outcome)
-    const isClosed = current?.outcome === 'closed'
-    this.#schedule(hadFailed || isFailing || isClosed || previous?.outcome === 'closed' ? 'failure' : 'other')
-    if (isFailing) return this.#emitFailure(current)
-    if (current?.outcome !== 'ok') return
-    const hadEvent = this.#lastEventMs.delete(getDataPathTargetKey(current))
-    if (hadEvent || hadFailed) this.#emitRecovery(current)
+    const concernsClosedPort = current?.outcome === 'closed' || previous?.outcome === 'closed'
+    this.#schedule(hadFailed || isFailing || concernsClosedPort ? 'failure' : 'other')
+
+    if (isFailing) {
+      this.#emitFailure(current)
+    } else if (current?.outcome === 'ok') {
+      const hadEvent = this.#lastEventMs.delete(getDataPathTargetKey(current))
+      if (hadEvent || hadFailed) this.#emitRecovery(current)
+    }
   }
 
   close(): void {
@@ -101,7 +104,8 @@ export class DataPathReporter {
 
   #schedule(cause: keyof typeof PACING): void {
     const { clock } = this.#options
-    const [{ delayMs, spacingMs }, nowMs] = [PACING[cause], clock.monotonicMs()]
+    const { delayMs, spacingMs } = PACING[cause]
+    const nowMs = clock.monotonicMs()
     const dueMs = Math.max(nowMs + delayMs, this.#publishedAtMs + spacingMs)
     if (this.#isClosed || (this.#next && this.#next.dueMs <= dueMs)) return
 

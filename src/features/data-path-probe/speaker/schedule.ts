@@ -37,8 +37,10 @@ class PeriodicQueue<Target extends ScheduledTarget> {
 
   get dueMs(): number {
     if (this.#size === 0) return Number.POSITIVE_INFINITY
+
     const isLarge = this.#size > MAX_TARGETS_PER_ROUND
-    return this.#lastMs + (isLarge ? LARGE_CLUSTER_GAP_MS : Math.min(MAX_GAP_MS, this.#roundMs / this.#size))
+    const gapMs = isLarge ? LARGE_CLUSTER_GAP_MS : Math.min(MAX_GAP_MS, this.#roundMs / this.#size)
+    return this.#lastMs + gapMs
   }
 
   /** Adds a target that is not in the queue. */
@@ -48,7 +50,8 @@ class PeriodicQueue<Target extends ScheduledTarget> {
   }
 
   delete(target: Target): void {
-    if (this.#targets.delete(formatPathKey(target), target)) this.#size--
+    const wasQueued = this.#targets.delete(formatPathKey(target), target)
+    if (wasQueued) this.#size--
   }
 
   takeDue(nowMs: number): Target | undefined {
@@ -95,7 +98,11 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
   }
 
   addChanged(target: Target): void {
-    if (this.#changed.size >= MAX_CHANGED_TARGETS) return this.addPeriodic(target, 'healthy')
+    if (this.#changed.size >= MAX_CHANGED_TARGETS) {
+      this.addPeriodic(target, 'healthy')
+      return
+    }
+
     this.delete(target)
     this.#changed.add(target)
   }
@@ -131,14 +138,34 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
 
   /** Removes and returns the next target that is due, if there is one. */
   take(nowMs: number): Target | undefined {
-    for (const [target, dueMs] of this.#retries) if (dueMs <= nowMs && this.#retries.delete(target)) return target
-    for (const target of this.#onDemand) if (this.#onDemand.delete(target)) return target
-    const { failed, healthy } = this.#periodic
-    const mayBePeriodic = !this.#wasPeriodic || (this.#changed.size === 0 && this.#suspect.size === 0)
-    const periodic = mayBePeriodic ? (failed.dueMs <= healthy.dueMs ? failed : healthy).takeDue(nowMs) : undefined
-    this.#wasPeriodic = periodic !== undefined
-    const target = periodic ?? this.#changed.values().next().value ?? this.#suspect.values().next().value
+    const target = this.#findDueRetry(nowMs) ?? getFirst(this.#onDemand) ?? this.#takeInTurn(nowMs)
     if (target) this.delete(target)
     return target
   }
+
+  #findDueRetry(nowMs: number): Target | undefined {
+    for (const [target, dueMs] of this.#retries) {
+      if (dueMs <= nowMs) return target
+    }
+    return undefined
+  }
+
+  /** Alternates between the periodic probes that are due and the probes of changed or suspect targets. */
+  #takeInTurn(nowMs: number): Target | undefined {
+    const prioritized = getFirst(this.#changed) ?? getFirst(this.#suspect)
+    if (prioritized && this.#wasPeriodic) {
+      this.#wasPeriodic = false
+      return prioritized
+    }
+
+    const { failed, healthy } = this.#periodic
+    const earliest = failed.dueMs <= healthy.dueMs ? failed : healthy
+    const periodic = earliest.takeDue(nowMs)
+    this.#wasPeriodic = periodic !== undefined
+    return periodic ?? prioritized
+  }
+}
+
+function getFirst<Item>(items: ReadonlySet<Item>): Item | undefined {
+  return items.values().next().value
 }

@@ -123,7 +123,10 @@ export function createDataPathProber(deps: DataPathProberDeps): DataPathProber {
 
   // Any field of the cluster state may decide which node announces or probes, so none is compared.
   const scheduleFullSync = () => {
-    fullSync ??= clock.after([...services.keys()].length * FULL_SYNC_DELAY_MS_PER_SERVICE, () => {
+    if (fullSync) return
+
+    const delayMs = [...services.keys()].length * FULL_SYNC_DELAY_MS_PER_SERVICE
+    fullSync = clock.after(delayMs, () => {
       fullSync = null
       for (const key of services.keys()) prober.onServicePlanned(key)
     })
@@ -166,9 +169,10 @@ export async function probeSuccessors(
     assignSuccessorProbes(cached, endpoints, { ...context, cause }),
   )
 
-  const owned = [...speaker.view.decisions('layer2')].flatMap(([key, { ips }]) =>
-    ips.length > 0 && (service ?? key) === key ? key : [],
-  )
+  const owned = [...speaker.view.decisions('layer2')].flatMap(([key, { ips }]) => {
+    const isRequested = service === null || service === key
+    return isRequested && ips.length > 0 ? key : []
+  })
 
   return await probeSuccessorPaths(owned, { listTargets, transport, clock }).finally(() => sender.closeSockets())
 }
@@ -208,7 +212,8 @@ function createTargetLister(
 
       if (service.sourceRanges) {
         const path = transport.findPath(assignment)
-        if (!path || !isAllowedSource(service, path.source)) return skip(path ? 'sourceRanges' : 'noPeerOnLink')
+        if (!path) return skip('noPeerOnLink')
+        if (!isAllowedSource(service, path.source)) return skip('sourceRanges')
       }
 
       const revision = computeRevision(cached)
@@ -221,7 +226,8 @@ function createTargetLister(
 /** Selects a permanent address in a network of the announcing node, so that the reply returns on the same link. */
 function createSourceSelector({ speaker: { view, services }, probeSources }: DataPathProberDeps) {
   return (link: Link, target: Ip, node: string): Ip | null => {
-    if (link.isVrfMember) return null // The source port is reserved in the default VRF, which lacks this link's addresses.
+    // The source port is reserved in the default VRF, which lacks this link's addresses.
+    if (link.isVrfMember) return null
 
     // The sender of NDP probes is link-local, and a node does not forward packets from such an address.
     const candidates =
@@ -256,7 +262,7 @@ export function createDataPathProbeHandler(
 
     isProbing = true
     try {
-      const cause = HANDOVER_CAUSES.find((one) => one === params.get('successors'))
+      const cause = HANDOVER_CAUSES.find((known) => known === params.get('successors'))
       const result = await probe({ service: params.get('service') || null }, cause)
       return buildJsonResponse(serializeOnDemandDataPathResult(result))
     } finally {
@@ -269,12 +275,12 @@ export function createDataPathProbeHandler(
 export function registerDataPathMetrics(metrics: MetricRegistry, getReport: () => DataPathReport): void {
   metrics
     .gauge('metallb_data_path_probes', 'Data paths that this speaker probes with TCP, by result.', ['result'])
-    .setCollector(() =>
-      (['ok', 'failed', 'pending', 'skipped'] as const).map((result) => [
-        { result },
-        getReport().nodes.reduce((sum, counts) => sum + counts[result], 0),
-      ]),
-    )
+    .setCollector(function* () {
+      for (const result of ['ok', 'failed', 'pending', 'skipped'] as const) {
+        const total = getReport().nodes.reduce((sum, counts) => sum + counts[result], 0)
+        yield [{ result }, total]
+      }
+    })
 
   metrics
     .gauge('metallb_data_path_probe_failed', 'The first 100 data paths whose TCP probe failed. Always 1.', [

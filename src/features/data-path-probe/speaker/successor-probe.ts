@@ -33,9 +33,9 @@ export async function probeSuccessorPaths(
     if ((index + 1) % SERVICES_PER_BATCH === 0) await sleep(options.clock, 1)
   }
 
-  const chosen = interleaveByTenant(targets, ({ node, address }) => `${node} ${address.includes(':')}/`)
-    .toSorted((a, b) => Number(isSkipped(a)) - Number(isSkipped(b)))
-    .slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
+  const inTurns = interleaveByTenant(targets, ({ node, address }) => `${node} ${address.includes(':')}/`)
+  const skippedLast = [...inTurns.filter((target) => !isSkipped(target)), ...inTurns.filter(isSkipped)]
+  const chosen = skippedLast.slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
 
   const results = await Promise.all(chosen.map((target) => probeWithRetries(target, options)))
   return { results, omitted: targets.length - chosen.length }

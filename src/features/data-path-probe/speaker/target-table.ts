@@ -109,18 +109,24 @@ export class DataPathTargetTable {
   /** Replaces the targets of a Service. Unchanged targets keep their results. With `isChange`, new targets get priority. */
   set(service: string, specs: readonly DataPathTargetSpec[], isChange: boolean): void {
     const before = this.get(service)
-    const targets = specs.map((spec) => before.find((one) => isSameTarget(one, spec)) ?? createTarget(service, spec))
+    const targets = specs.map((spec) => before.find((old) => isSameTarget(old, spec)) ?? createTarget(service, spec))
     if (targets.length > 0) this.#targets.set(service, targets)
     else this.#targets.delete(service)
-    for (const target of before.filter((one) => !targets.includes(one))) {
+
+    const removed = before.filter((target) => !targets.includes(target))
+    for (const target of removed) {
       this.schedule.delete(target)
       this.#streaks.delete(target)
       this.flaps.delete(target)
       this.#onChange(target, null)
     }
-    for (const target of targets.filter((one) => !before.includes(one))) {
-      if (!isSkipped(target) && isChange) this.schedule.addChanged(target)
-      else if (!isSkipped(target)) this.schedule.addPeriodic(target, 'healthy')
+
+    const added = targets.filter((target) => !before.includes(target))
+    for (const target of added) {
+      if (!isSkipped(target)) {
+        if (isChange) this.schedule.addChanged(target)
+        else this.schedule.addPeriodic(target, 'healthy')
+      }
       this.#onChange(null, target)
     }
   }
@@ -128,9 +134,10 @@ export class DataPathTargetTable {
   /** Records a single probe and schedules the next one. It is ignored if the target has been replaced meanwhile. */
   record(target: DataPathTarget, outcome: DataPathAttemptOutcome, time: ProbeTime): void {
     if (!this.has(target)) return
-    if (isDataPathFailure(outcome)) return this.#recordFailure(target, outcome, time)
-    if (outcome === 'ok') return this.#recordPass(target, time)
-    this.#recordInconclusive(target, outcome, outcome === 'noReplyWithEbpf' ? time.wallMs : 0)
+
+    if (isDataPathFailure(outcome)) this.#recordFailure(target, outcome, time)
+    else if (outcome === 'ok') this.#recordPass(target, time)
+    else this.#recordInconclusive(target, outcome, outcome === 'noReplyWithEbpf' ? time.wallMs : 0)
   }
 
   /** Records an outcome that says nothing about the node. */
@@ -173,13 +180,20 @@ export class DataPathTargetTable {
     const otherPorts = isRefused ? this.#listOtherPorts(target) : []
     const mayWork = target.hasUnprobedPort || otherPorts.some((other) => other.outcome === 'ok')
     const isIdle = isRefused && mayWork && !this.flaps.isObserved(target)
-    const isKnown = isIdle && target.outcome === 'closed'
-    if (!streak && !isKnown) this.#prioritizeRelated(path, otherPorts, monotonicMs)
+    const isKnownIdle = isIdle && target.outcome === 'closed'
+    if (!streak && !isKnownIdle) this.#prioritizeRelated(path, otherPorts, monotonicMs)
+
     const neededCount = target.outcome === 'ok' ? ATTEMPTS_TO_CONFIRM : ATTEMPTS_TO_CONFIRM_NEW
-    if (count < neededCount && !isKnown && !isDataPathFailure(target.outcome)) {
-      return this.schedule.addRetry(target, monotonicMs + RETRY_DELAY_MS)
+    const isConfirmed = count >= neededCount || isKnownIdle || isDataPathFailure(target.outcome)
+    if (!isConfirmed) {
+      this.schedule.addRetry(target, monotonicMs + RETRY_DELAY_MS)
+      return
     }
-    if (isIdle) return this.#recordInconclusive(target, 'closed', wallMs)
+
+    if (isIdle) {
+      this.#recordInconclusive(target, 'closed', wallMs)
+      return
+    }
 
     this.schedule.addPeriodic(target, 'failed')
     if (count >= ATTEMPTS_TO_CONFIRM_FLAPPING) this.flaps.delete(target)
@@ -200,7 +214,8 @@ export class DataPathTargetTable {
   #prioritizeRelated(path: string, otherPorts: readonly DataPathTarget[], monotonicMs: number): void {
     for (const other of otherPorts) this.schedule.addRetry(other, monotonicMs)
 
-    if (monotonicMs - (this.#prioritizedMs.get(path) ?? -Infinity) < MIN_PRIORITIZE_INTERVAL_MS) return
+    const lastPrioritizedMs = this.#prioritizedMs.get(path) ?? -Infinity
+    if (monotonicMs - lastPrioritizedMs < MIN_PRIORITIZE_INTERVAL_MS) return
     this.#prioritizedMs.set(path, monotonicMs)
     this.schedule.prioritizePath(path, 'healthy')
   }
