@@ -53,6 +53,7 @@ export function explainOnDemandL2ProbeResult(
   const { node, link, nodes, externalHosts } = result
   const isOwner = result.isOwner || vipOwners.includes(node)
   const title = ON_DEMAND_PROBE_STEP_TITLE
+
   if (link === '') {
     return { title, facts: [buildFact('note', 'no speaker is in the network of the address, so no probe was sent')] }
   }
@@ -60,6 +61,7 @@ export function explainOnDemandL2ProbeResult(
     const text = `not checked: probes are turned off, or interface ${link} has no permanent address other than this one`
     return { title, facts: [buildFact('note', text, node)] }
   }
+
   const announcers = users.flatMap((row) => row.announcers ?? [])
   const owners = new Set([...announcers.flatMap((item) => (item.protocol === 'layer2' ? item.node : [])), ...vipOwners])
   const isUnused = users.length === 0 && vipOwners.length === 0

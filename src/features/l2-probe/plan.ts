@@ -27,9 +27,11 @@ export function assignProbeTargets(
 ): readonly L2ProbeTarget[] {
   const mayProbe = ({ ip }: Readonly<{ ip: string }>) => isAmongFirstTwo(ip, context)
   if (!service.ingress.some(mayProbe) && !isOffSubnetOwner(service, endpoints, context)) return []
+
   const { announcer, getDependencies } = planL2ForAllNodes(service, endpoints, context.clusterState)
   context.dependsOn?.(...getDependencies())
   if (!announcer) return []
+
   const targets = announcer.claims.map((claim) => ({ ...claim, owner: announcer.node }))
   return targets.filter((target) => selectProberNode(target, context) === context.node)
 }
@@ -41,6 +43,7 @@ export function assignProbeTargets(
 function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsOn }: PlanContext): string {
   const isInSubnet = createSubnetPredicate(ip, clusterState)
   if (!isInSubnet(owner)) return owner
+
   const candidates = [...clusterState.speakers].filter(
     (item) => item !== owner && isInSubnet(item) && canProbe(item, clusterState),
   )
@@ -52,16 +55,18 @@ function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsO
 }
 
 /**
- * Reports whether the node is among the first two in hash order, which is necessary to be the prober because only the
- * owner can be skipped. This needs few hashes at any cluster size.
+ * Reports whether the node is among the first two in hash order. Only such a node can be the prober, because the
+ * election of the prober skips no node but the owner. This test needs few hashes at any cluster size.
  */
 function isAmongFirstTwo(text: string, { clusterState, node, dependsOn }: PlanContext): boolean {
   const ip = parseIp(text)
   const isInSubnet = ip && clusterState.networks?.createContainsPredicate(ip)
   if (!ip || !isInSubnet?.(node)) return false
+
   const isBefore = createOutranksPredicate(node, { ads: [], ip: formatIp(ip) })
   const isAhead = (item: string) => isInSubnet(item) && canProbe(item, clusterState) && isBefore(item)
   const ahead = sampleMatchingNodes(clusterState.speakers, { seed: text, count: 2 }, isAhead)
+
   dependsOn?.(...ahead)
   return ahead.length < 2
 }

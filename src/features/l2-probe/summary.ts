@@ -100,8 +100,10 @@ export function summarizeL2Probes(
   const onLayer2 = services.filter(({ announcers }) => announcers?.some(({ protocol }) => protocol === 'layer2'))
   const checks = new Map(onLayer2.flatMap(({ addresses, check }) => addresses.map((ip) => [ip, check] as const)))
   if (checks.size === 0) return null
+
   const counts = { ok: 0, failed: 0, unverified: 0, pending: 0 }
   for (const check of checks.values()) counts[check ?? 'failed']++
+
   const all = [...reports.values()]
   const warnings = [...new Set(all.map(({ proxyArpMessage }) => proxyArpMessage))].filter((message) => message !== '')
   return { ...counts, warnings }

@@ -23,9 +23,11 @@ export type DataPathTransportOptions = Readonly<{
 }>
 
 /**
- * The result of a single probe. `noPeerOnLink` means that this node does not reach the other on a link, and `pending`
- * that it could not open a socket. `noReplyWithEbpf` replaces `timeout` on an eBPF data plane, where a working Service
- * may not reply either: with direct server return, the reply of a Pod on this node never appears on an interface.
+ * The result of a single probe.
+ * - `noPeerOnLink`: this node does not reach the announcing node on any link.
+ * - `pending`: this node could not open a socket.
+ * - `noReplyWithEbpf` replaces `timeout` on an eBPF data plane, where a working Service may not reply either. With
+ *   direct server return, the reply of a Pod on this node never appears on an interface.
  */
 export type DataPathAttemptOutcome =
   | 'ok'
@@ -42,8 +44,8 @@ const MAC_RECHECK_MS = 5000
 /** A successor has no periodic probe that would make up for a lost or late reply to ARP or NDP. */
 const SUCCESSOR_RESOLVE_ATTEMPTS = 3
 /**
- * Enough to reach a Pod on another node, but not if the announcing node first returns the packet to a router. Load
- * balancing leaves such a SYN on the node at which it arrives.
+ * This TTL is enough to reach a Pod on another node, but not if the announcing node first returns the packet to a
+ * router. Load balancing leaves a SYN with this TTL on the node at which it arrives.
  */
 const DIRECT_PATH_TTL = 3
 
@@ -68,8 +70,8 @@ export class DataPathTransport {
   }
 
   /**
-   * Sends one probe. The caller applies the rate limit to its first SYN. With `verifiesLink`, the node must have
-   * replied to ARP or NDP in the last seconds, so that a fault of this node's own link is not reported as the other's.
+   * Sends one probe. The caller applies the rate limit to its first SYN. With `verifiesLink`, the announcing node must
+   * have replied to ARP or NDP in the last seconds, so that a fault of this node's own link is not blamed on that node.
    */
   async probe(
     target: Destination & Readonly<{ port: number }>,
@@ -79,11 +81,14 @@ export class DataPathTransport {
     const path = this.findPath(target)
     const mac = path && (await this.#resolveMac(target, path.link, { mustBeRecent: verifiesLink }))
     if (!path || !mac) return 'noPeerOnLink'
+
     const request = { ...path, mac, port: target.port, bypassesTc: isEbpf() }
     let result = await sender.send(target.isBalanced ? { ...request, ttl: DIRECT_PATH_TTL } : request)
+
     // A switch floods a frame for a node that it cannot reach, and another node's bridge may pass it to kube-proxy.
     const isIndirect = result.type === 'synAck' && findNode(result.senderMac) !== target.node
     if (isIndirect && !(await this.#resolveMac(target, path.link, { mustBeRecent: true }))) return 'noPeerOnLink'
+
     // Another node replies with direct server return. It also replies if the probed node has no rules for the Service
     // and routes the SYN to a router, which passes it to another announcing node. Only the second path is too long.
     if (result.type === 'synAck' && (findNode(result.senderMac) ?? target.node) !== target.node) {
@@ -91,6 +96,7 @@ export class DataPathTransport {
       result = await sender.send({ ...request, ttl: DIRECT_PATH_TTL })
       this.hasSeenDirectServerReturn ||= result.type === 'synAck' && findNode(result.senderMac) !== target.node
     }
+
     if (result.type === 'notSent') return 'pending'
     if (result.type === 'timeout' && request.bypassesTc) return 'noReplyWithEbpf'
     return result.type === 'synAck' ? 'ok' : result.type
@@ -113,6 +119,7 @@ export class DataPathTransport {
     const known = await cached?.mac
     const isRecent = cached !== undefined && clock.monotonicMs() - cached.atMs < MAC_RECHECK_MS
     if (isRecent || (known && !mustBeRecent)) return known ?? null
+
     const resolve = async () => {
       for (let attempts = nodeAddress ? SUCCESSOR_RESOLVE_ATTEMPTS : 1; attempts > 0; attempts--) {
         const replies = await probeQueue.probe(nodeAddress ?? nextHop ?? '', link)
@@ -122,6 +129,7 @@ export class DataPathTransport {
       }
       return null
     }
+
     const resolved = { mac: resolve(), atMs: clock.monotonicMs() }
     this.#macs.set(key, resolved)
     return await resolved.mac

@@ -19,10 +19,12 @@ const Referral = lenientObject({ instead: RawText })
 export async function probeAddressOwners(cluster: Cluster, address: string): Promise<OnDemandL2ProbeResult> {
   const untried = new Set(await listSpeakerNodes(cluster))
   let [referral, failure] = ['', 'no speaker is running']
+
   for (let count = 0; count < MAX_WHO_HAS_REQUESTS; count++) {
     const node = untried.has(referral) ? referral : untried.values().next().value
     if (node === undefined) break
     untried.delete(node)
+
     try {
       const response = await requestSpeaker(cluster, { node, endpoint: 'who-has', params: { address } })
       const result = parseOnDemandL2ProbeResult(JSON.stringify(response))
@@ -34,5 +36,6 @@ export async function probeAddressOwners(cluster: Cluster, address: string): Pro
       failure = error.message
     }
   }
+
   throw new LiveApiError({ code: 'relayFailed' }, `no speaker has probed ${address}: ${failure}`)
 }

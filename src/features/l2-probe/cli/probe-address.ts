@@ -17,9 +17,11 @@ export type ProbeOptions = Readonly<{ for: number; every: number; output?: strin
 /** Runs `metallb probe-address`. Throws an OperationalError if no attempt succeeds. */
 export async function main(endpoint: string, options: ProbeOptions): Promise<void> {
   const target = parseEndpoint(endpoint)
+
   const monitor = startLinkMonitor()
   const links = monitor.list()
   monitor.close()
+
   const result = await probeTcpEndpoint({
     ...target,
     durationMs: options.for * 1000,

@@ -15,12 +15,7 @@ import type { L2ProbeFailure } from '../report.ts'
  */
 export type OtherSpeakerKindAndLiveness = 'native' | 'metallb' | 'changing' | 'unreachable' | 'otherKey' | 'none'
 
-/**
- * The replies to one ARP/NDP probe that `node` sent on the interface `link`. `hasLocalKernelReply` is true if that
- * node's kernel also replies for the address, and `isHostAddress` if that is not only because a service proxy has
- * put it on an interface such as kube-ipvs0. `interfaces` are those on which the owner announces it. With
- * `isOwnerSilent`, the owner does not reply for its Node's address either, but another host on the link replies.
- */
+/** The replies to one ARP/NDP probe that `node` sent on the interface `link`. */
 export type ProbeReplies = ProbeResponders &
   Readonly<{
     node: string
