@@ -65,23 +65,20 @@ export function explainOnDemandL2ProbeResult(
   const announcers = users.flatMap((row) => row.announcers ?? [])
   const owners = new Set([...announcers.flatMap((item) => (item.protocol === 'layer2' ? item.node : [])), ...vipOwners])
   const isUnused = users.length === 0 && vipOwners.length === 0
-  const replies = [
-    ...nodes.map((name) => {
-      if (owners.size === 0) return buildFact('note', 'answers', name)
-      return owners.has(name)
-        ? buildFact('ok', 'answers', name)
-        : buildFact('problem', 'answers, although another node announces the address', name)
-    }),
-    ...externalHosts.map((mac) =>
-      result.isMigrating
-        ? buildFact('note', "answers, and may be a Node with MetalLB's speaker", mac)
-        : buildFact(isUnused ? 'note' : 'problem', 'answers, but is not a node of this cluster', mac),
-    ),
-  ]
-  const none = isOwner ? 'no other host answers' : 'no host answers'
-  const probeText = `sent a probe on interface ${link}${isOwner ? ', and does not receive its own reply' : ''}`
-  return {
-    title,
-    facts: [buildFact('note', probeText, node), ...(replies.length > 0 ? replies : [buildFact('note', none)])],
+
+  const explainNodeReply = (name: string) => {
+    if (owners.size === 0) return buildFact('note', 'answers', name)
+    if (owners.has(name)) return buildFact('ok', 'answers', name)
+    return buildFact('problem', 'answers, although another node announces the address', name)
   }
+  const explainExternalReply = (mac: string) => {
+    if (result.isMigrating) return buildFact('note', "answers, and may be a Node with MetalLB's speaker", mac)
+    return buildFact(isUnused ? 'note' : 'problem', 'answers, but is not a node of this cluster', mac)
+  }
+
+  const replies = [...nodes.map(explainNodeReply), ...externalHosts.map(explainExternalReply)]
+  if (replies.length === 0) replies.push(buildFact('note', isOwner ? 'no other host answers' : 'no host answers'))
+
+  const probeText = `sent a probe on interface ${link}${isOwner ? ', and does not receive its own reply' : ''}`
+  return { title, facts: [buildFact('note', probeText, node), ...replies] }
 }

@@ -45,12 +45,12 @@ function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsO
   if (!isInSubnet(owner)) return owner
 
   const candidates = [...clusterState.speakers].filter(
-    (item) => item !== owner && isInSubnet(item) && canProbe(item, clusterState),
+    (speaker) => speaker !== owner && isInSubnet(speaker) && canProbe(speaker, clusterState),
   )
   const prober = electL2OwnerNode({ candidates, ads: [], ip })
-  dependsOn?.(
-    ...(prober === null ? [DEPENDS_ON_ALL_NODES] : [prober, createOutranksPredicate(prober, { ads: [], ip })]),
-  )
+
+  if (prober === null) dependsOn?.(DEPENDS_ON_ALL_NODES)
+  else dependsOn?.(prober, createOutranksPredicate(prober, { ads: [], ip }))
   return prober ?? owner
 }
 
@@ -64,7 +64,7 @@ function isAmongFirstTwo(text: string, { clusterState, node, dependsOn }: PlanCo
   if (!ip || !isInSubnet?.(node)) return false
 
   const isBefore = createOutranksPredicate(node, { ads: [], ip: formatIp(ip) })
-  const isAhead = (item: string) => isInSubnet(item) && canProbe(item, clusterState) && isBefore(item)
+  const isAhead = (speaker: string) => isInSubnet(speaker) && canProbe(speaker, clusterState) && isBefore(speaker)
   const ahead = sampleMatchingNodes(clusterState.speakers, { seed: text, count: 2 }, isAhead)
 
   dependsOn?.(...ahead)

@@ -77,22 +77,23 @@ export function buildL2ProbeFindings({ proxyArpMessage, skipped = '' }: L2ProbeR
  */
 export function buildL2ProbeStatus({ progress, failures, checked }: L2ProbeReport) {
   if (Object.values(progress).every((count) => count === 0)) return null
-  const failureGroups = PROBE_FAILURE_CODES.flatMap((code) => {
-    const matching = [...failures]
-      .filter(([, failure]) => failure.code === code)
-      .toSorted(([a], [b]) => (a < b ? -1 : 1))
-    const groups = [...Map.groupBy(matching.slice(0, MAX_FAILED_ADDRESSES), ([, { message }]) => message)].slice(
-      0,
-      MAX_FAILURE_GROUPS,
-    )
-    return groups.map(([text, all]) => ({
-      code,
-      message: sanitizeStatusMessage(text.slice(0, MAX_MESSAGE_LENGTH)),
-      addresses: all.map(([ip]) => ip),
-    }))
-  })
+
+  const failureGroups = PROBE_FAILURE_CODES.flatMap((code) => groupFailuresByMessage(failures, code))
   const { ok, failed, pending, unverified } = progress
   return { ok, failed, pending, unverified, failures: failureGroups, results: groupNamesByValue(checked, NAMES_FIELD) }
+}
+
+/** Groups the addresses that have failed with `code` by their message, within the size limits of the status. */
+function groupFailuresByMessage(failures: L2ProbeReport['failures'], code: L2ProbeFailure['code']) {
+  const withCode = [...failures].filter(([, failure]) => failure.code === code)
+  const listed = withCode.toSorted(([a], [b]) => (a < b ? -1 : 1)).slice(0, MAX_FAILED_ADDRESSES)
+  const byMessage = Map.groupBy(listed, ([, { message }]) => message)
+
+  return [...byMessage].slice(0, MAX_FAILURE_GROUPS).map(([text, entries]) => ({
+    code,
+    message: sanitizeStatusMessage(text.slice(0, MAX_MESSAGE_LENGTH)),
+    addresses: entries.map(([ip]) => ip),
+  }))
 }
 
 const Status = v.object({
@@ -129,7 +130,6 @@ export function parseL2ProbeReport(state: ConfigurationState): L2ProbeReport {
 }
 
 function parseFailures(failures: readonly unknown[]): ReadonlyMap<string, L2ProbeFailure> {
-  return parseNameGroups(failures.slice(0, MAX_FAILURE_GROUPS * PROBE_FAILURE_CODES.length), NAMES_FIELD, (group) =>
-    parseOrNull(Failure, group),
-  )
+  const groups = failures.slice(0, MAX_FAILURE_GROUPS * PROBE_FAILURE_CODES.length)
+  return parseNameGroups(groups, NAMES_FIELD, (group) => parseOrNull(Failure, group))
 }

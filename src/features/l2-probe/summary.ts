@@ -13,9 +13,8 @@ export type L2ProbeReportsByNode = ReadonlyMap<string, L2ProbeReport>
 
 /** Parses the ARP/NDP probe results in each speaker's ConfigurationState, keyed by node name. */
 export function parseL2ProbeReports(states: readonly ConfigurationState[]): L2ProbeReportsByNode {
-  return new Map(
-    states.flatMap((state) => (state.node === '' ? [] : [[state.node, parseL2ProbeReport(state)] as const])),
-  )
+  const speakerStates = states.filter((state) => state.node !== '')
+  return new Map(speakerStates.map((state) => [state.node, parseL2ProbeReport(state)]))
 }
 
 /**
@@ -39,17 +38,12 @@ export function createProbeResultMerger(
   reports: L2ProbeReportsByNode,
   speakers?: RunningSpeakers | null,
 ): (row: ServiceStatusRow) => ServiceStatusRow {
-  const failures = new Map<string, L2ProbeFailure>()
-  for (const report of reports.values()) {
-    for (const [ip, failure] of report.failures) {
-      if (getSeverityRank(failure) < getSeverityRank(failures.get(ip))) failures.set(ip, failure)
-    }
+  const failures = findWorstFailures(reports)
+  const results = new Set<string>()
+  for (const { checked } of reports.values()) {
+    for (const [ip, { result, node }] of checked) results.add(`${ip} ${result} ${node}`)
   }
-  const results = new Set(
-    [...reports.values()].flatMap(({ checked }) =>
-      [...checked].map(([ip, { result, node }]) => `${ip} ${result} ${node}`),
-    ),
-  )
+
   const hasBacklog = reports.values().some(({ progress }) => progress.pending > 0)
   const explainPending = (owner: string) => {
     if (hasBacklog) return 'the first probe is queued'
@@ -57,32 +51,45 @@ export function createProbeResultMerger(
       ? "MetalLB's speaker announces it, and no probe has run yet"
       : "no probe has run yet. If this lasts two minutes, read the speakers' logs."
   }
-  const getProbeResult = ({
-    addresses,
-    announcers,
-  }: ServiceStatusRow): Pick<ServiceStatusRow, 'check' | 'l2ProbeReason'> => {
-    const owner = announcers?.find(({ protocol }) => protocol === 'layer2')?.node
+
+  const getAddressCheck = (ip: string, owner: string) => {
+    if (results.has(`${ip} OK ${owner}`)) return 'ok'
+    return results.has(`${ip} Unverified ${owner}`) ? 'unverified' : 'pending'
+  }
+
+  const getProbeResult = (row: ServiceStatusRow): Pick<ServiceStatusRow, 'check' | 'l2ProbeReason'> => {
+    const owner = row.announcers?.find(({ protocol }) => protocol === 'layer2')?.node
     if (owner === undefined) return {}
-    const all = new Set(
-      addresses.map((ip) => {
-        if (results.has(`${ip} OK ${owner}`)) return 'ok'
-        return results.has(`${ip} Unverified ${owner}`) ? 'unverified' : 'pending'
-      }),
-    )
-    if (all.has('pending')) return { check: 'pending', l2ProbeReason: explainPending(owner) }
-    return all.has('unverified')
+
+    const checks = row.addresses.map((ip) => getAddressCheck(ip, owner))
+    if (checks.includes('pending')) return { check: 'pending', l2ProbeReason: explainPending(owner) }
+    return checks.includes('unverified')
       ? { check: 'unverified', l2ProbeReason: 'no other speaker can probe it on that link' }
       : { check: 'ok' }
   }
+
   return (row) => {
-    const ip = row.addresses.find((item) => failures.has(item))
+    const ip = row.addresses.find((address) => failures.has(address))
     const failure = failures.get(ip ?? '')
     if (!failure) return { ...row, ...getProbeResult(row) }
+
     if (row.code === OTHER_LOAD_BALANCER_REASON) return row
     if (row.state !== 'Announced' && row.state !== 'Assigned' && row.state !== 'RequestRejected') return row
+
     const state = failure.code === 'addressUnresponsive' ? 'NotAnnounced' : 'Conflict'
     return { ...row, state, code: failure.code, message: `${ip}: ${failure.message}`, since: null }
   }
+}
+
+/** Returns the most severe failure that any speaker reports for each address. */
+function findWorstFailures(reports: L2ProbeReportsByNode): ReadonlyMap<string, L2ProbeFailure> {
+  const failures = new Map<string, L2ProbeFailure>()
+  for (const report of reports.values()) {
+    for (const [ip, failure] of report.failures) {
+      if (getSeverityRank(failure) < getSeverityRank(failures.get(ip))) failures.set(ip, failure)
+    }
+  }
+  return failures
 }
 
 function getSeverityRank(failure: L2ProbeFailure | undefined): number {
@@ -104,7 +111,7 @@ export function summarizeL2Probes(
   const counts = { ok: 0, failed: 0, unverified: 0, pending: 0 }
   for (const check of checks.values()) counts[check ?? 'failed']++
 
-  const all = [...reports.values()]
-  const warnings = [...new Set(all.map(({ proxyArpMessage }) => proxyArpMessage))].filter((message) => message !== '')
+  const messages = new Set(reports.values().map(({ proxyArpMessage }) => proxyArpMessage))
+  const warnings = [...messages].filter((message) => message !== '')
   return { ...counts, warnings }
 }

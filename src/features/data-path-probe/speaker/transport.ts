@@ -63,10 +63,13 @@ export class DataPathTransport {
   /** Returns the link and the addresses for a probe, or null if this node has no suitable link or source address. */
   findPath({ address, node, nextHop }: Destination): Readonly<{ link: Link; source: Ip; ip: Ip }> | null {
     const { probeQueue, selectSource } = this.#options
-    const [ip, nextHopIp] = [parseIp(address), parseIp(nextHop ?? '')]
+    const ip = parseIp(address)
+    const nextHopIp = parseIp(nextHop ?? '')
     const link = nextHopIp && findOnLinkInterface(nextHopIp, probeQueue.links)?.link
-    const source = ip && link && selectSource(link, ip, node)
-    return ip && link && source ? { link, source, ip } : null
+    if (!ip || !link) return null
+
+    const source = selectSource(link, ip, node)
+    return source ? { link, source, ip } : null
   }
 
   /**
@@ -124,7 +127,7 @@ export class DataPathTransport {
       for (let attempts = nodeAddress ? SUCCESSOR_RESOLVE_ATTEMPTS : 1; attempts > 0; attempts--) {
         const replies = await probeQueue.probe(nodeAddress ?? nextHop ?? '', link)
         // Any host can reply, so only a MAC address that is known to be the node's counts.
-        const mac = replies.values().find((one) => findNode(one) === node)
+        const mac = replies.values().find((sender) => findNode(sender) === node)
         if (mac) return mac
       }
       return null

@@ -18,7 +18,8 @@ const Referral = lenientObject({ instead: RawText })
  */
 export async function probeAddressOwners(cluster: Cluster, address: string): Promise<OnDemandL2ProbeResult> {
   const untried = new Set(await listSpeakerNodes(cluster))
-  let [referral, failure] = ['', 'no speaker is running']
+  let referral = ''
+  let failure = 'no speaker is running'
 
   for (let count = 0; count < MAX_WHO_HAS_REQUESTS; count++) {
     const node = untried.has(referral) ? referral : untried.values().next().value
