@@ -21,9 +21,13 @@ export type ProbeReplies = ProbeResponders &
     node: string
     link: string
     owner: string
+    /** Whether the kernel of `node` also replies for the address. */
     hasLocalKernelReply: boolean
+    /** Whether that kernel has the address for another reason than a service proxy's interface, such as kube-ipvs0. */
     isHostAddress?: boolean
+    /** The interfaces on which the owner announces the address. */
     interfaces: 'all' | readonly string[]
+    /** Whether the owner does not reply for its Node's address either, although another host on the link replies. */
     isOwnerSilent?: boolean
   }>
 
@@ -59,18 +63,21 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
   const others = isFloating ? [] : nodes.filter((name) => name !== owner && name !== node)
   const other = others.find((name) => memberlist.getSpeakerState(name) !== 'changing')
   const hasOwnerReplied = owner === node || nodes.includes(owner)
+
   if (other !== undefined) {
     const who = hasOwnerReplied
       ? `Both ${owner} and ${other} answer for the address.`
       : `Node ${other} answers for the address in place of ${owner}.`
     return { code: 'duplicateResponder', message: `${who} ${explainDuplicateResponder(other, memberlist)}` }
   }
+
   if (replies.hasLocalKernelReply && hasOwnerReplied && owner !== node) {
     return {
       code: 'duplicateResponder',
       message: `Both ${owner} and ${node} answer for the address. The kernel of ${node} sends the extra reply. ${KERNEL_REPLY_HINT}`,
     }
   }
+
   if (externalHosts.length > 0) {
     const where = `Host ${externalHosts[0]} answers for the address on interface ${link} of ${node}.`
     return {
@@ -78,8 +85,10 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
       message: `${where} To end the conflict, ${RENUMBER_HINT}`,
     }
   }
+
   if (others.length > 0) return 'pending'
   if (hasOwnerReplied) return owner === node ? 'unverified' : 'ok'
+
   const evidence = replies.isOwnerSilent ? 'Other hosts there reply.' : `Node ${owner} itself is reachable there.`
   const message = `Node ${owner} should answer for the address, but ${node} gets no ARP/NDP reply on interface ${link}. ${evidence}`
   return { code: 'addressUnresponsive', message: `${message} ${explainMissingReply(replies, memberlist)}` }
@@ -119,6 +128,7 @@ function explainDuplicateResponder(other: string, memberlist: ProberMemberlistVi
 /** Returns a single Warning message that lists all detected ARP proxies, or '' if there are none. */
 export function formatProxyArpWarning(proxies: readonly ArpProxy[]): string {
   if (proxies.length === 0) return ''
+
   const who = formatList(proxies.map(({ mac, link }) => `${mac} on interface ${link}`))
   return `Host ${who} answers for many addresses. It is a router with proxy ARP, or an attacker. The speakers ignore its replies, but clients that accept them may not reach the Services. Turn proxy ARP off for the pools.`
 }

@@ -35,17 +35,22 @@ export async function probeAddressOnDemand(
   const ip = formatIp(address)
   const link = macResolver.findLink(ip)
   const isOwner = Iterator.from(decisions('layer2')).some(([, { ips }]) => ips.includes(ip))
-  const isOnNetwork = memberlist?.networks.createContainsPredicate(address)
-  const canDelegate = (one: string) =>
-    one !== node && isOnNetwork?.(one) && !memberlist?.legacySpeakers.has(one) && !memberlist?.l2Disabled.has(one)
-  const instead = memberlist?.speakers.values().find(canDelegate)
-  // The owner of the address delegates the query, unless it is the only speaker on that network.
   const canProbe = link !== null && macResolver.canProbe(ip, link)
+
+  // The owner of the address delegates the query, unless it is the only speaker on that network.
+  const isOnNetwork = memberlist?.networks.createContainsPredicate(address)
+  const sendsProbes = (other: string) => !memberlist?.legacySpeakers.has(other) && !memberlist?.l2Disabled.has(other)
+  const instead = memberlist?.speakers
+    .values()
+    .find((other) => other !== node && isOnNetwork?.(other) && sendsProbes(other))
   if (instead !== undefined && (!link || isOwner)) return { instead }
+
   if (!link) return { node, link: '', isOwner, nodes: [], externalHosts: [] }
   if (!canProbe) return { node, link: link.name, isOwner, isSkipped: true, nodes: [], externalHosts: [] }
+
   const responders = await awaitWithTimeout(clock, PROBE_TIMEOUT_MS, macResolver.whoHas(ip, link))
   if (!responders) return null
+
   const nodes = doesKernelReply(ip, link) ? [...new Set([...responders.nodes, node])] : responders.nodes
   return { node, link: link.name, isOwner, ...responders, nodes, ...(macResolver.isMigrating && { isMigrating: true }) }
 }

@@ -53,20 +53,30 @@ export class NextProbeTargetSelector {
   take(nowMs: number, includeHealthy: boolean): string | null {
     const mayRepeat = this.#newTargets.size === 0 || this.#consecutiveNew >= MAX_CONSECUTIVE_NEW_TARGETS
     const repeated = mayRepeat ? this.#takeDue(nowMs, includeHealthy) : null
-    const ip = repeated ?? this.#newTargets.values().next().value ?? null
-    this.#consecutiveNew = ip === repeated ? 0 : this.#consecutiveNew + 1
-    if (ip !== null) this.#newTargets.delete(ip)
-    return ip
+    const [firstNew] = this.#newTargets
+    if (repeated !== null || firstNew === undefined) {
+      this.#consecutiveNew = 0
+      return repeated
+    }
+
+    this.#consecutiveNew++
+    this.#newTargets.delete(firstNew)
+    return firstNew
   }
 
   #takeDue(nowMs: number, includeHealthy: boolean): string | null {
-    for (const lane of this.#lastWasFailed ? (['healthy', 'failed'] as const) : (['failed', 'healthy'] as const)) {
+    const lanes: readonly Lane[] = this.#lastWasFailed ? ['healthy', 'failed'] : ['failed', 'healthy']
+    for (const lane of lanes) {
+      if (lane === 'healthy' && !includeHealthy) continue
+
       const [first] = this.#lanes[lane].keys()
-      if (first === undefined || this.#getDueMs(lane) > nowMs || (lane === 'healthy' && !includeHealthy)) continue
+      if (first === undefined || this.#getDueMs(lane) > nowMs) continue
+
       this.#lanes[lane].delete(first)
       this.#lastWasFailed = lane === 'failed'
       return first
     }
+
     return null
   }
 

@@ -35,14 +35,25 @@ export class ProbeTargetTable {
   set(key: string, uid: string, targets: readonly L2ProbeTarget[]): readonly string[] {
     const ips = targets.map(({ ip }) => ip)
     const changed: string[] = []
+
+    // An address that the Service has lost is removed, unless other Services share it.
     for (const ip of this.#ips.get(key) ?? []) {
-      const services = ips.includes(ip) ? undefined : this.#addresses.get(ip)?.services
-      if (services?.delete(key) && services.size === 0 && this.#addresses.delete(ip)) changed.push(ip)
+      const services = this.#addresses.get(ip)?.services
+      if (ips.includes(ip) || !services?.has(key)) continue
+
+      services.delete(key)
+      if (services.size === 0) {
+        this.#addresses.delete(ip)
+        changed.push(ip)
+      }
     }
+
     for (const target of targets) {
       const existing = this.#addresses.get(target.ip)
-      const services = (existing?.services ?? new Map<string, string>()).set(key, uid)
+      const services = existing?.services ?? new Map<string, string>()
+      services.set(key, uid)
       if (existing?.owner === target.owner && String(existing.interfaces) === String(target.interfaces)) continue
+
       this.#addresses.set(target.ip, {
         ...target,
         services,
@@ -52,6 +63,7 @@ export class ProbeTargetTable {
       })
       changed.push(target.ip)
     }
+
     if (ips.length > 0) this.#ips.set(key, ips)
     else this.#ips.delete(key)
     return changed
