@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads what the speakers report about load balancing in their ConfigurationStates. Only they know the subnets, links and
- * health checks on which the shares depend.
+ * Reads what the speakers report about load balancing in their ConfigurationStates. Only the speakers know the subnets,
+ * links and health checks on which the shares depend.
  */
 import * as v from 'valibot'
 import { hasOutdatedCrd, parseSpeakerFinding } from '../../diagnostics/speaker-findings.ts'
@@ -49,7 +49,10 @@ export function parseBalancingReports(states: readonly ConfigurationState[]) {
 
 export type BalancingReport = ReturnType<typeof parseBalancingReports>[number]
 
-/** Connection forwarding is not configured on a node, the mode `auto` has left it off, or it has failed. */
+/**
+ * Why a node does not forward connections: forwarding is not configured, the mode `auto` has left it off, or it has
+ * failed.
+ */
 export type NodeObstacle = Readonly<{ cause: 'notConfigured' | 'autoOff' | 'failed'; message: string }>
 
 /** Says that forwarding is off on a node. `reason` is a clause, or sentences that also say what to do. */
@@ -60,14 +63,20 @@ export function describeForwardingOff(reason: string): string {
 /** Returns why a node takes no part in any load balancing, or null if it reports no reason. */
 export function findNodeObstacle(state: ConfigurationState): NodeObstacle | null {
   if (state.status.forwardedConnections !== undefined) return null
+
   const auto = parseAutoReport(state)
   if (auto?.offReason) return { cause: 'autoOff', message: describeForwardingOff(auto.offReason) }
+
   const finding = parseSpeakerFinding(state, 'forwardingDisabled') ?? parseSpeakerFinding(state, 'nftablesAgentMissing')
   if (finding) return { cause: 'failed', message: finding.message }
+
   return auto || hasOutdatedCrd(state) ? null : { cause: 'notConfigured', message: FORWARDING_OFF }
 }
 
-/** Returns the IP families in which an announcing node balances a Service. The buckets of others get no flows. */
+/**
+ * Returns the IP families in which an announcing node balances a Service. The buckets of the other families get no
+ * flows.
+ */
 export function listBalancedFamilies({ announcers }: ServiceStatusRow, reports: readonly BalancingReport[]) {
   const ofAnnouncers = reports.filter(({ node }) => announcers?.some((one) => one.node === node))
   return (['ipv4', 'ipv6'] as const).filter((family) => ofAnnouncers.some((report) => family in report))

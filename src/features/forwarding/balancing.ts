@@ -13,9 +13,9 @@ import {
 } from '../../plan/eligibility.ts'
 import type { ClusterState } from '../../plan/planner-input.ts'
 
-/** Time until a node with a new endpoint is searched. It has written its buckets by then. */
+/** Time until a node with a new endpoint is searched for flows. That node has written its buckets by then. */
 const SEARCH_DELAY_MS = 1000
-/** Time until a new Pod gets flows. All nodes search its node by then, and kube-proxy knows it. */
+/** Time until a new Pod gets flows. By then, all nodes search the Pod's node, and kube-proxy knows the Pod. */
 const WEIGHT_DELAY_MS = 2000
 
 /**
@@ -25,9 +25,13 @@ const WEIGHT_DELAY_MS = 2000
 export const MAX_BALANCED_ADDRESSES = { perNode: 256, perNamespace: 224 } as const
 
 /**
- * Why a node with working rules does not balance an address: the memberlist is off, it has no InternalIP of the IP family,
- * packets may arrive on several interfaces, it has no address on the interface, its rp_filter drops routed clients there,
- * or it has reached MAX_BALANCED_ADDRESSES.
+ * Why a node with working rules does not balance an address.
+ * - `NoMemberlist`: the memberlist is off.
+ * - `NoInternalIP`: the Node has no InternalIP of the IP family.
+ * - `SeveralInterfaces`: packets may arrive on several interfaces.
+ * - `NoAddress`: the node has no address on the interface.
+ * - `ReversePathFilter`: the rp_filter of the interface drops the packets of routed clients.
+ * - `Quota`: the node has reached MAX_BALANCED_ADDRESSES.
  */
 export const BALANCING_OBSTACLES = [
   'NoMemberlist',
@@ -39,7 +43,10 @@ export const BALANCING_OBSTACLES = [
 ] as const
 export type BalancingObstacle = (typeof BALANCING_OBSTACLES)[number]
 
-/** Numbers of ready endpoints by node name. A dual-stack Pod has two. A node with only other endpoints has 0. */
+/**
+ * Numbers of ready endpoints by node name. A dual-stack Pod has two endpoints. A node that has endpoints, but no ready
+ * ones, has 0.
+ */
 export type EndpointCounts = ReadonlyMap<string, number>
 
 /**
@@ -54,8 +61,10 @@ export function countBalancedEndpoints(
   if (service.externalTrafficPolicy !== 'Local' || !hasTcpPort(service) || allowsDifferentBackends(service)) return null
   const assigned = resolveAssignedAddresses(service, model)
   if (!assigned.ok || !assigned.pool.loadBalancing) return null
+
   const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, { model })
   const ads = [...l2, ...bgp]
+
   const counts = new Map<string, number>()
   for (const { nodeName, canServe, isTerminating } of endpoints) {
     if (nodeName === null || !ads.some(({ nodes }) => nodes.has(nodeName))) continue
@@ -75,14 +84,18 @@ export function findBalancingTargets(
 ): ReadonlySet<string> {
   const assigned = resolveAssignedAddresses(service, state.model)
   if (!assigned.ok) return new Set()
-  // Failback only delays announcing, and `draining` is about this speaker, whereas all nodes must find the same targets.
+
+  // Failback only delays announcing, so it is ignored. `draining` is ignored because it is about this speaker, whereas
+  // all nodes must find the same targets.
   const clusterState = { ...state, failback: undefined, draining: false }
   const { model, speakers, drained, noBgpSession } = clusterState
   const { l2, bgp } = findServiceAdvertisements(service, assigned.pool.name, clusterState)
   const input = buildEligibilityInput(service, endpoints, { clusterState, ads: l2, assigned })
+
   const hasRoute = (node: string) =>
     speakers.has(node) && !noBgpSession?.has(node) && planBgp(service, endpoints, { clusterState, node }).announce
   const routed = bgp.length > 0 ? [...(input.serving ?? [])].filter(hasRoute) : []
+
   const isStaying = (node: string) => !drained?.has(node) && !model.nodes.get(node)?.leaving
   return new Set([...findL2Candidates(input), ...routed].filter(isStaying))
 }
@@ -90,7 +103,7 @@ export function findBalancingTargets(
 /** The recent results of `countBalancedEndpoints`, oldest first. The last one is current, and ends at Infinity. */
 export type EndpointHistory = readonly Readonly<{ counts: EndpointCounts | null; endMs: number }>[]
 
-/** Appends the current counts to a history if they have changed, and drops those that no longer matter. */
+/** Appends the current counts to a history if they have changed, and drops the entries that no longer matter. */
 export function recordEndpointCounts(
   history: EndpointHistory,
   counts: EndpointCounts | null,
@@ -107,6 +120,7 @@ export function recordEndpointCounts(
  */
 export function getEffectiveCounts(history: EndpointHistory, nowMs: number): EndpointCounts | null {
   if (!history[0]?.counts) return null
+
   const enabled = history.flatMap(({ counts, endMs }) => (counts ? { counts, endMs } : []))
   const effective = new Map(enabled.at(-1)?.counts)
   for (const { counts, endMs } of enabled) {

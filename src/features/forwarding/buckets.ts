@@ -10,7 +10,10 @@ import { type Bucket, MAX_NODES_PER_FORWARDED_PACKET } from './plan.ts'
 /** Number of buckets of a balanced address. It equals BUCKETS of the nftables agent. */
 export const BUCKET_COUNT = 256
 
-/** How far a node may exceed its share if the search cannot visit all nodes. Slack keeps the owners among those that it visits. */
+/**
+ * How far a node may exceed its share if the search cannot visit all nodes. This slack keeps the owner of a bucket among
+ * the nodes that the search visits.
+ */
 const MAX_LOAD_RATIO = 1.05
 
 /**
@@ -24,6 +27,8 @@ export function assignBucketOwners(weights: ReadonlyMap<string, number>): readon
     const bidder = { name, room: Math.ceil((capacity * weight) / total) }
     return computeScores(name).map((score, bucket) => ({ bidder, bucket, score: score / weight }))
   })
+
+  // A bucket goes to the node with the lowest score that still has room.
   const owners = Array.from<string | undefined>({ length: BUCKET_COUNT })
   for (const { bidder, bucket } of bids.toSorted((a, b) => a.score - b.score)) {
     if (owners[bucket] !== undefined || bidder.room === 0) continue
@@ -34,9 +39,11 @@ export function assignBucketOwners(weights: ReadonlyMap<string, number>): readon
 }
 
 /**
- * Returns the buckets of the node named `self`. `searched` has the nodes that may hold flows, including all in `weights`.
- * Their order in a search ignores the weights, so that nodes which disagree about those still find every flow. A node that
- * cannot forward comes last, so that its connections are found and no others depend on it.
+ * Returns the buckets of the node named `self`. `searched` has the nodes that may hold flows, including all nodes in
+ * `weights`.
+ *
+ * The order of a search ignores the weights, so that nodes which disagree about the weights still find every flow. A
+ * node that cannot forward comes last, so that its own connections are found and no other connections depend on it.
  */
 export function planBuckets(
   self: string,
@@ -46,12 +53,14 @@ export function planBuckets(
   const ownScores = computeScores(self)
   const scored = searched.map((node) => ({ node, scores: computeScores(node.name) }))
   const omitSelf = (node: OnLinkNode | undefined) => (node?.name === self ? undefined : node)
+
   return assignBucketOwners(weights).map((owner, bucket) => {
     const order = scored
       .map(({ node, scores }) => ({ node, score: scores[bucket] ?? 0 }))
       .toSorted((a, b) => a.score - b.score)
       .slice(0, MAX_NODES_PER_FORWARDED_PACKET)
       .toSorted((a, b) => Number(b.node.canForward) - Number(a.node.canForward))
+
     return {
       first: omitSelf(order[0]?.node),
       next: order.find(({ node, score }) => !node.canForward || score > (ownScores[bucket] ?? 0))?.node,
@@ -60,7 +69,10 @@ export function planBuckets(
   })
 }
 
-/** Returns a node's score for each bucket; the lowest wins. They are exponentially distributed, so a weight can divide them. */
+/**
+ * Returns a node's score for each bucket. The lowest score wins. The scores are exponentially distributed, so dividing
+ * them by a weight gives the node a share in proportion to that weight.
+ */
 function computeScores(name: string): readonly number[] {
   const bytes = hash('shake128', name, { outputEncoding: 'buffer', outputLength: 4 * BUCKET_COUNT })
   return Array.from({ length: BUCKET_COUNT }, (_, bucket) => -Math.log((bytes.readUInt32BE(4 * bucket) + 1) / 2 ** 32))

@@ -29,6 +29,7 @@ function explainForwardingUnused({ overview, states }: ClusterSnapshot): string 
 
 function checkConnectionForwarding(snapshot: ClusterSnapshot): CheckOutcome {
   const outcome = SPEAKER_REPORTS.run(snapshot)
+
   // A Pod that cannot start stops the rolling update, which leaves the other speakers without forwarding.
   const causedBy = (['containerFailing', 'speakerNotReady', 'speakerMissing'] as const).map((code) => ({ code }))
   const unconfigured = findSpeakersWithoutForwarding(snapshot.overview.connectionForwarding).map((finding) =>
@@ -40,6 +41,7 @@ function checkConnectionForwarding(snapshot: ClusterSnapshot): CheckOutcome {
       : { ...finding, causedBy },
   )
   if (unconfigured.length === 0) return outcome
+
   const findings = [...('findings' in outcome ? outcome.findings : []), ...unconfigured]
   return { findings, summary: `not configured on ${formatPluralizedCount(unconfigured.length, 'node')}` }
 }
@@ -59,8 +61,10 @@ function checkBalancing(snapshot: ClusterSnapshot): CheckOutcome {
     ({ service, pool }) => localServices?.has(service) && pools.some(({ name }) => name === pool),
   )
   if (rows.length === 0) return { notApplicable: 'no Service of a pool with spec.loadBalancing has the policy Local' }
+
   const states = listLiveSpeakerStates(snapshot)
   if (states.length === 0) return reportNoSpeakerStates(snapshot)
+
   const balanced = rows.filter(({ balancingTargets }) => balancingTargets)
   const hint = balanced.length < rows.length ? ' (balancing needs a TCP port, and Pods on two nodes of one subnet)' : ''
   return {
@@ -72,10 +76,12 @@ function checkBalancing(snapshot: ClusterSnapshot): CheckOutcome {
 function checkNode(state: ConfigurationState, snapshot: ClusterSnapshot): Finding | null {
   const obstacle = findNodeObstacle(state)
   if (!obstacle) return null
+
   const { cause, message } = obstacle
   const finding = createFinding('notBalanced', `The node takes no part in load balancing. ${message}`, {
     concerns: [`Node ${state.node}`],
   })
+
   const hasUnconfiguredNodes = Boolean(snapshot.overview.connectionForwarding?.unconfiguredNodes.length)
   const isReportedElsewhere = cause === 'failed' || (cause === 'notConfigured' && hasUnconfiguredNodes)
   return isReportedElsewhere || isRollingOut(snapshot) ? { ...finding, severity: 'note' } : finding
@@ -84,6 +90,7 @@ function checkNode(state: ConfigurationState, snapshot: ClusterSnapshot): Findin
 function checkServices(states: readonly ConfigurationState[], { localServices }: ClusterSnapshot): readonly Finding[] {
   return parseBalancingReports(states).flatMap(({ node, service, obstacle, ipv4, ipv6 }) => {
     if (!obstacle || !localServices?.has(service)) return []
+
     // If one IP family has buckets, the obstacle concerns the other.
     const family = ipv4 || ipv6 ? `${ipv4 ? 'IPv6' : 'IPv4'} ` : ''
     const concerns = [`Node ${node}`, `Service ${service}`] as const

@@ -21,6 +21,7 @@ export const FORWARDING_DIAGNOSTICS: DiagnosticsFeature = {
   explainLayer2Node(state) {
     const obstacle = findNodeObstacle(state)
     if (!obstacle && state.status.forwardedConnections === undefined) return []
+
     const lines = obstacle
       ? [
           'if this node fails, another node takes over after 4.7 s by default (the delay is long because moving an address can break open connections)',

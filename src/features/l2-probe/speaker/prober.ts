@@ -179,14 +179,15 @@ export class L2Prober {
   }
 
   /**
-   * Sends one probe outside the rate limit, whose slots the data path probes of the same request need. Only a reply that
-   * contradicts the last result is followed up within the limit.
+   * Sends one probe outside the rate limit, because the data path probes of the same request need the slots. Further
+   * probes follow within the limit, but only if the reply contradicts the last result.
    */
   async #probeIfChanged(address: ProbeTargetState): Promise<void> {
     const { macResolver, findLink } = this.#options
     const { ip, owner, result } = address
     const link = findLink(address)
     const macs = link ? await macResolver.probeImmediately(ip, link) : []
+
     const isUnchanged =
       macs.length === 0
         ? result === 'unverified' || isUnresponsive(result)
@@ -197,6 +198,7 @@ export class L2Prober {
   /** Starts the named timer unless it is already pending. */
   #schedule(name: 'sync' | 'probe' | 'report' | 'progress', delayMs: number, work: () => void): void {
     if (!this.#isRunning || this.#timers.has(name)) return
+
     const timer = this.#options.clock.after(delayMs, () => {
       this.#timers.delete(name)
       work()
@@ -214,6 +216,7 @@ export class L2Prober {
     const uid = this.#planned.get(key)
     if (uid === undefined) return
     this.#planned.delete(key)
+
     const { listTargets } = this.#options
     for (const ip of this.#targets.set(key, uid, listTargets(key))) {
       if (this.#targets.get(ip)) this.#probeOrder.addNew(ip)
@@ -230,6 +233,7 @@ export class L2Prober {
     const nowMs = this.#options.clock.monotonicMs()
     this.#timers.get('probe')?.cancel()
     this.#timers.delete('probe')
+
     while (this.#isRunning && this.#probesInFlight < MIN_ADDRESSES_TO_ASSUME_PROXY_ARP) {
       const ip = this.#probeOrder.take(nowMs, !this.#isRoutineProbeRunning)
       if (ip === null) {
@@ -241,6 +245,7 @@ export class L2Prober {
         }
         return
       }
+
       const address = this.#targets.get(ip)
       const isRoutine = address?.result === 'ok' || address?.result === 'unverified'
       if (address) runInBackground('probing an address', this.#probeTarget(address, { isRoutine }))
@@ -251,10 +256,12 @@ export class L2Prober {
     this.#probesInFlight++
     this.#isRoutineProbeRunning ||= isRoutine
     const result = await this.#runProbe(address, isRoutine)
+
     if (isRoutine) this.#isRoutineProbeRunning = false
     this.#probesInFlight--
     address.isSuspected = false
     if (!this.#isRunning) return
+
     // The address may have moved meanwhile.
     for (const key of address.services.keys()) this.#syncService(key)
     if (this.#targets.get(address.ip) === address) this.#recordResult(address, result)
@@ -266,15 +273,18 @@ export class L2Prober {
     const { ip, owner } = address
     const link = findLink(address)
     if (!link || !macResolver.canProbe(ip, link)) return 'skipped'
+
     const hasLocalKernelReply = doesKernelReply(ip, link)
     const isHostAddress = hasLocalKernelReply && this.#options.isHostAddress(ip)
     const context = { node, link: link.name, owner, hasLocalKernelReply, isHostAddress, interfaces: address.interfaces }
     const classify = (replies: ProbeResponders & Pick<ProbeReplies, 'isOwnerSilent'>) =>
       classifyProbeReplies({ ...replies, ...context }, memberlist)
     const silentOwnerFailure = classify({ nodes: [], externalHosts: [], isOwnerSilent: true })
+
     // If the owner was silent the last time, one probe of its Node's address shows whether that has changed.
     const wasOwnerSilent = address.result === 'unverified' || isDeepStrictEqual(address.result, silentOwnerFailure)
     const isOwnerSilent = wasOwnerSilent && owner !== node && !(await this.#isOwnerResponding(address, link))
+
     const needsConfirmation = (responders: ProbeResponders) => {
       const one = classify(responders)
       const isNewFailure = isFailure(one) && !isDeepStrictEqual(one, address.result)
@@ -283,16 +293,21 @@ export class L2Prober {
     }
     const responders = await macResolver.probeAndConfirm(ip, link, { isRoutine, needsConfirmation })
     const result = classify(responders)
+
     const [host] = responders.externalHosts
     if (host && macResolver.isMigrating && isFailure(result) && result.code === 'addressConflict') {
       this.#options.conflicts?.noteClaim({ ip, mac: host, link: link.name })
       return 'unverified'
     }
+
     if (!isUnresponsive(result)) return result
     return await this.#verifyMissingReply(address, link, { result, isOwnerSilent, silentOwnerFailure })
   }
 
-  /** A missing reply is a failure only if this node's own link works, which the owner or another host must show. */
+  /**
+   * A missing reply is a failure only if this node's own link works. A reply from the owner or from another host must
+   * prove that.
+   */
   async #verifyMissingReply(
     address: ProbeTargetState,
     link: Link,
@@ -303,6 +318,7 @@ export class L2Prober {
     if (!isOwnerReachable && !(await macResolver.isAnyResponding(listOtherHosts(address, link), link))) {
       return 'unverified'
     }
+
     // This node's own link may have recovered just now. A reply can also be that of a proxy between isolated ports.
     const macs = await macResolver.probe(address.ip, link)
     if (macs.some((mac) => macResolver.findNode(mac) === address.owner)) return 'pending'
@@ -320,6 +336,7 @@ export class L2Prober {
     const nowMs = clock.monotonicMs()
     address.result = result
     this.#probeOrder.add(ip, isFailure(result) || result === 'pending' ? 'failed' : 'healthy', nowMs)
+
     if (
       isFailure(result) &&
       (!isFailure(before) || before.code !== result.code || nowMs - address.lastEventMs >= EVENT_REPEAT_INTERVAL_MS)
@@ -329,6 +346,7 @@ export class L2Prober {
     } else if (isFailure(before) && (result === 'ok' || result === 'unverified')) {
       log.info(`${ip}: the ARP/NDP probe no longer fails`, { event: 'l2ProbeRecovered', ips: [ip] })
     }
+
     const hasChanged = (isFailure(result) || isFailure(before)) && !isDeepStrictEqual(result, before)
     const isNewlySkipped = result === 'skipped' && this.#lastReport.skipped === undefined
     const isResumed = before === 'skipped' && result !== 'skipped' && !this.#hasSkipped()
@@ -349,6 +367,7 @@ export class L2Prober {
   #emitFailure({ ip, services }: ProbeTargetState, { code, message: detail }: L2ProbeFailure): void {
     const message = `${ip}: ${detail}`
     this.#options.log.warn(message, { event: code, ips: [ip], services: [...services.keys()] })
+
     for (const [key, uid] of services) {
       const [namespace = '', name = ''] = key.split('/')
       const object = { kind: 'Service', namespace, name }
@@ -371,13 +390,16 @@ export class L2Prober {
     const { node, log } = this.#options
     const report = this.report()
     const { proxyArpMessage: message } = report
+
     if (message !== '' && this.#lastReport.proxyArpMessage === '') {
       log.warn(message, { event: 'proxyArp' })
       const object = { kind: 'Node', namespace: '', name: node }
       this.#listener?.event({ object, uid: node, type: 'Warning', reason: 'proxyArp', message })
     }
+
     const { failures, skipped } = report
     if (skipped !== undefined && this.#lastReport.skipped === undefined) log.info(skipped, { event: 'probesSkipped' })
+
     this.#lastReport = { failures, proxyArpMessage: message, ...(skipped !== undefined && { skipped }) }
     this.#listener?.probeReport(report)
   }
