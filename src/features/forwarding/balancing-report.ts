@@ -78,7 +78,7 @@ export function findNodeObstacle(state: ConfigurationState): NodeObstacle | null
  * flows.
  */
 export function listBalancedFamilies({ announcers }: ServiceStatusRow, reports: readonly BalancingReport[]) {
-  const ofAnnouncers = reports.filter(({ node }) => announcers?.some((one) => one.node === node))
+  const ofAnnouncers = reports.filter(({ node }) => announcers?.some((announcer) => announcer.node === node))
   return (['ipv4', 'ipv6'] as const).filter((family) => ofAnnouncers.some((report) => family in report))
 }
 

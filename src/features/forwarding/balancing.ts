@@ -68,7 +68,10 @@ export function countBalancedEndpoints(
   const counts = new Map<string, number>()
   for (const { nodeName, canServe, isTerminating } of endpoints) {
     if (nodeName === null || !ads.some(({ nodes }) => nodes.has(nodeName))) continue
-    counts.set(nodeName, (counts.get(nodeName) ?? 0) + Number(canServe && !isTerminating))
+
+    const readyCount = counts.get(nodeName) ?? 0
+    const isReady = canServe && !isTerminating
+    counts.set(nodeName, isReady ? readyCount + 1 : readyCount)
   }
   return counts
 }
@@ -111,7 +114,9 @@ export function recordEndpointCounts(
 ): EndpointHistory {
   const recent = history.filter(({ endMs }) => endMs + WEIGHT_DELAY_MS > nowMs)
   if (isDeepStrictEqual(recent.at(-1)?.counts, counts)) return recent
-  return [...recent.map((past) => ({ ...past, endMs: Math.min(past.endMs, nowMs) })), { counts, endMs: Infinity }]
+
+  const ended = recent.map((past) => ({ ...past, endMs: Math.min(past.endMs, nowMs) }))
+  return [...ended, { counts, endMs: Infinity }]
 }
 
 /**

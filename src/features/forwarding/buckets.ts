@@ -55,11 +55,11 @@ export function planBuckets(
   const omitSelf = (node: OnLinkNode | undefined) => (node?.name === self ? undefined : node)
 
   return assignBucketOwners(weights).map((owner, bucket) => {
-    const order = scored
+    const byScore = scored
       .map(({ node, scores }) => ({ node, score: scores[bucket] ?? 0 }))
       .toSorted((a, b) => a.score - b.score)
-      .slice(0, MAX_NODES_PER_FORWARDED_PACKET)
-      .toSorted((a, b) => Number(b.node.canForward) - Number(a.node.canForward))
+    const visited = byScore.slice(0, MAX_NODES_PER_FORWARDED_PACKET)
+    const order = [...visited.filter(({ node }) => node.canForward), ...visited.filter(({ node }) => !node.canForward)]
 
     return {
       first: omitSelf(order[0]?.node),
@@ -75,5 +75,8 @@ export function planBuckets(
  */
 function computeScores(name: string): readonly number[] {
   const bytes = hash('shake128', name, { outputEncoding: 'buffer', outputLength: 4 * BUCKET_COUNT })
-  return Array.from({ length: BUCKET_COUNT }, (_, bucket) => -Math.log((bytes.readUInt32BE(4 * bucket) + 1) / 2 ** 32))
+  return Array.from({ length: BUCKET_COUNT }, (_, bucket) => {
+    const uniform = (bytes.readUInt32BE(4 * bucket) + 1) / 2 ** 32
+    return -Math.log(uniform)
+  })
 }

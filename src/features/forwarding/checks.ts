@@ -92,7 +92,8 @@ function checkServices(states: readonly ConfigurationState[], { localServices }:
     if (!obstacle || !localServices?.has(service)) return []
 
     // If one IP family has buckets, the obstacle concerns the other.
-    const family = ipv4 || ipv6 ? `${ipv4 ? 'IPv6' : 'IPv4'} ` : ''
+    const otherFamily = ipv4 ? 'IPv6 ' : 'IPv4 '
+    const family = ipv4 || ipv6 ? otherFamily : ''
     const concerns = [`Node ${node}`, `Service ${service}`] as const
     return createFinding(
       'notBalanced',

@@ -143,20 +143,30 @@ export class L2Prober {
     const progress = { ok: 0, failed: 0, pending: 0, unverified: 0 }
     const failures = new Map<string, L2ProbeFailure>()
     const checked = new Map<string, L2ProbeResult>()
-    let skipped = {}
-    for (const { ip, owner, result: found } of this.#targets.values()) {
-      if (found === 'skipped') skipped = { skipped: this.#options.isEnabled ? NO_SOURCE_MESSAGE : DISABLED_MESSAGE }
-      const result = found === 'skipped' ? 'unverified' : found
-      progress[isFailure(result) ? 'failed' : result]++
-      if (isFailure(result)) failures.set(ip, result)
-      else if (result !== 'pending') checked.set(ip, { result: result === 'ok' ? 'OK' : 'Unverified', node: owner })
+    let hasSkipped = false
+    for (const { ip, owner, result } of this.#targets.values()) {
+      if (isFailure(result)) {
+        progress.failed++
+        failures.set(ip, result)
+      } else if (result === 'pending') {
+        progress.pending++
+      } else if (result === 'ok') {
+        progress.ok++
+        checked.set(ip, { result: 'OK', node: owner })
+      } else {
+        progress.unverified++
+        checked.set(ip, { result: 'Unverified', node: owner })
+        if (result === 'skipped') hasSkipped = true
+      }
     }
+
+    const { macResolver, isEnabled } = this.#options
     return {
       progress,
       failures,
       checked,
-      proxyArpMessage: formatProxyArpWarning(this.#options.macResolver.listProxies()),
-      ...skipped,
+      proxyArpMessage: formatProxyArpWarning(macResolver.listProxies()),
+      ...(hasSkipped && { skipped: isEnabled ? NO_SOURCE_MESSAGE : DISABLED_MESSAGE }),
     }
   }
 
@@ -170,11 +180,12 @@ export class L2Prober {
     const all = [...this.#targets.values()].filter(
       ({ owner, services }) => owner !== node && (service === null || services.has(service)),
     )
-    const paths = Map.groupBy(all, (one) => `${one.owner} ${findLink(one)?.name} ${one.ip.includes(':')}`)
-    const chosen = [...paths.values()]
-      .slice(0, MAX_ON_DEMAND_TARGETS)
-      .flatMap((targets) => targets.find(({ result }) => isFailure(result)) ?? targets.slice(0, 1))
-    await awaitWithTimeout(clock, timeoutMs, Promise.all(chosen.map((one) => this.#probeIfChanged(one))))
+
+    const byPath = Map.groupBy(all, (target) => `${target.owner} ${findLink(target)?.name} ${target.ip.includes(':')}`)
+    const paths = [...byPath.values()].slice(0, MAX_ON_DEMAND_TARGETS)
+    const chosen = paths.flatMap((targets) => targets.find(({ result }) => isFailure(result)) ?? targets[0] ?? [])
+
+    await awaitWithTimeout(clock, timeoutMs, Promise.all(chosen.map((target) => this.#probeIfChanged(target))))
     return { isUnconfirmed: chosen.some(({ isSuspected }) => isSuspected) }
   }
 
@@ -217,8 +228,8 @@ export class L2Prober {
     if (uid === undefined) return
     this.#planned.delete(key)
 
-    const { listTargets } = this.#options
-    for (const ip of this.#targets.set(key, uid, listTargets(key))) {
+    const changedIps = this.#targets.set(key, uid, this.#options.listTargets(key))
+    for (const ip of changedIps) {
       if (this.#targets.get(ip)) this.#probeOrder.addNew(ip)
       else this.#probeOrder.delete(ip)
       if (this.#lastReport.failures.has(ip)) this.#scheduleReport()
@@ -247,14 +258,16 @@ export class L2Prober {
       }
 
       const address = this.#targets.get(ip)
-      const isRoutine = address?.result === 'ok' || address?.result === 'unverified'
-      if (address) runInBackground('probing an address', this.#probeTarget(address, { isRoutine }))
+      if (!address) continue
+
+      const isRoutine = address.result === 'ok' || address.result === 'unverified'
+      runInBackground('probing an address', this.#probeTarget(address, { isRoutine }))
     }
   }
 
   async #probeTarget(address: ProbeTargetState, { isRoutine = false } = {}): Promise<void> {
     this.#probesInFlight++
-    this.#isRoutineProbeRunning ||= isRoutine
+    if (isRoutine) this.#isRoutineProbeRunning = true
     const result = await this.#runProbe(address, isRoutine)
 
     if (isRoutine) this.#isRoutineProbeRunning = false
@@ -286,16 +299,18 @@ export class L2Prober {
     const isOwnerSilent = wasOwnerSilent && owner !== node && !(await this.#isOwnerResponding(address, link))
 
     const needsConfirmation = (responders: ProbeResponders) => {
-      const one = classify(responders)
-      const isNewFailure = isFailure(one) && !isDeepStrictEqual(one, address.result)
-      address.isSuspected = isNewFailure && !(isOwnerSilent && isUnresponsive(one))
+      const outcome = classify(responders)
+      const isNewFailure = isFailure(outcome) && !isDeepStrictEqual(outcome, address.result)
+      address.isSuspected = isNewFailure && !(isOwnerSilent && isUnresponsive(outcome))
       return address.isSuspected
     }
     const responders = await macResolver.probeAndConfirm(ip, link, { isRoutine, needsConfirmation })
     const result = classify(responders)
 
     const [host] = responders.externalHosts
-    if (host && macResolver.isMigrating && isFailure(result) && result.code === 'addressConflict') {
+    const isConflict = isFailure(result) && result.code === 'addressConflict'
+    // During a migration, the other host may be a node with MetalLB's speaker.
+    if (host && macResolver.isMigrating && isConflict) {
       this.#options.conflicts?.noteClaim({ ip, mac: host, link: link.name })
       return 'unverified'
     }
@@ -331,33 +346,32 @@ export class L2Prober {
   }
 
   #recordResult(address: ProbeTargetState, result: L2ProbeOutcome): void {
-    const { macResolver, clock, log } = this.#options
+    const { clock, log } = this.#options
     const { ip, result: before } = address
     const nowMs = clock.monotonicMs()
     address.result = result
     this.#probeOrder.add(ip, isFailure(result) || result === 'pending' ? 'failed' : 'healthy', nowMs)
 
-    if (
-      isFailure(result) &&
-      (!isFailure(before) || before.code !== result.code || nowMs - address.lastEventMs >= EVENT_REPEAT_INTERVAL_MS)
-    ) {
+    const isEventDue = nowMs - address.lastEventMs >= EVENT_REPEAT_INTERVAL_MS
+    const isSameFailure = isFailure(result) && isFailure(before) && before.code === result.code
+    if (isFailure(result) && (!isSameFailure || isEventDue)) {
       address.lastEventMs = nowMs
       this.#emitFailure(address, result)
     } else if (isFailure(before) && (result === 'ok' || result === 'unverified')) {
       log.info(`${ip}: the ARP/NDP probe no longer fails`, { event: 'l2ProbeRecovered', ips: [ip] })
     }
 
-    const hasChanged = (isFailure(result) || isFailure(before)) && !isDeepStrictEqual(result, before)
+    if (this.#isReportOutdated(before, result)) this.#scheduleReport()
+  }
+
+  /** Reports whether a new result must be published now, instead of with the next progress report. */
+  #isReportOutdated(before: L2ProbeOutcome, result: L2ProbeOutcome): boolean {
+    const hasFailureChanged = (isFailure(result) || isFailure(before)) && !isDeepStrictEqual(result, before)
     const isNewlySkipped = result === 'skipped' && this.#lastReport.skipped === undefined
     const isResumed = before === 'skipped' && result !== 'skipped' && !this.#hasSkipped()
-    if (
-      hasChanged ||
-      isNewlySkipped ||
-      isResumed ||
-      formatProxyArpWarning(macResolver.listProxies()) !== this.#lastReport.proxyArpMessage
-    ) {
-      this.#scheduleReport()
-    }
+    if (hasFailureChanged || isNewlySkipped || isResumed) return true
+
+    return formatProxyArpWarning(this.#options.macResolver.listProxies()) !== this.#lastReport.proxyArpMessage
   }
 
   #hasSkipped(): boolean {
