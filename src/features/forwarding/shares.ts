@@ -34,6 +34,7 @@ export function simulateShares(service: Service, endpoints: readonly Endpoint[],
   )
   const owners = [...subnets.values()].flatMap((weights) => assignBucketOwners(new Map(weights)))
   if (owners.length === 0) return []
+
   return nodes.map((node) => ({
     node,
     readyPods: countPods(service, counts.get(node)),
@@ -54,6 +55,7 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
   const { service, row, knownEndpoints, clusterState, states } = context
   const pool = clusterState?.model.pools.find(({ name }) => name === row.pool)
   if (!clusterState || !pool?.loadBalancing || !row.announcers?.length) return []
+
   const counts = countBalancedEndpoints(service, knownEndpoints ?? [], clusterState)
   if (allowsDifferentBackends(service)) {
     return [buildFact('note', 'not balanced, because of the annotation allow-different-backends')]
@@ -63,6 +65,7 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
     return [buildFact('note', `left to kube-proxy, because ${cause}`)]
   }
   if (!knownEndpoints || !states) return [buildFact('note', 'unknown without EndpointSlices and ConfigurationStates')]
+
   const live = states.filter(({ node }) => clusterState.speakers.has(node))
   const reports = parseBalancingReports(live).filter((report) => report.service === service.key)
   const families = listBalancedFamilies(row, reports)
@@ -72,6 +75,7 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
     state: live.find((one) => one.node === node),
     report: reports.find((one) => one.node === node),
   }))
+
   const summary =
     families.length > 0
       ? "balanced with direct server return: each node's share of the new TCP connections in its subnet follows (up to 10 s old)"
@@ -94,6 +98,7 @@ function explainNode(balanced: BalancedNode, row: ServiceStatusRow, families: re
     return buckets === undefined ? [] : `${toPercent(buckets)}%${isUniform ? '' : ` of ${IP_FAMILY_NAMES[family]}`}`
   })
   const text = [formatPluralizedCount(pods, 'ready Pod'), ...new Set(shares)].join(', ')
+
   const obstacle = describeObstacle(balanced)
   if (obstacle) return buildFact('problem', `${text}. ${obstacle}`, node)
   if (row.balancingTargets?.includes(node)) return buildFact('ok', text, node)
@@ -111,6 +116,7 @@ function countPods({ clusterFamilies }: Service, endpoints = 0): number {
   return Math.ceil(endpoints / (clusterFamilies.length || 1))
 }
 
+// TOPERCENT
 function toPercent(buckets: number): number {
   return Math.round((1000 * buckets) / BUCKET_COUNT) / 10
 }
