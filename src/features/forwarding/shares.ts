@@ -23,15 +23,16 @@ import { assignBucketOwners, BUCKET_COUNT } from './buckets.ts'
 export function simulateShares(service: Service, endpoints: readonly Endpoint[], state: ClusterState) {
   const counts = countBalancedEndpoints(service, endpoints, state)
   if (!counts) return []
+
   const targets = findBalancingTargets(service, endpoints, state)
   const nodes = [...counts.keys()].toSorted()
-  const subnets = Map.groupBy(
-    [...counts].filter(([node, count]) => count > 0 && targets.has(node)),
-    ([node]) => {
-      const ip = state.model.nodes.get(node)?.addresses[0]
-      return ip && state.networks && nodes.filter(state.networks.createContainsPredicate(ip)).join()
-    },
-  )
+  const weighted = [...counts].filter(([node, count]) => count > 0 && targets.has(node))
+
+  // A subnet is identified by the list of its nodes.
+  const subnets = Map.groupBy(weighted, ([node]) => {
+    const ip = state.model.nodes.get(node)?.addresses[0]
+    return ip && state.networks && nodes.filter(state.networks.createContainsPredicate(ip)).join()
+  })
   const owners = [...subnets.values()].flatMap((weights) => assignBucketOwners(new Map(weights)))
   if (owners.length === 0) return []
 
@@ -72,8 +73,8 @@ export function explainBalancing(context: BalancingContext): readonly ExplainFac
   const nodes = [...counts.keys()].toSorted().map((node) => ({
     node,
     pods: countPods(service, counts.get(node)),
-    state: live.find((one) => one.node === node),
-    report: reports.find((one) => one.node === node),
+    state: live.find((state) => state.node === node),
+    report: reports.find((report) => report.node === node),
   }))
 
   const summary =
@@ -95,7 +96,10 @@ function explainNode(balanced: BalancedNode, row: ServiceStatusRow, families: re
   const isUniform = row.addresses.length === 1 || (families.length === 2 && report?.ipv4 === report?.ipv6)
   const shares = families.flatMap((family) => {
     const buckets = report?.[family]
-    return buckets === undefined ? [] : `${toPercent(buckets)}%${isUniform ? '' : ` of ${IP_FAMILY_NAMES[family]}`}`
+    if (buckets === undefined) return []
+
+    const percent = `${toPercent(buckets)}%`
+    return isUniform ? percent : `${percent} of ${IP_FAMILY_NAMES[family]}`
   })
   const text = [formatPluralizedCount(pods, 'ready Pod'), ...new Set(shares)].join(', ')
 
@@ -108,7 +112,10 @@ function explainNode(balanced: BalancedNode, row: ServiceStatusRow, families: re
 
 function describeObstacle({ state, report }: BalancedNode): string | null {
   if (!state) return 'No running speaker reports for this node.'
-  return findNodeObstacle(state)?.message ?? (report?.obstacle ? OBSTACLE_MESSAGES[report.obstacle] : null)
+
+  const nodeObstacle = findNodeObstacle(state)
+  if (nodeObstacle) return nodeObstacle.message
+  return report?.obstacle ? OBSTACLE_MESSAGES[report.obstacle] : null
 }
 
 /** A Pod has an endpoint in each IP family of its Service. */
