@@ -123,7 +123,7 @@ function countPods({ clusterFamilies }: Service, endpoints = 0): number {
   return Math.ceil(endpoints / (clusterFamilies.length || 1))
 }
 
-// TOPERCENT
+/** Returns the share of a number of buckets in percent, with one decimal place. */
 function toPercent(buckets: number): number {
   return Math.round((1000 * buckets) / BUCKET_COUNT) / 10
 }
