@@ -23,14 +23,20 @@ import { planBuckets } from '../buckets.ts'
 import type { Bucket } from '../plan.ts'
 import type { ForwardingTargets } from './forwarding-targets.ts'
 
-/** How long unclaimed TCP packets are dropped after the searched nodes have changed. Other nodes may not agree until then. */
+/**
+ * How long unclaimed TCP packets are dropped after the searched nodes have changed. Until then, other nodes may not
+ * agree on the search.
+ */
 const HOLD_MS = 3000
 /**
  * How long a node keeps its buckets after its last endpoint has gone, for hosts that still send to it. A node that may
- * have lost its uplink is searched for as long. So is a former announcer.
+ * have lost its uplink and a former announcer are also searched for this long.
  */
 const GRACE_MS = 60_000
-/** How long a node without a speaker is searched. Its buckets may become stale, but an upgrade may need to pull an image. */
+/**
+ * How long a node without a speaker is searched. Its buckets may become stale meanwhile, but an upgrade may need this
+ * time to pull an image.
+ */
 const SPEAKER_RESTART_MS = 300_000
 
 /** The network on which the packets for one address arrive. */
@@ -88,7 +94,10 @@ type ServiceState = {
 
 type StateAtTime = Readonly<{ state: ServiceState; nowMs: number }>
 
-/** The search for all addresses of a Service. `members` should be searched, and `included` are. */
+/**
+ * The search for all addresses of a Service. `members` has the nodes that should be searched, and `included` has the
+ * nodes that are searched.
+ */
 type Search = Readonly<{
   searchKey: string
   members: readonly string[]
@@ -110,7 +119,10 @@ export class Balancer {
   readonly tables = new Map<string, ReadonlyMap<IpFamily, BucketTable>>()
   readonly #options: BalancerOptions
   readonly #states = new Map<string, ServiceState>()
-  /** Lets Services whose Pods are spread alike share a table, and spares the others a new plan if nothing has changed. */
+  /**
+   * Lets Services share a table if their Pods are spread alike. It also saves planning a table again if nothing has
+   * changed.
+   */
   readonly #cache = new Map<string, BucketTable>()
   readonly #quota = new TenantQuota(MAX_BALANCED_ADDRESSES.perNamespace)
   #tableCount = 0
@@ -127,11 +139,13 @@ export class Balancer {
     const counts = countBalancedEndpoints(cached.service, cached.endpoints, input.cluster)
     const state = this.#states.get(key) ?? (counts && createState(input.isKnown))
     if (!state) return null
+
     this.forget(key)
     if (input.replaced.length > 0) state.former = { nodes: input.replaced, untilMs: nowMs + GRACE_MS }
     const former = state.former && nowMs < state.former.untilMs ? state.former.nodes : []
     const members = counts && new Map([...former.map((name) => [name, 0] as const), ...counts])
     state.history = recordEndpointCounts(state.history, members, nowMs)
+
     state.memberUntilMs = members?.has(node) ? Infinity : Math.min(state.memberUntilMs, nowMs + GRACE_MS)
     const isMember = nowMs < state.memberUntilMs
     if (counts || isMember) this.#states.set(key, state)
@@ -155,6 +169,7 @@ export class Balancer {
   forget(key: string): void {
     const state = this.#states.get(key)
     if (!state) return
+
     state.timer?.cancel()
     this.#charge(key, state, -state.tableCount)
     this.#states.delete(key)
@@ -182,9 +197,11 @@ export class Balancer {
     state.searchedUntilMs = this.#planSearchDeadlines(counts, input, { state, nowMs })
     const members = [...counts.keys()].filter((name) => nowMs < (state.searchedUntilMs.get(name) ?? Infinity))
     state.lastNode = this.#chooseLastNode(members, input.cluster, state)
+
     const targets = findBalancingTargets(service, endpoints, input.cluster).difference(state.searchedUntilMs)
     const getWeight = (name: string) => (targets.has(name) && !this.#lacksAgent(name) ? (counts.get(name) ?? 0) : 0)
     const hasAgent = !input.cluster.lastResort?.get(node)?.isAgentMissing
+
     const tables = new Map<IpFamily, BucketTable>()
     const included = new Set([node])
     let searchKey = ''
@@ -196,16 +213,19 @@ export class Balancer {
         .filter((one) => this.#isSearchable(one, network, input.cluster))
         .map((one) => (one.name === state.lastNode ? { ...one, canForward: false } : one))
       for (const { name } of searched) included.add(name)
+
       // Where no node has an agent, nothing is balanced.
       if (searched.every(({ name }) => name === node || (!hasAgent && this.#lacksAgent(name)))) continue
       if (this.#tableCount >= MAX_BALANCED_ADDRESSES.perNode || !this.#quota.allows(getTenantOfKey(service.key))) {
         this.obstacles.set(service.key, 'Quota')
         continue
       }
+
       this.#charge(service.key, state, 1)
       tables.set(family, this.#getTable(searched, getWeight))
       searchKey += `${searched.map(({ name, canForward }) => name + canForward).join()} `
     }
+
     recordSearch(state, { searchKey, members, included, counts, speakers: input.cluster.speakers }, nowMs)
     return tables
   }
@@ -221,13 +241,17 @@ export class Balancer {
     return new Map(impaired.map((name) => [name, state.searchedUntilMs.get(name) ?? getDeadlineMs(name)]))
   }
 
-  /** Nodes that cannot update their rules keep the previous order, so it may change only while there is just one. */
+  /**
+   * Chooses the node without a working agent that is searched last. A node that cannot update its rules keeps the
+   * previous search order, so the choice may change only while there is just one such node.
+   */
   #chooseLastNode(
     members: readonly string[],
     { speakers }: ClusterState,
     { lastNode }: ServiceState,
   ): string | undefined {
     if (lastNode && this.#lacksAgent(lastNode)) return lastNode
+
     const stale = members.filter((name) => this.#lacksAgent(name) || !speakers.has(name))
     return stale.length === 1 ? stale.find((name) => this.#lacksAgent(name)) : undefined
   }
@@ -247,15 +271,20 @@ export class Balancer {
     return cluster.noBgpSession?.has(name) === true && networks.values().some(({ isBgpOnly }) => isBgpOnly)
   }
 
-  /** Returns why a node cannot get flows from a network. They must not leave it, or they would bypass firewall rules. */
+  /**
+   * Returns why a node cannot get flows from a network. The flows must not leave that network, or they would bypass
+   * firewall rules.
+   */
   #findObstacle(name: string, network: IngressNetwork): BalancingObstacle | null {
     const { node, hasMemberlist, published } = this.#options
     if (!hasMemberlist) return 'NoMemberlist'
+
     const { segment, ingress, egress, hasIngressAddress, hasReturnPath } = network
     const address = segment.get(name)?.address
     if (!address) return 'NoInternalIP'
     if (ingress.length > 1 || network.mayUseOtherLinks) return 'SeveralInterfaces'
     if (!hasIngressAddress || (name !== node && egress.get(name) !== ingress[0])) return 'NoAddress'
+
     const isFiltered = published.get(name)?.filteredAddresses?.some((ip) => isSameIp(ip, address))
     return isFiltered && !hasReturnPath ? 'ReversePathFilter' : null
   }
@@ -266,16 +295,19 @@ export class Balancer {
       .join()
     const cached = this.#cache.get(key)
     if (cached) return cached
+
     const weights = new Map(searched.flatMap(({ name }) => (getWeight(name) > 0 ? [[name, getWeight(name)]] : [])))
     const table = {
       buckets: planBuckets(this.#options.node, searched, weights).map(toBucketTargets),
       hasOwners: weights.size > 0,
     }
+
     // Unused tables are evicted in bulk, so that the cost for each new one stays constant.
     if (this.#cache.size > 2 * this.#tableCount) {
       const inUse = new Set(this.tables.values().flatMap((tables) => tables.values()))
       for (const [oldKey, old] of this.#cache) if (!inUse.has(old)) this.#cache.delete(oldKey)
     }
+
     this.#cache.set(key, table)
     return table
   }
@@ -304,6 +336,7 @@ function recordSearch(
 ): void {
   if (searchKey !== state.searchKey) state.holdUntilMs = nowMs + HOLD_MS
   state.searchKey = searchKey
+
   // A speaker that has just started may not know a node yet, or may not have confirmed its own rules to the others.
   state.known = state.known.union(included).intersection(counts)
   const mayHaveFlows = (name: string) => !state.known.has(name) || speakers.has(name)

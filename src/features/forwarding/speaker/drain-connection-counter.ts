@@ -49,6 +49,7 @@ export class DrainConnectionCounter {
     while (!signal.aborted) {
       const openConnections = await count()
       if (signal.aborted) return
+
       onCount(openConnections)
       await sleep(clock, INTERVAL_MS, signal)
     }

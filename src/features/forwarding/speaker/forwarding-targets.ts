@@ -140,6 +140,7 @@ export function explainTargetsBlockedByRpFilter(
     ingress.length === 1
       ? 'give the nodes addresses in one network on that interface, with the memberlist enabled'
       : 'advertise the address on one interface only'
+
   return (
     `Connections to ${address} are not forwarded to ${formatList(nodes)}. ${cause}. Those nodes would drop them, because the ` +
     `interface of their InternalIP has a strict reverse-path filter. Set rp_filter=2 on that interface there, or ${alternative}.`

@@ -40,6 +40,7 @@ export function checkForwardingLinks(
 ): ForwardingLinkCheck {
   const dataPlane = findUnsupportedDataPlane(links)
   if (dataPlane !== null) return disable(dataPlane)
+
   const forwardingLinks = listForwardingLinks(links)
   const listLinkedNodes = (family: IpFamily) => {
     const found = [...nodes.values()].flatMap(({ name, addresses }) => {

@@ -14,6 +14,7 @@ export function registerForwardingMetrics(
       [],
     )
     .setCollector(() => [[{}, source.read().counters.found]])
+
   metrics
     .counter('metallb_forwarding_packets_total', 'Packets of unknown connections, by result.', ['result'])
     .setCollector(() =>
