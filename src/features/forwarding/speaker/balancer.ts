@@ -153,16 +153,17 @@ export class Balancer {
 
     const tables = this.#planTables(cached, input, { state, nowMs })
     if (tables.size > 0) this.tables.set(key, tables)
+
     const retryMs = this.obstacles.get(key) === 'Quota' ? [nowMs + GRACE_MS] : []
     if (!counts?.has(node) || counts.size === 1) this.obstacles.delete(key)
-    const nextMs = Math.min(...[...listDeadlinesMs(state), ...retryMs].filter((atMs) => atMs > nowMs))
+
+    const futureDeadlinesMs = [...listDeadlinesMs(state), ...retryMs].filter((atMs) => atMs > nowMs)
+    const nextMs = Math.min(...futureDeadlinesMs)
     if (nextMs < Infinity) state.timer = clock.after(nextMs - nowMs, () => onStale(key))
-    // One bucket and 256 are searched in different orders, so all nodes are on hold before the first one switches.
-    // A node with its first endpoint switches too, and may announce the address before its agent has written the buckets.
-    const isSwitching = state.history.some((past) =>
-      members ? members.keys().some((name) => !past.counts?.has(name)) : past.counts,
-    )
-    return { tables, isOnHold: isSwitching || nowMs < Math.max(state.holdUntilMs, state.incompleteUntilMs ?? 0) }
+
+    const isOnHold =
+      isSwitching(state.history, members) || nowMs < Math.max(state.holdUntilMs, state.incompleteUntilMs ?? 0)
+    return { tables, isOnHold }
   }
 
   /** Drops the state of the Service `namespace/name`. */
@@ -208,10 +209,11 @@ export class Balancer {
     for (const [family, network] of input.networks) {
       const obstacle = this.#findObstacle(node, network)
       if (obstacle) this.obstacles.set(service.key, obstacle)
+
       const searched = network.segment
         .resolve(members)
-        .filter((one) => this.#isSearchable(one, network, input.cluster))
-        .map((one) => (one.name === state.lastNode ? { ...one, canForward: false } : one))
+        .filter((member) => this.#isSearchable(member, network, input.cluster))
+        .map((member) => (member.name === state.lastNode ? { ...member, canForward: false } : member))
       for (const { name } of searched) included.add(name)
 
       // Where no node has an agent, nothing is balanced.
@@ -305,7 +307,9 @@ export class Balancer {
     // Unused tables are evicted in bulk, so that the cost for each new one stays constant.
     if (this.#cache.size > 2 * this.#tableCount) {
       const inUse = new Set(this.tables.values().flatMap((tables) => tables.values()))
-      for (const [oldKey, old] of this.#cache) if (!inUse.has(old)) this.#cache.delete(oldKey)
+      for (const [oldKey, old] of this.#cache) {
+        if (!inUse.has(old)) this.#cache.delete(oldKey)
+      }
     }
 
     this.#cache.set(key, table)
@@ -326,6 +330,17 @@ function createState(isKnown: boolean): ServiceState {
     incompleteUntilMs: null,
     tableCount: 0,
   }
+}
+
+/**
+ * Reports whether some node is switching between one bucket and 256. `members` is null if balancing is off.
+ *
+ * One bucket and 256 are searched in different orders, so all nodes must be on hold before the first one switches. A
+ * node with its first endpoint switches too, and may announce the address before its agent has written the buckets.
+ */
+function isSwitching(history: EndpointHistory, members: EndpointCounts | null): boolean {
+  if (!members) return history.some((past) => past.counts !== null)
+  return history.some((past) => members.keys().some((name) => !past.counts?.has(name)))
 }
 
 /** Puts a Service on hold if its search has changed, or omits a node that may have flows. */

@@ -32,11 +32,17 @@ export class DrainConnectionCounter {
    * receives no new connections during the count.
    */
   setDrained(isDrained: boolean): void {
-    if (isDrained === (this.#running !== null)) return
-    this.#running?.abort()
-    this.#running = isDrained ? new AbortController() : null
-    if (this.#running) runInBackground('counting open connections', this.#run(this.#running.signal))
-    else this.#options.onCount(null)
+    const isCounting = this.#running !== null
+    if (isDrained === isCounting) return
+
+    if (isDrained) {
+      this.#running = new AbortController()
+      runInBackground('counting open connections', this.#run(this.#running.signal))
+    } else {
+      this.#running?.abort()
+      this.#running = null
+      this.#options.onCount(null)
+    }
   }
 
   /** Stops counting connections without clearing the last reported count. */

@@ -63,9 +63,11 @@ export function buildLocalForwardingMetadata(
 ): ForwardingMetadata {
   const hasInternalIp = (link: Link, family: IpFamily) =>
     internalIps.some((ip) => ip.family === family && findOnLinkInterface(ip, links)?.link === link)
-  const addresses = (['ipv4', 'ipv6'] as const).flatMap((family) =>
-    links.flatMap((link) => (hasInternalIp(link, family) ? [] : (selectLocalAddress(link, family) ?? []))),
-  )
+
+  const addresses = (['ipv4', 'ipv6'] as const).flatMap((family) => {
+    const otherLinks = links.filter((link) => !hasInternalIp(link, family))
+    return otherLinks.flatMap((link) => selectLocalAddress(link, family) ?? [])
+  })
   return { addresses, isStrict: links.some((link) => hasInternalIp(link, 'ipv4') && isStrict(link.name)) }
 }
 
@@ -75,12 +77,13 @@ export function buildLocalForwardingMetadata(
  * same form.
  */
 function selectLocalAddress(link: Link, family: IpFamily): Ip | undefined {
+  const permanent = link.addresses.filter(({ mayFloat }) => !mayFloat)
+  const withNetwork = permanent.filter(({ prefixBits }) => prefixBits !== ADDRESS_BITS[family])
+  const withHostPrefix = permanent.filter(({ prefixBits }) => prefixBits === ADDRESS_BITS[family])
+
   const networks = listAttachedNetworks([link])
-  return link.addresses
-    .filter(({ mayFloat }) => !mayFloat)
-    .toSorted((a, b) => Number(a.prefixBits === ADDRESS_BITS[family]) - Number(b.prefixBits === ADDRESS_BITS[family]))
-    .flatMap(({ address }) => parseIp(address) ?? [])
-    .find((ip) => ip.family === family && networks.some((network) => isIpInCidrPrefix(network, ip)))
+  const candidates = [...withNetwork, ...withHostPrefix].flatMap(({ address }) => parseIp(address) ?? [])
+  return candidates.find((ip) => ip.family === family && networks.some((network) => isIpInCidrPrefix(network, ip)))
 }
 
 /**
@@ -94,33 +97,37 @@ export function chooseForwardingTargets(
 ): ForwardingTargets {
   const { node, links, published } = topology
   const ingress = configuredIngress ?? guessIngressLinks(nodes, topology)
-  const isOnIngress = (ip: Ip) => ingress.length === 1 && findOnLinkInterface(ip, links)?.link.name === ingress[0]
+  const findLinkName = (ip: Ip) => findOnLinkInterface(ip, links)?.link.name
+  const isOnIngress = (ip: Ip) => ingress.length === 1 && findLinkName(ip) === ingress[0]
+
+  const reachable: OnLinkNode[] = []
   const filtered: string[] = []
-  const reachable = nodes.flatMap(({ name, address: internalIp }) => {
+  for (const { name, address: internalIp } of nodes) {
     const address = [internalIp, ...listAddresses(name, internalIp.family, topology)].find(isOnIngress)
-    if (address) return { name, address }
+    if (address) {
+      reachable.push({ name, address })
+      continue
+    }
+
     // Fall back to the local setting, because the nodes of a cluster are usually configured alike. Linux has no
     // rp_filter for IPv6.
     const isStrict = (published.get(name) ?? published.get(node))?.isStrict === true && internalIp.family === 'ipv4'
-    const isRouteToClients =
-      topology.hasReturnPath && findOnLinkInterface(internalIp, links)?.link.name === topology.defaultLink
-    if (name === node || !isStrict || isRouteToClients) return { name, address: internalIp }
-    filtered.push(name)
-    return []
-  })
-  const hasOwnAddress = reachable.some(({ name, address }) => name === node && isOnIngress(address))
+    const isRouteToClients = topology.hasReturnPath && findLinkName(internalIp) === topology.defaultLink
+    if (name === node || !isStrict || isRouteToClients) reachable.push({ name, address: internalIp })
+    else filtered.push(name)
+  }
+
+  const egress = new Map(reachable.map(({ name, address }) => [name, findLinkName(address)]))
+  const self = nodes.find(({ name }) => name === node)
+  if (self) egress.set(node, findLinkName(self.address))
+
   return {
     nodes: reachable.toSorted((a, b) => Number(a.address.bits - b.address.bits)),
     filtered,
     ingress,
     isGuessed: configuredIngress === null,
-    egress: new Map(
-      [...reachable, ...nodes.filter(({ name }) => name === node)].map(({ name, address }) => [
-        name,
-        findOnLinkInterface(address, links)?.link.name,
-      ]),
-    ),
-    hasIngressAddress: hasOwnAddress,
+    egress,
+    hasIngressAddress: reachable.some(({ name, address }) => name === node && isOnIngress(address)),
   }
 }
 
@@ -166,6 +173,8 @@ function guessIngressLinks(nodes: readonly OnLinkNode[], topology: ForwardingTop
   const addresses = nodes.flatMap(({ name, address }) =>
     name === node ? [address] : [address, ...listAddresses(name, address.family, topology)],
   )
-  const shared = addresses.flatMap((ip) => findOnLinkInterface(ip, links)?.link.name ?? [])
-  return [...new Set([...shared, ...(defaultLink === null ? [] : [defaultLink])])].toSorted()
+
+  const names = new Set(addresses.flatMap((ip) => findOnLinkInterface(ip, links)?.link.name ?? []))
+  if (defaultLink !== null) names.add(defaultLink)
+  return [...names].toSorted()
 }

@@ -44,12 +44,14 @@ export function checkForwardingLinks(
   const forwardingLinks = listForwardingLinks(links)
   const listLinkedNodes = (family: IpFamily) => {
     const found = [...nodes.values()].flatMap(({ name, addresses }) => {
-      const ip = addresses.find((one) => one.family === family && findOnLinkInterface(one, forwardingLinks))
+      const ip = addresses.find((address) => address.family === family && findOnLinkInterface(address, forwardingLinks))
       return ip ? { name, ip } : []
     })
     return found.toSorted((a, b) => Number(a.ip.bits - b.ip.bits)).map(({ name, ip }) => ({ name, address: ip }))
   }
-  const [ipv4, ipv6] = [listLinkedNodes('ipv4'), listLinkedNodes('ipv6')]
+  const ipv4 = listLinkedNodes('ipv4')
+  const ipv6 = listLinkedNodes('ipv6')
+
   const isAlone = nodes.size > 1 && [...ipv4, ...ipv6].every(({ name }) => name === node)
   return isAlone
     ? disable('no other node has its InternalIP in a network of this node')
