@@ -33,6 +33,7 @@ export function planPing(
   input: PingPlanInput,
 ): readonly PingAddress[] {
   if (!endpoints.some(isReadyEndpoint) || !isAnnouncedByAnyNode(service, endpoints, input)) return []
+
   return service.ingress
     .flatMap(({ ip }) => parseIp(ip) ?? [])
     .map((ip) => ({ ip, sources: listPingSources(service, ip.family) }))
@@ -44,7 +45,7 @@ export function isReadyEndpoint({ canServe, isTerminating, addresses }: Endpoint
 }
 
 /**
- * Returns whether some node announces the Service. Unless the local plan shows that, it is inferred from the
+ * Returns whether some node announces the Service. Unless the local plan shows the answer, it is inferred from the
  * configuration, because an election for each Service on each node would be too slow in a large cluster.
  */
 function isAnnouncedByAnyNode(
@@ -53,17 +54,22 @@ function isAnnouncedByAnyNode(
   { l2, bgp, clusterState }: PingPlanInput,
 ): boolean {
   if (l2.announce || l2.outrankedBy !== undefined || bgp?.announce) return true
+
   const assigned = resolveAssignedAddresses(service, clusterState.model)
   if (!assigned.ok) return false
+
   const ads = findServiceAdvertisements(service, assigned.pool.name, clusterState)
   const selectsNode = (nodes: ReadonlySet<string>, predicate: (node: string) => boolean) =>
     service.externalTrafficPolicy === 'Cluster'
       ? nodes.values().some(predicate)
       : endpoints.some(({ canServe, nodeName }) => canServe && nodeName && nodes.has(nodeName) && predicate(nodeName))
+
   // Any other reason means that the local node has run the election, and that no node has won it.
   if (l2.reason === 'noMatchingAdvertisement' && ads.l2.some(({ nodes }) => selectsNode(nodes, () => true))) return true
+
   if (!bgp || bgp.reason === 'conflictingAdvertisements') return false
   if (!resolveFleetRoute(service, assigned).announces) return false
+
   const ips = [...assigned.ips.values()]
   return ads.bgp.some((ad) => {
     const peers = clusterState.model.peers.filter((peer) => buildPeerRoutes(peer, { ads: [ad], ips }).length > 0)

@@ -43,11 +43,13 @@ export class PreviousAddressOwnerTracker {
     const before = this.#services.get(service) ?? []
     if (addresses.length > 0) this.#services.set(service, addresses)
     else this.#services.delete(service)
+
     for (const address of new Set(addresses).difference(new Set(before))) {
       const entry = this.#addresses.get(address) ?? { references: 0, history: NO_HISTORY }
       entry.references++
       this.#addresses.set(address, entry)
     }
+
     const released = new Set(before).difference(new Set(addresses))
     if (released.size > 0) this.#retain(service, released)
   }
@@ -74,9 +76,11 @@ export class PreviousAddressOwnerTracker {
   #retain(service: string, released: ReadonlySet<string>): void {
     const copy = `${service} ${this.#releases++}`
     this.#rules.retain(service, copy)
+
     const timer = this.#clock.after(RETAIN_MS, () => {
       this.#timers.delete(timer)
       this.#rules.set(copy, { forwards: [], rejects: [] })
+
       for (const address of released) {
         const entry = this.#addresses.get(address)
         if (entry && --entry.references === 0) this.#addresses.delete(address)

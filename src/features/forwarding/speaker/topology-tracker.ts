@@ -50,6 +50,7 @@ export class ForwardingTopologyTracker {
    */
   isAsymmetric(link: string): boolean {
     if (this.defaultLink === null || this.defaultLink === link) return false
+
     const isStrict = this.#strictLinks.get(link) ?? this.#options.kernel.isStrict(link)
     this.#strictLinks.set(link, isStrict)
     return !isStrict
@@ -62,6 +63,7 @@ export class ForwardingTopologyTracker {
   updateLocal(nodes: ReadonlyMap<string, Node>, links: readonly Link[]): void {
     const { node, excludeInterfaces, kernel, onChange } = this.#options
     for (const name of this.published.keys()) if (name !== node && !nodes.has(name)) this.published.delete(name)
+
     const internalIps = nodes.get(node)?.addresses ?? []
     const { addresses } = buildLocalForwardingMetadata(
       [...filterExcludedLinks(links, excludeInterfaces).values()],
@@ -70,21 +72,25 @@ export class ForwardingTopologyTracker {
     )
     // The InternalIP may be on an interface that is excluded from Layer 2.
     const { isStrict } = buildLocalForwardingMetadata(links, internalIps, kernel.isStrict)
+
     const before = this.defaultLink
     this.defaultLink = kernel.defaultLink()
     const filteredAddresses = [...internalIps, ...addresses].filter((ip) => {
       const link = findOnLinkInterface(ip, links)?.link.name
       return link !== undefined && this.defaultLink !== null && link !== this.defaultLink && kernel.isStrict(link)
     })
+
     const hasChanged = this.#store(node, {
       addresses,
       isStrict,
       ...(filteredAddresses.length > 0 && { filteredAddresses }),
     })
+
     const hasFilterChanged = this.#strictLinks
       .entries()
       .some(([link, wasStrict]) => kernel.isStrict(link) !== wasStrict)
     if (hasFilterChanged) this.#strictLinks.clear()
+
     if (hasChanged || hasFilterChanged || this.defaultLink !== before) onChange()
   }
 
