@@ -74,7 +74,8 @@ export class PreviousAddressOwnerTracker {
   }
 
   #retain(service: string, released: ReadonlySet<string>): void {
-    const copy = `${service} ${this.#releases++}`
+    const copy = `${service} ${this.#releases}`
+    this.#releases++
     this.#rules.retain(service, copy)
 
     const timer = this.#clock.after(RETAIN_MS, () => {
@@ -83,7 +84,10 @@ export class PreviousAddressOwnerTracker {
 
       for (const address of released) {
         const entry = this.#addresses.get(address)
-        if (entry && --entry.references === 0) this.#addresses.delete(address)
+        if (!entry) continue
+
+        entry.references--
+        if (entry.references === 0) this.#addresses.delete(address)
       }
     })
     this.#timers.add(timer)

@@ -62,22 +62,22 @@ export class ForwardingTopologyTracker {
    */
   updateLocal(nodes: ReadonlyMap<string, Node>, links: readonly Link[]): void {
     const { node, excludeInterfaces, kernel, onChange } = this.#options
-    for (const name of this.published.keys()) if (name !== node && !nodes.has(name)) this.published.delete(name)
+    for (const name of this.published.keys()) {
+      if (name !== node && !nodes.has(name)) this.published.delete(name)
+    }
 
     const internalIps = nodes.get(node)?.addresses ?? []
-    const { addresses } = buildLocalForwardingMetadata(
-      [...filterExcludedLinks(links, excludeInterfaces).values()],
-      internalIps,
-      () => false,
-    )
+    const layer2Links = [...filterExcludedLinks(links, excludeInterfaces).values()]
+    const { addresses } = buildLocalForwardingMetadata(layer2Links, internalIps, () => false)
     // The InternalIP may be on an interface that is excluded from Layer 2.
     const { isStrict } = buildLocalForwardingMetadata(links, internalIps, kernel.isStrict)
 
-    const before = this.defaultLink
+    const previousDefaultLink = this.defaultLink
     this.defaultLink = kernel.defaultLink()
     const filteredAddresses = [...internalIps, ...addresses].filter((ip) => {
       const link = findOnLinkInterface(ip, links)?.link.name
-      return link !== undefined && this.defaultLink !== null && link !== this.defaultLink && kernel.isStrict(link)
+      if (link === undefined || this.defaultLink === null) return false
+      return link !== this.defaultLink && kernel.isStrict(link)
     })
 
     const hasChanged = this.#store(node, {
@@ -91,13 +91,20 @@ export class ForwardingTopologyTracker {
       .some(([link, wasStrict]) => kernel.isStrict(link) !== wasStrict)
     if (hasFilterChanged) this.#strictLinks.clear()
 
-    if (hasChanged || hasFilterChanged || this.defaultLink !== before) onChange()
+    if (hasChanged || hasFilterChanged || this.defaultLink !== previousDefaultLink) onChange()
   }
 
   /** Stores the forwarding metadata that the other live speakers publish. */
   updateRemote(members: readonly Readonly<{ name: string; forwarding: ForwardingMetadata | undefined }>[]): void {
-    const changed = members.filter(({ name, forwarding }) => forwarding && this.#store(name, forwarding))
-    if (changed.length > 0) this.#options.onChange()
+    let hasChanged = false
+    for (const { name, forwarding } of members) {
+      if (!forwarding) continue
+
+      const isDifferent = this.#store(name, forwarding)
+      if (isDifferent) hasChanged = true
+    }
+
+    if (hasChanged) this.#options.onChange()
   }
 
   /** Stores a node's forwarding metadata and returns whether it changed. */
