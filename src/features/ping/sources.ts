@@ -31,8 +31,10 @@ export class PingSourceIndex {
   set(service: string, addresses: readonly PingAddress[]): readonly string[] {
     const before = this.#addresses.get(service) ?? []
     if (isDeepStrictEqual(before, addresses)) return []
+
     if (addresses.length === 0) this.#addresses.delete(service)
     else this.#addresses.set(service, addresses)
+
     const current = new Set(addresses.map(({ ip }) => formatIp(ip)))
     const affected = new Set([service])
     for (const ip of [...before, ...addresses].map((one) => one.ip)) {
@@ -41,17 +43,20 @@ export class PingSourceIndex {
       const all = current.has(address) ? [...others, service] : others
       if (all.length === 0) this.#servicesByAddress.delete(address)
       else this.#servicesByAddress.set(address, all)
+
       const common = this.#findCommonRanges(ip, all)
       if (isDeepStrictEqual(common, this.#commonRanges.get(address))) continue
+
       if (common) this.#commonRanges.set(address, common)
       else this.#commonRanges.delete(address)
       for (const other of others) affected.add(other)
     }
+
     return [...affected]
   }
 
   /**
-   * Returns the addresses of a Service with those of its ranges that every namespace on the address admits entirely.
+   * Returns the addresses of a Service. Each keeps only the ranges that every namespace on that address admits entirely.
    * Two prefixes are either disjoint or nested, so the results of all Services add up to the intersection.
    */
   resolve(service: string): readonly PingAddress[] {
@@ -65,6 +70,7 @@ export class PingSourceIndex {
   #findCommonRanges(ip: Ip, services: readonly string[]): readonly Cidr[] | undefined {
     const byNamespace = Map.groupBy(services, getTenantOfKey)
     if (byNamespace.size < 2) return undefined
+
     const listRanges = (service: string) =>
       this.#addresses.get(service)?.find((one) => isSameIp(one.ip, ip))?.sources ?? []
     // Each union is free of overlaps, so a range that is nested in two of them together is in their intersection.

@@ -32,6 +32,7 @@ export function summarizePing(
 ): PingSummary | null {
   const running = new Set(nodes.filter(hasRunningSpeaker).map(({ name }) => name))
   const reports = states.filter((state) => running.has(state.node))
+
   if (!reports.some(isEnabled)) return null
   return { impairedNodes: reports.filter((state) => !isEnabled(state) || hasProblem(state)).map(({ node }) => node) }
 }
@@ -47,6 +48,7 @@ export function explainPing(
   status: Pick<StatusResponse, 'ping' | 'unreadable'>,
 ): readonly ExplainStep[] {
   if (findUnreadableReason(status, 'Node', 'ConfigurationState') !== undefined) return []
+
   const lines = status.ping
     ? describeEnabledPing(service, endpoints, status.ping)
     : ['no speaker reports that it answers ping (test a port instead, or set the Helm value speaker.ping=true)']
@@ -61,6 +63,7 @@ function describeEnabledPing(
   const addresses = service.ingress.flatMap(({ ip: text }) => {
     const ip = parseIp(text)
     if (!ip) return []
+
     const sources = listPingSources(service, ip.family)
     if (sources.length === 0) return `off for ${text}, because the source ranges are malformed or too many`
     const clients = sources.some(({ prefixBits }) => prefixBits === 0)

@@ -18,6 +18,7 @@ const TYPES = { address: 0, anySource: 1, source: 2 } as const
 export function listPingEntries(ip: Ip, target: Ip, sources: readonly Cidr[]): TableEntry[] {
   const address = { type: TYPES.address, ip, values: [encodeIpToBytes(target)] }
   if (sources.some(({ prefixBits }) => prefixBits === 0)) return [address, { type: TYPES.anySource, ip }]
+
   const ranges = sources
     .flatMap((range) => splitToAlignedPrefixes(range, SOURCE_PREFIX_LENGTH_STEP_BITS))
     .map(({ family, first, prefixBits }) => ({ match: encodeIpToBytes({ family, bits: first }), prefixBits }))

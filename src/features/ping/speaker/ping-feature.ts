@@ -31,8 +31,8 @@ export type PingFeatureOptions = Readonly<{
 type NodeState = Readonly<{ unsupportedDataPlane: string | null; targets: Readonly<Record<IpFamily, Ip | null>> }>
 
 /**
- * kube-proxy in IPVS mode assigns the Service addresses to this interface. The translation comes before IPVS sees a
- * packet, so ping works beside it, but none of those addresses can be the target.
+ * kube-proxy in IPVS mode assigns the Service addresses to this interface. An echo request is translated before IPVS
+ * sees it, so ping also works in that mode. However, no address of this interface can be the target.
  */
 const IPVS_INTERFACE = 'kube-ipvs0'
 
@@ -62,6 +62,7 @@ export class PingFeature implements NftablesFeature {
     { clusterState }: Omit<PlanContext, 'node'>,
   ): void {
     this.#updateNodeAddresses(clusterState)
+
     this.#write(this.#index.set(service.key, planPing(service, endpoints, { ...plans, clusterState })))
   }
 
@@ -90,6 +91,7 @@ export class PingFeature implements NftablesFeature {
   #updateNodeAddresses({ model }: ClusterState): void {
     const addresses = model.nodes.get(this.#options.node)?.addresses
     if (addresses === this.#nodeAddresses) return
+
     this.#nodeAddresses = addresses
     this.#refreshNodeState()
   }
@@ -98,18 +100,22 @@ export class PingFeature implements NftablesFeature {
   #refreshNodeState(): void {
     const links = this.#options.links.list().filter(({ name }) => name !== IPVS_INTERFACE)
     const unsupportedDataPlane = findUnsupportedDataPlane(links)
+
     const choose = (family: IpFamily) => {
       const preferred = [...(this.#nodeAddresses ?? []), this.#state.targets[family]].filter((ip) => ip !== null)
       return unsupportedDataPlane === null ? choosePingTarget(family, links, preferred) : null
     }
+
     const state = { unsupportedDataPlane, targets: { ipv4: choose('ipv4'), ipv6: choose('ipv6') } }
     if (isDeepStrictEqual(state, this.#state)) return
+
     this.#state = state
     this.#write(this.#index.keys())
   }
 
   #write(services: Iterable<string>): void {
     if (this.#isClosed) return
+
     for (const service of services) {
       this.#withoutTarget.delete(service)
       const entries = this.#index.resolve(service).flatMap(({ ip, sources }) => {
@@ -128,6 +134,7 @@ export class PingFeature implements NftablesFeature {
         `This node answers no ping for Service addresses, because ${unsupportedDataPlane}. Set the Helm value speaker.ping=false.`,
       ]
     }
+
     const problems: string[] = []
     const [ip] = this.#withoutTarget.values()
     if (ip) {
@@ -136,12 +143,14 @@ export class PingFeature implements NftablesFeature {
         `This node answers no ping for ${family} addresses such as ${formatIp(ip)}. It has no ${family} address of its own, apart from link-local and loopback ones. Assign one to any interface.`,
       )
     }
+
     const [service] = this.#options.agent.listOverQuota('ping')
     if (service !== undefined) {
       problems.push(
         `Service ${service} answers no ping. Its namespace needs more than ${MAX_ENTRIES_PER_NAMESPACE} nftables entries for addresses and source ranges. Use fewer loadBalancerSourceRanges there, and then change those of this Service.`,
       )
     }
+
     return problems
   }
 

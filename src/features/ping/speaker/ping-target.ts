@@ -18,6 +18,7 @@ export function choosePingTarget(family: IpFamily, links: readonly Link[], prefe
       // The kernel drops packets from the network whose destination is a loopback address.
       return ip?.family === family && !isLoopback(ip) && !isLinkLocal(ip) ? { ip, mayFloat } : []
     })
+
   const isLocal = (wanted: Ip) => local.some(({ ip }) => isSameIp(ip, wanted))
   return preferred.find(isLocal) ?? local.find(({ mayFloat }) => !mayFloat)?.ip ?? null
 }

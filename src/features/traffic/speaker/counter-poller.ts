@@ -61,10 +61,12 @@ export class CounterPoller {
   async #readIfRequested(): Promise<void> {
     this.#pauseTimer = null
     if (!this.#isRequested) return
+
     this.#isRequested = false
     this.#isReading = true
     const startMs = this.#clock.monotonicMs()
     this.#readAtMs = (await this.#read()) ? startMs : null
+
     this.#isReading = false
     this.#pause(MIN_PAUSE_MS)
   }

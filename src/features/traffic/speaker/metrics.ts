@@ -27,6 +27,7 @@ export function registerTrafficMetrics(metrics: MetricRegistry, list: () => Iter
   metrics
     .gauge('metallb_traffic_metrics_up', 'Whether the speaker has current traffic counters of this node.')
     .setCollector(() => [[{}, Number(list() !== null)]])
+
   for (const { name, help, fields } of COUNTERS) {
     const directions = Object.entries(fields)
     metrics.counter(name, help, ['service', 'direction']).setCollector(function* () {

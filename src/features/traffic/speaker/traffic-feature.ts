@@ -45,10 +45,12 @@ export class TrafficFeature implements NftablesFeature {
     const { agent, links, clock } = options
     this.#options = options
     this.#poller = new CounterPoller(clock, () => this.#readCounters())
+
     this.#totals = new TrafficTotals({
       setEntries: (owner, keys) => agent.setEntries('traffic', owner, keys.map(toTrafficEntry)),
       onPortMoved: () => this.#poller.request(),
     })
+
     this.#checkDataPlane()
     links.onChange(() => this.#checkDataPlane())
   }
@@ -62,6 +64,7 @@ export class TrafficFeature implements NftablesFeature {
     const { key, ports } = service
     const keys = this.#disabledReason ? [] : listTrafficKeys(service, model)
     this.#totals.setPorts(key, keys)
+
     if (keys.length === 0 || ports.length <= MAX_TRAFFIC_METRICS_PORTS) this.#withTooManyPorts.delete(key)
     else if (!this.#withTooManyPorts.has(key)) {
       this.#withTooManyPorts.add(key)
@@ -100,6 +103,7 @@ export class TrafficFeature implements NftablesFeature {
     const { agent, log } = this.#options
     const finishRead = this.#totals.beginRead()
     const reading = await agent.readTraffic()
+
     if (reading.ok) await finishRead(reading)
     else log.debug?.('cannot read the traffic counters', { error: reading.reason })
     return reading.ok && this.#disabledReason === null
@@ -110,6 +114,7 @@ export class TrafficFeature implements NftablesFeature {
     const dataPlane = findUnsupportedDataPlane(links.list())
     const reason = dataPlane && explainUnsupportedDataPlane(dataPlane)
     if (reason === this.#disabledReason) return
+
     this.#disabledReason = reason
     if (reason) log.warn(reason)
     for (const listener of this.#replanListeners) listener()
@@ -120,6 +125,7 @@ export class TrafficFeature implements NftablesFeature {
 function listTrafficKeys(service: SpeakerCachedService, model: ConfigModel): readonly TrafficKey[] {
   const assigned = resolveAssignedAddresses(service, model)
   if (!assigned.ok) return []
+
   const ports = service.ports.slice(0, MAX_TRAFFIC_METRICS_PORTS)
   const ips = [...assigned.ips.values()]
   return [...new Set(ips.flatMap((ip) => ports.map(({ protocol, port }) => encodeTrafficKey(ip, protocol, port))))]
@@ -134,14 +140,16 @@ function explainTooManyPorts(service: string): string {
 }
 
 function listIncompleteFindings(withTooManyPorts: ReadonlySet<string>, overQuota: ReadonlySet<string>): Finding[] {
-  // The names of released ports contain a space, and are no Services.
+  // An owner whose name contains a space is not a Service. It holds the released ports of a Service.
   const uncounted = [...overQuota].filter((owner) => !owner.includes(' '))
   const [service] = uncounted.length > 0 ? uncounted : withTooManyPorts
   if (service === undefined) return []
+
   const message =
     uncounted.length > 0
       ? `The traffic of ${service} is not counted. Its namespace has more than ${MAX_ENTRIES_PER_NAMESPACE} ports over all addresses. Delete Services that have many ports, and then change the ports of this one.`
       : explainTooManyPorts(service)
+
   const count = withTooManyPorts.union(new Set(uncounted)).size
   return [
     createFinding(

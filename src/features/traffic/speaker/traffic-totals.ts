@@ -29,7 +29,10 @@ export const MAX_PENDING_RELEASES = 10_000
 export class TrafficTotals {
   readonly #options: TrafficTotalsOptions
   readonly #keysByService = new Map<string, readonly TrafficKey[]>()
-  /** The Services that list each port. There are several only while it moves, and the first one keeps its traffic. */
+  /**
+   * The Services that list each port. A port has several Services only while it moves, and the first one then keeps
+   * the port's traffic.
+   */
   readonly #servicesByKey = new Map<TrafficKey, readonly string[]>()
   /** The Services that are credited with the next increase of ports that they no longer have. */
   readonly #formerServices = new Map<TrafficKey, string>()
@@ -54,12 +57,15 @@ export class TrafficTotals {
   setPorts(service: string, keys: readonly TrafficKey[]): void {
     const before = this.#keysByService.get(service) ?? []
     if (before.length === keys.length && before.every((key, index) => key === keys[index])) return
+
     this.#keysByService.set(service, keys)
     const removed = [...new Set(before).difference(new Set(keys))]
     const added = [...new Set(keys).difference(new Set(before))]
+
     if (removed.length > 0) this.#release(service, removed)
     for (const key of added) this.#servicesByKey.set(key, (this.#servicesByKey.get(key) ?? []).concat(service))
     this.#options.setEntries(service, keys)
+
     if ([...removed, ...added].some((key) => this.#hasMoved(key))) this.#options.onPortMoved()
   }
 
@@ -85,8 +91,10 @@ export class TrafficTotals {
         lastValues.set(key, values)
         if (this.#slicer.isExhausted) await this.#slicer.waitForNextSlice()
       }
+
       this.#lastValues = lastValues
       this.#lastTableHandles = tableHandles
+
       for (const release of releases) {
         this.#finishRelease(release)
         if (this.#slicer.isExhausted) await this.#slicer.waitForNextSlice()
@@ -103,16 +111,20 @@ export class TrafficTotals {
     const credited = keys.filter(
       (key) => this.#servicesByKey.get(key)?.[0] === service && !this.#formerServices.has(key),
     )
+
     for (const key of keys) {
       const others = this.#servicesByKey.get(key)?.filter((other) => other !== service) ?? []
       if (others.length > 0) this.#servicesByKey.set(key, others)
       else this.#servicesByKey.delete(key)
     }
+
     if (credited.length === 0) return
     for (const key of credited) this.#formerServices.set(key, service)
+
     const release = { owner: `${service} release ${++this.#releaseCount}`, keys: credited }
     this.#releases.add(release)
     this.#options.setEntries(release.owner, credited)
+
     if (this.#releases.size > MAX_PENDING_RELEASES) {
       for (const oldest of this.#releases.values().take(1)) this.#finishRelease(oldest)
     }
@@ -120,6 +132,7 @@ export class TrafficTotals {
 
   #finishRelease(release: Release): void {
     if (!this.#releases.delete(release)) return
+
     for (const key of release.keys) this.#formerServices.delete(key)
     this.#options.setEntries(release.owner, [])
   }
@@ -127,11 +140,13 @@ export class TrafficTotals {
   #credit(key: TrafficKey, increases: readonly number[]): void {
     const service = this.#formerServices.get(key) ?? this.#servicesByKey.get(key)?.[0]
     if (service === undefined || !this.#keysByService.has(service) || increases.every((value) => value === 0)) return
+
     let totals = this.#totals.get(service)
     if (!totals) {
       totals = { service, packetsIn: 0, packetsOut: 0, bytesIn: 0, bytesOut: 0, connections: 0 }
       this.#totals.set(service, totals)
     }
+
     for (const [index, name] of TRAFFIC_COUNTERS.entries()) totals[name] += increases[index] ?? 0
   }
 }
