@@ -37,7 +37,7 @@ export class PingSourceIndex {
 
     const current = new Set(addresses.map(({ ip }) => formatIp(ip)))
     const affected = new Set([service])
-    for (const ip of [...before, ...addresses].map((one) => one.ip)) {
+    for (const { ip } of [...before, ...addresses]) {
       const address = formatIp(ip)
       const others = (this.#servicesByAddress.get(address) ?? []).filter((other) => other !== service)
       const all = current.has(address) ? [...others, service] : others
@@ -72,12 +72,14 @@ export class PingSourceIndex {
     if (byNamespace.size < 2) return undefined
 
     const listRanges = (service: string) =>
-      this.#addresses.get(service)?.find((one) => isSameIp(one.ip, ip))?.sources ?? []
-    // Each union is free of overlaps, so a range that is nested in two of them together is in their intersection.
-    return byNamespace
-      .values()
-      .map((keys) => partitionRanges(keys.values().flatMap(listRanges).take(MAX_COMPARED_RANGES).toArray()).outermost)
-      .reduce((common, union) => partitionRanges([...common, ...union]).nested)
+      this.#addresses.get(service)?.find((address) => isSameIp(address.ip, ip))?.sources ?? []
+    const unions = byNamespace.values().map((keys) => {
+      const ranges = keys.values().flatMap(listRanges).take(MAX_COMPARED_RANGES).toArray()
+      return partitionRanges(ranges).outermost
+    })
+
+    // A union has no overlaps. If two unions are put together, a nested range is therefore in their intersection.
+    return unions.reduce((common, union) => partitionRanges([...common, ...union]).nested)
   }
 }
 

@@ -71,13 +71,14 @@ function describeEnabledPing(
       : formatList(sources.map(formatCidr))
     return `on for ${text} from ${clients}, while the Service has a ready endpoint`
   })
-  return [
-    ...(endpoints?.some(isReadyEndpoint) === false ? ['off, because the Service has no ready endpoint'] : addresses),
-    ...(mayShareAddress(service)
-      ? ['on a shared address, the endpoints and source ranges of the other Services count too']
-      : []),
-    ...(impairedNodes.length > 0
-      ? [`may get no reply through ${formatList(impairedNodes)}, where ping is off or doctor reports a problem`]
-      : []),
-  ]
+
+  const hasNoReadyEndpoint = endpoints !== null && !endpoints.some(isReadyEndpoint)
+  const lines = hasNoReadyEndpoint ? ['off, because the Service has no ready endpoint'] : addresses
+  if (mayShareAddress(service)) {
+    lines.push('on a shared address, the endpoints and source ranges of the other Services count too')
+  }
+  if (impairedNodes.length > 0) {
+    lines.push(`may get no reply through ${formatList(impairedNodes)}, where ping is off or doctor reports a problem`)
+  }
+  return lines
 }

@@ -63,11 +63,14 @@ export class PingFeature implements NftablesFeature {
   ): void {
     this.#updateNodeAddresses(clusterState)
 
-    this.#write(this.#index.set(service.key, planPing(service, endpoints, { ...plans, clusterState })))
+    const addresses = planPing(service, endpoints, { ...plans, clusterState })
+    const affected = this.#index.set(service.key, addresses)
+    this.#write(affected)
   }
 
   onServiceDeleted(key: string): void {
-    this.#write(this.#index.set(key, []))
+    const affected = this.#index.set(key, [])
+    this.#write(affected)
   }
 
   onAllPlanned(): void {
@@ -157,7 +160,9 @@ export class PingFeature implements NftablesFeature {
   /** Logs each new problem, because a speaker that runs from a directory of manifests writes no status. */
   #logProblems(): void {
     const problems = this.#listProblems()
-    for (const problem of problems) if (!this.#logged.includes(problem)) this.#options.log.warn(problem)
+    for (const problem of problems) {
+      if (!this.#logged.includes(problem)) this.#options.log.warn(problem)
+    }
     this.#logged = problems
   }
 }

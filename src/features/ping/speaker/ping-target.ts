@@ -10,8 +10,9 @@ import { isLinkLocal, isLoopback } from '../../../net/prefix.ts'
  */
 export function choosePingTarget(family: IpFamily, links: readonly Link[], preferred: readonly Ip[]): Ip | null {
   const vrfs = new Set(links.flatMap(({ isVrf, index }) => (isVrf ? index : [])))
-  const local = links
-    .filter(({ up, index, master }) => up && !vrfs.has(master ?? index))
+  const usableLinks = links.filter(({ up, index, master }) => up && !vrfs.has(master ?? index))
+
+  const local = usableLinks
     .flatMap(({ addresses }) => addresses)
     .flatMap(({ address, mayFloat }) => {
       const ip = parseIp(address)

@@ -47,7 +47,9 @@ export class CounterPoller {
   #schedulePoll(): void {
     // Polls are aligned with the clock, because a drift would distort one rate whenever they cross a scrape. The margin
     // keeps a timer that fires slightly early from polling twice.
-    const delayMs = POLL_INTERVAL_MS - ((this.#clock.monotonicMs() + MIN_PAUSE_MS) % POLL_INTERVAL_MS) + MIN_PAUSE_MS
+    const sincePollMs = (this.#clock.monotonicMs() + MIN_PAUSE_MS) % POLL_INTERVAL_MS
+    const delayMs = POLL_INTERVAL_MS - sincePollMs + MIN_PAUSE_MS
+
     this.#pollTimer = this.#clock.after(delayMs, () => {
       this.#schedulePoll()
       this.request()
@@ -55,7 +57,8 @@ export class CounterPoller {
   }
 
   #pause(delayMs: number): void {
-    if (this.#pollTimer) this.#pauseTimer = this.#clock.after(delayMs, () => void this.#readIfRequested())
+    const isClosed = this.#pollTimer === null
+    if (!isClosed) this.#pauseTimer = this.#clock.after(delayMs, () => void this.#readIfRequested())
   }
 
   async #readIfRequested(): Promise<void> {
@@ -65,7 +68,9 @@ export class CounterPoller {
     this.#isRequested = false
     this.#isReading = true
     const startMs = this.#clock.monotonicMs()
-    this.#readAtMs = (await this.#read()) ? startMs : null
+    const hasSucceeded = await this.#read()
+
+    this.#readAtMs = hasSucceeded ? startMs : null
 
     this.#isReading = false
     this.#pause(MIN_PAUSE_MS)

@@ -26,7 +26,7 @@ const COUNTERS = [
 export function registerTrafficMetrics(metrics: MetricRegistry, list: () => Iterable<ServiceTraffic> | null): void {
   metrics
     .gauge('metallb_traffic_metrics_up', 'Whether the speaker has current traffic counters of this node.')
-    .setCollector(() => [[{}, Number(list() !== null)]])
+    .setCollector(() => [[{}, list() === null ? 0 : 1]])
 
   for (const { name, help, fields } of COUNTERS) {
     const directions = Object.entries(fields)

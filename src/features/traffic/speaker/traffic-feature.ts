@@ -65,8 +65,9 @@ export class TrafficFeature implements NftablesFeature {
     const keys = this.#disabledReason ? [] : listTrafficKeys(service, model)
     this.#totals.setPorts(key, keys)
 
-    if (keys.length === 0 || ports.length <= MAX_TRAFFIC_METRICS_PORTS) this.#withTooManyPorts.delete(key)
-    else if (!this.#withTooManyPorts.has(key)) {
+    if (keys.length === 0 || ports.length <= MAX_TRAFFIC_METRICS_PORTS) {
+      this.#withTooManyPorts.delete(key)
+    } else if (!this.#withTooManyPorts.has(key)) {
       this.#withTooManyPorts.add(key)
       this.#options.log.warn(explainTooManyPorts(key))
     }

@@ -63,7 +63,10 @@ export class TrafficTotals {
     const added = [...new Set(keys).difference(new Set(before))]
 
     if (removed.length > 0) this.#release(service, removed)
-    for (const key of added) this.#servicesByKey.set(key, (this.#servicesByKey.get(key) ?? []).concat(service))
+    for (const key of added) {
+      const others = this.#servicesByKey.get(key) ?? []
+      this.#servicesByKey.set(key, others.concat(service))
+    }
     this.#options.setEntries(service, keys)
 
     if ([...removed, ...added].some((key) => this.#hasMoved(key))) this.#options.onPortMoved()
@@ -86,7 +89,11 @@ export class TrafficTotals {
         const lastHandle = this.#lastTableHandles?.[family]
         const isSameTable = lastHandle === tableHandles[family] || lastHandle === 0
         const start = isSameTable ? this.#lastValues.get(key) : values
-        const increases = values.map((value, index) => Math.max(0, value - (isNew[index] ? 0 : (start?.[index] ?? 0))))
+        const increases = values.map((value, index) => {
+          const startValue = isNew[index] ? 0 : (start?.[index] ?? 0)
+          return Math.max(0, value - startValue)
+        })
+
         this.#credit(key, increases)
         lastValues.set(key, values)
         if (this.#slicer.isExhausted) await this.#slicer.waitForNextSlice()
@@ -103,7 +110,8 @@ export class TrafficTotals {
   }
 
   #hasMoved(key: TrafficKey): boolean {
-    const [former, current] = [this.#formerServices.get(key), this.#servicesByKey.get(key)?.[0]]
+    const former = this.#formerServices.get(key)
+    const current = this.#servicesByKey.get(key)?.[0]
     return former !== undefined && current !== undefined && former !== current
   }
 
@@ -121,17 +129,21 @@ export class TrafficTotals {
     if (credited.length === 0) return
     for (const key of credited) this.#formerServices.set(key, service)
 
-    const release = { owner: `${service} release ${++this.#releaseCount}`, keys: credited }
+    this.#releaseCount++
+    const release = { owner: `${service} release ${this.#releaseCount}`, keys: credited }
     this.#releases.add(release)
     this.#options.setEntries(release.owner, credited)
 
     if (this.#releases.size > MAX_PENDING_RELEASES) {
-      for (const oldest of this.#releases.values().take(1)) this.#finishRelease(oldest)
+      const [oldest] = this.#releases
+      if (oldest) this.#finishRelease(oldest)
     }
   }
 
   #finishRelease(release: Release): void {
-    if (!this.#releases.delete(release)) return
+    if (!this.#releases.has(release)) return
+
+    this.#releases.delete(release)
 
     for (const key of release.keys) this.#formerServices.delete(key)
     this.#options.setEntries(release.owner, [])
