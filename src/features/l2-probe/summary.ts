@@ -61,9 +61,9 @@ export function createProbeResultMerger(
     const owner = row.announcers?.find(({ protocol }) => protocol === 'layer2')?.node
     if (owner === undefined) return {}
 
-    const checks = row.addresses.map((ip) => getAddressCheck(ip, owner))
-    if (checks.includes('pending')) return { check: 'pending', l2ProbeReason: explainPending(owner) }
-    return checks.includes('unverified')
+    const checks = new Set(row.addresses.map((ip) => getAddressCheck(ip, owner)))
+    if (checks.has('pending')) return { check: 'pending', l2ProbeReason: explainPending(owner) }
+    return checks.has('unverified')
       ? { check: 'unverified', l2ProbeReason: 'no other speaker can probe it on that link' }
       : { check: 'ok' }
   }
