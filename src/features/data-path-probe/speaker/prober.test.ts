@@ -9,6 +9,7 @@ import { sleep } from '../../../lib/clock.ts'
 import { createLog } from '../../../lib/log.ts'
 import { ClusterRateLimiter } from '../../../speaker/status/cluster-rate-limiter.ts'
 import { MAX_DATA_PATH_REPORT_AGE_MS } from '../report.ts'
+import { BURST_PAUSE_MS } from './on-demand-request.ts'
 import { DataPathProber } from './prober.ts'
 import type { DataPathTargetSpec } from './target-table.ts'
 import type { DataPathAttemptOutcome } from './transport.ts'
@@ -333,4 +334,100 @@ test('DataPathProber returns ok on demand after a fault that has ended before it
   const response = prober.probeOnDemand({ service: null })
   await clock.advance(13_000)
   assert.deepEqual(new Set((await response).results.map(({ outcome }) => outcome)), new Set(['ok']))
+})
+
+/** Starts a prober for one Service that it reports as intermittent. The last probe has passed, and so will all others. */
+async function startProberAfterRepair() {
+  const started = await startProber(1)
+  const { clock, network, listFailed } = started
+  network.respond = createPattern('x.')
+  await clock.advance(40_000)
+
+  const startTimesMs: number[] = []
+  network.respond = () => {
+    startTimesMs.push(clock.monotonicMs())
+    return 'ok'
+  }
+  while (startTimesMs.length === 0) await clock.advance(10)
+  await clock.advance(150)
+  assert.deepEqual(listFailed(), ['default/s0'])
+
+  startTimesMs.length = 0
+  return { ...started, startTimesMs }
+}
+
+test('DataPathProber pauses between the probes of a burst, even for several requests at once', async () => {
+  const { clock, prober, startTimesMs } = await startProberAfterRepair()
+  const responses = Promise.all([1, 2, 3].map(() => prober.probeOnDemand({ service: 'default/s0' })))
+  await clock.advance(4000)
+
+  // A reply takes 100 ms.
+  const gapsMs = startTimesMs.slice(1).map((atMs, index) => atMs - (startTimesMs[index] ?? 0))
+  assert.deepEqual(new Set(gapsMs), new Set([100 + BURST_PAUSE_MS]))
+
+  await clock.advance(1000)
+  assert.deepEqual(
+    (await responses).map(({ results }) => results[0]?.outcome),
+    ['ok', 'ok', 'ok'],
+  )
+})
+
+test('DataPathProber returns to the rate limit when a request times out during a burst', async () => {
+  const { clock, prober, probes } = await startProberAfterRepair()
+  const response = prober.probeOnDemand({ service: 'default/s0' }, 1000)
+  await clock.advance(1000 + BURST_PAUSE_MS)
+  assert.equal((await response).results[0]?.outcome, 'intermittent')
+
+  // This speaker gets a slot every 600 ms.
+  probes.length = 0
+  await clock.advance(3000)
+  assert.ok(probes.length >= 4 && probes.length <= 5, `${probes.length} probes`)
+})
+
+test('DataPathProber ends a burst and its request when the Service opts out', async () => {
+  const { clock, prober, probes, set } = await startProberAfterRepair()
+  const response = prober.probeOnDemand({ service: 'default/s0' })
+  await clock.advance(1000)
+
+  set('default/s0', { port: 0, outcome: 'turnedOff' })
+  probes.length = 0
+  await clock.advance(500)
+  assert.deepEqual([probes, await response], [[], { results: [], omitted: 1 }])
+})
+
+test('DataPathProber keeps the delay between retries despite frequent requests', async () => {
+  const { clock, prober, network, reported } = await startProber(1)
+  network.respond = () => 'reset'
+  for (let count = 0; count < 40; count++) {
+    void prober.probeOnDemand({ service: 'default/s0' })
+    await clock.advance(100)
+  }
+
+  network.respond = () => 'ok'
+  await clock.advance(30_000)
+  assert.deepEqual([...reported], [])
+})
+
+test('DataPathProber waits on demand for the retry of a target that fails after it has passed', async () => {
+  const { clock, prober, network, set } = await startProber(1)
+  network.respond = (service) => (service === 'default/new' ? 'timeout' : 'ok')
+  set('default/new')
+  await clock.advance(2000)
+
+  // It takes 13 s to confirm the failure of the new Service. The other Service starts to fail shortly before that.
+  const response = prober.probeOnDemand({ service: null }, 60_000)
+  await clock.advance(7000)
+  network.respond = () => 'timeout'
+  await clock.advance(60_000)
+  assert.deepEqual((await response).results.map(({ outcome }) => outcome).toSorted(), ['timeout', 'timeout'])
+})
+
+test('DataPathProber responds to a waiting request when it stops, and leaves no timer', async () => {
+  const { clock, prober } = await startProberAfterRepair()
+  const response = prober.probeOnDemand({ service: 'default/s0' })
+  prober.stop()
+  assert.deepEqual(await response, { results: [], omitted: 1 })
+
+  await clock.advance(1000)
+  assert.equal(clock.pendingTimerCount, 0)
 })

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Black-box probing of the data path: sends TCP SYNs to Services through the nodes that announce them, and reports the
- * results. No announcement depends on them.
+ * results. No announcement depends on the results.
+ *
+ * Every probe takes the same way. The schedule says which target is due, `#dispatch` starts its probe, and the target
+ * table records the outcome and puts the target back into the schedule.
  */
 
 import { type DataPathResult, isDataPathFailure } from '../../../diagnostics/data-path-result.ts'
 import { runInBackground } from '../../../lib/background-task.ts'
-import { type Clock, sleep, type Timer } from '../../../lib/clock.ts'
+import { awaitWithTimeout, type Clock, type Timer } from '../../../lib/clock.ts'
 import type { Log } from '../../../lib/log.ts'
 import {
   buildDataPathReport,
@@ -16,11 +19,11 @@ import {
   type OnDemandDataPathRequest,
   type OnDemandDataPathResult,
 } from '../report.ts'
+import { OnDemandRequest } from './on-demand-request.ts'
 import {
   type DataPathResultListener,
   type DataPathTarget,
   type DataPathTargetSpec,
-  type DataPathTargetState,
   DataPathTargetTable,
   isSkipped,
 } from './target-table.ts'
@@ -45,8 +48,6 @@ export const SERVICES_PER_BATCH = 32
 const BATCH_INTERVAL_MS = 20
 /** Long enough to confirm a new failure. */
 export const ON_DEMAND_DATA_PATH_TIMEOUT_MS = 12_000
-/** Also limits the rate of the probes that an on-demand request sends outside the rate limit. */
-const ON_DEMAND_POLL_INTERVAL_MS = 100
 
 export class DataPathProber {
   readonly #options: DataPathProberOptions
@@ -54,9 +55,11 @@ export class DataPathProber {
   /** The Services whose targets are outdated. The value is false for those that existed when the speaker started. */
   readonly #planned = new Map<string, boolean>()
   readonly #inFlight = new Set<DataPathTarget>()
+  /** The on-demand requests that wait for results, each with the function that ends its wait. */
+  readonly #requests = new Map<OnDemandRequest, () => void>()
   readonly #listeners: DataPathResultListener[] = []
   #syncTimer: Timer | null = null
-  #probeTimer: Timer | null = null
+  #dispatchTimer: Timer | null = null
   /** Monotonic time of the last completed probe, or of the first target. It is null while there is nothing to probe. */
   #progressMs: number | null = null
   #isWaitingForSlot = false
@@ -105,50 +108,38 @@ export class DataPathProber {
   stop(): void {
     this.#isRunning = false
     this.#syncTimer?.cancel()
-    this.#probeTimer?.cancel()
+    this.#dispatchTimer?.cancel()
+    for (const endWait of this.#requests.values()) endWait()
     this.#options.onStop?.()
   }
 
   /**
-   * Probes the named Services, or the targets with failed and then with the oldest results, ahead of all others but within the
-   * rate limit. Resolves when each has a new confirmed result, or after `timeoutMs` with those that have one. A
-   * target whose failure is not confirmed by then is returned as `pending`. For named Services, the results include the
-   * targets that are skipped, and a series of probes looks for intermittent failures. A target that has failed repeatedly
-   * is probed outside the rate limit until it fails again or is cleared, which would otherwise take minutes.
+   * Probes the named Services ahead of all others. Without a name, it probes the targets that most need it. Resolves
+   * when each target has a new confirmed result, or after `timeoutMs` with the results so far. A failure that is not
+   * confirmed by then is returned as `pending`.
+   *
+   * For named Services, the results include the skipped targets, and a series of probes looks for intermittent failures.
    */
   async probeOnDemand(
     { service }: OnDemandDataPathRequest,
     timeoutMs = ON_DEMAND_DATA_PATH_TIMEOUT_MS,
   ): Promise<OnDemandDataPathResult> {
     const { clock } = this.#options
-    const all = this.#listRequestedTargets(service)
-    const chosen = all.toSorted(compareByUrgency).slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
+    const request = new OnDemandRequest(this.#table, this.#listRequestedTargets(service), clock.wallMs())
+    if (!this.#isRunning) return request.buildResult()
 
-    const startMs = clock.monotonicMs()
-    const startWallMs = clock.wallMs()
-    if (service !== null) {
-      for (const target of chosen) {
-        if (target.outcome === 'ok') this.#table.flaps.observe(target)
-      }
+    if (service !== null) request.startSeries()
+    for (const target of request.targets) {
+      if (!this.#inFlight.has(target)) request.scheduleFirstProbe(target, clock.monotonicMs())
     }
 
-    // A retry keeps its delay, or frequent requests would confirm a failure within a moment.
-    this.#addOnDemand(chosen.filter((target) => !this.#hasState(target, 'retrying', 'retryingInSeries')))
+    const answered = Promise.withResolvers<void>()
+    this.#requests.set(request, answered.resolve)
+    this.#dispatch()
+    await awaitWithTimeout(clock, timeoutMs, answered.promise)
+    this.#requests.delete(request)
 
-    const isDone = (target: DataPathTarget) =>
-      !this.#table.has(target) || (isFresh(target, startWallMs) && this.#hasState(target, 'settled', 'retrying'))
-    while (this.#isRunning && !chosen.every(isDone) && clock.monotonicMs() - startMs < timeoutMs) {
-      this.#addOnDemand(chosen.filter((target) => this.#hasState(target, 'inSeries', 'suspected')))
-      for (const target of chosen) {
-        if (this.#hasState(target, 'suspected', 'recovering') && !this.#inFlight.has(target)) {
-          runInBackground('probing the data path', this.#probe(target))
-        }
-      }
-      await sleep(clock, ON_DEMAND_POLL_INTERVAL_MS)
-    }
-
-    const results = chosen.flatMap((target) => this.#getOnDemandResult(target, startWallMs) ?? [])
-    return { results, omitted: all.length - results.length }
+    return request.buildResult()
   }
 
   #listRequestedTargets(service: OnDemandDataPathRequest['service']): readonly DataPathTarget[] {
@@ -159,26 +150,6 @@ export class DataPathProber {
     return named.flatMap((key) => this.#table.get(key))
   }
 
-  #getOnDemandResult(target: DataPathTarget, startWallMs: number): DataPathResult | null {
-    if (!this.#table.has(target)) return null
-    if (this.#hasState(target, 'retrying', 'retryingInSeries', 'suspected')) {
-      return { ...target, outcome: 'pending', probedAtMs: 0 }
-    }
-
-    return isFresh(target, startWallMs) ? target : null
-  }
-
-  #hasState(target: DataPathTarget, ...states: DataPathTargetState[]): boolean {
-    return states.includes(this.#table.getState(target))
-  }
-
-  #addOnDemand(targets: readonly DataPathTarget[]): void {
-    for (const target of targets) {
-      if (!isSkipped(target) && !this.#inFlight.has(target)) this.#table.schedule.addOnDemand(target)
-    }
-    this.#probeNext()
-  }
-
   #scheduleSync(delayMs: number): void {
     if (!this.#isRunning || this.#syncTimer) return
 
@@ -186,7 +157,7 @@ export class DataPathProber {
       this.#syncTimer = null
       for (const service of this.#planned.keys().take(SERVICES_PER_BATCH)) this.#syncService(service)
       if (this.#planned.size > 0) this.#scheduleSync(BATCH_INTERVAL_MS)
-      this.#probeNext()
+      this.#dispatch()
     })
   }
 
@@ -196,51 +167,74 @@ export class DataPathProber {
     this.#table.set(service, this.#options.listTargets(service), isChange)
   }
 
-  /** Waits until a probe is due and then for a slot, and only then selects the target, so that a new one goes first. */
-  #probeNext(): void {
-    if (!this.#isRunning || this.#isWaitingForSlot) return
-
+  /**
+   * Starts the probes that are due, sets the timer for the next probe, and ends the requests that are answered. It is
+   * called whenever the schedule or a result may have changed.
+   */
+  #dispatch(): void {
+    if (!this.#isRunning) return
     const { clock } = this.#options
-    this.#probeTimer?.cancel()
+    const { schedule } = this.#table
+    const nowMs = clock.monotonicMs()
 
-    const delayMs = this.#table.schedule.dueMs - clock.monotonicMs()
-    const isIdle = delayMs === Number.POSITIVE_INFINITY && this.#inFlight.size === 0
-    this.#progressMs = isIdle ? null : (this.#progressMs ?? clock.monotonicMs())
+    for (const target of schedule.takeDueBursts(nowMs)) this.#startProbe(target)
+    if (schedule.dueMs <= nowMs && !this.#isWaitingForSlot) {
+      runInBackground('probing the data path', this.#probeInNextSlot())
+    }
 
-    if (delayMs <= 0) runInBackground('probing the data path', this.#probeInNextSlot())
-    else if (Number.isFinite(delayMs)) this.#probeTimer = clock.after(Math.ceil(delayMs), () => this.#probeNext())
+    // The end of the wait for a slot calls this method again, so only a burst needs the timer until then.
+    const nextMs = this.#isWaitingForSlot ? schedule.burstDueMs : Math.min(schedule.dueMs, schedule.burstDueMs)
+    this.#dispatchTimer?.cancel()
+    this.#dispatchTimer = Number.isFinite(nextMs)
+      ? clock.after(Math.ceil(nextMs - nowMs), () => this.#dispatch())
+      : null
+
+    const isIdle = this.#dispatchTimer === null && !this.#isWaitingForSlot && this.#inFlight.size === 0
+    this.#progressMs = isIdle ? null : (this.#progressMs ?? nowMs)
+
+    for (const [request, endWait] of this.#requests) {
+      if (request.isAnswered) endWait()
+    }
   }
 
+  /** Selects the target only after the wait for a slot, so that a target that has become urgent meanwhile goes first. */
   async #probeInNextSlot(): Promise<void> {
     const { clock, waitForSlot } = this.#options
     this.#isWaitingForSlot = true
     await waitForSlot()
     this.#isWaitingForSlot = false
+    if (!this.#isRunning) return
 
-    const target = this.#isRunning ? this.#table.schedule.take(clock.monotonicMs()) : undefined
+    const target = this.#table.schedule.take(clock.monotonicMs())
+    if (target) this.#startProbe(target)
+    this.#dispatch()
+  }
+
+  #startProbe(target: DataPathTarget): void {
     // The Service may have opted out, or its address may have been released, since its targets were last updated.
-    if (target && this.#planned.has(target.service)) this.#syncService(target.service)
-
-    if (target && this.#table.has(target)) await this.#probe(target)
-    else this.#probeNext()
+    if (this.#planned.has(target.service)) this.#syncService(target.service)
+    if (this.#table.has(target)) runInBackground('probing the data path', this.#probe(target))
   }
 
   async #probe(target: DataPathTarget): Promise<void> {
     const { clock, transport } = this.#options
     this.#inFlight.add(target)
-    this.#probeNext()
-
     const outcome = await transport.probe(target, { verifiesLink: this.#table.isFailing(target) })
     this.#inFlight.delete(target)
     if (!this.#isRunning) return
-    if (outcome !== 'pending') this.#progressMs = clock.monotonicMs()
+
+    const nowMs = clock.monotonicMs()
+    if (outcome !== 'pending') this.#progressMs = nowMs
 
     // In a large cluster, an address can move between two other nodes without a new plan on this node.
     if (outcome !== 'ok') this.#syncService(target.service)
     if (transport.hasSeenDirectServerReturn) this.#table.flaps.delete(target)
-    this.#table.record(target, outcome, { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() })
+    this.#table.record(target, outcome, { monotonicMs: nowMs, wallMs: clock.wallMs() })
 
-    this.#probeNext()
+    for (const request of this.#requests.keys()) {
+      if (request.targets.includes(target)) request.scheduleNextProbe(target, nowMs)
+    }
+    this.#dispatch()
   }
 
   #notify(previous: DataPathResult | null, current: DataPathResult | null): void {
@@ -261,17 +255,4 @@ export class DataPathProber {
     if (hasRecovered) this.#options.log.info(`${subject} no longer fails`, { event: 'dataPathRecovered', ...fields })
     else this.#options.log.warn(`${subject} failed: ${outcome}`, { event: 'dataPathFailed', ...fields })
   }
-}
-
-/** Reports whether a target has been probed since the given time, or cannot be probed. */
-function isFresh(target: DataPathTarget, sinceWallMs: number): boolean {
-  return isSkipped(target) || target.outcome === 'noPeerOnLink' || target.probedAtMs >= sinceWallMs
-}
-
-/** Orders failed targets first, and the others by the age of their results. */
-function compareByUrgency(a: DataPathTarget, b: DataPathTarget): number {
-  const hasFailed = isDataPathFailure(a.outcome)
-  if (hasFailed !== isDataPathFailure(b.outcome)) return hasFailed ? -1 : 1
-
-  return a.probedAtMs - b.probedAtMs
 }

@@ -3,6 +3,8 @@
  * Decides which target a speaker probes next. Retries come first, then on-demand probes, then changed Services, and then
  * the other Services of a node through which a probe has just failed. Periodic probes get every other remaining slot when
  * they are due, so that neither frequent changes nor a large fault can starve them.
+ *
+ * Only the probes of a burst need no slot of the rate limit. on-demand-request.ts decides which targets get a burst.
  */
 import { FairQueue } from '../../../lib/tenant-fair-share.ts'
 import { MAX_TARGETS_PER_ROUND } from '../report.ts'
@@ -68,10 +70,12 @@ class PeriodicQueue<Target extends ScheduledTarget> {
   }
 }
 
-/** The queues of a speaker's data path probes. A target is in at most one queue, and `take` removes it. */
+/** The queues of a speaker's data path probes. A target is in at most one queue, and taking it removes it. */
 export class DataPathSchedule<Target extends ScheduledTarget> {
   /** The due time of each retry. There are few, because no other probe starts while one is due. */
   readonly #retries = new Map<Target, number>()
+  /** The due time of the next probe of each burst. There are few, because FlapDetector observes only a few targets. */
+  readonly #bursts = new Map<Target, number>()
   readonly #onDemand = new Set<Target>()
   readonly #changed = new Set<Target>()
   readonly #suspect = new Set<Target>()
@@ -81,15 +85,25 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
   }
   #wasPeriodic = false
 
-  /** The monotonic time at which the next probe is due, or infinity if there are no targets. */
+  /** The monotonic time at which the next probe that needs a slot is due, or infinity if there is none. */
   get dueMs(): number {
     if (this.#onDemand.size > 0 || this.#changed.size > 0 || this.#suspect.size > 0) return Number.NEGATIVE_INFINITY
     return Math.min(this.#periodic.failed.dueMs, this.#periodic.healthy.dueMs, ...this.#retries.values())
   }
 
+  /** The monotonic time at which the next probe of a burst is due, or infinity if there is none. */
+  get burstDueMs(): number {
+    return Math.min(...this.#bursts.values())
+  }
+
   addRetry(target: Target, dueMs: number): void {
     this.delete(target)
     this.#retries.set(target, dueMs)
+  }
+
+  addBurst(target: Target, dueMs: number): void {
+    this.delete(target)
+    this.#bursts.set(target, dueMs)
   }
 
   addOnDemand(target: Target): void {
@@ -129,6 +143,7 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
 
   delete(target: Target): void {
     this.#retries.delete(target)
+    this.#bursts.delete(target)
     this.#onDemand.delete(target)
     this.#changed.delete(target)
     this.#suspect.delete(target)
@@ -136,7 +151,14 @@ export class DataPathSchedule<Target extends ScheduledTarget> {
     this.#periodic.healthy.delete(target)
   }
 
-  /** Removes and returns the next target that is due, if there is one. */
+  /** Removes and returns the targets whose next probe of a burst is due. */
+  takeDueBursts(nowMs: number): readonly Target[] {
+    const due = [...this.#bursts].flatMap(([target, dueMs]) => (dueMs <= nowMs ? [target] : []))
+    for (const target of due) this.#bursts.delete(target)
+    return due
+  }
+
+  /** Removes and returns the target that gets a slot now, if one is due. */
   take(nowMs: number): Target | undefined {
     const target = this.#findDueRetry(nowMs) ?? getFirst(this.#onDemand) ?? this.#takeInTurn(nowMs)
     if (target) this.delete(target)

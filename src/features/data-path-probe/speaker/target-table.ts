@@ -37,8 +37,6 @@ export type DataPathTargetState =
   | 'retrying'
   /** The target works, and is in a series. */
   | 'inSeries'
-  /** As `retrying`, during a series. */
-  | 'retryingInSeries'
   /** The last probe has passed, after repeated failures in a series that are too few to report. */
   | 'suspected'
   /** The target was reported after repeated failures, and may have been repaired. */
@@ -95,14 +93,8 @@ export class DataPathTargetTable {
   /** Returns the state of a target. One that is skipped or has been removed is `settled`. */
   getState(target: DataPathTarget): DataPathTargetState {
     const { flaps } = this
-    const isFailing = this.isFailing(target)
-
-    if (target.outcome === 'ok' && flaps.isObserved(target)) {
-      if (isFailing) return 'retryingInSeries'
-      return flaps.isSuspected(target) ? 'suspected' : 'inSeries'
-    }
-
-    if (isFailing) return isDataPathFailure(target.outcome) ? 'settled' : 'retrying'
+    if (this.isFailing(target)) return isDataPathFailure(target.outcome) ? 'settled' : 'retrying'
+    if (target.outcome === 'ok' && flaps.isObserved(target)) return flaps.isSuspected(target) ? 'suspected' : 'inSeries'
     return flaps.isFlapping(target) || flaps.isSuspected(target) ? 'recovering' : 'settled'
   }
 
