@@ -33,6 +33,7 @@ export function addNamespaceDefaults(objects: readonly KubeObject[]): readonly K
   const absent = listAbsentNamespaces(objects).map((name): KubeObject => {
     return { apiVersion: 'v1', kind: 'Namespace', metadata: { name, namespace: '', labels: {}, annotations: {} } }
   })
+
   return [...objects, ...absent].map((object) => {
     if (object.kind !== 'Namespace') return object
     const { metadata } = object
@@ -61,8 +62,9 @@ function listAbsentNamespaces(objects: readonly KubeObject[]): readonly string[]
 }
 
 /**
- * Returns the lists of IP families that the API server may give a Service, depending on the cluster. The first is the
- * one that `parseService` assumes. `clusterFamilies` are those of the cluster with the primary one first, or empty.
+ * Returns the lists of IP families that the API server may give a Service, depending on the cluster. The first list is
+ * the one that `parseService` assumes. `clusterFamilies` are the cluster's families with the primary family first, or
+ * empty if they are unknown.
  */
 export function listPossibleFamilies(
   service: Service,
@@ -75,16 +77,19 @@ export function listPossibleFamilies(
   if (headless || hasClusterIp || ipFamilies.length > 1 || ipFamilyPolicy === 'RequireDualStack') {
     return [service.clusterFamilies]
   }
+
   const primary = ipFamilies[0] ?? clusterFamilies[0]
   const single: readonly Families[] = primary ? [[primary]] : [['ipv4'], ['ipv6']]
   if (ipFamilyPolicy === 'SingleStack' || clusterFamilies.length === 1) return single
+
   const dual: Families = [primary ?? 'ipv4', getOtherFamily(primary ?? 'ipv4')]
   return clusterFamilies.length > 1 ? [dual] : single.toSpliced(1, 0, dual)
 }
 
 /**
- * Returns the Service with the first of the `possible` IP families that fits the addresses that it requests or holds,
- * or else with which it gets an address from `table`. Returns the same object if its families stay as they are.
+ * Returns the Service with the first suitable list of `possible` IP families. If the Service requests or holds
+ * addresses, a suitable list has the families of these addresses. Otherwise, a list is suitable if the Service gets an
+ * address from `table` with it. Returns the same object if the Service's families do not change.
  */
 export function chooseIpFamilies(
   service: Service,
@@ -96,17 +101,20 @@ export function chooseIpFamilies(
   )
   const [first = service] = variants
   if (variants.length === 1) return first
+
   // A request in another load balancer's annotation is limited to the Service's families, which are still open here.
   const open = resolveForeignRequest(service)?.type === 'honored' ? { ...service, clusterFamilies: [] } : service
   const { requested } = parseAllocationRequest(open, table ?? undefined)
   const ips =
     requested.ok && requested.ips.length > 0 ? requested.ips : service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
   const wanted = ips.map(({ family }) => family).toSorted()
+
   const isSuitable = (variant: Service): boolean => {
     if (wanted.length > 0) return variant.clusterFamilies.toSorted().join() === wanted.join()
     const error = table && convergeService(table, variant).error
     table?.release(service.key)
     return !error
   }
+
   return variants.find(isSuitable) ?? first
 }

@@ -31,9 +31,12 @@ export type CommandContext = Readonly<{
   io: CommandIo
   clock: Clock
   /**
-   * Starts to handle SIGINT, SIGTERM and SIGHUP, and returns a signal that they abort. A command calls this before its
-   * first write, so that it can clean up or say what it has left. API requests are not cancelled by the signal.
-   * A second Ctrl-C exits at once, or only after 30 s if `ignoreRepeats` is set because a rerun would not clean up.
+   * Starts to handle SIGINT, SIGTERM and SIGHUP, and returns an AbortSignal that any of the three aborts. A command
+   * calls this before its first write, so that it can clean up or report the state that it leaves behind. The signal
+   * does not cancel API requests.
+   *
+   * A second Ctrl-C exits at once. With `ignoreRepeats`, it exits only after 30 s, which is for commands whose rerun
+   * would not clean up.
    */
   trapInterrupts(options?: Readonly<{ ignoreRepeats?: boolean }>): AbortSignal
   /**

@@ -36,8 +36,9 @@ export type NodeShare = Readonly<{ node: string; readyPods: number; percent: num
 export type DrainCheckResult = Readonly<{ problems: readonly string[]; notChecked: readonly string[] }>
 
 /**
- * The export of src/features/NAME/cli.ts. `--help` loads that file, so its commands import their code on demand. To
- * avoid a cycle, a feature must not import even a type from code that reads the list; `define` receives it instead.
+ * The export of src/features/NAME/cli.ts. `--help` loads that file, so the feature's commands import their code on
+ * demand. To avoid an import cycle, a feature must not import anything, not even a type, from code that reads the list
+ * of features. `define` receives that list as an argument instead.
  */
 export type CliFeature = Readonly<{
   commands?: Readonly<{

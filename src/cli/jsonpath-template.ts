@@ -44,6 +44,7 @@ function parseTemplate(template: string): readonly TemplateNode[] {
       if (open.pop() === root) throw createTemplateError('{end} has no {range}')
     } else nodes.push({ path: action })
   }
+
   if (open.length > 1) throw createTemplateError('{range} has no {end}')
   return root
 }
@@ -58,6 +59,7 @@ function evaluatePath(path: string, json: unknown): readonly unknown[] {
   const relative = path.replace(/^[$@]/, '')
   if (relative === '' || relative === '.') return [json]
   if (typeof json !== 'object' || json === null) return []
+
   // JSONPath has no negative indexes, but kubectl does.
   const expression = `$${/^[.[]/.test(relative) ? '' : '.'}${relative.replaceAll('[-1]', '[-1:]')}`
   try {

@@ -22,7 +22,10 @@ import { createUnreadablePathError, readManifestsAtPath } from './read-path-argu
 /** Options for loading manifests. `namespace` is the namespace in which metallb.io objects take effect. */
 type ReadPathsOptions = Readonly<{ namespace: string; stdinName?: string; otherObjects?: OtherObjects }>
 
-/** The kinds to load besides those that MetalLB reads, and a pattern for the documents whose errors then matter. */
+/**
+ * The kinds to load besides the kinds that MetalLB reads. `textPattern` matches the documents of these kinds, whose
+ * errors are then reported too.
+ */
 type OtherObjects = Readonly<{ isRelevantKind(apiVersion: string, kind: string): boolean; textPattern: RegExp }>
 
 /** Namespace in which metallb.io objects take effect unless --namespace overrides it. */
@@ -30,8 +33,8 @@ export const DEFAULT_METALLB_NAMESPACE = 'metallb-system'
 
 /**
  * Loads manifests in argument order. Directories are read recursively in bytewise path order (`*.yaml`, `*.yml` and
- * `*.json`, excluding hidden names). Files may also contain unrelated documents (see manifests/unrelated-and-template-documents.ts), and the
- * patches listed in a kustomization.yaml are skipped.
+ * `*.json`, excluding hidden names). Files may also contain unrelated documents (see
+ * manifests/unrelated-and-template-documents.ts). The patches listed in a kustomization.yaml are skipped.
  *
  * An unreadable file inside a directory produces a warning. Throws an OperationalError with code `unreadablePath` if an
  * argument cannot be read.
@@ -43,6 +46,7 @@ export async function loadManifests(
   if (paths.filter((path) => path === '-').length > 1) {
     throw createUnreadablePathError('-', '"-" may be specified only once')
   }
+
   const contents: NamedFileContent[] = []
   const unreadableFiles: ManifestFile[] = []
   for (const path of paths) {
@@ -53,6 +57,7 @@ export async function loadManifests(
       contents.push(path === '-' ? { ...content, file: options.stdinName ?? path } : content)
     }
   }
+
   return [...parseManifestContents(contents, options), ...unreadableFiles]
 }
 
@@ -62,6 +67,7 @@ function parseManifestContents(
   { namespace, otherObjects }: ReadPathsOptions,
 ): readonly ManifestFile[] {
   const patches = new Set(contents.flatMap(findKustomizePatches))
+
   const isRelevantKind = (apiVersion: string, kind: string): boolean =>
     isKindReadByMetallb(apiVersion, kind) || (otherObjects?.isRelevantKind(apiVersion, kind) ?? false)
   const options = {
@@ -70,6 +76,7 @@ function parseManifestContents(
     allowForeignDocuments: true,
     relevantTextPattern: otherObjects?.textPattern,
   }
+
   return contents
     .filter(({ file }) => !patches.has(normalize(file)))
     .map((content) => runToCompletion(parseManifestFile(content, options)))
@@ -80,6 +87,7 @@ const KUSTOMIZE_PATCH_FIELDS = ['patches', 'patchesStrategicMerge', 'patchesJson
 /** Returns the paths that a `kustomization.yaml` lists as patches. Patches look like objects but are only fragments. */
 function findKustomizePatches({ file, bytes }: NamedFileContent): readonly string[] {
   if (!/^kustomization\.ya?ml$/.test(basename(file))) return []
+
   const { value } = parseYamlDocument(String(bytes))
   const patches = KUSTOMIZE_PATCH_FIELDS.flatMap((name) => getNestedList(value, name))
   const names = patches.map((patch) => (isRecord(patch) ? patch['path'] : patch))

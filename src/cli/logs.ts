@@ -34,6 +34,7 @@ export async function runLogs(context: CommandContext, args: readonly string[], 
   const { io } = context
   const cluster = await context.connect()
   const subject = parseSubject(args, cluster.objectNamespace)
+
   const namespace = await cluster.findMetallbNamespace()
   const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: 'app=metallb' })
   const queue = pods.flatMap((pod) => listContainers(pod, options))
@@ -72,8 +73,10 @@ export async function runLogs(context: CommandContext, args: readonly string[], 
 function parseSubject(args: readonly string[], defaultNamespace: string): string {
   const [text = '', ...others] = joinKindAndName(args, SERVICE_KIND_NAMES)
   if (others.length > 0) throw createUsageError('specify one Service or IP address')
+
   const ip = parseIp(text)
   if (ip) return formatIp(ip)
+
   const { namespace, name } = parseNamespacedName(text, defaultNamespace)
   return `${namespace}/${name}`
 }
@@ -82,6 +85,7 @@ function listContainers(pod: Json<V1Pod>, { previous }: LogsOptions): readonly C
   const containers = previous
     ? (pod.status?.containerStatuses ?? []).filter((one) => one.restartCount !== 0)
     : (pod.spec?.containers ?? [])
+
   return containers.map((container) => ({
     namespace: pod.metadata?.namespace ?? '',
     pod: pod.metadata?.name ?? '',
@@ -100,6 +104,7 @@ async function readMatchingEntries(
     ...(tail >= 0 && { tailLines: String(tail) }),
     ...(previous && { previous: 'true' }),
   }
+
   const entries: LogEntry[] = []
   for await (const line of splitLines(streamPodLog(api, { namespace, name: pod, query }))) {
     const record = line.includes(subject) ? tryParseJson(line) : null

@@ -18,12 +18,15 @@ const COMPLETION_EXECUTABLE = 'kubectl_complete-metallb'
 export async function runCli(argv: readonly string[], daemons: DaemonSummaries = []): Promise<void> {
   snapshotProcessEnv()
   for (const stream of [process.stdout, process.stderr]) stream.on('error', handleOutputError)
+
   const [, script = '', ...args] = argv
   const executable = getExecutableName(process.env['METALLB_PROGRAM'] || script)
   // A child process, such as a credential plugin, must not inherit the name.
   delete process.env['METALLB_PROGRAM']
+
   const isPlugin = executable === PLUGIN_EXECUTABLE || executable === COMPLETION_EXECUTABLE
   const program = isPlugin ? createProgram(PLUGIN_NAME) : createProgram('metallb', daemons)
+
   try {
     if (executable === COMPLETION_EXECUTABLE || args[0] === '__complete') {
       const { printCompletions } = await import('./completion/main.ts')

@@ -17,6 +17,7 @@ export function parseNamespacedName(text: string, defaultNamespace: string): Nam
   const parts = splitObjectArgument(text, SERVICE_KIND_NAMES)
   const [name = '', namespace = defaultNamespace] = parts.toReversed()
   if (parts.length <= 2 && DNS_SUBDOMAIN.test(name) && DNS_SUBDOMAIN.test(namespace)) return { namespace, name }
+
   throw createUsageError(
     `invalid name ${JSON.stringify(text)}: expected NAME, NAMESPACE/NAME or ${SERVICE_KIND_NAMES[0]}/NAME`,
   )
