@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Supplies what an API server would add to manifests, for `check` and `simulate`: Namespace labels and IP families. */
 
+import { isDeepStrictEqual } from 'node:util'
 import * as v from 'valibot'
 import type { AllocationErrorCode } from '../ipam/allocation-error.ts'
 import { parseAllocationRequest } from '../ipam/allocation-request.ts'
@@ -36,11 +37,10 @@ export function addNamespaceDefaults(objects: readonly KubeObject[]): readonly K
 
   return [...objects, ...absent].map((object) => {
     if (object.kind !== 'Namespace') return object
+
     const { metadata } = object
-    return {
-      ...object,
-      metadata: { ...metadata, labels: { ...metadata.labels, [NAMESPACE_NAME_LABEL]: metadata.name } },
-    }
+    const labels = { ...metadata.labels, [NAMESPACE_NAME_LABEL]: metadata.name }
+    return { ...object, metadata: { ...metadata, labels } }
   })
 }
 
@@ -55,10 +55,11 @@ export function listNamespacesWithUnknownLabels(objects: readonly KubeObject[]):
 
 function listAbsentNamespaces(objects: readonly KubeObject[]): readonly string[] {
   const given = new Set(objects.flatMap(({ kind, metadata }) => (kind === 'Namespace' ? metadata.name : [])))
-  const used = objects.filter(
+  const loadBalancers = objects.filter(
     ({ kind, spec }) => kind === 'Service' && v.parse(ServiceSpecFields, spec).type === 'LoadBalancer',
   )
-  return [...new Set(used.map(({ metadata }) => metadata.namespace)).difference(given)].toSorted()
+  const used = new Set(loadBalancers.map(({ metadata }) => metadata.namespace))
+  return [...used.difference(given)].toSorted()
 }
 
 /**
@@ -74,16 +75,18 @@ export function listPossibleFamilies(
   const { ipFamilyPolicy, ipFamilies, headless } = service
   const { clusterIP, clusterIPs } = v.parse(ServiceSpecFields, spec)
   const hasClusterIp = clusterIP !== '' || clusterIPs.length > 0
-  if (headless || hasClusterIp || ipFamilies.length > 1 || ipFamilyPolicy === 'RequireDualStack') {
-    return [service.clusterFamilies]
-  }
+  const isDualStack = ipFamilies.length > 1 || ipFamilyPolicy === 'RequireDualStack'
+  if (headless || hasClusterIp || isDualStack) return [service.clusterFamilies]
 
   const primary = ipFamilies[0] ?? clusterFamilies[0]
-  const single: readonly Families[] = primary ? [[primary]] : [['ipv4'], ['ipv6']]
-  if (ipFamilyPolicy === 'SingleStack' || clusterFamilies.length === 1) return single
+  const singleStackChoices: readonly Families[] = primary ? [[primary]] : [['ipv4'], ['ipv6']]
+  if (ipFamilyPolicy === 'SingleStack' || clusterFamilies.length === 1) return singleStackChoices
 
-  const dual: Families = [primary ?? 'ipv4', getOtherFamily(primary ?? 'ipv4')]
-  return clusterFamilies.length > 1 ? [dual] : single.toSpliced(1, 0, dual)
+  const dualStack: Families = [primary ?? 'ipv4', getOtherFamily(primary ?? 'ipv4')]
+  if (clusterFamilies.length > 1) return [dualStack]
+
+  // The cluster's families are unknown, so dual-stack becomes the second choice.
+  return singleStackChoices.toSpliced(1, 0, dualStack)
 }
 
 /**
@@ -97,20 +100,23 @@ export function chooseIpFamilies(
   table: AllocationTable | null,
 ): Service {
   const variants = possible.map((clusterFamilies) =>
-    clusterFamilies.join() === service.clusterFamilies.join() ? service : { ...service, clusterFamilies },
+    isDeepStrictEqual(clusterFamilies, service.clusterFamilies) ? service : { ...service, clusterFamilies },
   )
-  const [first = service] = variants
+  const first = variants[0] ?? service
   if (variants.length === 1) return first
 
-  // A request in another load balancer's annotation is limited to the Service's families, which are still open here.
-  const open = resolveForeignRequest(service)?.type === 'honored' ? { ...service, clusterFamilies: [] } : service
-  const { requested } = parseAllocationRequest(open, table ?? undefined)
+  // A request in another load balancer's annotation is limited to the Service's families, which are not chosen yet.
+  const hasForeignRequest = resolveForeignRequest(service)?.type === 'honored'
+  const unrestricted = hasForeignRequest ? { ...service, clusterFamilies: [] } : service
+  const { requested } = parseAllocationRequest(unrestricted, table ?? undefined)
   const ips =
     requested.ok && requested.ips.length > 0 ? requested.ips : service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
-  const wanted = ips.map(({ family }) => family).toSorted()
+  const wantedFamilies = ips.map(({ family }) => family).toSorted()
 
   const isSuitable = (variant: Service): boolean => {
-    if (wanted.length > 0) return variant.clusterFamilies.toSorted().join() === wanted.join()
+    if (wantedFamilies.length > 0) return isDeepStrictEqual(variant.clusterFamilies.toSorted(), wantedFamilies)
+
+    // The allocation is only a trial, so it is released at once.
     const error = table && convergeService(table, variant).error
     table?.release(service.key)
     return !error

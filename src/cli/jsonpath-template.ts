@@ -15,37 +15,48 @@ const TOKEN = /\{((?:"(?:[^"\\]|\\.)*"|[^{}"])*)\}|[^{]+|\{/g
  * field prints nothing. Throws a usage error for an invalid template.
  */
 export function renderJsonPathTemplate(template: string, value: unknown): string {
-  const render = (nodes: readonly TemplateNode[], current: unknown): string =>
-    nodes
-      .map((node) => {
-        if ('text' in node) return node.text
-        const { path, body } = node
-        const results = evaluatePath(path, path.startsWith('$') ? value : current)
-        return body ? results.map((item) => render(body, item)).join('') : results.map(formatResult).join(' ')
-      })
-      .join('')
-  return render(parseTemplate(template), value)
+  const renderNodes = (nodes: readonly TemplateNode[], current: unknown): string =>
+    nodes.map((node) => renderNode(node, current)).join('')
+
+  const renderNode = (node: TemplateNode, current: unknown): string => {
+    if ('text' in node) return node.text
+
+    const { path, body } = node
+    const results = evaluatePath(path, path.startsWith('$') ? value : current)
+    if (body) return results.map((item) => renderNodes(body, item)).join('')
+    return results.map(formatResult).join(' ')
+  }
+
+  return renderNodes(parseTemplate(template), value)
 }
 
 function parseTemplate(template: string): readonly TemplateNode[] {
   const root: TemplateNode[] = []
-  const open = [root]
+  // The stack holds the root and the body of each range whose {end} is still to come.
+  const stack = [root]
+
   for (const [token, rawAction] of template.matchAll(TOKEN)) {
-    const nodes = open.at(-1) ?? root
-    const action = rawAction?.trim()
     if (token === '{') throw createTemplateError('a { is not closed')
-    if (action === undefined) nodes.push({ text: token })
-    else if (action.startsWith('"')) nodes.push({ text: parseLiteral(action) })
-    else if (action.startsWith('range ')) {
+
+    const nodes = stack.at(-1) ?? root
+    const action = rawAction?.trim()
+    if (action === undefined) {
+      nodes.push({ text: token })
+    } else if (action.startsWith('"')) {
+      nodes.push({ text: parseLiteral(action) })
+    } else if (action.startsWith('range ')) {
       const body: TemplateNode[] = []
       nodes.push({ path: action.slice('range '.length).trim(), body })
-      open.push(body)
+      stack.push(body)
     } else if (action === 'end') {
-      if (open.pop() === root) throw createTemplateError('{end} has no {range}')
-    } else nodes.push({ path: action })
+      if (nodes === root) throw createTemplateError('{end} has no {range}')
+      stack.pop()
+    } else {
+      nodes.push({ path: action })
+    }
   }
 
-  if (open.length > 1) throw createTemplateError('{range} has no {end}')
+  if (stack.length > 1) throw createTemplateError('{range} has no {end}')
   return root
 }
 
@@ -60,8 +71,9 @@ function evaluatePath(path: string, json: unknown): readonly unknown[] {
   if (relative === '' || relative === '.') return [json]
   if (typeof json !== 'object' || json === null) return []
 
+  const separator = /^[.[]/.test(relative) ? '' : '.'
   // JSONPath has no negative indexes, but kubectl does.
-  const expression = `$${/^[.[]/.test(relative) ? '' : '.'}${relative.replaceAll('[-1]', '[-1:]')}`
+  const expression = `$${separator}${relative.replaceAll('[-1]', '[-1:]')}`
   try {
     return JSONPath<unknown[]>({ path: expression, json, eval: 'safe' })
   } catch (error) {

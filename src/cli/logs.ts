@@ -19,6 +19,7 @@ import { suggestServiceNamespaces } from './other-namespaces.ts'
 export type LogsOptions = Readonly<{ since?: number; tail?: number; previous?: boolean }>
 
 type Container = Readonly<{ namespace: string; pod: string; name: string }>
+type LogFilter = LogsOptions & Readonly<{ subject: string }>
 type LogEntry = Readonly<{ time: string; text: string }>
 
 const MAX_CONCURRENT_LOGS = 16
@@ -37,36 +38,55 @@ export async function runLogs(context: CommandContext, args: readonly string[], 
 
   const namespace = await cluster.findMetallbNamespace()
   const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: 'app=metallb' })
-  const queue = pods.flatMap((pod) => listContainers(pod, options))
-  const containerCount = queue.length
+  const containers = pods.flatMap((pod) => listContainers(pod, options))
+
+  const logs = await readLogs(context, cluster.api, containers, { ...options, subject })
+  const entries = logs.flat().toSorted((a, b) => compareStrings(a.time, b.time))
+  for (const { time, text } of entries) io.print(`${time} ${text}`)
+  if (entries.length > 0) return EXIT_CODE.ok
+
+  const searched = formatPluralizedCount(logs.length, 'container')
+  const hint = parseIp(subject)
+    ? ''
+    : await suggestServiceNamespaces(context, cluster, { key: subject, buildArgs: (service) => ['logs', service] })
+  io.warn(`No log lines about ${subject} found in ${searched} in namespace ${namespace}${hint || '.'}`)
+
+  const hasReadAllLogs = logs.length === containers.length && containers.length > 0
+  return hasReadAllLogs ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
+}
+
+/**
+ * Reads several logs at a time, and returns the matching entries of each log that could be read. Warns about the other
+ * logs, but throws if the user is not authenticated or lacks the permission.
+ */
+async function readLogs(
+  { io }: CommandContext,
+  api: KubeApi,
+  containers: readonly Container[],
+  filter: LogFilter,
+): Promise<readonly (readonly LogEntry[])[]> {
+  const queue = [...containers]
   const logs: (readonly LogEntry[])[] = []
-  const readQueue = async (): Promise<void> => {
+
+  const runWorker = async (): Promise<void> => {
     for (let container = queue.shift(); container; container = queue.shift()) {
       const source = `container ${container.name} of Pod ${container.pod}`
       try {
-        const entries = await readMatchingEntries(cluster.api, container, { ...options, subject })
+        const entries = await readMatchingEntries(api, container, filter)
         if (entries.length === MAX_ENTRIES_PER_CONTAINER) {
           io.warn(`Warning: showing only the first ${entries.length} lines of ${source}; use --since or --tail`)
         }
         logs.push(entries)
       } catch (error) {
-        if (!(error instanceof KubeError) || error.kind.code === 'forbidden' || error.kind.code === 'unauthorized') {
-          throw error
-        }
+        if (!(error instanceof KubeError)) throw error
+        if (error.kind.code === 'forbidden' || error.kind.code === 'unauthorized') throw error
         io.warn(`Warning: cannot read the log of ${source}: ${error.reason}`)
       }
     }
   }
-  await Promise.all(Array.from({ length: MAX_CONCURRENT_LOGS }, readQueue))
-  const entries = logs.flat().toSorted((a, b) => compareStrings(a.time, b.time))
-  for (const { time, text } of entries) io.print(`${time} ${text}`)
-  if (entries.length > 0) return EXIT_CODE.ok
-  const containers = formatPluralizedCount(logs.length, 'container')
-  const hint = parseIp(subject)
-    ? ''
-    : await suggestServiceNamespaces(context, cluster, { key: subject, buildArgs: (service) => ['logs', service] })
-  io.warn(`No log lines about ${subject} found in ${containers} in namespace ${namespace}${hint || '.'}`)
-  return logs.length === containerCount && containerCount > 0 ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
+
+  await Promise.all(Array.from({ length: MAX_CONCURRENT_LOGS }, runWorker))
+  return logs
 }
 
 /** Returns the value by which log fields refer to the argument: an IP address in canonical form, or `namespace/name`. */
@@ -83,7 +103,7 @@ function parseSubject(args: readonly string[], defaultNamespace: string): string
 
 function listContainers(pod: Json<V1Pod>, { previous }: LogsOptions): readonly Container[] {
   const containers = previous
-    ? (pod.status?.containerStatuses ?? []).filter((one) => one.restartCount !== 0)
+    ? (pod.status?.containerStatuses ?? []).filter((status) => status.restartCount !== 0)
     : (pod.spec?.containers ?? [])
 
   return containers.map((container) => ({
@@ -96,7 +116,7 @@ function listContainers(pod: Json<V1Pod>, { previous }: LogsOptions): readonly C
 async function readMatchingEntries(
   api: KubeApi,
   { namespace, pod, name }: Container,
-  { subject, since = 0, tail = -1, previous }: LogsOptions & Readonly<{ subject: string }>,
+  { subject, since = 0, tail = -1, previous }: LogFilter,
 ): Promise<readonly LogEntry[]> {
   const query = {
     container: name,
@@ -109,14 +129,23 @@ async function readMatchingEntries(
   for await (const line of splitLines(streamPodLog(api, { namespace, name: pod, query }))) {
     const record = line.includes(subject) ? tryParseJson(line) : null
     if (!isRecord(record) || !hasValue(record, subject)) continue
-    const getField = (key: string): string => getNestedString(record, key).slice(0, MAX_MESSAGE_CHARS)
-    const service = getField('service')
-    const text = `${pod} ${getField('level')}${service && ` ${service}`}: ${getField('msg')}`
-    // The time comes before the Pod's name, so it must not contain spaces, with which it could imitate another Pod.
-    const time = /^[\d:.TZ+-]{1,35}$/.test(getField('ts')) ? getField('ts') : '-'
-    if (entries.push({ time, text }) === MAX_ENTRIES_PER_CONTAINER) break
+
+    entries.push(toLogEntry(record, pod))
+    if (entries.length === MAX_ENTRIES_PER_CONTAINER) break
   }
   return entries
+}
+
+function toLogEntry(record: unknown, pod: string): LogEntry {
+  const getField = (key: string): string => getNestedString(record, key).slice(0, MAX_MESSAGE_CHARS)
+
+  const service = getField('service')
+  const serviceSuffix = service === '' ? '' : ` ${service}`
+  const text = `${pod} ${getField('level')}${serviceSuffix}: ${getField('msg')}`
+
+  // The time is printed before the Pod's name, so a time with spaces could imitate a line of another Pod.
+  const time = /^[\d:.TZ+-]{1,35}$/.test(getField('ts')) ? getField('ts') : '-'
+  return { time, text }
 }
 
 /** Reports whether a log field, or an item or entry of one, equals `subject`. */

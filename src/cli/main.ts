@@ -31,8 +31,11 @@ export async function runCli(argv: readonly string[], daemons: DaemonSummaries =
     if (executable === COMPLETION_EXECUTABLE || args[0] === '__complete') {
       const { printCompletions } = await import('./completion/main.ts')
       await printCompletions(program, executable === COMPLETION_EXECUTABLE ? args : args.slice(1))
-    } else if (isVersionRequest(args)) writeTerminalSafeOutput(`${VERSION}\n`)
-    else await program.parseAsync(args, { from: 'user' })
+    } else if (isVersionRequest(args)) {
+      writeTerminalSafeOutput(`${VERSION}\n`)
+    } else {
+      await program.parseAsync(args, { from: 'user' })
+    }
   } catch (error) {
     // commander has already printed the help or the usage error.
     if (error instanceof CommanderError) process.exitCode = error.exitCode === 0 ? EXIT_CODE.ok : EXIT_CODE.fatal

@@ -15,7 +15,8 @@ export const NODE_KIND_NAMES = ['node', 'nodes', 'no']
  */
 export function parseNamespacedName(text: string, defaultNamespace: string): NamespacedName {
   const parts = splitObjectArgument(text, SERVICE_KIND_NAMES)
-  const [name = '', namespace = defaultNamespace] = parts.toReversed()
+  const name = parts.at(-1) ?? ''
+  const namespace = parts.at(-2) ?? defaultNamespace
   if (parts.length <= 2 && DNS_SUBDOMAIN.test(name) && DNS_SUBDOMAIN.test(namespace)) return { namespace, name }
 
   throw createUsageError(
@@ -33,10 +34,12 @@ export function parseNodeName(text: string): string {
 /** Joins kubectl's two-argument form `KIND NAME` into `KIND/NAME`, and leaves other arguments as they are. */
 export function joinKindAndName(args: readonly string[], kindNames: readonly string[]): readonly string[] {
   const [first = '', ...names] = args
-  return names.length > 0 && kindNames.includes(first.toLowerCase()) ? names.map((name) => `${first}/${name}`) : args
+  const startsWithKind = names.length > 0 && kindNames.includes(first.toLowerCase())
+  return startsWithKind ? names.map((name) => `${first}/${name}`) : args
 }
 
 function splitObjectArgument(text: string, kindNames: readonly string[]): readonly string[] {
   const [first = '', ...rest] = text.split('/')
-  return rest.length > 0 && kindNames.includes(first.toLowerCase()) ? rest : [first, ...rest]
+  const startsWithKind = rest.length > 0 && kindNames.includes(first.toLowerCase())
+  return startsWithKind ? rest : [first, ...rest]
 }
