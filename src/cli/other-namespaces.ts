@@ -23,8 +23,8 @@ type MissingService = Readonly<{
 }>
 
 /**
- * Returns the sentences that follow the error about a missing Service, beginning with a full stop. Returns '' if no other
- * namespace has a Service of that name, or if the API server fails.
+ * Returns the sentences that follow the error about a missing Service, beginning with a full stop. Returns '' if no
+ * other namespace has a Service of that name, or if the API server fails.
  */
 export async function suggestServiceNamespaces(
   { formatCommand, flags = [] }: Pick<CommandContext, 'formatCommand' | 'flags'>,
@@ -53,7 +53,7 @@ export async function suggestServiceNamespaces(
 
 /**
  * Returns the sentences that follow the error about a missing IPAddressPool or BGPPeer, beginning with a full stop.
- * Returns '' unless the user can see one of that name outside the installation's namespace.
+ * Returns '' unless the user can see an object of that kind and name outside the installation's namespace.
  */
 export async function suggestInstallationNamespaces(
   { formatCommand, flags = [] }: CommandContext,
@@ -77,7 +77,7 @@ export async function suggestInstallationNamespaces(
   )
 }
 
-/** The search is only a courtesy, so its failure must not replace the error that it completes. */
+/** Turns an API error into a value. The search only adds a hint, so its failure must not replace the original error. */
 async function catchApiError<T>(request: Promise<T>): Promise<T | 'forbidden' | 'failed'> {
   try {
     return await request

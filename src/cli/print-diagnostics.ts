@@ -31,6 +31,7 @@ export async function printDiagnostics(
     for (const warning of warnings) io.warn(`Warning: ${warning}`)
     return io.write(structured)
   }
+
   io.writeStyled(renderWarnings(warnings, io.getLayout()) + text)
 }
 

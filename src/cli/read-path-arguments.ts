@@ -62,6 +62,7 @@ function readFileBytes(path: string): Uint8Array | OperationalError<UnreadablePa
 async function readStream(path: string, stream: AsyncIterable<unknown>): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
   let length = 0
+
   try {
     for await (const chunk of stream) {
       const bytes = chunk instanceof Uint8Array ? chunk : Buffer.from(String(chunk))
@@ -72,6 +73,7 @@ async function readStream(path: string, stream: AsyncIterable<unknown>): Promise
   } catch (thrown) {
     throw createUnreadablePathError(path, describeFileError(thrown), thrown)
   }
+
   if (length > MAX_MANIFEST_BYTES) {
     throw createUnreadablePathError(
       path,

@@ -43,6 +43,7 @@ export function renderSections(
       ...rest.map((line) => `  ${sanitizeForTerminal(line)}`),
     ]
   })
+
   return {
     text: `${[headline, '', ...lines].join('\n')}\n`,
     status: sections.some(hasProblem) ? EXIT_CODE.problemsFound : EXIT_CODE.ok,

@@ -24,6 +24,7 @@ export async function formatStructuredOutput(value: unknown, format: string): Pr
       version: '1.1',
     })
   }
+
   if (!format.startsWith(JSONPATH_PREFIX)) return null
   const { renderJsonPathTemplate } = await import('./jsonpath-template.ts')
   return renderJsonPathTemplate(format.slice(JSONPATH_PREFIX.length), value)

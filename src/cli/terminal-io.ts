@@ -29,6 +29,7 @@ export function createTerminalIo({ stdin, stdout, stderr, env }: Streams): Termi
   let spinner: Spinner | undefined
   let lastProgress = ''
   let handleSignals = true
+
   const stopProgress = (): void => {
     spinner?.stop()
     spinner = undefined
@@ -37,6 +38,7 @@ export function createTerminalIo({ stdin, stdout, stderr, env }: Streams): Termi
     stopProgress()
     writeTerminalSafeOutput(text, stream)
   }
+
   return {
     print: (line) => write(`${toOneLine(line)}\n`, stdout),
     write: (text) => write(text, stdout),

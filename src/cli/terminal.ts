@@ -53,6 +53,7 @@ export function wrapText(text: string, { width, indent }: Readonly<{ width: numb
       line = word
     } else line += line === '' ? word : ` ${word}`
   }
+
   return [...lines, line].map((one) => ' '.repeat(indent) + one)
 }
 

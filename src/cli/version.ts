@@ -12,7 +12,7 @@ import { formatStructuredOutput } from './structured-output.ts'
 
 export type VersionOptions = Readonly<{ client?: boolean; output: string }>
 
-/** Prints the versions and returns the exit status. The client's is printed even if an OperationalError follows. */
+/** Prints the versions and returns the exit status. The client's version is printed even if the cluster is unreadable. */
 export async function runVersion(context: CommandContext, { client, output }: VersionOptions): Promise<number> {
   const { io, clock } = context
   let controllerVersion: string | undefined
@@ -23,6 +23,7 @@ export async function runVersion(context: CommandContext, { client, output }: Ve
     io.write(text ?? `Client Version: ${VERSION}\n`)
     if (text === null && controllerVersion !== undefined) io.print(`Controller Version: ${controllerVersion}`)
   }
+
   const skew = controllerVersion && describeVersionSkew(controllerVersion)
   if (skew) io.warn(`Warning: ${skew}`)
   return EXIT_CODE.ok

@@ -45,6 +45,7 @@ Without a cluster, --metallb-namespace or --namespace is the namespace in which 
       runCommand(command, async (context) => {
         const options = command.optsWithGlobals<CheckCommandOptions & { filename?: string[] }>()
         const { runCheckCommand } = await import('../check/main.ts')
+
         const { filename = [], cluster = isPlugin } = options
         const namespace = getOfflineNamespace(command) ?? ''
         return await runCheckCommand(context, [...filename, ...paths], { ...options, cluster, namespace })
