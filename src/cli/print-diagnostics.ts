@@ -29,7 +29,8 @@ export async function printDiagnostics(
   const structured = await formatStructuredOutput(response, format)
   if (structured !== null) {
     for (const warning of warnings) io.warn(`Warning: ${warning}`)
-    return io.write(structured)
+    io.write(structured)
+    return
   }
 
   io.writeStyled(renderWarnings(warnings, io.getLayout()) + text)
@@ -40,5 +41,8 @@ export function renderWarnings(warnings: readonly string[], { width, paint }: Te
   const lines = warnings.flatMap((warning) =>
     wrapText(sanitizeForTerminal(`Warning: ${warning}`), { width, indent: 0 }),
   )
-  return lines.length === 0 ? '' : `${lines.map((line) => paint('bad', line)).join('\n')}\n\n`
+  if (lines.length === 0) return ''
+
+  const paintedLines = lines.map((line) => paint('bad', line))
+  return `${paintedLines.join('\n')}\n\n`
 }

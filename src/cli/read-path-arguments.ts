@@ -28,9 +28,11 @@ export async function* readManifestsAtPath(path: string, onError: PathErrorHandl
     const bytes = readFileBytes(path)
     if (bytes instanceof OperationalError) throw bytes
     yield { file: path, bytes }
+  } else {
+    // The path is stdin or a pipe, as in `metallb check <(helm template …)`.
+    const stream = stat ? createReadStream(path) : process.stdin
+    yield { file: path, bytes: await readStream(path, stream) }
   }
-  // The path is stdin or a pipe, as in `metallb check <(helm template …)`.
-  else yield { file: path, bytes: await readStream(path, stat ? createReadStream(path) : process.stdin) }
 }
 
 function statPath(path: string): Stats {

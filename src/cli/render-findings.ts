@@ -56,25 +56,37 @@ function formatHeadlinePrefix({ severity, acknowledgedBy }: Finding): string {
  */
 export function renderTerminalFindings(
   items: readonly TerminalFinding[],
-  { width, paint }: TerminalLayout,
+  layout: TerminalLayout,
   indent = 2,
 ): readonly string[] {
-  const renderCommand = (label: string, command: string) => [
-    ' '.repeat(INDENT_COLUMNS) + label,
-    ...wrapShellCommand(command, { width, indent: INDENT_COLUMNS + 2 }),
-  ]
-  const lines = items
-    .slice(0, MAX_ITEMS)
-    .flatMap(({ headline, messages, command, acknowledgeCommand, isInformational }) => [
-      ...wrapText(sanitizeForTerminal(headline), { width, indent }).map((line) =>
-        isInformational ? line : paint('bad', line),
-      ),
-      ...messages.flatMap((message) => wrapText(sanitizeForTerminal(message), { width, indent: INDENT_COLUMNS })),
-      ...(command ? renderCommand(...command) : []),
-      ...(acknowledgeCommand ? renderCommand('If this is intended, acknowledge the warning:', acknowledgeCommand) : []),
-    ])
+  const lines = items.slice(0, MAX_ITEMS).flatMap((item) => renderTerminalFinding(item, layout, indent))
+
   const omitted = items.length - MAX_ITEMS
-  return omitted > 0 ? [...lines, `${' '.repeat(indent)}and ${omitted} more; use -o json to list all`] : lines
+  if (omitted > 0) lines.push(`${' '.repeat(indent)}and ${omitted} more; use -o json to list all`)
+  return lines
+}
+
+function renderTerminalFinding(
+  { headline, messages, command, acknowledgeCommand, isInformational }: TerminalFinding,
+  { width, paint }: TerminalLayout,
+  indent: number,
+): readonly string[] {
+  const renderCommand = (label: string, commandLine: string) => [
+    ' '.repeat(INDENT_COLUMNS) + label,
+    ...wrapShellCommand(commandLine, { width, indent: INDENT_COLUMNS + 2 }),
+  ]
+
+  const headlineLines = wrapText(sanitizeForTerminal(headline), { width, indent })
+  const lines = isInformational ? headlineLines : headlineLines.map((line) => paint('bad', line))
+
+  for (const message of messages) {
+    lines.push(...wrapText(sanitizeForTerminal(message), { width, indent: INDENT_COLUMNS }))
+  }
+  if (command) lines.push(...renderCommand(...command))
+  if (acknowledgeCommand) {
+    lines.push(...renderCommand('If this is intended, acknowledge the warning:', acknowledgeCommand))
+  }
+  return lines
 }
 
 /** Matches one POSIX shell word, including its quotes. */
@@ -92,23 +104,41 @@ export function wrapShellCommand(
 ): readonly string[] {
   const singleLine = ' '.repeat(indent) + sanitizeForTerminal(command)
   if (singleLine.length <= width) return [singleLine]
-  const [margin, maxLength] = [' '.repeat(indent + 2), width - ' \\'.length]
+
+  const margin = ' '.repeat(indent + 2)
+  const maxLength = width - ' \\'.length
   const lines: string[] = []
   let line = ' '.repeat(indent)
+
   for (const [word] of singleLine.matchAll(SHELL_WORD)) {
-    if (line.trim() === '') line += word
-    else if (line.length + 1 + word.length <= maxLength) line += ` ${word}`
-    else {
-      lines.push(`${line} \\`)
-      line = margin
-      for (const fragment of (/^'\{[^']*\}'$/.test(word) && word.match(JSON_FRAGMENT)) || [word]) {
-        if (line !== margin && line.length + fragment.length > maxLength) {
-          lines.push(line)
-          line = margin
-        }
-        line += fragment
+    if (line.trim() === '') {
+      line += word
+      continue
+    }
+    if (line.length + 1 + word.length <= maxLength) {
+      line += ` ${word}`
+      continue
+    }
+
+    lines.push(`${line} \\`)
+    line = margin
+
+    // A line break inside the quotes of a JSON argument needs no backslash.
+    for (const fragment of splitJsonArgument(word)) {
+      if (line !== margin && line.length + fragment.length > maxLength) {
+        lines.push(line)
+        line = margin
       }
+      line += fragment
     }
   }
+
   return [...lines, line]
+}
+
+/** Splits a single-quoted JSON object at the places where a line may break. Any other shell word stays whole. */
+function splitJsonArgument(word: string): readonly string[] {
+  const isQuotedJson = /^'\{[^']*\}'$/.test(word)
+  if (!isQuotedJson) return [word]
+  return word.match(JSON_FRAGMENT) ?? [word]
 }

@@ -32,8 +32,9 @@ export function renderSections(
   layout: TerminalLayout,
 ): CommandOutput {
   const { width, paint } = layout
-  const sorted = sections.toSorted((a, b) => Number(hasProblem(b)) - Number(hasProblem(a)))
-  const lines = sorted.flatMap(({ title, summary, items, rest = [] }) => {
+  const problemsFirst = [...sections.filter(hasProblem), ...sections.filter((section) => !hasProblem(section))]
+
+  const lines = problemsFirst.flatMap(({ title, summary, items, rest = [] }) => {
     const summaryText = wrapText(summary, { width, indent: TITLE_WIDTH_COLUMNS + 2 })
       .join('\n')
       .trimStart()

@@ -16,7 +16,8 @@ export function isStructuredFormat(format: string): boolean {
 export async function formatStructuredOutput(value: unknown, format: string): Promise<string | null> {
   if (format === 'json') return formatJsonOutput(value)
   if (format === 'yaml') {
-    return (await import('yaml')).stringify(value, {
+    const yaml = await import('yaml')
+    return yaml.stringify(value, {
       aliasDuplicateObjects: false,
       lineWidth: 0,
       blockQuote: false,

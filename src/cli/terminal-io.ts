@@ -24,8 +24,10 @@ export type TerminalIo = CommandIo &
 
 /** Creates the terminal of a command. Progress is animated only on an interactive terminal without NO_COLOR. */
 export function createTerminalIo({ stdin, stdout, stderr, env }: Streams): TerminalIo {
-  const isAnimated = stderr.isTTY && !env['NO_COLOR'] && env['TERM'] !== 'dumb' && env['CI'] === undefined
-  const hasColor = stdout.isTTY === true && !env['NO_COLOR'] && env['TERM'] !== 'dumb'
+  const allowsStyles = !env['NO_COLOR'] && env['TERM'] !== 'dumb'
+  const isAnimated = stderr.isTTY && allowsStyles && env['CI'] === undefined
+  const hasColor = stdout.isTTY === true && allowsStyles
+
   let spinner: Spinner | undefined
   let lastProgress = ''
   let handleSignals = true
@@ -47,7 +49,9 @@ export function createTerminalIo({ stdin, stdout, stderr, env }: Streams): Termi
       stopProgress()
       stdout.write(hasColor ? escapeStyledText(text) : escapeForTerminal(text))
     },
-    clearScreen: () => void (stdout.isTTY && stdout.write(CLEAR_SCREEN)),
+    clearScreen() {
+      if (stdout.isTTY) stdout.write(CLEAR_SCREEN)
+    },
     warn: (line) => write(`${toOneLine(line)}\n`, stderr),
     showProgress(text) {
       const line = toOneLine(text)
@@ -58,7 +62,10 @@ export function createTerminalIo({ stdin, stdout, stderr, env }: Streams): Termi
     },
     async confirm(text) {
       stopProgress()
-      return stdin.isTTY ? /^y(es)?$/i.test(await ask(`${toOneLine(text)} [y/N] `, { stdin, stderr })) : null
+      if (!stdin.isTTY) return null
+
+      const answer = await ask(`${toOneLine(text)} [y/N] `, { stdin, stderr })
+      return /^y(es)?$/i.test(answer)
     },
     stopProgress,
     releaseSignals() {
@@ -76,7 +83,8 @@ function toOneLine(text: string): string {
 function ask(text: string, { stdin, stderr }: Pick<Streams, 'stdin' | 'stderr'>): Promise<string> {
   const prompt = createInterface({ input: stdin, output: stderr })
   return new Promise((resolve) => {
-    prompt.once('SIGINT', () => prompt.close()).once('close', () => resolve(''))
+    prompt.once('SIGINT', () => prompt.close())
+    prompt.once('close', () => resolve(''))
     prompt.question(text, (answer) => {
       resolve(answer.trim())
       prompt.close()

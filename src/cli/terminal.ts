@@ -37,10 +37,9 @@ const STYLE_ESCAPE = /(\u001b\[(?:1|22|3[129])m)/
 
 /** Escapes all control characters except the sequences that `paint` emits. */
 export function escapeStyledText(text: string): string {
-  return text
-    .split(STYLE_ESCAPE)
-    .map((part, at) => (at % 2 === 0 ? escapeForTerminal(part) : part))
-    .join('')
+  // The pattern has a capturing group, so the parts at odd indexes are the escape sequences.
+  const parts = text.split(STYLE_ESCAPE)
+  return parts.map((part, index) => (index % 2 === 0 ? escapeForTerminal(part) : part)).join('')
 }
 
 /** Word-wraps text to `width` columns and indents each line. A word longer than a line is not split. */
@@ -48,13 +47,18 @@ export function wrapText(text: string, { width, indent }: Readonly<{ width: numb
   const lines: string[] = []
   let line = ''
   for (const word of text.split(' ')) {
-    if (line !== '' && indent + line.length + 1 + word.length > width) {
+    if (line === '') {
+      line = word
+    } else if (indent + line.length + 1 + word.length > width) {
       lines.push(line)
       line = word
-    } else line += line === '' ? word : ` ${word}`
+    } else {
+      line += ` ${word}`
+    }
   }
+  lines.push(line)
 
-  return [...lines, line].map((one) => ' '.repeat(indent) + one)
+  return lines.map((content) => ' '.repeat(indent) + content)
 }
 
 /** Writes text to stdout with control characters escaped. Resolves once it is flushed, with false if that failed. */
