@@ -27,6 +27,7 @@ export class CommandHelpFormatter extends Help {
       const name = `${argument.name()}${argument.variadic ? '...' : ''}`
       return argument.required ? `<${name}>` : `[${name}]`
     })
+
     const isGroup = command.commands.length > 0 && args.length === 0
     const usage = [...getCommandPath(command), ...(isGroup ? ['<command>'] : args), '[flags]'].join(' ')
     return this.boxWrap(usage, HELP_WIDTH_COLUMNS - 'Usage: '.length).replaceAll('\n', '\n       ')
@@ -72,6 +73,7 @@ export class CommandHelpFormatter extends Help {
       visibleOptions: () => [],
       visibleGlobalOptions: () => [],
     })
+
     const documentation = command instanceof DocumentedCommand ? command.documentation : undefined
     const [program = ''] = getCommandPath(command)
     const examples = (documentation?.examples ?? []).map(
@@ -104,6 +106,7 @@ export class CommandHelpFormatter extends Help {
 /** Indents a command line and breaks it with backslashes between its arguments. Quoted arguments stay in one piece. */
 function wrapCommandLine(line: string): string {
   const lines: string[] = []
+  // Each word is appended after a space, so the first line is indented by two columns and the others by four.
   let current = ' '
   for (const word of line.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []) {
     if (`${current} ${word} \\`.length > HELP_WIDTH_COLUMNS) {

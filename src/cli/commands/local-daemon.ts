@@ -15,21 +15,27 @@ export function createLocalDaemonOption(): Option {
 }
 
 /**
- * Returns the run directory of the local daemon to query, or undefined to use the API server. `--run-dir` always selects
- * the daemon. Unless a flag selects a cluster, so does METALLB_RUN_DIR, and so does the mere presence of the daemon's
- * socket if the program is called as `metallb`, which is the case inside the image.
+ * Returns the run directory of the local daemon to query, or undefined to use the API server. The first rule that
+ * applies decides:
+ *
+ * 1. `--run-dir` selects the daemon.
+ * 2. `--kubeconfig`, `--context` or `--as` selects the API server.
+ * 3. METALLB_RUN_DIR selects the daemon.
+ * 4. If the program is called as `metallb`, as it is inside the image, the presence of the daemon's socket selects the
+ *    daemon.
  */
 export function findLocalRunDirectory(command: Command, component: string): string | undefined {
   const { runDir, kubeconfig, context, as } = command.optsWithGlobals<ConnectionOptions & { runDir?: string }>()
   if (command.getOptionValueSource('runDir') === 'cli') return runDir
   if ((kubeconfig ?? context ?? as) !== undefined) return undefined
   if (runDir) return runDir
+
   let root = command
   while (root.parent) root = root.parent
   return root.name() === 'metallb' && hasDefaultSocket(component) ? DEFAULT_RUN_DIRECTORY : undefined
 }
 
-/** A daemon falls back to an abstract socket if its run directory is not writable, as with MetalLB's manifests. */
+/** Reports whether a daemon on this host has its admin socket in the default place. */
 function hasDefaultSocket(component: string): boolean {
   if (existsSync(`${DEFAULT_RUN_DIRECTORY}/${component}.sock`)) return true
   if (process.env['KUBECONFIG'] || !existsSync(UNIX_SOCKET_TABLE)) return false

@@ -83,11 +83,14 @@ export class SimulateCommand extends DocumentedCommand {
       if (arg === '--then') segments.push([])
       else segments.at(-1)?.push(arg)
     }
+
     const steps = segments.map((segment) => {
+      // Each step has its own deletions, so the values of the previous step are cleared.
       this.setOptionValue('delete', [])
       const { operands, unknown } = super.parseOptions(segment)
       return { paths: operands, unknown, deletions: this.opts<{ delete: string[] }>().delete }
     })
+
     this.#steps = steps
     return { operands: steps[0]?.paths ?? [], unknown: steps.flatMap(({ unknown }) => unknown) }
   }

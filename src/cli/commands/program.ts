@@ -33,14 +33,17 @@ export function createProgram(name: string, daemons: DaemonSummaries = []): Comm
   const add = (heading: string, commands: readonly Command[], hidden = false): void => {
     for (const command of commands) program.addCommand(command.helpGroup(heading), { hidden })
   }
+
   const isPlugin = name === PLUGIN_NAME
   const { inspect, change, manifests, node } = HELP_GROUP
+
   add(inspect, [
     ...defineDiagnosticCommands(),
     defineLogsCommand(),
     defineUiCommand(),
     ...defineFeatureCommands(inspect),
   ])
+
   add(change, [
     ...defineNodeCommands(),
     defineFailoverTestCommand(),
@@ -48,14 +51,17 @@ export function createProgram(name: string, daemons: DaemonSummaries = []): Comm
     ...defineFeatureCommands(change),
     defineUninstallCommand(),
   ])
+
   add(manifests, [defineCheckCommand({ isPlugin }), ...defineOfflineCommands(), ...defineFeatureCommands(manifests)])
   add(node, [defineVtyshCommand(), ...defineFeatureCommands(node)], isPlugin)
+
   add('Daemons:', defineDaemonEntries(daemons))
   add('Other commands:', [
     ...(isPlugin ? [] : [defineCompletionCommand()]),
     defineVersionCommand(),
     defineHelpCommand(),
   ])
+
   for (const command of listCommands(program)) configureCommand(command)
   return program
 }
@@ -65,7 +71,7 @@ export function listCommands(command: Command): Command[] {
   return [command, ...command.commands.flatMap(listCommands)]
 }
 
-/** Returns whether the arguments ask for the CLI's version. It is not a global flag, so subcommands may use the name. */
+/** Reports whether the arguments ask for the CLI's version. `--version` is not global, so subcommands may define it. */
 export function isVersionRequest([first]: readonly string[]): boolean {
   return first === '--version' || first === '-V'
 }
@@ -94,8 +100,8 @@ function defineFeatureCommands(heading: string): Command[] {
 }
 
 /**
- * Defines the daemons' entries in the help. src/commands.ts starts a daemon whose name is the first argument, so these
- * run only if a flag precedes the name.
+ * Defines the daemons' entries in the help. src/commands.ts starts a daemon whose name is the first argument, so the
+ * action of an entry runs only if a flag precedes the daemon's name.
  */
 function defineDaemonEntries(daemons: DaemonSummaries): Command[] {
   return daemons.map(({ name, description }) => {
