@@ -13,7 +13,8 @@ export const DEFAULT_EXIT_STATUS =
 
 /** Returns the names from the program down to a command, such as `['kubectl metallb', 'fleet', 'status']`. */
 export function getCommandPath(command: Command): string[] {
-  return [...(command.parent ? getCommandPath(command.parent) : []), command.name()]
+  const parentPath = command.parent ? getCommandPath(command.parent) : []
+  return [...parentPath, command.name()]
 }
 
 /** Lays out the help of a command like that of kubectl, in at most 80 columns. */
@@ -35,9 +36,10 @@ export class CommandHelpFormatter extends Help {
 
   override commandDescription(command: Command): string {
     const isAlpha = [command, command.parent].some(
-      (one) => one instanceof DocumentedCommand && one.documentation.isAlpha,
+      (candidate) => candidate instanceof DocumentedCommand && candidate.documentation.isAlpha,
     )
-    return `${command.description()}${isAlpha ? '\n\nThis command is alpha: it may change in any release.' : ''}`
+    const alphaNotice = isAlpha ? '\n\nThis command is alpha: it may change in any release.' : ''
+    return `${command.description()}${alphaNotice}`
   }
 
   override subcommandTerm(command: Command): string {
@@ -53,12 +55,13 @@ export class CommandHelpFormatter extends Help {
     const { argChoices, defaultValue, defaultValueDescription, envVar } = option
     const hasDefault = ['string', 'number'].includes(typeof defaultValue) && defaultValue !== ''
     const defaultText = defaultValueDescription ?? (hasDefault ? String(defaultValue) : undefined)
-    const notes = [
-      ...(argChoices ? [`one of: ${argChoices.join(', ')}`] : []),
-      ...(option.mandatory ? ['required'] : []),
-      ...(defaultText === undefined ? [] : [`default: ${defaultText}`]),
-      ...(envVar === undefined ? [] : [`environment: ${envVar}`]),
-    ]
+
+    const notes: string[] = []
+    if (argChoices) notes.push(`one of: ${argChoices.join(', ')}`)
+    if (option.mandatory) notes.push('required')
+    if (defaultText !== undefined) notes.push(`default: ${defaultText}`)
+    if (envVar !== undefined) notes.push(`environment: ${envVar}`)
+
     return notes.length === 0 ? option.description : `${option.description} (${notes.join('; ')})`
   }
 
@@ -80,14 +83,16 @@ export class CommandHelpFormatter extends Help {
       ({ comment, args }) => `${this.#indent(comment, '  # ')}\n${wrapCommandLine(`${program} ${args}`)}\n`,
     )
     const path = getCommandPath(command).join(' ')
-    return [
+
+    const sections = [
       super.formatHelp(command, withoutFlags),
       ...this.#formatFlags(command.parent ? 'Flags:' : 'Global flags:', this.visibleOptions(command)),
       ...this.#formatFlags('Global flags:', this.visibleGlobalOptions(command)),
-      ...(examples.length > 0 ? [`Examples:\n${examples.join('\n')}`] : []),
-      `Exit status:\n${this.#indent(documentation?.exitStatus ?? DEFAULT_EXIT_STATUS, '  ')}\n`,
-      ...(command.commands.length > 0 ? [`Use "${path} <command> --help" for more information.\n`] : []),
-    ].join('\n')
+    ]
+    if (examples.length > 0) sections.push(`Examples:\n${examples.join('\n')}`)
+    sections.push(`Exit status:\n${this.#indent(documentation?.exitStatus ?? DEFAULT_EXIT_STATUS, '  ')}\n`)
+    if (command.commands.length > 0) sections.push(`Use "${path} <command> --help" for more information.\n`)
+    return sections.join('\n')
   }
 
   #formatFlags(title: string, options: readonly Option[]): string[] {

@@ -22,7 +22,10 @@ export function defineLogsCommand(): DocumentedCommand {
     .option('--tail <lines>', 'only read this many of the latest lines of each container (default: all)', parseTail)
     .option('-p, --previous', 'read the logs of the previous instance of each container that has restarted')
     .action((args: string[], options: LogsOptions, command: DocumentedCommand) =>
-      runCommand(command, async (context) => await (await import('../logs.ts')).runLogs(context, args, options)),
+      runCommand(command, async (context) => {
+        const { runLogs } = await import('../logs.ts')
+        return await runLogs(context, args, options)
+      }),
     )
 }
 
@@ -39,7 +42,10 @@ export function defineVersionCommand(): DocumentedCommand {
     .option('--client', 'only print the version of this program')
     .addOption(createOutputOption(['text', 'json', 'yaml']))
     .action((options: VersionOptions, command: DocumentedCommand) =>
-      runCommand(command, async (context) => await (await import('../version.ts')).runVersion(context, options)),
+      runCommand(command, async (context) => {
+        const { runVersion } = await import('../version.ts')
+        return await runVersion(context, options)
+      }),
     )
 }
 

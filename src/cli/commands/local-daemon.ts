@@ -27,7 +27,8 @@ export function createLocalDaemonOption(): Option {
 export function findLocalRunDirectory(command: Command, component: string): string | undefined {
   const { runDir, kubeconfig, context, as } = command.optsWithGlobals<ConnectionOptions & { runDir?: string }>()
   if (command.getOptionValueSource('runDir') === 'cli') return runDir
-  if ((kubeconfig ?? context ?? as) !== undefined) return undefined
+  const selectsCluster = kubeconfig !== undefined || context !== undefined || as !== undefined
+  if (selectsCluster) return undefined
   if (runDir) return runDir
 
   let root = command
@@ -38,6 +39,8 @@ export function findLocalRunDirectory(command: Command, component: string): stri
 /** Reports whether a daemon on this host has its admin socket in the default place. */
 function hasDefaultSocket(component: string): boolean {
   if (existsSync(`${DEFAULT_RUN_DIRECTORY}/${component}.sock`)) return true
+
+  // A daemon falls back to an abstract socket if its run directory is not writable, as with MetalLB's manifests.
   if (process.env['KUBECONFIG'] || !existsSync(UNIX_SOCKET_TABLE)) return false
   return new RegExp(` @metallb-${component}@*$`, 'm').test(readFileSync(UNIX_SOCKET_TABLE, 'utf8'))
 }

@@ -41,10 +41,12 @@ export function defineMoveCommands(): DocumentedCommand[] {
     .option('--cancel', 'withdraw a move between these Services that is still pending')
     .addOption(createDurationOption('--timeout <duration>', 'how long to wait for the controller', '60s'))
     .addOption(createDryRunOption('check the target and print the AddressReservation without storing it'))
+
   move.action((source: string, target: string, options: MoveOptions) =>
-    runOperatorCommand(move, async (context) =>
-      (await import('../move/main.ts')).runMove(context, { source, target }, options),
-    ),
+    runOperatorCommand(move, async (context) => {
+      const { runMove } = await import('../move/main.ts')
+      return runMove(context, { source, target }, options)
+    }),
   )
   return [move]
 }

@@ -19,6 +19,9 @@ export function defineVtyshCommand(): DocumentedCommand {
         .env('METALLB_RUN_DIR'),
     )
     .action((options: VtyshOptions, command: Command) =>
-      runCommand(command, async ({ io }) => (await import('../vtysh/main.ts')).main(io, options)),
+      runCommand(command, async ({ io }) => {
+        const { main } = await import('../vtysh/main.ts')
+        return main(io, options)
+      }),
     )
 }

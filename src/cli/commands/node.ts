@@ -39,7 +39,10 @@ function defineDrainCommand(): DocumentedCommand {
     )
     .addOption(createDryRunOption('only probe, and list what the node announces'))
     .action((args: string[], options: DrainOptions, command: Command) =>
-      runCommand(command, async (context) => (await import('../drain/main.ts')).runDrain(context, args, options)),
+      runCommand(command, async (context) => {
+        const { runDrain } = await import('../drain/main.ts')
+        return runDrain(context, args, options)
+      }),
     )
 }
 
@@ -56,7 +59,10 @@ function defineUndrainCommand(): DocumentedCommand {
     .usage('[options] <node>')
     .addOption(createDryRunOption('only print whether the node would be undrained'))
     .action((args: string[], options: Pick<DrainOptions, 'dryRun'>, command: Command) =>
-      runCommand(command, async (context) => (await import('../drain/main.ts')).runUndrain(context, args, options)),
+      runCommand(command, async (context) => {
+        const { runUndrain } = await import('../drain/main.ts')
+        return runUndrain(context, args, options)
+      }),
     )
 }
 
@@ -78,8 +84,9 @@ function defineFailbackCommand(): DocumentedCommand {
     .addOption(createDurationOption('--timeout <duration>', 'how long to wait for the speakers', '30s'))
     .addOption(createDryRunOption('only list the nodes that would fail back'))
     .action((args: string[], options: FailbackOptions, command: Command) =>
-      runCommand(command, async (context) =>
-        (await import('../drain/failback.ts')).runFailback(context, args, options),
-      ),
+      runCommand(command, async (context) => {
+        const { runFailback } = await import('../drain/failback.ts')
+        return runFailback(context, args, options)
+      }),
     )
 }

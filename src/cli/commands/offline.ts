@@ -44,6 +44,8 @@ export class SimulateCommand extends DocumentedCommand {
 
   constructor() {
     super('simulate', SIMULATE_HELP)
+
+    const outputOption = new Option('-o, --output <format>', 'output format; table on a terminal, otherwise json')
     this.addArgument(createPathsArgument())
       .option(
         '--then',
@@ -54,12 +56,7 @@ export class SimulateCommand extends DocumentedCommand {
         'delete KIND/NAMESPACE/NAME, or Node/NAME, in the preceding --then step',
         appendValue,
       )
-      .addOption(
-        new Option('-o, --output <format>', 'output format; table on a terminal, otherwise json').choices([
-          'json',
-          'table',
-        ]),
-      )
+      .addOption(outputOption.choices(['json', 'table']))
       .option('--speakers <names>', 'comma-separated nodes that run a speaker (default: all Nodes)', splitCommaList)
       .option('--interfaces <list>', 'interfaces that have a carrier, as NODE=eth0,eth1 (default: all)', appendValue)
       .option('--networks <list>', 'networks of a node, as NODE=192.0.2.0/24 (default: all)', appendValue)
@@ -107,7 +104,10 @@ export class SimulateCommand extends DocumentedCommand {
 export function defineOfflineCommands(): DocumentedCommand[] {
   const simulate = new SimulateCommand()
   simulate.action(() =>
-    runCommand(simulate, async () => (await import('../simulate/main.ts')).main(simulate.getCommandLine())),
+    runCommand(simulate, async () => {
+      const { main } = await import('../simulate/main.ts')
+      return main(simulate.getCommandLine())
+    }),
   )
   return [simulate, definePrefixListCommand()]
 }

@@ -30,21 +30,21 @@ export type DaemonSummaries = readonly Readonly<{ name: string; description: str
  */
 export function createProgram(name: string, daemons: DaemonSummaries = []): Command {
   const program = defineRootCommand(name)
-  const add = (heading: string, commands: readonly Command[], hidden = false): void => {
+  const addGroup = (heading: string, commands: readonly Command[], { hidden = false } = {}): void => {
     for (const command of commands) program.addCommand(command.helpGroup(heading), { hidden })
   }
 
   const isPlugin = name === PLUGIN_NAME
   const { inspect, change, manifests, node } = HELP_GROUP
 
-  add(inspect, [
+  addGroup(inspect, [
     ...defineDiagnosticCommands(),
     defineLogsCommand(),
     defineUiCommand(),
     ...defineFeatureCommands(inspect),
   ])
 
-  add(change, [
+  addGroup(change, [
     ...defineNodeCommands(),
     defineFailoverTestCommand(),
     ...defineMoveCommands(),
@@ -52,11 +52,14 @@ export function createProgram(name: string, daemons: DaemonSummaries = []): Comm
     defineUninstallCommand(),
   ])
 
-  add(manifests, [defineCheckCommand({ isPlugin }), ...defineOfflineCommands(), ...defineFeatureCommands(manifests)])
-  add(node, [defineVtyshCommand(), ...defineFeatureCommands(node)], isPlugin)
-
-  add('Daemons:', defineDaemonEntries(daemons))
-  add('Other commands:', [
+  addGroup(manifests, [
+    defineCheckCommand({ isPlugin }),
+    ...defineOfflineCommands(),
+    ...defineFeatureCommands(manifests),
+  ])
+  addGroup(node, [defineVtyshCommand(), ...defineFeatureCommands(node)], { hidden: isPlugin })
+  addGroup('Daemons:', defineDaemonEntries(daemons))
+  addGroup('Other commands:', [
     ...(isPlugin ? [] : [defineCompletionCommand()]),
     defineVersionCommand(),
     defineHelpCommand(),
@@ -160,6 +163,10 @@ function configureCommand(command: Command): void {
     .helpOption('-h, --help', 'show this help')
     .helpCommand(false)
     .showHelpAfterError(`Run "${getCommandPath(command).join(' ')} --help" for usage.`)
-    .configureOutput({ writeErr: (text) => void writeTerminalSafeOutput(text, process.stderr) })
+    .configureOutput({
+      writeErr(text) {
+        writeTerminalSafeOutput(text, process.stderr)
+      },
+    })
     .exitOverride()
 }

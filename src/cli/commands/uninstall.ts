@@ -39,14 +39,15 @@ export function defineUninstallCommand(): DocumentedCommand {
     .addOption(createDryRunOption('only print the plan'))
     .option('-y, --yes', 'do not ask for confirmation')
     .action((flags: UninstallFlags, command: DocumentedCommand) =>
-      runCommand(command, async (context) =>
-        (await import('../uninstall/main.ts')).runUninstall(context, {
+      runCommand(command, async (context) => {
+        const { runUninstall } = await import('../uninstall/main.ts')
+        return runUninstall(context, {
           namespace: getOfflineNamespace(command),
           keepsNamespace: flags.keepNamespace ?? false,
           timeoutMs: flags.timeout,
           isDryRun: flags.dryRun !== 'none',
           isConfirmed: flags.yes ?? false,
-        }),
-      ),
+        })
+      }),
     )
 }
