@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Recognizes the chart's DaemonSet for the API server's VIP, which the commands that remove a release must not overlook. */
+/** Recognizes the chart's DaemonSet for the API server's VIP. Commands that remove a release must warn about it. */
 import type { V1DaemonSet, V1Deployment } from '@kubernetes/client-node'
 import type { Json } from '../../lib/kube-json.ts'
 import { CONTROL_PLANE_APP_NAME } from '../../model/node/control-plane.ts'

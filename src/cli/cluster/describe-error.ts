@@ -7,6 +7,7 @@ import { describeMissingPermission, getRequiredPermission } from './permissions.
 /** Describes an error for the user: what failed, and what to do about it. */
 export function describeError(error: OperationalError<{ code: string }>): string {
   if (!(error instanceof KubeError)) return error.message
+
   const { code, status } = error.kind
   if (code === 'forbidden') return `forbidden: ${describeMissingPermission(error)}`
   if (code === 'unauthorized') {
@@ -18,6 +19,7 @@ export function describeError(error: OperationalError<{ code: string }>): string
   if (code === 'unavailable' && status === 0) {
     return `the API server is unreachable: ${error.reason}. Check --context and your network`
   }
+
   const crd = findMissingCrd(error)
   if (crd === null) return error.message
   return `the CRD ${crd} is not installed. Apply the CRDs of metallb-ts, for example with "helm upgrade" or "kubectl apply -k deploy/manifests"`

@@ -43,10 +43,11 @@ export async function findMetallbNamespace(cluster: Cluster, clock: Clock, overr
   for await (const namespace of override ? [override] : listCandidates(cluster.api)) {
     if (namespace === '' || states.has(namespace)) continue
     const state = await inspectNamespace(cluster, clock, namespace)
-    // If the user has seen that the likelier namespace is empty, a namespace that they cannot see proves nothing.
+    // An unreadable namespace is accepted only if no likelier namespace has turned out to lack an installation.
     if (state === 'installed' || (state === 'unknown' && states.size === 0)) return namespace
     states.set(namespace, state)
   }
+
   const found = [...states]
   const [namespace = DEFAULT_NAMESPACE, state = 'empty'] =
     found.find(([, one]) => one === 'upstream' || one === 'terminating') ?? found[0] ?? []
@@ -62,10 +63,13 @@ export async function findFormerNamespace(api: KubeApi): Promise<string> {
   return DEFAULT_NAMESPACE
 }
 
+// Yields the namespaces that may hold the installation, the likeliest first. A source that names none yields ''.
 async function* listCandidates(api: KubeApi): AsyncGenerator<string> {
   const crd = await ignoreForbidden(getObject(api, CUSTOM_RESOURCE_DEFINITIONS, { name: 'bgppeers.metallb.io' }))
   yield crd?.spec?.conversion?.webhook?.clientConfig?.service?.namespace ?? ''
+
   yield DEFAULT_NAMESPACE
+
   // The CRD may be missing, or may have been installed separately with the default namespace.
   const bindings = await ignoreForbidden(listObjects(api, CLUSTER_ROLE_BINDINGS, { labelSelector: 'app=metallb' }))
   for (const binding of bindings ?? []) {
@@ -73,24 +77,29 @@ async function* listCandidates(api: KubeApi): AsyncGenerator<string> {
   }
 }
 
-/** An expired Lease is no evidence of an installation, because `helm uninstall` leaves it behind. */
+/** Finds out what a namespace contains. An expired Lease does not count, because `helm uninstall` leaves it behind. */
 async function inspectNamespace(cluster: Cluster, clock: Clock, namespace: string): Promise<NamespaceState> {
   const { api } = cluster
   const [object, deployments] = await Promise.all([
     ignoreForbidden(getObject(api, NAMESPACES, { name: namespace })),
     ignoreForbidden(listObjects(api, DEPLOYMENTS, { namespace })),
   ])
+
   if (object?.status?.phase === 'Terminating') return 'terminating'
   if (deployments === null) return 'unknown'
   if (deployments.some(hasOurLabels)) return 'installed'
   if ((await ignoreForbidden(readLeaderIn(cluster, clock, { namespace })))?.isActive) return 'installed'
   if (deployments.some(hasMetallbLabel)) return 'upstream'
+
   // The controller's Deployment may be disabled or deleted while the rest is installed.
   const accounts = await ignoreForbidden(listObjects(api, SERVICE_ACCOUNTS, { namespace }))
   return accounts?.some(hasOurLabels) ? 'installed' : 'empty'
 }
 
-/** Returns whether an object has both of our labels. MetalLB's manifests set only the first, and its chart only the second. */
+/**
+ * Reports whether an object has both labels of metallb-ts. MetalLB's manifests set only `app`, and MetalLB's chart sets
+ * only `app.kubernetes.io/name`.
+ */
 export function hasOurLabels(object: AnyObject): boolean {
   return getLabel(object, 'app') === 'metallb' && getLabel(object, 'app.kubernetes.io/name') !== undefined
 }

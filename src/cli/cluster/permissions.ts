@@ -12,6 +12,7 @@ const VERB_BY_METHOD = { GET: 'get', POST: 'create', PUT: 'update', PATCH: 'patc
 export function getRequiredPermission({ method, path }: Pick<KubeRequest, 'method' | 'path'>): Permission | null {
   const parts = RESOURCE_PATH.exec(path)?.groups
   if (!parts) return null
+
   const { group = '', namespace = '', resource = '', subresource = '' } = parts
   const name = decodeURIComponent(parts['name'] ?? '')
   const verb = method === 'GET' && name === '' ? 'list' : VERB_BY_METHOD[method]
@@ -40,13 +41,17 @@ export function describeMissingPermission(error: KubeError): string {
   return `missing permission to ${formatPermission(permission)} (${describeGrantingRole(permission)})`
 }
 
-/** Awaits a command. If it lacks a permission that the operator has, throws an OperationalError that names this role. */
+/**
+ * Awaits a command. If the user lacks a permission that the operator role grants, throws an OperationalError that names
+ * the operator role.
+ */
 export async function requireOperatorRole<T>(command: Promise<T>): Promise<T> {
   try {
     return await command
   } catch (thrown) {
     const permission = isForbidden(thrown) && thrown.request ? getRequiredPermission(thrown.request) : null
     if (!permission || !findGrantingRule(permission)) throw thrown
+
     const advice =
       "this command needs the ClusterRole metallb-operator, and the Role of that name in the installation's namespace"
     throw new OperationalError(
@@ -57,7 +62,10 @@ export async function requireOperatorRole<T>(command: Promise<T>): Promise<T> {
   }
 }
 
-/** Awaits a request that is not essential. If it is forbidden, calls `onForbidden` with its description and returns null. */
+/**
+ * Awaits a request that is not essential. If the request is forbidden, calls `onForbidden` with a description of the
+ * missing permission, and returns null.
+ */
 export async function ignoreForbidden<T>(
   request: Promise<T>,
   onForbidden: (missingPermission: string) => void = () => {},

@@ -9,6 +9,7 @@ export function findProxyUrl(server: URL, env: NodeJS.ProcessEnv): string | unde
   const getVariable = (name: string): string => env[name] || env[name.toLowerCase()] || ''
   const proxy = getVariable(server.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY')
   const exclusions = [...NEVER_PROXIED, ...getVariable('NO_PROXY').toLowerCase().split(',')]
+
   if (proxy === '' || exclusions.some((entry) => isExcluded(server, entry.trim()))) return undefined
   return proxy.includes('://') ? proxy : `http://${proxy}`
 }
@@ -29,6 +30,7 @@ function isExcluded(server: URL, entry: string): boolean {
 function isInNetwork(host: string, network: string, prefixBits: number): boolean {
   const version = isIP(network)
   if (version === 0 || version !== isIP(host) || prefixBits > (version === 4 ? 32 : 128)) return false
+
   const family = version === 4 ? 'ipv4' : 'ipv6'
   const list = new BlockList()
   list.addSubnet(network, prefixBits, family)

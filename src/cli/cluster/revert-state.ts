@@ -23,7 +23,10 @@ export function isRevertInProgress(daemonSet: Json<V1DaemonSet>): boolean {
   return hasOnDeleteStrategy(daemonSet) && Boolean(daemonSet.metadata?.annotations?.[REVERT_ANNOTATION])
 }
 
-/** Says in one line that a revert is in progress. Returns null if none is, or the user may not look. Throws KubeError. */
+/**
+ * Says in one line that a revert is in progress. Returns null if no revert is in progress, or if the user may not list
+ * DaemonSets. Throws KubeError.
+ */
 export async function describeRevertInProgress(api: KubeApi, namespace: string): Promise<string | null> {
   const daemonSets = await ignoreForbidden(listObjects(api, DAEMON_SETS, { namespace }))
   if (!daemonSets?.some(isRevertInProgress)) return null
