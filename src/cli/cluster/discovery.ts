@@ -48,18 +48,22 @@ export async function findMetallbNamespace(cluster: Cluster, clock: Clock, overr
     states.set(namespace, state)
   }
 
-  const found = [...states]
-  const [namespace = DEFAULT_NAMESPACE, state = 'empty'] =
-    found.find(([, one]) => one === 'upstream' || one === 'terminating') ?? found[0] ?? []
+  const inspected = [...states]
+  const mostInformative = inspected.find(([, state]) => state === 'upstream' || state === 'terminating') ?? inspected[0]
+  const [namespace, state] = mostInformative ?? [DEFAULT_NAMESPACE, 'empty']
+
+  const revertMessage = state === 'upstream' ? await describeRevertInProgress(cluster.api, namespace) : null
   const message =
-    (state === 'upstream' ? await describeRevertInProgress(cluster.api, namespace) : null) ??
+    revertMessage ??
     `metallb-ts is not installed in context ${JSON.stringify(cluster.contextName)}: ${describeState(namespace, state)}`
   throw new OperationalError<NotInstalledErrorKind>({ code: 'notInstalled', namespace, state }, message)
 }
 
 /** Returns the namespace in which metallb-ts was most likely installed, although it may be empty now. Throws KubeError. */
 export async function findFormerNamespace(api: KubeApi): Promise<string> {
-  for await (const namespace of listCandidates(api)) if (namespace !== '') return namespace
+  for await (const namespace of listCandidates(api)) {
+    if (namespace !== '') return namespace
+  }
   return DEFAULT_NAMESPACE
 }
 
@@ -88,7 +92,9 @@ async function inspectNamespace(cluster: Cluster, clock: Clock, namespace: strin
   if (object?.status?.phase === 'Terminating') return 'terminating'
   if (deployments === null) return 'unknown'
   if (deployments.some(hasOurLabels)) return 'installed'
-  if ((await ignoreForbidden(readLeaderIn(cluster, clock, { namespace })))?.isActive) return 'installed'
+
+  const leader = await ignoreForbidden(readLeaderIn(cluster, clock, { namespace }))
+  if (leader?.isActive) return 'installed'
   if (deployments.some(hasMetallbLabel)) return 'upstream'
 
   // The controller's Deployment may be disabled or deleted while the rest is installed.

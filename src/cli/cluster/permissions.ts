@@ -23,7 +23,8 @@ export function getRequiredPermission({ method, path }: Pick<KubeRequest, 'metho
 export function formatPermission(permission: Permission): string {
   const { verb, namespace, name } = permission
   const scope = namespace ? `in namespace ${namespace}` : 'at the cluster scope'
-  return `${verb} ${formatResource(permission)}${name && ` ${JSON.stringify(name)}`} ${scope}`
+  const nameSuffix = name === '' ? '' : ` ${JSON.stringify(name)}`
+  return `${verb} ${formatResource(permission)}${nameSuffix} ${scope}`
 }
 
 /** Reports whether a thrown value is a Forbidden error of the API server (status 403). */

@@ -18,18 +18,36 @@ export function findProxyUrl(server: URL, env: NodeJS.ProcessEnv): string | unde
 function isExcluded(server: URL, entry: string): boolean {
   if (entry === '*') return true
   const host = server.hostname.replace(/^\[(.*)\]$/, '$1')
-  const [, network = '', bits] = /^(.*)\/(\d+)$/.exec(entry) ?? []
-  if (bits !== undefined) return isInNetwork(host, network, Number(bits))
-  const [, name = entry, port] = /^\[(.*)\](?::(\d+))?$/.exec(entry) ?? /^([^:]*):(\d+)$/.exec(entry) ?? []
-  if (name === '' || (port && port !== (server.port || (server.protocol === 'https:' ? '443' : '80')))) return false
-  if (isIP(name) !== 0) return isInNetwork(host, name, isIP(name) === 4 ? 32 : 128)
+
+  const [, network = '', prefixBits] = /^(.*)\/(\d+)$/.exec(entry) ?? []
+  if (prefixBits !== undefined) return isInNetwork(host, network, Number(prefixBits))
+
+  const { name, port } = splitHostPort(entry)
+  const serverPort = server.port || (server.protocol === 'https:' ? '443' : '80')
+  if (name === '') return false
+  if (port && port !== serverPort) return false
+
+  const ipVersion = isIP(name)
+  if (ipVersion !== 0) return isInNetwork(host, name, getAddressBits(ipVersion))
+
+  // `.example.com` and `*.example.com` match only subdomains, while `example.com` also matches itself.
   const domain = name.replace(/^\*\./, '.')
   return domain.startsWith('.') ? host.endsWith(domain) : host === domain || host.endsWith(`.${domain}`)
 }
 
+/** Splits `[IPv6]`, `[IPv6]:port` or `host:port`. Any other entry is a name without a port. */
+function splitHostPort(entry: string): Readonly<{ name: string; port: string | undefined }> {
+  const match = /^\[(.*)\](?::(\d+))?$/.exec(entry) ?? /^([^:]*):(\d+)$/.exec(entry)
+  return { name: match?.[1] ?? entry, port: match?.[2] }
+}
+
+function getAddressBits(ipVersion: number): number {
+  return ipVersion === 4 ? 32 : 128
+}
+
 function isInNetwork(host: string, network: string, prefixBits: number): boolean {
   const version = isIP(network)
-  if (version === 0 || version !== isIP(host) || prefixBits > (version === 4 ? 32 : 128)) return false
+  if (version === 0 || version !== isIP(host) || prefixBits > getAddressBits(version)) return false
 
   const family = version === 4 ? 'ipv4' : 'ipv6'
   const list = new BlockList()

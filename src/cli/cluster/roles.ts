@@ -89,23 +89,25 @@ export const ROLE_RULES: readonly RoleRule[] = [
 
 /** Formats a permission's resource as kubectl does, for example `pods/log` or `leases.coordination.k8s.io`. */
 export function formatResource({ group, resource, subresource }: Permission): string {
-  return `${resource}${subresource && `/${subresource}`}${group && `.${group}`}`
+  const path = subresource === '' ? resource : `${resource}/${subresource}`
+  return group === '' ? path : `${path}.${group}`
 }
 
 /** Returns the rule of the least privileged role that grants a permission. */
 export function findGrantingRule(permission: Permission): RoleRule | undefined {
   const type = formatResource(permission)
-  return ROLE_RULES.find(
-    ({ kind, verbs, resources }) =>
-      (kind === 'ClusterRole' || permission.namespace !== '') &&
-      verbs.includes(permission.verb) &&
-      (resources.includes(type) || resources.includes(`${type}=${permission.name}`)),
-  )
+  return ROLE_RULES.find(({ kind, verbs, resources }) => {
+    const coversScope = kind === 'ClusterRole' || permission.namespace !== ''
+    const coversResource = resources.includes(type) || resources.includes(`${type}=${permission.name}`)
+    return coversScope && coversResource && verbs.includes(permission.verb)
+  })
 }
 
 /** Says which role grants a permission, for example `granted by the ClusterRole metallb-viewer`. */
 export function describeGrantingRole(permission: Permission): string {
   const rule = findGrantingRule(permission)
   if (!rule) return 'no role of metallb-ts grants it'
-  return `granted by the ${rule.kind} ${rule.role}${rule.kind === 'Role' ? " in the installation's namespace" : ''}`
+
+  const scope = rule.kind === 'Role' ? " in the installation's namespace" : ''
+  return `granted by the ${rule.kind} ${rule.role}${scope}`
 }
