@@ -28,7 +28,7 @@ export type ViewInputs = Readonly<{
   report: ControllerReport | null
   hasLeader: boolean
   failures: ReadFailures
-  /** Reads the serialized last known good configuration. It is called only if the current one has an error. */
+  /** Reads the serialized last known good configuration. It is called only if the current configuration has an error. */
   readLastGood(): Promise<string | null>
 }>
 
@@ -43,6 +43,7 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
   })
   const reservationStore = new ReservationStore(namespace)
   const networks = new NodeNetworkIndex({ namespace, clock, onChange: () => {} })
+
   const trimmer = new ObjectTrimmer(CONFIGURATION_STATES)
   const states = objects.configurationStates?.flatMap((state) => trimmer.trim(state) ?? []) ?? []
   for (const object of [...objects.cached, ...states, ...selectBgpObjects(inputs)]) {
@@ -50,19 +51,24 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
     configuration.apply(event)
     for (const cache of [services, reservationStore, networks]) cache.onEvent(event)
   }
+
   configuration.reload()
   const lastGood = configuration.staleParts.length > 0 ? await inputs.readLastGood() : null
   if (lastGood !== null) configuration.restoreLastGood(lastGood)
   const model = lastGood === null ? configuration.model : configuration.reload()
+
   if (model) objects.announcements?.setLostNodes(findLostNodes(model))
   const announcers = objects.announcements?.all() ?? null
+
   const getExcludedAddresses = () => networks.getExcludedAddresses(model, report?.controlPlane)
   const view = { configuration, services, reservationStore, getExcludedAddresses }
   const table = model && (await buildAllocationTable(view, model))
   const counters = table?.getCounters() ?? []
-  // A stale report still tells which address is a VIP, but not who owns it.
+
+  // A stale report still tells which address is a VIP, but not which node owns the VIP.
   const isStale = inputs.failures.reasons.ControllerReport !== undefined
   const controlPlane = (report?.controlPlane ?? []).map((vip) => (isStale ? { ...vip, observations: [] } : vip))
+
   return {
     ...view,
     isLeader: () => inputs.hasLeader,
@@ -75,7 +81,7 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
   }
 }
 
-/** Returns the classes of the Services that a controller has written to, as a substitute for its --lb-class. */
+/** Returns the classes of the Services that a controller has written to, as a substitute for its `--lb-class` flag. */
 function inferClasses(objects: readonly KubeObject[]): readonly string[] {
   const handled = objects.filter(
     (object) =>

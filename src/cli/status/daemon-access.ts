@@ -24,6 +24,7 @@ export function listAccessReports(
   const current = (accessEvents ?? []).filter(
     (event) => event.involvedObject?.kind !== 'Pod' || (podNames?.has(event.involvedObject?.name ?? '') ?? true),
   )
+
   const accounts = serviceAccounts && new Set(serviceAccounts.map((account) => account.metadata?.name ?? ''))
   const withoutAccount = (pods ?? []).filter(isRunning).flatMap((pod): AccessReport[] => {
     const component = parseComponentPod(pod)?.component
@@ -32,6 +33,7 @@ export function listAccessReports(
     if (!isMissing || component === undefined) return []
     return [{ component, node: '', problems: [{ code: 'serviceAccountMissing', subject }] }]
   })
+
   return [...parseAccessEvents(current, nowMs), ...withoutAccount]
 }
 
@@ -44,18 +46,22 @@ export function describeUnreportedSpeakers(
   nowMs: number,
 ): string | null {
   if (!pods || !configurationStates) return null
+
   const states = new Map(configurationStates.map((state) => [state.metadata?.name ?? '', state]))
   const speakers = pods.filter(
     (pod) => isSpeakerPod(pod) && isDaemonSetPod(pod) && isRunning(pod) && listUpstreamSpeakerNodes([pod]).length === 0,
   )
+
   const roundMs = (speakers.length * 1000) / MAX_SPEAKER_WRITES_PER_SECOND
   const graceMs = FIRST_REPORT_GRACE_MS + FIRST_REPORT_WRITE_ROUNDS * roundMs
+
   const nodes = speakers.flatMap((pod) => {
     const node = pod.spec?.nodeName ?? ''
     const sinceMs = Date.parse(findPodCondition(pod, 'Ready')?.lastTransitionTime ?? '')
     return nowMs - sinceMs > graceMs && !isStateOfPod(states.get(`speaker-${node}`), pod) ? node : []
   })
   if (nodes.length === 0) return null
+
   const omitted = nodes.length - MAX_LISTED_NODES
   const list = `${nodes.toSorted().slice(0, MAX_LISTED_NODES).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`
   return `a speaker runs on ${list} but has not written its ConfigurationState. Read its log.`

@@ -12,9 +12,9 @@ import { CONTROLLER_LEASE } from '../cluster/installation.ts'
 const HANDOVER_GRACE_MS = 20_000
 
 /**
- * Reports whether the leader is changing: one has just acquired the Lease, or it has just expired or been released
- * and a controller Pod is ready or starting. `hasLeader` says whether the Lease was held when it was last read. Returns
- * false if the objects cannot be read.
+ * Reports whether the leader is changing. That is the case if a controller Pod is ready or starting, and the Lease has
+ * just been acquired, has just expired or has just been released. `hasLeader` says whether the Lease was held when it
+ * was last read. Returns false if the objects cannot be read.
  */
 export async function isLeaderChanging(
   cluster: Cluster,
@@ -28,6 +28,7 @@ export async function isLeaderChanging(
     const heldMs = Date.parse(renewTime) - Date.parse(acquireTime)
     const changedMs = hasLeader ? renewedMs - heldMs : renewedMs + leaseDurationSeconds * 1000
     if (!(Math.abs(nowMs - changedMs) < HANDOVER_GRACE_MS)) return false
+
     const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: 'app=metallb,component=controller' })
     return pods
       .flatMap((pod) => parseComponentPod(pod) ?? [])

@@ -58,6 +58,7 @@ export class ReadFailures {
       const isAbsent = hasKubeErrorCode(error, 'notFound')
       // Kubernetes has ServiceCIDRs only since 1.33.
       if (isAbsent && input === 'ServiceCIDR') return null
+
       const crd = isAbsent ? findMissingCrd(error) : null
       if (isAbsent && crd !== null) this.missingCrds.set(crd, error)
       // The controller runs without the CRD of AddressReservations, and then none exist.
@@ -84,7 +85,7 @@ export type ClusterObjects = Awaited<ReturnType<typeof listFactObjects>> &
   Readonly<{
     /** The trimmed Services, Nodes, Namespaces, AddressReservations and configuration objects other than BGPPeers. */
     cached: readonly KubeObject[]
-    /** See `ClusterFacts`. Trimming drops the managedFields that it comes from. */
+    /** See `ClusterFacts`. It is collected while listing, because trimming drops the managedFields of Services. */
     competingManagers: ReadonlyMap<string, string>
     peers: readonly KubeObject[] | null
     announcements: AnnouncementIndex | null
@@ -96,9 +97,9 @@ export type ClusterObjects = Awaited<ReturnType<typeof listFactObjects>> &
   }>
 
 /**
- * Lists the objects of the installation in `namespace`. Throws the error of the list of Services or of a kind of
- * configuration object other than BGPPeers, because nothing can be diagnosed without those. With
- * `toleratesMissingCrds`, a missing CRD of such a kind is recorded as the unreadable input `Configuration` instead.
+ * Lists the objects of the installation in `namespace`. Throws if the Services or the configuration objects other than
+ * BGPPeers cannot be listed, because nothing can be diagnosed without them. With `toleratesMissingCrds`, a missing CRD
+ * of a configuration kind is recorded as the unreadable input `Configuration` instead.
  */
 export async function listClusterObjects(
   cluster: Cluster,
@@ -109,6 +110,7 @@ export async function listClusterObjects(
   const own = { namespace }
   const index = new AnnouncementIndex({ onChange: () => {}, onSessionsChanged: () => {} })
   const configResources = CONFIG_RESOURCES.filter((resource) => resource !== BGP_PEERS)
+
   const competingManagers = new Map<string, string>()
   const required = Promise.allSettled([
     lister.listServices(competingManagers),
@@ -116,6 +118,7 @@ export async function listClusterObjects(
       .map((resource) => lister.listTrimmed(resource, own))
       .map((listing) => (toleratesMissingCrds ? failures.tolerateMissingCrd(listing) : listing)),
   ])
+
   const [accessEvents, serviceAccounts, facts, deployments, daemonSets, pods, peers, layer2, bgp, ...optional] =
     await Promise.all([
       failures.tolerate('Event', lister.listRaw(EVENTS, { ...own, fieldSelector: `reason=${ACCESS_EVENT_REASON}` })),
@@ -131,13 +134,16 @@ export async function listClusterObjects(
       failures.tolerate('Namespace', lister.listTrimmed(NAMESPACES)),
       failures.tolerate('AddressReservation', lister.listTrimmed(ADDRESS_RESERVATIONS, own)),
     ])
+
   const workloads = [...(deployments ?? []), ...(daemonSets ?? [])]
   const lists = (await required).map((result) => {
     if (result.status === 'rejected') throw result.reason
     return result.value
   })
+
   for (const state of facts.sessionStates ?? []) addToStore(index.sessions, state)
   const cached = [...lists, ...optional].flatMap((objects) => objects ?? [])
+  // The index is complete only if both kinds of status objects could be listed.
   const announcements = layer2 && bgp && index
   return {
     ...facts,
@@ -190,7 +196,10 @@ class Lister {
     return this.#list(resource, scope, (object) => trimmer.trim(object))
   }
 
-  /** Lists the trimmed Services, and records who else writes to those that the controller has yielded. */
+  /**
+   * Lists the trimmed Services. For each Service that the controller has left to another load balancer, records the
+   * field manager of its status in `competingManagers`.
+   */
   listServices(competingManagers: Map<string, string>): Promise<readonly KubeObject[]> {
     const trimmer = new ObjectTrimmer(SERVICES)
     return this.#list(SERVICES, {}, (service) => {

@@ -40,7 +40,7 @@ export type ClusterReading = Readonly<{
 
 /**
  * `fresh` asks the leader for a fresh report. `service` is a Service whose endpoints are read as well. A command that
- * sets `reportsMissingCrds` shows them as findings, and so gets neither an error nor a warning for them.
+ * sets `reportsMissingCrds` shows missing CRDs as findings, and so gets neither an error nor a warning for them.
  */
 export type ReadOptions = Readonly<{
   fresh?: FreshReportRequest
@@ -64,7 +64,7 @@ export const NO_LEADER_FINDING: Finding = {
 const MIN_REFRESH_PAUSE_MS = 2000
 const PAUSE_PER_READ_TIME = 3
 
-/** Returns the pause before the next refresh. Each lists all objects again, so it grows with the time that the last took. */
+/** Returns the pause before the next refresh. A refresh lists all objects again, so a slow read earns a longer pause. */
 export function computeRefreshPauseMs(readMs: number): number {
   return Math.max(MIN_REFRESH_PAUSE_MS, PAUSE_PER_READ_TIME * readMs)
 }
@@ -78,12 +78,14 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   const { reportsMissingCrds = false } = options
   const namespace = await cluster.findMetallbNamespace()
   const failures = new ReadFailures()
+
   const [objects, reported, endpoints = null] = await Promise.all([
     listClusterObjects(cluster, { namespace, toleratesMissingCrds: reportsMissingCrds }, failures),
     readControllerState(cluster, { clock, failures, fresh: options.fresh }),
     options.service && failures.tolerate('EndpointSlice', fetchServiceEndpoints(api, options.service)),
   ])
   const controller = options.service && endpoints ? dropOutdatedPods(reported, options.service, endpoints) : reported
+
   const { leader, report } = controller
   const readLastGood = () => failures.tolerate('LastGoodConfig', readLastGoodConfigMap({ api, namespace }))
   const common = { objects, failures, nowMs: getClusterTimeMs(cluster, clock) }
@@ -93,6 +95,7 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   // Without a shared Service, GlobalServices are listed only to find out whether their CRD is missing.
   if (!hasSharedService(view)) delete failures.reasons.GlobalService
   const facts = await collectCliFacts(cluster, { ...common, clock, view, report: current, endpoints })
+
   const sources = {
     view: { ...view, ...(Object.keys(failures.reasons).length > 0 && { unreadable: failures.reasons }) },
     cluster: facts,
@@ -104,11 +107,12 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
     certificate: () => current?.certificate ?? null,
     nowMs: common.nowMs,
   }
+
   const missingCrds = reportsMissingCrds ? [] : [...failures.missingCrds.values()].map(describeError).toSorted()
   return { sources, controller, warnings: [...listWarnings(controller, failures), ...missingCrds] }
 }
 
-/** Records the inputs that are unknown because a daemon does not provide them, although every request may have succeeded. */
+/** Records the inputs that are unknown because a daemon does not provide them, even if every request has succeeded. */
 function recordUnknownState({ reasons }: ReadFailures, controller: ControllerState, unreported: string | null): void {
   if (controller.missingLeader !== null) reasons.Leader = 'no controller is the leader'
   if (!controller.report && reasons.ControllerReport !== undefined) {
@@ -125,6 +129,7 @@ export function dropOutdatedPods(
 ): ControllerState {
   const { report, isFresh } = controller
   if (!report || isFresh) return controller
+
   const isServed = endpoints.some(({ canServe }) => canServe)
   const backends = report.backends.filter(
     ({ service, backends: { pods } }) =>
@@ -172,10 +177,12 @@ export async function buildClusterDoctorResponse({ sources, controller }: Cluste
     ...listUnknownCheck('Last valid configuration', LastGoodConfig),
     ...response.checks,
   ]
+
   const subject = 'Leader election'
   if (controller.missingLeader === null) {
     return { ...response, checks: [...listUnknownCheck(subject, Lease), ...checks] }
   }
+
   const failed: DoctorCheckResult = {
     group: 'cluster',
     subject,
@@ -193,7 +200,7 @@ function listUnknownCheck(subject: string, reason: string | undefined): readonly
   return [{ group: 'cluster', subject, result: 'unknown', summary: reason, findings: [], notChecked: [] }]
 }
 
-/** Says how old the results are that come from a published report. Returns null if none were used. */
+/** Says how old the results from a published report are. Returns null if no published report was used. */
 export function describeReportAge({ sources, controller: { publishedMs } }: ClusterReading): string | null {
   if (!publishedMs || sources.view.unreadable?.ControllerReport !== undefined) return null
   return `The controller last checked the webhooks, kube-proxy and the Services' Pods ${formatApproximateAge(publishedMs, sources.nowMs)} ago.`
