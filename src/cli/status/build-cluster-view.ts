@@ -46,7 +46,8 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
 
   const trimmer = new ObjectTrimmer(CONFIGURATION_STATES)
   const states = objects.configurationStates?.flatMap((state) => trimmer.trim(state) ?? []) ?? []
-  for (const object of [...objects.cached, ...states, ...selectBgpObjects(inputs)]) {
+  const bgpObjects = resolveBgpObjects(inputs)
+  for (const object of [...objects.cached, ...states, ...bgpObjects]) {
     const event = { type: 'applied', object } as const
     configuration.apply(event)
     for (const cache of [services, reservationStore, networks]) cache.onEvent(event)
@@ -83,33 +84,32 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
 
 /** Returns the classes of the Services that a controller has written to, as a substitute for its `--lb-class` flag. */
 function inferClasses(objects: readonly KubeObject[]): readonly string[] {
-  const handled = objects.filter(
-    (object) =>
-      object.kind === 'Service' &&
-      (ALLOCATED_FROM_POOL_ANNOTATION in object.metadata.annotations ||
-        'status' in findCondition(object, ADDRESS_ASSIGNED_CONDITION)),
-  )
-  return [...new Set(handled.map(({ spec }) => v.parse(ServiceSpecFields, spec).loadBalancerClass || NO_LB_CLASS))]
+  const isHandledService = (object: KubeObject): boolean => {
+    if (object.kind !== 'Service') return false
+    if (ALLOCATED_FROM_POOL_ANNOTATION in object.metadata.annotations) return true
+    return 'status' in findCondition(object, ADDRESS_ASSIGNED_CONDITION)
+  }
+
+  const classes = objects
+    .filter(isHandledService)
+    .map(({ spec }) => v.parse(ServiceSpecFields, spec).loadBalancerClass || NO_LB_CLASS)
+  return [...new Set(classes)]
 }
 
 /**
- * Returns the BGPPeers, from the report if the user may not list them, and stand-ins for the objects that the CLI never
- * reads: their Secrets and the ConfigMap bgpextras. A Secret that the report does not cover is assumed to be valid, and
- * is recorded as unreadable.
+ * Returns the BGPPeers, which come from the report if the user may not list them. Adds stand-ins for the objects that
+ * the CLI never reads: the password Secrets and the ConfigMap bgpextras. A Secret that the report does not cover is
+ * assumed to be valid. Updates `failures` with what remains unknown.
  */
-function selectBgpObjects({ namespace, objects, report, hasLeader, failures }: ViewInputs): readonly KubeObject[] {
+function resolveBgpObjects({ namespace, objects, report, hasLeader, failures }: ViewInputs): readonly KubeObject[] {
   const { reasons } = failures
-  const hasCrd = !failures.missingCrds.has(`${BGP_PEERS.plural}.${BGP_PEERS.group}`)
   const reportedPeers = report?.redactedObjects?.filter(({ kind }) => kind === 'BGPPeer') ?? []
-  const current = reasons.ControllerReport === undefined ? (report?.redactedObjects ?? null) : null
-  // The controller keeps the last BGPPeers while their CRD is missing, so its report does not make up for that.
-  if (current && hasCrd) delete reasons.BGPPeer
-  if (!hasLeader && !current && hasCrd && reasons.BGPPeer !== undefined) {
-    reasons.BGPPeer +=
-      '. The controller cannot supply a copy of the BGPPeers either, because no controller is the leader'
-  }
+  const isReportCurrent = reasons.ControllerReport === undefined
+  const currentCopies = isReportCurrent ? (report?.redactedObjects ?? null) : null
+  revisePeerFailure(failures, { hasCurrentCopies: currentCopies !== null, hasLeader })
+
   const peers = objects.peers ?? reportedPeers
-  const reportedKeys = listPasswordSecretKeys(current ? reportedPeers : [])
+  const reportedKeys = listPasswordSecretKeys(currentCopies ? reportedPeers : [])
   const unknownSecrets = [...listPasswordSecretKeys(peers)]
     .filter(([name, keys]) => !keys.isSubsetOf(reportedKeys.get(name) ?? new Set()))
     .map(([name, keys]) => buildPlaceholderSecret({ namespace, name }, keys))
@@ -117,5 +117,23 @@ function selectBgpObjects({ namespace, objects, report, hasLeader, failures }: V
     reasons.Secret =
       reasons.ControllerReport ?? 'the controller has not checked the password Secret of at least one BGPPeer'
   }
-  return [...peers, ...(current?.filter(({ kind }) => kind !== 'BGPPeer') ?? []), ...unknownSecrets]
+
+  const standIns = currentCopies?.filter(({ kind }) => kind !== 'BGPPeer') ?? []
+  return [...peers, ...standIns, ...unknownSecrets]
+}
+
+/** Clears a failure to list the BGPPeers if the report has current copies of them, or else says why it has none. */
+function revisePeerFailure(
+  { reasons, missingCrds }: ReadFailures,
+  { hasCurrentCopies, hasLeader }: Readonly<{ hasCurrentCopies: boolean; hasLeader: boolean }>,
+): void {
+  // The controller keeps the last BGPPeers while their CRD is missing, so its report does not make up for the CRD.
+  if (missingCrds.has(`${BGP_PEERS.plural}.${BGP_PEERS.group}`)) return
+
+  if (hasCurrentCopies) {
+    delete reasons.BGPPeer
+  } else if (!hasLeader && reasons.BGPPeer !== undefined) {
+    reasons.BGPPeer +=
+      '. The controller cannot supply a copy of the BGPPeers either, because no controller is the leader'
+  }
 }

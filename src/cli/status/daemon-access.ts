@@ -21,9 +21,10 @@ export function listAccessReports(
   nowMs: number,
 ): readonly AccessReport[] {
   const podNames = pods && new Set(pods.map((pod) => pod.metadata?.name ?? ''))
-  const current = (accessEvents ?? []).filter(
-    (event) => event.involvedObject?.kind !== 'Pod' || (podNames?.has(event.involvedObject?.name ?? '') ?? true),
-  )
+  const currentEvents = (accessEvents ?? []).filter(({ involvedObject }) => {
+    if (involvedObject?.kind !== 'Pod' || !podNames) return true
+    return podNames.has(involvedObject.name ?? '')
+  })
 
   const accounts = serviceAccounts && new Set(serviceAccounts.map((account) => account.metadata?.name ?? ''))
   const withoutAccount = (pods ?? []).filter(isRunning).flatMap((pod): AccessReport[] => {
@@ -34,7 +35,7 @@ export function listAccessReports(
     return [{ component, node: '', problems: [{ code: 'serviceAccountMissing', subject }] }]
   })
 
-  return [...parseAccessEvents(current, nowMs), ...withoutAccount]
+  return [...parseAccessEvents(currentEvents, nowMs), ...withoutAccount]
 }
 
 /**
@@ -48,9 +49,9 @@ export function describeUnreportedSpeakers(
   if (!pods || !configurationStates) return null
 
   const states = new Map(configurationStates.map((state) => [state.metadata?.name ?? '', state]))
-  const speakers = pods.filter(
-    (pod) => isSpeakerPod(pod) && isDaemonSetPod(pod) && isRunning(pod) && listUpstreamSpeakerNodes([pod]).length === 0,
-  )
+  const speakers = pods
+    .filter((pod) => isSpeakerPod(pod) && isDaemonSetPod(pod) && isRunning(pod))
+    .filter((pod) => listUpstreamSpeakerNodes([pod]).length === 0)
 
   const roundMs = (speakers.length * 1000) / MAX_SPEAKER_WRITES_PER_SECOND
   const graceMs = FIRST_REPORT_GRACE_MS + FIRST_REPORT_WRITE_ROUNDS * roundMs
@@ -58,13 +59,15 @@ export function describeUnreportedSpeakers(
   const nodes = speakers.flatMap((pod) => {
     const node = pod.spec?.nodeName ?? ''
     const sinceMs = Date.parse(findPodCondition(pod, 'Ready')?.lastTransitionTime ?? '')
-    return nowMs - sinceMs > graceMs && !isStateOfPod(states.get(`speaker-${node}`), pod) ? node : []
+    const isOverdue = nowMs - sinceMs > graceMs
+    return isOverdue && !isStateOfPod(states.get(`speaker-${node}`), pod) ? node : []
   })
   if (nodes.length === 0) return null
 
   const omitted = nodes.length - MAX_LISTED_NODES
-  const list = `${nodes.toSorted().slice(0, MAX_LISTED_NODES).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`
-  return `a speaker runs on ${list} but has not written its ConfigurationState. Read its log.`
+  const listed = nodes.toSorted().slice(0, MAX_LISTED_NODES).join(', ')
+  const more = omitted > 0 ? ` and ${omitted} more` : ''
+  return `a speaker runs on ${listed}${more} but has not written its ConfigurationState. Read its log.`
 }
 
 function isRunning(pod: Json<V1Pod>): boolean {
@@ -73,6 +76,6 @@ function isRunning(pod: Json<V1Pod>): boolean {
 
 function isStateOfPod(state: ConfigurationStateObject | undefined, pod: Json<V1Pod>): boolean {
   const owners = state?.metadata?.ownerReferences ?? []
-  const isOwn = owners.every((owner) => owner.uid === pod.metadata?.uid)
-  return isOwn && Boolean(state?.status?.result)
+  const isOwnedByPod = owners.every((owner) => owner.uid === pod.metadata?.uid)
+  return isOwnedByPod && Boolean(state?.status?.result)
 }

@@ -26,8 +26,12 @@ export async function isLeaderChanging(
     const { acquireTime = '', renewTime = '', leaseDurationSeconds = 0 } = lease?.spec ?? {}
     const renewedMs = readServerTimeMs(lease, 'renewTime', renewTime)
     const heldMs = Date.parse(renewTime) - Date.parse(acquireTime)
-    const changedMs = hasLeader ? renewedMs - heldMs : renewedMs + leaseDurationSeconds * 1000
-    if (!(Math.abs(nowMs - changedMs) < HANDOVER_GRACE_MS)) return false
+    const acquiredMs = renewedMs - heldMs
+    const expiredMs = renewedMs + leaseDurationSeconds * 1000
+
+    const changedMs = hasLeader ? acquiredMs : expiredMs
+    const isRecent = Math.abs(nowMs - changedMs) < HANDOVER_GRACE_MS
+    if (!isRecent) return false
 
     const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: 'app=metallb,component=controller' })
     return pods

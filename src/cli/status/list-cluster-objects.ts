@@ -55,6 +55,7 @@ export class ReadFailures {
       return await reading
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
+
       const isAbsent = hasKubeErrorCode(error, 'notFound')
       // Kubernetes has ServiceCIDRs only since 1.33.
       if (isAbsent && input === 'ServiceCIDR') return null
@@ -107,7 +108,7 @@ export async function listClusterObjects(
   failures: ReadFailures,
 ): Promise<ClusterObjects> {
   const lister = new Lister(cluster)
-  const own = { namespace }
+  const scope = { namespace }
   const index = new AnnouncementIndex({ onChange: () => {}, onSessionsChanged: () => {} })
   const configResources = CONFIG_RESOURCES.filter((resource) => resource !== BGP_PEERS)
 
@@ -115,24 +116,24 @@ export async function listClusterObjects(
   const required = Promise.allSettled([
     lister.listServices(competingManagers),
     ...configResources
-      .map((resource) => lister.listTrimmed(resource, own))
+      .map((resource) => lister.listTrimmed(resource, scope))
       .map((listing) => (toleratesMissingCrds ? failures.tolerateMissingCrd(listing) : listing)),
   ])
 
   const [accessEvents, serviceAccounts, facts, deployments, daemonSets, pods, peers, layer2, bgp, ...optional] =
     await Promise.all([
-      failures.tolerate('Event', lister.listRaw(EVENTS, { ...own, fieldSelector: `reason=${ACCESS_EVENT_REASON}` })),
-      failures.tolerate('ServiceAccount', lister.listRaw(SERVICE_ACCOUNTS, own)),
+      failures.tolerate('Event', lister.listRaw(EVENTS, { ...scope, fieldSelector: `reason=${ACCESS_EVENT_REASON}` })),
+      failures.tolerate('ServiceAccount', lister.listRaw(SERVICE_ACCOUNTS, scope)),
       listFactObjects(lister, namespace, failures),
-      failures.tolerate('Deployment', lister.listRaw(DEPLOYMENTS, own)),
-      failures.tolerate('DaemonSet', lister.listRaw(DAEMON_SETS, own)),
-      failures.tolerate('Pod', lister.listRaw(PODS, own)),
-      failures.tolerate('BGPPeer', lister.listTrimmed(BGP_PEERS, own)),
-      failures.tolerate('ServiceL2Status', lister.fill(index.createStatusStore('layer2'), SERVICE_L2_STATUSES, own)),
-      failures.tolerate('ServiceBGPStatus', lister.fill(index.createStatusStore('bgp'), SERVICE_BGP_STATUSES, own)),
+      failures.tolerate('Deployment', lister.listRaw(DEPLOYMENTS, scope)),
+      failures.tolerate('DaemonSet', lister.listRaw(DAEMON_SETS, scope)),
+      failures.tolerate('Pod', lister.listRaw(PODS, scope)),
+      failures.tolerate('BGPPeer', lister.listTrimmed(BGP_PEERS, scope)),
+      failures.tolerate('ServiceL2Status', lister.fill(index.createStatusStore('layer2'), SERVICE_L2_STATUSES, scope)),
+      failures.tolerate('ServiceBGPStatus', lister.fill(index.createStatusStore('bgp'), SERVICE_BGP_STATUSES, scope)),
       failures.tolerate('Node', lister.listTrimmed(NODES)),
       failures.tolerate('Namespace', lister.listTrimmed(NAMESPACES)),
-      failures.tolerate('AddressReservation', lister.listTrimmed(ADDRESS_RESERVATIONS, own)),
+      failures.tolerate('AddressReservation', lister.listTrimmed(ADDRESS_RESERVATIONS, scope)),
     ])
 
   const workloads = [...(deployments ?? []), ...(daemonSets ?? [])]
@@ -235,6 +236,7 @@ class Lister {
   ): Promise<readonly KubeObject[]> {
     const { signal } = new AbortController() // Closing the API client aborts the request.
     const { api } = this.#cluster
-    return (await listAllObjects({ api, slicer: this.#slicer, signal, resource, namespace, query, transform })).objects
+    const list = await listAllObjects({ api, slicer: this.#slicer, signal, resource, namespace, query, transform })
+    return list.objects
   }
 }

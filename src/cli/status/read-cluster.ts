@@ -87,14 +87,26 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   const controller = options.service && endpoints ? dropOutdatedPods(reported, options.service, endpoints) : reported
 
   const { leader, report } = controller
+  const nowMs = getClusterTimeMs(cluster, clock)
+  recordUnknownState(failures, controller, describeUnreportedSpeakers(objects, nowMs))
+
   const readLastGood = () => failures.tolerate('LastGoodConfig', readLastGoodConfigMap({ api, namespace }))
-  const common = { objects, failures, nowMs: getClusterTimeMs(cluster, clock) }
-  recordUnknownState(failures, controller, describeUnreportedSpeakers(objects, common.nowMs))
-  const view = await buildClusterView({ ...common, namespace, clock, report, hasLeader: leader !== null, readLastGood })
-  const current = failures.reasons.ControllerReport === undefined ? report : null
+  const hasLeader = leader !== null
+  const view = await buildClusterView({ objects, failures, namespace, clock, report, hasLeader, readLastGood })
+
   // Without a shared Service, GlobalServices are listed only to find out whether their CRD is missing.
   if (!hasSharedService(view)) delete failures.reasons.GlobalService
-  const facts = await collectCliFacts(cluster, { ...common, clock, view, report: current, endpoints })
+
+  const currentReport = failures.reasons.ControllerReport === undefined ? report : null
+  const facts = await collectCliFacts(cluster, {
+    objects,
+    failures,
+    nowMs,
+    clock,
+    view,
+    report: currentReport,
+    endpoints,
+  })
 
   const sources = {
     view: { ...view, ...(Object.keys(failures.reasons).length > 0 && { unreadable: failures.reasons }) },
@@ -104,8 +116,8 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
     fetchEndpoints: (service: NamespacedName) =>
       new ReadFailures().tolerate('EndpointSlice', fetchServiceEndpoints(api, service)),
     leader: () => leader?.identity ?? null,
-    certificate: () => current?.certificate ?? null,
-    nowMs: common.nowMs,
+    certificate: () => currentReport?.certificate ?? null,
+    nowMs,
   }
 
   const missingCrds = reportsMissingCrds ? [] : [...failures.missingCrds.values()].map(describeError).toSorted()
@@ -131,22 +143,25 @@ export function dropOutdatedPods(
   if (!report || isFresh) return controller
 
   const isServed = endpoints.some(({ canServe }) => canServe)
-  const backends = report.backends.filter(
-    ({ service, backends: { pods } }) =>
-      service !== `${namespace}/${name}` || pods.some(({ isReady }) => isReady) === isServed,
-  )
+  const backends = report.backends.filter((entry) => {
+    if (entry.service !== `${namespace}/${name}`) return true
+
+    const hadReadyPod = entry.backends.pods.some(({ isReady }) => isReady)
+    return hadReadyPod === isServed
+  })
   return { ...controller, report: { ...report, backends } }
 }
 
 function listWarnings({ missingLeader, report }: ControllerState, failures: ReadFailures): readonly string[] {
   const { Lease: leaseProblem, ControllerReport: reportProblem, LastGoodConfig: lastGoodProblem } = failures.reasons
+  const reportConsequence = report
+    ? ''
+    : ". The controller's --lb-class and --compatibility are unknown, so only the Services that it has already handled are shown."
+
   return [
     missingLeader,
     leaseProblem && `cannot tell whether a controller is the leader: ${leaseProblem}`,
-    reportProblem &&
-      (report
-        ? reportProblem
-        : `${reportProblem}. The controller's --lb-class and --compatibility are unknown, so only the Services that it has already handled are shown.`),
+    reportProblem && `${reportProblem}${reportConsequence}`,
     report && describeVersionSkew(report.version),
     lastGoodProblem && `cannot read the last valid configuration, which may still be in use: ${lastGoodProblem}`,
   ].filter((warning) => typeof warning === 'string')
@@ -157,15 +172,19 @@ export async function buildClusterStatus({ sources, controller }: ClusterReading
   const status = await buildStatusResponse(sources)
   const { Lease, GlobalService, LastGoodConfig } = sources.view.unreadable ?? {}
   const unchecked = [Lease, ...status.unchecked, GlobalService, LastGoodConfig].flatMap((reason) => reason ?? [])
+
   return {
     ...status,
     version: controller.report?.version ?? status.version,
-    findings:
-      controller.missingLeader === null
-        ? status.findings
-        : status.findings.toSpliced(status.findings.filter(namesUnresponsiveNode).length, 0, NO_LEADER_FINDING),
+    findings: controller.missingLeader === null ? status.findings : insertNoLeaderFinding(status.findings),
     unchecked: [...new Set(unchecked)],
   }
+}
+
+/** Inserts the finding about the missing leader after the findings about unresponsive nodes, which come first. */
+function insertNoLeaderFinding(findings: StatusResponse['findings']): StatusResponse['findings'] {
+  const position = findings.filter(namesUnresponsiveNode).length
+  return findings.toSpliced(position, 0, NO_LEADER_FINDING)
 }
 
 /** Builds the `doctor` response, with additional checks for a missing leader and for unreadable inputs. */
@@ -203,5 +222,7 @@ function listUnknownCheck(subject: string, reason: string | undefined): readonly
 /** Says how old the results from a published report are. Returns null if no published report was used. */
 export function describeReportAge({ sources, controller: { publishedMs } }: ClusterReading): string | null {
   if (!publishedMs || sources.view.unreadable?.ControllerReport !== undefined) return null
-  return `The controller last checked the webhooks, kube-proxy and the Services' Pods ${formatApproximateAge(publishedMs, sources.nowMs)} ago.`
+
+  const age = formatApproximateAge(publishedMs, sources.nowMs)
+  return `The controller last checked the webhooks, kube-proxy and the Services' Pods ${age} ago.`
 }
