@@ -7,16 +7,16 @@ const MODULE_DIR = import.meta.dirname
 const ERROR_REFERENCE_PATHS = [join(MODULE_DIR, 'errors.md'), join(MODULE_DIR, '../../../docs/reference/errors.md')]
 
 /**
- * Loads docs/reference/errors.md, which is shipped next to the bundle, as a map from error code to Markdown paragraphs without
- * links. Returns an empty map if the file is missing, as when only the bundle was copied.
+ * Loads docs/reference/errors.md, which is shipped next to the bundle, as a map from error code to Markdown paragraphs
+ * without links. Returns an empty map if the file is missing, as when only the bundle was copied.
  */
 export function loadErrorCodeDocs(): ReadonlyMap<string, readonly string[]> {
   return parseErrorCodeDocs(readBundledFile('errors.md', ERROR_REFERENCE_PATHS) ?? '')
 }
 
 /**
- * Parses the Markdown of docs/reference/errors.md into paragraphs by error code. A section ends at the next heading or subject
- * line (such as `*IPAddressPool*`).
+ * Parses the Markdown of docs/reference/errors.md into paragraphs by error code. A section ends at the next heading.
+ * Subject lines, such as `*IPAddressPool*`, are left out.
  */
 export function parseErrorCodeDocs(markdown: string): ReadonlyMap<string, readonly string[]> {
   const sections = new Map<string, readonly string[]>()

@@ -31,6 +31,7 @@ export function parseKindAndName<Kind extends string>(
   )
   const kind = kinds.find((one) => forms.has(one))
   if (kind !== undefined) return { kind, name: parts.join('/') }
+
   const suggestion = findClosestMatch(typedKind, kinds)
   const hint =
     suggestion === undefined
@@ -40,12 +41,13 @@ export function parseKindAndName<Kind extends string>(
 }
 
 /**
- * Parses the arguments of `explain`. A Service name without a namespace is qualified with `namespace`, unless that is
- * ''. Throws a usage error for an unknown kind or a missing name.
+ * Parses the arguments of `explain`. A Service name without a namespace is qualified with `namespace`, unless
+ * `namespace` is ''. Throws a usage error for an unknown kind or a missing name.
  */
 export function parseExplainTarget(args: readonly string[], namespace: string): ExplainTarget {
   const [first = ''] = args
   if (args.length === 1 && parseIp(first)) return { kind: 'address', name: first }
+
   const { kind, name } = parseKindAndName(args, KINDS)
   if (name === '') throw createUsageError(`missing ${kind} name; usage: explain ${kind} NAME`)
   return { kind, name: kind === 'service' && !name.includes('/') && namespace !== '' ? `${namespace}/${name}` : name }

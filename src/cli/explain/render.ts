@@ -13,8 +13,8 @@ import { renderTerminalFindings, toTerminalFinding, wrapShellCommand } from '../
 import { type TerminalLayout, wrapText } from '../terminal.ts'
 
 /**
- * Renders the output of `metallb explain`. `section` holds the paragraphs of docs/reference/errors.md for the response's error
- * code, if any.
+ * Renders the output of `metallb explain`. `section` holds the paragraphs of docs/reference/errors.md for the
+ * response's error code, if any.
  */
 export function renderExplanation(
   response: ExplainResponse,
@@ -56,6 +56,7 @@ function condenseSteps({ steps, findings, code, symptom }: ExplainResponse): rea
   const errors = findings.filter(({ severity }) => severity === 'error')
   // A root cause replaces the finding that has the response's own code.
   const rootCauses = [...new Set(errors.map((finding) => finding.code))].join(', ')
+
   const condense = (fact: ExplainFact) => {
     const { restates } = fact
     if (restates === undefined || (restates !== (symptom ?? code) && !printed.has(restates))) return fact
@@ -63,6 +64,7 @@ function condenseSteps({ steps, findings, code, symptom }: ExplainResponse): rea
     const codes = printed.has(restates) ? restates : rootCauses
     return { ...fact, text: codes === '' ? 'see the summary above' : `has the problem described above (${codes})` }
   }
+
   return [...Map.groupBy(steps, ({ title }) => title)].map(([title, group]) => ({
     title,
     facts: group.flatMap(({ facts }) => facts).map(condense),
@@ -81,14 +83,17 @@ export function renderErrorCodeDocs(
       const items = parseMarkdownItems(text).map((item) => wrapText(item, { width, indent: 4 }))
       return items.map((lines) => `  - ${lines.join('\n').trimStart()}`).join('\n')
     }
+
     return wrapText(text.replaceAll('\n', ' '), { width, indent: 2 }).join('\n')
   })
+
   return `${paint('title', `ABOUT ${code}`)}\n${paragraphs.join('\n\n')}\n`
 }
 
 /** Returns the items of a Markdown list, or the rows of a Markdown table without its header. */
 function parseMarkdownItems(text: string): readonly string[] {
   if (text.startsWith('-')) return text.split(/\n(?=- )/).map((item) => item.slice(2).replaceAll(/\n */g, ' '))
+
   const [_header, _separator, ...rows] = text.split('\n')
   return rows.map((row) => row.slice('| '.length, -' |'.length).replaceAll(' | ', ': '))
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads whether a controller is the leader, and its report: a fresh one for operators, else the published one. */
+/** Reads whether a controller is the leader, and its report. Operators get a fresh report, and others the published one. */
 import {
   CONTROLLER_REPORT_CONFIG_MAP,
   CONTROLLER_REPORT_KEY,
@@ -28,8 +28,8 @@ export type ControllerState = Readonly<{
   /** The active leader, or null if there is none or the Lease is unreadable. */
   leader: Leader | null
   /**
-   * Says that no controller is the leader, with the state of the Pods. It is null if one is, if one is about to take
-   * over, or if that is unknown.
+   * A message that no controller is the leader, with the state of the Pods. It is null if there is a leader, if a
+   * controller is about to take over, or if the Lease is unreadable.
    */
   missingLeader: string | null
   /** The report, even if it is stale. In that case the input `ControllerReport` is recorded as unreadable. */
@@ -60,14 +60,17 @@ export async function readControllerState(
     failures.tolerate('Lease', readLeader(cluster, clock)),
     failures.tolerate('ControllerReport', getObject(cluster.api, CONFIG_MAPS, name)),
   ])
+
   const leader = holder?.isActive ? holder : null
   const response = leader && fresh && (await requestFreshReport(cluster, clock, fresh))
   if (response) {
     delete failures.reasons.ControllerReport
     return { ...response, leader, missingLeader: null, isFresh: true }
   }
+
   const report = parseControllerReport(tryParseJson(configMap?.data?.[CONTROLLER_REPORT_KEY] ?? ''))
   const publishedMs = readServerTimeMs(configMap, CONTROLLER_REPORT_KEY, report?.at)
+
   const isLeaseKnown = failures.reasons.Lease === undefined
   const nowMs = getClusterTimeMs(cluster, clock)
   // The former leader's report stays valid until its successor has had the time to publish one.
@@ -75,6 +78,7 @@ export async function readControllerState(
     isLeaseKnown &&
     leader?.identity !== report?.leader &&
     (await isLeaderChanging(cluster, { hasLeader: leader !== null, nowMs }))
+
   const problem = checkReport(report, { nowMs, publishedMs, ...(isLeaseKnown && !isHandover && { leader }) })
   if (problem !== null) failures.reasons.ControllerReport ??= problem
   const missingLeader = isLeaseKnown && !leader && !isHandover ? await describeMissingLeader(cluster) : null
@@ -93,6 +97,7 @@ function checkReport(
   { nowMs, publishedMs, leader }: Readonly<{ nowMs: number; publishedMs: number; leader?: Leader | null }>,
 ): string | null {
   if (!report) return `the controller has not published its report (ConfigMap ${CONTROLLER_REPORT_CONFIG_MAP})`
+
   const stale = `the controller's report is stale: it is ${formatApproximateAge(publishedMs, nowMs)} old`
   if (leader !== undefined && leader?.identity !== report.leader) return `${stale}, and comes from a former leader`
   return Math.abs(nowMs - publishedMs) > MAX_REPORT_AGE_MS ? stale : null

@@ -108,6 +108,7 @@ function countFindings(findings: readonly Finding[]): string {
 function formatHeadline({ version, leader, at }: StatusResponse, width: number): string {
   const [program, time] = [sanitizeForTerminal(`metallb-ts ${version}`), formatTime(at)]
   if (leader === null) return `${program}, ${time}`
+
   const leaderText = sanitizeForTerminal(`leader ${leader}`)
   const line = `${program}, ${leaderText}, ${time}`
   return line.length <= width ? line : `${program}, ${time}\n${leaderText}`
@@ -132,12 +133,15 @@ function listServiceCauseReferences({ services: rows, findings, at }: StatusResp
   const down = new Map(
     rows.filter(({ state }) => state === 'Pending' || state === 'NotAnnounced').map((row) => [row.service, row]),
   )
+
   const lines = findings.flatMap((finding) => {
     const { group = 'cluster', severity, code } = finding
     if (group === 'services' || severity !== 'error') return []
+
     const affected = getAffectedObjectNames(finding, 'Service').flatMap((name) => down.get(name) ?? [])
     const [first] = affected
     if (!first) return []
+
     const subject =
       affected.length === 1
         ? formatServiceState(first, at)
@@ -152,6 +156,7 @@ function summarizeConfiguration({ staleConfig, findings }: StatusResponse): Sect
   if (staleConfig.length > 0) {
     return { title, summary: 'not applied because of errors', rest: staleConfig.map(({ message }) => message) }
   }
+
   const groupFindings = findings.filter(({ group }) => group === 'configuration')
   // An error does not block the configuration if its object selects no node.
   const found = countFindings(groupFindings.toSorted(compareFindings))
@@ -173,6 +178,7 @@ function summarizeServices(response: StatusResponse): SectionSummary {
 /** Summarizes which clusters receive the traffic of each GlobalService. */
 function summarizeGlobalServices({ globalServices: rows }: StatusResponse): SectionSummary | null {
   if (!rows || rows.length === 0) return null
+
   const rest = formatFirstRows(rows, ({ service, address, traffic, message }) => {
     const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
     return [`${service}${address === '' ? '' : ` ${address}`} ${servedBy}`, message].filter(Boolean).join(': ')
@@ -207,6 +213,8 @@ function summarizeNodes({ nodes: rows, findings, configured, unreadable }: Statu
   if (unreadable?.Node !== undefined || (!configured && rows.length === 0)) {
     return { title: 'NODES', summary: 'unknown' }
   }
+
+  // A drain or a NotReady condition that already has a finding is not listed a second time.
   const optOuts = findings.filter(
     ({ code }) => code === 'nodeDrained' || code === 'undrainForgotten' || code === 'nodeNotReady',
   )
@@ -217,6 +225,7 @@ function summarizeNodes({ nodes: rows, findings, configured, unreadable }: Statu
     )
     return reasons.length > 0 ? `${row.name} ${reasons.join(', ')}` : []
   })
+
   const ability =
     unreadable?.Pod === undefined
       ? 'can announce'
@@ -236,6 +245,7 @@ function summarizePools({ pools: rows, configured, unreadable }: StatusResponse)
     return { title: 'POOLS', summary: 'unknown' }
   }
   if (!configured && rows.length === 0) return { title: 'POOLS', summary: 'none in use' }
+
   const width = Math.max(0, ...rows.map(({ name }) => name.length))
   const rest = rows.flatMap((row) => renderPoolLines(row, width))
   return { title: 'POOLS', summary: rows.length === 0 ? 'none: create an IPAddressPool' : '', rest }
