@@ -5,6 +5,8 @@ import { readBundledFile } from '../../lib/bundled-file.ts'
 
 const MODULE_DIR = import.meta.dirname
 const ERROR_REFERENCE_PATHS = [join(MODULE_DIR, 'errors.md'), join(MODULE_DIR, '../../../docs/reference/errors.md')]
+const MARKDOWN_LINK = /\[([^\]]+)\]\([^)]+\)/g
+const SUBJECT_LINE = /^\*[^*]+\*$/
 
 /**
  * Loads docs/reference/errors.md, which is shipped next to the bundle, as a map from error code to Markdown paragraphs
@@ -23,11 +25,12 @@ export function parseErrorCodeDocs(markdown: string): ReadonlyMap<string, readon
   for (const section of markdown.split(/^(?=#)/m)) {
     const code = /^## `(\w+)`\n/.exec(section)?.[1]
     if (code === undefined) continue
-    const paragraphs = section.split(/\n{2,}/).map((text) => text.trim().replaceAll(/\[([^\]]+)\]\([^)]+\)/g, '$1'))
-    sections.set(
-      code,
-      paragraphs.slice(1).filter((text) => text !== '' && !/^\*[^*]+\*$/.test(text)),
-    )
+
+    const [_heading, ...paragraphs] = section.split(/\n{2,}/)
+    const plainParagraphs = paragraphs
+      .map((text) => text.trim().replaceAll(MARKDOWN_LINK, '$1'))
+      .filter((text) => text !== '' && !SUBJECT_LINE.test(text))
+    sections.set(code, plainParagraphs)
   }
   return sections
 }

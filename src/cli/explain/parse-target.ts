@@ -25,11 +25,12 @@ export function parseKindAndName<Kind extends string>(
   kinds: readonly Kind[],
 ): Readonly<{ kind: Kind; name: string }> {
   const [typedKind = '', ...parts] = args.join('/').split('/')
+
+  // The kind may be a plural, an alias, or qualified with its API group.
   const word = typedKind.toLowerCase().replace(/\.metallb\.io$/, '')
-  const forms = new Set(
-    [word, word.replace(/s$/, ''), word.replace(/es$/, '')].map((form) => KIND_ALIASES.get(form) ?? form),
-  )
-  const kind = kinds.find((one) => forms.has(one))
+  const singulars = [word, word.replace(/s$/, ''), word.replace(/es$/, '')]
+  const forms = new Set(singulars.map((form) => KIND_ALIASES.get(form) ?? form))
+  const kind = kinds.find((candidate) => forms.has(candidate))
   if (kind !== undefined) return { kind, name: parts.join('/') }
 
   const suggestion = findClosestMatch(typedKind, kinds)
@@ -50,5 +51,7 @@ export function parseExplainTarget(args: readonly string[], namespace: string): 
 
   const { kind, name } = parseKindAndName(args, KINDS)
   if (name === '') throw createUsageError(`missing ${kind} name; usage: explain ${kind} NAME`)
-  return { kind, name: kind === 'service' && !name.includes('/') && namespace !== '' ? `${namespace}/${name}` : name }
+
+  const needsNamespace = kind === 'service' && !name.includes('/') && namespace !== ''
+  return { kind, name: needsNamespace ? `${namespace}/${name}` : name }
 }

@@ -21,33 +21,52 @@ export function renderExplanation(
   section: readonly string[],
   layout: TerminalLayout,
 ): string {
-  const { kind, name, summary, isUnhealthy, code, since, at, history, remediation } = response
-  const { width, paint } = layout
+  const { code, findings, history, remediation } = response
+
+  const blocks = [renderHeadline(response, layout)]
+  if (findings.length > 0) blocks.push(renderFindings(response, layout))
+  if (remediation) blocks.push(renderRemediation(remediation, layout))
+  for (const step of condenseSteps(response)) blocks.push(renderStep(step, layout))
+  if (history.length > 0) blocks.push(renderHistory(response, layout))
+  const text = blocks.map((lines) => `${lines.join('\n')}\n`).join('\n')
+
+  // A suggested fix, or the message of a root cause, replaces the general advice for the code.
+  const hasSpecificAdvice = Boolean(remediation || response.symptom)
+  if (code === null || section.length === 0 || hasSpecificAdvice) return text
+  return `${text}\n${renderErrorCodeDocs(code, section, layout)}`
+}
+
+/** Renders the state of the object, with each sentence on a new line. */
+function renderHeadline(response: ExplainResponse, { width, paint }: TerminalLayout): readonly string[] {
+  const { kind, name, summary, isUnhealthy, code, since, at } = response
+
   // For a healthy Service, `since` is the age of its address, which would read as the duration of the last clause.
-  const duration =
-    since === null || (code === null && !isUnhealthy) ? '' : ` (for ${formatApproximateAge(since, Date.parse(at))})`
+  const isHealthy = code === null && !isUnhealthy
+  const duration = since === null || isHealthy ? '' : ` (for ${formatApproximateAge(since, Date.parse(at))})`
+
+  // A summary calls its object "it". The headline names the object instead.
   const [state, ...details] = splitSentences(sanitizeForTerminal(response.headline ?? summary))
   const subject = `${capitalize(kind)} ${name}`
-  // A summary calls its object "it". The headline names the object instead.
   const statement = state.startsWith('it ') ? state.replace('it', () => subject) : `${subject}: ${state}`
-  const headlines = [`${statement.replace(/\.$/, '')}${duration}`, ...details].map(endSentence)
-  // The suggested fix replaces the commands of the errors, and the general advice for the code.
-  const findings = response.findings.map((one) => (remediation && one.severity === 'error' ? { ...one, fix: '' } : one))
-  const title = paint('title', isUnhealthy ? 'PROBLEMS' : 'NOTES')
-  const findingLines = renderTerminalFindings(findings.toSorted(compareFindings).map(toTerminalFinding), layout)
-  const parts = [
-    headlines
-      .flatMap((headline) => wrapText(headline, { width, indent: 0 }))
-      .map((line) => paint(isUnhealthy ? 'bad' : 'good', line)),
-    ...(findings.length === 0 ? [] : [[title, ...findingLines]]),
-    ...(remediation ? [renderRemediation(remediation, layout)] : []),
-    ...condenseSteps(response).map((step) => renderStep(step, layout)),
-    ...(history.length === 0 ? [] : [renderHistory(response, layout)]),
-  ]
-  const text = parts.map((lines) => `${lines.join('\n')}\n`).join('\n')
-  // The message of a root cause has the advice already.
-  if (code === null || section.length === 0 || remediation || response.symptom) return text
-  return `${text}\n${renderErrorCodeDocs(code, section, layout)}`
+
+  const sentences = [`${statement.replace(/\.$/, '')}${duration}`, ...details].map(endSentence)
+  return sentences
+    .flatMap((sentence) => wrapText(sentence, { width, indent: 0 }))
+    .map((line) => paint(isUnhealthy ? 'bad' : 'good', line))
+}
+
+function renderFindings(
+  { findings, remediation, isUnhealthy }: ExplainResponse,
+  layout: TerminalLayout,
+): readonly string[] {
+  // The suggested fix replaces the commands of the errors.
+  const items = findings
+    .map((finding) => (remediation && finding.severity === 'error' ? { ...finding, fix: '' } : finding))
+    .toSorted(compareFindings)
+    .map(toTerminalFinding)
+
+  const title = layout.paint('title', isUnhealthy ? 'PROBLEMS' : 'NOTES')
+  return [title, ...renderTerminalFindings(items, layout)]
 }
 
 /** Joins steps with the same title, and replaces each fact that restates a printed problem by a reference to it. */
@@ -59,7 +78,10 @@ function condenseSteps({ steps, findings, code, symptom }: ExplainResponse): rea
 
   const condense = (fact: ExplainFact) => {
     const { restates } = fact
-    if (restates === undefined || (restates !== (symptom ?? code) && !printed.has(restates))) return fact
+    if (restates === undefined) return fact
+
+    const isDescribedAbove = restates === (symptom ?? code) || printed.has(restates)
+    if (!isDescribedAbove) return fact
 
     const codes = printed.has(restates) ? restates : rootCauses
     return { ...fact, text: codes === '' ? 'see the summary above' : `has the problem described above (${codes})` }
@@ -78,8 +100,11 @@ export function renderErrorCodeDocs(
   { width, paint }: TerminalLayout,
 ): string {
   const paragraphs = section.map((text) => {
-    if (text.startsWith('```')) return text.replaceAll(/^/gm, '  ')
-    if (/^[-|] /.test(text)) {
+    const isCodeBlock = text.startsWith('```')
+    if (isCodeBlock) return text.replaceAll(/^/gm, '  ')
+
+    const isListOrTable = /^[-|] /.test(text)
+    if (isListOrTable) {
       const items = parseMarkdownItems(text).map((item) => wrapText(item, { width, indent: 4 }))
       return items.map((lines) => `  - ${lines.join('\n').trimStart()}`).join('\n')
     }
@@ -117,9 +142,12 @@ function renderStep({ title, facts }: ExplainStep, layout: TerminalLayout): read
 }
 
 function renderFact({ ok, subject, text }: ExplainFact, { width, paint }: TerminalLayout): readonly string[] {
-  const mark = ok === null ? ' ' : paint(ok ? 'good' : 'bad', ok ? '✓' : '✗')
+  const verdictMark = ok ? paint('good', '✓') : paint('bad', '✗')
+  const mark = ok === null ? ' ' : verdictMark
+
   const content = sanitizeForTerminal(subject === '' ? text : `${subject}: ${text}`)
-  return wrapText(content, { width, indent: 4 }).map((line, at) => (at === 0 ? `  ${mark} ${line.trimStart()}` : line))
+  const lines = wrapText(content, { width, indent: 4 })
+  return lines.map((line, index) => (index === 0 ? `  ${mark} ${line.trimStart()}` : line))
 }
 
 function renderHistory({ history }: ExplainResponse, { width, paint }: TerminalLayout): readonly string[] {

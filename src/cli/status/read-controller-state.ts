@@ -42,6 +42,8 @@ export type ControllerState = Readonly<{
   history: readonly unknown[]
 }>
 
+type ControllerStateOptions = Readonly<{ clock: Clock; failures: ReadFailures; fresh?: FreshReportRequest | undefined }>
+
 /** The controller takes up to 1.5 s for its Pod probes, and up to 5.5 s for lookups that are not cached. */
 const FRESH_REPORT_TIMEOUT_MS = 2000
 const REFRESHED_REPORT_TIMEOUT_MS = 6000
@@ -49,11 +51,7 @@ const REFRESHED_REPORT_TIMEOUT_MS = 6000
 /** Reads the Lease and the report. It sends only GET requests unless `fresh` is given. */
 export async function readControllerState(
   cluster: Cluster,
-  {
-    clock,
-    failures,
-    fresh,
-  }: Readonly<{ clock: Clock; failures: ReadFailures; fresh?: FreshReportRequest | undefined }>,
+  { clock, failures, fresh }: ControllerStateOptions,
 ): Promise<ControllerState> {
   const name = { namespace: await cluster.findMetallbNamespace(), name: CONTROLLER_REPORT_CONFIG_MAP }
   const [holder, configMap] = await Promise.all([
@@ -79,9 +77,12 @@ export async function readControllerState(
     leader?.identity !== report?.leader &&
     (await isLeaderChanging(cluster, { hasLeader: leader !== null, nowMs }))
 
-  const problem = checkReport(report, { nowMs, publishedMs, ...(isLeaseKnown && !isHandover && { leader }) })
+  const isLeaderSettled = isLeaseKnown && !isHandover
+
+  const problem = checkReport(report, { nowMs, publishedMs, ...(isLeaderSettled && { leader }) })
   if (problem !== null) failures.reasons.ControllerReport ??= problem
-  const missingLeader = isLeaseKnown && !leader && !isHandover ? await describeMissingLeader(cluster) : null
+
+  const missingLeader = isLeaderSettled && !leader ? await describeMissingLeader(cluster) : null
   return { leader, missingLeader, report, isFresh: false, publishedMs, history: [] }
 }
 
@@ -113,11 +114,9 @@ export async function requestFreshReport(
     if (error instanceof OperationalError) return null
     throw error
   })
-  const response = await awaitWithTimeout(
-    clock,
-    refresh ? REFRESHED_REPORT_TIMEOUT_MS : FRESH_REPORT_TIMEOUT_MS,
-    request,
-  )
+  const timeoutMs = refresh ? REFRESHED_REPORT_TIMEOUT_MS : FRESH_REPORT_TIMEOUT_MS
+  const response = await awaitWithTimeout(clock, timeoutMs, request)
+
   const report = parseControllerReport(response)
   return report && { report, history: getNestedList(response, 'history') }
 }

@@ -51,50 +51,69 @@ export function renderClusterStatus(
   layout: TerminalLayout,
   { verbose = false, warnings = [] }: Readonly<{ verbose?: boolean; warnings?: readonly string[] }> = {},
 ): CommandOutput {
-  const groups = Map.groupBy(response.findings.toSorted(compareFindings), ({ group = 'cluster' }) =>
-    group.toUpperCase(),
-  )
-  const known = [
-    summarizeConfiguration,
-    summarizeServices,
-    summarizeGlobalServices,
-    summarizeLayer2,
-    summarizeDataPath,
-    summarizeBgpSessions,
-    summarizeForwarding,
-    summarizeFeatures,
-    summarizeNodes,
-    summarizePools,
-    summarizeReservations,
-    () => listLines('UNKNOWN', response.unchecked),
-    () => listLines('NOT CHECKED', response.notChecked),
-    () => listLines('NEVER CHECKED', verbose ? response.limits : []),
-  ].flatMap((part) => part(response) ?? [])
-  const others = [...groups].flatMap(([title, groupFindings]): SectionSummary | readonly SectionSummary[] => {
-    return known.some((part) => part.title === title) ? [] : { title, summary: countFindings(groupFindings) }
-  })
-  const { width } = layout
-  // A node that drops traffic also makes other checks fail, so its finding comes first.
-  const firstTitle = response.findings.some(namesUnresponsiveNode) ? 'NODES' : 'DATA PATH'
-  const isFirst = ({ title }: SectionSummary) => Number(title === firstTitle && groups.has(title))
-  const sections = [...others, ...known]
-    .toSorted((a, b) => isFirst(b) - isFirst(a))
-    .map(({ title, summary, rest = [] }) => {
-      const items = (groups.get(title) ?? []).map((finding) => toItemWithState(finding, response))
-      return { title, summary, items, rest: rest.flatMap((line) => fitLine(line, width)) }
-    })
+  const { width, paint } = layout
+  const sections = buildSections(response, { width, verbose })
   const { text } = renderSections(formatHeadline(response, width), sections, layout)
+
   const status = computeExitStatus(response.findings, response.unchecked)
   const verdict = wrapText(sanitizeForTerminal(formatVerdict(response)), { width, indent: 0 })
-    .map((line) => layout.paint(status === 0 ? 'title' : 'bad', line))
+    .map((line) => paint(status === 0 ? 'title' : 'bad', line))
     .join('\n')
   return { text: `${verdict}\n\n${renderWarnings(warnings, layout)}${text}`, status }
+}
+
+/** Builds all sections, and puts each finding into the section whose title is the finding's group. */
+function buildSections(
+  response: StatusResponse,
+  { width, verbose }: Readonly<{ width: number; verbose: boolean }>,
+): readonly StatusSection[] {
+  const sortedFindings = response.findings.toSorted(compareFindings)
+  const findingsByTitle = Map.groupBy(sortedFindings, ({ group = 'cluster' }) => group.toUpperCase())
+
+  // A group of findings that has no summary of its own gets a section that only counts them.
+  const known = summarizeResponse(response, verbose)
+  const others = [...findingsByTitle]
+    .filter(([title]) => !known.some((section) => section.title === title))
+    .map(([title, findings]): SectionSummary => ({ title, summary: countFindings(findings) }))
+  const summaries = [...others, ...known]
+
+  // A node that drops traffic also makes other checks fail, so its finding comes first.
+  const firstTitle = response.findings.some(namesUnresponsiveNode) ? 'NODES' : 'DATA PATH'
+  const isFirst = ({ title }: SectionSummary) => title === firstTitle && findingsByTitle.has(title)
+  const ordered = [...summaries.filter(isFirst), ...summaries.filter((section) => !isFirst(section))]
+
+  return ordered.map(({ title, summary, rest = [] }) => {
+    const items = (findingsByTitle.get(title) ?? []).map((finding) => toItemWithState(finding, response))
+    return { title, summary, items, rest: rest.flatMap((line) => fitLine(line, width)) }
+  })
+}
+
+/** Summarizes each part of the response that applies to this cluster. */
+function summarizeResponse(response: StatusResponse, verbose: boolean): readonly SectionSummary[] {
+  return [
+    summarizeConfiguration(response),
+    summarizeServices(response),
+    summarizeGlobalServices(response),
+    summarizeLayer2(response),
+    summarizeDataPath(response),
+    summarizeBgpSessions(response),
+    summarizeForwarding(response),
+    ...summarizeFeatures(response),
+    summarizeNodes(response),
+    summarizePools(response),
+    summarizeReservations(response),
+    listLines('UNKNOWN', response.unchecked),
+    listLines('NOT CHECKED', response.notChecked),
+    listLines('NEVER CHECKED', verbose ? response.limits : []),
+  ].filter((section) => section !== null)
 }
 
 /** Wraps a line of a section with a hanging indent, so that its continuation is not taken for another entry. */
 function fitLine(line: string, width: number): readonly string[] {
   if (line.length + 2 <= width) return [line]
-  return wrapText(line, { width: width - 2, indent: 2 }).map((part, at) => (at === 0 ? part.trimStart() : part))
+
+  const parts = wrapText(line, { width: width - 2, indent: 2 })
+  return parts.map((part, index) => (index === 0 ? part.trimStart() : part))
 }
 
 /** Counts findings by severity, such as `1 error, 2 notes`. */
@@ -106,7 +125,8 @@ function countFindings(findings: readonly Finding[]): string {
 }
 
 function formatHeadline({ version, leader, at }: StatusResponse, width: number): string {
-  const [program, time] = [sanitizeForTerminal(`metallb-ts ${version}`), formatTime(at)]
+  const program = sanitizeForTerminal(`metallb-ts ${version}`)
+  const time = formatTime(at)
   if (leader === null) return `${program}, ${time}`
 
   const leaderText = sanitizeForTerminal(`leader ${leader}`)
@@ -116,9 +136,11 @@ function formatHeadline({ version, leader, at }: StatusResponse, width: number):
 
 /** Converts a finding to a problem item. If it concerns a single Service, it also shows that Service's state. */
 function toItemWithState(finding: Finding, { services: rows, at }: StatusResponse): TerminalFinding {
-  const [only] = finding.concerns?.length === 1 ? getAffectedObjectNames(finding, 'Service') : []
-  const row = only === undefined ? undefined : rows.find(({ service }) => service === only)
-  return describeFinding(finding, { ...layOutFinding(finding), ...(row && { affects: formatServiceState(row, at) }) })
+  const [serviceName] = finding.concerns?.length === 1 ? getAffectedObjectNames(finding, 'Service') : []
+  const row = serviceName === undefined ? undefined : rows.find(({ service }) => service === serviceName)
+
+  const lines = layOutFinding(finding)
+  return describeFinding(finding, row ? { ...lines, affects: formatServiceState(row, at) } : lines)
 }
 
 /** Formats a Service with its state, such as `Service shop/web (192.0.2.1, NotAnnounced for 5m)`. */
@@ -167,10 +189,11 @@ function summarizeServices(response: StatusResponse): SectionSummary {
   const { services: rows, unreadable } = response
   const byState = Map.groupBy(rows.toSorted(compareServiceRows), describeServiceState)
   const counts = Array.from(byState, ([state, group]) => `${group.length} ${state}`)
+  const summaryIfEmpty = unreadable?.LoadBalancerClasses ? 'unknown' : 'none that this load balancer handles'
+
   return {
     title: 'SERVICES',
-    summary:
-      counts.join(', ') || (unreadable?.LoadBalancerClasses ? 'unknown' : 'none that this load balancer handles'),
+    summary: counts.length > 0 ? counts.join(', ') : summaryIfEmpty,
     rest: [...listServiceCauseReferences(response), ...formatServiceNotes(rows)],
   }
 }
@@ -180,8 +203,9 @@ function summarizeGlobalServices({ globalServices: rows }: StatusResponse): Sect
   if (!rows || rows.length === 0) return null
 
   const rest = formatFirstRows(rows, ({ service, address, traffic, message }) => {
+    const subject = address === '' ? service : `${service} ${address}`
     const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
-    return [`${service}${address === '' ? '' : ` ${address}`} ${servedBy}`, message].filter(Boolean).join(': ')
+    return message ? `${subject} ${servedBy}: ${message}` : `${subject} ${servedBy}`
   })
   return { title: 'CLUSTERS', summary: `share ${formatPluralizedCount(rows.length, 'Service')}`, rest }
 }
@@ -220,9 +244,8 @@ function summarizeNodes({ nodes: rows, findings, configured, unreadable }: Statu
   )
   const described = new Set(optOuts.flatMap((finding) => getAffectedObjectNames(finding, 'Node')))
   const rest = rows.flatMap((row) => {
-    const reasons = listNodeOptOutReasons(
-      described.has(row.name) ? { ...row, drained: null, lastResort: undefined } : row,
-    )
+    const undescribed = described.has(row.name) ? { ...row, drained: null, lastResort: undefined } : row
+    const reasons = listNodeOptOutReasons(undescribed)
     return reasons.length > 0 ? `${row.name} ${reasons.join(', ')}` : []
   })
 
@@ -241,9 +264,8 @@ function listLines(title: string, rest: readonly string[] = []): SectionSummary 
 }
 
 function summarizePools({ pools: rows, configured, unreadable }: StatusResponse): SectionSummary {
-  if (unreadable?.Configuration ?? (!configured && unreadable?.LastGoodConfig)) {
-    return { title: 'POOLS', summary: 'unknown' }
-  }
+  const unknownReason = unreadable?.Configuration ?? (configured ? undefined : unreadable?.LastGoodConfig)
+  if (unknownReason) return { title: 'POOLS', summary: 'unknown' }
   if (!configured && rows.length === 0) return { title: 'POOLS', summary: 'none in use' }
 
   const width = Math.max(0, ...rows.map(({ name }) => name.length))
@@ -274,14 +296,19 @@ function renderPoolLines({ name, ipv4, ipv6 }: PoolStatusRow, width: number): re
   const lines = families.flatMap(([family, usage]) =>
     usage ? `${renderUsageBar(usage)}  ${formatPoolUtilization(usage, family)}` : [],
   )
-  return lines.map((line, at) => `${(at === 0 ? name : '').padEnd(width)}  ${line}`)
+  return lines.map((line, index) => {
+    const label = index === 0 ? name : ''
+    return `${label.padEnd(width)}  ${line}`
+  })
 }
 
 /** Renders a pool's usage bar. Any pool in use shows at least one mark, and only a full pool shows all of them. */
 function renderUsageBar({ used: assigned, unavailable = 0, total }: PoolUtilization): string {
   const used = assigned + unavailable
-  const exact = total === null ? 0 : (used / total) * BAR_WIDTH_COLUMNS
-  const partial = Math.min(BAR_WIDTH_COLUMNS - 1, Math.max(Math.min(used, 1), Math.round(exact)))
-  const marks = used === total ? BAR_WIDTH_COLUMNS : partial
+  const exactMarks = total === null ? 0 : (used / total) * BAR_WIDTH_COLUMNS
+
+  const minMarks = used > 0 ? 1 : 0
+  const partialMarks = Math.min(BAR_WIDTH_COLUMNS - 1, Math.max(minMarks, Math.round(exactMarks)))
+  const marks = used === total ? BAR_WIDTH_COLUMNS : partialMarks
   return `[${'#'.repeat(marks).padEnd(BAR_WIDTH_COLUMNS, '.')}]`
 }
