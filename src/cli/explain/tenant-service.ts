@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Explains a Service to a user who may read only its namespace. It reads the Service, its EndpointSlices and its Events,
- * whose messages the daemons have already redacted (model/service/tenant-redaction.ts), and nothing outside the namespace.
+ * Explains a Service to a user who may read only its namespace. Only the Service, its EndpointSlices and its Events are
+ * read. The daemons have already redacted the messages in them (model/service/tenant-redaction.ts).
  */
 
 import type { CoreV1Event, V1Endpoint, V1EndpointSlice, V1Service } from '@kubernetes/client-node'
@@ -44,7 +44,7 @@ type Verdict = Pick<ExplainResponse, 'summary' | 'isUnhealthy' | 'code' | 'since
 type Condition = Readonly<{ isTrue: boolean; code: string; message: string; since: string | null }>
 type EndpointCount = Readonly<{ ready: number; total: number }>
 
-/** Other users of the namespace can write Events, and other controllers conditions. */
+/** These limits bound untrusted input: other users of the namespace can write Events, and other controllers can write conditions. */
 const MAX_TEXT_CHARS = 1000
 const MAX_EVENTS = 10
 const MAX_ADDRESSES = 4
@@ -62,11 +62,13 @@ export async function explainServiceAsTenant(
     ignoreForbidden(listObjects(cluster.api, resource, { namespace, ...selectors }), (missing) =>
       missingPermissions.push(missing),
     )
+
   const [service, endpointSlices, events] = await Promise.all([
     getObject(cluster.api, SERVICES, { namespace, name }),
     list(ENDPOINT_SLICES, { labelSelector: `kubernetes.io/service-name=${name}` }),
     list(EVENTS, { fieldSelector: `involvedObject.kind=Service,involvedObject.name=${name}` }),
   ])
+
   const view = { service, endpointSlices, events, missingPermissions: missingPermissions.toSorted() }
   return buildTenantExplanation(`${namespace}/${name}`, view, getClusterTimeMs(cluster, clock))
 }
@@ -79,6 +81,7 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
     const summary = `Service ${name} does not exist`
     return { ...base, found: false, summary, isUnhealthy: false, code: null, since: null, steps: [], history: [] }
   }
+
   const endpoints = view.endpointSlices && countEndpoints(view.endpointSlices)
   const needsNoEndpoints =
     endpoints?.ready === 0 &&
@@ -97,6 +100,7 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
     },
     { title: 'Not checked', facts: [LIMITED_VIEW, ...view.missingPermissions].map((text) => buildFact('note', text)) },
   ].filter(({ facts }) => facts.length > 0)
+
   const verdict = evaluateService(view.service, needsNoEndpoints ? null : endpoints)
   const probeFailure = verdict.isUnhealthy ? null : findDataPathFailure(view, nowMs)
   return { ...base, found: true, ...(probeFailure ?? verdict), steps, history: listHistory(view) }
@@ -105,6 +109,7 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
 /** Returns the failure of a data path probe, unless a later Event reports a recovery or a new announcing node. */
 function findDataPathFailure({ service, events }: TenantView, nowMs: number): Verdict | null {
   if (service?.metadata?.annotations?.[DATA_PATH_PROBE_ANNOTATION]?.toLowerCase() === 'false') return null
+
   const last = (events ?? [])
     .filter((event) => (event.involvedObject?.uid ?? '') === (service?.metadata?.uid ?? ''))
     .filter((event) => ['DataPathFailed', 'DataPathRecovered', 'nodeAssigned'].includes(truncate(event.reason)))
@@ -112,6 +117,7 @@ function findDataPathFailure({ service, events }: TenantView, nowMs: number): Ve
     .toSorted((a, b) => getTimeMs(a) - getTimeMs(b))
     .at(-1)
   if (last?.reason !== 'DataPathFailed') return null
+
   const summary = `a test connection failed, and no recovery is reported. ${truncate(last.message)}`
   return { ...createProblem(summary), code: DATA_PATH_FAILED_CODE }
 }
@@ -125,9 +131,11 @@ function evaluateService(service: Json<V1Service>, endpoints: EndpointCount | nu
   const assigned = readCondition(service, ADDRESS_ASSIGNED_CONDITION)
   const announced = readCondition(service, ANNOUNCED_CONDITION)
   const type = truncate(service.spec?.type)
+
   if (type !== 'LoadBalancer') {
     return createProblem(`it has type ${type}, but only a LoadBalancer Service gets an address`)
   }
+
   if (addresses === '') {
     if (assigned?.isTrue === false) return createProblem(`it has no address. ${assigned.message}`, assigned)
     const className = truncate(service.spec?.loadBalancerClass)
@@ -136,6 +144,7 @@ function evaluateService(service: Json<V1Service>, endpoints: EndpointCount | nu
       `it has no address, and no reason is reported. Ask an administrator whether a controller ${cause}.`,
     )
   }
+
   if (announced && isAnnouncementFailing(announced)) {
     return createProblem(`it has ${addresses}, but is not announced. ${announced.message}`, announced)
   }
@@ -155,13 +164,18 @@ function createProblem(summary: string, condition?: Condition): Verdict {
 function describeAddress(service: Json<V1Service>): ExplainFact {
   const addresses = listAddresses(service).join(', ')
   if (addresses === '') return buildFact('problem', 'none is assigned')
+
   const assigned = readCondition(service, ADDRESS_ASSIGNED_CONDITION)
   return buildFact('ok', assigned?.code === 'Assigned' ? `${addresses} ${assigned.message}` : addresses)
 }
 
-/** The condition is set only after a failure and stays as it is without a controller, so it never proves success. */
+/**
+ * Describes the Announced condition. That condition is set only after a failure, and does not change while no
+ * controller runs, so it never proves success.
+ */
 function describeAnnouncement(service: Json<V1Service>): readonly ExplainFact[] {
   if (listAddresses(service).length === 0) return []
+
   const announced = readCondition(service, ANNOUNCED_CONDITION)
   if (announced?.isTrue !== false) return [buildFact('note', 'no failure is reported')]
   return [

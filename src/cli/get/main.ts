@@ -38,7 +38,10 @@ type Kind = (typeof KINDS)[number]
 type Query = Readonly<{ kind: Kind; namespace: string; name: string }>
 /** The selected rows, with the name of each, and a function that renders them. */
 type Listing = Readonly<{ items: readonly unknown[]; names: readonly string[]; render(options: TableOptions): string }>
-/** `isUnapplied` matters only without a row: the named pool or peer exists, but an error keeps it out of the configuration. */
+/**
+ * `isUnapplied` says that the named pool or peer exists. It matters only if the listing has no row for that object,
+ * which means that an error keeps the object out of the configuration.
+ */
 type Result = Readonly<{ listing: Listing; warnings: readonly string[]; status: number; isUnapplied?: boolean }>
 
 /** The resource names that `-o name` prints, as kubectl does. */
@@ -51,7 +54,7 @@ const RESOURCE_NAMES = {
 const CONFIG_KINDS: Partial<Record<Kind, string>> = { pool: 'IPAddressPool', peer: 'BGPPeer' }
 /** What a viewer lists for each kind. A viewer gets the BGPPeers themselves from the controller's report. */
 const PRIMARY_RESOURCES = { pool: IP_ADDRESS_POOLS, node: NODES, peer: BGP_SESSION_STATES }
-/** The inputs without which there are no rows, and those without which some cells are unknown or less precise. */
+/** The inputs of each kind. Without the `rows` inputs there is no table. Without `cells`, some cells are less precise. */
 const INPUTS: Readonly<Record<Kind, Readonly<Record<'rows' | 'cells', readonly DiagnosticInput[]>>>> = {
   service: { rows: [], cells: ['ServiceL2Status', 'ServiceBGPStatus', 'Node', 'ConfigurationState'] },
   pool: { rows: ['LastGoodConfig'], cells: ['AddressReservation', 'Node'] },
@@ -64,6 +67,7 @@ export async function runGet(context: CommandContext, args: readonly string[], o
   const { io, clock } = context
   const { output, allNamespaces = false } = options
   const target = parseKindAndName(args, KINDS)
+
   const cluster = await context.connect()
   const query = resolveQuery(target, allNamespaces ? '' : cluster.objectNamespace)
   const { listing, warnings, status, isUnapplied } = await readListing(cluster, clock, query)
@@ -114,20 +118,23 @@ async function readListing(cluster: Cluster, clock: Clock, query: Query): Promis
   } catch (error) {
     if (!isForbidden(error)) throw error
     if (query.kind !== 'service') {
-      // If the requested objects are forbidden too, that is the permission to name.
+      // If the requested objects are forbidden too, this request throws, so that the error names their permission.
       const namespace = query.kind === 'node' ? {} : { namespace: await cluster.findMetallbNamespace() }
       await listObjects<unknown>(cluster.api, PRIMARY_RESOURCES[query.kind], namespace)
       throw error
     }
+
     const listing = listServices(await readTenantServiceRows(cluster, query.namespace), query)
     const warning = `the announcing nodes and the controller's state are unknown: ${describeMissingPermission(error)}`
     return { listing, warnings: [warning], status: EXIT_CODE.ok }
   }
+
   const { view } = reading.sources
   const { rows, cells } = INPUTS[query.kind]
   const reason = findUnreadableReason(view, ...rows)
   if (reason !== undefined) throw new OperationalError({ code: 'unread' }, reason)
   const unreadable = cells.flatMap((input) => view.unreadable?.[input] ?? [])
+
   return {
     listing: await buildListing(reading, query),
     isUnapplied: view.configuration.objects.some(
@@ -142,11 +149,13 @@ async function buildListing(reading: ClusterReading, query: Query): Promise<List
   const { services, pools, nodes, sessions, configured } = await buildClusterStatus(reading)
   const { configuration, unreadable } = reading.sources.view
   if (query.kind === 'service') return listServices(services, query)
+
   if (!configured) {
     throw new OperationalError({ code: 'unread' }, 'no configuration is in use, because an IPAddressPool is invalid')
   }
   if (query.kind === 'pool') return listNamed(pools, query, renderPoolTable)
   if (query.kind === 'node') return listNamed(nodes, query, renderNodeTable)
+
   const known = { sessions, hasNodes: unreadable?.Node === undefined }
   return listNamed(configuration.model?.peers.map((peer) => buildPeerRow(peer, known)) ?? [], query, renderPeerTable)
 }
@@ -180,9 +189,11 @@ async function readTenantServiceRows({ api }: Cluster, namespace: string): Promi
   return objects.flatMap((raw) => {
     const object = trimmer.trim(raw)
     if (!object || raw.spec?.type !== 'LoadBalancer') return []
+
     const current = parseServiceStatus(object)
     const hasClass = Boolean(raw.spec.loadBalancerClass)
     if (hasClass && current.condition === null && current.pool === null) return []
+
     const key = `${object.metadata.namespace}/${object.metadata.name}`
     return buildServiceRow({ service: { key }, current, object })
   })

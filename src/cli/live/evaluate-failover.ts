@@ -33,6 +33,7 @@ export function evaluateFailover({
   if (handovers.every(({ outcome }) => outcome === 'stays')) {
     return { ok: false, reason: 'the Service stayed on the drained node, so there was no failover' }
   }
+
   if (handovers.some(({ outcome }) => outcome === 'unreported')) {
     if (report.remaining > report.listed.length) {
       return { ok: false, reason: 'no other node has reported the Service, so it may have stayed on the drained node' }
@@ -45,6 +46,7 @@ export function evaluateFailover({
       }
     }
   }
+
   const successors = new Set(handovers.flatMap((handover) => (handover.outcome === 'moved' ? handover.nodes : [])))
   const clients = outcomes.filter(({ node }) => node === null || !successors.has(node))
   if (clients.length === 0) {
@@ -53,8 +55,10 @@ export function evaluateFailover({
       reason: 'the Service moved to the only node that could probe it. Probe from another host with --client',
     }
   }
+
   const measured = clients.filter((outcome) => 'result' in outcome)
   if (measured.length === 0) return { ok: false, reason: describeProbeErrors(clients) }
+
   const [worst] = measured
     .filter(({ latestStartMs }) => latestStartMs <= drainStartMs)
     .toSorted((a, b) => b.result.longestOutageMs - a.result.longestOutageMs)

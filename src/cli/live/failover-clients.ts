@@ -18,7 +18,7 @@ export type ProbeClient = Readonly<{
   probe(target: ProbeTarget, signal: AbortSignal): Promise<TcpProbeResult>
 }>
 
-/** One of the clients may take the address over, and then no longer acts as a client. */
+/** Two speakers probe, because one of them may take the address over, and then no longer acts as a client. */
 const SPEAKER_CLIENT_COUNT = 2
 /** Time that the command of `--client` may need in addition to the probe, for example to log in. */
 const COMMAND_MARGIN_MS = 30_000
@@ -41,9 +41,11 @@ export async function selectSpeakerClients(cluster: Cluster, announcers: readonl
 export function createCommandClient(command: string): ProbeClient {
   const [program = '', ...prefix] = command.trim().split(/\s+/)
   if (program === '') throw createUsageError('--client must be a command, such as "ssh root@client metallb"')
+
   const probe: ProbeClient['probe'] = async ({ address, port, seconds }, signal) => {
     const args = [...prefix, 'probe-address', `${address}:${port}`, '--for', String(seconds), '-o', 'json']
     const options = { signal, timeout: seconds * 1000 + COMMAND_MARGIN_MS, maxBuffer: MAX_COMMAND_OUTPUT_BYTES }
+
     const output = await new Promise<string>((resolve, reject) => {
       execFile(program, args, options, (error, stdout, stderr) => {
         if (!error) return resolve(stdout)
@@ -51,6 +53,7 @@ export function createCommandClient(command: string): ProbeClient {
         reject(new OperationalError({ code: 'probeFailed' }, `${program} failed: ${reason}`))
       }).stdin?.end()
     })
+
     return requireResult(tryParseJson(output))
   }
   return { node: null, probe }
