@@ -91,13 +91,13 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
       // A tenant cannot read --compatibility. If it is off, the Service's condition reports the missing endpoints.
       compatibility: ['kube-vip'],
     })
+
+  const endpointFacts: ExplainFact[] = []
+  if (endpoints) endpointFacts.push(needsNoEndpoints ? WITHOUT_ENDPOINTS_FACT : describeEndpoints(endpoints))
   const steps = [
     { title: 'Address', facts: [describeAddress(view.service)] },
     { title: 'Announcement', facts: describeAnnouncement(view.service) },
-    {
-      title: 'Endpoints',
-      facts: endpoints ? [needsNoEndpoints ? WITHOUT_ENDPOINTS_FACT : describeEndpoints(endpoints)] : [],
-    },
+    { title: 'Endpoints', facts: endpointFacts },
     { title: 'Not checked', facts: [LIMITED_VIEW, ...view.missingPermissions].map((text) => buildFact('note', text)) },
   ].filter(({ facts }) => facts.length > 0)
 
@@ -178,11 +178,8 @@ function describeAnnouncement(service: Json<V1Service>): readonly ExplainFact[] 
 
   const announced = readCondition(service, ANNOUNCED_CONDITION)
   if (announced?.isTrue !== false) return [buildFact('note', 'no failure is reported')]
-  return [
-    isAnnouncementFailing(announced)
-      ? buildFact('problem', 'no node announces the address')
-      : buildFact('note', announced.message),
-  ]
+  if (isAnnouncementFailing(announced)) return [buildFact('problem', 'no node announces the address')]
+  return [buildFact('note', announced.message)]
 }
 
 function isAnnouncementFailing({ isTrue, code }: Condition): boolean {
@@ -199,12 +196,12 @@ function describeEndpoints({ ready, total }: EndpointCount): ExplainFact {
 /** A dual-stack Pod is in one slice of each family, and counts once. An unset `ready` means ready. */
 function countEndpoints(slices: readonly Json<V1EndpointSlice>[]): EndpointCount {
   const endpoints = slices.flatMap((slice) => slice.endpoints ?? [])
-  const ready = endpoints.filter((one) => one.conditions?.ready !== false)
+  const ready = endpoints.filter((endpoint) => endpoint.conditions?.ready !== false)
   return { ready: countPods(ready), total: countPods(endpoints) }
 }
 
 function countPods(endpoints: readonly Json<V1Endpoint>[]): number {
-  return new Set(endpoints.map((one) => one.targetRef?.name || one.addresses?.[0])).size
+  return new Set(endpoints.map((endpoint) => endpoint.targetRef?.name || endpoint.addresses?.[0])).size
 }
 
 /** Returns the latest Events, oldest first, without those of a deleted Service of the same name. */
@@ -212,15 +209,20 @@ function listHistory({ service, events }: TenantView): ExplainResponse['history'
   const uids = new Set(['', service?.metadata?.uid ?? ''])
   return (events ?? [])
     .filter((event) => uids.has(event.involvedObject?.uid ?? ''))
-    .flatMap((event) => {
-      const at = normalizeTime(event.lastTimestamp) ?? normalizeTime(event.eventTime)
-      // A repeated Event is listed at its last time, which must not read as the only one.
-      const repeats =
-        (event.count ?? 1) > 1 ? ` (${event.count} times since ${formatTime(event.firstTimestamp ?? '')})` : ''
-      return at === null ? [] : { at, message: `${truncate(event.reason)}: ${truncate(event.message)}${repeats}` }
-    })
+    .flatMap((event) => toHistoryEntry(event) ?? [])
     .toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at))
     .slice(-MAX_EVENTS)
+}
+
+/** Converts an Event to an entry of the history. Returns null if the Event has no valid time. */
+function toHistoryEntry(event: Json<CoreV1Event>): ExplainResponse['history'][number] | null {
+  const at = normalizeTime(event.lastTimestamp) ?? normalizeTime(event.eventTime)
+  if (at === null) return null
+
+  // A repeated Event is listed at the time of its last occurrence, so the message mentions the earlier occurrences.
+  const isRepeated = (event.count ?? 1) > 1
+  const repeats = isRepeated ? ` (${event.count} times since ${formatTime(event.firstTimestamp ?? '')})` : ''
+  return { at, message: `${truncate(event.reason)}: ${truncate(event.message)}${repeats}` }
 }
 
 function listAddresses(service: Json<V1Service>): readonly string[] {
@@ -229,7 +231,7 @@ function listAddresses(service: Json<V1Service>): readonly string[] {
 }
 
 function readCondition(service: Json<V1Service>, type: string): Condition | null {
-  const found = (service.status?.conditions ?? []).find((one) => one.type === type)
+  const found = (service.status?.conditions ?? []).find((condition) => condition.type === type)
   if (found === undefined) return null
   return {
     isTrue: found.status === 'True',

@@ -65,32 +65,53 @@ const INPUTS: Readonly<Record<Kind, Readonly<Record<'rows' | 'cells', readonly D
 /** Runs `get`. Returns 1 if the named object does not exist or no controller is the leader, and otherwise 0. */
 export async function runGet(context: CommandContext, args: readonly string[], options: GetOptions): Promise<number> {
   const { io, clock } = context
-  const { output, allNamespaces = false } = options
   const target = parseKindAndName(args, KINDS)
 
   const cluster = await context.connect()
-  const query = resolveQuery(target, allNamespaces ? '' : cluster.objectNamespace)
+  const query = resolveQuery(target, options.allNamespaces ? '' : cluster.objectNamespace)
   const { listing, warnings, status, isUnapplied } = await readListing(cluster, clock, query)
   for (const warning of warnings) io.warn(`Warning: ${warning}`)
-  const scope = query.kind === 'service' && query.namespace !== '' ? ` in namespace ${query.namespace}` : ''
-  const noun = query.kind === 'service' ? 'LoadBalancer Service' : query.kind
+
   if (query.name !== '' && listing.items.length === 0) {
     const problem = isUnapplied
       ? `exists, but its current spec is not applied. To see why, run: ${context.formatCommand('explain', query.kind, query.name)}`
-      : `not found${scope}${await suggestOtherNamespaces(context, cluster, query)}`
-    io.warn(`error: ${noun} ${quoteUserString(query.name)} ${problem}`)
+      : `not found${formatScope(query)}${await suggestOtherNamespaces(context, cluster, query)}`
+    io.warn(`error: ${getNoun(query)} ${quoteUserString(query.name)} ${problem}`)
     return EXIT_CODE.problemsFound
   }
+
+  await printListing(context, listing, query, options)
+  return status
+}
+
+async function printListing(
+  { io }: CommandContext,
+  listing: Listing,
+  query: Query,
+  options: GetOptions,
+): Promise<void> {
+  const { output, allNamespaces = false } = options
+
   const structured = await formatStructuredOutput(query.name ? listing.items[0] : { items: listing.items }, output)
-  if (structured !== null) io.write(structured)
-  else if (listing.items.length === 0) {
-    io.warn(`No ${noun}s found${scope}${query.kind === 'service' ? ' that this load balancer handles' : ''}.`)
-  } else if (output === 'name') for (const name of listing.names) io.print(`${RESOURCE_NAMES[query.kind]}/${name}`)
-  else {
+  if (structured !== null) {
+    io.write(structured)
+  } else if (listing.items.length === 0) {
+    const qualifier = query.kind === 'service' ? ' that this load balancer handles' : ''
+    io.warn(`No ${getNoun(query)}s found${formatScope(query)}${qualifier}.`)
+  } else if (output === 'name') {
+    for (const name of listing.names) io.print(`${RESOURCE_NAMES[query.kind]}/${name}`)
+  } else {
     const table = listing.render({ isWide: output === 'wide', hasNamespace: allNamespaces })
     io.write(options.headers === false ? table.slice(table.indexOf('\n') + 1) : table)
   }
-  return status
+}
+
+function getNoun({ kind }: Query): string {
+  return kind === 'service' ? 'LoadBalancer Service' : kind
+}
+
+function formatScope({ kind, namespace }: Query): string {
+  return kind === 'service' && namespace !== '' ? ` in namespace ${namespace}` : ''
 }
 
 async function suggestOtherNamespaces(context: CommandContext, cluster: Cluster, query: Query): Promise<string> {
@@ -157,7 +178,8 @@ async function buildListing(reading: ClusterReading, query: Query): Promise<List
   if (query.kind === 'node') return listNamed(nodes, query, renderNodeTable)
 
   const known = { sessions, hasNodes: unreadable?.Node === undefined }
-  return listNamed(configuration.model?.peers.map((peer) => buildPeerRow(peer, known)) ?? [], query, renderPeerTable)
+  const peers = configuration.model?.peers.map((peer) => buildPeerRow(peer, known)) ?? []
+  return listNamed(peers, query, renderPeerTable)
 }
 
 function listNamed<Row extends Readonly<{ name: string }>>(
@@ -165,15 +187,22 @@ function listNamed<Row extends Readonly<{ name: string }>>(
   query: Query,
   render: (rows: readonly Row[], options: TableOptions) => string,
 ): Listing {
-  const items = rows
+  const selected = rows
     .filter(({ name }) => query.name === '' || name === query.name)
-    .toSorted((a, b) => Number('unresponsive' in b) - Number('unresponsive' in a) || compareStrings(a.name, b.name))
+    .toSorted((a, b) => compareStrings(a.name, b.name))
+
+  // Unresponsive nodes come first.
+  const isUnresponsive = (row: Row): boolean => 'unresponsive' in row
+  const items = [...selected.filter(isUnresponsive), ...selected.filter((row) => !isUnresponsive(row))]
   return { items, names: items.map(({ name }) => name), render: (options) => render(items, options) }
 }
 
 function listServices(rows: readonly ServiceStatusRow[], { namespace, name }: Query): Listing {
-  const isSelected = ({ service }: ServiceStatusRow) =>
-    name === '' ? namespace === '' || service.startsWith(`${namespace}/`) : service === `${namespace}/${name}`
+  const isSelected = ({ service }: ServiceStatusRow): boolean => {
+    if (name !== '') return service === `${namespace}/${name}`
+    return namespace === '' || service.startsWith(`${namespace}/`)
+  }
+
   const items = rows.filter(isSelected).toSorted((a, b) => compareStrings(a.service, b.service))
   const names = items.map(({ service }) => service.slice(service.indexOf('/') + 1))
   return { items, names, render: (options) => renderServiceTable(items, options) }

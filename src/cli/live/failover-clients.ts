@@ -27,7 +27,8 @@ const MAX_ERROR_CHARS = 300
 
 /** Returns clients on up to two nodes that do not announce the Service. Throws KubeError. */
 export async function selectSpeakerClients(cluster: Cluster, announcers: readonly string[]): Promise<ProbeClient[]> {
-  const nodes = (await listSpeakerNodes(cluster)).filter((node) => !announcers.includes(node))
+  const speakerNodes = await listSpeakerNodes(cluster)
+  const nodes = speakerNodes.filter((node) => !announcers.includes(node))
   return nodes.slice(0, SPEAKER_CLIENT_COUNT).map((node) => ({
     node,
     async probe({ service, address, port, seconds }, signal) {
@@ -47,11 +48,15 @@ export function createCommandClient(command: string): ProbeClient {
     const options = { signal, timeout: seconds * 1000 + COMMAND_MARGIN_MS, maxBuffer: MAX_COMMAND_OUTPUT_BYTES }
 
     const output = await new Promise<string>((resolve, reject) => {
-      execFile(program, args, options, (error, stdout, stderr) => {
-        if (!error) return resolve(stdout)
-        const reason = (stderr.trim() || error.message).slice(-MAX_ERROR_CHARS)
-        reject(new OperationalError({ code: 'probeFailed' }, `${program} failed: ${reason}`))
-      }).stdin?.end()
+      const child = execFile(program, args, options, (error, stdout, stderr) => {
+        if (error) {
+          const reason = (stderr.trim() || error.message).slice(-MAX_ERROR_CHARS)
+          reject(new OperationalError({ code: 'probeFailed' }, `${program} failed: ${reason}`))
+        } else {
+          resolve(stdout)
+        }
+      })
+      child.stdin?.end()
     })
 
     return requireResult(tryParseJson(output))
