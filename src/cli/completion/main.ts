@@ -19,12 +19,14 @@ const SAFE_NAME = /^\w[\w.:@/-]*$/
 /** Prints the candidates for the last of `words`. */
 export async function printCompletions(program: Command, words: readonly string[]): Promise<void> {
   const plan = planCompletion(program, words)
+
   try {
     // This applies the connection flags that have been typed, such as --context.
     program.configureOutput({ writeErr: () => {} }).parseOptions(words.slice(0, -1))
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
   }
+
   await runCommand(plan.command, async (context) => {
     const sources = { connect: () => context.connect(), listContexts: () => listContexts(program.opts()) }
     context.io.write(await formatCompletions(plan, sources))
@@ -44,6 +46,7 @@ export async function formatCompletions(plan: CompletionPlan, sources: NameSourc
     if (error instanceof OperationalError) return []
     throw error
   })
+
   const candidates: Candidate[] = [
     ...plan.candidates,
     ...names.filter((name) => SAFE_NAME.test(name)).map((value) => ({ value })),
@@ -57,6 +60,7 @@ export async function formatCompletions(plan: CompletionPlan, sources: NameSourc
 async function listNames({ names, prefix }: CompletionPlan, sources: NameSources): Promise<readonly string[]> {
   if (names === undefined || names === 'file') return []
   if (names === 'context') return await sources.listContexts()
+
   const { listObjectNames } = await import('./object-names.ts')
   return await listObjectNames(await sources.connect(), names, prefix)
 }

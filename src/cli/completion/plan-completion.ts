@@ -16,7 +16,7 @@ export type CompletionPlan = Readonly<{
   names?: NameKind | undefined
 }>
 
-/** The kinds that an argument such as the `svc` of `explain svc NAME` selects for the next argument. Plurals count too. */
+/** Maps a kind argument, such as `svc` in `explain svc NAME`, to the kind of the next argument. Plurals count too. */
 const KIND_ARGUMENTS: ReadonlyMap<string, NameKind> = new Map([
   ['service', 'service'],
   ['svc', 'service'],
@@ -42,9 +42,11 @@ export function planCompletion(program: Command, words: readonly string[]): Comp
   const prefix = words.at(-1) ?? ''
   const { command, positionals, pendingOption } = scanWords(program, words.slice(0, -1))
   if (pendingOption) return { command, prefix, ...planFlagValue(pendingOption) }
+
   const [, flag, value = ''] = /^(-[^=]+)=(.*)$/.exec(prefix) ?? []
   if (flag !== undefined) return { command, prefix: value, ...planFlagValue(findOption(command, flag)) }
   if (!prefix.startsWith('-')) return { command, prefix, ...planArgument(command, positionals) }
+
   const help = command.createHelp()
   const options = [...help.visibleOptions(command), ...help.visibleGlobalOptions(command)]
   return {
@@ -54,10 +56,12 @@ export function planCompletion(program: Command, words: readonly string[]): Comp
   }
 }
 
+// Finds the command that the words name, its positional arguments, and the flag that still waits for its value.
 function scanWords(program: Command, words: readonly string[]) {
   let command = program
   let pendingOption: Option | undefined
   const positionals: string[] = []
+
   for (const word of words) {
     if (pendingOption) pendingOption = undefined
     else if (/^-./.test(word)) {
@@ -69,6 +73,7 @@ function scanWords(program: Command, words: readonly string[]) {
       else positionals.push(word)
     }
   }
+
   return { command, positionals, pendingOption }
 }
 
@@ -90,12 +95,14 @@ function planArgument(command: Command, positionals: readonly string[]): Pick<Co
   const last = registeredArguments.at(-1)
   const argument = registeredArguments[positionals.length] ?? (last?.variadic ? last : undefined)
   const { completes = [], kindArguments = [] } = command instanceof DocumentedCommand ? command.documentation : {}
+
   const isFirst = positionals.length === 0
   const subcommands = isFirst ? command.createHelp().visibleCommands(command) : []
   const candidates = [
     ...subcommands.map((subcommand) => ({ value: subcommand.name(), description: subcommand.summary() })),
     ...(argument?.argChoices ?? (isFirst ? kindArguments : [])).map((value) => ({ value })),
   ]
+
   if (!argument || argument.argChoices) return { candidates }
   if (kindArguments.length > 0) {
     return {

@@ -59,6 +59,7 @@ export async function runFailoverTest(
   const cluster = await context.connect()
   const plan = await planTest(context, cluster, { args, command: options.client })
   const { node, target } = plan
+
   if (options.dryRun !== 'none') {
     if (options.dryRun === 'server') {
       await requestDrain(context, cluster, { node, reason: DRAIN_REASON, isDryRun: true })
@@ -67,8 +68,10 @@ export async function runFailoverTest(
     io.print(`node ${node} would be drained while ${target.address}:${target.port} is probed from ${clients} (dry run)`)
     return EXIT_CODE.ok
   }
+
   const measurement = evaluateFailover(await observeFailover(context, cluster, plan))
   if (!measurement.ok) throw createInconclusiveError(measurement.reason)
+
   const { result } = measurement
   io.print(`${formatClient(measurement.node)}: ${formatTcpProbeResult(result)}`)
   const hasPassed = result.longestOutageMs <= options.limit
@@ -86,10 +89,12 @@ async function planTest(
 ): Promise<TestPlan> {
   const target = await readProbeTarget(context, cluster, args)
   const signal = context.trapInterrupts({ ignoreRepeats: true })
+
   const announcers = await waitForStableAnnouncers(context, cluster, { service: target.service, signal })
   if (announcers[0] === undefined) throw createInconclusiveError(`no node announces Service ${target.service}`)
   const node = parseNodeName(announcers[0])
   await requireUndrained(context, cluster, node)
+
   const clients =
     command === undefined ? await selectSpeakerClients(cluster, announcers) : [createCommandClient(command)]
   if (clients.length > 0) return { target, node, clients, signal }
@@ -118,6 +123,7 @@ async function readProbeTarget(
   if (argument === undefined || others.length > 0) {
     throw createUsageError('expected exactly one Service, as NAME, svc/NAME or NAMESPACE/NAME')
   }
+
   const name = parseNamespacedName(argument, cluster.objectNamespace)
   const service = `${name.namespace}/${name.name}`
   const object = await getObject(cluster.api, SERVICES, name)
@@ -128,6 +134,7 @@ async function readProbeTarget(
     })
     throw createUsageError(`Service ${service} does not exist${hint}`)
   }
+
   // The address becomes an argument of the command of --client, which may pass it to a remote shell.
   const ip = (object.status?.loadBalancer?.ingress ?? [])
     .map((ingress) => parseIp(ingress.ip ?? ''))
@@ -135,6 +142,7 @@ async function readProbeTarget(
   if (!ip) throw createInconclusiveError(`Service ${service} has no IPv4 load balancer address`)
   const port = object.spec?.ports?.find(({ protocol }) => protocol === 'TCP')?.port
   if (port === undefined) throw createInconclusiveError(`Service ${service} has no TCP port`)
+
   return { service, address: formatIp(ip), port, seconds: PROBE_SECONDS }
 }
 
@@ -152,6 +160,7 @@ async function waitForStableAnnouncers(
     previous = nodes.join()
     return isStable ? nodes : undefined
   })
+
   if (polled.outcome === 'done') return polled.value
   const cause = polled.outcome === 'timeout' ? `the nodes that announce ${service} keep changing` : 'interrupted'
   throw createInconclusiveError(`${cause}; no node was drained`)
@@ -168,14 +177,17 @@ async function observeFailover(
   const finished = new AbortController()
   const probeSignal = AbortSignal.any([signal, finished.signal])
   const probes = Promise.all(plan.clients.map((client) => runProbe(context, client, { target, signal: probeSignal })))
+
   try {
     io.showProgress(`starting to probe ${target.address}:${target.port}`)
     const early = await awaitWithTimeout(clock, PROBE_LEAD_MS, probes)
     if (signal.aborted) throw createInconclusiveError('interrupted; no node was drained')
     if (early) throw createInconclusiveError(`${describeProbeErrors(early)}; no node was drained`)
+
     const drainStartMs = clock.monotonicMs()
     const drain = await drainTemporarily(context, cluster, plan)
     if (drain.outcome !== 'drained') throw createInconclusiveError(describeUnconfirmedDrain(node, drain))
+
     io.showProgress('waiting for the probe to end')
     const outcomes = await probes
     if (signal.aborted) throw createInconclusiveError('interrupted before the probe ended')
@@ -206,6 +218,7 @@ async function drainTemporarily(
   { node, target, signal }: TestPlan,
 ): Promise<DrainResult> {
   await requireUndrained(context, cluster, node)
+
   try {
     const request = { node, reason: DRAIN_REASON, timeoutMs: DRAIN_TIMEOUT_MS, service: target.service, signal }
     const drain = await drainNode(context, cluster, request)

@@ -17,6 +17,7 @@ export function getBrowserCommand(
 export function openBrowser(url: string): void {
   const [program, ...args] = getBrowserCommand(url, process.platform, process.env) ?? []
   if (program === undefined) return
+
   // The browser gets its own process group, so that Ctrl-C does not close it.
   spawn(program, args, { stdio: 'ignore', detached: true })
     .on('error', () => {})

@@ -37,11 +37,13 @@ export function getPeerAsn(peer: PeerEntry): string {
 export function filterResponseByPeer(response: unknown, name: string): UnstructuredObject | null {
   const { peers, bfd, routes, suppressedRoutes } = parsePeersResponse(response)
   if (!peers.some((peer) => peer.name === name)) return null
+
   const raw = asRecord(response)
   const filterList = (field: keyof PeersResponse, matches: (index: number) => boolean | undefined) => {
     const list = raw[field]
     return Array.isArray(list) ? list.filter((_, index) => matches(index)) : []
   }
+
   return {
     ...raw,
     peers: filterList('peers', (at) => peers[at]?.name === name),
@@ -56,6 +58,7 @@ export function formatUnknownPeerError(response: unknown, name: string): string 
   const names = parsePeersResponse(response).peers.map((peer) => peer.name)
   const notFound = `BGP peer ${JSON.stringify(name)} not found on this node`
   if (names.length === 0) return `${notFound}: no BGPPeer selects this node`
+
   const suggestion = findClosestMatch(name, names)
   return `${notFound}; ${suggestion === undefined ? `available peers: ${names.join(', ')}` : `did you mean ${suggestion}?`}`
 }

@@ -12,12 +12,14 @@ const WEEK_S = 7 * DAY_S
  */
 export function formatUptime(ms: number): string {
   if (Number.isNaN(ms)) return ''
+
   const seconds = Math.max(0, Math.floor(ms / SECOND_MS))
   const [days, hours, minutes] = [
     Math.floor(seconds / DAY_S),
     Math.floor((seconds % DAY_S) / HOUR_S),
     Math.floor((seconds % HOUR_S) / MINUTE_S),
   ]
+
   if (days === 0) return [hours, minutes, seconds % MINUTE_S].map(padTwoDigits).join(':')
   if (days < 7) return `${days}d${padTwoDigits(hours)}h${padTwoDigits(minutes)}m`
   return `${Math.floor(seconds / WEEK_S)}w${days % 7}d${padTwoDigits(hours)}h`

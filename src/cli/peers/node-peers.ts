@@ -23,8 +23,8 @@ export type NodePeersOptions = Readonly<{ node: string; peer?: string | undefine
 
 /**
  * Prints a node's BGP sessions as its speaker reports them, and returns 1 if the node has no such peer. If the speaker
- * cannot be queried, prints the node's BGPSessionStates instead. The result is then 0 only if there are some, and the
- * user merely lacks the operator role.
+ * cannot be queried, prints the node's BGPSessionStates instead. The exit status is then 0 only if the node has
+ * BGPSessionStates and the user merely lacks the operator role.
  */
 export async function runNodePeers(context: CommandContext, options: NodePeersOptions): Promise<number> {
   const { io, clock } = context
@@ -34,6 +34,7 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
     peer === undefined && !isStructuredFormat(output)
       ? { only: 'node,peers,suppressedRoutes,conflictCheckFailure' }
       : {}
+
   let response: unknown
   try {
     response = await requestSpeaker(cluster, { node, endpoint: 'peers', params })
@@ -46,11 +47,13 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
     const hasSessions = await printSessionStates(context, sessions, { ...options, node })
     return hasSessions && error.kind.code === 'missingPermission' ? EXIT_CODE.ok : EXIT_CODE.fatal
   }
+
   const selected = peer === undefined ? response : filterResponseByPeer(response, peer)
   if (peer !== undefined && selected === null) {
     io.warn(`error: ${formatUnknownPeerError(response, peer)}`)
     return EXIT_CODE.problemsFound
   }
+
   const nowMs = getClusterTimeMs(cluster, clock)
   const structured = await formatStructuredOutput(selected, output)
   if (structured !== null) io.write(structured)
@@ -59,7 +62,7 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
   return EXIT_CODE.ok
 }
 
-/** Throws an OperationalError if no Node has the name. A BGPPeer is easily given in its place. */
+/** Throws an OperationalError if no Node has the name. The error gives a hint if the name is that of a BGPPeer. */
 async function rejectUnknownNode(
   { formatCommand }: CommandContext,
   cluster: Cluster,
@@ -79,6 +82,7 @@ async function printSessionStates(
   { node, peer, output }: NodePeersOptions,
 ): Promise<boolean> {
   const sessions = all.filter((row) => row.node === node && row.peer === (peer ?? row.peer))
+
   const structured = await formatStructuredOutput({ node, sessions }, output)
   if (structured !== null) io.write(structured)
   else if (sessions.length === 0) {
