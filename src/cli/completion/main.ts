@@ -35,7 +35,8 @@ export async function printCompletions(program: Command, words: readonly string[
 }
 
 async function listContexts(options: ConnectionOptions): Promise<string[]> {
-  return (await import('../cluster/kubeconfig.ts')).listContextNames(options, process.env)
+  const { listContextNames } = await import('../cluster/kubeconfig.ts')
+  return listContextNames(options, process.env)
 }
 
 type NameSources = Pick<CommandContext, 'connect'> & Readonly<{ listContexts(): Promise<readonly string[]> }>
@@ -54,7 +55,8 @@ export async function formatCompletions(plan: CompletionPlan, sources: NameSourc
   const lines = candidates
     .filter(({ value }) => value.startsWith(plan.prefix))
     .map(({ value, description }) => (description ? `${value}\t${description}` : value))
-  return `${[...lines, plan.names === 'file' ? COMPLETE_FILES_DIRECTIVE : NO_FILES_DIRECTIVE].join('\n')}\n`
+  const directive = plan.names === 'file' ? COMPLETE_FILES_DIRECTIVE : NO_FILES_DIRECTIVE
+  return `${[...lines, directive].join('\n')}\n`
 }
 
 async function listNames({ names, prefix }: CompletionPlan, sources: NameSources): Promise<readonly string[]> {

@@ -63,15 +63,23 @@ function scanWords(program: Command, words: readonly string[]) {
   const positionals: string[] = []
 
   for (const word of words) {
-    if (pendingOption) pendingOption = undefined
-    else if (/^-./.test(word)) {
+    if (pendingOption) {
+      // This word is the flag's value.
+      pendingOption = undefined
+      continue
+    }
+    if (/^-./.test(word)) {
       const option = findOption(command, word)
       pendingOption = option?.required ? option : undefined
-    } else if (command !== program || word !== 'help') {
-      const subcommand = positionals.length === 0 ? findSubcommand(command, word) : undefined
-      if (subcommand) command = subcommand
-      else positionals.push(word)
+      continue
     }
+
+    // `help COMMAND` is completed like `COMMAND`.
+    if (command === program && word === 'help') continue
+
+    const subcommand = positionals.length === 0 ? findSubcommand(command, word) : undefined
+    if (subcommand) command = subcommand
+    else positionals.push(word)
   }
 
   return { command, positionals, pendingOption }
@@ -98,17 +106,16 @@ function planArgument(command: Command, positionals: readonly string[]): Pick<Co
 
   const isFirst = positionals.length === 0
   const subcommands = isFirst ? command.createHelp().visibleCommands(command) : []
+  const choices = argument?.argChoices ?? (isFirst ? kindArguments : [])
   const candidates = [
     ...subcommands.map((subcommand) => ({ value: subcommand.name(), description: subcommand.summary() })),
-    ...(argument?.argChoices ?? (isFirst ? kindArguments : [])).map((value) => ({ value })),
+    ...choices.map((value) => ({ value })),
   ]
-
   if (!argument || argument.argChoices) return { candidates }
+
   if (kindArguments.length > 0) {
-    return {
-      candidates,
-      names: positionals.length === 1 ? KIND_ARGUMENTS.get(positionals[0]?.replace(/s$/, '') ?? '') : undefined,
-    }
+    const singularKind = positionals[0]?.replace(/s$/, '') ?? ''
+    return { candidates, names: positionals.length === 1 ? KIND_ARGUMENTS.get(singularKind) : undefined }
   }
   return { candidates, names: completes[positionals.length] ?? completes.at(-1) }
 }

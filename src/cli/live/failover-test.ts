@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `failover-test`, which drains the node that announces a Service while a client measures the outage. */
 
+import { isDeepStrictEqual } from 'node:util'
 import { formatTcpProbeResult } from '../../diagnostics/tcp-probe-result.ts'
 import { hasKubeErrorCode } from '../../kube/api.ts'
 import { SERVICES } from '../../kube/api-resources.ts'
@@ -69,15 +70,15 @@ export async function runFailoverTest(
     return EXIT_CODE.ok
   }
 
-  const measurement = evaluateFailover(await observeFailover(context, cluster, plan))
+  const observations = await observeFailover(context, cluster, plan)
+  const measurement = evaluateFailover(observations)
   if (!measurement.ok) throw createInconclusiveError(measurement.reason)
 
   const { result } = measurement
   io.print(`${formatClient(measurement.node)}: ${formatTcpProbeResult(result)}`)
   const hasPassed = result.longestOutageMs <= options.limit
-  io.print(
-    `${hasPassed ? 'passed: the longest gap is within' : 'failed: the longest gap exceeds'} the limit of ${options.limit} ms`,
-  )
+  const verdict = hasPassed ? 'passed: the longest gap is within' : 'failed: the longest gap exceeds'
+  io.print(`${verdict} the limit of ${options.limit} ms`)
   return hasPassed ? EXIT_CODE.ok : EXIT_CODE.problemsFound
 }
 
@@ -105,7 +106,8 @@ async function planTest(
 
 /** Returns the value of a node's drain annotation, or null if it requests no drain. An empty value requests one. */
 async function readDrainAnnotation(cluster: Cluster, node: string): Promise<string | null> {
-  const value = (await requireNode(cluster, node)).metadata?.annotations?.[DRAIN_ANNOTATION]
+  const { metadata } = await requireNode(cluster, node)
+  const value = metadata?.annotations?.[DRAIN_ANNOTATION]
   return value !== undefined && value !== 'false' ? value : null
 }
 
@@ -153,11 +155,14 @@ async function waitForStableAnnouncers(
   { service, signal }: Readonly<{ service: string; signal: AbortSignal }>,
 ): Promise<readonly string[]> {
   io.showProgress(`checking that the announcements of ${service} are stable`)
-  let previous: string | undefined
+
+  let previous: readonly string[] | undefined
   const polled = await pollUntil({ clock, signal, ...SETTLE_POLL }, async () => {
-    const nodes = [...new Set((await listAnnouncements(cluster, { service })).map(({ node }) => node))].toSorted()
-    const isStable = nodes.join() === previous
-    previous = nodes.join()
+    const announcements = await listAnnouncements(cluster, { service })
+    const nodes = [...new Set(announcements.map(({ node }) => node))].toSorted()
+
+    const isStable = isDeepStrictEqual(nodes, previous)
+    previous = nodes
     return isStable ? nodes : undefined
   })
 
@@ -180,9 +185,9 @@ async function observeFailover(
 
   try {
     io.showProgress(`starting to probe ${target.address}:${target.port}`)
-    const early = await awaitWithTimeout(clock, PROBE_LEAD_MS, probes)
+    const earlyOutcomes = await awaitWithTimeout(clock, PROBE_LEAD_MS, probes)
     if (signal.aborted) throw createInconclusiveError('interrupted; no node was drained')
-    if (early) throw createInconclusiveError(`${describeProbeErrors(early)}; no node was drained`)
+    if (earlyOutcomes) throw createInconclusiveError(`${describeProbeErrors(earlyOutcomes)}; no node was drained`)
 
     const drainStartMs = clock.monotonicMs()
     const drain = await drainTemporarily(context, cluster, plan)
@@ -222,12 +227,15 @@ async function drainTemporarily(
   try {
     const request = { node, reason: DRAIN_REASON, timeoutMs: DRAIN_TIMEOUT_MS, service: target.service, signal }
     const drain = await drainNode(context, cluster, request)
-    if (drain.outcome === 'drained') for (const handover of drain.handovers) context.io.print(formatHandover(handover))
+    if (drain.outcome === 'drained') {
+      for (const handover of drain.handovers) context.io.print(formatHandover(handover))
+    }
     return drain
   } finally {
     // If the annotation cannot be read, it is most likely still that of this test.
-    const current = await readDrainAnnotation(cluster, node).catch(() => null)
-    if (current === null || current.startsWith(`${DRAIN_REASON}, `)) await undrainWithRetries(context, cluster, node)
+    const annotation = await readDrainAnnotation(cluster, node).catch(() => null)
+    const isOwnDrain = annotation === null || annotation.startsWith(`${DRAIN_REASON}, `)
+    if (isOwnDrain) await undrainWithRetries(context, cluster, node)
     else context.io.warn(`Warning: someone else has drained node ${node} during the test, so it stays drained`)
   }
 }
@@ -242,9 +250,11 @@ async function undrainWithRetries(
   for (;;) {
     try {
       await undrainNode(cluster, node)
-      return io.print(`node ${node} undrained`)
+      io.print(`node ${node} undrained`)
+      return
     } catch (error) {
-      if (!hasKubeErrorCode(error, 'unavailable', 'timeout', 'throttled') || clock.monotonicMs() >= deadlineMs) {
+      const isTransient = hasKubeErrorCode(error, 'unavailable', 'timeout', 'throttled')
+      if (!isTransient || clock.monotonicMs() >= deadlineMs) {
         io.warn(`Node ${node} may still be drained. To undrain it, run: ${formatCommand('undrain', node)}`)
         throw error
       }

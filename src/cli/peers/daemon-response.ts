@@ -46,10 +46,10 @@ export function filterResponseByPeer(response: unknown, name: string): Unstructu
 
   return {
     ...raw,
-    peers: filterList('peers', (at) => peers[at]?.name === name),
-    bfd: filterList('bfd', (at) => bfd[at]?.peers.includes(name)),
-    routes: filterList('routes', (at) => routes[at]?.peer === name),
-    suppressedRoutes: filterList('suppressedRoutes', (at) => suppressedRoutes[at]?.peer === name),
+    peers: filterList('peers', (index) => peers[index]?.name === name),
+    bfd: filterList('bfd', (index) => bfd[index]?.peers.includes(name)),
+    routes: filterList('routes', (index) => routes[index]?.peer === name),
+    suppressedRoutes: filterList('suppressedRoutes', (index) => suppressedRoutes[index]?.peer === name),
   }
 }
 
@@ -60,5 +60,6 @@ export function formatUnknownPeerError(response: unknown, name: string): string 
   if (names.length === 0) return `${notFound}: no BGPPeer selects this node`
 
   const suggestion = findClosestMatch(name, names)
-  return `${notFound}; ${suggestion === undefined ? `available peers: ${names.join(', ')}` : `did you mean ${suggestion}?`}`
+  const hint = suggestion === undefined ? `available peers: ${names.join(', ')}` : `did you mean ${suggestion}?`
+  return `${notFound}; ${hint}`
 }

@@ -14,11 +14,9 @@ export function formatUptime(ms: number): string {
   if (Number.isNaN(ms)) return ''
 
   const seconds = Math.max(0, Math.floor(ms / SECOND_MS))
-  const [days, hours, minutes] = [
-    Math.floor(seconds / DAY_S),
-    Math.floor((seconds % DAY_S) / HOUR_S),
-    Math.floor((seconds % HOUR_S) / MINUTE_S),
-  ]
+  const days = Math.floor(seconds / DAY_S)
+  const hours = Math.floor((seconds % DAY_S) / HOUR_S)
+  const minutes = Math.floor((seconds % HOUR_S) / MINUTE_S)
 
   if (days === 0) return [hours, minutes, seconds % MINUTE_S].map(padTwoDigits).join(':')
   if (days < 7) return `${days}d${padTwoDigits(hours)}h${padTwoDigits(minutes)}m`

@@ -28,21 +28,24 @@ export type NodePeersOptions = Readonly<{ node: string; peer?: string | undefine
  */
 export async function runNodePeers(context: CommandContext, options: NodePeersOptions): Promise<number> {
   const { io, clock } = context
-  const [node, { peer, output }] = [parseNodeName(options.node), options]
+  const { peer, output } = options
+  const node = parseNodeName(options.node)
   const cluster = await context.connect()
-  const params =
-    peer === undefined && !isStructuredFormat(output)
-      ? { only: 'node,peers,suppressedRoutes,conflictCheckFailure' }
-      : {}
+
+  const isTable = peer === undefined && !isStructuredFormat(output)
+  const params = isTable ? { only: 'node,peers,suppressedRoutes,conflictCheckFailure' } : {}
 
   let response: unknown
   try {
     response = await requestSpeaker(cluster, { node, endpoint: 'peers', params })
   } catch (error) {
     if (!(error instanceof LiveApiError)) throw error
+
     const namespace = await cluster.findMetallbNamespace()
-    const sessions = (await listObjects(cluster.api, BGP_SESSION_STATES, { namespace })).flatMap(parseSessionRow)
+    const sessionStates = await listObjects(cluster.api, BGP_SESSION_STATES, { namespace })
+    const sessions = sessionStates.flatMap(parseSessionRow)
     if (!sessions.some((row) => row.node === node)) await rejectUnknownNode(context, cluster, { node, sessions })
+
     io.warn(`Warning: routes and timers are not shown: ${error.message}`)
     const hasSessions = await printSessionStates(context, sessions, { ...options, node })
     return hasSessions && error.kind.code === 'missingPermission' ? EXIT_CODE.ok : EXIT_CODE.fatal
@@ -81,12 +84,14 @@ async function printSessionStates(
   all: readonly BgpSessionStatusRow[],
   { node, peer, output }: NodePeersOptions,
 ): Promise<boolean> {
-  const sessions = all.filter((row) => row.node === node && row.peer === (peer ?? row.peer))
+  const sessions = all.filter((row) => row.node === node && (peer === undefined || row.peer === peer))
 
   const structured = await formatStructuredOutput({ node, sessions }, output)
-  if (structured !== null) io.write(structured)
-  else if (sessions.length === 0) {
-    io.print(`No BGPSessionState found for node ${node}${peer ? ` and peer ${peer}` : ''}.`)
+  if (structured !== null) {
+    io.write(structured)
+  } else if (sessions.length === 0) {
+    const andPeer = peer ? ` and peer ${peer}` : ''
+    io.print(`No BGPSessionState found for node ${node}${andPeer}.`)
   } else {
     const table = formatTable(sessions, {
       PEER: (row) => row.peer,
