@@ -27,6 +27,7 @@ const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
 export function renderExplanationPanel(response: ExplainResponse, codeDocs: CodeDocs): readonly DomChild[] {
   const { summary, headline = summary, isUnhealthy, code, since, steps, findings, remediation, history } = response
   const historyFacts = history.map(({ at, message }) => buildFact('note', message, formatTime(at)))
+
   return [
     createElement('p', { class: 'verdict' }, endSentence(capitalize(headline))),
     // For a healthy Service, `since` is the age of its address, and not that of the announcement in the headline.
@@ -60,8 +61,8 @@ function renderStep({ title, facts }: ExplainStep): readonly DomChild[] {
 }
 
 /**
- * Selects what the cluster overview shows. The overview is rendered from this alone and redrawn when it changes, so it
- * cannot show a field that is not compared.
+ * Selects the data that the cluster overview shows. The overview is rendered from this data alone, and is redrawn when
+ * the data changes. It therefore cannot show a field whose change would go unnoticed.
  */
 export function pickClusterPanelData(status: UiStatusResponse) {
   const {

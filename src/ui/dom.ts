@@ -45,10 +45,13 @@ export function redrawIfChanged(container: HTMLElement, data: unknown, draw: () 
   const text = JSON.stringify(data)
   if (lastRendered.get(container) === text) return
   lastRendered.set(container, text)
+
   const active = document.activeElement
   const focused = active && container.contains(active) ? active.getAttribute('href') : null
   const wereOpen = Array.from(container.querySelectorAll('details'), ({ open }) => open)
+
   container.replaceChildren(...draw())
+
   for (const [index, details] of container.querySelectorAll('details').entries()) {
     details.open = wereOpen[index] ?? false
   }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Entry point of the web UI. Polls the CLI that serves it while the browser tab is visible and redraws what has changed.
+ * Entry point of the web UI. While the browser tab is visible, the page polls the CLI that serves it, and redraws what
+ * has changed.
  */
 
 import { computeExitStatus } from '../diagnostics/exit-status.ts'
@@ -71,21 +72,28 @@ function draw(): void {
   const selection = getCurrentSelection()
   const query = search instanceof HTMLInputElement ? search.value : ''
   const rows = filterServices(currentStatus.services, query)
+
   drawVerdict(currentStatus)
   const recentMoves = listRecentMoves(moves ?? [], currentStatus.at)
   redrawIfChanged(requireElementById('recent-moves'), recentMoves, () => renderRecentMoves(recentMoves))
+
   redrawIfChanged(requireElementById('found'), [query, rows.length], () => [
     query === '' ? '' : `${formatCount(rows.length, 'Service')} found`,
   ])
   redrawIfChanged(requireElementById('service-list'), rows, () => renderServiceList(rows))
+
   const map = buildTopology(currentStatus, selection)
   redrawIfChanged(requireElementById('map-drawing'), map, () => renderTopology(map))
+
   const pools = listPoolAddresses(currentStatus)
   redrawIfChanged(requireElementById('pool-list'), pools, () => renderPoolList(pools))
+
   redrawIfChanged(requireElementById('move-list'), { moves, selection }, () =>
     moves === undefined ? [] : renderMoveList(moves, selection, currentStatus.services),
   )
+
   drawDetailPanel(currentStatus, selection)
+
   for (const link of document.querySelectorAll('a[aria-current]')) link.removeAttribute('aria-current')
   if (selection.kind !== '') {
     for (const link of findAnchorsByHref(location.hash)) link.setAttribute('aria-current', 'true')
@@ -146,18 +154,22 @@ async function fetchExplanation({ kind, name }: UiSelection): Promise<ExplainRes
 
 async function refreshStatus(): Promise<void> {
   const latest = await (snapshot?.status ?? fetchApi<UiStatusResponse>('status'))
+
   const freshness = requireElementById('freshness')
   isOutdated = !latest
   freshness.classList.toggle('bad', isOutdated)
+
   if (!latest) {
     const since = status ? ` since ${formatTime(status.at)}` : ''
     freshness.textContent = `✕ No update${since}. Look for an error in your terminal, or run kubectl metallb ui again.`
     draw()
     return
   }
+
   status = latest
   freshness.textContent = formatFreshness(latest)
   draw()
+
   if (performance.now() - lastDetailsPollMs >= DETAILS_POLL_INTERVAL_MS) await refreshDetails()
 }
 
@@ -190,6 +202,7 @@ async function poll(): Promise<void> {
 function onSelectionChange(): void {
   draw()
   void explainSelected()
+
   const panel = requireElementById('answer')
   if (panel.getBoundingClientRect().top > innerHeight || panel.getBoundingClientRect().bottom < 0) {
     panel.scrollIntoView()
@@ -202,6 +215,7 @@ function onSelectionChange(): void {
  */
 function renderTopology({ routers, nodes, addresses, links }: Topology): readonly DomChild[] {
   if (nodes.length === 0) return [createMutedParagraph('No nodes are known.')]
+
   const left = renderColumn('Routers', routers)
   const middle = renderColumn('Nodes', nodes)
   const right = renderColumn('Addresses', addresses)
@@ -229,6 +243,7 @@ function renderEdges(edges: readonly TopologyEdge[], left: Element, right: Eleme
     })
     drawing.replaceChildren(...paths)
   })
+
   observer.observe(drawing)
   return drawing
 }

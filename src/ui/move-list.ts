@@ -20,11 +20,13 @@ export function renderMoveList(
   if (!moves) {
     return [createMutedParagraph('It is unknown which Services moved between nodes, because Events could not be read.')]
   }
+
   const isFiltered = ['service', 'address', 'node'].includes(kind)
   const names = new Set([name, ...services.flatMap((row) => (row.addresses.includes(name) ? row.service : []))])
   const matching = moves.filter(({ service, node }) => !isFiltered || names.has(service) || node === name)
   const scope = isFiltered ? ` for ${name}` : ''
   if (matching.length === 0) return [createMutedParagraph(`No recent Event reports a move${scope}.`)]
+
   return [
     createMutedParagraph(
       `Each line shows when a node began to announce a Service. The list${scope} is read from Events, so it may be incomplete.`,
@@ -49,7 +51,7 @@ export function renderRecentMoves(moves: readonly AnnouncerChangeRow[]): readonl
 }
 
 function renderMove({ at, service, node, protocol }: AnnouncerChangeRow): DomChild {
-  // With BGP, one node writes the Event on behalf of all that announce the Service.
+  // With BGP, one node writes the Event on behalf of all nodes that announce the Service.
   const how = protocol === 'bgp' ? 'BGP, possibly with other nodes' : 'Layer 2'
   return createElement(
     'li',

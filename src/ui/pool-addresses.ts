@@ -33,6 +33,7 @@ export function listPoolAddresses({
 }>[] {
   const conflicting = new Set(conflicts?.map(({ address }) => address))
   const byAddress = new Map<string, UsedAddress>()
+
   for (const { addresses, description: users } of reservations) {
     for (const address of addresses) {
       byAddress.set(address, {
@@ -43,17 +44,21 @@ export function listPoolAddresses({
       })
     }
   }
+
+  // The entry of an address that a Service uses replaces the entry of its reservation.
   const pairs = services.flatMap((row) => row.addresses.map((address) => ({ address, row })))
   for (const [address, entries] of Map.groupBy(pairs, (pair) => pair.address)) {
     const rows = entries.map(({ row }) => row)
     byAddress.set(address, describeAddress(address, rows, conflicting.has(address)))
   }
+
   const sorted = [...byAddress.values()]
     .flatMap((used) => {
       const ip = parseIp(used.address)
       return ip ? { ip, used } : []
     })
     .toSorted((a, b) => Number(!a.used.isFaulty) - Number(!b.used.isFaulty) || Number(a.ip.bits - b.ip.bits))
+
   return pools.map((pool) => {
     const ranges = pool.addresses.flatMap((text) => parseAddressBlock(text) ?? [])
     const isInPool = ({ family, bits }: Ip) =>
@@ -66,6 +71,7 @@ function describeAddress(address: string, rows: readonly ServiceStatusRow[], has
   const users = rows.map(({ service }) => service).join(', ')
   const isShared = rows.length > 1
   const href = isShared || hasConflict ? buildSelectionHref('address', address) : buildSelectionHref('service', users)
+
   if (hasConflict || rows.some(isServiceUnhealthy)) {
     return { address, label: hasConflict ? 'in conflict' : 'unhealthy', isFaulty: true, users, href }
   }
@@ -76,6 +82,7 @@ function describeAddress(address: string, rows: readonly ServiceStatusRow[], has
 function parseAddressBlock(text: string): IpRange | undefined {
   const [from, to] = text.split('-').map((part) => parseIp(part.trim()))
   if (from && to) return { family: from.family, first: from.bits, last: to.bits }
+
   const cidr = parseCidr(text.trim())
   return cidr && convertCidrToRange(cidr)
 }

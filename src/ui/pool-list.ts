@@ -12,6 +12,7 @@ const MAX_VISIBLE_ADDRESSES = 24
 /** Renders every IPAddressPool with a usage bar for each IP family, and with its used addresses. */
 export function renderPoolList(pools: ReturnType<typeof listPoolAddresses>): readonly DomChild[] {
   if (pools.length === 0) return [createMutedParagraph('No IPAddressPool is in use.')]
+
   return pools.map(({ pool, used }) => {
     const notes = [
       formatNextFreeAddresses(pool),
@@ -20,6 +21,7 @@ export function renderPoolList(pools: ReturnType<typeof listPoolAddresses>): rea
     ]
     const folded = used.slice(MAX_VISIBLE_ADDRESSES)
     const summary = createElement('summary', {}, `${folded.length} more`)
+
     return createElement(
       'article',
       {},
@@ -36,11 +38,13 @@ export function renderPoolList(pools: ReturnType<typeof listPoolAddresses>): rea
 
 function renderUsageBar(usage: PoolUtilization | null, family: string): DomChild {
   if (!usage) return ''
+
   const { used, total, unavailable = 0 } = usage
   const fraction = (used + unavailable) / (total ?? Number.POSITIVE_INFINITY)
   const level = createElement('span', { class: fraction >= 1 ? 'full' : null })
   // A few addresses of a large pool must still look different from none.
   level.style.width = used + unavailable > 0 ? `max(3px, ${100 * fraction}%)` : '0'
+
   const bar = createElement('span', { class: 'bar' }, level)
   return createElement('p', { class: 'usage' }, bar, formatPoolUtilization(usage, family))
 }

@@ -106,6 +106,7 @@ function buildTimerRows(peer: PeerEntry): DetailRow[] {
     `local ${formatSeconds(offeredHoldMs)}`,
     ...(typeof peerHoldMs === 'number' ? [`remote ${formatSeconds(peerHoldMs)}`] : []),
   ]
+
   return [
     ['timers', typeof holdMs === 'number' ? negotiated : ''],
     ['hold time', offers.join(', ')],
@@ -115,6 +116,7 @@ function buildTimerRows(peer: PeerEntry): DetailRow[] {
   ]
 }
 
+// Formats milliseconds as seconds with at most one decimal.
 function formatSeconds(ms: number | null): string {
   return typeof ms === 'number' ? `${Math.round(ms / 100) / 10} s` : '-'
 }

@@ -22,6 +22,7 @@ export function renderPeersTable(response: unknown, nowMs: number, detailsComman
     formatTableSection(title, HEADERS, rows) + peers.map(formatWarnings).join('') + formatLine(conflictCheckFailure)
   const suppressedCount = suppressedRoutes.length
   if (suppressedCount === 0) return table
+
   const subject = suppressedCount === 1 ? '1 route is' : `${suppressedCount} routes are`
   return `${table}${subject} suppressed; run "${detailsCommand}" for details.\n`
 }

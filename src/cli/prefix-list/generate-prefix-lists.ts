@@ -35,6 +35,7 @@ export function computePrefixListEntries(
       lengths.map((routeBits) => ({ routeBits, range: alignToAggregates(range, routeBits) })),
     )
   })
+
   const byLength = Map.groupBy(announced, ({ routeBits }) => routeBits)
   const permitted = [...byLength].flatMap(([routeBits, found]) =>
     mergeRanges(found.map(({ range }) => range)).flatMap((range) =>
@@ -74,6 +75,7 @@ export function rangeToCidrs({ family, first, last }: IpRange): Cidr[] {
       maskIp({ family, bits: start }, bits).bits === start &&
       convertCidrToRange({ family, first: start, prefixBits: bits }).last <= last
     while (prefixBits > 0 && isInside(prefixBits - 1)) prefixBits--
+
     const prefix = { family, first: start, prefixBits }
     prefixes.push(prefix)
     start = convertCidrToRange(prefix).last + 1n

@@ -32,11 +32,13 @@ export async function generatePrefixList(paths: readonly string[], options: Pref
   const { entries, problems } = mergeManifestFiles(await loadManifests(paths, { namespace }), (object) => object)
   const objects = entries.flatMap(({ object }) => object ?? [])
   const { model, problems: modelProblems } = loadConfig(objects, { namespace })
+
   const error = [...problems, ...modelProblems].find(
     ({ severity, transient, object }) => severity === 'error' && !transient && RELEVANT_KINDS.has(object.kind),
   )
   if (error) throw createUsageError(`${formatProblemLine(error)} (run "metallb check" to list all problems)`)
   if (model.pools.length === 0) throw createUsageError('no IPAddressPool found in these files')
+
   const hasAdvertisements = objects.some(({ kind }) => kind === 'BGPAdvertisement')
   const text = formatPrefixLists(model, hasAdvertisements, options.output)
   if (text === '') throw createUsageError('none of the BGPAdvertisements in these files selects a pool')
