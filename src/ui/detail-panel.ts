@@ -27,28 +27,35 @@ const MARKS = { good: '✓', bad: '✕', plain: '·' } as const
 export function renderExplanationPanel(response: ExplainResponse, codeDocs: CodeDocs): readonly DomChild[] {
   const { summary, headline = summary, isUnhealthy, code, since, steps, findings, remediation, history } = response
   const historyFacts = history.map(({ at, message }) => buildFact('note', message, formatTime(at)))
+  const limits = steps.filter(({ isLimit }) => isLimit).flatMap(({ facts }) => facts.map(({ text }) => text))
+  // For a healthy Service, `since` is the age of its address, and not that of the announcement in the headline.
+  const showsSince = since !== null && isUnhealthy && code !== null
 
   return [
     createElement('p', { class: 'verdict' }, endSentence(capitalize(headline))),
-    // For a healthy Service, `since` is the age of its address, and not that of the announcement in the headline.
-    since !== null && isUnhealthy && code !== null ? createMutedParagraph(`Since ${formatTime(since)}`) : '',
+    showsSince ? createMutedParagraph(`Since ${formatTime(since)}`) : '',
     ...renderProblemList(findings, codeDocs, remediation),
     ...steps.filter(({ isLimit }) => !isLimit).flatMap(renderStep),
-    ...renderLimits(steps.flatMap((step) => (step.isLimit ? step.facts.map(({ text }) => text) : []))),
+    ...renderLimits(limits),
     ...(historyFacts.length > 0 ? renderStep({ title: 'History', facts: historyFacts }) : []),
   ]
 }
 
 function renderLimits(limits: readonly string[]): readonly DomChild[] {
+  if (limits.length === 0) return []
+
   const items = limits.map((text) => createMutedParagraph(endSentence(capitalize(text))))
-  return items.length === 0
-    ? []
-    : [createElement('details', {}, createElement('summary', {}, 'What these checks cannot see'), ...items)]
+  return [createElement('details', {}, createElement('summary', {}, 'What these checks cannot see'), ...items)]
+}
+
+function getTone(ok: boolean | null): keyof typeof MARKS {
+  if (ok === null) return 'plain'
+  return ok ? 'good' : 'bad'
 }
 
 function renderStep({ title, facts }: ExplainStep): readonly DomChild[] {
   const items = facts.map(({ ok, subject, text }) => {
-    const tone = ok === null ? 'plain' : ok ? 'good' : 'bad'
+    const tone = getTone(ok)
     const name = subject === '' ? [] : [createElement('b', {}, subject), ' ']
     return createElement(
       'li',
@@ -76,7 +83,9 @@ export function pickClusterPanelData(status: UiStatusResponse) {
     version,
     codeDocs,
   } = status
-  const [notes, steps] = [formatServiceNotes(status.services), listSummarySteps(status)]
+
+  const notes = formatServiceNotes(status.services)
+  const steps = listSummarySteps(status)
   return { findings, unchecked, notChecked, limits, staleConfig, configured, leader, version, codeDocs, notes, steps }
 }
 
@@ -99,12 +108,13 @@ function listSummarySteps({
     const servedBy = traffic === '' ? 'no cluster is known to serve it' : `served by ${traffic}`
     return buildFact('note', [servedBy, message].filter(Boolean).join(': '), service)
   })
-  return [
-    ...(l2Probe ? [buildStep('Layer 2 addresses', formatL2ProbeSummary(l2Probe))] : []),
-    ...(dataPath ? [buildStep('TCP probes of the Services', formatDataPathSummary(dataPath))] : []),
-    ...(connectionForwarding ? [buildStep('Open connections', formatForwardingSummary(connectionForwarding))] : []),
-    ...(shared.length > 0 ? [{ title: 'Services shared with other clusters', facts: shared }] : []),
-  ]
+
+  const steps: ExplainStep[] = []
+  if (l2Probe) steps.push(buildStep('Layer 2 addresses', formatL2ProbeSummary(l2Probe)))
+  if (dataPath) steps.push(buildStep('TCP probes of the Services', formatDataPathSummary(dataPath)))
+  if (connectionForwarding) steps.push(buildStep('Open connections', formatForwardingSummary(connectionForwarding)))
+  if (shared.length > 0) steps.push({ title: 'Services shared with other clusters', facts: shared })
+  return steps
 }
 
 /**
@@ -113,11 +123,12 @@ function listSummarySteps({
  */
 export function renderClusterPanel(data: ReturnType<typeof pickClusterPanelData>): readonly DomChild[] {
   const { findings, unchecked, staleConfig, configured, leader, version } = data
+  const errors = staleConfig.map(({ message }) => endSentence(capitalize(message)))
+  if (!configured) errors.unshift('There are no valid pools, so no Service gets an address.')
+  const leaderText = leader === null ? 'No leading controller is known' : `The leading controller is ${leader}`
+
   return [
-    ...(configured
-      ? []
-      : [createElement('p', { class: 'verdict bad' }, 'There are no valid pools, so no Service gets an address.')]),
-    ...staleConfig.map(({ message }) => createElement('p', { class: 'verdict bad' }, endSentence(capitalize(message)))),
+    ...errors.map((error) => createElement('p', { class: 'verdict bad' }, error)),
     ...renderProblemList(findings, data.codeDocs),
     ...renderNotes('Why some checks could not run', unchecked),
     ...data.steps.flatMap(renderStep),
@@ -125,8 +136,6 @@ export function renderClusterPanel(data: ReturnType<typeof pickClusterPanelData>
     ...renderNotes('Not checked', data.notChecked),
     ...renderLimits(data.limits),
     createMutedParagraph('Select a Service, address, pool, router or node to see its details.'),
-    createMutedParagraph(
-      `Version ${version}. ${leader === null ? 'No leading controller is known' : `The leading controller is ${leader}`}.`,
-    ),
+    createMutedParagraph(`Version ${version}. ${leaderText}.`),
   ]
 }

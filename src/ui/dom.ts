@@ -23,7 +23,9 @@ export function createSvgElement(name: string, attributes: Attributes): SVGEleme
 }
 
 function populate<E extends Element>(node: E, attributes: Attributes, children: readonly DomChild[]): E {
-  for (const [key, value] of Object.entries(attributes)) if (value !== null) node.setAttribute(key, value)
+  for (const [key, value] of Object.entries(attributes)) {
+    if (value !== null) node.setAttribute(key, value)
+  }
   node.append(...children)
   return node
 }

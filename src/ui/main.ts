@@ -68,6 +68,7 @@ function getCurrentSelection(): UiSelection {
 
 function draw(): void {
   if (!status) return
+
   const currentStatus = status
   const selection = getCurrentSelection()
   const query = search instanceof HTMLInputElement ? search.value : ''
@@ -101,8 +102,9 @@ function draw(): void {
 }
 
 function drawDetailPanel(currentStatus: UiStatusResponse, { kind, name }: UiSelection): void {
-  requireElementById('answer-title').textContent =
-    kind === '' ? 'Cluster' : `${kind === 'peer' ? 'BGPPeer' : capitalize(kind)} ${name}`
+  const kindLabel = kind === 'peer' ? 'BGPPeer' : capitalize(kind)
+  requireElementById('answer-title').textContent = kind === '' ? 'Cluster' : `${kindLabel} ${name}`
+
   const redraw = (data: unknown, render: () => readonly DomChild[]) =>
     redrawIfChanged(requireElementById('answer-text'), [kind, name, data], render)
   if (kind === '') {
@@ -137,10 +139,10 @@ function drawVerdict(currentStatus: StatusResponse): void {
 /** Fetches an endpoint from the CLI that serves the page. Returns null if the request fails or times out. */
 async function fetchApi<T>(endpoint: string): Promise<T | null> {
   // The URL is relative, because the CLI serves the page below a secret path.
-  const response = await fetch(`api/v1/${endpoint}`, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }).catch(
-    () => null,
-  )
-  return response?.ok ? await response.json().catch(() => null) : null
+  const url = `api/v1/${endpoint}`
+  const response = await fetch(url, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }).catch(() => null)
+  if (!response?.ok) return null
+  return await response.json().catch(() => null)
 }
 
 /**
@@ -148,7 +150,7 @@ async function fetchApi<T>(endpoint: string): Promise<T | null> {
  * Services.
  */
 async function fetchExplanation({ kind, name }: UiSelection): Promise<ExplainResponse | null> {
-  if (snapshot) return (kind === 'service' && snapshot.explanations[name]) || null
+  if (snapshot) return kind === 'service' ? (snapshot.explanations[name] ?? null) : null
   return await fetchApi(`explain?${new URLSearchParams({ kind, name }).toString()}`)
 }
 
@@ -189,6 +191,8 @@ async function explainSelected(): Promise<void> {
   const { hash } = location
   const selection = getCurrentSelection()
   const latest = selection.kind === '' ? null : await fetchExplanation(selection)
+
+  // The response is dropped if the user has selected another object in the meantime.
   if (latest && location.hash === hash) currentExplanation = latest
   draw()
 }
@@ -204,9 +208,9 @@ function onSelectionChange(): void {
   void explainSelected()
 
   const panel = requireElementById('answer')
-  if (panel.getBoundingClientRect().top > innerHeight || panel.getBoundingClientRect().bottom < 0) {
-    panel.scrollIntoView()
-  }
+  const { top, bottom } = panel.getBoundingClientRect()
+  const isOffScreen = top > innerHeight || bottom < 0
+  if (isOffScreen) panel.scrollIntoView()
 }
 
 /**
@@ -232,12 +236,15 @@ function renderEdges(edges: readonly TopologyEdge[], left: Element, right: Eleme
         const { y, height } = item.getBoundingClientRect()
         return y + height / 2 - top
       })
-    const [starts, ends] = [measureMiddles(left), measureMiddles(right)]
+    const starts = measureMiddles(left)
+    const ends = measureMiddles(right)
+
     const paths = edges.map(({ from, to, isUp, isHighlighted }) => {
-      const [y1, y2] = [starts[from], ends[to]]
-      const names = `${isUp ? 'up' : 'down'}${isHighlighted ? ' on' : ''}`
+      const y1 = starts[from]
+      const y2 = ends[to]
+      const state = isUp ? 'up' : 'down'
       return createSvgElement('path', {
-        class: names,
+        class: isHighlighted ? `${state} on` : state,
         d: `M0 ${y1}C${width / 2} ${y1} ${width / 2} ${y2} ${width} ${y2}`,
       })
     })
@@ -254,17 +261,19 @@ function renderColumn(title: string, vertices: readonly TopologyVertex[]): Eleme
       createElement('span', { class: 'title' }, name),
       createElement('span', { class: 'note' }, tone === 'bad' ? `✕ ${subtitle}` : subtitle),
     ]
-    const box = { class: `place ${tone}` }
-    return createElement(
-      'li',
-      {},
-      href === null ? createElement('span', box, ...content) : createElement('a', { ...box, href }, ...content),
-    )
+    const attributes = { class: `place ${tone}` }
+    const box =
+      href === null
+        ? createElement('span', attributes, ...content)
+        : createElement('a', { ...attributes, href }, ...content)
+    return createElement('li', {}, box)
   })
   return createElement('div', { class: 'column' }, createElement('h3', {}, title), createElement('ul', {}, ...items))
 }
 
 search.addEventListener('input', draw)
 window.addEventListener('hashchange', onSelectionChange)
-document.addEventListener('visibilitychange', () => void (document.hidden || refreshStatus()))
+document.addEventListener('visibilitychange', () => {
+  if (!document.hidden) void refreshStatus()
+})
 void poll()

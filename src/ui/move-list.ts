@@ -22,8 +22,10 @@ export function renderMoveList(
   }
 
   const isFiltered = ['service', 'address', 'node'].includes(kind)
-  const names = new Set([name, ...services.flatMap((row) => (row.addresses.includes(name) ? row.service : []))])
-  const matching = moves.filter(({ service, node }) => !isFiltered || names.has(service) || node === name)
+  const addressUsers = services.filter((row) => row.addresses.includes(name)).map((row) => row.service)
+  const serviceNames = new Set([name, ...addressUsers])
+  const matching = moves.filter(({ service, node }) => !isFiltered || serviceNames.has(service) || node === name)
+
   const scope = isFiltered ? ` for ${name}` : ''
   if (matching.length === 0) return [createMutedParagraph(`No recent Event reports a move${scope}.`)]
 

@@ -21,16 +21,15 @@ export type UsedAddress = Readonly<{
   href: string
 }>
 
+export type PoolAddresses = Readonly<{ pool: PoolStatusRow; used: readonly UsedAddress[] }>
+
 /** Returns each pool with its addresses that are in use, reserved or retained: faulty ones first, then in numeric order. */
 export function listPoolAddresses({
   pools,
   services,
   conflicts,
   reservations = [],
-}: Pick<StatusResponse, 'pools' | 'services' | 'conflicts' | 'reservations'>): readonly Readonly<{
-  pool: PoolStatusRow
-  used: readonly UsedAddress[]
-}>[] {
+}: Pick<StatusResponse, 'pools' | 'services' | 'conflicts' | 'reservations'>): readonly PoolAddresses[] {
   const conflicting = new Set(conflicts?.map(({ address }) => address))
   const byAddress = new Map<string, UsedAddress>()
 
@@ -52,12 +51,16 @@ export function listPoolAddresses({
     byAddress.set(address, describeAddress(address, rows, conflicting.has(address)))
   }
 
-  const sorted = [...byAddress.values()]
+  const inNumericOrder = [...byAddress.values()]
     .flatMap((used) => {
       const ip = parseIp(used.address)
       return ip ? { ip, used } : []
     })
-    .toSorted((a, b) => Number(!a.used.isFaulty) - Number(!b.used.isFaulty) || Number(a.ip.bits - b.ip.bits))
+    .toSorted((a, b) => Number(a.ip.bits - b.ip.bits))
+  const sorted = [
+    ...inNumericOrder.filter(({ used }) => used.isFaulty),
+    ...inNumericOrder.filter(({ used }) => !used.isFaulty),
+  ]
 
   return pools.map((pool) => {
     const ranges = pool.addresses.flatMap((text) => parseAddressBlock(text) ?? [])

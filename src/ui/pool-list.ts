@@ -3,37 +3,40 @@
 import { formatNextFreeAddresses, formatPoolUtilization, type PoolUtilization } from '../diagnostics/status-response.ts'
 import { capitalize } from '../lib/sentences.ts'
 import { createElement, createMutedParagraph, type DomChild } from './dom.ts'
-import type { listPoolAddresses, UsedAddress } from './pool-addresses.ts'
+import type { PoolAddresses, UsedAddress } from './pool-addresses.ts'
 import { buildSelectionHref } from './selection.ts'
 
 /** Further addresses of a pool are folded. */
 const MAX_VISIBLE_ADDRESSES = 24
 
 /** Renders every IPAddressPool with a usage bar for each IP family, and with its used addresses. */
-export function renderPoolList(pools: ReturnType<typeof listPoolAddresses>): readonly DomChild[] {
+export function renderPoolList(pools: readonly PoolAddresses[]): readonly DomChild[] {
   if (pools.length === 0) return [createMutedParagraph('No IPAddressPool is in use.')]
+  return pools.map(renderPool)
+}
 
-  return pools.map(({ pool, used }) => {
-    const notes = [
-      formatNextFreeAddresses(pool),
-      pool.autoAssign ? '' : 'a Service gets an address from this pool only by requesting the pool or the address',
-      pool.gateways ? `replies to clients are sent through ${pool.gateways.join(', ')}` : '',
-    ]
-    const folded = used.slice(MAX_VISIBLE_ADDRESSES)
-    const summary = createElement('summary', {}, `${folded.length} more`)
+function renderPool({ pool, used }: PoolAddresses): DomChild {
+  const notes = [
+    formatNextFreeAddresses(pool),
+    pool.autoAssign ? '' : 'a Service gets an address from this pool only by requesting the pool or the address',
+    pool.gateways ? `replies to clients are sent through ${pool.gateways.join(', ')}` : '',
+  ]
+  const sentences = notes.flatMap((note) => (note ? `${capitalize(note)}.` : []))
 
-    return createElement(
-      'article',
-      {},
-      createElement('h3', {}, createElement('a', { href: buildSelectionHref('pool', pool.name) }, pool.name)),
-      createElement('span', { class: 'number faint' }, pool.addresses.join(', ')),
-      renderUsageBar(pool.ipv4, 'IPv4'),
-      renderUsageBar(pool.ipv6, 'IPv6'),
-      renderAddresses(used.slice(0, MAX_VISIBLE_ADDRESSES)),
-      folded.length > 0 ? createElement('details', {}, summary, renderAddresses(folded)) : '',
-      createMutedParagraph(notes.flatMap((note) => (note ? `${capitalize(note)}.` : [])).join(' ')),
-    )
-  })
+  const folded = used.slice(MAX_VISIBLE_ADDRESSES)
+  const summary = createElement('summary', {}, `${folded.length} more`)
+
+  return createElement(
+    'article',
+    {},
+    createElement('h3', {}, createElement('a', { href: buildSelectionHref('pool', pool.name) }, pool.name)),
+    createElement('span', { class: 'number faint' }, pool.addresses.join(', ')),
+    renderUsageBar(pool.ipv4, 'IPv4'),
+    renderUsageBar(pool.ipv6, 'IPv6'),
+    renderAddresses(used.slice(0, MAX_VISIBLE_ADDRESSES)),
+    folded.length > 0 ? createElement('details', {}, summary, renderAddresses(folded)) : '',
+    createMutedParagraph(sentences.join(' ')),
+  )
 }
 
 function renderUsageBar(usage: PoolUtilization | null, family: string): DomChild {

@@ -16,21 +16,24 @@ import { formatTableSection } from '../table.ts'
 import { getNeighborAddressOrInterface, getPeerAsn } from './daemon-response.ts'
 import { formatPeerEndpoint } from './render-table.ts'
 
+const ROUTE_HEADERS = ['PREFIX', 'NEXT HOP', 'AS PATH', 'MED', 'LOCALPREF', 'COMMUNITIES']
+
 /**
  * Renders the session details, sent routes and suppressed routes of one BGP peer. `response` must contain only that
  * peer (see `filterResponseByPeer`).
  */
 export function renderPeerDetails(response: unknown, nowMs: number): string {
   const { peers, routes, suppressedRoutes } = parsePeersResponse(response)
-  return [
-    ...peers.slice(0, 1).map((peer) => renderSessionDetails(peer, nowMs)),
-    formatTableSection(
-      'ROUTES SENT',
-      ['PREFIX', 'NEXT HOP', 'AS PATH', 'MED', 'LOCALPREF', 'COMMUNITIES'],
-      buildRouteRows(routes),
-    ),
-    formatTableSection('ROUTES SUPPRESSED', ['PREFIX', 'REASON'], buildSuppressedRows(suppressedRoutes)),
-  ].join('')
+  const peer = peers[0]
+
+  const sessionText = peer ? renderSessionDetails(peer, nowMs) : ''
+  const sentText = formatTableSection('ROUTES SENT', ROUTE_HEADERS, buildRouteRows(routes))
+  const suppressedText = formatTableSection(
+    'ROUTES SUPPRESSED',
+    ['PREFIX', 'REASON'],
+    buildSuppressedRows(suppressedRoutes),
+  )
+  return sessionText + sentText + suppressedText
 }
 
 /** Renders the session state, timers, capabilities, message counters and BFD state of one BGP peer. */
@@ -40,7 +43,7 @@ export function renderSessionDetails(peer: PeerEntry, nowMs: number): string {
     renderDetailSection(`BGP PEER ${peer.name}`, [...buildSessionRows(peer, nowMs), ...buildTimerRows(peer)]),
     renderDetailSection('CAPABILITIES', buildCapabilityRows(peer)),
     formatTableSection('MESSAGES', ['', 'SENT', 'RECEIVED'], buildMessageRows(peer)),
-    ...(bfd ? [renderDetailSection('BFD', buildBfdRows(bfd, nowMs))] : []),
+    bfd ? renderDetailSection('BFD', buildBfdRows(bfd, nowMs)) : '',
   ].join('')
 }
 
@@ -50,20 +53,24 @@ type DetailRow = readonly [name: string, value: string]
 function renderDetailSection(title: string, rows: readonly DetailRow[]): string {
   const nonEmpty = rows.filter(([, value]) => value !== '')
   const width = Math.max(0, ...nonEmpty.map(([name]) => name.length))
-  return `${sanitizeForTerminal(title)}\n${nonEmpty.map(([name, value]) => `  ${name.padEnd(width)}  ${sanitizeForTerminal(value)}\n`).join('')}\n`
+  const lines = nonEmpty.map(([name, value]) => `  ${name.padEnd(width)}  ${sanitizeForTerminal(value)}\n`)
+  return `${sanitizeForTerminal(title)}\n${lines.join('')}\n`
 }
 
 function buildSessionRows(peer: PeerEntry, nowMs: number): DetailRow[] {
   const { since } = peer
-  const [lastDown, error] = [formatLastError(peer.lastDown, nowMs), formatLastError(peer.lastError, nowMs)]
+  const lastDown = formatLastError(peer.lastDown, nowMs)
+  const error = formatLastError(peer.lastError, nowMs)
+  const dialBlocker = formatDialBlocker(peer)
   const discoveredAddress = peer.interface ? peer.remote?.address || (peer.address ?? '') : ''
+
   return [
     ['address', formatPeerEndpoint(peer)],
     ['discovered', discoveredAddress === getNeighborAddressOrInterface(peer) ? '' : discoveredAddress],
     ['AS', `${getPeerAsn(peer)}, local ${peer.localAsn ?? ''}`],
     ['state', since === '' ? peer.state : `${peer.state} for ${formatApproximateAge(since, nowMs)}`],
-    ['blocked by', formatDialBlocker(peer)],
-    ['conflict', formatDialBlocker(peer) === '' ? (peer.conflict ?? '') : ''],
+    ['blocked by', dialBlocker],
+    ['conflict', dialBlocker === '' ? (peer.conflict ?? '') : ''],
     ['limits', peer.limits ?? ''],
     ['connection', formatConnection(peer)],
     ['router ID', [peer.peerRouterId ?? '', `local ${peer.routerId}`].filter(Boolean).join(', ')],
@@ -82,30 +89,32 @@ function formatDialBlocker({ dialBlocker }: PeerEntry): string {
 }
 
 function formatConnection(peer: PeerEntry): string {
-  const [local, remote] = [peer.local, peer.remote].map(formatEndpoint)
+  const local = formatEndpoint(peer.local)
+  const remote = formatEndpoint(peer.remote)
   if (!local || !remote) return ''
   return `${local} to ${remote}, initiated by ${peer.initiatedBy ?? ''}`
 }
 
 function formatEndpoint(socket: Socket): string {
-  if (!socket) return ''
+  if (!socket?.address) return ''
+
   const { address, port } = socket
-  return address && `${address.includes(':') ? `[${address}]` : address}:${port}`
+  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`
 }
 
 function formatAttempts({ attempts, flaps }: PeerEntry): string {
-  const failed = attempts === 0 ? [] : [`${attempts} consecutive failures`]
-  return [...failed, ...(flaps === 0 ? [] : [`${flaps} session flaps`])].join(', ')
+  const parts: string[] = []
+  if (attempts !== 0) parts.push(`${attempts} consecutive failures`)
+  if (flaps !== 0) parts.push(`${flaps} session flaps`)
+  return parts.join(', ')
 }
 
 function buildTimerRows(peer: PeerEntry): DetailRow[] {
   const { leftMs, holdMs, keepaliveMs, peerHoldMs, offeredHoldMs } = peer.timers
   const remaining = Object.entries(leftMs)
   const negotiated = `hold ${formatSeconds(holdMs)}, keepalive ${formatSeconds(keepaliveMs)}`
-  const offers = [
-    `local ${formatSeconds(offeredHoldMs)}`,
-    ...(typeof peerHoldMs === 'number' ? [`remote ${formatSeconds(peerHoldMs)}`] : []),
-  ]
+  const offers = [`local ${formatSeconds(offeredHoldMs)}`]
+  if (typeof peerHoldMs === 'number') offers.push(`remote ${formatSeconds(peerHoldMs)}`)
 
   return [
     ['timers', typeof holdMs === 'number' ? negotiated : ''],
@@ -148,15 +157,13 @@ function buildMessageRows(peer: PeerEntry): TableRow[] {
 }
 
 function buildBfdRows(session: BfdFields, nowMs: number): DetailRow[] {
-  const { state, diag, remoteDiag: remote } = session
+  const formatDiagnostic = (diag: BfdFields['diag']) => (diag === 'none' ? '' : `, diagnostic ${diag}`)
   const getCounter = (name: keyof BfdFields['counters']) => session.counters[name] ?? 0
+
   return [
     ['profile', session.profile],
-    [
-      'state',
-      `${state} for ${formatApproximateAge(session.since, nowMs)}${diag === 'none' ? '' : `, diagnostic ${diag}`}`,
-    ],
-    ['remote state', `${session.remoteState}${remote === 'none' ? '' : `, diagnostic ${remote}`}`],
+    ['state', `${session.state} for ${formatApproximateAge(session.since, nowMs)}${formatDiagnostic(session.diag)}`],
+    ['remote state', `${session.remoteState}${formatDiagnostic(session.remoteDiag)}`],
     ['intervals', `transmit every ${session.intervalMs} ms, detection time ${session.detectMs} ms`],
     ['control', `${getCounter('controlOut')} packets sent, ${getCounter('controlIn')} received`],
     ['echo', `${getCounter('echoOut')} packets sent, ${getCounter('echoIn')} received`],
@@ -172,10 +179,12 @@ function buildBfdRows(session: BfdFields, nowMs: number): DetailRow[] {
  * there is none.
  */
 function formatLastError(error: SessionError, nowMs: number): string {
-  if (!error) return ''
-  const { reason, at, source = '' } = error
+  if (!error?.reason) return ''
+
+  const { reason, at, source } = error
   const age = formatApproximateAge(at, nowMs)
-  return reason && `${reason} (${age} ago${source && `, from ${source}`})`
+  const origin = source ? `, from ${source}` : ''
+  return `${reason} (${age} ago${origin})`
 }
 
 function buildRouteRows(routes: readonly RouteEntry[]): TableRow[] {
@@ -197,11 +206,8 @@ const SUPPRESSION_MESSAGES: Readonly<Record<string, string>> = {
 }
 
 function buildSuppressedRows(routes: readonly SuppressedRouteEntry[]): TableRow[] {
-  return routes.map((route) => {
-    const { reason } = route
-    return [
-      route.prefix,
-      Object.hasOwn(SUPPRESSION_MESSAGES, reason) ? `${SUPPRESSION_MESSAGES[reason]} (${reason})` : reason,
-    ]
+  return routes.map(({ prefix, reason }) => {
+    const isKnownReason = Object.hasOwn(SUPPRESSION_MESSAGES, reason)
+    return [prefix, isKnownReason ? `${SUPPRESSION_MESSAGES[reason]} (${reason})` : reason]
   })
 }

@@ -18,8 +18,9 @@ export function renderPeersTable(response: unknown, nowMs: number, detailsComman
   const { node, peers, conflictCheckFailure = '', suppressedRoutes } = parsePeersResponse(response)
   const title = `BGP PEERS OF ${node || 'THIS NODE'}`
   const rows = peers.map((peer) => buildPeerRow(peer, nowMs))
-  const table =
-    formatTableSection(title, HEADERS, rows) + peers.map(formatWarnings).join('') + formatLine(conflictCheckFailure)
+  const warnings = peers.map(formatWarnings).join('')
+  const table = formatTableSection(title, HEADERS, rows) + warnings + formatLine(conflictCheckFailure)
+
   const suppressedCount = suppressedRoutes.length
   if (suppressedCount === 0) return table
 
@@ -34,11 +35,15 @@ export function renderPeersTable(response: unknown, nowMs: number, detailsComman
 function formatWarnings(peer: PeerEntry): string {
   const conflict = isEstablished(peer) ? (peer.conflict ?? '') : ''
   const warnings = [peer.limits ?? '', conflict, peer.bfd?.portMismatch ?? '']
-  return warnings.map((warning) => warning && formatLine(`${peer.name}: ${warning}`)).join('')
+  return warnings
+    .filter((warning) => warning !== '')
+    .map((warning) => formatLine(`${peer.name}: ${warning}`))
+    .join('')
 }
 
 function formatLine(text: string): string {
-  return text && `${sanitizeForTerminal(`${text}.`)}\n`
+  if (text === '') return ''
+  return `${sanitizeForTerminal(`${text}.`)}\n`
 }
 
 function buildPeerRow(peer: PeerEntry, nowMs: number): TableRow {

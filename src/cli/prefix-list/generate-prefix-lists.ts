@@ -27,9 +27,11 @@ export function computePrefixListEntries(
   family: IpFamily,
   hasAdvertisements: boolean,
 ): PrefixListEntry[] {
-  const key = family === 'ipv4' ? 'aggregationLength' : 'aggregationLengthV6'
+  const lengthField = family === 'ipv4' ? 'aggregationLength' : 'aggregationLengthV6'
   const announced = pools.flatMap(({ name, blocks }) => {
-    const lengths = hasAdvertisements ? (bgpByPool.get(name) ?? []).map((ad) => ad[key]) : [ADDRESS_BITS[family]]
+    const lengths = hasAdvertisements
+      ? (bgpByPool.get(name) ?? []).map((advertisement) => advertisement[lengthField])
+      : [ADDRESS_BITS[family]]
     const ranges = blocks.map(({ range }) => range).filter((range) => range.family === family)
     return ranges.flatMap((range) =>
       lengths.map((routeBits) => ({ routeBits, range: alignToAggregates(range, routeBits) })),
@@ -37,12 +39,16 @@ export function computePrefixListEntries(
   })
 
   const byLength = Map.groupBy(announced, ({ routeBits }) => routeBits)
-  const permitted = [...byLength].flatMap(([routeBits, found]) =>
-    mergeRanges(found.map(({ range }) => range)).flatMap((range) =>
-      rangeToCidrs(range).map((prefix) => ({ prefix, routeBits })),
-    ),
-  )
-  return permitted.toSorted((a, b) => (a.prefix.first < b.prefix.first ? -1 : a.prefix.first > b.prefix.first ? 1 : 0))
+  const permitted = [...byLength].flatMap(([routeBits, group]) => {
+    const mergedRanges = mergeRanges(group.map(({ range }) => range))
+    return mergedRanges.flatMap(rangeToCidrs).map((prefix) => ({ prefix, routeBits }))
+  })
+  return permitted.toSorted(compareByAddress)
+}
+
+function compareByAddress(a: PrefixListEntry, b: PrefixListEntry): number {
+  if (a.prefix.first === b.prefix.first) return 0
+  return a.prefix.first < b.prefix.first ? -1 : 1
 }
 
 /** Extends a range to the boundaries of the aggregate routes of length `routeBits` that contain its addresses. */
@@ -69,11 +75,13 @@ function mergeRanges(ranges: readonly IpRange[]): IpRange[] {
 /** Converts an address range to the smallest list of CIDRs that covers it exactly. */
 export function rangeToCidrs({ family, first, last }: IpRange): Cidr[] {
   const prefixes: Cidr[] = []
-  for (let start = first; start <= last; ) {
-    let prefixBits: number = ADDRESS_BITS[family]
+  let start = first
+  while (start <= last) {
+    // Find the largest CIDR that begins at `start` and ends within the range.
     const isInside = (bits: number) =>
       maskIp({ family, bits: start }, bits).bits === start &&
       convertCidrToRange({ family, first: start, prefixBits: bits }).last <= last
+    let prefixBits: number = ADDRESS_BITS[family]
     while (prefixBits > 0 && isInside(prefixBits - 1)) prefixBits--
 
     const prefix = { family, first: start, prefixBits }
@@ -110,7 +118,8 @@ function formatFrrPrefixList(family: IpFamily, permitted: readonly PrefixListEnt
 
 function formatBirdPrefixSet(family: IpFamily, permitted: readonly PrefixListEntry[]): string {
   const patterns = permitted.map(({ prefix, routeBits }) => {
-    return `  ${formatCidr(prefix)}${prefix.prefixBits === routeBits ? '' : `{${routeBits},${routeBits}}`}`
+    const lengths = prefix.prefixBits === routeBits ? '' : `{${routeBits},${routeBits}}`
+    return `  ${formatCidr(prefix)}${lengths}`
   })
   return `define metallb_${family} = [\n${patterns.join(',\n')}\n];\n`
 }

@@ -29,7 +29,8 @@ const RELEVANT_KINDS: ReadonlySet<string> = new Set(['', 'IPAddressPool', 'BGPAd
  */
 export async function generatePrefixList(paths: readonly string[], options: PrefixListOptions): Promise<string> {
   const namespace = options.namespace || DEFAULT_METALLB_NAMESPACE
-  const { entries, problems } = mergeManifestFiles(await loadManifests(paths, { namespace }), (object) => object)
+  const files = await loadManifests(paths, { namespace })
+  const { entries, problems } = mergeManifestFiles(files, (object) => object)
   const objects = entries.flatMap(({ object }) => object ?? [])
   const { model, problems: modelProblems } = loadConfig(objects, { namespace })
 
