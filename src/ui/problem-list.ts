@@ -22,7 +22,7 @@ const SELECTION_KINDS = new Map(
   Object.entries({ Service: 'service', Node: 'node', BGPPeer: 'peer', IPAddressPool: 'pool' }),
 )
 
-/** Renders findings, errors first. A `remediation` from a dry run replaces the commands of the errors, as in `explain`. */
+/** Renders findings, errors first. As in `explain`, a `remediation` from a dry run replaces the errors' commands. */
 export function renderProblemList(
   findings: readonly Finding[],
   codeDocs: CodeDocs,
@@ -30,7 +30,9 @@ export function renderProblemList(
 ): readonly DomChild[] {
   const shown = findings.toSorted(compareFindings).slice(0, MAX_FINDINGS)
   const lastError = shown.findLast(({ severity }) => severity === 'error')
+  // The remediation is shown once: below the last error, or at the top if there is no error.
   const fix = remediation ? renderFix(remediation) : []
+
   // A code may come from a condition that anyone wrote, and so may be `constructor`.
   const docsByCode = new Map(Object.entries(codeDocs))
   const items = shown.map((finding) => {
@@ -40,6 +42,7 @@ export function renderProblemList(
     }
     return renderProblem(finding, renderCommands(finding), docs)
   })
+
   const omitted = findings.length - shown.length
   return [
     ...(lastError ? [] : fix),
@@ -83,7 +86,7 @@ function renderCodeDocs(code: FindingCode, paragraphs: readonly string[]): DomCh
   return createElement('details', {}, summary, ...paragraphs.map(renderMarkdownParagraph))
 }
 
-/** Renders inline code as such. Code blocks, tables and lists keep their lines. */
+/** Renders a paragraph, with inline code as `code` elements. Code blocks, tables and lists keep their lines. */
 function renderMarkdownParagraph(text: string): DomChild {
   if (/^(?:```|\||- |\d\. )/.test(text)) return createElement('pre', {}, text.replaceAll(/^```.*\n?/gm, ''))
 
@@ -121,6 +124,7 @@ function renderFix({ message, fix }: Remediation): readonly DomChild[] {
 function renderCommand(title: string, command: string): readonly DomChild[] {
   const code = createElement('code', {}, command)
   const button = createElement('button', { type: 'button' }, 'Copy')
+
   const copy = async () => {
     try {
       await navigator.clipboard.writeText(command)
@@ -132,6 +136,7 @@ function renderCommand(title: string, command: string): readonly DomChild[] {
     }
   }
   button.addEventListener('click', () => void copy())
+
   return [
     createElement('div', { class: 'command' }, createElement('h4', {}, title), button),
     createElement('pre', {}, code),

@@ -60,6 +60,7 @@ export function listServiceNodes({ announcers, balancingTargets = [] }: ServiceS
 export function filterServices(services: readonly ServiceStatusRow[], search: string): readonly ServiceStatusRow[] {
   const terms = search.toLowerCase().split(/\s+/).filter(Boolean)
   if (terms.length === 0) return services
+
   return services.filter((row) => {
     const { service, addresses, pool, code } = row
     const labels = [code, formatCodeTitle(code ?? ''), getServiceStateLabel(row).label]

@@ -8,8 +8,8 @@ import { formatCodeTitle, getServiceStateLabel, listServiceNodes, SERVICE_STATE_
 const MAX_NAMED_NODES = 3
 
 /**
- * Renders one item of the web UI's Service list, with a link per Service. The cause of a problem is shown only once, in
- * the cluster overview panel.
+ * Renders the items of the web UI's Service list, with a link per Service. The cause of a problem is shown only once,
+ * in the cluster overview panel.
  */
 export function renderServiceList(rows: readonly ServiceStatusRow[]): readonly DomChild[] {
   return rows.map((row) => createElement('li', {}, renderServiceLink(row)))
@@ -21,6 +21,7 @@ function renderServiceLink(row: ServiceStatusRow): DomChild {
   const { label, mark, tone } = isUnverified
     ? { ...SERVICE_STATE_LABELS.Assigned, label: PROBE_RESULT_LABELS[check] }
     : getServiceStateLabel(row)
+
   const slash = service.indexOf('/') + 1
   const nodes = balancingTargets ?? listServiceNodes(row)
   const nodeText = nodes.length > MAX_NAMED_NODES ? `${nodes.length} nodes` : nodes.join(', ')
@@ -28,6 +29,7 @@ function renderServiceLink(row: ServiceStatusRow): DomChild {
   const isBad = isServiceUnhealthy(row)
   const problem = code === null ? label : `${label} · ${formatCodeTitle(code)}`
   const progress = isUnverified ? `${announcerText}, ${label}` : announcerText || label
+
   return createElement(
     'a',
     { href: buildSelectionHref('service', service), class: `row ${tone}` },
