@@ -57,8 +57,7 @@ export function renderProblemList(
 function renderProblem(finding: Finding, commands: readonly DomChild[], docs: readonly string[]): DomChild {
   const { code, severity, acknowledgedBy, concerns = [] } = finding
   const { heading, details } = layOutFinding(finding)
-  const [tone, mark] =
-    severity === 'error' ? ['bad', '✕'] : needsAttention(finding) ? ['warn', '!'] : ['quiet', 'Note:']
+  const { tone, mark } = getFindingStyle(finding)
 
   const omitted = concerns.length - MAX_OBJECTS
   const objects = [...concerns.slice(0, MAX_OBJECTS).map(renderObject), omitted > 0 ? `and ${omitted} more` : '']
@@ -76,6 +75,12 @@ function renderProblem(finding: Finding, commands: readonly DomChild[], docs: re
     ...commands,
     renderCodeDocs(code, lacksAdvice ? [] : docs),
   )
+}
+
+function getFindingStyle(finding: Finding): Readonly<{ tone: string; mark: string }> {
+  if (finding.severity === 'error') return { tone: 'bad', mark: '✕' }
+  if (needsAttention(finding)) return { tone: 'warn', mark: '!' }
+  return { tone: 'quiet', mark: 'Note:' }
 }
 
 function renderCodeDocs(code: FindingCode, paragraphs: readonly string[]): DomChild {
@@ -104,11 +109,12 @@ function renderCommands(finding: Finding): readonly DomChild[] {
   const { code, fix, acknowledgeCommand } = finding
   const [service] = getAffectedObjectNames(finding, 'Service')
   const fixTitle = describeCode(code).fixRunsOnNode ? 'Suggested fix, to run on the node' : 'Suggested fix'
-  return [
-    ...(fix === '' ? [] : renderCommand(fixTitle, fix)),
-    ...(fix === '' && needsAttention(finding) && service ? [renderServiceLink(service)] : []),
-    ...(acknowledgeCommand ? renderCommand('If this is intended, acknowledge it', acknowledgeCommand) : []),
-  ]
+
+  const children: DomChild[] = []
+  if (fix !== '') children.push(...renderCommand(fixTitle, fix))
+  else if (needsAttention(finding) && service) children.push(renderServiceLink(service))
+  if (acknowledgeCommand) children.push(...renderCommand('If this is intended, acknowledge it', acknowledgeCommand))
+  return children
 }
 
 /** Selecting a Service starts a dry run, which may find a command that fixes it. */

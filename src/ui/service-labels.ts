@@ -53,7 +53,8 @@ export function formatCodeTitle(code: string): string {
 
 /** Returns the nodes that receive a Service's traffic: those that announce it, and those to which it is balanced. */
 export function listServiceNodes({ announcers, balancingTargets = [] }: ServiceStatusRow): readonly string[] {
-  return [...new Set([...(announcers?.map(({ node }) => node) ?? []), ...balancingTargets])].toSorted()
+  const announcingNodes = announcers?.map(({ node }) => node) ?? []
+  return [...new Set([...announcingNodes, ...balancingTargets])].toSorted()
 }
 
 /** Returns the Services that match every whitespace-separated search term, in their original order. */

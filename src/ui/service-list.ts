@@ -22,29 +22,24 @@ function renderServiceLink(row: ServiceStatusRow): DomChild {
     ? { ...SERVICE_STATE_LABELS.Assigned, label: PROBE_RESULT_LABELS[check] }
     : getServiceStateLabel(row)
 
-  const slash = service.indexOf('/') + 1
   const nodes = balancingTargets ?? listServiceNodes(row)
   const nodeText = nodes.length > MAX_NAMED_NODES ? `${nodes.length} nodes` : nodes.join(', ')
   const announcerText = balancingTargets ? `balanced on ${nodeText}` : nodeText
-  const isBad = isServiceUnhealthy(row)
+
   const problem = code === null ? label : `${label} · ${formatCodeTitle(code)}`
   const progress = isUnverified ? `${announcerText}, ${label}` : announcerText || label
+  const note = isServiceUnhealthy(row)
+    ? createElement('span', { class: 'why' }, problem)
+    : createElement('span', { class: 'who' }, progress)
 
+  const nameStart = service.indexOf('/') + 1
+  const namespacePrefix = createElement('span', { class: 'faint' }, service.slice(0, nameStart))
+  const addressElements = addresses.map((address) => createElement('span', { class: 'number' }, address))
   return createElement(
     'a',
     { href: buildSelectionHref('service', service), class: `row ${tone}` },
     createElement('span', { class: 'mark', 'aria-hidden': 'true' }, mark),
-    createElement(
-      'span',
-      { class: 'name' },
-      createElement('span', { class: 'faint' }, service.slice(0, slash)),
-      service.slice(slash),
-    ),
-    createElement(
-      'span',
-      { class: 'where' },
-      ...addresses.map((address) => createElement('span', { class: 'number' }, address)),
-      createElement('span', { class: isBad ? 'why' : 'who' }, isBad ? problem : progress),
-    ),
+    createElement('span', { class: 'name' }, namespacePrefix, service.slice(nameStart)),
+    createElement('span', { class: 'where' }, ...addressElements, note),
   )
 }
