@@ -55,7 +55,7 @@ export function renderProblemList(
 
 /** Renders a finding with one sentence per line. `docs` are the paragraphs of errors.md about its code. */
 function renderProblem(finding: Finding, commands: readonly DomChild[], docs: readonly string[]): DomChild {
-  const { code, severity, acknowledgedBy, concerns = [] } = finding
+  const { code, acknowledgedBy, concerns = [] } = finding
   const { heading, details } = layOutFinding(finding)
   const { tone, mark } = getFindingStyle(finding)
 

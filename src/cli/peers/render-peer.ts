@@ -156,8 +156,11 @@ function buildMessageRows(peer: PeerEntry): TableRow[] {
   ]
 }
 
+function formatDiagnostic(diag: BfdFields['diag']): string {
+  return diag === 'none' ? '' : `, diagnostic ${diag}`
+}
+
 function buildBfdRows(session: BfdFields, nowMs: number): DetailRow[] {
-  const formatDiagnostic = (diag: BfdFields['diag']) => (diag === 'none' ? '' : `, diagnostic ${diag}`)
   const getCounter = (name: keyof BfdFields['counters']) => session.counters[name] ?? 0
 
   return [

@@ -84,16 +84,16 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
 
 /** Returns the classes of the Services that a controller has written to, as a substitute for its `--lb-class` flag. */
 function inferClasses(objects: readonly KubeObject[]): readonly string[] {
-  const isHandledService = (object: KubeObject): boolean => {
-    if (object.kind !== 'Service') return false
-    if (ALLOCATED_FROM_POOL_ANNOTATION in object.metadata.annotations) return true
-    return 'status' in findCondition(object, ADDRESS_ASSIGNED_CONDITION)
-  }
-
   const classes = objects
     .filter(isHandledService)
     .map(({ spec }) => v.parse(ServiceSpecFields, spec).loadBalancerClass || NO_LB_CLASS)
   return [...new Set(classes)]
+}
+
+function isHandledService(object: KubeObject): boolean {
+  if (object.kind !== 'Service') return false
+  if (ALLOCATED_FROM_POOL_ANNOTATION in object.metadata.annotations) return true
+  return 'status' in findCondition(object, ADDRESS_ASSIGNED_CONDITION)
 }
 
 /**
