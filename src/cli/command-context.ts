@@ -45,8 +45,8 @@ export type CommandContext = Readonly<{
    */
   connect(contextName?: string): Promise<Cluster>
   /**
-   * Formats a command line that the user can copy, with this program's name and the connection flags that the user gave,
-   * for example `kubectl metallb undrain node-1 --context prod`.
+   * Formats a command line that the user can copy, with this program's name and the connection flags that the user
+   * gave, for example `kubectl metallb undrain node-1 --context prod`.
    */
   formatCommand(...args: readonly string[]): string
   /** The command's own flags as the user typed them, so that a suggested rerun keeps `--dry-run`, for example. */

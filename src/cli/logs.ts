@@ -89,7 +89,9 @@ async function readLogs(
   return logs
 }
 
-/** Returns the value by which log fields refer to the argument: an IP address in canonical form, or `namespace/name`. */
+/**
+ * Returns the value by which log fields refer to the argument: an IP address in canonical form, or `namespace/name`.
+ */
 function parseSubject(args: readonly string[], defaultNamespace: string): string {
   const [text = '', ...others] = joinKindAndName(args, SERVICE_KIND_NAMES)
   if (others.length > 0) throw createUsageError('specify one Service or IP address')

@@ -12,7 +12,9 @@ import { formatStructuredOutput } from './structured-output.ts'
 
 export type VersionOptions = Readonly<{ client?: boolean; output: string }>
 
-/** Prints the versions and returns the exit status. The client's version is printed even if the cluster is unreadable. */
+/**
+ * Prints the versions and returns the exit status. The client's version is printed even if the cluster is unreadable.
+ */
 export async function runVersion(context: CommandContext, { client, output }: VersionOptions): Promise<number> {
   const { io, clock } = context
   let controllerVersion: string | undefined

@@ -226,7 +226,9 @@ function renderTopology({ routers, nodes, addresses, links }: Topology): readonl
   return [left, renderEdges(links[0], left, middle), middle, renderEdges(links[1], middle, right), right]
 }
 
-/** Draws the edges between two columns after each layout, because the height of a vertex depends on how its text wraps. */
+/**
+ * Draws the edges between two columns after each layout, because the height of a vertex depends on how its text wraps.
+ */
 function renderEdges(edges: readonly TopologyEdge[], left: Element, right: Element): DomChild {
   const drawing = createSvgElement('svg', { 'aria-hidden': 'true' })
   const observer = new ResizeObserver(() => {

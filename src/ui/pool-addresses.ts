@@ -23,7 +23,9 @@ export type UsedAddress = Readonly<{
 
 export type PoolAddresses = Readonly<{ pool: PoolStatusRow; used: readonly UsedAddress[] }>
 
-/** Returns each pool with its addresses that are in use, reserved or retained: faulty ones first, then in numeric order. */
+/**
+ * Returns each pool with its addresses that are in use, reserved or retained: faulty ones first, then in numeric order.
+ */
 export function listPoolAddresses({
   pools,
   services,

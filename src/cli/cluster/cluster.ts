@@ -28,8 +28,8 @@ export type Cluster = Readonly<{
   /** Returns how far the API server's clock is ahead of the local one. It is 0 before the first response. */
   getClockOffsetMs(): number
   /**
-   * Resolves with the namespace in which metallb-ts is installed. Throws an OperationalError with code `notInstalled` if
-   * there is no installation, or a KubeError.
+   * Resolves with the namespace in which metallb-ts is installed. Throws an OperationalError with code `notInstalled`
+   * if there is no installation, or a KubeError.
    */
   findMetallbNamespace(): Promise<string>
 }>

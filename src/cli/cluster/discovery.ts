@@ -59,7 +59,9 @@ export async function findMetallbNamespace(cluster: Cluster, clock: Clock, overr
   throw new OperationalError<NotInstalledErrorKind>({ code: 'notInstalled', namespace, state }, message)
 }
 
-/** Returns the namespace in which metallb-ts was most likely installed, although it may be empty now. Throws KubeError. */
+/**
+ * Returns the namespace in which metallb-ts was most likely installed, although it may be empty now. Throws KubeError.
+ */
 export async function findFormerNamespace(api: KubeApi): Promise<string> {
   for await (const namespace of listCandidates(api)) {
     if (namespace !== '') return namespace

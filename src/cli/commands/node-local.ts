@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines `vtysh`, which runs in a speaker's container or on its host. The kubectl plugin does not list such commands. */
+/**
+ * Defines `vtysh`, which runs in a speaker's container or on its host. The kubectl plugin does not list such commands.
+ */
 import { type Command, Option } from 'commander'
 import type { VtyshOptions } from '../vtysh/main.ts'
 import { appendValue, DocumentedCommand, runCommand } from './define-command.ts'

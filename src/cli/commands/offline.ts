@@ -38,7 +38,9 @@ const SIMULATE_HELP: CommandHelp = {
   globalFlags: ['--metallb-namespace'],
 }
 
-/** The `simulate` command, whose arguments are ordered: each `--then` starts a step with its own paths and deletions. */
+/**
+ * The `simulate` command, whose arguments are ordered: each `--then` starts a step with its own paths and deletions.
+ */
 export class SimulateCommand extends DocumentedCommand {
   #steps: SimulateCommandLine['steps'] = []
 

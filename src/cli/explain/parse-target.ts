@@ -19,7 +19,9 @@ const KIND_ALIASES: ReadonlyMap<string, string> = new Map([
   ['no', 'node'],
 ])
 
-/** Parses `KIND`, `KIND NAME` or `KIND/NAME`. The name is '' if there is none. Throws a usage error for another kind. */
+/**
+ * Parses `KIND`, `KIND NAME` or `KIND/NAME`. The name is '' if there is none. Throws a usage error for another kind.
+ */
 export function parseKindAndName<Kind extends string>(
   args: readonly string[],
   kinds: readonly Kind[],

@@ -44,7 +44,10 @@ type Verdict = Pick<ExplainResponse, 'summary' | 'isUnhealthy' | 'code' | 'since
 type Condition = Readonly<{ isTrue: boolean; code: string; message: string; since: string | null }>
 type EndpointCount = Readonly<{ ready: number; total: number }>
 
-/** These limits bound untrusted input: other users of the namespace can write Events, and other controllers can write conditions. */
+/**
+ * These limits bound untrusted input: other users of the namespace can write Events, and other controllers can write
+ * conditions.
+ */
 const MAX_TEXT_CHARS = 1000
 const MAX_EVENTS = 10
 const MAX_ADDRESSES = 4

@@ -54,7 +54,9 @@ const RESOURCE_NAMES = {
 const CONFIG_KINDS: Partial<Record<Kind, string>> = { pool: 'IPAddressPool', peer: 'BGPPeer' }
 /** What a viewer lists for each kind. A viewer gets the BGPPeers themselves from the controller's report. */
 const PRIMARY_RESOURCES = { pool: IP_ADDRESS_POOLS, node: NODES, peer: BGP_SESSION_STATES }
-/** The inputs of each kind. Without the `rows` inputs there is no table. Without `cells`, some cells are less precise. */
+/**
+ * The inputs of each kind. Without the `rows` inputs there is no table. Without `cells`, some cells are less precise.
+ */
 const INPUTS: Readonly<Record<Kind, Readonly<Record<'rows' | 'cells', readonly DiagnosticInput[]>>>> = {
   service: { rows: [], cells: ['ServiceL2Status', 'ServiceBGPStatus', 'Node', 'ConfigurationState'] },
   pool: { rows: ['LastGoodConfig'], cells: ['AddressReservation', 'Node'] },

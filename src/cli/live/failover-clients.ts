@@ -38,7 +38,9 @@ export async function selectSpeakerClients(cluster: Cluster, announcers: readonl
   }))
 }
 
-/** Returns a client that runs `COMMAND probe-address …`. The command is split at white space, and runs without a shell. */
+/**
+ * Returns a client that runs `COMMAND probe-address …`. The command is split at white space, and runs without a shell.
+ */
 export function createCommandClient(command: string): ProbeClient {
   const [program = '', ...prefix] = command.trim().split(/\s+/)
   if (program === '') throw createUsageError('--client must be a command, such as "ssh root@client metallb"')

@@ -28,7 +28,9 @@ export type ViewInputs = Readonly<{
   report: ControllerReport | null
   hasLeader: boolean
   failures: ReadFailures
-  /** Reads the serialized last known good configuration. It is called only if the current configuration has an error. */
+  /**
+   * Reads the serialized last known good configuration. It is called only if the current configuration has an error.
+   */
   readLastGood(): Promise<string | null>
 }>
 

@@ -15,7 +15,9 @@ const FIRST_REPORT_GRACE_MS = 30_000
 const FIRST_REPORT_WRITE_ROUNDS = 5
 const MAX_LISTED_NODES = 6
 
-/** Returns the problems in the Events of Pods that still exist, and the running daemons whose ServiceAccount is gone. */
+/**
+ * Returns the problems in the Events of Pods that still exist, and the running daemons whose ServiceAccount is gone.
+ */
 export function listAccessReports(
   { pods, accessEvents, serviceAccounts }: Pick<ClusterObjects, 'pods' | 'accessEvents' | 'serviceAccounts'>,
   nowMs: number,

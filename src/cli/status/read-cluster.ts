@@ -64,7 +64,9 @@ export const NO_LEADER_FINDING: Finding = {
 const MIN_REFRESH_PAUSE_MS = 2000
 const PAUSE_PER_READ_TIME = 3
 
-/** Returns the pause before the next refresh. A refresh lists all objects again, so a slow read earns a longer pause. */
+/**
+ * Returns the pause before the next refresh. A refresh lists all objects again, so a slow read earns a longer pause.
+ */
 export function computeRefreshPauseMs(readMs: number): number {
   return Math.max(MIN_REFRESH_PAUSE_MS, PAUSE_PER_READ_TIME * readMs)
 }

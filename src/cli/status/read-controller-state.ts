@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Reads whether a controller is the leader, and its report. Operators get a fresh report, and others the published one. */
+/**
+ * Reads whether a controller is the leader, and its report. Operators get a fresh report, and others the published one.
+ */
 import {
   CONTROLLER_REPORT_CONFIG_MAP,
   CONTROLLER_REPORT_KEY,
@@ -104,7 +106,9 @@ function checkReport(
   return Math.abs(nowMs - publishedMs) > MAX_REPORT_AGE_MS ? stale : null
 }
 
-/** Asks the leader for a fresh report. Returns null if the user is no operator or the leader does not respond in time. */
+/**
+ * Asks the leader for a fresh report. Returns null if the user is no operator or the leader does not respond in time.
+ */
 export async function requestFreshReport(
   cluster: Cluster,
   clock: Clock,
