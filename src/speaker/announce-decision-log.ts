@@ -20,6 +20,7 @@ export type AnnounceProtocol = (typeof ANNOUNCE_PROTOCOLS)[number]
  * reason, and `higherRanked` names a node that outranks this one in the election.
  */
 export type AnnounceDecision = Readonly<{
+  /** Identifies the decision when looking for changes: the announced addresses, or else the reason's code. */
   fingerprint: string
   ips: readonly string[]
   skipReason: Readonly<Record<string, string>>
@@ -46,7 +47,7 @@ export class AnnounceDecisionLog {
 
   /**
    * Yields the Services for which one of `nodes` outranks this node. The result includes every Service that this node
-   * takes over if one of `nodes` fails. `candidates` restricts the Services to check; null checks all.
+   * takes over if one of `nodes` fails. `candidates` restricts the Services to check; null checks all Services.
    */
   *listDeferredTo(nodes: ReadonlySet<string>, candidates: readonly string[] | null): Generator<string> {
     for (const key of candidates ?? this.#decisions.keys()) {

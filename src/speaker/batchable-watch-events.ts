@@ -24,5 +24,6 @@ export const canBatchServiceEvent: BatchPredicate = ({ type, object }) => {
 export const canBatchEndpointSliceEvent: BatchPredicate = ({ object }, isKnown) => {
   const { metadata } = (object ?? {}) as AnyObject
   const name = metadata?.labels?.['kubernetes.io/service-name'] ?? ''
+  // Only LoadBalancer Services are watched, so any other Service is unknown.
   return !isKnown({ kind: 'Service', namespace: metadata?.namespace ?? '', name })
 }

@@ -76,8 +76,9 @@ export function advanceLifecycle(state: LifecycleState, event: LifecycleEvent): 
 }
 
 /**
- * Ends a recovery and starts the protocols that are ready. A protocol without a valid configuration must not start:
- * peer speakers that still run an earlier valid one would hand addresses to a node that cannot announce them.
+ * Handles the end of a complete plan. It ends a recovery that was waiting for this plan, and starts the pending
+ * protocols that are ready. A protocol without a valid configuration must not start: peer speakers that still run an
+ * earlier valid one would hand addresses to a node that cannot announce them.
  */
 function completePlan(state: LifecycleState, event: PlannedEvent): LifecycleTransition {
   const isResuming = state.recovery === 'replanning'

@@ -99,7 +99,7 @@ async function isServiceEndpoint(
   const addresses = getIngress(key).flatMap((ingress) => parseIp(ingress.ip) ?? [])
   if (!addresses.some((address) => isSameIp(address, ip))) return false
 
-  // Speakers do not cache the ports of Services, and may list Services but not get them.
+  // Speakers do not cache the ports of Services. Their RBAC role allows `list` but not `get`, hence the field selector.
   const [namespace = '', name = ''] = key.split('/')
   const query = { fieldSelector: `metadata.name=${name}` }
   const { items } = await listPage(api, SERVICES, { namespace, query })
