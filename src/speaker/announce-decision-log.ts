@@ -87,21 +87,26 @@ export class AnnounceDecisionLog {
     if (before) this.#logChange(key, before, buildDecision(DELETED))
   }
 
+  /** Counts and logs a decision that differs from the previous one. `before` is undefined for a first decision. */
   #logChange(service: string, before: AnnounceDecision | undefined, now: AnnounceDecision): void {
     if (before?.fingerprint === now.fingerprint) return
     this.#changeCount++
 
     const protocol = this.#protocol
     const origin = `from node "${this.#node}" with protocol "${protocol}"`
-    if (now.ips.length > 0) {
-      const details = protocol === 'layer2' ? formatLeaderMessage(now.ips, before?.higherRanked) : now.ips.join(', ')
+    const isAnnounced = now.ips.length > 0
+    if (isAnnounced) {
+      // The node that outranked this one in the previous decision is the leader that this node replaces.
+      const previousLeader = before?.higherRanked
+      const details = protocol === 'layer2' ? formatLeaderMessage(now.ips, previousLeader) : now.ips.join(', ')
       const fields = { event: 'serviceAnnounced', service, ips: now.ips, protocol }
       this.#log.info(`announcing ${origin}: ${details}`, fields)
       return
     }
 
     const { reason: code = '', message = '' } = now.skipReason
-    if (before && before.ips.length > 0) {
+    const wasAnnounced = before !== undefined && before.ips.length > 0
+    if (wasAnnounced) {
       const fields = { event: 'serviceWithdrawn', service, ips: before.ips, protocol, code }
       this.#log.info(`withdrawn ${origin}: ${message}`, fields)
     } else {

@@ -16,7 +16,11 @@ import { findNodesWithOnlyTerminatingEndpoints } from '../plan/terminating-endpo
  * for the sync itself.
  */
 export const ENDPOINT_READINESS_DELAY_MS = 2000
-const LOCAL = { externalTrafficPolicy: 'Local' } as const
+
+/** Returns the nodes whose endpoints are all terminating, whatever the Service's traffic policy and the flags are. */
+function findTerminatingNodes(endpoints: readonly Endpoint[]): ReadonlySet<string> {
+  return findNodesWithOnlyTerminatingEndpoints({ externalTrafficPolicy: 'Local' }, endpoints, {})
+}
 
 /**
  * Keeps a node's endpoints marked as terminating for a short time after a replacement Pod becomes ready, so that
@@ -42,13 +46,13 @@ export class EndpointReadinessDelay {
    * only terminating endpoints.
    */
   update(key: string, before: readonly Endpoint[], now: readonly Endpoint[]): void {
-    const candidates = findNodesWithOnlyTerminatingEndpoints(LOCAL, before, {})
-    if (candidates.size === 0) return
+    const wereTerminating = findTerminatingNodes(before)
+    if (wereTerminating.size === 0) return
 
     // The delay also starts when the old Pod is deleted, because kube-proxy may see the deletion as late as it sees the
     // new Pod.
-    const stillTerminating = findNodesWithOnlyTerminatingEndpoints(LOCAL, now, {})
-    for (const node of candidates.difference(stillTerminating)) this.#start(key, node)
+    const stillTerminating = findTerminatingNodes(now)
+    for (const node of wereTerminating.difference(stillTerminating)) this.#start(key, node)
   }
 
   /** Returns the endpoints, with those on the delayed nodes marked as terminating. */
@@ -68,6 +72,7 @@ export class EndpointReadinessDelay {
     this.#timers.clear()
   }
 
+  /** Starts or restarts the delay for the endpoints that the Service with this key has on one node. */
   #start(key: string, node: string): void {
     const timers = this.#timers.get(key) ?? new Map<string, Timer>()
     this.#timers.set(key, timers)

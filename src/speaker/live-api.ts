@@ -36,6 +36,7 @@ export type SpeakerLiveApiOptions = Readonly<{
 
 export const BAD_ADDRESS_RESPONSE = buildTextResponse(400, 'the parameter address must be an IP address')
 
+/** Creates the router of the speaker's live API. A path names a node and an endpoint; other nodes' paths get a 404. */
 export function createSpeakerLiveApi(options: SpeakerLiveApiOptions): LiveApi {
   const { node, namespace, endpoints } = options
   const handlers: LiveEndpoints = { ...options.featureEndpoints, 'tcp-probe': createTcpProbeHandler(options) }
@@ -45,12 +46,15 @@ export function createSpeakerLiveApi(options: SpeakerLiveApiOptions): LiveApi {
     audience: getSpeakerAudience(node),
     async handle({ url = '' }, path) {
       const route = parseSpeakerLivePath(path)
-      const endpoint = route?.node === node ? route.endpoint : null
+      const isForThisNode = route?.node === node
+      const endpoint = isForThisNode ? route.endpoint : null
       if (endpoint === 'peers') return await serveAdminEndpoint(endpoints, 'peers', url)
 
-      const handle = endpoint && handlers[endpoint]
-      if (!handle) return buildTextResponse(404, 'the speaker has no such live API endpoint')
-      return await handle(new URLSearchParams(url.slice(path.length)))
+      const handler = endpoint && handlers[endpoint]
+      if (!handler) return buildTextResponse(404, 'the speaker has no such live API endpoint')
+
+      const queryString = url.slice(path.length)
+      return await handler(new URLSearchParams(queryString))
     },
   }
 }
