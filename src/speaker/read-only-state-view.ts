@@ -117,14 +117,19 @@ function runQuery<Result>(
   return query(cached.service, cached.endpoints, dependencies.createContext(key, cluster))
 }
 
-/** Creates the plan query that finds why no node announces a Service, given the interfaces of this node. */
+/**
+ * Creates the plan query that finds why no node announces a Service, given the interfaces of this node. The query
+ * returns null if the Service is announced, or if another speaker is responsible for reporting the reason.
+ */
 export function createNotAnnouncedQuery(
   links: Omit<NotAnnouncedReporterContext, keyof PlanContext>,
 ): PlanQuery<NotAnnouncedEntry | null> {
   return (service, endpoints, context) => {
+    // The dependencies are recorded even if this speaker is not the reporter, because it may become the reporter.
     context.dependsOn?.(...getNotAnnouncedDependencies(service, endpoints, context.clusterState))
     if (!isNotAnnouncedReporter(service.key, context)) return null
 
+    // The message says `<service>` and `<address>` instead of the real values, so that Services can share one entry.
     const serviceWithPlaceholders = { ...service, placeholders: ENTRY_PLACEHOLDERS }
     const reason = getNotAnnouncedReport(serviceWithPlaceholders, endpoints, { ...context, ...links })
     return reason && toNotAnnouncedEntry(reason)
