@@ -104,8 +104,13 @@ function* listLeaders({ cluster, serviceCache }: SpeakerState): Generator<Addres
   }
 }
 
+/** A function of a Service, its endpoints and the plan context. */
 type PlanQuery<Result> = (...args: Parameters<typeof isBgpStatusReporter>) => Result
 
+/**
+ * Runs a query for the Service with this key, and records the query's inputs in the dependency index. Returns null if
+ * the Service is unknown or nothing has been planned yet.
+ */
 function runQuery<Result>(
   key: string,
   query: PlanQuery<Result>,
