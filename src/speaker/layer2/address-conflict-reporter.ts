@@ -111,9 +111,13 @@ export class AddressConflictReporter implements AddressConflictStats {
     }
   }
 
-  /** Records a frame in which another host claims an address that this node announces. */
+  /**
+   * Records a frame in which another host claims an address that this node announces. The conflict is reported at most
+   * once a minute per address, after the host has been identified (see `suppressReports`).
+   */
   recordConflict(conflict: L2AddressConflict): void {
-    // During a migration the frame bypasses the detector, because the detector's counts would fire an alert.
+    // During a migration from MetalLB, the sender may be one of its speakers. The frame is then kept from the detector,
+    // whose conflict counts would fire an alert.
     if (this.#options.isMigrating?.()) {
       this.noteClaim(conflict)
       return
@@ -194,6 +198,7 @@ export class AddressConflictReporter implements AddressConflictStats {
   }
 
   #report({ ip, mac, link }: L2AddressConflict): void {
+    // While the host was being identified, it may have turned out to be a Node, or the address may have been withdrawn.
     if (this.#isSuppressed(mac) || !this.#addresses.has(ip)) return
 
     // MetalLB's speaker may have joined while the host was being identified.

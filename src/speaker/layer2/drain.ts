@@ -54,8 +54,9 @@ export class Layer2DrainSequencer {
       return
     }
 
-    // During the undrain, this node has already attracted the traffic. A peer announces the addresses anew only if it
-    // has released them first, so the peers must see this node as undrained before the handover begins.
+    // This drain interrupts an undrain, during which this node has already attracted the traffic. A peer sends new
+    // gratuitous ARP/NDP frames only for addresses that it has released first. The peers must therefore see this node
+    // as undrained for a moment before the handover begins.
     this.#onStep({ drained: false, isHandingOver: false })
     this.#timer = this.#clock.after(MIN_UNDRAINED_MS, () => this.#beginHandover())
   }

@@ -4,6 +4,9 @@
  *
  *     starting ── started ──► active ◄──► heldDown
  *
+ * During a hold-down, a node that has returned leaves its Layer 2 addresses on the nodes that took them over. An epoch
+ * is a number that orders the nodes by when they returned: each hold-down begins with an epoch above all known ones.
+ *
  * A started node is `heldDown` while it publishes a hold-down and a peer with an earlier epoch announces. Without such
  * a peer it is `active`, but keeps the published hold-down, which takes effect when one appears.
  */

@@ -58,7 +58,8 @@ export class FailbackController {
     this.#pendingResyncs++
     try {
       await this.#speakerList.resync()
-      // The peer may have answered after this node refuted a suspicion, and the `dead` message may still be unread.
+      // The peers may have declared this node dead during the pause, and that message may still be unread after the
+      // resync. It must be processed while `#pendingResyncs` is set (see `onRefuted`).
       await this.#speakerList.drainBacklog()
     } finally {
       this.#pendingResyncs--
