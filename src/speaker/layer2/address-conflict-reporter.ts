@@ -184,6 +184,7 @@ export class AddressConflictReporter implements AddressConflictStats {
     return this.#options.isMember(mac) || this.#isSuppressed(mac)
   }
 
+  /** Counts one more or one fewer Service for an address. Conflicts are detected while the count is above zero. */
   #adjustRefCount(ip: string, delta: 1 | -1): void {
     const address = this.#addresses.get(ip) ?? { services: 0, lastReportedMs: Number.NEGATIVE_INFINITY }
     address.services += delta
@@ -197,6 +198,7 @@ export class AddressConflictReporter implements AddressConflictStats {
     }
   }
 
+  /** Logs a conflict, and records an Event on each Service that has the address. */
   #report({ ip, mac, link }: L2AddressConflict): void {
     // While the host was being identified, it may have turned out to be a Node, or the address may have been withdrawn.
     if (this.#isSuppressed(mac) || !this.#addresses.has(ip)) return
@@ -219,14 +221,9 @@ export class AddressConflictReporter implements AddressConflictStats {
     for (const { key, uid } of holders) {
       const [namespace = '', name = ''] = key.split('/')
       const object = { kind: 'Service', namespace, name }
-      this.#recordEvent?.({
-        object,
-        type: 'Warning',
-        reason: 'addressConflict',
-        message,
-        annotations,
-        ...(uid === '' ? {} : { uid }),
-      })
+      // A Service that was read from a file has no UID.
+      const uidField = uid === '' ? {} : { uid }
+      this.#recordEvent?.({ object, type: 'Warning', reason: 'addressConflict', message, annotations, ...uidField })
     }
   }
 }

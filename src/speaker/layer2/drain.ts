@@ -41,7 +41,10 @@ export class Layer2DrainSequencer {
    */
   set(isDrained: boolean, { isAnnouncing }: Readonly<{ isAnnouncing: boolean }>): void {
     if (isDrained === this.#isDrained) return
-    const isRevokingUndrain = isDrained && this.#timer !== undefined
+
+    // A transition in progress goes in the opposite direction, because the requested state has just changed.
+    const isInTransition = this.#timer !== undefined
+    const isInterruptingUndrain = isDrained && isInTransition
     this.#isDrained = isDrained
     this.#timer?.cancel()
 
@@ -49,7 +52,7 @@ export class Layer2DrainSequencer {
       this.#finish()
       return
     }
-    if (!isRevokingUndrain) {
+    if (!isInterruptingUndrain) {
       this.#beginHandover()
       return
     }

@@ -85,7 +85,10 @@ function parseSimpleList(text: string): string[] | null {
 
   // Plain scalars such as 1.5 or true are not strings in YAML, so they are left to the library.
   if (lines.some(isNonStringScalar)) return null
-  return patterns.length === lines.length && indents.size === 1 ? patterns : null
+
+  const isEveryLineParsed = patterns.length === lines.length
+  const isEvenlyIndented = indents.size === 1
+  return isEveryLineParsed && isEvenlyIndented ? patterns : null
 }
 
 function isNonStringScalar(line: string): boolean {

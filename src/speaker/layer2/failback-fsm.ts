@@ -18,6 +18,7 @@ export type HoldDownState = Readonly<{
   published: FailbackState
   /** The highest epoch that an announcing peer has had. */
   latestEpoch: number
+  /** Whether no peer announced at the last change of the members. */
   isAlone: boolean
 }>
 
@@ -50,40 +51,47 @@ export function advanceHoldDown(
   event: HoldDownEvent,
   peers: readonly PeerSpeaker[],
 ): HoldDownState {
-  const epochs = peers.filter(({ announces }) => announces).map(({ failback }) => failback?.epoch ?? 0)
+  // A peer without --l2-failback has the earliest epoch, 0.
+  const peerEpochs = peers.filter(({ announces }) => announces).map(({ failback }) => failback?.epoch ?? 0)
 
-  // Sets the phase that follows from the published state and the epochs of the peers.
-  const enter = (next: HoldDownState): HoldDownState => {
+  // Sets the phase that follows from the published state and the epochs of the peers. Only `started` ends `starting`.
+  const withUpdatedPhase = (next: HoldDownState): HoldDownState => {
     if (next.phase === 'starting' && event.type !== 'started') return next
 
     const { epoch, holdDown } = next.published
-    const hasEarlierPeer = epochs.some((peerEpoch) => peerEpoch < epoch)
+    const hasEarlierPeer = peerEpochs.some((peerEpoch) => peerEpoch < epoch)
     return { ...next, phase: holdDown && hasEarlierPeer ? 'heldDown' : 'active' }
   }
 
   switch (event.type) {
     case 'membersChanged': {
-      const next = { ...state, latestEpoch: Math.max(state.latestEpoch, ...epochs), isAlone: epochs.length === 0 }
+      const latestEpoch = Math.max(state.latestEpoch, ...peerEpochs)
+      const next = { ...state, latestEpoch, isAlone: peerEpochs.length === 0 }
+
+      // A starting node continues where its crashed predecessor stopped, or else keeps its epoch above all peers'.
       if (state.phase === 'starting') {
         return event.inherited ? { ...next, published: event.inherited } : beginHoldDown(next)
       }
 
-      // A node that has lost all peers may be the partitioned one. If the peers really were dead, they return with a
-      // later epoch.
+      // A node that has lost all peers may be the partitioned one, so it begins a hold-down for when they reappear. If
+      // the peers really were dead, they return with a later epoch, and the hold-down has no effect.
       const hasLostAllPeers = next.isAlone && !state.isAlone
-      return enter(hasLostAllPeers ? beginHoldDown(next) : next)
+      return withUpdatedPhase(hasLostAllPeers ? beginHoldDown(next) : next)
     }
     case 'started': {
+      // The initial hold-down continues only if another node owns an address and every peer honors hold-downs.
       const allPeersUseFailback = peers.every(({ failback }) => failback)
-      return enter(event.hasOtherOwner && allPeersUseFailback ? state : endHoldDown(state))
+      const keepsHoldDown = event.hasOtherOwner && allPeersUseFailback
+      return withUpdatedPhase(keepsHoldDown ? state : endHoldDown(state))
     }
     case 'replaced':
-      return enter(beginHoldDown(state))
+      return withUpdatedPhase(beginHoldDown(state))
     case 'released':
-      return enter(endHoldDown(state))
+      return withUpdatedPhase(endHoldDown(state))
   }
 }
 
+/** Publishes a hold-down with an epoch above all known ones. The provisional epoch of a starting node is not counted. */
 function beginHoldDown(state: HoldDownState): HoldDownState {
   const ownEpoch = state.phase === 'starting' ? 0 : state.published.epoch
   const epoch = Math.max(state.latestEpoch, ownEpoch) + 1

@@ -88,7 +88,9 @@ export class FailbackController {
    * Handles the current value of the local Node's metallb.io/failback annotation. Each new value ends the hold-down.
    */
   handleFailbackRequest(request: string | null): void {
-    const isNew = this.#lastRequest !== undefined && request !== null && request !== this.#lastRequest
+    // The value that the annotation has at startup is an old request, and removing the annotation is no request.
+    const isFirstValue = this.#lastRequest === undefined
+    const isNew = !isFirstValue && request !== null && request !== this.#lastRequest
     this.#lastRequest = request
     if (isNew) this.#dispatch({ type: 'released' })
   }
@@ -97,9 +99,11 @@ export class FailbackController {
     this.#timer?.cancel()
   }
 
+  /** Advances the state machine, publishes its state to the peers, and updates the timer and the finding. */
   #dispatch(event: HoldDownEvent): void {
-    const { failback, clock } = this.#options
+    const { failback: failbackDelay, clock } = this.#options
 
+    // A speaker whose metadata cannot be decoded, such as MetalLB's, is assumed to announce.
     const peers = this.#speakerList
       .listLivePeers()
       .map(({ meta }) => decodeSpeakerMetadata(meta) ?? { announces: true })
@@ -110,10 +114,11 @@ export class FailbackController {
     this.#speakerList.updateMetadata({ failback: published })
     if (phase === before.phase && published === before.published) return
 
+    // A hold-down has begun, restarted or ended. Each new hold-down lasts for the full delay.
     this.#timer?.cancel()
     const isHeldDown = phase === 'heldDown'
-    if (isHeldDown && failback !== 'manual') {
-      this.#timer = clock.after(failback, () => this.#dispatch({ type: 'released' }))
+    if (isHeldDown && failbackDelay !== 'manual') {
+      this.#timer = clock.after(failbackDelay, () => this.#dispatch({ type: 'released' }))
     }
 
     const wasHeldDown = before.phase === 'heldDown'

@@ -21,6 +21,7 @@ export class ProbeSenderAddressPolicy {
     this.#speaker = speaker
   }
 
+  /** Returns the source address for a probe of `target` on the link, or null if no probe may be sent. */
   readonly select: ProbeSourceSelector = (link, target) => {
     if (!this.isEnabled || !this.#speaker) return null
 

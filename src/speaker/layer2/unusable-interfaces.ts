@@ -55,7 +55,8 @@ export function listUnusableInterfaces(
 export class UnusableInterfaceTracker {
   readonly #options: UnusableInterfacesOptions
   #required: RequiredInterfaces = new Map()
-  #logged: ReadonlySet<string> = new Set()
+  /** Keys of the problems that the previous refresh found, all of which have been logged. */
+  #previousKeys: ReadonlySet<string> = new Set()
 
   constructor(options: UnusableInterfacesOptions) {
     this.#options = options
@@ -70,19 +71,23 @@ export class UnusableInterfaceTracker {
     const { responder, log } = this.#options
     const unusable = listUnusableInterfaces(this.#required, responder)
 
-    const logged = new Set<string>()
+    const currentKeys = new Set<string>()
     for (const entry of unusable) {
       const key = `${entry.protocol} ${entry.name} ${entry.reason}`
-      const where = entry.isNodeWide ? 'any interface' : entry.name
-      const message = `cannot reply to ${entry.protocol.toUpperCase()} on ${where} of this node: ${describeUnusableInterfaces([entry])}`
+      const isNew = !this.#previousKeys.has(key) && !currentKeys.has(key)
+      currentKeys.add(key)
+      if (!isNew) continue
 
-      // Every interface has no link-local address for a second after it comes up, which does not deserve a warning.
+      const where = entry.isNodeWide ? 'any interface' : entry.name
+      const reason = describeUnusableInterfaces([entry])
+      const message = `cannot reply to ${entry.protocol.toUpperCase()} on ${where} of this node: ${reason}`
+
+      // An interface has no link-local address for a second after it comes up, which does not deserve a warning.
       const level = entry.reason === 'noLinkLocal' ? 'info' : 'warn'
-      if (!this.#logged.has(key) && !logged.has(key)) log[level](message, { interface: entry.name })
-      logged.add(key)
+      log[level](message, { interface: entry.name })
     }
 
-    this.#logged = logged
+    this.#previousKeys = currentKeys
     return unusable
   }
 }
