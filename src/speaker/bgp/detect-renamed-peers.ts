@@ -9,8 +9,9 @@ import { describePeerEndpoint } from '../../model/peer/peer-conflicts.ts'
 import { formatIp } from '../../net/ip.ts'
 
 /**
- * Pairs each removed BGPPeer of a node with an added one that leads to the same router. This happens when a new BGPPeer
- * replaces an old one, and also when the new one is deleted while the old one still exists.
+ * Pairs each removed BGPPeer of a node with an added one that leads to the same router, and returns their names. Such a
+ * pair arises when a BGPPeer is replaced by one with another name. It also arises when two BGPPeers lead to the same
+ * router and the one in use is deleted, so that the other takes its place.
  */
 export function findRenamedPeers(
   before: readonly Peer[],

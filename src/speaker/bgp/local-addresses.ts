@@ -88,7 +88,7 @@ function selectLinkLocal(localIp: Ip | undefined, link: Link | undefined): Ip | 
 /**
  * Returns the BGP router ID for a peer (RFC 4271 §4.2, RFC 6286), in MetalLB's order of preference: the configured ID,
  * the session's local IPv4 address, an IPv4 address of the session's link, an IPv4 address of the Node, and finally a
- * CRC-32 of the node name. Never returns 0.
+ * CRC-32 of the node name. `node.known` is the Node object, if it exists. Never returns 0, which is not a valid ID.
  */
 export function selectRouterId(
   peer: Peer,
@@ -97,6 +97,7 @@ export function selectRouterId(
 ): number {
   const links = listLinksTowardPeer(peer, allLinks)
   const link = findSessionLink(peer, links)
+  // Without a sourceAddress, an IPv4 session uses this node's address in the peer's subnet.
   const onLinkAddress = peer.address?.family === 'ipv4' ? findOnLinkInterface(peer.address, links)?.localIp : undefined
 
   const candidates = [
@@ -109,7 +110,7 @@ export function selectRouterId(
   const found = candidates.find((ip) => ip?.family === 'ipv4')
   if (found) return Number(found.bits)
 
-  // The bytes of the checksum are reversed: written in little-endian order, and read in network order.
+  // As in MetalLB, the checksum is written in little-endian order and read in network order, which reverses its bytes.
   const checksum = Buffer.alloc(4)
   checksum.writeUInt32LE(crc32(node.name))
   return checksum.readUInt32BE() || 1
