@@ -52,6 +52,10 @@ export class BgpDebugLog implements AdminCommands {
     this.#peerStats = peerStats
   }
 
+  /**
+   * Turns message logging on or off for the sessions that `neighbor` matches by name, address or interface. Returns the
+   * names of these sessions.
+   */
   debugBgp(neighbor: string, on: boolean): readonly string[] {
     const peers = [...this.#peerStats.peers()]
     const matches = peers.filter((peer) => matchesNeighbor(peer, this.#peerStats.configured(peer.name), neighbor))
@@ -120,6 +124,7 @@ export function convertBgpMessageToLogFields(message: BgpMessage | MalformedMess
   }
 }
 
+/** Converts an UPDATE to log fields. Path attributes are included only if the UPDATE announces a prefix. */
 function toUpdateLogFields({
   reach,
   unreach,
@@ -148,6 +153,7 @@ function toUpdateLogFields({
   }
 }
 
+/** Lists the first prefixes under `field` and counts the rest, as in `{ announced: […], announcedMore: 980 }`. */
 function toPrefixFields(field: string, prefixes: readonly Parameters<typeof formatCidr>[0][]): UnstructuredObject {
   const more = prefixes.length - MAX_LOGGED_PREFIXES
   return {

@@ -61,16 +61,20 @@ export function selectNextHops(
   const [localAddress = ''] = local.split('%')
   const localIp = parseIp(localAddress)
 
+  // An unnumbered peer names its link. For any other peer, the session's link is the one that has the local address.
   const links = listLinksTowardPeer(peer, allLinks)
   const linkWithAddress = localIp && findLinkWithAddress(localIp, links)
   const link = peer.interface === null ? linkWithAddress : links.find(({ name }) => name === peer.interface)
 
+  // A link-local address has its own field in the result, so it does not serve as the global IPv6 next hop.
+  const isLocalAddressLinkLocal = localAddress === link?.linkLocal
   const selectByFamily = (family: IpFamily): Ip | null => {
-    if (localIp?.family === family && localAddress !== link?.linkLocal) return localIp
+    if (localIp?.family === family && !isLocalAddressLinkLocal) return localIp
     return link ? findFirstAddress(family, link) : null
   }
 
-  const isOnLink = peer.address === null || (route?.isOnLink === true && route.link === link?.name)
+  const isUnnumbered = peer.address === null
+  const isOnLink = isUnnumbered || (route?.isOnLink === true && route.link === link?.name)
   return {
     ipv4: selectByFamily('ipv4'),
     ipv6: selectByFamily('ipv6'),

@@ -27,29 +27,35 @@ type MetricDefinition<From> = readonly [name: string, help: string, value: (from
  * disappear with it.
  */
 export function registerPeerMetrics(metrics: MetricRegistry, { peers, configured, bfd }: BgpPeerStats): void {
-  const collectBgp = (value: (view: BgpPeerStatus) => number, merge = sum, from = peers()): Iterable<PeerSample> => {
-    const views = Iterator.from(from).filter(appliesToThisNode)
+  // Several sessions can have the same labels, such as those of an unnumbered peer with several routers. `merge`
+  // combines their values, by default into the sum.
+  const collectBgp = (
+    value: (view: BgpPeerStatus) => number,
+    { merge = sum, sessions = peers() } = {},
+  ): Iterable<PeerSample> => {
+    const views = Iterator.from(sessions).filter(appliesToThisNode)
     const samples = views.map((view): PeerSample => [buildBgpLabels(view, configured(view.name)), value(view)])
     return mergeSamples(samples, merge)
   }
 
-  const collectBfd = (value: (session: BfdSessionStatus) => number, merge = sum): Iterable<PeerSample> => {
+  const collectBfd = (value: (session: BfdSessionStatus) => number, { merge = sum } = {}): Iterable<PeerSample> => {
     const samples = Iterator.from(bfd()).map((session): PeerSample => {
-      const labels = buildBfdLabels(session, configured(session.names[0] ?? ''))
-      return [labels, value(session)]
+      const [firstPeerName = ''] = session.names
+      return [buildBfdLabels(session, configured(firstPeerName)), value(session)]
     })
     return mergeSamples(samples, merge)
   }
 
+  // With the minimum as the merge function, a series is 1 only if all of its sessions are up.
   metrics
     .gauge('metallb_bgp_session_up', 'Whether the session is established: 1 or 0.', PEER_LABELS)
     .setCollector(() => {
       const sessions = selectRepresentativeSessions(peers())
-      return collectBgp((view) => (isEstablished(view) ? 1 : 0), Math.min, sessions)
+      return collectBgp((view) => (isEstablished(view) ? 1 : 0), { merge: Math.min, sessions })
     })
   metrics
     .gauge('metallb_bfd_session_up', 'Whether the BFD session is up: 1 or 0.', PEER_LABELS)
-    .setCollector(() => collectBfd(({ state }) => (state === 'Up' ? 1 : 0), Math.min))
+    .setCollector(() => collectBfd(({ state }) => (state === 'Up' ? 1 : 0), { merge: Math.min }))
 
   for (const [name, help, value] of GAUGES) {
     metrics.gauge(name, help, PEER_LABELS).setCollector(() => collectBgp(value))

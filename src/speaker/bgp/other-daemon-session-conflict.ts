@@ -71,7 +71,10 @@ function isInSameScope(
 ): boolean {
   const device = links.find(({ index }) => index === deviceIndex)
 
-  if (session.scope !== null && device) {
+  // A link-local session exists only on its own interface, so a socket that is bound to another interface cannot
+  // collide with it. A socket that is unbound or bound to a VRF device may use any interface of its VRF.
+  const isLinkLocalSession = session.scope !== null
+  if (isLinkLocalSession && device) {
     if (device.name === session.scope) return true
     if (!device.isVrf) return false
   }
