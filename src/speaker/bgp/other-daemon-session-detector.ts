@@ -180,8 +180,8 @@ export class OtherDaemonBgpSessionDetector {
   }
 
   /**
-   * Runs the job. Only the job reports changes, because other refreshes may run while the sessions are being
-   * configured.
+   * Runs the job. A change that a refresh finds schedules the job again at once, and that next run reports it. Only the
+   * job calls `onChange`, because other refreshes may run while the sessions are being configured.
    */
   #refreshAndReport(): void {
     const hadUnreportedChange = this.#hasUnreportedChange

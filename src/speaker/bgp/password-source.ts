@@ -90,6 +90,8 @@ export class BgpPasswordSource implements ObjectSource {
   /** Defers a BGPPeer event whose password has not been copied yet. Returns false if the event can be delivered now. */
   #defer(event: ObjectWatchEvent): boolean {
     const { name } = event.object.metadata
+
+    // This event supersedes an earlier one of the same BGPPeer that is still waiting.
     this.#deferred.get(name)?.timer.cancel()
     this.#deferred.delete(name)
 

@@ -89,8 +89,8 @@ export class BgpPeerBfdManager {
   }
 
   /**
-   * Updates the stored interface indexes. Returns the devices that were recreated under the same name and have no live
-   * session on the old device.
+   * Updates the stored interface indexes, and returns the devices whose sessions must be reopened. A device that was
+   * deleted and created again has the same name but a new index, and the old sockets no longer work.
    */
   #refreshDeviceIndexes(getIndex: InterfaceIndexLookup): ReadonlySet<string> {
     const devices = new Set(this.#configs.map(getBoundDevice))
@@ -105,6 +105,8 @@ export class BgpPeerBfdManager {
       const index = getIndex(device)
       if (index === null || index === storedIndex) continue
 
+      // A live session stays on the old device, so that BFD itself detects the failure. The old index is kept until
+      // then, so that a later call still sees the device as recreated.
       const isRecreated = storedIndex !== undefined
       if (isRecreated && devicesWithLiveSession.has(device)) continue
 

@@ -33,8 +33,8 @@ export class PeerRouteMonitor {
   }
 
   /**
-   * Polls the routes to these peers and calls `onChange` once when one of them changes. Replaces the previous set of
-   * peers.
+   * Polls the routes to these peers, which replace the previous set. When a route changes, it calls `onChange` and
+   * stops polling until `watch` is called again.
    */
   watch(peers: readonly Peer[]): void {
     this.close()

@@ -49,6 +49,7 @@ export function selectRepresentativeSessions(views: Iterable<BgpPeerStatus>): re
 
   return all.filter((view) => {
     const peerName = getBgpPeerNameOfSession(view.name)
+    // A BGPPeer without an established session is represented by its first session, which has the BGPPeer's name.
     return establishedPeers.has(peerName) ? isEstablished(view) : view.name === peerName
   })
 }
