@@ -110,10 +110,13 @@ export class OtherDaemonBgpSessionDetector {
 
     // An established session whose endpoints have changed must connect again, so it counts as down.
     const keepsEndpoints = (name: string) => haveSameEndpoints(previousTargets.get(name), this.#targets.get(name))
-    const established = new Map([...this.#listEstablished()].filter(([name]) => keepsEndpoints(name)))
-    if (!haveSameEntries(previousTargets, this.#targets)) this.#refresh(established)
+    const stillEstablished = new Map([...this.#listEstablished()].filter(([name]) => keepsEndpoints(name)))
 
-    return new Map([...this.conflicts].filter(([name]) => !established.has(name)))
+    // Listing the connections is expensive, so unchanged sessions are left to the next poll.
+    if (!haveSameEntries(previousTargets, this.#targets)) this.#refresh(stillEstablished)
+
+    // A conflict keeps a session from connecting, but does not end an established one.
+    return new Map([...this.conflicts].filter(([name]) => !stillEstablished.has(name)))
   }
 
   /**
@@ -155,23 +158,27 @@ export class OtherDaemonBgpSessionDetector {
 
   /** Passes an incoming connection to the listener, or closes it if another daemon has a session with that peer. */
   #acceptUnlessConflicting(stream: BgpStream, listen: BgpListenOptions): void {
-    const source = getLocalAddress(stream)
-    const targets = [...this.#targets].filter(
+    const localAddress = getLocalAddress(stream)
+    const matchingTargets = [...this.#targets].filter(
       ([, { dial }]) => dial.to.address === stream.remote.address && dial.device === listen.device,
     )
-    for (const [name, { isPassive }] of targets) {
-      if (isPassive && source) this.#acceptedAddresses.set(name, source)
+
+    // A passive session has no source address of its own, so `#refresh` checks the one that the router connected to.
+    for (const [name, { isPassive }] of matchingTargets) {
+      if (isPassive && localAddress) this.#acceptedAddresses.set(name, localAddress)
     }
 
     const connections = this.#refresh(this.#listEstablished())
-    for (const [name, { dial }] of targets) {
-      const endpoints = this.#findEndpoints(dial, source)
+    for (const [name, { dial }] of matchingTargets) {
+      const endpoints = this.#findEndpoints(dial, localAddress)
       if (!this.#hasConflict(endpoints, connections)) continue
 
-      // The router may connect to a different local address than the one that `#refresh` checks for the session.
-      const isLogged = this.conflicts.has(name) || this.#acceptedAddresses.get(name) === source
+      // For an active session, `#refresh` checks and logs only the address from which the speaker dials. A conflict on
+      // another address is logged here, and that address is stored so that the router's retries are not logged again.
+      const isLogged = this.conflicts.has(name) || this.#acceptedAddresses.get(name) === localAddress
       if (!isLogged) this.#warn(name, describeBgpSessionConflict(endpoints))
-      if (source) this.#acceptedAddresses.set(name, source)
+      if (localAddress) this.#acceptedAddresses.set(name, localAddress)
+
       stream.destroy()
       return
     }
@@ -267,8 +274,10 @@ export class OtherDaemonBgpSessionDetector {
     const unconfirmed = new Set<string>()
 
     for (const [name, { dial, isPassive }] of this.#targets) {
+      // The local address is that of the established connection, or else the one that the router last connected to.
       const acceptedAddress = isPassive ? this.#acceptedAddresses.get(name) : undefined
-      const endpoints = this.#findEndpoints(dial, established.get(name) ?? acceptedAddress)
+      const localAddress = established.get(name) ?? acceptedAddress
+      const endpoints = this.#findEndpoints(dial, localAddress)
       if (!this.#hasConflict(endpoints, connections)) continue
 
       // The conflict of an established session must be seen twice. A port probe, or a connection that the router

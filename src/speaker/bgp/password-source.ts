@@ -32,7 +32,8 @@ export class BgpPasswordSource implements ObjectSource {
   #copied: ReadonlySet<string> = new Set()
   /** BGPPeers that are waiting for their password, by name. */
   readonly #deferred = new Map<string, DeferredPeer>()
-  #hasStarted = false
+  /** Whether the next batch of events is the first, which lists all existing objects. */
+  #isFirstBatch = true
 
   constructor(source: ObjectSource, clock: Clock) {
     this.#source = source
@@ -57,6 +58,7 @@ export class BgpPasswordSource implements ObjectSource {
     return this.#source.stop()
   }
 
+  /** Forwards a batch of events, with the aggregated Secret unpacked and without the BGPPeers that must wait. */
   #handleEvents(events: readonly ObjectWatchEvent[]): void {
     const forwarded: ObjectWatchEvent[] = []
     for (const event of events) {
@@ -70,12 +72,13 @@ export class BgpPasswordSource implements ObjectSource {
       if (!isDeferred) forwarded.push(event)
     }
 
-    // Release the BGPPeers whose passwords have arrived. The BGPPeers of the first batch of events never wait.
+    // Release the BGPPeers whose passwords have arrived. The first batch is a complete list, so no password is about to
+    // arrive, and its BGPPeers are released in any case.
     for (const [name, { event }] of this.#deferred) {
-      if (!this.#hasStarted || this.#isCopied(event.object)) forwarded.push(...this.#release(name))
+      if (this.#isFirstBatch || this.#isCopied(event.object)) forwarded.push(...this.#release(name))
     }
 
-    this.#hasStarted = true
+    this.#isFirstBatch = false
     this.#onEvents(forwarded)
   }
 
@@ -101,6 +104,7 @@ export class BgpPasswordSource implements ObjectSource {
     return true
   }
 
+  /** Returns whether the password of a BGPPeer is in the aggregated copy. It is true if the BGPPeer needs no Secret. */
   #isCopied(peer: KubeObject): boolean {
     const name = getPasswordSecretName(peer)
     return name === '' || this.#copied.has(name)

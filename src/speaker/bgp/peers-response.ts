@@ -105,6 +105,7 @@ function toSessionFields({ session, dialBlocker, routes, received }: BgpPeerStat
   }
 }
 
+/** Returns what the two OPEN messages offered and what was negotiated. `received` is null until the peer's OPEN. */
 function toNegotiatedFields({ sent, received, families, stale, ...session }: BgpSessionStatus): NegotiatedFields {
   const { holdMs, keepaliveMs, timersMs } = session
   return {
