@@ -30,10 +30,18 @@ export class BgpSessionLogger {
       this.#lastLogged.delete(event.peer)
       this.#log.info('session up', { event: 'sessionUp', ...fields })
       if (event.warning) this.#log.warn(event.warning, { event: 'sessionLimited', ...fields })
-    } else if (event.type === 'down') {
+      return
+    }
+
+    if (event.type === 'down') {
       this.#lastLogged.set(event.peer, event.reason)
       this.#log.warn(`session down: ${event.reason}`, { event: 'sessionDown', ...fields })
-    } else if (this.#lastLogged.get(event.peer) === event.reason) {
+      return
+    }
+
+    // A connection attempt has failed. Only the first failure with each reason is a warning.
+    const isRepeated = this.#lastLogged.get(event.peer) === event.reason
+    if (isRepeated) {
       this.#log.debug?.(`session not up: ${event.reason}`, { event: 'sessionFailed', ...fields })
     } else {
       this.#lastLogged.set(event.peer, event.reason)
