@@ -170,7 +170,8 @@ function checkSpeakerBfd({ memberlist }: NodeCheckInput): NodeCheckFailure | nul
 }
 
 /**
- * Checks for a strict rp_filter. It matters only on multi-homed nodes, for links other than that of the default route.
+ * Checks for a strict rp_filter, which drops a packet that arrives on another link than its reply would leave on. It
+ * matters only on multi-homed nodes, for links that have neither the default route nor a return path (--return-path).
  */
 function checkReversePathFilter(input: NodeCheckInput): NodeCheckFailure | null {
   const { links, kernel } = input
@@ -215,6 +216,7 @@ function escapeSysctlName(link: string): string {
  * packets are the ones dropped.
  */
 function checkMtu({ links, memberlist }: NodeCheckInput): NodeCheckFailure | null {
+  // The speakers publish the MTU of the link that has their memberlist address. An MTU of 0 is unknown.
   const link = links.find(({ addresses }) => addresses.some(({ address }) => address === memberlist?.address))
   if (!memberlist || !link) return null
 
@@ -236,7 +238,7 @@ function isOnLink(link: Link, address: string): boolean {
 
 /**
  * Reports BGP sessions that conflict with another daemon's. The message has the addresses of the first session only;
- * `peers` lists all of them.
+ * the `peers` command lists all of them.
  */
 function findBgpSessionConflict({ bgpConflicts }: NodeCheckInput): NodeCheckFailure | null {
   const [message] = bgpConflicts.values()
@@ -253,6 +255,7 @@ function findBgpSessionConflict({ bgpConflicts }: NodeCheckInput): NodeCheckFail
 function checkUnusableInterfaces({ node, model, links, unusable = [] }: NodeCheckInput): NodeCheckFailure | null {
   if (!model) return null
 
+  // An advertisement is blocked for ARP or for NDP if none of its interfaces works for that protocol.
   const blocked: { ad: string; cause: UnusableInterface }[] = []
   for (const pool of model.pools) {
     const ads = model.l2ByPool.get(pool.name)?.filter(({ nodes }) => nodes.has(node)) ?? []

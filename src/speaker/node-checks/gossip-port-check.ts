@@ -11,8 +11,11 @@ export type MemberReachability = Pick<MemberView, 'name' | 'state' | 'reachableV
 type Paths = readonly NonNullable<MemberView['reachableVia']>['way'][]
 
 /**
- * Returns the diagnostic findings for speakers that gossip reaches only indirectly, or that only BFD reaches, at most
- * one finding per code. Both ends of a single blocked path produce the same message.
+ * Returns the diagnostic findings for speakers whose gossip port is blocked, at most one finding per code. Both ends of
+ * a single blocked path produce the same message.
+ *
+ * A member's `reachableVia` is unset if it answers direct UDP pings. Otherwise it says which way still works: `tcp`,
+ * `relay` (through other speakers), or `bfd` (only BFD heartbeats arrive).
  */
 export function checkGossipPort(
   node: string,
@@ -28,6 +31,7 @@ export function checkGossipPort(
   const relayed: Paths = relays.length > 0 ? ['relay'] : []
   const blocked: Paths = relays.length > 0 ? ['bfd'] : ['bfd', 'relay']
 
+  // Builds the finding for the members that are reached over one of `paths`. `how` completes "… reach each other only".
   const buildFinding = (code: (typeof GOSSIP_BLOCKED_CODES)[number], paths: Paths, how: string): readonly Finding[] => {
     const reached = others.filter(({ reachableVia }) => reachableVia && paths.includes(reachableVia.way))
     const names = getNames(reached).toSorted()

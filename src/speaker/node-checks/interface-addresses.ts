@@ -23,6 +23,7 @@ export function listInterfaceAddresses(
   links: readonly Link[],
   { nodes, poolIndex }: Pick<ConfigModel, 'nodes' | 'poolIndex'>,
 ): readonly InterfaceAddress[] {
+  // The Node's own addresses count as seen, because the controller knows them already.
   const seen = new Set(nodes.get(node)?.addresses.map(formatIp))
   const found: { ip: Ip; entry: InterfaceAddress }[] = []
   for (const { name, addresses } of links) {

@@ -55,7 +55,10 @@ export function selectReportedNetworks({
   return listAttachedNetworks(links).filter(isReporter).slice(0, MAX_REPORTED_NETWORKS)
 }
 
-/** Builds `status.networks` of this speaker's ConfigurationState. */
+/**
+ * Builds `status.networks` of this speaker's ConfigurationState: for each reported network, this node's address and the
+ * gateways and name servers in it.
+ */
 export function buildNetworksStatus(
   input: LocalNetworksInput,
   readSettings: () => NodeGatewaysAndNameServers,
@@ -65,6 +68,8 @@ export function buildNetworksStatus(
 
   const settings = readSettings()
   return networks.map((network) => {
+    // `buildReportedNetwork` asks its callback for the addresses of each role, and keeps those inside the network. This
+    // first call only serves to find the node's own addresses in the network.
     const candidates = input.links
       .flatMap(({ addresses }) => addresses)
       .filter(({ prefixBits }) => prefixBits === network.prefixBits)
