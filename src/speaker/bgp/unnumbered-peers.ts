@@ -44,13 +44,14 @@ export class UnnumberedPeerDiscovery {
 
   /**
    * Returns the named sessions of a BGPPeer. An unnumbered peer has one session per router on its interface, with
-   * `neighbor` set to the router's link-local address. `up` holds the addresses of all established sessions.
+   * `neighbor` set to the router's link-local address. `establishedAddresses` holds the remote addresses of all
+   * established sessions, with their zones.
    */
-  listSessions(peer: Peer, up: ReadonlySet<string | undefined>): readonly DiscoveredSession[] {
+  listSessions(peer: Peer, establishedAddresses: ReadonlySet<string | undefined>): readonly DiscoveredSession[] {
     if (peer.interface === null) return [{ peer, neighbor: null }]
 
     // The first session has the name of the BGPPeer, and the others are named `NAME%2`, `NAME%3` and so on.
-    const [firstRouter = null, ...otherRouters] = this.#assignSlots(peer.interface, up)
+    const [firstRouter = null, ...otherRouters] = this.#assignSlots(peer.interface, establishedAddresses)
     const otherSessions = otherRouters.map((neighbor, index) => ({
       peer: { ...peer, name: `${peer.name}%${index + 2}` },
       neighbor,
@@ -59,15 +60,16 @@ export class UnnumberedPeerDiscovery {
   }
 
   /**
-   * Assigns the routers of a link to session slots. Router advertisements are unauthenticated, so a new router gets a
-   * new slot, or the slot of a router that has stopped advertising and has no session.
+   * Returns the routers of a link, one per session. A router keeps its position in the list (its slot), because the
+   * position determines the session's name. Router advertisements are unauthenticated, so a new router never displaces
+   * a working one: it gets a new slot, or that of a router that has stopped advertising and has no session.
    */
-  #assignSlots(link: string, up: ReadonlySet<string | undefined>): readonly string[] {
+  #assignSlots(link: string, establishedAddresses: ReadonlySet<string | undefined>): readonly string[] {
     const advertising = this.#routers?.listRouters(link) ?? []
     const slots = this.#slots.get(link) ?? []
     this.#slots.set(link, slots)
 
-    const isGone = (router: string) => !advertising.includes(router) && !up.has(`${router}%${link}`)
+    const isGone = (router: string) => !advertising.includes(router) && !establishedAddresses.has(`${router}%${link}`)
     const newRouters = advertising.filter((router) => !slots.includes(router))
     for (const router of newRouters) {
       const freeSlot = slots.findIndex(isGone)

@@ -188,18 +188,22 @@ function checkReversePathFilter(input: NodeCheckInput): NodeCheckFailure | null 
   return { message, fix: `sysctl -w ${settings.join(' ')}` }
 }
 
-/** Returns whether policy routing takes the IPv4 pools of a link through its reverse-path filter. */
+/**
+ * Returns whether the replies from a link's IPv4 pools are routed back out of that link (--return-path), in which case
+ * its reverse-path filter accepts the requests. At least one pool must have its gateway on the link, and so must every
+ * pool inside the link's networks.
+ */
 function hasReturnPath(link: Link, { model, gateways = [] }: NodeCheckInput): boolean {
   const networks = listIpv4Networks(link)
-  const isInside = (pool: Pool) => networks.some((network) => doesPoolOverlapNetwork(pool, network))
-  const isRouted = (pool: Pool) => {
+  const isInLinkNetwork = (pool: Pool) => networks.some((network) => doesPoolOverlapNetwork(pool, network))
+  const hasGatewayOnLink = (pool: Pool) => {
     const { ipv4 } = pool.gateways
     if (!ipv4) return false
     return gateways.some((gateway) => gateway.address === formatIp(ipv4) && gateway.interface === link.name)
   }
 
   const pools = model?.pools ?? []
-  return pools.some(isRouted) && pools.filter(isInside).every(isRouted)
+  return pools.some(hasGatewayOnLink) && pools.filter(isInLinkNetwork).every(hasGatewayOnLink)
 }
 
 function listIpv4Networks(link: Link): readonly Cidr[] {
@@ -292,11 +296,14 @@ function describePortConflicts({ portConflicts = [] }: NodeCheckInput): NodeChec
   return portConflicts.length === 0 ? null : { message: portConflicts.join(' ') }
 }
 
+/** Checks for L2Advertisements that select this node but list only interfaces that it does not have. */
 function checkInterfacesExist({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
-  const local = new Set(links.map(({ name }) => name))
+  const localNames = new Set(links.map(({ name }) => name))
+
+  // An advertisement that selects several pools is listed under each of them.
   const ads = new Set([...(model?.l2ByPool.values() ?? [])].flat())
   const unmatched = [...ads].filter(({ nodes, interfaces }) => {
-    return nodes.has(node) && interfaces.length > 0 && !interfaces.some((name) => local.has(name))
+    return nodes.has(node) && interfaces.length > 0 && !interfaces.some((name) => localNames.has(name))
   })
   if (unmatched.length === 0) return null
 
@@ -361,11 +368,11 @@ function isUnnumbered(link: Link, { blocks }: Pool): boolean {
  */
 function checkBgpPoolsOffLink({ node, model, links }: NodeCheckInput): NodeCheckFailure | null {
   const networks = listAttachedNetworks(links)
-  const routed = (model?.pools ?? []).filter(({ name }) => {
+  const bgpOnlyPools = (model?.pools ?? []).filter(({ name }) => {
     return model?.bgpByPool.get(name)?.some((ad) => ad.nodes.has(node)) && !model.l2ByPool.has(name)
   })
 
-  const inside = routed.filter((pool) => networks.some((network) => doesPoolOverlapNetwork(pool, network)))
+  const inside = bgpOnlyPools.filter((pool) => networks.some((network) => doesPoolOverlapNetwork(pool, network)))
   const network = networks.find((candidate) => inside.some((pool) => doesPoolOverlapNetwork(pool, candidate)))
   if (!network) return null
 

@@ -25,9 +25,13 @@ export function checkGossipPort(
   if (!members.some(({ reachableVia }) => reachableVia)) return []
 
   const others = members.filter((member) => member.name !== node && isLiveMember(member))
-  const relays = getNames(others.filter(({ reachableVia }) => !reachableVia || reachableVia.way === 'tcp')).toSorted()
 
-  // Without any relay, gossip is already blocked, although the memberlist needs seconds to detect that.
+  // Any speaker that this node reaches directly, by UDP or TCP, can relay gossip.
+  const directlyReached = others.filter(({ reachableVia }) => !reachableVia || reachableVia.way === 'tcp')
+  const relays = getNames(directlyReached).toSorted()
+
+  // If no relay is left, the members that are still marked `relay` are already cut off. The memberlist needs seconds to
+  // detect that, so they are counted as blocked here.
   const relayed: Paths = relays.length > 0 ? ['relay'] : []
   const blocked: Paths = relays.length > 0 ? ['bfd'] : ['bfd', 'relay']
 

@@ -96,10 +96,12 @@ function checkPacketLoss(
   pings: ReadonlyMap<string, PingCounts>,
   pools: readonly Pool[],
 ): readonly Finding[] {
-  const perPeer = pings.size > 1 ? LOSSES_PER_PEER : LOSSES_OF_ONLY_PEER
-  const losses = pings.values().reduce((sum, { lost }) => sum + Math.min(lost, perPeer), 0)
-  const threshold = Math.min(perPeer * pings.size, SUFFICIENT_LOSSES)
-  if (losses === 0 || losses < threshold) return []
+  // Each peer's losses are capped, so that one bad peer cannot reach the threshold alone. With three peers, each must
+  // have lost three pings. With more than four peers, any twelve counted losses suffice.
+  const capPerPeer = pings.size > 1 ? LOSSES_PER_PEER : LOSSES_OF_ONLY_PEER
+  const countedLosses = pings.values().reduce((sum, { lost }) => sum + Math.min(lost, capPerPeer), 0)
+  const threshold = Math.min(capPerPeer * pings.size, SUFFICIENT_LOSSES)
+  if (countedLosses === 0 || countedLosses < threshold) return []
 
   const symptom =
     pings.size > 1

@@ -27,10 +27,12 @@ export type LocalNetworksInput = Readonly<{
 export type NodeGatewaysAndNameServers = Readonly<{ gateways: readonly string[]; nameServers: readonly string[] }>
 
 /**
- * Returns the local networks that this speaker reports to the controller: those that contain no metallb-ts speaker
- * whose name sorts earlier. Network membership comes from the Node addresses and, for a network with a pool, from
- * memberlist metadata. Any other network, such as one whose pool does not exist yet, is reported by the first speaker
- * of the cluster.
+ * Returns the local networks that this speaker reports to the controller. Each network is reported by the first
+ * metallb-ts speaker, by name, that is known to be in it. A node is known to be in a network if its Node has an address
+ * there or, for a network with a pool, if its memberlist metadata lists the network.
+ *
+ * The first speaker of the whole cluster reports all of its networks. That covers the networks in which no node is
+ * known to be, such as one whose pool does not exist yet.
  */
 export function selectReportedNetworks({
   node,
@@ -38,18 +40,20 @@ export function selectReportedNetworks({
   links,
   memberlist,
 }: LocalNetworksInput): readonly Cidr[] {
-  const earlier = [...(memberlist?.speakers ?? [])].filter(
+  // Legacy speakers are MetalLB's, which report no networks.
+  const earlierSpeakers = [...(memberlist?.speakers ?? [])].filter(
     (name) => name < node && !memberlist?.legacySpeakers.has(name),
   )
+  const isFirstOfCluster = earlierSpeakers.length === 0
 
   const isReporter = (network: Cidr) => {
-    if (earlier.length === 0) return true
+    if (isFirstOfCluster) return true
 
     const hasPool = pools.some((pool) => doesPoolOverlapNetwork(pool, network))
     const isNodeInNetwork = (name: string) =>
       nodes.get(name)?.addresses.some((ip) => isIpInCidrPrefix(network, ip)) ||
       (hasPool && memberlist?.networks.has(name, network))
-    return isNodeInNetwork(node) && !earlier.some(isNodeInNetwork)
+    return isNodeInNetwork(node) && !earlierSpeakers.some(isNodeInNetwork)
   }
 
   return listAttachedNetworks(links).filter(isReporter).slice(0, MAX_REPORTED_NETWORKS)
