@@ -78,6 +78,7 @@ export class CheckpointFile {
       const database = this.#openOrRecreate()
       database.exec('BEGIN')
       if (this.#isFromPreviousProcess) database.exec('DELETE FROM objects')
+      // The rollback of the failed write may have restored the rows of namespaces that are over their quota.
       if (this.#isStale) this.#quota.enforce(database)
 
       const put = database.prepare(UPSERT_SQL)
@@ -99,9 +100,11 @@ export class CheckpointFile {
 
       database.exec('COMMIT')
       this.#isFromPreviousProcess = false
+      // The file is current again, so other processes may read it.
       if (this.#isStale) chmodSync(this.#path, CURRENT_MODE)
       this.#isStale = false
     } catch (thrown) {
+      // A previous process's objects are out of date, so its file is deleted. This process's own file can catch up.
       if (this.#isFromPreviousProcess) this.remove()
       else this.#markStale()
       throw this.#createError('write', thrown)

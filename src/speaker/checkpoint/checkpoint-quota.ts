@@ -55,6 +55,7 @@ export class CheckpointQuota {
   charge(database: DatabaseSync, { kind, metadata: { namespace } }: KubeObject, bytes: number): void {
     if (!TENANT_KINDS.includes(kind)) return
 
+    // Measuring scans all rows of the namespace, so it happens only after enough bytes have been written.
     const unmeasured = (this.#unmeasuredBytes.get(namespace) ?? 0) + bytes
     if (unmeasured < MEASURE_AFTER_BYTES) {
       this.#unmeasuredBytes.set(namespace, unmeasured)

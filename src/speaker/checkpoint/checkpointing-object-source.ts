@@ -196,6 +196,7 @@ export class CheckpointingObjectSource implements ObjectSource {
     const ageSeconds = Math.max(0, Math.round((clock.wallMs() - writtenMs) / 1000))
     log.warn(`${cause}: announcing from the last known state until ${condition}`, { details: { ageSeconds } })
 
+    // Prepare a deletion event for each restored object, in case the API server's first list no longer has it.
     this.#tombstones = new Map(
       objects.map((object) => [getObjectKey(object), { type: 'deleted', object: toTombstone(object) }]),
     )
@@ -221,6 +222,7 @@ export class CheckpointingObjectSource implements ObjectSource {
     if (events.size === 0 || !this.#checkpointFile) return
 
     try {
+      // `omitted` is the file's live set of namespaces over their quota, so it grows if this write adds one.
       const { omitted } = this.#checkpointFile
       const omittedBefore = omitted.size
       await this.#checkpointFile.write(events.values())
@@ -244,6 +246,7 @@ export class CheckpointingObjectSource implements ObjectSource {
 
     this.#isFailing = true
     this.#options.onWrite?.(error)
+    // Changes that arrived during the failed write are newer, so they override its events.
     this.#pending = new Map([...events, ...this.#pending])
 
     if (this.#pending.size > MAX_PENDING_CHANGES) {

@@ -70,7 +70,9 @@ export class FeaturePlanHooks implements PlanHooks {
 
   async #writeFirstRules(): Promise<void> {
     await Promise.all(this.#features.flatMap((feature) => feature.waitUntilReady?.() ?? []))
-    // A feature that has just become ready may have requested a replan, without which its entries are incomplete.
+
+    // A feature that has just become ready may have requested a replan, without which its entries are incomplete. In
+    // that case, wait for the next call of `onAllPlanned`.
     if (this.#isReplanPending) {
       await new Promise<void>((resolve) => {
         this.#onPlanned = resolve
@@ -80,6 +82,7 @@ export class FeaturePlanHooks implements PlanHooks {
     this.#agent.start()
     await awaitWithTimeout(this.#clock, FIRST_RULES_TIMEOUT_MS, this.#agent.waitUntilWritten())
 
+    // The speaker has discarded its plans while the gate was closed, so it must plan again to apply them.
     this.#isOpen = true
     this.#replan?.()
   }

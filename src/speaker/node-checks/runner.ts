@@ -71,6 +71,7 @@ export class NodeCheckRunner {
     this.#reported = toReport
     report(toReport)
 
+    // Poll while there are findings. Of all the requested delays, the job uses the shortest.
     for (const { code } of findings) {
       this.#job.triggerAfter(describeCode(code).pollIntervalMs ?? DEFAULT_POLL_INTERVAL_MS)
     }
