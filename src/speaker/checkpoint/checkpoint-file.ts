@@ -152,6 +152,7 @@ export class CheckpointFile {
     }
   }
 
+  /** Opens the database, creating it if needed. Throws if the file or its journal is unsafe or marked as stale. */
   #open(): DatabaseSync {
     if (this.#database) return this.#database
 
@@ -162,7 +163,11 @@ export class CheckpointFile {
       if (stats && (stats.mode & 0o777) === STALE_MODE) throw new Error('it is out of date, because a write has failed')
     }
 
-    closeSync(openSync(this.#path, constants.O_RDWR | constants.O_CREAT | NOFOLLOW_NONBLOCK_OPEN_FLAGS, CURRENT_MODE))
+    // The file is created here rather than by SQLite, so that only its owner can read it and no symlink is followed.
+    const flags = constants.O_RDWR | constants.O_CREAT | NOFOLLOW_NONBLOCK_OPEN_FLAGS
+    const descriptor = openSync(this.#path, flags, CURRENT_MODE)
+    closeSync(descriptor)
+
     this.#database = new DatabaseSync(this.#path, { timeout: BUSY_TIMEOUT_MS })
     this.#database.exec(INIT_SQL)
     return this.#database

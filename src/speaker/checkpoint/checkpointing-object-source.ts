@@ -134,29 +134,35 @@ export class CheckpointingObjectSource implements ObjectSource {
     this.#checkpointFile?.close()
   }
 
+  /** Passes events from the API server on to the listener, and queues them for the checkpoint. */
   #onEvents(events: readonly ObjectWatchEvent[], listener: ObjectWatchListener): void {
-    // Write deletions immediately: a speaker killed before storing one would announce the deleted Service again.
-    const isUrgent = this.#tombstones.size > 0 || events.some(isServiceDeletion)
+    // Write deletions immediately: a speaker killed before storing one would announce the deleted Service again. The
+    // first list after a restore may imply deletions too.
+    const isReplacingRestoredObjects = this.#tombstones.size > 0
+    const isUrgent = isReplacingRestoredObjects || events.some(isServiceDeletion)
 
     if (this.#hasSynced) {
       listener.onEvents(events)
     } else {
+      // This is the API server's first list. Restored objects that it lacks are delivered as deleted.
       this.#hasSynced = true
       listener.onEvents([...this.#takeTombstones(events), ...events])
       this.#options.onSynced()
     }
 
+    // An object that must not be stored is queued as a deletion, which removes any earlier version from the file.
     const { storesSecrets } = this.#options
     for (const event of events) {
       const { object } = event
-      const isStored = storesSecrets || !needsSecret(object)
-      this.#pending.set(getObjectKey(object), isStored ? event : { type: 'deleted', object })
+      const mayBeStored = storesSecrets || !needsSecret(object)
+      this.#pending.set(getObjectKey(object), mayBeStored ? event : { type: 'deleted', object })
     }
 
     if (isUrgent && !this.#isFailing) this.#writeAfter(0, { replacesTimer: true })
     else this.#writeAfter(WRITE_DELAY_MS)
   }
 
+  /** Schedules a write, which runs after any write in progress. A scheduled one is kept unless `replacesTimer` is set. */
   #writeAfter(delayMs: number, { replacesTimer = false } = {}): void {
     if (this.#isStopped || (this.#timer && !replacesTimer)) return
 
@@ -181,11 +187,11 @@ export class CheckpointingObjectSource implements ObjectSource {
   /** Delivers the checkpointed objects to the listener. Returns false and logs the reason if there are none. */
   #restore(listener: ObjectWatchListener): boolean {
     const { log, clock, isApiUnavailable } = this.#options
-    const isUnavailable = isApiUnavailable()
-    const cause = isUnavailable
-      ? 'the API server does not answer'
-      : 'the API server has not delivered its initial list yet'
-    const condition = isUnavailable ? 'it does' : 'it has'
+
+    // The messages read, for example, "the API server does not answer: announcing … until it does".
+    const { cause, condition } = isApiUnavailable()
+      ? { cause: 'the API server does not answer', condition: 'it does' }
+      : { cause: 'the API server has not delivered its initial list yet', condition: 'it has' }
 
     const { objects, writtenMs, emptyReason } = this.#read()
     if (objects.length === 0) {
@@ -216,6 +222,7 @@ export class CheckpointingObjectSource implements ObjectSource {
     }
   }
 
+  /** Writes the pending changes to the checkpoint. If that fails, they are queued again. */
   async #write(): Promise<void> {
     const events = this.#pending
     this.#pending = new Map()

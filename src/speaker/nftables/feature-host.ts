@@ -33,18 +33,23 @@ export class NftablesFeatureHost {
     this.#agent = new NftablesAgentClient({ ...options, onChange: (state) => this.#onAgentChange(state) })
     this.hooks = new FeaturePlanHooks(this.#agent, clock)
 
-    // A kernel that lacks an option for one default feature is no fault of the agent.
-    const writesNothing = () => options.tables.every((table) => 'reason' in this.#agent.getTableState(table))
-    registerNftablesAgentMetrics(metrics, () => (writesNothing() ? this.#agentError : this.#findReportedError()))
+    // The agent is down if it can write no table at all, or fails on a table that is not optional. A kernel that only
+    // lacks support for the table of a default feature is no fault of the agent.
+    const isUnwritten = (table: (typeof options.tables)[number]) => 'reason' in this.#agent.getTableState(table)
+    const getError = () => (options.tables.every(isUnwritten) ? this.#agentError : this.#findReportedError())
+    registerNftablesAgentMetrics(metrics, getError)
   }
 
+  /** Logs the agent's new state and notifies the features. Every state but `writing` and `starting` is an error. */
   #onAgentChange({ code }: NftablesAgentClient['state']): void {
     const { log } = this.#options
     if (code === 'writing') {
       log.info('the nftables agent (container "nftables-agent") has written its rules')
     } else if (code !== 'starting') {
-      // The speaker and agent containers start in either order, so a missing agent is not a warning at first.
-      const level = this.hooks.isOpen() && this.#findReportedError() ? 'warn' : 'info'
+      // The speaker and agent containers start in either order, so an error is not a warning until the speaker has
+      // stopped waiting for the first rules.
+      const isStartupOver = this.hooks.isOpen()
+      const level = isStartupOver && this.#findReportedError() ? 'warn' : 'info'
       log[level](this.#agentError ?? '')
     }
 
@@ -65,11 +70,12 @@ export class NftablesFeatureHost {
    */
   report(state: Pick<ConfigurationStateReporter, 'setFindings'>): Timer {
     let timer: Timer
-    const poll = (errorBefore: string | null) => {
+    const poll = (previousError: string | null) => {
       const error = this.#findReportedError()
 
-      // An agent that merely restarts between two polls is not reported.
-      const findings = error !== null && errorBefore !== null ? [createFinding('nftablesAgentMissing', error)] : []
+      // An error is reported only if two polls in a row see one, so that a mere restart of the agent is not reported.
+      const isPersistent = error !== null && previousError !== null
+      const findings = isPersistent ? [createFinding('nftablesAgentMissing', error)] : []
 
       const fields: StatusFields = {}
       for (const feature of this.#features) {

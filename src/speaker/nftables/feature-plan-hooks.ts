@@ -23,7 +23,9 @@ export class FeaturePlanHooks implements PlanHooks {
   readonly #clock: Clock
   readonly #features: Feature[] = []
   #replan: (() => void) | undefined
+  /** Wakes `#writeFirstRules` when the next complete plan arrives. */
   #onPlanned: (() => void) | undefined
+  /** Resolves when the first rules are written or the wait for them has timed out. Unset before the first plan. */
   #written: Promise<void> | undefined
   #isOpen = false
   #isReplanPending = false
@@ -68,6 +70,7 @@ export class FeaturePlanHooks implements PlanHooks {
     return this.#written ?? Promise.resolve()
   }
 
+  /** Has the agent write its first rules once all features have their entries, and then lets the speaker announce. */
   async #writeFirstRules(): Promise<void> {
     await Promise.all(this.#features.flatMap((feature) => feature.waitUntilReady?.() ?? []))
 

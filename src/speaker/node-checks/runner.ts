@@ -50,11 +50,15 @@ export class NodeCheckRunner {
     this.#job.close()
   }
 
+  /** Runs the checks, reports the findings that have persisted long enough, and schedules the next run. */
   #run(): void {
     const { clock, runChecks, report } = this.#options
     const nowMs = clock.monotonicMs()
     const findings = runChecks()
-    this.#sinceMs = new Map(findings.map(getFindingKey).map((key) => [key, this.#sinceMs.get(key) ?? nowMs]))
+
+    // A finding that the previous run also had keeps its start time. Findings that have disappeared are forgotten.
+    const keys = findings.map(getFindingKey)
+    this.#sinceMs = new Map(keys.map((key) => [key, this.#sinceMs.get(key) ?? nowMs]))
 
     const toReport: Finding[] = []
     for (const finding of findings) {
