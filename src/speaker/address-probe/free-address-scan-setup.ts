@@ -40,6 +40,7 @@ export function createFreeAddressScanner(
 
   speaker.observe({
     onPlanned: ({ key }) => scanner.onServicePlanned(key),
+    // `onConfigProblems` is called on every change of the configuration, even if it has no problems.
     onConfigProblems: () => scanner.onConfigChange(),
   })
   links.onChange(() => scanner.requestSync())

@@ -168,7 +168,7 @@ export class FreeAddressScanner {
     }
   }
 
-  /** Determines the networks and pools that this speaker scans. */
+  /** Determines the networks and pools that this speaker scans, reports them, and schedules their probes. */
   #syncNetworks(): void {
     const { networks, listInterfaceAddresses } = this.#options
     const model = this.#options.model()
@@ -178,12 +178,14 @@ export class FreeAddressScanner {
     this.#prefixes = this.#networks.flatMap(({ prefix }) => parseCidr(prefix) ?? [])
     this.#burstNetworks = model ? this.#prefixes.filter((network) => this.#canBurst(network, model)) : []
 
+    // The scanned pools are the Layer 2 pools that overlap one of the networks on which this speaker reports.
     const advertised = model ? buildL2AdvertisementScope(model).pools : []
     const pools = selectPoolsInNetworks(advertised, this.#prefixes)
     this.#setScannedPools(pools)
     this.#updateExcludedAddresses()
     this.#bursts.setPools(selectPoolsInNetworks(pools, this.#burstNetworks))
 
+    // No event reports a change of the gateways or name servers, so they are read again periodically.
     if (this.#networks.length > 0) this.#syncJob.triggerAfter(RESYNC_INTERVAL_MS + SYNC_DEBOUNCE_MS)
     this.#report()
     if (!this.#isBursting) runInBackground('probing new pools', this.#probeNewPools())

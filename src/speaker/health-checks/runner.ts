@@ -135,6 +135,7 @@ export class HealthCheckRunner {
     const changed = new Set(results.takeChanged())
     if (changed.size === 0) return
 
+    // Both the Services that this node probes and those that only other nodes probe must be replanned.
     for (const check of changed) {
       for (const service of this.#quota.listServices(check)) this.#affected.add(service)
     }
@@ -187,7 +188,8 @@ export class HealthCheckRunner {
     this.#selected = selectHealthChecksThatFit(this.#quota.listRoundRobin(), MAX_HEALTH_CHECK_METADATA_BYTES)
     this.#warnIfOverQuota()
 
-    // Peers must learn which checks this node is waiting for before they include it in elections.
+    // A starting node publishes without delay, because the peers must learn which checks it is still waiting for before
+    // they include it in elections.
     if (this.#isAnnouncing) this.#publishThrottled()
     else this.#publish()
 
@@ -272,7 +274,7 @@ export class HealthCheckRunner {
     return this.#options.getInherited?.()?.get(check) ?? 'failing'
   }
 
-  /** Updates `#ignored`, and reports the finding if that set has changed. */
+  /** Records whether a Service's health check is ignored because it never passed, and reports the changed finding. */
   #setIgnored(service: string, isIgnored: boolean): void {
     if (isIgnored === this.#ignored.has(service)) return
     if (isIgnored) this.#ignored.add(service)
@@ -298,6 +300,7 @@ export class HealthCheckRunner {
       !this.#everPassed.has(request.check) &&
       this.#scheduler?.getStatus(parseHealthCheckKey(request.check)) === 'failing'
     this.#setIgnored(service, isIgnored)
+
     if (!isIgnored || this.#warned.has(service)) return
     this.#warned.add(service)
 

@@ -20,7 +20,10 @@ export type ShutdownContext = Readonly<{
 const SECOND_LOOKUP_TIMEOUT_MS = 3000
 const REMOVE_TIMEOUT_MS = 3000
 
-/** Runs `withdraw`, stops updating the rules, and disconnects from the agent. */
+/**
+ * Runs `withdraw`, which hands this node's addresses over, stops updating the rules, and disconnects from the agent.
+ * The rules are removed only if this is known to be the last agent on the node.
+ */
 export async function stopFeatures(
   features: readonly Pick<NftablesFeature, 'prepareRemoval' | 'close'>[],
   withdraw: () => Promise<void>,
