@@ -221,7 +221,9 @@ export class FreeAddressScanner {
 
     // If a pool consists of only a name server's address, the controller assigns that address unless another host
     // replies. Such an address is therefore probed like a free one.
-    const unprobed = excluded.entries().filter(([, { kind, isDedicated }]) => !(isDedicated && kind === 'nameServer'))
+    const isProbedAnyway = ({ kind, isDedicated }: Readonly<{ kind: string; isDedicated?: boolean }>) =>
+      isDedicated && kind === 'nameServer'
+    const unprobed = excluded.entries().filter(([, exclusion]) => !isProbedAnyway(exclusion))
     this.#allocations?.setExcluded(new Map(unprobed))
   }
 
@@ -265,6 +267,10 @@ export class FreeAddressScanner {
     })
   }
 
+  /**
+   * Copies the addresses of the changed Services into the allocation table, and drops the probe results of these
+   * addresses, which are no longer free. To the table they are all "unmanaged", because a speaker allocates nothing.
+   */
   async #syncAllocations(): Promise<void> {
     for (const key of this.#dirty) {
       this.#dirty.delete(key)
@@ -309,6 +315,7 @@ export class FreeAddressScanner {
   }
 
   #isAllocated(address: string): boolean {
+    // The lookup skips the Service with the given key. No Service has the empty key, so all of them count.
     return Boolean(this.#allocations?.findUnmanagedUser(address, ''))
   }
 
@@ -321,19 +328,23 @@ export class FreeAddressScanner {
     const { macResolver, clock } = this.#options
     const link = this.#findProbeLink(address)
     if (!link) {
+      // An address that cannot be probed is recorded as unanswered, so that the scan moves on.
       this.#record(address, { macs: [], atMs: clock.monotonicMs() })
       return
     }
 
+    const areAllFromNodes = (replies: readonly string[]) =>
+      replies.length > 0 && replies.every((mac) => macResolver.findNode(mac) !== null)
+
     let macs: readonly string[] = []
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       macs = await macResolver.probe(address, link)
+      // The address may have been allocated during the probe.
       await this.#syncAllocations()
 
-      const isAmbiguous = this.#hasReplied(address)
-        ? macs.length === 0
-        : macs.length > 0 && macs.every((mac) => macResolver.findNode(mac) !== null)
-      if (!isAmbiguous || this.#isAllocated(address)) break
+      const hasRepliedBefore = this.#hasReplied(address)
+      const needsConfirmation = hasRepliedBefore ? macs.length === 0 : areAllFromNodes(macs)
+      if (!needsConfirmation || this.#isAllocated(address)) break
     }
 
     this.#record(address, { macs, atMs: clock.monotonicMs() })

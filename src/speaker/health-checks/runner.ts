@@ -49,6 +49,8 @@ type CheckRequest = Readonly<{ check: HealthCheckKey; isAnnounced: boolean; uid:
 
 /** Minimum interval between publications of results, so that flapping ports do not flood the memberlist. */
 const PUBLISH_INTERVAL_MS = 100
+/** The path of kube-proxy's own health check. Checks of all other ports request `/`. */
+const KUBE_PROXY_HEALTH_PATH = '/healthz'
 
 /** Maximum number of Services named in the condition. The others are named once these are fixed. */
 const MAX_LISTED_SERVICES = 3
@@ -104,16 +106,19 @@ export class HealthCheckRunner {
 
   /** Updates the requested health checks from a Service's plan. */
   onPlanned({ key, uid, healthCheck: requested, l2 }: PlannedService): void {
-    const isAllowed = requested && (this.#options.allowsAnyPort || requested.path === '/healthz')
-    const check = isAllowed ? formatHealthCheckKey(requested) : null
-    if (requested && !check) this.#unprobed.set(key, formatHealthCheckKey(requested))
+    const isAllowed = requested && (this.#options.allowsAnyPort || requested.path === KUBE_PROXY_HEALTH_PATH)
+    if (requested && !isAllowed) this.#unprobed.set(key, formatHealthCheckKey(requested))
     else this.#unprobed.delete(key)
 
+    // `check` is null if this node has nothing to probe for the Service.
+    const check = isAllowed ? formatHealthCheckKey(requested) : null
     const before = this.#requests.get(key)
     if (!check && !before) return
+
     if (check) this.#requests.set(key, { check, isAnnounced: l2?.announce ?? false, uid })
     else this.#requests.delete(key)
 
+    // A new, changed or removed check alters the set of probed ports, and may deserve a new warning.
     if (check !== before?.check) {
       if (before) this.#removeRequest(before.check, key)
       if (check) this.#addRequest(check, key)
@@ -121,7 +126,7 @@ export class HealthCheckRunner {
       this.#scheduleSync()
     }
 
-    this.#warnIfNeverPassed(key)
+    this.#updateNeverPassedWarning(key)
   }
 
   /** Applies the aggregated health check results of all members, and records the Services that they affect. */
@@ -130,7 +135,9 @@ export class HealthCheckRunner {
     for (const check of this.#selected) {
       if (results.isPassed(check)) this.#everPassed.add(check)
     }
-    for (const service of this.#ignored) this.#warnIfNeverPassed(service)
+
+    // A check that has now passed on some node clears the warning of its Services.
+    for (const service of this.#ignored) this.#updateNeverPassedWarning(service)
 
     const changed = new Set(results.takeChanged())
     if (changed.size === 0) return
@@ -184,6 +191,7 @@ export class HealthCheckRunner {
     })
   }
 
+  /** Selects the checks that fit into the memberlist metadata, publishes them, and has the prober probe them. */
   #sync(): void {
     this.#selected = selectHealthChecksThatFit(this.#quota.listRoundRobin(), MAX_HEALTH_CHECK_METADATA_BYTES)
     this.#warnIfOverQuota()
@@ -217,6 +225,7 @@ export class HealthCheckRunner {
     this.#isOverQuota = ignored > 0
   }
 
+  /** Imports and starts the prober. Each change of a check's state is logged and published. */
   async #load(): Promise<void> {
     this.#hasStartedLoading = true
     const [{ HealthCheckScheduler }, { createHttpProbe }] = await Promise.all([
@@ -236,14 +245,20 @@ export class HealthCheckRunner {
         else log.info(`the health check on port ${port} is ${state}`, fields)
 
         this.#publishThrottled()
-        const key = formatHealthCheckKey({ port, path: path === '/healthz' ? path : '/' })
-        for (const service of this.#quota.listServices(key)) this.#warnIfNeverPassed(service)
+
+        // The key of a check distinguishes only kube-proxy's path from all others.
+        const key = formatHealthCheckKey({ port, path: path === KUBE_PROXY_HEALTH_PATH ? path : '/' })
+        for (const service of this.#quota.listServices(key)) this.#updateNeverPassedWarning(service)
       },
     })
 
     this.#updateScheduler(this.#scheduler)
   }
 
+  /**
+   * Publishes the results now, or at the end of the interval if they were published less than `PUBLISH_INTERVAL_MS`
+   * ago. `#publish` clears `#hasUnpublished`, so the timer publishes again only if there was another call meanwhile.
+   */
   #publishThrottled(): void {
     this.#hasUnpublished = true
     if (this.#publishTimer) return
@@ -255,6 +270,7 @@ export class HealthCheckRunner {
     })
   }
 
+  /** Publishes the result of each selected check to the peers. The state `unknown` means that it has no result yet. */
   #publish(): void {
     this.#hasUnpublished = false
     const states = new Map<HealthCheckKey, HealthCheckResult>()
@@ -290,10 +306,10 @@ export class HealthCheckRunner {
   }
 
   /**
-   * Records a warning Event, once per Service, if this node announces the Service although its health check has never
-   * passed on any node.
+   * Updates the warning for a Service that this node announces although its health check has never passed on any node.
+   * The election ignores such a check. The finding follows the current state; the Event is recorded once per Service.
    */
-  #warnIfNeverPassed(service: string): void {
+  #updateNeverPassedWarning(service: string): void {
     const request = this.#requests.get(service)
     const isIgnored =
       request?.isAnnounced === true &&

@@ -37,8 +37,9 @@ export async function stopFeatures(
 
   // A slow API server must not delay the handover. But if this is the last agent, no later process would remove the
   // rules. So after a timeout, a second and longer lookup runs during the handover.
-  const answer = firstAnswer === null ? isLastAgent?.(SECOND_LOOKUP_TIMEOUT_MS) : firstAnswer
-  const [isRemovingRules] = await Promise.all([answer, withdraw()])
+  const hasTimedOut = firstAnswer === null
+  const finalAnswer = hasTimedOut ? isLastAgent?.(SECOND_LOOKUP_TIMEOUT_MS) : firstAnswer
+  const [isRemovingRules] = await Promise.all([finalAnswer, withdraw()])
 
   for (const feature of features) feature.close()
   if (isRemovingRules) await removeRules(context)
