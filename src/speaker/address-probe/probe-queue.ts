@@ -104,9 +104,14 @@ export class ProbeQueue {
     if (!this.#isClosed && !this.canProbe(ip, link)) return Promise.resolve(new Set())
 
     const sent = this.#queue.then(() => this.#send(ip, link))
+
+    // In a small cluster, a routine probe reads its replies at the start of this node's next slot. The following probe
+    // is sent in the same slot, so that the process wakes once per probe instead of twice.
     const endsAtNextSlot = isRoutine && this.#options.liveSpeakers().size <= SMALL_CLUSTER_SIZE
     const replies = sent.then((probe) => (probe ? this.#collect(probe, endsAtNextSlot) : new Set<string>()))
 
+    // The following probe must wait for those replies if it is to reuse that slot. Otherwise it waits only for the
+    // send.
     this.#queue = endsAtNextSlot ? replies : sent
     return replies
   }

@@ -370,7 +370,8 @@ export class ProbeReplySenderIdentifier {
     const replies = await this.#options.probeQueue.probe(formatIp(address), link)
     const macs = [...replies]
 
-    // The Node's address may have moved to another host, or the Node may have been deleted.
+    // Drop outdated records. If other hosts have replied, a silent host no longer has this Node's address; if none has
+    // replied, nothing is known. Nodes that have been deleted are dropped from all hosts.
     const existingNodes = this.#options.nodes()
     for (const [mac, { nodes }] of this.#hosts) {
       if (macs.length > 0 && !macs.includes(mac)) nodes.delete(node)
@@ -379,6 +380,7 @@ export class ProbeReplySenderIdentifier {
       }
     }
 
+    // A host's Nodes are recorded only up to the number that already marks it as an ARP proxy.
     for (const mac of macs) {
       const host = this.#getOrAddHost(mac, link)
       if (host.nodes.size < MIN_ADDRESSES_TO_ASSUME_PROXY_ARP) host.nodes.add(node)
