@@ -54,17 +54,20 @@ export class ProbeBurstPlanner {
    * pool.
    */
   plan(nowMs: number, listCandidates: FreePoolAddressLister): ProbeBurst | null {
+    // Each pool needs at least one probe, so a burst covers at most as many pools as it has probes.
     const poolIds = this.#newIds.slice(0, MAX_PROBES_PER_BURST)
     this.#newIds = []
 
     this.#recentBursts = this.#recentBursts.filter(({ atMs }) => nowMs - atMs < PROBE_BURST_RATE_WINDOW_MS)
-    const sent = this.#recentBursts.reduce((sum, { probes }) => sum + probes, 0)
-    if (poolIds.length === 0 || sent + MAX_PROBES_PER_BURST > MAX_PROBES_PER_WINDOW) return null
+    const probesInWindow = this.#recentBursts.reduce((sum, { probes }) => sum + probes, 0)
+    const hasRoomForBurst = probesInWindow + MAX_PROBES_PER_BURST <= MAX_PROBES_PER_WINDOW
+    if (poolIds.length === 0 || !hasRoomForBurst) return null
 
-    // Round robin, so that the first address of every pool comes before the second of any.
+    // There is one list of candidates per pool and IP family. They are interleaved, so that each gets its share of the
+    // burst: [a1, a2, a3] and [b1] become a1, b1, a2, a3.
     const pools = poolIds.flatMap((id) => this.#pools.get(id) ?? [])
-    const lists = pools.flatMap(listCandidates)
-    const listRound = (round: number) => lists.flatMap((list) => list[round] ?? [])
+    const candidateLists = pools.flatMap(listCandidates)
+    const listRound = (round: number) => candidateLists.flatMap((list) => list[round] ?? [])
     const rounds = Array.from({ length: MAX_PROBES_PER_BURST }, (_, round) => listRound(round))
     const addresses = rounds.flat().slice(0, MAX_PROBES_PER_BURST)
 

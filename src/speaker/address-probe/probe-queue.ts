@@ -167,6 +167,10 @@ export class ProbeQueue {
     return probe
   }
 
+  /**
+   * Waits for the replies to a probe and returns their MAC addresses. With `endsAtNextSlot`, the wait lasts until a
+   * rate limit slot begins, and that slot is left for the next probe to use (see `#takeSlot`).
+   */
   async #collect(probe: PendingProbe, endsAtNextSlot: boolean): Promise<ReadonlySet<string>> {
     const { clock } = this.#options
     if (endsAtNextSlot) {
@@ -211,6 +215,7 @@ export class ProbeQueue {
     return sender
   }
 
+  /** Drops the cached links. Closes the probe sockets if the queue is closed or the usable links have changed. */
   #invalidateLinks(): void {
     const previousLinks = this.#links
     this.#links = null

@@ -50,8 +50,10 @@ export type ArpProxy = Readonly<{ mac: string; link: string }>
  */
 type ObservedHost = {
   nodes: Set<string>
+  /** The time of the latest reply for each of these addresses. Only the most recent few addresses are kept. */
   ips: Map<string, number>
   link: string
+  /** When the Nodes were last probed to find out whether one of them has this MAC address. */
   lastResolvedMs: number
   /** Whether the host replied for a Node to which its MAC address cannot belong. */
   isImpersonating: boolean
@@ -132,27 +134,30 @@ export class ProbeReplySenderIdentifier {
 
   /**
    * Probes an address once and returns all MAC addresses that replied, sorted, including those of Nodes and ARP
-   * proxies.
+   * proxies. It also gathers the evidence by which `findNode` and `isNodeOrProxy` classify these MAC addresses.
    */
   async probe(ip: string, link: Link, { isRoutine = false }: ResolveOptions = {}): Promise<readonly string[]> {
     const { probeQueue, clock } = this.#options
     const replies = await probeQueue.probe(ip, link, isRoutine)
     const macs = [...replies].toSorted()
 
+    // A MAC address that a speaker has published is already identified. All others are tracked as observed hosts.
     const nowMs = clock.monotonicMs()
-    const unpublished = macs
-      .filter((mac) => this.#findPublisher(mac) === null)
-      .map((mac) => this.#getOrAddHost(mac, link))
+    const hosts = macs.filter((mac) => this.#findPublisher(mac) === null).map((mac) => this.#getOrAddHost(mac, link))
+
+    // Replying for many addresses marks a host as an ARP proxy, unless it may be one of MetalLB's speakers.
     if (!this.isMigrating) {
-      for (const { ips } of unpublished) {
+      for (const { ips } of hosts) {
         setEvictingOldest(ips, { key: ip, value: nowMs, maxSize: MIN_ADDRESSES_TO_ASSUME_PROXY_ARP })
       }
     }
 
-    const unknown = unpublished.filter(({ lastResolvedMs }) => nowMs - lastResolvedMs >= MAC_CACHE_TTL_MS)
-    if (unknown.length > 0) await this.#sweepNodes(link)
-    for (const host of unknown) host.lastResolvedMs = nowMs
-    if (unpublished.length > 0) this.#updateProxyCount()
+    // Probing the addresses of the Nodes reveals whether a new host, or one not checked for a while, is a Node.
+    const unresolved = hosts.filter(({ lastResolvedMs }) => nowMs - lastResolvedMs >= MAC_CACHE_TTL_MS)
+    if (unresolved.length > 0) await this.#sweepNodes(link)
+    for (const host of unresolved) host.lastResolvedMs = nowMs
+
+    if (hosts.length > 0) this.#updateProxyCount()
     return macs
   }
 
@@ -167,9 +172,10 @@ export class ProbeReplySenderIdentifier {
   ): Promise<ProbeResponders> {
     let responders = await this.whoHas(ip, link, options)
 
-    const [host] = responders.externalHosts
-    if (host !== undefined && !this.isMigrating && needsConfirmation(responders)) {
-      await this.identifyHost({ ip, mac: host, link: link.name })
+    // A host that seems external may be a Node or an ARP proxy. Once it is identified, the retries no longer count it.
+    const [externalMac] = responders.externalHosts
+    if (externalMac !== undefined && !this.isMigrating && needsConfirmation(responders)) {
+      await this.identifyHost({ ip, mac: externalMac, link: link.name })
     }
 
     for (let attempts = 1; attempts < MAX_PROBE_ATTEMPTS && needsConfirmation(responders); attempts++) {
@@ -203,7 +209,8 @@ export class ProbeReplySenderIdentifier {
    */
   async #probeAdjacent({ family, bits }: Ip, mac: string, link: Link): Promise<void> {
     const { probeQueue, clock } = this.#options
-    const adjacent = [1n, 2n, 3n, 4n].map((offset) => formatIp({ family, bits: bits ^ offset }))
+    // Flipping some of the lowest three bits yields other addresses of the same /29: .8 becomes .9, .10, .11 and .12.
+    const adjacent = [1n, 2n, 3n, 4n].map((bitMask) => formatIp({ family, bits: bits ^ bitMask }))
     const probes = adjacent.map(async (ip) => {
       const macs = await probeQueue.probe(ip, link)
       return macs.has(mac) ? [ip] : []
@@ -211,10 +218,15 @@ export class ProbeReplySenderIdentifier {
     const answered = (await Promise.all(probes)).flat()
     if (answered.length === 0) return
 
+    // The host has replied for adjacent addresses. The sweep finds out whether it is a Node or impersonates one.
     await this.#sweepNodes(link)
-    const promptReplies = await Promise.all(answered.map((ip) => probeQueue.probeImmediately(ip, link)))
-    if (promptReplies.every((macs) => macs.has(mac))) return
 
+    // Probe again with a short timeout. A host that owns the addresses replies in time for all of them.
+    const promptReplies = await Promise.all(answered.map((ip) => probeQueue.probeImmediately(ip, link)))
+    const ownsAddresses = promptReplies.every((macs) => macs.has(mac))
+    if (ownsAddresses) return
+
+    // Count the original address and the adjacent ones as evidence of proxy ARP.
     const { ips } = this.#getOrAddHost(mac, link)
     for (const key of [formatIp({ family, bits }), ...answered]) {
       setEvictingOldest(ips, { key, value: clock.monotonicMs(), maxSize: MIN_ADDRESSES_TO_ASSUME_PROXY_ARP })
@@ -330,6 +342,7 @@ export class ProbeReplySenderIdentifier {
     return sweep
   }
 
+  /** Probes the addresses of the Nodes in small batches, to learn their MAC addresses. */
   async #probeNodes(link: Link): Promise<void> {
     const targets = this.#listNodesToProbe()
     while (targets.length > 0) {
@@ -366,6 +379,7 @@ export class ProbeReplySenderIdentifier {
     return otherNodes.filter((other) => other === control || !other.isKnown)
   }
 
+  /** Probes a Node's address, and records which hosts reply for that Node. Returns their MAC addresses. */
   async #probeNode(node: string, address: Ip, link: Link): Promise<readonly string[]> {
     const replies = await this.#options.probeQueue.probe(formatIp(address), link)
     const macs = [...replies]
