@@ -221,9 +221,10 @@ export class FreeAddressScanner {
 
     // If a pool consists of only a name server's address, the controller assigns that address unless another host
     // replies. Such an address is therefore probed like a free one.
-    const isProbedAnyway = ({ kind, isDedicated }: Readonly<{ kind: string; isDedicated?: boolean }>) =>
-      isDedicated && kind === 'nameServer'
-    const unprobed = excluded.entries().filter(([, exclusion]) => !isProbedAnyway(exclusion))
+    const unprobed = excluded.entries().filter(([, { kind, isDedicated }]) => {
+      const isPoolOfNameServer = isDedicated && kind === 'nameServer'
+      return !isPoolOfNameServer
+    })
     this.#allocations?.setExcluded(new Map(unprobed))
   }
 

@@ -10,8 +10,8 @@ import { formatIp } from '../../net/ip.ts'
 
 /**
  * Pairs each removed BGPPeer of a node with an added one that leads to the same router, and returns their names. Such a
- * pair arises when a BGPPeer is replaced by one with another name. It also arises when two BGPPeers lead to the same
- * router and the one in use is deleted, so that the other takes its place.
+ * pair arises when a BGPPeer is replaced by one with another name. It also arises when the replacement is deleted
+ * while the replaced BGPPeer still exists, which then comes back into use.
  */
 export function findRenamedPeers(
   before: readonly Peer[],

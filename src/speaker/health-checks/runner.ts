@@ -246,7 +246,7 @@ export class HealthCheckRunner {
 
         this.#publishThrottled()
 
-        // The key of a check distinguishes only kube-proxy's path from all others.
+        // The scheduler returns the path as a plain string, which is narrowed to the two paths that a check can have.
         const key = formatHealthCheckKey({ port, path: path === KUBE_PROXY_HEALTH_PATH ? path : '/' })
         for (const service of this.#quota.listServices(key)) this.#updateNeverPassedWarning(service)
       },
