@@ -162,7 +162,7 @@ export class CheckpointingObjectSource implements ObjectSource {
     else this.#writeAfter(WRITE_DELAY_MS)
   }
 
-  /** Schedules a write, which runs after any write in progress. A scheduled one is kept unless `replacesTimer` is set. */
+  /** Schedules a write, after any write in progress. A scheduled write is kept unless `replacesTimer` is set. */
   #writeAfter(delayMs: number, { replacesTimer = false } = {}): void {
     if (this.#isStopped || (this.#timer && !replacesTimer)) return
 

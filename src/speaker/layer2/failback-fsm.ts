@@ -91,7 +91,7 @@ export function advanceHoldDown(
   }
 }
 
-/** Publishes a hold-down with an epoch above all known ones. The provisional epoch of a starting node is not counted. */
+/** Publishes a hold-down with an epoch above all known ones. A starting node's provisional epoch is not counted. */
 function beginHoldDown(state: HoldDownState): HoldDownState {
   const ownEpoch = state.phase === 'starting' ? 0 : state.published.epoch
   const epoch = Math.max(state.latestEpoch, ownEpoch) + 1
