@@ -26,6 +26,7 @@ export class ControlPlaneIndex {
   readonly #options: Options
   readonly #configured: readonly string[]
   readonly #pods = new Map<string, ControlPlanePod>()
+  // The expiry timers of the VIPs that stay reserved after a Pod has stopped using them, keyed by address.
   readonly #retained = new Map<string, Timer>()
   #vips: readonly ControlPlaneVip[] = []
   /** The model from which `#vips` was computed, or undefined if a Pod has changed since. */
