@@ -47,17 +47,24 @@ export class AllocationCounters {
       this.#allocated.set(allocation.pool, (this.#allocated.get(allocation.pool) ?? 0) + addedCount)
     }
 
-    const ongoing = this.#ongoingFailures.get(service.key)
     const requestedPool = getAnnotation(service, 'address-pool') ?? ''
     const pool = table.pool(requestedPool) ? requestedPool : '' // An arbitrary pool name must not create a time series.
-    if (error && ongoing?.reason === error.code && ongoing.pool === pool) return
 
-    this.onServiceRemoved(service.key)
+    const ongoing = this.#ongoingFailures.get(service.key)
+    const isSameFailure = error && ongoing?.reason === error.code && ongoing.pool === pool
+    if (isSameFailure) return
+
+    this.#endFailure(service.key)
     if (error) this.#ongoingFailures.set(service.key, { pool, reason: error.code, sinceMs: this.#clock.monotonicMs() })
   }
 
   /** Ends the ongoing allocation failure of a Service that was deleted or is no longer handled by this controller. */
   onServiceRemoved(key: string): void {
+    this.#endFailure(key)
+  }
+
+  /** Adds the count of the Service's ongoing failure, if it has one, to the counts of the failures that have ended. */
+  #endFailure(key: string): void {
     const failure = this.#ongoingFailures.get(key)
     if (!failure) return
 
@@ -68,7 +75,7 @@ export class AllocationCounters {
 
   /** Ends all ongoing allocation failures when leadership ends. The next leader counts those that persist. */
   onTermEnd(): void {
-    for (const key of this.#ongoingFailures.keys()) this.onServiceRemoved(key)
+    for (const key of this.#ongoingFailures.keys()) this.#endFailure(key)
   }
 
   /** Returns the number of addresses allocated from the pool so far. */

@@ -24,13 +24,14 @@ type Nodes = Pick<ConfigModel, 'nodes'> | null
 /** Caches the control-plane speakers' Pods. `onChange` is called when the VIPs change without a watch event. */
 export class ControlPlaneIndex {
   readonly #options: Options
+  /** The address from --control-plane-address, if there is a valid one. */
   readonly #configured: readonly string[]
   readonly #pods = new Map<string, ControlPlanePod>()
   // The expiry timers of the VIPs that stay reserved after a Pod has stopped using them, keyed by address.
   readonly #retained = new Map<string, Timer>()
   #vips: readonly ControlPlaneVip[] = []
-  /** The model from which `#vips` was computed, or undefined if a Pod has changed since. */
-  #model: Nodes | undefined
+  /** The model from which `#vips` was computed, or 'outdated' if the Pods or retained VIPs have changed since. */
+  #vipsComputedFrom: Nodes | 'outdated' = 'outdated'
 
   constructor(options: Options) {
     const { controlPlaneAddress: text = '', log } = options
@@ -57,14 +58,17 @@ export class ControlPlaneIndex {
     else this.#pods.delete(key)
 
     if (before && before.address !== pod?.address) this.#retain(before.address)
-    this.#model = undefined
+    this.#vipsComputedFrom = 'outdated'
   }
 
-  /** Returns the VIPs. The same array is returned until a VIP changes. */
+  /**
+   * Returns the VIPs. The same array is returned until a VIP changes. Their number is limited, so they are taken in
+   * order of trust: from the flag, from trusted Pods, from other Pods, and last those that are only retained.
+   */
   list(model: Nodes): readonly ControlPlaneVip[] {
-    if (model === this.#model) return this.#vips
+    if (model === this.#vipsComputedFrom) return this.#vips
 
-    this.#model = model
+    this.#vipsComputedFrom = model
 
     // A compromised worker can create mirror Pods. Such Pods must neither displace the real ones nor evict a Service.
     const isTrusted = ({ isMirror, node }: ControlPlanePod) => !isMirror || isControlPlaneNode(model?.nodes.get(node))
@@ -88,13 +92,14 @@ export class ControlPlaneIndex {
     for (const timer of this.#retained.values()) timer.cancel()
   }
 
+  /** Keeps a VIP reserved for VIP_RETENTION_MS from now, unless too many VIPs are retained already. */
   #retain(address: string): void {
     if (!this.#retained.has(address) && this.#retained.size >= MAX_CONTROL_PLANE_VIPS) return
 
     this.#retained.get(address)?.cancel()
     const timer = this.#options.clock.after(VIP_RETENTION_MS, () => {
       this.#retained.delete(address)
-      this.#model = undefined
+      this.#vipsComputedFrom = 'outdated'
       this.#options.onChange()
     })
     this.#retained.set(address, timer)
