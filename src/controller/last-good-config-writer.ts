@@ -76,7 +76,10 @@ export class LastGoodConfigWriter {
 
         const isTransient = error instanceof KubeError && !PERMANENT_ERROR_CODES.has(error.kind.code)
         if (!isTransient) return null
-        await sleep(clock, computeRetryDelayMs(failures + 1, error.kind.retryAfterMs, Math.random()), signal)
+
+        // The backoff retries a first failure at once. Counting one failure more gives every retry a delay.
+        const delayMs = computeRetryDelayMs(failures + 1, error.kind.retryAfterMs, Math.random())
+        await sleep(clock, delayMs, signal)
       }
     }
     return null
