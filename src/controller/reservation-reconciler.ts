@@ -117,7 +117,7 @@ export class ReservationReconciler {
     retention.changed.add(service)
   }
 
-  /** Handles a successful status write of a Service, which may complete an address move. */
+  /** Handles a successful status write of a Service, which may change the status of its AddressReservations. */
   onServiceWritten(key: string): void {
     const { reservations } = this.#allocator
     reservations.onServiceStored(key)
