@@ -25,6 +25,7 @@ export type NewPoolProbeWaiterOptions = Readonly<{
   onTimeout(): void
 }>
 
+/** A pool that may have to be probed. `id` changes with its ranges, and is how speakers name the pools they have probed. */
 type Candidate = Readonly<{ pool: Pool; id: string; isAdvertised: boolean }>
 
 /**
@@ -63,6 +64,7 @@ export class NewPoolProbeWaiter {
     this.#timers.clear()
   }
 
+  /** Starts a wait for each pool that is new, has new ranges, or has just got its first L2Advertisement. */
   #configure(model: ConfigModel | null): void {
     const isFirst = this.#model === undefined
     const previousCandidates = this.#candidates
@@ -74,7 +76,8 @@ export class NewPoolProbeWaiter {
 
     for (const [name, { id, isAdvertised }] of this.#candidates) {
       const previous = previousCandidates.get(name)
-      const isNew = previous?.id !== id || (isAdvertised && !previous.isAdvertised)
+      const hasNewRanges = previous?.id !== id
+      const isNew = hasNewRanges || (isAdvertised && !previous.isAdvertised)
       if (!isNew || this.#timers.has(name)) continue
 
       const expire = () => {
@@ -102,13 +105,13 @@ function listCandidates({ pools, l2ByPool, bgpByPool }: ConfigModel): readonly C
 function isProbeExpected(candidate: Candidate | undefined, speakers: readonly NewPoolProbeProgress[]): boolean {
   if (!candidate) return false
 
-  const pending = new Set(speakers.flatMap(({ probedNetworks }) => probedNetworks))
-  for (const { probedNetworks, probedPools } of speakers) {
-    if (!probedPools.includes(candidate.id)) continue
-    for (const prefix of probedNetworks) pending.delete(prefix)
-  }
+  // One speaker's probes are enough for a network, even if several speakers are attached to it.
+  const finishedSpeakers = speakers.filter(({ probedPools }) => probedPools.includes(candidate.id))
+  const finishedNetworks = new Set(finishedSpeakers.flatMap(({ probedNetworks }) => probedNetworks))
+  const allNetworks = new Set(speakers.flatMap(({ probedNetworks }) => probedNetworks))
+  const unfinishedNetworks = allNetworks.difference(finishedNetworks)
 
-  return pending.values().some((prefix) => {
+  return unfinishedNetworks.values().some((prefix) => {
     const network = parseCidr(prefix)
     return network !== undefined && doesPoolOverlapNetwork(candidate.pool, network)
   })

@@ -41,6 +41,8 @@ export const MAX_APPROVED_ADDRESSES_PER_NAMESPACE = 1000
  * time.
  */
 const WRITE_INTERVAL_MS = 1000
+/** The `except` argument with which `findFirstService` considers every Service. */
+const EXCEPT_NO_SERVICE = ''
 
 /**
  * Publishes a ConfigMap with the addresses that speakers may announce for Services of other load balancer classes
@@ -90,9 +92,10 @@ export class OtherClassAddressApprover {
       this.#stored = type === 'applied' ? object : null
       this.#isStale = true
     } else if (object.kind === RESERVATION_KIND) {
-      const changed = this.#reservations.apply(event)
-      const affectsService = (address: string) => this.#addresses.findFirstService(address, '') !== undefined
-      this.#isStale ||= changed.some(affectsService)
+      const changedAddresses = this.#reservations.apply(event)
+      const affectsService = (address: string) =>
+        this.#addresses.findFirstService(address, EXCEPT_NO_SERVICE) !== undefined
+      this.#isStale ||= changedAddresses.some(affectsService)
     }
   }
 
@@ -157,13 +160,17 @@ export class OtherClassAddressApprover {
     for (const [service, className] of this.#classes) {
       for (const address of this.#addresses.get(service)) {
         const approval = formatApprovedAddressEntry(service, address)
-        const vip = this.#vips.find((candidate) => candidate.address === address)
-        if (vip && isDeniedAsVip({ ...vip, kind: 'controlPlane' }, stored.has(approval))) continue
+        const isPublished = stored.has(approval)
 
-        // Speakers may still have a pool that this controller lacks, for example while the CRDs are being restored.
-        // They check the pool themselves, so a stored approval is kept, but none is added.
-        const isListed = this.#findClasses(address)?.includes(className) ?? stored.has(approval)
-        if (isListed && this.#reservations.isAllowed(service, address)) valid.push(approval)
+        const vip = this.#vips.find((candidate) => candidate.address === address)
+        if (vip && isDeniedAsVip({ ...vip, kind: 'controlPlane' }, isPublished)) continue
+
+        // An address may be in no pool that this controller knows while the speakers still have its pool, for example
+        // during a restore of the CRDs. Speakers check the pool themselves, so a published approval is then kept, but
+        // none is added.
+        const poolClasses = this.#findClasses(address)
+        const isClassAllowed = poolClasses ? poolClasses.includes(className) : isPublished
+        if (isClassAllowed && this.#reservations.isAllowed(service, address)) valid.push(approval)
       }
     }
     return valid
@@ -198,19 +205,25 @@ export class OtherClassAddressApprover {
     return selected
   }
 
+  /** Writes the current approvals to the ConfigMap. Returns false if this replica has no ConfigMap to maintain. */
   async #reconcile(): Promise<boolean> {
-    const object = this.#stored
-    const isNeeded = object !== null || this.#pools?.pools.some(({ announceClasses }) => announceClasses.length > 0)
+    // The ConfigMap is not created until some pool sets spec.announceClasses.
+    const configMap = this.#stored
+    const isNeeded = configMap !== null || this.#pools?.pools.some(({ announceClasses }) => announceClasses.length > 0)
     if (!this.#isLeading || !isNeeded) return false
 
-    this.#publisher.stored = object && parseApprovedAddresses(object)
-    const approvals = this.#selectApprovals(this.#publisher.stored ?? new Set())
+    this.#publisher.stored = configMap && parseApprovedAddresses(configMap)
+    const published = this.#publisher.stored ?? new Set<string>()
+    const approvals = this.#selectApprovals(published)
 
     try {
       // The resourceVersion precondition prevents a former leader from overwriting a newer list.
-      const hasWritten = await this.#publisher.publish(approvals, object?.metadata.resourceVersion)
-      // Requeue, because the Lease may still be renewed in time and a revocation must not be lost.
-      if (!hasWritten && !isDeepStrictEqual(approvals, this.#publisher.stored)) this.#job.trigger()
+      const hasWritten = await this.#publisher.publish(approvals, configMap?.metadata.resourceVersion)
+
+      // The publisher skips a needed write while the renewal of the Lease is overdue. The renewal may still succeed,
+      // and a revoked approval must not stay published, so the write is tried again.
+      const wasSkipped = !hasWritten && !isDeepStrictEqual(approvals, this.#publisher.stored)
+      if (wasSkipped) this.#job.trigger()
     } catch (error) {
       // After a conflict, the watch delivers the newer version, which triggers another reconcile.
       if (!hasKubeErrorCode(error, 'conflict')) throw error

@@ -46,6 +46,8 @@ const MIN_CLOCK_JUMP_MS = 60_000
 /** Interval at which one retention record is retried while the AddressReservation CRD is missing. */
 const MISSING_CRD_RETRY_MS = 10_000
 const MAX_LOGGED_SERVICES = 10
+/** Writing an empty status to a retention record deletes the object. */
+const DELETE_RECORD: UnstructuredObject = {}
 
 /**
  * Keeps the AddressReservation objects in sync with the allocator's reserved addresses and the addresses that it
@@ -68,8 +70,9 @@ export class ReservationReconciler {
   /** The wall clock minus the monotonic clock at the last reading. */
   #clockOffsetMs: number
   #retry: Timer | null = null
-  #timer: Timer | null = null
-  #timerDeadlineMs = Number.POSITIVE_INFINITY
+  #expiryTimer: Timer | null = null
+  /** The monotonic time of the expiry for which `#expiryTimer` runs, or Infinity while it does not run. */
+  #scheduledExpiryMs = Number.POSITIVE_INFINITY
   #hasLoggedMissingCrd = false
 
   constructor(allocator: Allocator<CachedService>, options: ReservationReconcilerOptions) {
@@ -84,7 +87,12 @@ export class ReservationReconciler {
       log.info(`${ips.join(' and ')} is no longer retained for ${service}: ${reason}`, { service, ips })
 
     for (const [name, { reservation }] of reservationStore.reservations) allocator.reservations.set(name, reservation)
-    this.#load([...reservationStore.retentionRecords.values()].filter((record) => record !== null))
+
+    // The store has null for a record that cannot be parsed.
+    const validRecords = [...reservationStore.retentionRecords.values()].filter((record) => record !== null)
+    this.#loadRetentionRecords(validRecords)
+
+    // The first `write` compares every stored record with the allocator, and corrects or deletes it if they differ.
     for (const service of reservationStore.retentionRecords.keys()) allocator.retention.changed.add(service)
   }
 
@@ -94,10 +102,13 @@ export class ReservationReconciler {
     const { retention, reservations, table } = this.#allocator
 
     if ('reservation' in change) {
-      reservations.set(change.reservation, reservationStore.reservations.get(change.reservation)?.reservation ?? null)
+      const name = change.reservation
+      const reservationUnlessDeleted = reservationStore.reservations.get(name)?.reservation ?? null
+      reservations.set(name, reservationUnlessDeleted)
       return
     }
 
+    // The change concerns the retention record of a Service. By deleting a record, a user releases its addresses.
     const { service, type } = change
     const record = reservationStore.retentionRecords.get(service)
     if (type === 'deleted') {
@@ -108,12 +119,14 @@ export class ReservationReconciler {
       }
     }
 
-    // A record older than this term was unreadable when the term began, or was restored from a backup.
+    // A new record usually echoes a write of this leader. One that is older than this term does not: it was unreadable
+    // when the term began, or was restored from a backup. The allocator adopts it unless it has a record of its own.
     const isOlderThanTerm = record && record.sinceMs < this.#termStartMs
     if (type === 'created' && isOlderThanTerm && !table.reservations.getRecord(service)) {
-      this.#load([record])
+      this.#loadRetentionRecords([record])
     }
 
+    // The next `write` brings the object back in line with the allocator if they differ.
     retention.changed.add(service)
   }
 
@@ -130,8 +143,10 @@ export class ReservationReconciler {
     const wallMs = clock.wallMs()
     const monotonicMs = clock.monotonicMs()
 
-    const jumpMs = wallMs - monotonicMs - this.#clockOffsetMs
-    this.#clockOffsetMs += jumpMs
+    // Both clocks advance at the same rate, so their difference changes only when the wall clock jumps.
+    const offsetMs = wallMs - monotonicMs
+    const jumpMs = offsetMs - this.#clockOffsetMs
+    this.#clockOffsetMs = offsetMs
 
     if (Math.abs(jumpMs) >= MIN_CLOCK_JUMP_MS) {
       log.warn('the system clock jumped; retained addresses will not expire early because of it', {
@@ -167,19 +182,20 @@ export class ReservationReconciler {
   }
 
   close(): void {
-    this.#timer?.cancel()
+    this.#expiryTimer?.cancel()
     this.#retry?.cancel()
     this.#unstored.clear()
     this.#writer.close()
   }
 
-  #load(stored: readonly RetentionRecord[]): void {
+  /** Passes stored retention records to the allocator, and requeues those of their Services that exist. */
+  #loadRetentionRecords(stored: readonly RetentionRecord[]): void {
     this.advanceClock()
-    const services = this.#allocator.retention.load(stored)
-    if (services.length > 0) {
+    const restarted = this.#allocator.retention.load(stored)
+    if (restarted.length > 0) {
       this.#options.log.warn(
-        `retainFor restarts for ${services.length} retained addresses: it expired while there was no leader, or the system clock jumped`,
-        { services: services.slice(0, MAX_LOGGED_SERVICES) },
+        `retainFor restarts for ${restarted.length} retained addresses: it expired while there was no leader, or the system clock jumped`,
+        { services: restarted.slice(0, MAX_LOGGED_SERVICES) },
       )
     }
 
@@ -188,45 +204,52 @@ export class ReservationReconciler {
     }
   }
 
+  /** Creates, updates or deletes the object of a Service's retention record, so that it matches the allocator. */
   #writeRetentionRecord(service: string): void {
     const { reservationStore, namespace } = this.#options
     const name = getRetentionRecordName(service)
-    const record = this.#allocator.table.reservations.getRecord(service)
-    const stored = reservationStore.retentionRecords.get(service)
+    const desiredRecord = this.#allocator.table.reservations.getRecord(service)
+    const storedRecord = reservationStore.retentionRecords.get(service)
+    const doesObjectExist = reservationStore.retentionRecords.has(service)
 
     this.#unstored.delete(service)
-    if (!record && stored === undefined) {
-      // If a write is in flight, its watch event triggers this function again.
+    if (!desiredRecord && !doesObjectExist) {
+      // A queued write is dropped. If it is already in flight, its watch event triggers this function again.
       this.#pending.delete(name)
       this.#writer.forget({ kind: RESERVATION_KIND, namespace, name })
       return
     }
 
-    const status = record ? buildRetentionStatus(record) : {}
-    const current = this.#pending.get(name) ?? (stored && buildRetentionStatus(stored))
+    const status = desiredRecord ? buildRetentionStatus(desiredRecord) : { ...DELETE_RECORD }
+    const current = this.#pending.get(name) ?? (storedRecord && buildRetentionStatus(storedRecord))
     if (isDeepStrictEqual(status, current)) return
 
-    if (!record) this.#deleting.add(service)
+    if (!desiredRecord) this.#deleting.add(service)
     this.#send(name, status)
   }
 
+  /** Updates the status of a user's AddressReservation, and reports each new reason for rejecting it in an Event. */
   #writeReservationStatus(name: string): void {
     const { reservationStore, services, clock, log, namespace } = this.#options
     const state = this.#allocator.reservations.getStatus(name)
     const stored = reservationStore.reservations.get(name)
     if (!state || !stored) return
 
-    const history = this.#allocator.reservations.buildHistory(name, (key) => services.get(key)?.current.ips ?? [])
+    const getStatusIps = (service: string) => services.get(service)?.current.ips ?? []
+    const history = this.#allocator.reservations.buildHistory(name, getStatusIps)
     const desired = { ...state, ...history }
     const current = this.#pending.get(name) ?? stored.status
     const isUpToDate = Object.entries(desired).every(([field, value]) => isDeepStrictEqual(current[field], value))
     if (isUpToDate) return
 
+    // The timestamp `since` is kept for as long as the status names the same Service.
     const before: Partial<Record<keyof AddressReservationStatus, unknown>> = current
-    const since = before.service === state.service ? before.since : undefined
-    this.#send(name, { ...desired, since: since ?? new Date(clock.wallMs()).toISOString() })
+    const keptSince = before.service === state.service ? before.since : undefined
+    this.#send(name, { ...desired, since: keptSince ?? new Date(clock.wallMs()).toISOString() })
 
-    if (state.message === '' || state.message === before.message) return
+    const hasNewRejection = state.message !== '' && state.message !== before.message
+    if (!hasNewRejection) return
+
     const { uid } = stored
     const { message } = state
     this.#writer.enqueueEvent({
@@ -237,6 +260,7 @@ export class ReservationReconciler {
     log.warn(message, { event: 'reservationRejected', object: `${RESERVATION_KIND}/${namespace}/${name}` })
   }
 
+  /** Queues a status write of a reservation or retention record, and learns from its outcome whether the CRD exists. */
   #send(name: string, status: UnstructuredObject): void {
     const { reservationStore, namespace } = this.#options
     const object = { kind: RESERVATION_KIND, namespace, name }
@@ -244,16 +268,19 @@ export class ReservationReconciler {
 
     this.#writer.enqueueStatus({ object, status, annotations: {} }, (outcome) => {
       if (this.#pending.get(name) === status) this.#pending.delete(name)
-      // A write to a manifest directory has no resourceVersion.
+
+      // A write to a manifest directory has no resourceVersion. Its result is applied to the store directly.
       if (outcome.type === 'written' && outcome.resourceVersion === undefined) {
         reservationStore.onStatusWritten(name, status)
         if (!isAddressRetentionRecord(object)) this.onChange({ reservation: name })
       }
 
+      // A successful write proves that the CRD exists, so the records that failed without it can be stored now.
       if (outcome.type === 'written') this.#requeue(this.#unstored)
-      else if (outcome.type === 'gone' && isAddressRetentionRecord(object) && 'state' in status) {
-        this.#onCrdMissing(parseRetentionRecordName(name))
-      }
+
+      // Storing a record creates its object if necessary, so it can only be "gone" if the CRD is missing.
+      const isStoringRecord = isAddressRetentionRecord(object) && 'state' in status
+      if (outcome.type === 'gone' && isStoringRecord) this.#onCrdMissing(parseRetentionRecordName(name))
     })
   }
 
@@ -284,19 +311,22 @@ export class ReservationReconciler {
     }
   }
 
+  /** Schedules a sync for the time at which the next retained address expires. */
   #scheduleExpiryCheck(): void {
     const { clock, trigger } = this.#options
     const { nextExpiryMs } = this.#allocator.retention
-    if (nextExpiryMs === this.#timerDeadlineMs) return
+    if (nextExpiryMs === this.#scheduledExpiryMs) return
 
-    this.#timer?.cancel()
-    this.#timerDeadlineMs = nextExpiryMs
-    if (nextExpiryMs === Number.POSITIVE_INFINITY) return
+    this.#expiryTimer?.cancel()
+    this.#scheduledExpiryMs = nextExpiryMs
+    const willAnyExpire = nextExpiryMs !== Number.POSITIVE_INFINITY
+    if (!willAnyExpire) return
 
     const { min, max } = EXPIRY_CHECK_INTERVAL_MS
-    const delayMs = Math.min(Math.max(nextExpiryMs - clock.monotonicMs(), min), max)
-    this.#timer = clock.after(delayMs, () => {
-      this.#timerDeadlineMs = Number.POSITIVE_INFINITY
+    const remainingMs = nextExpiryMs - clock.monotonicMs()
+    const delayMs = Math.min(Math.max(remainingMs, min), max)
+    this.#expiryTimer = clock.after(delayMs, () => {
+      this.#scheduledExpiryMs = Number.POSITIVE_INFINITY
       trigger()
     })
   }
