@@ -46,8 +46,6 @@ const MIN_CLOCK_JUMP_MS = 60_000
 /** Interval at which one retention record is retried while the AddressReservation CRD is missing. */
 const MISSING_CRD_RETRY_MS = 10_000
 const MAX_LOGGED_SERVICES = 10
-/** Writing an empty status to a retention record deletes the object. */
-const DELETE_RECORD: UnstructuredObject = {}
 
 /**
  * Keeps the AddressReservation objects in sync with the allocator's reserved addresses and the addresses that it
@@ -220,7 +218,8 @@ export class ReservationReconciler {
       return
     }
 
-    const status = desiredRecord ? buildRetentionStatus(desiredRecord) : { ...DELETE_RECORD }
+    // Writing an empty status deletes the object.
+    const status = desiredRecord ? buildRetentionStatus(desiredRecord) : {}
     const current = this.#pending.get(name) ?? (storedRecord && buildRetentionStatus(storedRecord))
     if (isDeepStrictEqual(status, current)) return
 
