@@ -143,6 +143,7 @@ function findRangesToKeep(
   desired: readonly AddressBlock[],
   current: readonly string[],
 ): readonly KeptRange[] {
+  // The current and previous entries mostly overlap. Subtracting the parts found so far lists each part only once.
   const obsolete: AddressBlock[] = []
   for (const block of parseValidBlocks([...current, ...previousAddresses])) {
     obsolete.push(...subtractBlocks(block, [...desired, ...obsolete]))

@@ -67,6 +67,7 @@ export async function reconcileDefaultPool(options: DefaultPoolOptions, signal: 
 /** Holds the state of one leadership term. */
 class DefaultPoolReconciler {
   readonly #options: DefaultPoolOptions
+  // The pool's entries before its latest update, and the monotonic time until which they are remembered.
   #previous = { addresses: [] as readonly string[], untilMs: 0 }
   #failingSinceMs: number | null = null
   /** The findings last passed to `setFindings`; null before the first report. */
@@ -153,6 +154,8 @@ class DefaultPoolReconciler {
       log.warn(message, { event: code, object: `${object.kind}/${object.namespace}/${object.name}` })
     }
     this.#logged = new Set(warnings.map(({ key }) => key))
+
+    // A warning that has ended is forgotten, so that it gets a new Event if it returns.
     this.#recorded = this.#recorded.intersection(this.#logged)
 
     for (const { key, code, message } of warnings.filter((warning) => !this.#recorded.has(warning.key))) {
