@@ -139,8 +139,9 @@ export class ServiceReconciler {
     this.#allocator.reservations.onServiceStored(key)
     if (type === 'gone') this.#onServiceRemoved(key, object)
 
-    const foreign = this.#options.services.foreign.get(key)
-    if (foreign) this.#allocator.onForeignService(foreign.service)
+    // A Service of another class is missing from the cache after its change only if it was deleted.
+    const otherClassEntry = this.#options.services.foreign.get(key)
+    if (otherClassEntry) this.#allocator.onForeignService(otherClassEntry.service)
     else if (type === 'foreign') this.#allocator.onServiceDeleted(key)
   }
 
@@ -286,20 +287,23 @@ export class ServiceReconciler {
     }
   }
 
+  /** Applies the allocator's decision for one Service: writes its status, records its events and logs what it lost. */
   #apply({ entry, service, result, newEvents, isFirst }: AllocationDecision<CachedService>): void {
     this.#options.allocations.recordResult(service, result, this.#allocator.table)
 
+    // The Announced condition does not apply to a Service without an address.
     if (!result.allocation) entry.pendingAnnounced = null
     const desired = buildDesiredStatus(result, entry.pendingAnnounced ?? entry.current.announced)
     const isChanged = this.#statusWriter.sync(entry, desired)
 
-    // If the status already matches, the previous leader has recorded the events. Warnings are still logged, because
-    // this replica has a separate log.
+    // If the first result of this term matches the status, the previous leader has recorded its events. Warnings are
+    // still logged below, because this replica has a separate log.
     const isAlreadyRecorded = isFirst && !isChanged
+
+    // A ClearAssignment event is logged with the released addresses, so they need no log entry of their own.
     const released = getReleasedAddresses(service, result)
-    if (!isAlreadyRecorded && !newEvents.some(({ reason }) => reason === CLEAR_ASSIGNMENT)) {
-      this.#log.logRelease(service.key, released)
-    }
+    const hasClearEvent = newEvents.some(({ reason }) => reason === CLEAR_ASSIGNMENT)
+    if (!isAlreadyRecorded && !hasClearEvent) this.#log.logRelease(service.key, released)
 
     for (const event of newEvents) {
       const logFields = event.reason === CLEAR_ASSIGNMENT ? released : toLogFields(result)

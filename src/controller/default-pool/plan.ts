@@ -46,10 +46,14 @@ export type KeyedWarning = DefaultPoolWarning & Readonly<{ key: string }>
 
 export type DefaultPoolPlan = Readonly<{ write: DefaultPoolWrite | null; warnings: readonly KeyedWarning[] }>
 
-/** Returns the next write, if any. The pool comes first, so that a user's pool of the same name is never advertised. */
+/**
+ * Returns the next write, if any. The pool is written before its L2Advertisement, so that a user's pool of the same name
+ * is never advertised. The pool gets the ranges in `--addresses`, and keeps its former ranges while they are in use.
+ * Each reason for a refusal continues the sentence "The setting --addresses is not applied: …".
+ */
 export function planDefaultPool(input: DefaultPoolInput): DefaultPoolPlan {
-  const invalid = input.addresses.map(parseAddressBlock).find((block) => 'code' in block)
-  if (invalid) return refuse(`${endSentence(invalid.message)} Correct the value`)
+  const parseError = input.addresses.map(parseAddressBlock).find((result) => 'code' in result)
+  if (parseError) return refuse(`${endSentence(parseError.message)} Correct the value`)
 
   const desired = parseValidBlocks(input.addresses)
   const pool = findDefaultObject(input.configuration, IP_ADDRESS_POOLS)
@@ -102,13 +106,17 @@ function refuse(reason: string): DefaultPoolPlan {
   return { write: null, warnings: [buildNotAppliedWarning(reason)] }
 }
 
+/**
+ * Plans the write that makes the L2Advertisement `default` select the default pool. A user's L2Advertisement of that
+ * name is never changed, and causes a warning if the pool is left without any advertisement.
+ */
 function planAdvertisement({ configuration }: DefaultPoolInput, warnings: readonly KeyedWarning[]): DefaultPoolPlan {
   const advertisement = findDefaultObject(configuration, L2_ADVERTISEMENTS)
   if (advertisement && !isManagedByController(advertisement)) {
     const { model } = configuration
-    const isKnown = model?.pools.some(({ name }) => name === DEFAULT_POOL_NAME) === true
+    const isPoolInModel = model?.pools.some(({ name }) => name === DEFAULT_POOL_NAME) === true
     const isAdvertised = model?.l2ByPool.has(DEFAULT_POOL_NAME) || model?.bgpByPool.has(DEFAULT_POOL_NAME)
-    if (!isKnown || isAdvertised) return { write: null, warnings }
+    if (!isPoolInModel || isAdvertised) return { write: null, warnings }
 
     const reason =
       'L2Advertisement default was not created from it and does not select pool default. Add the pool to its spec.ipAddressPools, or rename it'
@@ -194,16 +202,20 @@ function findBlockingError(
   const { group, version, kind } = IP_ADDRESS_POOLS
   const metadata = { name: DEFAULT_POOL_NAME, namespace: configuration.namespace, labels: {}, annotations: {} }
   const spec = { ...asRecord(pool?.['spec']), addresses: blocks.map(({ text }) => text) }
-  const { problems, staleParts } = configuration.previewMerge([
-    { apiVersion: `${group}/${version}`, kind, metadata, ...pool, spec },
-  ])
+  const poolAfterWrite = { apiVersion: `${group}/${version}`, kind, metadata, ...pool, spec }
+  const { problems, staleParts } = configuration.previewMerge([poolAfterWrite])
 
-  const known = new Set(configuration.problems.map(formatProblem))
-  const added = problems.find((problem) => problem.severity === 'error' && !known.has(formatProblem(problem)))
-  if (added) return added.message
+  const existingProblems = new Set(configuration.problems.map(formatProblem))
+  const newError = problems.find(
+    (problem) => problem.severity === 'error' && !existingProblems.has(formatProblem(problem)),
+  )
+  if (newError) return newError.message
 
-  const removesRange = parseValidBlocks(readAddresses(pool)).some((old) => subtractBlocks(old, blocks).length > 0)
-  if (!removesRange || !staleParts.some(({ part }) => part === 'pools')) return undefined
+  const currentBlocks = parseValidBlocks(readAddresses(pool))
+  const removesRange = currentBlocks.some((block) => subtractBlocks(block, blocks).length > 0)
+  const arePoolsInvalid = staleParts.some(({ part }) => part === 'pools')
+  if (!removesRange || !arePoolsInvalid) return undefined
+
   return `no range is removed until the pools are valid again: ${formatStaleConfigCause('pools', problems)}`
 }
 

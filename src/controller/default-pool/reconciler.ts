@@ -92,10 +92,11 @@ class DefaultPoolReconciler {
       previousAddresses: clock.monotonicMs() < this.#previous.untilMs ? this.#previous.addresses : [],
       listAddressesInUse: () => listAddressesInUse(view),
     })
-    const error = write && (await this.#write(write, signal))
+    const error = write ? await this.#write(write, signal) : null
     if (signal.aborted) return 0
 
-    if (error) {
+    // A failed write is retried quickly and silently at first. After the grace period, it is reported and retried slowly.
+    if (write && error) {
       this.#failingSinceMs ??= clock.monotonicMs()
       if (clock.monotonicMs() - this.#failingSinceMs < FAILURE_GRACE_MS) return CHECK_INTERVAL_MS
 
@@ -105,6 +106,8 @@ class DefaultPoolReconciler {
     }
 
     this.#failingSinceMs = null
+
+    // The warnings are reported only when no write is left to do.
     if (write) return AFTER_WRITE_DELAY_MS
 
     await this.#report(warnings)
@@ -117,7 +120,7 @@ class DefaultPoolReconciler {
     const { namespace } = view.configuration
     const { resource, spec, resourceVersion } = write
     const object = `${resource.kind}/${namespace}/${DEFAULT_POOL_NAME}`
-    const before = readAddresses(findDefaultObject(view.configuration, resource))
+    const addressesBeforeWrite = readAddresses(findDefaultObject(view.configuration, resource))
 
     try {
       await writeObject(api, write, { namespace, timeoutMs: WRITE_TIMEOUT_MS, signal })
@@ -128,13 +131,18 @@ class DefaultPoolReconciler {
       log.debug?.('failed to apply --addresses, will be retried', { object, error: error.message })
       return error
     } finally {
-      // A request that has timed out may have been applied nevertheless.
+      // An allocation from the pool's former ranges may be under way, so the next plans must still consider them. This
+      // also holds after a failure, because a request that has timed out may have been applied nevertheless.
       if (resource === IP_ADDRESS_POOLS) {
-        this.#previous = { addresses: before, untilMs: clock.monotonicMs() + PREVIOUS_ADDRESSES_TTL_MS }
+        this.#previous = { addresses: addressesBeforeWrite, untilMs: clock.monotonicMs() + PREVIOUS_ADDRESSES_TTL_MS }
       }
     }
   }
 
+  /**
+   * Reports the current warnings as findings for the CLI, in the log and as Events. A warning is logged and recorded
+   * once for as long as it persists. An Event that could not be written is tried again by the next call.
+   */
   async #report(warnings: readonly KeyedWarning[]): Promise<void> {
     const { view, log, setFindings, writeEvent } = this.#options
     const published = warnings.map(
