@@ -61,8 +61,9 @@ type ConnectResult = Exclude<TargetPortProbe['result'], 'undeclared'>
 type CacheEntry = Readonly<{ version: string | undefined; atMs: number; backends: ServiceBackends }>
 
 /**
- * Creates a caching reader for the Pods behind Services. It returns no results without the RBAC permission to list
- * Pods.
+ * Creates a caching reader for the Pods behind Services. A query starts a check of each Service without a fresh result,
+ * waits up to QUERY_TIMEOUT_MS, and then answers from the cache. A slower check goes on and serves a later query. The
+ * reader returns no results without the RBAC permission to list Pods.
  */
 export function createBackendPodProber(api: KubeApi, clock: Clock): BackendPodProber {
   const cache = new Map<string, CacheEntry>()
