@@ -74,18 +74,20 @@ export function createBackendPodProber(api: KubeApi, clock: Clock): BackendPodPr
 
   const getCached = (service: KubeObject, maxAgeMs: number) => {
     const entry = cache.get(formatServiceKey(service))
-    const isValid = entry?.version === service.metadata.resourceVersion
-    return entry && isValid && clock.monotonicMs() - entry.atMs < maxAgeMs ? entry : undefined
+    if (!entry || entry.version !== service.metadata.resourceVersion) return undefined
+
+    const ageMs = clock.monotonicMs() - entry.atMs
+    return ageMs < maxAgeMs ? entry : undefined
   }
 
   const fetchBackends = async (service: KubeObject) => {
     const { resourceVersion: version } = service.metadata
-    const found = await slots.run(() => readPods(service, { api, clock, slicer }))
-    if (!found) return
+    const podList = await slots.run(() => readPods(service, { api, clock, slicer }))
+    if (!podList) return
 
-    const udpPorts = checkUdpTargetPorts(listUdpTargets(service), found.pods)
-    const ports = await probePodTargetPorts(service.spec, found.pods, clock.wallMs())
-    const backends = { ...found, ports, ...(udpPorts.length > 0 && { udpPorts }) }
+    const udpPorts = checkUdpTargetPorts(listUdpTargets(service), podList.pods)
+    const ports = await probePodTargetPorts(service.spec, podList.pods, clock.wallMs())
+    const backends = { ...podList, ports, ...(udpPorts.length > 0 && { udpPorts }) }
     cache.set(formatServiceKey(service), { version, atMs: clock.monotonicMs(), backends })
   }
 
@@ -146,6 +148,10 @@ function listUdpTargets({ spec }: KubeObject): readonly (number | string)[] {
   return ports.flatMap(({ protocol, port, targetPort }) => (protocol === 'UDP' ? (targetPort ?? port) : []))
 }
 
+/**
+ * Lists up to MAX_PODS unfinished Pods that a Service selects. `isComplete` tells whether there are no others. Returns
+ * null if the request fails or times out.
+ */
 async function readPods(
   { metadata, spec }: KubeObject,
   { api, clock, slicer }: Readonly<{ api: KubeApi; clock: Clock; slicer: TimeSlicer }>,
@@ -161,7 +167,7 @@ async function readPods(
   const pods: PodSummary[] = []
   const onPod = (pod: Json<V1Pod>) => {
     if (pods.length < MAX_PODS) pods.push(truncatePodStrings(parsePodSummary(pod)))
-    return null
+    return null // The list need not keep the Pod itself.
   }
 
   const source = { api, slicer, resource: PODS, namespace: metadata.namespace }
@@ -226,6 +232,10 @@ export async function probePodTargetPorts(
   return await Promise.all(ports.slice(0, MAX_PORTS).map((port) => probePort(port, ready, nowMs)))
 }
 
+/**
+ * Connects to the target port on one Pod after the other. The result is `open` if any Pod accepts, `timeout` if a Pod
+ * does not answer before that, `refused` if all refuse, and `undeclared` if no Pod has a port of the target's name.
+ */
 async function probePort(
   servicePort: v.InferOutput<typeof ServicePortFields>,
   pods: readonly PodSummary[],
@@ -237,16 +247,24 @@ async function probePort(
   let isOpen = false
   for (const pod of pods) {
     const port = typeof target === 'number' ? target : pod.ports.find(({ name }) => name === target)?.port
-    const outcome = port === undefined ? null : await probeTcpPort(pod.address, port)
-    if (outcome === 'timeout' && !isOpen) return { target, result: outcome }
-    // One timeout is all that fits into the time limit of a query.
-    if (outcome === 'timeout') break
-    if (outcome === 'refused') refusingPods.push(pod)
-    isOpen ||= outcome === 'open'
+    if (port === undefined) continue
+
+    const outcome = await probeTcpPort(pod.address, port)
+    if (outcome === 'timeout') {
+      // The other Pods are skipped, because one timeout is all that fits into the time limit of a query.
+      if (isOpen) break
+      return { target, result: 'timeout' }
+    }
+
+    if (outcome === 'open') isOpen = true
+    else refusingPods.push(pod)
   }
 
-  const settled = refusingPods.find(({ readySinceMs = 0 }) => nowMs - readySinceMs >= LISTEN_GRACE_MS)
-  if (isOpen) return { target, result: 'open', ...(settled && { refusingPod: settled.name }) }
+  if (isOpen) {
+    // A Pod that refuses while others accept is named only if it has had the time to start listening.
+    const faultyPod = refusingPods.find(({ readySinceMs = 0 }) => nowMs - readySinceMs >= LISTEN_GRACE_MS)
+    return { target, result: 'open', ...(faultyPod && { refusingPod: faultyPod.name }) }
+  }
 
   const refusing = refusingPods.at(-1)
   if (!refusing) return { target, result: 'undeclared' }
@@ -257,10 +275,11 @@ async function probePort(
   const declaredPorts = ports.slice(0, MAX_PORTS).map(({ port }) => port)
   const otherPorts = [...new Set([...declaredPorts, servicePort.port, HTTP_PORT])]
   const results = await Promise.all(otherPorts.map((port) => probeTcpPort(address, port)))
-  const openPort = otherPorts[results.indexOf('open')]
+  const openPort = otherPorts.find((_, index) => results[index] === 'open')
   return { target, result: 'refused', ...(openPort !== undefined && { openPort }) }
 }
 
+/** Opens and closes a TCP connection. Every failure other than a refusal is inconclusive, and counts as `timeout`. */
 function probeTcpPort(host: string, port: number): Promise<ConnectResult> {
   const isValidPort = port >= 1 && port <= 65_535
   if (!isValidPort) return Promise.resolve('timeout')

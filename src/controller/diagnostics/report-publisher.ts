@@ -29,32 +29,45 @@ const MIN_RETRY_DELAY_MS = 10_000
 /** Interval at which the statuses of the control-plane speakers are fetched. */
 const CONTROL_PLANE_INTERVAL_MS = 10_000
 
-/** Publishes the report until `signal` aborts. Call it when this controller becomes the leader. */
+/**
+ * Publishes the report until `signal` aborts. Call it when this controller becomes the leader.
+ *
+ * It works in rounds. A round runs the expensive lookups once, and then rewrites the report whenever the cached state
+ * changes. It lasts REPORT_INTERVAL_MS, or only the retry delay if a lookup or a write has failed.
+ */
 export async function publishReports(options: ReportPublisherOptions, signal: AbortSignal): Promise<void> {
   const { clock } = options
   const writer = new ReportWriter(options)
   let retryDelayMs = MIN_RETRY_DELAY_MS
 
   while (!signal.aborted) {
-    const accessProblems = options.view.getAccessProblems()
+    const accessProblemsAtStart = options.view.getAccessProblems()
     const lookups = await runReportLookups(options, { refresh: true })
-    const startMs = clock.monotonicMs()
+    const roundStartMs = clock.monotonicMs()
 
     let hasFailed = hasFailedLookup(lookups)
     let isWritable = true
-    while (!signal.aborted && clock.monotonicMs() - startMs < (hasFailed ? retryDelayMs : REPORT_INTERVAL_MS)) {
-      // After a failed write, nothing is written until the lookups are repeated.
+    while (!signal.aborted) {
+      const roundMs = hasFailed ? retryDelayMs : REPORT_INTERVAL_MS
+      if (clock.monotonicMs() - roundStartMs >= roundMs) break
+
+      // After a failed write, nothing is written until the next round.
       if (isWritable) isWritable = await writer.writeIfChanged(lookups)
-      hasFailed ||= !isWritable
+      if (!isWritable) hasFailed = true
       await sleep(clock, CHANGE_CHECK_INTERVAL_MS, signal)
+
       // A permission that was restored may be what the failed request needed.
-      if (hasFailed && options.view.getAccessProblems() !== accessProblems) break
+      if (hasFailed && options.view.getAccessProblems() !== accessProblemsAtStart) break
     }
 
     retryDelayMs = hasFailed ? Math.min(2 * retryDelayMs, REPORT_INTERVAL_MS) : MIN_RETRY_DELAY_MS
   }
 }
 
+/**
+ * Returns whether the lookups should be repeated soon: one of them has failed, or has found that the admission policy
+ * is not enforced, that the speakers lack a permission, or that the webhooks are unreachable.
+ */
 function hasFailedLookup({
   kubeProxy,
   obsoleteKinds,

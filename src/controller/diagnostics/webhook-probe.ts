@@ -43,10 +43,16 @@ export async function checkWebhookReachability({ api, namespace }: KubeApiWithNa
   }
 }
 
+/**
+ * Extracts from the error of the dry run why the API server could not call the webhook. Returns null if the webhook
+ * denied the object, which proves that it is reachable. Throws KubeError if the dry run failed for an unrelated reason.
+ */
 function parseFailureReason(error: KubeError): string | null {
   const { kind } = error
-  // The path of a webhook's URL is a credential of the API server, and the result is published in the report.
+  // The result is published in the report, and the path of a webhook's URL is a credential of the API server. So
+  // `https://host:443/path` is shortened to `https://host:443`.
   const message = error.reason.replaceAll(/(https:\/\/[^\s"/]+)\/[^\s"]*/g, '$1')
+
   if (message.includes(DENIED)) return null
   if (kind.code === 'timeout') return `no response within ${MIN_WRITE_TIMEOUT_MS / 1000} s`
 

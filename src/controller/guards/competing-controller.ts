@@ -74,13 +74,16 @@ export class CompetingControllerGuard {
     if (this.isYielded(key)) return
 
     const { clock } = this.#options
-    const lastMs = clock.monotonicMs()
+    const nowMs = clock.monotonicMs()
     const before = this.#states.get(key)
-    const isWindowExpired = !before || lastMs - before.lastMs > OVERWRITE_WINDOW_MS
-    const state: OverwriteState = { overwrites: isWindowExpired ? 1 : before.overwrites + 1, lastMs, timer: null }
-    this.#states.set(key, state)
-    if (state.overwrites < MAX_OVERWRITES) return
+    const isWindowExpired = !before || nowMs - before.lastMs > OVERWRITE_WINDOW_MS
+    const overwrites = isWindowExpired ? 1 : before.overwrites + 1
 
+    const state: OverwriteState = { overwrites, lastMs: nowMs, timer: null }
+    this.#states.set(key, state)
+    if (overwrites < MAX_OVERWRITES) return
+
+    // The Service is yielded for as long as it has a timer: first until it is reported, and then until the retry.
     state.timer = clock.after(DEBOUNCE_MS, () => {
       state.timer = clock.after(RETRY_INTERVAL_MS, () => this.#resume(key, state))
       runInBackground('identifying a competing controller', this.#report(key, service))
