@@ -43,6 +43,7 @@ export function planFrrRemovalStep({
   sinceLastExclusionMs,
   sessionSetupMs,
 }: FrrRemovalState): FrrRemovalStep {
+  // The nodes that are already excluded must finish their migration before anything else happens.
   const terminating = [...excluded].find((node) => running.has(node))
   if (terminating !== undefined) return wait(`the FRR Pod on ${terminating} is terminating`)
 
@@ -63,6 +64,7 @@ export function planFrrRemovalStep({
   const legacyNode = [...speakers].find(([, { isMetallbTs }]) => !isMetallbTs)?.[0]
   if (legacyNode !== undefined) return wait(`the speaker of ${legacyNode} is still MetalLB's`)
 
+  // The nodes that still run FRR have no speaker. Once all speakers are ready, the rollout is over and none will come.
   const [nodeWithoutSpeaker = ''] = [...running].toSorted()
   const isRolledOut = [...speakers.values()].every((speaker) => speaker.isReady)
   return isRolledOut ? { type: 'exclude', node: nodeWithoutSpeaker } : wait(`${nodeWithoutSpeaker} has no speaker yet`)
@@ -102,6 +104,7 @@ export function parseDaemonSetExcludedNodes(daemonSet: Json<V1DaemonSet>): Reado
 export function buildNodeExclusionPatch(daemonSet: Json<V1DaemonSet>, node: string): object {
   const requirement = { key: NAME, operator: 'NotIn', values: [node] }
   const existing = getNodeSelectorTerms(daemonSet)
+  // The terms are alternatives, so each must exclude the node. A DaemonSet without terms gets an empty one for that.
   const terms: typeof existing = existing.length === 0 ? [{}] : existing
   const nodeSelectorTerms = terms.map((term) => ({
     ...term,

@@ -137,6 +137,7 @@ async function listNodePods(
   const running = new Set<string>()
   const speakers = new Map<string, SpeakerPodMigrationState>()
 
+  // The callback collects what it needs and returns null, so that the list keeps no Pod in memory.
   const onPod = (pod: Json<V1Pod>) => {
     const node = pod.spec?.nodeName ?? ''
     if (node === '') return null
