@@ -22,6 +22,8 @@ import { parseIp } from '../../net/ip.ts'
  */
 const POOL_STABILIZATION_MS = 10_000
 const POOL_KIND = 'IPAddressPool'
+/** Passed in place of an object's creationTimestamp if the check concerns no particular object. */
+const UNKNOWN_CREATION_TIME = ''
 
 export type MissingPoolGracePeriodOptions = Readonly<{
   table: AllocationTable
@@ -35,11 +37,15 @@ export type MissingPoolGracePeriodOptions = Readonly<{
 /** Defers the release of addresses whose pool may not have arrived yet. */
 export class MissingPoolGracePeriod {
   readonly #options: MissingPoolGracePeriodOptions
-  readonly #keys = new Set<string>()
+  /** The Services that keep their addresses for now, by `namespace/name`. */
+  readonly #deferred = new Set<string>()
   /** Whether the first reconcile pass over all Services is still in progress. */
   #isFirstPass = true
-  /** When the first pools arrived, on the monotonic clock. It is +Infinity while there is no pool. */
-  #firstPoolsAtMs = Number.NEGATIVE_INFINITY
+  /**
+   * The monotonic time until which further pools are expected: POOL_STABILIZATION_MS after the first ones have arrived.
+   * It is +Infinity while there is no pool, and -Infinity while none are expected.
+   */
+  #poolsExpectedUntilMs = Number.NEGATIVE_INFINITY
   #hasWarned = false
   #timer: Timer | null = null
   /** Incremented on every pool change, so that the response to an earlier request is ignored. */
@@ -53,39 +59,46 @@ export class MissingPoolGracePeriod {
   deferIfNeeded(service: Service): boolean {
     const { table, clock } = this.#options
     const { key, type, ingress } = service
-    const wasDeferred = this.#keys.delete(key)
-    const arePoolsArriving = clock.monotonicMs() < this.#firstPoolsAtMs + POOL_STABILIZATION_MS
-    const isGracePeriodActive = wasDeferred || arePoolsArriving || this.#isFirstPass
+    const wasDeferred = this.#deferred.delete(key)
+    const arePoolsExpected = clock.monotonicMs() < this.#poolsExpectedUntilMs
+    const isGracePeriodActive = wasDeferred || arePoolsExpected || this.#isFirstPass
     if (type !== 'LoadBalancer' || !isGracePeriodActive) return false
 
+    // A deferral begins if an address is in no pool. It ends only when the Service may keep all its addresses: even if
+    // some pool contains them, the pool that the Service requests or that admits it may still be missing.
     const ips = ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
-    // Once a pool has the addresses, the pool that the Service requests or that admits it may still be missing.
     const isDeferred = wasDeferred
       ? countValidAddresses(service, table) < ips.length
       : ips.some((ip) => !table.findPool(ip))
-    if (isDeferred) this.#keys.add(key)
+
+    if (isDeferred) this.#deferred.add(key)
     return isDeferred
   }
 
   /** Marks the end of a reconcile pass, and logs a warning if the grace period has begun. */
   onPassComplete(): void {
-    if (!this.#hasWarned && this.#keys.size > 0) {
+    if (!this.#hasWarned && this.#deferred.size > 0) {
       const message = `Services have addresses outside all pools; they keep them until the pools have been stable for ${POOL_STABILIZATION_MS / 1000} s`
-      this.#options.log.warn(`${this.#keys.size} ${message}`)
+      this.#options.log.warn(`${this.#deferred.size} ${message}`)
     }
 
-    this.#hasWarned = this.#keys.size > 0
+    this.#hasWarned = this.#deferred.size > 0
     this.#isFirstPass = false
   }
 
   /** Restarts the grace period after a change of the pools. */
   onPoolsChanged(): void {
-    this.close()
+    this.#cancelExpiry()
 
+    // Without any pool, the grace period does not end.
     const { table, clock } = this.#options
-    const isEmpty = table.pools.length === 0
-    this.#firstPoolsAtMs = isEmpty ? Number.POSITIVE_INFINITY : Math.min(this.#firstPoolsAtMs, clock.monotonicMs())
-    if (isEmpty) return
+    if (table.pools.length === 0) {
+      this.#poolsExpectedUntilMs = Number.POSITIVE_INFINITY
+      return
+    }
+
+    const areFirstPools = this.#poolsExpectedUntilMs === Number.POSITIVE_INFINITY
+    if (areFirstPools) this.#poolsExpectedUntilMs = clock.monotonicMs() + POOL_STABILIZATION_MS
 
     this.#timer = clock.after(POOL_STABILIZATION_MS, () =>
       runInBackground('checking addresses outside all pools', this.#expire()),
@@ -93,24 +106,36 @@ export class MissingPoolGracePeriod {
   }
 
   close(): void {
+    this.#cancelExpiry()
+  }
+
+  /** Cancels the timer, and a call of `#expire` that is waiting for the API server. */
+  #cancelExpiry(): void {
     this.#generation++
     this.#timer?.cancel()
   }
 
+  /**
+   * Ends the grace period and requeues the deferred Services. If the pools' CRD or namespace is gone, the pools were not
+   * deleted on purpose, and the grace period starts again instead.
+   */
   async #expire(): Promise<void> {
-    this.#firstPoolsAtMs = Number.NEGATIVE_INFINITY // The timer may be a moment ahead of the clock.
-    if (this.#keys.size === 0) return
+    // The timer may fire a moment before the clock reaches the deadline, so the deadline is cleared explicitly.
+    this.#poolsExpectedUntilMs = Number.NEGATIVE_INFINITY
+    if (this.#deferred.size === 0) return
 
     const generation = this.#generation
     const getDeletionCause = await this.#options.installation.check([POOL_KIND])
     if (generation !== this.#generation) return
-    if (getDeletionCause(POOL_KIND, '') !== null) {
+
+    const isCrdOrNamespaceGone = getDeletionCause(POOL_KIND, UNKNOWN_CREATION_TIME) !== null
+    if (isCrdOrNamespaceGone) {
       this.onPoolsChanged()
       return
     }
 
-    const keys = [...this.#keys]
-    this.#keys.clear()
+    const keys = [...this.#deferred]
+    this.#deferred.clear()
     this.#options.requeue(keys)
   }
 }

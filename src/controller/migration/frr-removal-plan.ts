@@ -54,8 +54,10 @@ export function planFrrRemovalStep({
   if (excluded.size > 0 && sinceLastExclusionMs < sessionSetupMs) {
     return wait('the last node is establishing its sessions')
   }
+
   if (running.size === 0) return { type: 'delete' }
 
+  // FRR can leave a node whose speaker has been replaced by one of metallb-ts.
   const candidates = [...running].filter((node) => speakers.get(node)?.isMetallbTs === true).toSorted()
   // Prefer a speaker that is not ready: it is waiting for its sessions, and blocks the speaker rollout.
   const next = candidates.find((node) => !isReady(speakers, node)) ?? candidates[0]

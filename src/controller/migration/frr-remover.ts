@@ -68,6 +68,7 @@ const FRR_CONFIGURATIONS = defineResource('frrk8s.metallb.io/v1beta1', 'frrconfi
 export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortSignal): Promise<void> {
   const { clock, log, name } = options
   let excludedAtMs = clock.monotonicMs()
+  /** When the DaemonSet is to be deleted, or null while some node still needs it. */
   let deleteAtMs: number | null = null
   let lastLogged = ''
 
@@ -90,9 +91,14 @@ export async function removeLegacyFrr(options: FrrRemovalOptions, signal: AbortS
       }
       lastLogged = description
 
-      if (step.type !== 'delete') deleteAtMs = null
-      else if (deleteAtMs === null) deleteAtMs = clock.monotonicMs() + DELETION_DELAY_MS
-      else if (clock.monotonicMs() >= deleteAtMs) await deleteFrrResources(options, daemonSet, signal)
+      // The DaemonSet is deleted only after the plan has said so for DELETION_DELAY_MS without interruption.
+      if (step.type === 'delete') {
+        deleteAtMs ??= clock.monotonicMs() + DELETION_DELAY_MS
+        if (clock.monotonicMs() >= deleteAtMs) await deleteFrrResources(options, daemonSet, signal)
+      } else {
+        deleteAtMs = null
+      }
+
       if (step.type === 'exclude') {
         await patchDaemonSet(options, buildNodeExclusionPatch(daemonSet, step.node), signal)
         excludedAtMs = clock.monotonicMs()
@@ -114,6 +120,7 @@ function describeStep(step: FrrRemovalStep): string {
   return `removed from all nodes, deleting its DaemonSet in ${DELETION_DELAY_MS / 1000} s`
 }
 
+/** Returns the FRR DaemonSet, or null if it does not exist or is not marked for removal. */
 async function fetchDaemonSet(
   { api, namespace, name }: FrrRemovalOptions,
   signal: AbortSignal,
@@ -128,6 +135,7 @@ type NodePods = Readonly<{
   speakers: ReadonlyMap<string, SpeakerPodMigrationState>
 }>
 
+/** Finds the nodes that run an FRR Pod, the nodes that the DaemonSet excludes, and the speaker of each node. */
 async function listNodePods(
   { api, namespace }: FrrRemovalOptions,
   daemonSet: Json<V1DaemonSet>,

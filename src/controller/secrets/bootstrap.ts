@@ -66,8 +66,10 @@ async function ensureSecretWithRetry(secret: BootstrapSecret, deps: SecretDeps, 
         error: error.message,
       })
 
+      // The backoff retries a first failure at once. Counting one failure more gives every retry a delay.
       const retryAfterMs = error instanceof KubeError ? error.kind.retryAfterMs : null
-      await sleep(clock, computeRetryDelayMs(failures + 1, retryAfterMs, Math.random()), signal)
+      const delayMs = computeRetryDelayMs(failures + 1, retryAfterMs, Math.random())
+      await sleep(clock, delayMs, signal)
     }
   }
 }
