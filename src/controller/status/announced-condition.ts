@@ -149,6 +149,7 @@ export class AnnouncedConditionReconciler {
       return
     }
 
+    // A grace period that has begun is not extended. If it is already over, the reason is looked up at the next check.
     const unannounced = this.#unannounced.get(key)
     const graceEndMs = unannounced?.graceEndMs ?? this.#options.clock.monotonicMs() + NOT_ANNOUNCED_GRACE_MS
     this.#unannounced.set(key, { ...unannounced, graceEndMs, nextLookupMs: graceEndMs })

@@ -59,6 +59,7 @@ export async function findNotAnnouncedReason(
   if (unadvertised?.reason === 'advertisedExternally') return unadvertised
   if (unadvertised) return (await checkSpeakerPodCreation(deps)) ?? appendRemediation(unadvertised)
 
+  // The Service has an advertisement. The first of these checks that finds a reason decides.
   return (
     (await findReportedReason(deps)) ??
     (await checkSpeakerPodCreation(deps)) ??
