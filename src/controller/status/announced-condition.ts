@@ -47,6 +47,8 @@ const CONFIRMATION_MS_PER_SERVICE = (3 * 1000) / MAX_SPEAKER_WRITES_PER_SECOND
 const REFRESH_INTERVAL_PER_SERVICE_MS = 1000
 /** Minimum interval between two passes over all unannounced Services. */
 const MIN_CHECK_INTERVAL_MS = 1000
+/** A monotonic time that is always in the past. */
+const AS_SOON_AS_POSSIBLE_MS = 0
 
 export type AnnouncedConditionOptions = Readonly<{
   clock: Clock
@@ -106,10 +108,10 @@ export class AnnouncedConditionReconciler {
   #lostNodes: ReadonlySet<string> = new Set()
   /** Whether the initial list of speaker status objects for this leadership term has been read. */
   #hasSynced = false
-  /** Monotonic time of the most recently reserved write slot, used to rate-limit condition writes. */
-  #writeSlotMs = Number.NEGATIVE_INFINITY
+  /** Monotonic time of the latest condition write, which is in the future while writes wait for the rate limit. */
+  #latestWriteMs = Number.NEGATIVE_INFINITY
   /** Whether the next check must look up the reasons of all unannounced Services again. */
-  #isStale = false
+  #areReasonsStale = false
   #timer: Timer | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
 
@@ -173,8 +175,8 @@ export class AnnouncedConditionReconciler {
    */
   refreshReasons(): void {
     if (this.#unannounced.size === 0) return
-    this.#isStale = true
-    this.#scheduleCheck(0)
+    this.#areReasonsStale = true
+    this.#scheduleCheck(AS_SOON_AS_POSSIBLE_MS)
   }
 
   /** Stops tracking a Service that was deleted or is no longer handled by this controller. */
@@ -183,16 +185,20 @@ export class AnnouncedConditionReconciler {
     this.#unannounced.delete(key)
   }
 
-  /** Returns the Services for which neither a status object nor a reason has appeared in time. */
+  /**
+   * Returns the Services whose state has been unknown for too long: no speaker reports them as announced, and no reason
+   * is known why they would not be.
+   */
   listUnconfirmed(): readonly string[] {
     const timeoutMs = CONFIRMATION_TIMEOUT_MS + this.#services.size * CONFIRMATION_MS_PER_SERVICE
     const cutoffMs = this.#options.clock.monotonicMs() - timeoutMs
 
     const unconfirmed: string[] = []
     for (const [key, { graceEndMs, unexplainedSinceMs }] of this.#unannounced) {
-      const hasReason = this.#services.get(key)?.lastWritten?.status === 'False'
-      const waitingSinceMs = hasReason ? unexplainedSinceMs : graceEndMs
-      if (waitingSinceMs !== undefined && waitingSinceMs < cutoffMs) unconfirmed.push(key)
+      // A reason in the condition counts as known until a lookup no longer finds any, which sets `unexplainedSinceMs`.
+      const hasWrittenReason = this.#services.get(key)?.lastWritten?.status === 'False'
+      const unknownSinceMs = hasWrittenReason ? unexplainedSinceMs : graceEndMs
+      if (unknownSinceMs !== undefined && unknownSinceMs < cutoffMs) unconfirmed.push(key)
     }
     return unconfirmed
   }
@@ -252,18 +258,25 @@ export class AnnouncedConditionReconciler {
     const condition = await this.#computeConditionUpdate(key)
     if (!condition) return
 
+    // Concurrent workers keep to the rate limit by each reserving a time one interval after the latest reserved one.
     const nowMs = clock.monotonicMs()
-    this.#writeSlotMs = Math.max(nowMs, this.#writeSlotMs + 1000 / MAX_CONDITION_WRITES_PER_SECOND)
-    if (this.#writeSlotMs > nowMs) await sleep(clock, this.#writeSlotMs - nowMs)
+    const writeIntervalMs = 1000 / MAX_CONDITION_WRITES_PER_SECOND
+    const writeAtMs = Math.max(nowMs, this.#latestWriteMs + writeIntervalMs)
+    this.#latestWriteMs = writeAtMs
+    if (writeAtMs > nowMs) await sleep(clock, writeAtMs - nowMs)
 
+    // During the lookup and the wait, the Service may have been deleted or announced, or the term may have ended.
     const tracked = this.#services.get(key)
-    if (!tracked || !this.#hasSynced || wasUnannounced !== this.#unannounced.has(key)) return
+    const hasAnnouncementChanged = wasUnannounced !== this.#unannounced.has(key)
+    if (!tracked || !this.#hasSynced || hasAnnouncementChanged) return
+
     tracked.lastWritten = condition
     write(key, condition)
 
     const unannounced = this.#unannounced.get(key)
     if (!unannounced || condition.reason !== 'scaledToZero') return
-    // The next lookup was scheduled before this reason was known.
+
+    // `scaledToZero` has a shorter refresh interval than the one with which the next lookup was scheduled.
     unannounced.nextLookupMs = Math.min(unannounced.nextLookupMs, nowMs + SCALED_TO_ZERO_REFRESH_MS)
     this.#scheduleCheck(unannounced.nextLookupMs)
   }
@@ -303,9 +316,11 @@ export class AnnouncedConditionReconciler {
     const unannounced = this.#unannounced.get(key)
     if (!unannounced || this.#services.get(key)?.lastWritten?.reason !== 'scaledToZero') return false
 
-    const wasScalingUp = unannounced.isScalingUp
-    unannounced.isScalingUp = reason === 'noEndpoints'
-    if (wasScalingUp || !unannounced.isScalingUp) return false
+    // The reason changes from `scaledToZero` to `noEndpoints` when the workload has replicas, but none is ready yet.
+    const isScalingUp = reason === 'noEndpoints'
+    const hasJustScaledUp = isScalingUp && !unannounced.isScalingUp
+    unannounced.isScalingUp = isScalingUp
+    if (!hasJustScaledUp) return false
 
     unannounced.graceEndMs = this.#options.clock.monotonicMs() + NOT_ANNOUNCED_GRACE_MS
     unannounced.nextLookupMs = unannounced.graceEndMs
@@ -326,15 +341,17 @@ export class AnnouncedConditionReconciler {
     this.#timer = clock.after(atMs - nowMs, () => this.#check())
   }
 
+  /** Queues a reason lookup for each unannounced Service that is due for one, and schedules the next check. */
   #check(): void {
     const nowMs = this.#options.clock.monotonicMs()
-    const isStale = this.#isStale
-    this.#isStale = false
-    this.#timerAtMs = Number.POSITIVE_INFINITY
+    const areReasonsStale = this.#areReasonsStale
+    this.#areReasonsStale = false
+    this.#timerAtMs = Number.POSITIVE_INFINITY // No timer is running any more.
 
     const namespaces = Map.groupBy(this.#unannounced.keys(), getTenantOfKey)
     for (const [key, unannounced] of this.#unannounced) {
-      const dueMs = isStale ? unannounced.graceEndMs : unannounced.nextLookupMs
+      // A stale reason does not wait for its refresh interval, but a Service in its grace period is still left alone.
+      const dueMs = areReasonsStale ? unannounced.graceEndMs : unannounced.nextLookupMs
       if (dueMs <= nowMs) {
         unannounced.nextLookupMs = nowMs + this.#getRefreshIntervalMs(key, namespaces)
         this.#queue.add(key)

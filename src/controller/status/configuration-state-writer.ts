@@ -50,11 +50,16 @@ export function createStartupStateWriter({
   const object = { kind: 'ConfigurationState', namespace, name: 'controller' }
   let currentStatus: UnstructuredObject | null = null
   return async (problems: readonly AccessProblem[]): Promise<void> => {
-    if (problems.length === 0) currentStatus = null
+    // Without problems, nothing is written. The reconciler may replace the status, so the last write is forgotten.
+    if (problems.length === 0) {
+      currentStatus = null
+      return
+    }
+
     const access = { component: 'controller', node: '', problems } as const
     const input = { type: CONDITION_TYPE, summary: '', access, currentStatus, wallMs: clock.wallMs() }
-    const status = problems.length > 0 && buildConfigurationStateStatus(input)
-    if (!status) return
+    const status = buildConfigurationStateStatus(input)
+    if (!status) return // The status is up to date.
 
     try {
       const outcome = await sink.writeStatus({ object, status, annotations: {} })

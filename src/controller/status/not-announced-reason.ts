@@ -55,9 +55,11 @@ export async function findNotAnnouncedReason(
   service: Service,
   deps: DiagnosisDeps,
 ): Promise<NotAnnouncedStatus | null> {
-  const unadvertised = checkServiceHasAdvertisement(service, deps.clusterState)
-  if (unadvertised?.reason === 'advertisedExternally') return unadvertised
-  if (unadvertised) return (await checkSpeakerPodCreation(deps)) ?? appendRemediation(unadvertised)
+  // A Service that is advertised externally needs no speaker. For any other, speaker Pods that cannot be created are
+  // reported ahead of a missing advertisement.
+  const noAdvertisement = checkServiceHasAdvertisement(service, deps.clusterState)
+  if (noAdvertisement?.reason === 'advertisedExternally') return noAdvertisement
+  if (noAdvertisement) return (await checkSpeakerPodCreation(deps)) ?? appendRemediation(noAdvertisement)
 
   // The Service has an advertisement. The first of these checks that finds a reason decides.
   return (
@@ -92,9 +94,14 @@ async function checkSpeakerPodCreation({ podSecurityCheck }: DiagnosisDeps): Pro
 async function checkLiveSpeakers(service: Service, deps: DiagnosisDeps): Promise<NotAnnouncedStatus | null> {
   const { speakers, sessions, clusterState } = deps
 
-  const running = new Set([...(await speakers.listRunning()), ...sessions.all.map(({ node }) => node)])
+  // A speaker counts as running if it has a running Pod or reports a BGP session.
+  const nodesWithPod = await speakers.listRunning()
+  const nodesWithSession = sessions.all.map(({ node }) => node)
+  const running = new Set([...nodesWithPod, ...nodesWithSession])
+
+  // It is live if its node is reachable too. If no node appears reachable, the problem is in the control plane, so
+  // reachability is ignored.
   const reachable = clusterState.speakers
-  // If all nodes appear unreachable, the problem is in the control plane.
   const live = reachable.size === 0 ? running : reachable.intersection(running)
   if (live.size === 0) return buildNoSpeakerStatus(service, [...clusterState.model.nodes.keys()])
 
@@ -107,13 +114,16 @@ async function checkBgpSessions(
   service: Service,
   { api, sessions, clusterState }: DiagnosisDeps,
 ): Promise<NotAnnouncedStatus | null> {
-  if (sessions.all.length === 0) return null
+  const downSessions = sessions.all
+  if (downSessions.length === 0) return null
 
-  const state = { ...clusterState, sessionsDown: sessions.all }
-  const withAnyEndpoints = checkSessionsEstablished(service, assumeEndpointsOn(clusterState.speakers), state)
-  if (withAnyEndpoints) return withAnyEndpoints
+  // First assume the best case, an endpoint on every node. If the sessions fail even that, the endpoints are irrelevant.
+  const state = { ...clusterState, sessionsDown: downSessions }
+  const reasonInBestCase = checkSessionsEstablished(service, assumeEndpointsOn(clusterState.speakers), state)
+  if (reasonInBestCase) return reasonInBestCase
 
-  // The real endpoints are fetched only if they matter, because the API server scans all EndpointSlices for them.
+  // With policy Local, the sessions may be down on just the nodes that have endpoints. The real endpoints are fetched
+  // only if the speakers' statuses suggest that, because the API server scans all EndpointSlices for them.
   if (service.externalTrafficPolicy !== 'Local' || !sessions.hasOnlyInactiveStatuses) return null
   return checkSessionsEstablished(service, await fetchServiceEndpoints(api, service), state)
 }
@@ -128,11 +138,13 @@ export function attributeToConfigError(
 ): NotAnnouncedStatus | null {
   if (diagnosis?.reason !== 'noMatchingAdvertisement' && diagnosis?.reason !== 'noPeer') return diagnosis
 
-  const found = staleParts.find(({ part }) => part === 'bgp' || (part === 'layer2' && diagnosis.reason !== 'noPeer'))
-  if (!found) return diagnosis
+  // A missing BGPPeer can only be due to the BGP configuration. A missing advertisement may be of either protocol.
+  const suspectParts = diagnosis.reason === 'noPeer' ? ['bgp'] : ['bgp', 'layer2']
+  const stale = staleParts.find(({ part }) => suspectParts.includes(part))
+  if (!stale) return diagnosis
 
-  const error = formatStaleConfigCause(found.part, problems)
-  const part = found.part === 'bgp' ? 'BGP' : 'Layer 2'
+  const error = formatStaleConfigCause(stale.part, problems)
+  const part = stale.part === 'bgp' ? 'BGP' : 'Layer 2'
   const message = `${endSentence(diagnosis.message)} An error also blocks changes to the ${part} configuration: ${error}`
   return { ...diagnosis, message }
 }

@@ -73,11 +73,13 @@ export class PoolAndPeerStatusWriter {
     this.#lastMs = clock.monotonicMs()
 
     for (const { kind, name, fields } of listDesired()) {
+      // The cache holds statuses as JSON.parse returns them, with numbers. Only the write has the exact 64-bit values.
       const current = statuses.get(kind, name)
-      const asRead = mapIntegers(fields, Number)
-      if (Object.entries(asRead).every(([field, value]) => current?.[field] === value)) continue
+      const desired = mapIntegers(fields, Number)
+      const isUpToDate = Object.entries(desired).every(([field, value]) => current?.[field] === value)
+      if (isUpToDate) continue
 
-      statuses.set(kind, name, asRead)
+      statuses.set(kind, name, desired)
       const status = mapIntegers(fields, toLosslessJsonInt64)
       writer.enqueueStatus({ object: { kind, namespace, name }, status, annotations: {} }, ({ type }) => {
         if (type === 'gone') statuses.unset(kind, name) // A recreated object of the same name has no status yet.

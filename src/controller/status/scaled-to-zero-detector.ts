@@ -69,6 +69,10 @@ export class ScaledToZeroDetector {
     }
   }
 
+  /**
+   * Lists the Deployments and StatefulSets of a namespace, sorted by title. Callers share the request, and its result or
+   * error until CACHE_TTL_MS after it has ended.
+   */
   #listWorkloads(namespace: string): Promise<readonly Workload[]> {
     const cached = this.#workloadsByNamespace.get(namespace)
     if (cached) return cached
@@ -81,9 +85,10 @@ export class ScaledToZeroDetector {
       }),
     )
 
+    const evict = () => this.#workloadsByNamespace.delete(namespace)
     const listing = Promise.all(lists)
       .then(() => workloads.toSorted((a, b) => a.title.localeCompare(b.title)))
-      .finally(() => this.#deps.clock.after(CACHE_TTL_MS, () => this.#workloadsByNamespace.delete(namespace)))
+      .finally(() => this.#deps.clock.after(CACHE_TTL_MS, evict))
     this.#workloadsByNamespace.set(namespace, listing)
     return listing
   }
@@ -103,6 +108,7 @@ export class ScaledToZeroDetector {
     return isActive
   }
 
+  /** Passes each object on the first page of a list to `read`, and keeps none of them. Throws on a timeout. */
   async #list<T>(resource: ApiResource<T>, request: ListRequest, read: (object: T) => void): Promise<void> {
     const { api, clock } = this.#deps
     const { namespace, limit, query = {} } = request
