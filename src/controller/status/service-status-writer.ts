@@ -66,6 +66,8 @@ export class ServiceStatusWriter {
     const queued: QueuedStatusWrite = { phase: 'queued', desired, base: entry.object }
     entry.pending = queued
 
+    // The queue uses these lists to hurry a write that releases an address which another Service acquires. The write
+    // that this one replaces may be in flight, so its addresses may have to be released too.
     const formerIps = [...entry.current.ips, ...(entry.previousPending?.ips ?? [])]
     const released = formerIps.filter((ip) => !desired.ips.includes(ip))
     const acquired = desired.ips.filter((ip) => !entry.current.ips.includes(ip))

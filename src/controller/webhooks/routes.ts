@@ -44,7 +44,8 @@ const VERSIONS = [BGP_PEER_API_V1BETA1, BGP_PEER_API_V1BETA2] as const
 
 /**
  * Returns the webhook handler for a URL path. On the secret path, which only API servers know, objects are validated
- * against other objects. Any other path, including MetalLB's, validates an object only in isolation.
+ * against other objects. Any other path, including MetalLB's, validates an object only in isolation, because the answer
+ * must not tell an unknown caller about other objects. Expensive steps run through `compute`, the server's scheduler.
  */
 export function createWebhookRoute(path: string, isSecretPath: boolean, context: WebhookRouteDeps): WebhookRoute {
   if (path === '/convert') return { review: 'conversion', decide: convertBgpPeers }
