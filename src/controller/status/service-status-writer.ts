@@ -48,9 +48,16 @@ export class ServiceStatusWriter {
     }
     if (!pending) return false
 
-    // The pending write has the desired content, but it cannot succeed once the Service has changed.
-    if (isStale(pending, entry.object) && needsStatusUpdate(current, desired)) this.write(entry, desired)
-    else if (pending.phase === 'conflicted') entry.pending = null
+    // The pending write already has the desired content. If the Service has changed since the write was built, the write
+    // cannot succeed, so it is built again unless the Service now has that content anyway.
+    const needsRewrite = isStale(pending, entry.object) && needsStatusUpdate(current, desired)
+    if (needsRewrite) {
+      this.write(entry, desired)
+      return false
+    }
+
+    // A write that was rejected and need not be repeated is finished.
+    if (pending.phase === 'conflicted') entry.pending = null
     return false
   }
 
@@ -95,13 +102,18 @@ export class ServiceStatusWriter {
     if (hasNewerServiceArrived) this.#options.requeue(key)
   }
 
+  /**
+   * Applies an accepted write to the cached Service without waiting for its watch event. If a later write has replaced
+   * it in the meantime, that one stays pending.
+   */
   #onAccepted(entry: CachedService, { key, queued, request }: SubmittedWrite, resourceVersion?: string): void {
     const { base, desired } = queued
     const isLatestWrite = entry.pending === queued
 
-    // A Service that the API server has delivered in the meantime is newer than this write. A Service that was read
-    // from a file has no resourceVersion, and may be older.
-    const isCacheBehind = entry.object === base || base.metadata.resourceVersion === undefined
+    // If the watch has replaced the cached Service since the write was built, the cache is newer than the write. That
+    // does not hold for a Service from a manifest file, which has no resourceVersion and may have been read earlier.
+    const isFromFile = base.metadata.resourceVersion === undefined
+    const isCacheBehind = entry.object === base || isFromFile
     if (isCacheBehind) {
       entry.object = applyStatusWrite(entry.object, request, resourceVersion)
       if (isLatestWrite) entry.current = desired

@@ -56,9 +56,12 @@ export function hasCaInAllBundles(object: KubeObject, ca: string): boolean {
  */
 export function buildCaInjectionPatch(object: KubeObject, bundle: string): object | null {
   const caBundle = Buffer.from(bundle).toString('base64')
+  const isManagedExternally = bundle === ''
+
   const changes = listWebhooks(object).flatMap((webhook) => {
     const { name } = webhook
-    const needsBundle = bundle !== '' && webhook.clientConfig.caBundle !== caBundle
+    const needsBundle = !isManagedExternally && webhook.clientConfig.caBundle !== caBundle
+    // Only one webhook has the secret path. It gets a new one along with each new bundle, and if it has no valid one.
     const needsPath = name === COMPARISON_WEBHOOK_NAME && (needsBundle || parseWebhookAuthUrlPath(object) === null)
     if (!needsBundle && !needsPath) return []
 
@@ -70,9 +73,10 @@ export function buildCaInjectionPatch(object: KubeObject, bundle: string): objec
   })
   if (changes.length === 0) return null
 
+  // A CRD has a single conversion webhook without a name. A webhook configuration has a list, which is merged by name.
   const { resourceVersion } = object.metadata
-  const isConversion = object.kind === CUSTOM_RESOURCE_DEFINITIONS.kind
-  const content = isConversion ? { spec: { conversion: { webhook: changes[0] } } } : { webhooks: changes }
+  const isCrd = object.kind === CUSTOM_RESOURCE_DEFINITIONS.kind
+  const content = isCrd ? { spec: { conversion: { webhook: changes[0] } } } : { webhooks: changes }
   return { metadata: { resourceVersion }, ...content }
 }
 

@@ -98,7 +98,8 @@ export class CertRotator {
       onError: (_, error) => {
         errorLog.report(error)
         // A certificate that is already served and trusted stays in use.
-        options.onState(this.#checkReadiness() === null ? null : error.message)
+        const isStillReady = this.#findNotReadyReason() === null
+        options.onState(isStillReady ? null : error.message)
       },
       clock,
       random,
@@ -156,10 +157,13 @@ export class CertRotator {
     this.#queue.addAfter(QUEUE_KEY, RESYNC_INTERVAL_MS)
 
     try {
-      if (secretName !== '') await this.#refreshSecret()
-      // Inject the CA first, so that API servers trust the certificate before it is served.
+      const managesCertificate = secretName !== ''
+      if (managesCertificate) await this.#refreshSecret()
+
+      // The CA is injected first, so that API servers trust the certificate before it is served. The certificate is
+      // served even if the injection fails.
       await this.#injectCaBundle().finally(() => this.#serveCertificate())
-      onState(this.#checkReadiness())
+      onState(this.#findNotReadyReason())
     } catch (error) {
       // Another replica won the race. The watch will deliver its result.
       if (!hasKubeErrorCode(error, 'conflict', 'alreadyExists')) throw error
@@ -204,9 +208,11 @@ export class CertRotator {
     if (before) await patchObject(api, SECRETS, { ...ref, query, patch })
     else await createObject(api, SECRETS, { namespace, query, object: created })
 
-    // The watch delivers the same content with the resourceVersion that the next write needs. Keep that version if it
-    // has already arrived.
-    if (this.#objects.get(SECRETS.kind) !== before) return
+    // The rest of this reconcile reads the certificate from the cache, so the cache gets it now. If the watch has
+    // already delivered a newer Secret, that one is kept, because it has the resourceVersion that the next write needs.
+    const hasWatchDelivered = this.#objects.get(SECRETS.kind) !== before
+    if (hasWatchDelivered) return
+
     this.#objects.set(SECRETS.kind, {
       ...created,
       metadata: { ...this.#deletedSecretMetadata, ...before?.metadata, ...ref },
@@ -238,9 +244,11 @@ export class CertRotator {
     }
   }
 
-  #checkReadiness(): string | null {
+  /** Returns why the API server cannot trust the webhooks yet, or null if they are ready. */
+  #findNotReadyReason(): string | null {
     const serving = this.#serving
     if (serving === null) return 'there is no certificate yet'
+
     for (const { kind } of [WEBHOOK_CONFIGURATION_RESOURCE, CUSTOM_RESOURCE_DEFINITIONS]) {
       const object = this.#objects.get(kind)
       if (object && !hasCaInAllBundles(object, serving.issuer)) {

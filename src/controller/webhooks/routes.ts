@@ -64,11 +64,10 @@ export function createWebhookRoute(path: string, isSecretPath: boolean, context:
 
     const rule = ADMISSION_RULES.find(({ resource }) => resource.kind === kind)
     if (!rule) return { denial: null, warnings: [] }
-    const { denial, warnings } = await reviewAdmissionRequest(rule, request, {
-      api: isSecretPath ? api : null,
-      namespace,
-      compute,
-    })
+
+    // Without an API client, the review reads no other objects.
+    const apiForReview = isSecretPath ? api : null
+    const { denial, warnings } = await reviewAdmissionRequest(rule, request, { api: apiForReview, namespace, compute })
     if (!isSecretPath) return { denial, warnings }
 
     const allWarnings = [...warnings]
@@ -113,6 +112,7 @@ async function listOverlapWarnings(
   })
 }
 
+/** Returns warnings about probable mistakes in an object that is created or whose spec changes. */
 function listLintWarnings({ object, oldObject }: AdmissionRequest, context: WebhookRouteDeps): readonly string[] {
   if (!object || isDeepStrictEqual(object.spec, oldObject?.spec ?? null)) return []
 
@@ -121,6 +121,7 @@ function listLintWarnings({ object, oldObject }: AdmissionRequest, context: Webh
   return context.getLintWarnings?.(structure.object) ?? []
 }
 
+/** Returns warnings about what Services would lose if an existing object is deleted or its spec changes. */
 function listImpactWarnings({ object, oldObject }: AdmissionRequest, context: WebhookRouteDeps): readonly string[] {
   const old = oldObject && validateAgainstCrdSchema(oldObject)
   const updated = object && validateAgainstCrdSchema(object)
