@@ -43,8 +43,9 @@ export class AccessEventWriter {
   }
 
   /**
-   * Writes the Event if it is needed, or was needed earlier for these problems. `isStateOwner` is false for a controller
-   * that does not hold the Lease, and for a fleet controller. A failed write is repeated by the next call.
+   * Writes the Event if the problems cannot be reported in the daemon's ConfigurationState. Once written, the Event is
+   * kept current until no problem remains. `isStateOwner` is false for a controller that does not hold the Lease, and
+   * for a fleet controller. A failed write is repeated by the next call.
    */
   async update(problems: readonly AccessProblem[], { isStateOwner = true } = {}): Promise<void> {
     const { clock, log } = this.#options
@@ -90,6 +91,7 @@ export class AccessEventWriter {
     try {
       await patchObject(api, EVENTS, { namespace, name, patch: body })
     } catch (thrown) {
+      // The Event does not exist yet, or the daemon lacks the permission to patch Events but may still create them.
       if (!hasKubeErrorCode(thrown, 'notFound', 'forbidden')) throw thrown
       const created = { ...body, count: 1, firstTimestamp: body.lastTimestamp }
       await createObject(api, EVENTS, { namespace, object: created })

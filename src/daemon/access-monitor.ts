@@ -212,6 +212,7 @@ export class AccessMonitor {
         return this.#missingPermissions.filter((permission) => reported.has(formatRequiredPermission(permission)))
       }
 
+      // This check cannot confirm anything, so the problems that were only suspected are forgotten.
       this.#suspected = new Set(this.#problems.map(getProblemKey))
       return null
     }

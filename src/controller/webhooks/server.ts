@@ -141,6 +141,8 @@ function startCertificateSource(options: WebhooksOptions, listeners: Listeners):
       })
     : null
 
+  // The rotator also runs with an external certificate. Without a Secret name it maintains only the secret URL path,
+  // and the directory watcher reports the readiness.
   const rotator = new CertRotator({
     ...options,
     secretName: isExternal ? '' : certificate.secretName,
