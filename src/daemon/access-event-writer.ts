@@ -49,10 +49,11 @@ export class AccessEventWriter {
    */
   async update(problems: readonly AccessProblem[], { isStateOwner = true } = {}): Promise<void> {
     const { clock, log } = this.#options
-    const affectsState = problems.some(({ subject }) => subject.includes(CONFIGURATION_STATES.plural))
-    const wasReported = this.#written.length > 0
-    const isMissingFromState = problems.length > 0 && (affectsState || !isStateOwner)
-    const isNeeded = wasReported || isMissingFromState
+    const lacksAccessToState = problems.some(({ subject }) => subject.includes(CONFIGURATION_STATES.plural))
+    const isMissingFromState = problems.length > 0 && (lacksAccessToState || !isStateOwner)
+    const doesEventListProblems = this.#written.length > 0
+    const isNeeded = doesEventListProblems || isMissingFromState
+
     const isCurrent = problems === this.#written && clock.monotonicMs() - this.#writtenAtMs < ACCESS_EVENT_RENEWAL_MS
     if (!isNeeded || isCurrent) return
 
@@ -66,6 +67,10 @@ export class AccessEventWriter {
     }
   }
 
+  /**
+   * Creates or updates the Event. It is attached to the daemon's Pod, or to its ConfigurationState if the Pod is
+   * unknown. Without problems, it reports that access is restored.
+   */
   async #write(problems: readonly AccessProblem[]): Promise<void> {
     const { api, namespace, component, node, podName, clock } = this.#options
     const stateName = node ? `speaker-${node}` : component

@@ -56,6 +56,8 @@ const MAX_CLUSTER_REQUESTS_PER_SECOND = 10
  * multiplied by the minutes that it has waited. At this maximum factor, the daemon still renews its Event in time.
  */
 const MAX_STARTUP_SLOWDOWN = 6
+/** A monotonic time that is always in the past. */
+const DUE_NOW_MS = 0
 
 /** Detects the access problems of one daemon. */
 export class AccessMonitor {
@@ -72,15 +74,17 @@ export class AccessMonitor {
   #wake = new AbortController()
   #requestCount = 0
   /** Monotonic time from which the next check includes a review. */
-  #reviewDueMs = 0
+  #reviewDueMs = DUE_NOW_MS
 
   constructor(options: AccessMonitorOptions) {
     const { api } = options
     this.#options = options
 
+    // A denied request makes the next check review the permissions. That check also starts early, unless problems are
+    // already reported.
     const observeError = (thrown: unknown): never => {
       if (hasKubeErrorCode(thrown, 'forbidden')) {
-        this.#reviewDueMs = 0
+        this.#reviewDueMs = DUE_NOW_MS
         if (this.#problems.length === 0) this.#wake.abort()
       }
       throw thrown
@@ -113,47 +117,73 @@ export class AccessMonitor {
     return [...new Set(names)]
   }
 
-  /** Runs the checks until `signal` aborts. The first one is delayed, so that it does not slow down the start. */
+  /**
+   * Runs the checks until `signal` aborts. The first one is delayed, so that it does not slow down the start.
+   *
+   * Two waits follow a check. The first is mandatory, and limits the request rate. The second fills up the rest of the
+   * period. It is skipped while a new problem awaits confirmation, and `#wake` ends it early.
+   */
   async run(hooks: AccessMonitorHooks, signal: AbortSignal): Promise<void> {
     const { clock, intervalMs, random } = this.#options
     if (intervalMs === 0) return
 
     signal.addEventListener('abort', () => this.#wake.abort())
-    const gapMs = Math.min(MIN_CHECK_GAP_MS, intervalMs)
-    const periodMs = Math.min(MAX_CHECK_GAP_MS, intervalMs)
-    await sleep(clock, applyJitter(gapMs, random()), this.#wake.signal)
+    const minGapMs = Math.min(MIN_CHECK_GAP_MS, intervalMs)
+    await sleep(clock, applyJitter(minGapMs, random()), this.#wake.signal)
 
     const startMs = clock.monotonicMs()
-    let isConfirming = false
+    let isNextCheckConfirming = false
     while (!signal.aborted) {
       this.#wake = new AbortController()
       await this.#check(hooks)
       if (signal.aborted) return
       await hooks.report(this.#problems)
 
-      const isSettled = this.#suspected.size === this.#problems.length
-      // The check that confirms a new problem does not wait for the request budget. The pause after the confirming
-      // check pays for the requests of both checks.
-      isConfirming = !isSettled && !isConfirming
-      let budgetMs = 0
-      if (!isConfirming) {
-        budgetMs = (this.#requestCount * hooks.countDaemons() * 1000) / MAX_CLUSTER_REQUESTS_PER_SECOND
-        this.#requestCount = 0
-      }
-      const pauseMs = Math.max(applyJitter(gapMs, random()), budgetMs)
+      // The check that confirms a new problem does not wait for the request budget. The pause after it pays for the
+      // requests of both checks, so two checks in a row never get this exemption.
+      const hasUnconfirmedProblem = this.#suspected.size !== this.#problems.length
+      const wasConfirming: boolean = isNextCheckConfirming
+      isNextCheckConfirming = hasUnconfirmedProblem && !wasConfirming
+      const budgetMs = isNextCheckConfirming ? 0 : this.#chargeRequestsToBudget(hooks)
+      const pauseMs = Math.max(applyJitter(minGapMs, random()), budgetMs)
       await sleep(clock, pauseMs, signal)
 
-      const waitedMinutes = hooks.countDaemons() === 0 ? (clock.monotonicMs() - startMs) / 60_000 : 0
-      const slowdown = Math.min(Math.max(1, waitedMinutes), MAX_STARTUP_SLOWDOWN)
-      // The jitter also spreads the checks of speakers that started together and are limited by the budget.
-      const remainingMs = Math.max(applyJitter(slowdown * periodMs, random()) - pauseMs, (random() * budgetMs) / 2)
-      if (isSettled) await sleep(clock, remainingMs, this.#wake.signal)
+      const restOfPeriodMs = applyJitter(this.#computePeriodMs(hooks, startMs), random()) - pauseMs
+      // If the budget takes up the whole period, a random extra wait spreads the speakers that started together.
+      const spreadMs = (random() * budgetMs) / 2
+      if (!hasUnconfirmedProblem) await sleep(clock, Math.max(restOfPeriodMs, spreadMs), this.#wake.signal)
     }
   }
 
+  /**
+   * Resets the request count, and returns the pause that keeps the cluster within its budget if every daemon has sent as
+   * many requests. For example, 2 requests from each of 50 daemons take 10 s at 10 requests per second.
+   */
+  #chargeRequestsToBudget(hooks: AccessMonitorHooks): number {
+    const clusterRequests = this.#requestCount * hooks.countDaemons()
+    this.#requestCount = 0
+    return (clusterRequests * 1000) / MAX_CLUSTER_REQUESTS_PER_SECOND
+  }
+
+  /** Returns the time between two checks, which grows while the daemon cannot start (see MAX_STARTUP_SLOWDOWN). */
+  #computePeriodMs(hooks: AccessMonitorHooks, startMs: number): number {
+    const { clock, intervalMs } = this.#options
+    const periodMs = Math.min(MAX_CHECK_GAP_MS, intervalMs)
+    const isDaemonCountKnown = hooks.countDaemons() !== 0
+    if (isDaemonCountKnown) return periodMs
+
+    const waitedMinutes = (clock.monotonicMs() - startMs) / 60_000
+    const slowdown = Math.min(Math.max(1, waitedMinutes), MAX_STARTUP_SLOWDOWN)
+    return slowdown * periodMs
+  }
+
+  /**
+   * Updates the problems and logs them if they have changed. A problem is only suspected when a check first finds it,
+   * and is confirmed if the next check finds it too.
+   */
   async #check(hooks: AccessMonitorHooks): Promise<void> {
     const missingPermissions = await this.#reviewPermissions()
-    if (!missingPermissions) return
+    if (!missingPermissions) return // The API server does not respond.
 
     const informers = [...this.#informers].map(({ health }) => health)
     const found = deriveAccessProblems({ missingPermissions, informers, deletedKinds: hooks.listDeletedKinds() })
@@ -189,10 +219,14 @@ export class AccessMonitor {
   async #reviewPermissions(): Promise<readonly RequiredPermission[] | null> {
     const { api, permissions, intervalMs, clock, random, log } = this.#options
     const nowMs = clock.monotonicMs()
-    if (nowMs < this.#reviewDueMs && this.#suspected.size === 0) return []
+    const isReviewDue = nowMs >= this.#reviewDueMs || this.#suspected.size > 0
+    if (!isReviewDue) return []
 
-    // The jitter spreads the reviews of daemons that started together.
-    this.#reviewDueMs = nowMs + (intervalMs - MAX_CHECK_GAP_MS) * (1 - random() / 5)
+    // A review happens only at the first check after it is due, so it is due one gap between checks before the interval
+    // ends. A jitter of up to 20 % spreads the reviews of daemons that started together.
+    const jitterFactor = 1 - random() / 5
+    this.#reviewDueMs = nowMs + (intervalMs - MAX_CHECK_GAP_MS) * jitterFactor
+
     const request = (review: KubeRequest) => {
       this.#requestCount++
       return api.request(review)
@@ -203,7 +237,7 @@ export class AccessMonitor {
       return this.#missingPermissions
     } catch (thrown) {
       if (!(thrown instanceof KubeError)) throw thrown
-      this.#reviewDueMs = 0
+      this.#reviewDueMs = DUE_NOW_MS
       log.debug?.('cannot review the RBAC permissions', { error: thrown.message })
 
       const hasResponded = thrown.kind.status !== 0

@@ -55,6 +55,8 @@ export class ConfigDeletionGuard implements ObjectSource {
         for (const event of events) {
           if (this.#recordEvent(event) === 'forward') forwarded.push(event)
         }
+
+        // A batch whose events were all deferred is dropped. A batch that arrived empty is passed on as it is.
         if (forwarded.length > 0 || events.length === 0) listener.onEvents(forwarded)
       },
       onProblems: (problems) => listener.onProblems(problems),
@@ -94,6 +96,8 @@ export class ConfigDeletionGuard implements ObjectSource {
       const isNew = isRecreated || !this.#createdAt.has(key)
       this.#pendingDeletions.delete(key)
       this.#createdAt.set(key, object.metadata.creationTimestamp ?? '')
+
+      // A new object after a cascading deletion means that a user is creating the configuration again.
       if (isNew && this.#suppressedDeletions.size > 0) this.#restartGraceTimer()
       return 'forward'
     }
@@ -103,6 +107,7 @@ export class ConfigDeletionGuard implements ObjectSource {
     return 'defer'
   }
 
+  /** Forwards each pending deletion that was deliberate, and suppresses those caused by a deleted CRD or namespace. */
   async #checkPendingDeletions(): Promise<void> {
     this.#isChecking = true
     while (this.#pendingDeletions.size > 0) {
@@ -113,9 +118,11 @@ export class ConfigDeletionGuard implements ObjectSource {
       for (const [key, event] of batch) {
         if (this.#pendingDeletions.get(key) !== event) continue // The object was recreated in the meantime.
         this.#pendingDeletions.delete(key)
-        const cause = lookUpCause(event.object.kind, this.#createdAt.get(key) ?? '')
-        if (cause === null) forwarded.push(event)
-        else this.#suppressDeletion(key, event, cause)
+
+        const cascadeCause = lookUpCause(event.object.kind, this.#createdAt.get(key) ?? '')
+        const isDeliberate = cascadeCause === null
+        if (isDeliberate) forwarded.push(event)
+        else this.#suppressDeletion(key, event, cascadeCause)
       }
 
       for (const { object } of forwarded) this.#createdAt.delete(getObjectKey(object))
@@ -134,6 +141,10 @@ export class ConfigDeletionGuard implements ObjectSource {
     this.#suppressedDeletions.set(key, event)
   }
 
+  /**
+   * Waits until no new object has arrived for RECREATE_GRACE_MS, and then checks the suppressed deletions again. Those
+   * whose CRD and namespace exist by then are forwarded, which drops the objects that the user has not recreated.
+   */
   #restartGraceTimer(): void {
     this.#timer?.cancel()
     this.#timer = this.#options.clock.after(RECREATE_GRACE_MS, () => {

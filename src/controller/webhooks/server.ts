@@ -127,6 +127,7 @@ type Listeners = Readonly<{
 
 type CertificateSource = Readonly<{ stop(): Promise<void> }>
 
+/** Starts providing the serving certificate, from a directory if it is external and otherwise from a Secret. */
 function startCertificateSource(options: WebhooksOptions, listeners: Listeners): CertificateSource {
   const { certificate, namespace } = options
   const { onIdentity, onSecretPath, reportReadiness } = listeners
