@@ -61,10 +61,11 @@ export function buildConfigurationStateStatus<Fields extends StatusFields>({
   }
 
   const conditions = [mainCondition, ...findings.map(buildFindingCondition), ...otherConditions].map((condition) => {
-    // With --manifests, no API server has validated the status.
+    // A condition keeps its transition time while its status stays the same. The type of the stored time is checked,
+    // because with --manifests no API server has validated it.
     const existing = findCondition({ status: currentStatus }, condition.type)
-    const since = existing.status === condition.status ? existing.lastTransitionTime : undefined
-    const lastTransitionTime = typeof since === 'string' ? since : formatApiTime(wallMs)
+    const keptTime = existing.status === condition.status ? existing.lastTransitionTime : undefined
+    const lastTransitionTime = typeof keptTime === 'string' ? keptTime : formatApiTime(wallMs)
     return { ...condition, lastTransitionTime }
   })
 
@@ -75,7 +76,10 @@ export function buildConfigurationStateStatus<Fields extends StatusFields>({
     ...omitEmptyFields<StatusFields>(fields ?? {}),
     ...omitEmptyFields({ accessProblems: access?.problems, findings: buildSpeakerFindingsStatus(nodeFindings) }),
   } satisfies ConfigurationStateStatus
-  return isDeepStrictEqual(next, { errorSummary: '', ...currentStatus }) ? null : next
+
+  // A stored status without errorSummary equals one with an empty errorSummary.
+  const isUnchanged = isDeepStrictEqual(next, { errorSummary: '', ...currentStatus })
+  return isUnchanged ? null : next
 }
 
 function omitEmptyFields<Fields extends StatusFields>(fields: ExactStatus<Fields>): UnstructuredObject {

@@ -103,14 +103,15 @@ export class CrdPresenceChecker {
 
     const crds = [...new Set(kinds)].flatMap((kind) => CRDS_BY_KIND.get(kind) ?? [])
     const dependencies = [...crds, this.#namespaceDependency]
-    const states = new Map(
-      await Promise.all(dependencies.map(async (dependency) => [dependency, await this.#read(dependency)] as const)),
-    )
+    const readEntry = async (dependency: Dependency) => [dependency, await this.#read(dependency)] as const
+    const states = new Map(await Promise.all(dependencies.map(readEntry)))
 
+    // A denial suggests an uninstallation only if the daemon once had the permission. If it never had it, the state is
+    // dropped, and so explains no deletion. One RBAC rule covers all CRDs, so the CRD of the pools stands for them all.
     for (const [dependency, { isDenied }] of states) {
-      const probed = dependency === this.#namespaceDependency ? dependency : POOLS_CRD
-      if (!isDenied) forbidden.delete(probed)
-      else if (forbidden.has(probed)) states.delete(dependency)
+      const representative = dependency === this.#namespaceDependency ? dependency : POOLS_CRD
+      if (!isDenied) forbidden.delete(representative)
+      else if (forbidden.has(representative)) states.delete(dependency)
     }
 
     return (kind, createdAt) => {

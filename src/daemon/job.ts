@@ -97,6 +97,10 @@ export class Job {
     if (!signal?.aborted) this.#errorLog?.report(error, failureFields)
   }
 
+  /**
+   * Does the work once. The pause after a success or failure is part of the run, so the queue holds back any trigger
+   * until the pause is over.
+   */
   async #run(): Promise<void> {
     const { run, clock, minIntervalMs, retryMs } = this.#options
     const { signal } = this.#ending
@@ -110,8 +114,10 @@ export class Job {
           typeof minIntervalMs === 'function' ? minIntervalMs(clock.monotonicMs() - startMs) : minIntervalMs
         if (pauseMs) await sleep(clock, pauseMs, signal)
       }
-      this.start()
+
+      this.start() // Schedules the next run if the job is periodic.
     } catch (error) {
+      // Without `retryMs`, the error is left to the queue and its backoff.
       if (!retryMs || !(error instanceof OperationalError)) throw error
 
       this.#logFailure(error)
