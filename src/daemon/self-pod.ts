@@ -73,6 +73,8 @@ export async function fetchOwnPodOwnerReference(
       }
 
       if (failures === 1) log.warn('the API server is not reachable yet', { error })
+
+      // The backoff retries a first failure at once. Counting one failure more gives every retry a delay.
       const backoffStep = Math.min(failures + 1, MAX_BACKOFF_STEP)
       await sleep(clock, computeRetryDelayMs(backoffStep, kind.retryAfterMs, Math.random()), signal)
     }
