@@ -114,8 +114,10 @@ export class LeaderElectedReplica {
   async joinElection({ onStartedLeading, onStoppedLeading }: LeadershipCallbacks): Promise<void> {
     const { flags, component, log } = this.#options
 
-    // The hostname of a Pod is its name, unless the Pod uses the host network.
-    const podName = flags['pod-name'] || (flags.kubeconfig === '' ? hostname() : '')
+    // The hostname of a Pod is its name, unless the Pod uses the host network. With --kubeconfig, the daemon is not
+    // assumed to run in a Pod, so the name stays unknown ('').
+    const defaultPodName = flags.kubeconfig === '' ? hostname() : ''
+    const podName = flags['pod-name'] || defaultPodName
     this.#owner = await fetchOwnPodOwnerReference({ ...this.#options, podName }, this.signal)
     if (this.signal.aborted) return
 

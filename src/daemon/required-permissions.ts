@@ -148,6 +148,10 @@ function expandRules(all: readonly Rules[], ownNamespace: string): readonly Requ
   ])
 }
 
+/**
+ * Returns one permission for each combination of a rule's resources, verbs and names. As in a SubjectAccessReview, an
+ * empty name means all objects, and an empty namespace the whole cluster.
+ */
 function expandRule({ verbs, resources, names = [''] }: Rule, namespace: string): readonly RequiredPermission[] {
   return resources.split(' ').flatMap((qualified) => {
     const [resource = '', ...labels] = qualified.split('.')

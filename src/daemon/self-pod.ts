@@ -52,11 +52,12 @@ export async function fetchOwnPodOwnerReference(
   signal: AbortSignal,
 ): Promise<OwnerReference | null> {
   const { podName, search, clock, log } = options
-  if (podName === '' && !search) return null
+  const isNameKnown = podName !== ''
+  if (!isNameKnown && !search) return null
 
   for (let failures = 1; !signal.aborted; failures++) {
     try {
-      const pod = podName === '' ? await searchPod(options, signal) : await getPod(options, signal)
+      const pod = isNameKnown ? await getPod(options, signal) : await searchPod(options, signal)
       const owner = toOwnerReference(pod)
       if (!owner) {
         log.warn(`${POD_NOT_FOUND_MESSAGE}: expected exactly one Pod with these labels`, { details: { ...search } })
