@@ -46,6 +46,7 @@ export function formatStaleConfigCause(part: ConfigPart, problems: readonly Prob
  * grant access to a pool or an advertisement.
  */
 function redactLabels(problem: Problem): Problem {
+  // For example, `spec.serviceSelectors[0].matchLabels.team` is cut to `spec.serviceSelectors[0]`.
   const [field] = /^.*?\b(?:service|namespace)Selectors\[\d+\](?=\.)/.exec(problem.field) ?? []
   if (field === undefined) return problem
 

@@ -108,6 +108,7 @@ export class SynSender {
   }
 
   #openSockets({ link, source, bypassesTc = false }: SynRequest) {
+    // A socket's mode is set when it is opened, so a request for the other mode needs new sockets.
     if (bypassesTc !== this.#bypassesTc) this.closeSockets()
     this.#bypassesTc = bypassesTc
 

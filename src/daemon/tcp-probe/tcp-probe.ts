@@ -96,7 +96,12 @@ type ProbeContext = Readonly<{
   bypassesTc: boolean
 }>
 
-/** Returns the attempts in the order of sending. A SYN that could not be sent does not count as an attempt. */
+/**
+ * Sends a SYN at every interval, without waiting for the earlier replies. Like a client, it follows a failover: it uses
+ * the MAC address of the latest ARP reply, and asks again after ARP_RETRY_MS without an accepted SYN.
+ *
+ * Returns the attempts in the order of sending. A SYN that could not be sent does not count as an attempt.
+ */
 async function sendSynProbes(
   { arp, sender, nextHop, source, bypassesTc }: ProbeContext,
   { ip, port, durationMs, intervalMs, signal, isNode }: TcpProbeOptions,
