@@ -183,9 +183,14 @@ export class StatusWriteQueue {
       onOutcome(outcome)
     }
 
-    if (pending.status || this.#pending.get(key) !== pending) return
+    const hasNewerStatus = pending.status !== null
+    const wasDropped = this.#pending.get(key) !== pending
+    if (hasNewerStatus || wasDropped) return
+
     this.#clearReleased(key)
-    if (this.#eventQueue.countQueued(key) >= MAX_EVENT_BACKLOG_PER_NAMESPACE) pending.events.length = 0
+
+    const isNamespaceBacklogFull = this.#eventQueue.countQueued(key) >= MAX_EVENT_BACKLOG_PER_NAMESPACE
+    if (isNamespaceBacklogFull) pending.events.length = 0
     this.#queueEvents(key, pending)
   }
 

@@ -79,26 +79,30 @@ export class SynSender {
     const handshake = {
       from: { ip: encodeIpToBytes(source), port: sourcePort },
       to: { ip: encodeIpToBytes(ip), port },
-      // The acknowledgment number is one higher, and must have the same prefix.
+      // The upper 16 bits are the prefix. The lower ones stay below 0xffff, so that the acknowledgment number of the
+      // reply, which is one higher, has the same prefix.
       sequence: this.#sequencePrefix * 0x1_0000 + randomInt(0xffff),
     }
     const pending: PendingSyn = { request, handshake, result: null }
     this.#pending.set(sourcePort, pending)
 
-    // The RST keeps the default TTL, or the node would count it as a forwarded connection.
-    socket.send(encodeTcpSegment('open', { ...handshake, ...(ttl !== undefined && { ttl }) }), link, mac)
+    // Only the SYN gets the requested TTL. The RST that is later built from `handshake` must have the default TTL, or the
+    // receiving node would count it as a forwarded connection.
+    const syn = encodeTcpSegment('open', { ...handshake, ...(ttl !== undefined && { ttl }) })
+    socket.send(syn, link, mac)
 
-    let isOpen = true
+    // `closeSockets` may be called during a wait.
+    let isSocketOpen = true
     for (const delayMs of READ_DELAYS_MS) {
       await sleep(this.#options.clock, delayMs)
-      isOpen = this.#sockets.get(source.family) === socket
-      if (isOpen) this.#readReplies(socket, pending)
-      if (pending.result || !isOpen) break
+      isSocketOpen = this.#sockets.get(source.family) === socket
+      if (isSocketOpen) this.#readReplies(socket, pending)
+      if (pending.result || !isSocketOpen) break
     }
 
     this.#pending.delete(sourcePort)
     releasePort()
-    return pending.result ?? { type: isOpen ? 'timeout' : 'notSent' }
+    return pending.result ?? { type: isSocketOpen ? 'timeout' : 'notSent' }
   }
 
   /** Closes the sockets. The probes in flight end as `notSent`, and the next probe opens the sockets again. */
@@ -107,6 +111,10 @@ export class SynSender {
     this.#sockets.clear()
   }
 
+  /**
+   * Returns the packet socket for a probe, which is opened on first use, and a source port that stays reserved until
+   * `releasePort` is called. After a failure it tries the next port, and returns null after MAX_PORT_ATTEMPTS.
+   */
   #openSockets({ link, source, bypassesTc = false }: SynRequest) {
     // A socket's mode is set when it is opened, so a request for the other mode needs new sockets.
     if (bypassesTc !== this.#bypassesTc) this.closeSockets()

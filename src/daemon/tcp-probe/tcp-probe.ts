@@ -64,14 +64,17 @@ export async function probeTcpEndpoint(options: TcpProbeOptions): Promise<TcpPro
 
   try {
     const nextHop = await resolveNextHop(arp, address)
-    arp.close([nextHop.link])
+    const keptLinks = [nextHop.link]
+    arp.close(keptLinks)
+
     const source = parseIp(selectSource(nextHop.link, nextHop.ip) ?? '')
     if (!source) throw new OperationalError({ code: 'noAddress' }, `${nextHop.link.name} has no address to send from`)
     const bypassesTc = hasEbpfDataPlane(options.links)
 
     const attempts = await sendSynProbes({ arp, sender, nextHop, source, bypassesTc }, options)
     const failed = attempts.filter(({ isAccepted }) => !isAccepted).length
-    if (failed < attempts.length) {
+    const hasAnySucceeded = failed < attempts.length
+    if (hasAnySucceeded) {
       return { attempts: attempts.length, failed, longestOutageMs: computeLongestOutageMs(attempts) }
     }
 
@@ -151,17 +154,19 @@ async function sendSynProbes(
  * attempt. Returns 0 if no attempt was lost.
  */
 export function computeLongestOutageMs(attempts: readonly TcpProbeAttempt[]): number {
-  let longest = 0
-  let sinceMs = attempts[0]?.atMs ?? 0
-  let hasLost = false
+  let longestMs = 0
+  // Before any attempt has been accepted, an outage is measured from the first attempt.
+  let lastAcceptedMs = attempts[0]?.atMs ?? 0
+  let wasPreviousLost = false
 
   for (const { atMs, isAccepted } of attempts) {
-    if (!isAccepted) hasLost = true
-    if (hasLost) longest = Math.max(longest, atMs - sinceMs)
-    if (!isAccepted) continue
-    sinceMs = atMs
-    hasLost = false
+    // An outage includes the accepted attempt that ends it.
+    const isPartOfOutage = !isAccepted || wasPreviousLost
+    if (isPartOfOutage) longestMs = Math.max(longestMs, atMs - lastAcceptedMs)
+
+    if (isAccepted) lastAcceptedMs = atMs
+    wasPreviousLost = !isAccepted
   }
 
-  return Math.round(longest)
+  return Math.round(longestMs)
 }
