@@ -27,7 +27,7 @@ export class ControlPlaneIndex {
   /** The address from --control-plane-address, if there is a valid one. */
   readonly #configured: readonly string[]
   readonly #pods = new Map<string, ControlPlanePod>()
-  // The expiry timers of the VIPs that stay reserved after a Pod has stopped using them, keyed by address.
+  /** The expiry timers of the VIPs that stay reserved after a Pod has stopped using them, keyed by address. */
   readonly #retained = new Map<string, Timer>()
   #vips: readonly ControlPlaneVip[] = []
   /** The model from which `#vips` was computed, or 'outdated' if the Pods or retained VIPs have changed since. */

@@ -25,7 +25,7 @@ export type NewPoolProbeWaiterOptions = Readonly<{
   onTimeout(): void
 }>
 
-/** A pool that may have to be probed. `id` changes with its ranges, and is how speakers name the pools they have probed. */
+/** A pool that may have to be probed. Speakers report a probed pool by its `id`, which changes with its ranges. */
 type Candidate = Readonly<{ pool: Pool; id: string; isAdvertised: boolean }>
 
 /**

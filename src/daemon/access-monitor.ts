@@ -156,8 +156,8 @@ export class AccessMonitor {
   }
 
   /**
-   * Resets the request count, and returns the pause that keeps the cluster within its budget if every daemon has sent as
-   * many requests. For example, 2 requests from each of 50 daemons take 10 s at 10 requests per second.
+   * Resets the request count, and returns the pause that keeps the cluster within its budget if every daemon has sent
+   * as many requests. For example, 2 requests from each of 50 daemons take 10 s at 10 requests per second.
    */
   #chargeRequestsToBudget(hooks: AccessMonitorHooks): number {
     const clusterRequests = this.#requestCount * hooks.countDaemons()

@@ -47,9 +47,9 @@ export type KeyedWarning = DefaultPoolWarning & Readonly<{ key: string }>
 export type DefaultPoolPlan = Readonly<{ write: DefaultPoolWrite | null; warnings: readonly KeyedWarning[] }>
 
 /**
- * Returns the next write, if any. The pool is written before its L2Advertisement, so that a user's pool of the same name
- * is never advertised. The pool gets the ranges in `--addresses`, and keeps its former ranges while they are in use.
- * Each reason for a refusal continues the sentence "The setting --addresses is not applied: …".
+ * Returns the next write, if any. The pool is written before its L2Advertisement, so that a user's pool of the same
+ * name is never advertised. The pool gets the ranges in `--addresses`, and keeps its former ranges while they are in
+ * use. Each reason for a refusal continues the sentence "The setting --addresses is not applied: …".
  */
 export function planDefaultPool(input: DefaultPoolInput): DefaultPoolPlan {
   const parseError = input.addresses.map(parseAddressBlock).find((result) => 'code' in result)

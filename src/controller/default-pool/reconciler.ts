@@ -67,7 +67,7 @@ export async function reconcileDefaultPool(options: DefaultPoolOptions, signal: 
 /** Holds the state of one leadership term. */
 class DefaultPoolReconciler {
   readonly #options: DefaultPoolOptions
-  // The pool's entries before its latest update, and the monotonic time until which they are remembered.
+  /** The pool's entries before its latest update, and the monotonic time until which they are remembered. */
   #previous = { addresses: [] as readonly string[], untilMs: 0 }
   #failingSinceMs: number | null = null
   /** The findings last passed to `setFindings`; null before the first report. */
@@ -95,7 +95,7 @@ class DefaultPoolReconciler {
     const error = write ? await this.#write(write, signal) : null
     if (signal.aborted) return 0
 
-    // A failed write is retried quickly and silently at first. After the grace period, it is reported and retried slowly.
+    // A failed write is retried quickly and silently at first. Later it is reported and retried slowly.
     if (write && error) {
       this.#failingSinceMs ??= clock.monotonicMs()
       if (clock.monotonicMs() - this.#failingSinceMs < FAILURE_GRACE_MS) return CHECK_INTERVAL_MS

@@ -116,8 +116,8 @@ export class MissingPoolGracePeriod {
   }
 
   /**
-   * Ends the grace period and requeues the deferred Services. If the pools' CRD or namespace is gone, the pools were not
-   * deleted on purpose, and the grace period starts again instead.
+   * Ends the grace period and requeues the deferred Services. If the pools' CRD or namespace is gone, the pools were
+   * not deleted on purpose, and the grace period starts again instead.
    */
   async #expire(): Promise<void> {
     // The timer may fire a moment before the clock reaches the deadline, so the deadline is cleared explicitly.

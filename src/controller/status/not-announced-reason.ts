@@ -117,7 +117,7 @@ async function checkBgpSessions(
   const downSessions = sessions.all
   if (downSessions.length === 0) return null
 
-  // First assume the best case, an endpoint on every node. If the sessions fail even that, the endpoints are irrelevant.
+  // First assume the best case, an endpoint on every node. A reason found then holds for any endpoints.
   const state = { ...clusterState, sessionsDown: downSessions }
   const reasonInBestCase = checkSessionsEstablished(service, assumeEndpointsOn(clusterState.speakers), state)
   if (reasonInBestCase) return reasonInBestCase

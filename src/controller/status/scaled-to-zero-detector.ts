@@ -70,8 +70,8 @@ export class ScaledToZeroDetector {
   }
 
   /**
-   * Lists the Deployments and StatefulSets of a namespace, sorted by title. Callers share the request, and its result or
-   * error until CACHE_TTL_MS after it has ended.
+   * Lists the Deployments and StatefulSets of a namespace, sorted by title. Callers share the request, and its result
+   * or error until CACHE_TTL_MS after it has ended.
    */
   #listWorkloads(namespace: string): Promise<readonly Workload[]> {
     const cached = this.#workloadsByNamespace.get(namespace)

@@ -48,8 +48,8 @@ export class ServiceStatusWriter {
     }
     if (!pending) return false
 
-    // The pending write already has the desired content. If the Service has changed since the write was built, the write
-    // cannot succeed, so it is built again unless the Service now has that content anyway.
+    // The pending write already has the desired content. If the Service has changed since the write was built, the
+    // write cannot succeed, so it is built again unless the Service now has that content anyway.
     const needsRewrite = isStale(pending, entry.object) && needsStatusUpdate(current, desired)
     if (needsRewrite) {
       this.write(entry, desired)

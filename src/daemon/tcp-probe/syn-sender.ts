@@ -86,8 +86,8 @@ export class SynSender {
     const pending: PendingSyn = { request, handshake, result: null }
     this.#pending.set(sourcePort, pending)
 
-    // Only the SYN gets the requested TTL. The RST that is later built from `handshake` must have the default TTL, or the
-    // receiving node would count it as a forwarded connection.
+    // Only the SYN gets the requested TTL. The RST that is later built from `handshake` must have the default TTL, or
+    // the receiving node would count it as a forwarded connection.
     const syn = encodeTcpSegment('open', { ...handshake, ...(ttl !== undefined && { ttl }) })
     socket.send(syn, link, mac)
 
