@@ -150,6 +150,7 @@ export class AddressRetentionTracker {
       this.#set(record.service, { ...record, sinceMs }, isImplausible ? 0 : ageMs)
     }
 
+    // Catch up with the Services that were deleted or lost their addresses while there was no leader.
     for (const { service: key } of sorted) {
       const service = this.#getService(key)
       if (!service) this.onServiceDeleted(key)

@@ -120,6 +120,8 @@ export function checkAddressConflicts(
     return createAllocateFailure(createSharingConflictError(service.key, candidate.sharing, conflict), [candidate.pool])
   }
 
+  // The reservation names no Service, and another Service got the address first. This Service does not want to share,
+  // so advise moving the address instead of setting a sharing key.
   const [user = ''] = conflict.users
   const message = `${formatIp(conflict.ip)} of AddressReservation ${reservation.name} is in use by ${describeServiceForTenant(service.key, user)}. ${formatMoveCommandHint(user, service)}`
   return createAllocateFailure({ code: 'addressInUse', message }, [candidate.pool])

@@ -56,9 +56,11 @@ type PartialAllocation = Readonly<{ kept: CandidateAllocation; family: IpFamily 
 
 /**
  * Returns the allocation `kept`, completed with an address of `family` from the same pool, or the error that prevents
- * that. The first address elects the Layer 2 owner. The addresses are therefore ordered as for a new Service, which may
- * come to share them. As in MetalLB, the exception is a PreferDualStack Service that has lost no address: its existing
- * address stays first.
+ * that.
+ *
+ * The first address of a Service elects its Layer 2 owner, so Services that share addresses need the same order. IPv4
+ * therefore comes first, as for a new Service. As in MetalLB, the exception is a PreferDualStack Service that has only
+ * one address in its status: that address stays first.
  */
 export function findSecondAddress(
   table: AllocationTable,
@@ -83,7 +85,10 @@ export function findSecondAddress(
 }
 
 /**
- * Prefers an address with which dual-stack Services share both addresses or none, so that each address has one owner.
+ * Returns an address of `family` to add to the allocation `kept`, or null if its pool has none.
+ *
+ * Dual-stack Services should share both addresses or neither, so that each address has one Layer 2 owner. If another
+ * Service has the kept address too, the other address of that Service (the paired address) is therefore preferred.
  */
 function chooseSecondAddress(
   table: AllocationTable,
@@ -175,11 +180,14 @@ function allocateAutomatically(table: AllocationTable, request: AllocationReques
 }
 
 /**
- * Returns addresses from the first of `pools` that satisfies the Service's IP families and ipFamilyPolicy, or null.
- * PreferDualStack gets one address of each family if a pool has both, else one of the primary family, else one of the
- * other family. A pool that has only retained addresses left is tried last. So is a dedicated pool
- * (infrastructure-addresses.ts) if nothing shows that it was made for this Service. Hints that another host uses an
- * address do not affect the choice of the pool.
+ * Returns addresses from one of `pools`, or null if none of them can serve the Service. In order of preference:
+ *
+ * 1. The first pool that has an address of each of the Service's IP families.
+ * 2. As a last resort, such a pool whose addresses are retained for other Services, or are those of an infrastructure
+ *    host (a dedicated pool, see infrastructure-addresses.ts) while nothing shows that the pool is for this Service.
+ * 3. For PreferDualStack only, a single address, preferably of the Service's primary family.
+ *
+ * Hints that another host uses an address do not affect the choice of the pool.
  */
 function chooseFromPools(
   table: AllocationTable,
