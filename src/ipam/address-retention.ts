@@ -116,18 +116,23 @@ export class AddressRetentionTracker {
   }
 
   /**
-   * Returns the monotonic time at which a retention expires: when this leader has measured the whole retainFor period
-   * itself, or earlier if both clocks agree that it is over.
+   * Returns the time on the monotonic clock at which a retention expires. Part of the retainFor period may have passed
+   * under a previous leader. That part is known only from a stored timestamp, so it counts only if the monotonic clock
+   * and the wall clock both say that the period is over.
    */
   #computeExpiryMs({ service, sinceMs, retainMs }: RetentionRecord): number {
     const retention = this.#retained.get(service)
     const startMs = retention?.startMs ?? this.#monotonicMs
     const ageMs = retention?.ageMs ?? 0
 
-    const afterFullPeriodMs = startMs + retainMs
-    const byMonotonicClockMs = afterFullPeriodMs - ageMs
-    const byWallClockMs = this.#monotonicMs + sinceMs + retainMs - this.#nowMs
-    return Math.min(afterFullPeriodMs, Math.max(byMonotonicClockMs, byWallClockMs))
+    const expiryByMonotonicClockMs = startMs + retainMs - ageMs
+    const remainingByWallClockMs = sinceMs + retainMs - this.#nowMs
+    const expiryByWallClockMs = this.#monotonicMs + remainingByWallClockMs
+    const expiryByBothClocksMs = Math.max(expiryByMonotonicClockMs, expiryByWallClockMs)
+
+    // Once this leader has measured the whole period itself, the wall clock no longer matters.
+    const expiryAfterFullPeriodMs = startMs + retainMs
+    return Math.min(expiryAfterFullPeriodMs, expiryByBothClocksMs)
   }
 
   /**
@@ -144,10 +149,11 @@ export class AddressRetentionTracker {
       const isImplausible = record.state === 'Retained' && (ageMs < 0 || ageMs >= record.retainMs)
       if (isImplausible) restarted.push(record.service)
 
-      // Keep a timestamp that is in the future. If this clock is behind, an earlier timestamp would make the next
-      // leader release the address too soon.
+      // A restarted retention begins now, but a timestamp in the future is kept. If this clock is behind, an earlier
+      // timestamp would make the next leader release the address too soon.
       const sinceMs = isImplausible ? Math.max(record.sinceMs, this.#nowMs) : record.sinceMs
-      this.#set(record.service, { ...record, sinceMs }, isImplausible ? 0 : ageMs)
+      const trustedAgeMs = isImplausible ? 0 : ageMs
+      this.#set(record.service, { ...record, sinceMs }, trustedAgeMs)
     }
 
     // Catch up with the Services that were deleted or lost their addresses while there was no leader.
@@ -200,9 +206,14 @@ export class AddressRetentionTracker {
       return []
     }
 
-    const events = allocation.ips
-      .filter((address) => !hasAddressFromThisController(this.#table, service, address))
-      .flatMap((address) => this.#reassignTo(service, address) ?? [])
+    const newAddresses = allocation.ips.filter(
+      (address) => !hasAddressFromThisController(this.#table, service, address),
+    )
+    const events: ServiceEvent[] = []
+    for (const address of newAddresses) {
+      const event = this.#reassignTo(service, address)
+      if (event) events.push(event)
+    }
 
     const retainMs = this.#table.pool(allocation.pool)?.retainMs ?? 0
     const addresses = this.#omitReserved(allocation.ips)
@@ -219,8 +230,13 @@ export class AddressRetentionTracker {
     if (previous.length > 0) {
       // A valid Service has at most two addresses, but a status may contain anything.
       const addresses = this.#omitReserved(previous.slice(0, 2))
-      if (addresses.length === 0) this.forget(key)
-      else if (!this.#table.reservations.getRecord(key)) this.#recordInUse(service, addresses, 0)
+      if (addresses.length === 0) {
+        this.forget(key)
+      } else if (!this.#table.reservations.getRecord(key)) {
+        // `startRetention` needs an InUse record, and replaces this period with the retainFor of the pool.
+        const placeholderRetainMs = 0
+        this.#recordInUse(service, addresses, placeholderRetainMs)
+      }
     }
 
     this.startRetention(key)
@@ -316,6 +332,7 @@ export class AddressRetentionTracker {
     if (oldest !== undefined) this.#endRetention(oldest, reason)
   }
 
+  /** Ends a retention. The addresses of a Service that still exists are remembered; a deleted one loses its record. */
   #endRetention(key: string, reason: string): void {
     const record = this.#table.reservations.getRecord(key)
     if (record) this.onRelease(key, record.addresses, reason)
@@ -335,6 +352,10 @@ export class AddressRetentionTracker {
     return [...this.#retained.keys()].flatMap((key) => this.#table.reservations.getRecord(key) ?? [])
   }
 
+  /**
+   * Stores the retention record of a Service, or removes it if `record` is null, and updates the expiry schedule. If
+   * the record starts a retention, `ageMs` is the part of its period that has already passed.
+   */
   #set(key: string, record: RetentionRecord | null, ageMs = 0): void {
     if (isDeepStrictEqual(this.#table.reservations.getRecord(key) ?? null, record)) return
 
@@ -369,6 +390,10 @@ export class AddressRetentionTracker {
   }
 }
 
+/**
+ * Returns the fields of a retention record that decide who may share the retained address. Their size is limited to
+ * about `MAX_SHARING_CHARS`: surplus ports are omitted, and a Service with longer keys is recorded as unshared.
+ */
 function getSharingFields(service: Service): Pick<RetentionRecord, 'sharingKey' | 'backendKey' | 'ports'> {
   const sharing = getSharingParams(service)
   const { sharingKey, ports } = sharing

@@ -101,18 +101,21 @@ export function checkAddressConflicts(
   const { service, reservation } = request
 
   for (const address of candidate.ips.map(formatIp)) {
-    const user = table
+    const foreignUser = table
       .listUnmanagedUsers(address)
       .find((other) => other !== service.key && !isStatusAddressIgnored(table, other, address))
-    if (user !== undefined && !getStatusAddresses(service).includes(address)) {
-      return createAllocateFailure(createAddressOfOtherControllerError(service.key, address, user), [candidate.pool])
+    if (foreignUser !== undefined && !getStatusAddresses(service).includes(address)) {
+      const error = createAddressOfOtherControllerError(service.key, address, foreignUser)
+      return createAllocateFailure(error, [candidate.pool])
     }
 
     const reservationError = checkReservedOrRetained(table, request, address)
     if (reservationError) return createAllocateFailure(reservationError, [candidate.pool])
   }
 
-  const conflict = table.findConflict(service.key, candidate, findServiceToEvict(table, request, candidate.ips))
+  // A Service from which a reservation moves the addresses is about to give them up, so it causes no conflict.
+  const evictedService = findServiceToEvict(table, request, candidate.ips)
+  const conflict = table.findConflict(service.key, candidate, evictedService)
   if (!conflict) return { ok: true, candidate }
 
   const isReservedForAnyService = reservation?.service === ''

@@ -44,11 +44,12 @@ import { canShareWithRetainedService } from './reservation-policy.ts'
 export function findAllocation(table: AllocationTable, request: AllocationRequest): AllocateResult {
   if (request.chosen) return { ok: true, candidate: request.chosen }
 
-  const now = searchPools(table, request)
-  if (now.ok || !table.staleConfig) return now
+  const withActivePools = searchPools(table, request)
+  if (withActivePools.ok || !table.staleConfig) return withActivePools
 
-  const pending = searchPools(table.staleConfig.pending, request)
-  return preferStaleConfigError(table, request, { now, pending })
+  // A configuration error blocks pool changes. Find out whether those changes would give the Service an address.
+  const withPendingPools = searchPools(table.staleConfig.pending, request)
+  return preferStaleConfigError(table, request, { now: withActivePools, pending: withPendingPools })
 }
 
 /** An allocation of one address, and the other IP family. */
@@ -68,20 +69,25 @@ export function findSecondAddress(
   { kept, family }: PartialAllocation,
 ): AllocateResult {
   const { service, requested } = request
-  const complete = (second: Ip): AllocateResult => {
-    const isAppended = family === 'ipv6' || (service.ipFamilyPolicy === 'PreferDualStack' && service.ingress.length < 2)
-    return { ok: true, candidate: { ...kept, ips: isAppended ? [...kept.ips, second] : [second, ...kept.ips] } }
+  const completeWith = (second: Ip): AllocateResult => {
+    const isExtendingPreferDualStack = service.ipFamilyPolicy === 'PreferDualStack' && service.ingress.length < 2
+    const isKeptAddressFirst = family === 'ipv6' || isExtendingPreferDualStack
+    const ips = isKeptAddressFirst ? [...kept.ips, second] : [second, ...kept.ips]
+    return { ok: true, candidate: { ...kept, ips } }
   }
 
   if (requested.ok && requested.ips.length > 0) {
+    // A request names either only the missing address, or both addresses and thus the whole allocation.
     const found = allocateRequested(table, request, requested.ips)
-    const [firstIp] = requested.ips
-    return found.ok && firstIp && requested.ips.length === 1 ? complete(firstIp) : found
+    const onlyRequestedIp = requested.ips.length === 1 ? requested.ips[0] : undefined
+    return found.ok && onlyRequestedIp ? completeWith(onlyRequestedIp) : found
   }
 
   const second = chooseSecondAddress(table, request, { kept, family })
-  if (second) return complete(second)
-  return explainNoFreeAddress(table, { ...request, familySet: family }, table.resolvePoolName(kept.pool).slice(0, 1))
+  if (second) return completeWith(second)
+
+  const keptPool = table.pool(kept.pool)
+  return explainNoFreeAddress(table, { ...request, familySet: family }, keptPool ? [keptPool] : [])
 }
 
 /**
@@ -123,6 +129,7 @@ function findPairedAddress(table: AllocationTable, ip: Ip): Ip | null {
   return null
 }
 
+/** Searches the pools of `table` in the order of precedence that the file header gives. */
 function searchPools(table: AllocationTable, request: AllocationRequest): AllocateResult {
   const { service, requested, pool, familySet } = request
 
@@ -142,24 +149,35 @@ function searchPools(table: AllocationTable, request: AllocationRequest): Alloca
   return pool === '' ? allocateAutomatically(table, request) : allocateFromPool(table, request)
 }
 
+/**
+ * Chooses addresses from the pool that the Service requests by name. One name can stand for several pools, because a
+ * pool may overlap others through the annotation metallb.io/replaces. The named pool is tried first.
+ */
 function allocateFromPool(table: AllocationTable, request: AllocationRequest): AllocateResult {
-  const pool = table.pool(request.pool)
-  if (!pool) return createAllocateFailure(createUnknownPoolError(request.pool, getNames(table.pools)))
+  const namedPool = table.pool(request.pool)
+  if (!namedPool) return createAllocateFailure(createUnknownPoolError(request.pool, getNames(table.pools)))
 
-  const pools = table
-    .resolvePoolName(pool.name)
-    .filter((item) => checkServiceAllocation(item, request.service) === null)
-  const mismatch = pools.length === 0 ? checkServiceAllocation(pool, request.service) : null
-  if (mismatch !== null) return createAllocateFailure(createPoolExcludesServiceError(pool.name, mismatch))
+  const namedAndOverlapping = table.resolvePoolName(namedPool.name)
+  const allowedPools = namedAndOverlapping.filter((pool) => checkServiceAllocation(pool, request.service) === null)
+  if (allowedPools.length === 0) {
+    const reason = checkServiceAllocation(namedPool, request.service)
+    if (reason !== null) return createAllocateFailure(createPoolExcludesServiceError(namedPool.name, reason))
+  }
 
-  return chooseFromPools(table, request, pools) ?? explainNoFreeAddress(table, request, pools)
+  return chooseFromPools(table, request, allowedPools) ?? explainNoFreeAddress(table, request, allowedPools)
 }
 
+/**
+ * Chooses addresses for a Service that requests no pool. Tries the autoAssign pools in groups: first those whose
+ * serviceAllocation selects the Service, then the unrestricted ones. An address that is retained for another Service is
+ * taken only if no group has any other.
+ */
 function allocateAutomatically(table: AllocationTable, request: AllocationRequest): AllocateResult {
   const groups = listAutoAssignPoolGroups(table.pools, request.service)
 
   // Cilium puts Services with one sharing key on one address, even if an earlier pool has a free one.
-  if (request.sharing.otherNamespaces) {
+  const hasCiliumSharingKey = request.sharing.otherNamespaces !== undefined
+  if (hasCiliumSharingKey) {
     for (const pool of groups.flat()) {
       const found = chooseFromPools(table, request, [pool])
       if (found?.ok && found.candidate.ips.some((ip) => table.isAllocated(formatIp(ip)))) return found
@@ -175,8 +193,9 @@ function allocateAutomatically(table: AllocationTable, request: AllocationReques
   if (lastResort) return lastResort
 
   const candidates = groups.flat()
-  const isFull = candidates.some((pool) => hasPoolRequiredFamilies(table, request, pool))
-  return isFull ? explainNoFreeAddress(table, request, candidates) : explainNoAutoAssignPool(table, request, candidates)
+  const areExhausted = candidates.some((pool) => hasPoolRequiredFamilies(table, request, pool))
+  if (areExhausted) return explainNoFreeAddress(table, request, candidates)
+  return explainNoAutoAssignPool(table, request, candidates)
 }
 
 /**
@@ -204,17 +223,19 @@ function chooseFromPools(
 
   let lastResort: AllocateResult | null = null
   let singleFamily: CandidateAllocation | null = null
-  for (const { name, allocation } of pools) {
+  for (const { name, allocation: serviceAllocation } of pools) {
     const ips = families.map((family) => table.findFirstUsable(name, family, sharing)).filter((ip) => ip !== null)
-    if (ips.length === families.length) {
+
+    const hasAllFamilies = ips.length === families.length
+    if (hasAllFamilies) {
       const found = { ok: true, candidate: { pool: name, ips, sharing } } as const
-      const isLastResort = includesRetained(table, ips) || (!allocation && ips.some(isMeantForOthers))
+      const isLastResort = includesRetained(table, ips) || (!serviceAllocation && ips.some(isMeantForOthers))
       if (!isLastResort) return found
       lastResort = pickLeastDisruptive(table, lastResort, found)
     }
 
-    const isBetter = singleFamily === null || (singleFamily.ips[0]?.family !== primary && ips[0]?.family === primary)
-    if (ips.length > 0 && isBetter) singleFamily = { pool: name, ips, sharing }
+    const isFirstOfPrimaryFamily: boolean = ips[0]?.family === primary && singleFamily?.ips[0]?.family !== primary
+    if (ips.length > 0 && (singleFamily === null || isFirstOfPrimaryFamily)) singleFamily = { pool: name, ips, sharing }
   }
 
   if (lastResort) return lastResort
