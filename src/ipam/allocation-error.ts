@@ -316,13 +316,15 @@ export function createSharingConflictError(
     return { code: 'addressInUse', message }
   }
 
-  const found = `${service} cannot share an address with ${users.join(', ')}`
+  const summary = `${service} cannot share an address with ${users.join(', ')}`
 
   if (mismatch === 'key') {
-    const describe = (quote: (key: string) => string) =>
-      conflict.users.some((user) => isInSameNamespace(service, user))
-        ? `${found}. ${address} is shared under the key ${quote(existing.sharingKey)}, not ${quote(sharing.sharingKey)}. Make the keys equal in the ${SHARING_ANNOTATION}.`
-        : `${found}. ${address} is not shared under the key ${quote(sharing.sharingKey)}. Request another address, or use the same sharing key as the Services that have the address.`
+    // The key of the current users is revealed only to a Service in the namespace of one of them.
+    const mayRevealKey = conflict.users.some((user) => isInSameNamespace(service, user))
+    const describe = (quoteKey: (key: string) => string) =>
+      mayRevealKey
+        ? `${summary}. ${address} is shared under the key ${quoteKey(existing.sharingKey)}, not ${quoteKey(sharing.sharingKey)}. Make the keys equal in the ${SHARING_ANNOTATION}.`
+        : `${summary}. ${address} is not shared under the key ${quoteKey(sharing.sharingKey)}. Request another address, or use the same sharing key as the Services that have the address.`
     return {
       code: 'sharingKeyMismatch',
       message: describe(quoteUserString),
@@ -330,7 +332,8 @@ export function createSharingConflictError(
     }
   }
 
-  const message = `${found}. The Services that share ${address} ${BACKENDS_RULE}.`
+  // The keys allow sharing, so the Services must differ in their backends.
+  const message = `${summary}. The Services that share ${address} ${BACKENDS_RULE}.`
   return { code: 'trafficPolicyMismatch', message }
 }
 
