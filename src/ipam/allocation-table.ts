@@ -81,6 +81,8 @@ export class AllocationTable {
       ]),
     )
 
+    // The new usage trackers are empty. Enter the allocations again, and then the unmanaged, excluded and reserved
+    // addresses.
     const before = this.#entries
     this.#entries = new Map()
     for (const [service, { ips, allocation, sharing }] of before) {
@@ -121,7 +123,9 @@ export class AllocationTable {
   }
 
   /**
-   * Recomputes whether the address is excluded, reserved or retained. Returns its pool as a list of zero or one names.
+   * Recomputes why an address is not freely assignable. If several reasons apply, the strongest wins: the address is
+   * withheld for an infrastructure host, it is reserved or retained, or there is a mere hint that a host uses it.
+   * Returns its pool as a list of zero or one names.
    */
   #refreshAddressState(address: string): readonly string[] {
     const [located] = this.#locate([address])

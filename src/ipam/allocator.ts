@@ -130,7 +130,8 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
       const addresses = getStatusAddresses(service)
       this.table.observeStatus(key, addresses)
 
-      // A frozen Service may have waited for this change, so that the two Services can share the address again.
+      // Other Services may have the same address in their status without an allocation, such as a frozen Service that
+      // could not share it with this one. After this change they may be able to share it, so check them again.
       for (const address of addresses) {
         for (const user of this.table.listUnmanagedUsers(address)) this.#dirty.add(user)
       }
@@ -202,6 +203,7 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
     this.#excluded = excluded
     if (!haveVipsChanged) return
 
+    // No Service or reservation may have the VIP of the API server, so check all of them again, as after a pool change.
     this.#requeueAll()
     this.reservations.onPoolsChanged()
   }
@@ -236,7 +238,8 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
   }
 
   /**
-   * Reconciles all dirty Services, yielding after each step. A step takes as long as processing one Service. Call
+   * Reconciles all dirty Services, in passes until a pass wakes no pending Service. Yields after each step: a decision,
+   * or null if the step only gives the caller a chance to pause. A step takes as long as processing one Service. Call
    * `configure` first.
    */
   *reconcile(): Generator<AllocationDecision<Entry> | null> {
@@ -273,7 +276,8 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
 
   /** Yields new warnings about Services that use the same address, in short steps. Call `reconcile` first. */
   *reportConflicts(): Generator<AddressConflictWarning | null> {
-    // The set grows during this loop, which also visits the added Services.
+    // A warning depends on other Services, so the checker must see all changes before any warning is computed. The set
+    // grows during this loop, which also visits the added Services.
     for (const key of this.#conflictDirty) {
       this.#markAffectedServices(key)
       yield null
@@ -400,6 +404,7 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
     const { service, lastEvents } = entry
     const { allocation, waitsFor, freed } = result
 
+    // This result replaces the status of the Service, so no address stays there without an allocation.
     this.#pending.onFreed(this.table.setUnmanagedAddresses(service.key, []))
     this.#conflictDirty.add(service.key)
 
@@ -414,6 +419,7 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
       entry.service = copyServiceWithAddresses(service, allocation ?? { ips: [], pool: null })
     }
 
+    // Queue the Service for the pools in which it waits for capacity. If there are none, this dequeues it.
     const needsDedicatedQueue = waitsFor.length > 0 && this.#needsDedicatedQueue(service)
     this.#pending.set(entry.service, waitsFor, needsDedicatedQueue)
     this.#pending.onFreed(freed)
