@@ -135,12 +135,15 @@ export class AllocationTable {
     const excluded = this.#excluded.get(address)
     const reserved = this.reservations.getAddressState(address)
     if (excluded && isWithheld(excluded)) {
-      // Services may share an address that is only reported, unless it is also reserved or retained.
+      // `isReported` lets Services share the address, because a speaker's report is not proof. A reserved or retained
+      // address must not have that exemption.
       usage.setState(bits, reserved ? { ...excluded, isReported: false } : excluded)
     } else if (reserved) {
       usage.setState(bits, { ...reserved, ip: { family: usage.family, bits } })
+    } else if (excluded) {
+      usage.setState(bits, { ...excluded, kind: 'hint' })
     } else {
-      usage.setState(bits, excluded && { ...excluded, kind: 'hint' })
+      usage.setState(bits, undefined)
     }
 
     return [pool]

@@ -123,6 +123,7 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
    * woken instead of another Service, and marks it dirty.
    */
   onServiceChanged(key: string): void {
+    // A Service that had a foreign loadBalancerClass starts afresh, as if it had been deleted and created again.
     if (this.#foreign.has(key)) this.onServiceDeleted(key)
 
     const service = this.#entries.get(key)?.service
@@ -244,10 +245,12 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
    */
   *reconcile(): Generator<AllocationDecision<Entry> | null> {
     this.#wake()
+    // A pass assigns addresses to new reservations. They also need addresses if there will be no pass.
     if (this.#dirty.size === 0) this.reservations.assignAddresses()
 
     while (this.#dirty.size > 0) {
-      if (this.#dirty.size < this.#entries.size) yield* this.#wakeEarly()
+      const isPartialPass = this.#dirty.size < this.#entries.size
+      if (isPartialPass) yield* this.#wakeEarly()
 
       const services = [...this.#dirty].flatMap((key) => this.#entries.get(key)?.service ?? [])
       this.#dirty.clear()
@@ -295,7 +298,10 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
     const subject = this.#getConflictSubject(key)
     if (!subject) return
 
-    const addresses = [...this.#conflicts.observe(subject.service)]
+    // Users of an address are affected if this Service newly lists it in spec.externalIPs, or if another controller has
+    // written it into the status of this Service.
+    const newExternalIps = this.#conflicts.observe(subject.service)
+    const addresses = [...newExternalIps]
     if (subject.isForeign) addresses.push(...getStatusAddresses(subject.service))
 
     for (const address of addresses) {
@@ -378,7 +384,9 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
     this.#pending.remove(key)
 
     const currentIps = service.ingress.map(({ ip }) => ip)
-    if (isDeepStrictEqual(allocation?.ips, currentIps)) {
+    const keepsAllAddresses = isDeepStrictEqual(allocation?.ips, currentIps)
+    if (keepsAllAddresses) {
+      // The allocation now covers the addresses, so they no longer count as written by another controller.
       this.#pending.onFreed(freed)
       this.#pending.onFreed(this.table.setUnmanagedAddresses(key, []))
       this.table.externallyWritten.set(key, [])
