@@ -105,19 +105,21 @@ export function commitAllocation(
 ): ConvergeResult {
   const { service } = request
   const freed = kept ? claimAddresses(table, request, kept) : table.release(service.key)
-  const step = isFinal ? { events: [], error, waitsFor } : allocateMissing(table, request, kept)
+
+  // A final validation result forbids allocating further addresses, so its own error is the outcome.
+  const outcome = isFinal ? { events: [], error, waitsFor } : allocateMissing(table, request, kept)
 
   const allocation = table.getAllocation(service.key)
   return {
     allocation,
-    error: step.error,
+    error: outcome.error,
     events: [
       ...events,
-      ...step.events,
-      ...buildAnnotationWarnings(service, { allocation, error: step.error }),
+      ...outcome.events,
+      ...buildAnnotationWarnings(service, { allocation, error: outcome.error }),
       ...buildCompatibilityWarnings(table, service),
     ],
-    waitsFor: step.waitsFor,
+    waitsFor: outcome.waitsFor,
     freed,
   }
 }
@@ -165,6 +167,7 @@ export function prefersDualStack({ service, familySet, requested }: AllocationRe
   return isAutomatic && familySet === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
 }
 
+/** Adds an address of the other IP family to the one that the Service keeps (rule 12), or reports why it cannot. */
 function addSecondAddress(
   table: AllocationTable,
   request: AllocationRequest,
@@ -198,6 +201,7 @@ function addSecondAddress(
   return { events: [createEvent('AdditionalAssignFailed', message)], error: null, waitsFor }
 }
 
+/** Allocates addresses to a Service that keeps none (rule 13), or reports why it cannot. */
 function allocateNew(table: AllocationTable, request: AllocationRequest): AllocationStep {
   const { key } = request.service
   const found = findAllocation(table, request)
@@ -220,12 +224,15 @@ function buildExcludedAddressWarnings(
   ips: readonly Ip[],
 ): readonly ServiceEvent[] {
   const isAutomatic = isAutomaticRequest(requested)
-  const isRelevant = (item: ExcludedAddress) => {
+  const deservesWarning = (item: ExcludedAddress) => {
+    // A dedicated pool has only addresses of infrastructure hosts. Its use is reported until the Service confirms it by
+    // requesting the address.
     if (isAutomatic) return item.isDedicated || !isIntendedUse(item, service)
-    // Proxy ARP replies for any address, so a weak hint is no reason to request another address.
+
+    // A weak hint may come from proxy ARP, which replies for any address. It is no reason to request another address.
     return !isIntendedUse(item, service) && !item.isWeak
   }
-  const excluded = ips.flatMap((ip) => table.getExcluded(ip) ?? []).filter(isRelevant)
+  const excluded = ips.flatMap((ip) => table.getExcluded(ip) ?? []).filter(deservesWarning)
   if (excluded.length === 0) return []
 
   const cause = excluded.every(({ isDedicated }) => isDedicated)

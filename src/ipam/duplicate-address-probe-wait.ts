@@ -21,12 +21,16 @@ export function mustAwaitDuplicateAddressProbes(
 
   const { requested, reservation } = parseAllocationRequest(service, table)
   const current = getStatusAddresses(service)
-  const dependsOnProbe = allocation
-    ? isAutomaticRequest(requested) &&
-      table.probingPools.has(allocation.pool) &&
-      allocation.ips.some((ip) => !current.includes(ip))
-    : reservation?.addresses.length === 0 && table.probingPools.has(reservation.pool)
-  if (!dependsOnProbe) return false
+
+  if (allocation) {
+    const hasNewAddress = allocation.ips.some((ip) => !current.includes(ip))
+    const wasChosenFromProbedPool = isAutomaticRequest(requested) && table.probingPools.has(allocation.pool)
+    if (!hasNewAddress || !wasChosenFromProbedPool) return false
+  } else {
+    // The Service got nothing. It waits only if its reservation will be given an address once the pool is probed.
+    const isReservationWaiting = reservation?.addresses.length === 0 && table.probingPools.has(reservation.pool)
+    if (!isReservationWaiting) return false
+  }
 
   // The status of a deferred Service still shows its old addresses. The Service can therefore wait only if no other
   // Service has been allocated one of those addresses.

@@ -42,6 +42,7 @@ export function getPoolCapacity(pool: Pool, family: IpFamily): bigint {
   return sum < UNBOUNDED_CAPACITY ? sum : UNBOUNDED_CAPACITY
 }
 
+/** Returns how many addresses of a block can be assigned, or `UNBOUNDED_CAPACITY` for a huge IPv6 block. */
 function countUsableAddresses({ range }: AddressBlock, avoidBuggyIps: boolean): bigint {
   const { family, first, last } = range
   const size = last - first + 1n
@@ -49,10 +50,17 @@ function countUsableAddresses({ range }: AddressBlock, avoidBuggyIps: boolean): 
   if (family === 'ipv6') return widestHostBits >= UNBOUNDED_HOST_BITS ? UNBOUNDED_CAPACITY : size
   if (!avoidBuggyIps) return size
 
-  // Each /24 has one address that ends in .0 and one that ends in .255. Shifting by 8 bits gives the number of the /24.
-  const endingIn0 = (last >> 8n) - ((first + 255n) >> 8n) + 1n
-  const endingIn255 = ((last + 1n) >> 8n) - (first >> 8n)
+  const endingIn0 = countMultiplesOf256(first, last)
+  // An address ends in .255 if the next address ends in .0.
+  const endingIn255 = countMultiplesOf256(first + 1n, last + 1n)
   return size - endingIn0 - endingIn255
+}
+
+/** Counts the multiples of 256 from `first` to `last` inclusive. As IPv4 addresses, they are those that end in .0. */
+function countMultiplesOf256(first: bigint, last: bigint): bigint {
+  const firstRoundedUp = (first + 255n) / 256n
+  const lastRoundedDown = last / 256n
+  return lastRoundedDown - firstRoundedUp + 1n
 }
 
 /** One address range of a pool. `first` and `last` are addresses, and `start` is the position of `first`. */
@@ -130,11 +138,11 @@ export class FreeAddressRanges {
     const interval = findFloorEntry(this.#intervals, position)
     assert(interval && position <= interval.value, 'only a free position can be taken')
 
-    this.#intervals = removeSortedMapEntry(this.#intervals, interval.key)
-    if (interval.key < position) this.#intervals = insertSortedMapEntry(this.#intervals, interval.key, position - 1n)
-    if (position < interval.value) {
-      this.#intervals = insertSortedMapEntry(this.#intervals, position + 1n, interval.value)
-    }
+    // Replace the interval with its parts before and after the position.
+    const { key: first, value: last } = interval
+    this.#intervals = removeSortedMapEntry(this.#intervals, first)
+    if (first < position) this.#intervals = insertSortedMapEntry(this.#intervals, first, position - 1n)
+    if (position < last) this.#intervals = insertSortedMapEntry(this.#intervals, position + 1n, last)
   }
 
   /** Marks a used position as free. Throws if the position is already free. */
@@ -142,11 +150,16 @@ export class FreeAddressRanges {
     const before = findFloorEntry(this.#intervals, position)
     assert(!before || before.value < position, 'only a taken position can be given back')
 
-    // Merge the position with the free intervals that are adjacent to it.
+    // Merge the position with the free intervals that are adjacent to it. The `key` of an interval is its first
+    // position, and the `value` is its last.
     const after = findFloorEntry(this.#intervals, position + 1n)
-    const start = before?.value === position - 1n ? before.key : position
-    const end = after?.key === position + 1n ? after.value : position
-    if (end !== position) this.#intervals = removeSortedMapEntry(this.#intervals, position + 1n)
-    this.#intervals = insertSortedMapEntry(this.#intervals, start, end)
+    const joinsBefore = before?.value === position - 1n
+    const joinsAfter = after?.key === position + 1n
+    const first = joinsBefore ? before.key : position
+    const last = joinsAfter ? after.value : position
+
+    // The merged interval overwrites the one before it, which has the same key.
+    if (joinsAfter) this.#intervals = removeSortedMapEntry(this.#intervals, after.key)
+    this.#intervals = insertSortedMapEntry(this.#intervals, first, last)
   }
 }
