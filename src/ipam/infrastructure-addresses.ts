@@ -120,6 +120,7 @@ export function buildExcludedAddresses(
     ...listHintedUses(hints, configured),
   ]
 
+  // The uses are in order of precedence, so the first use of an address describes it.
   const excluded = new Map<string, ExcludedAddress>()
   const neverDedicated = new Set<string>()
   for (const { ip, isOutsideCluster, ...use } of uses) {
@@ -129,6 +130,8 @@ export function buildExcludedAddresses(
     if (isOutsideCluster || NEVER_DEDICATED_KINDS.has(use.kind)) neverDedicated.add(address)
   }
 
+  // A pool that consists only of such addresses was made for them (it is dedicated), so Services may get them after
+  // all. The exceptions are hosts that are certainly not part of the cluster, and the VIP.
   for (const item of listAddressesOfDedicatedPools(excluded, configured?.poolIndex)) {
     if (!neverDedicated.has(formatIp(item.ip))) excluded.set(formatIp(item.ip), { ...item, isDedicated: true })
   }
@@ -219,6 +222,7 @@ function* listHintedUses(
   }
 
   for (const [mac, hostReplies] of Map.groupBy(replies, (reply) => reply.mac)) {
+    // A host that replies for many addresses may be a router with proxy ARP, so its replies are only weak hints.
     const isWeak = new Set(hostReplies.map(({ address }) => address)).size >= MIN_PROXY_ARP_REPLIES
     for (const { address, node } of hostReplies) {
       const isNode = node && configured?.nodes.has(node)
@@ -231,7 +235,10 @@ function* listHintedUses(
   }
 }
 
-/** Returns the withheld addresses that make up a whole IP family of their pool. */
+/**
+ * Returns the addresses of dedicated pools. A pool is dedicated in an IP family if all addresses that it can assign in
+ * that family are withheld, such as a pool whose only address is that of a node.
+ */
 function listAddressesOfDedicatedPools(excluded: ExcludedAddresses, pools?: PoolIndex): readonly ExcludedAddress[] {
   const withheldByPool = Map.groupBy(excluded.values().filter(isWithheld), ({ ip }) => pools?.find(ip))
   return [...withheldByPool].flatMap(([pool, withheld]) => {

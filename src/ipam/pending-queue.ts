@@ -32,7 +32,8 @@ export class PendingServiceQueue {
 
   /**
    * Replaces the pools that a Service waits for; an empty list dequeues it. Set `needsDedicatedQueue` if the Service
-   * has a reservation or a shared previous address.
+   * has a reservation or a shared previous address. It may then get an address that Services with the same request
+   * cannot, so it waits in a queue of its own.
    */
   set(service: Service, pools: readonly string[], needsDedicatedQueue = false): void {
     this.remove(service.key)
