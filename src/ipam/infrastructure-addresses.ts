@@ -211,6 +211,7 @@ function* listNetworkUses(
   }
 }
 
+/** Yields the addresses that speakers have seen on node interfaces, or for which a host has replied to a probe. */
 function* listHintedUses(
   { replies = [], interfaces = [] }: AddressInUseHints,
   configured: NodesAndBgpPeers | null,
@@ -247,7 +248,8 @@ function listAddressesOfDedicatedPools(excluded: ExcludedAddresses, pools?: Pool
     const assignable = withheld.filter(({ ip }) => !(pool.avoidBuggyIps && isBuggyIp(ip)))
     return (['ipv4', 'ipv6'] as const).flatMap((family) => {
       const ofFamily = assignable.filter(({ ip }) => ip.family === family)
-      return getPoolCapacity(pool, family) === BigInt(ofFamily.length) ? ofFamily : []
+      const isWholeFamilyWithheld = getPoolCapacity(pool, family) === BigInt(ofFamily.length)
+      return isWholeFamilyWithheld ? ofFamily : []
     })
   })
 }
@@ -292,14 +294,18 @@ export function isServiceThePeerOrNameServer(excluded: ExcludedAddress, { ports 
  * it by request or from a dedicated pool, as on a rented server with one public address.
  */
 export function isIntendedUse(excluded: ExcludedAddress, service: Service): boolean {
-  if (!excluded.isShareable) return isServiceThePeerOrNameServer(excluded, service)
+  const belongsToOnlyAnnouncer = excluded.isShareable
+  if (!belongsToOnlyAnnouncer) return isServiceThePeerOrNameServer(excluded, service)
   if (excluded.isDedicated) return true
 
+  // Check whether the Service requests the address, in an annotation of Cilium or kube-vip or else in MetalLB's way.
+  const isThisAddress = (ip: Ip) => formatIp(ip) === formatIp(excluded.ip)
   const foreign = resolveForeignRequest(service)
-  if (foreign?.type === 'honored') return foreign.ips.some((ip) => formatIp(ip) === formatIp(excluded.ip))
+  if (foreign?.type === 'honored') return foreign.ips.some(isThisAddress)
 
-  const requested = (getAnnotation(service, 'loadBalancerIPs') ?? service.loadBalancerIp).split(',')
-  return requested.flatMap((text) => parseIp(text.trim()) ?? []).some((ip) => formatIp(ip) === formatIp(excluded.ip))
+  const requestedList = getAnnotation(service, 'loadBalancerIPs') ?? service.loadBalancerIp
+  const requestedIps = requestedList.split(',').flatMap((text) => parseIp(text.trim()) ?? [])
+  return requestedIps.some(isThisAddress)
 }
 
 /**

@@ -102,6 +102,7 @@ function hasCustomConsent(sharing: SharingParams): boolean {
   return sharing.otherNamespaces !== undefined && sharing.otherNamespaces[0] !== '*'
 }
 
+/** Serializes a Service's consent, which is its sharing parameters other than the ports, for use as a map key. */
 function formatConsent(sharing: SharingParams): string {
   return JSON.stringify({ ...sharing, ports: [] })
 }
@@ -167,14 +168,17 @@ export class ServicesSharingAddress {
    * after a restart.
    */
   #listOtherUsers(ignored: readonly string[]): string[] {
-    const others: string[] = []
+    // An address may have thousands of users. Instead of sorting them all, keep a short sorted list of the lowest keys.
+    const lowest: string[] = []
     for (const user of this.#users.keys()) {
       if (ignored.includes(user)) continue
-      const rank = others.findIndex((other) => user < other)
-      others.splice(rank < 0 ? others.length : rank, 0, user)
-      if (others.length > MAX_NAMED_USERS) others.pop()
+
+      const firstGreater = lowest.findIndex((other) => user < other)
+      const insertAt = firstGreater === -1 ? lowest.length : firstGreater
+      lowest.splice(insertAt, 0, user)
+      if (lowest.length > MAX_NAMED_USERS) lowest.pop()
     }
-    return others
+    return lowest
   }
 
   /** Returns the sharing parameters of a user that is not in `ignored` and cannot share with the Service. */
@@ -187,10 +191,14 @@ export class ServicesSharingAddress {
     return undefined
   }
 
-  /** Returns the users in groups whose members are all equally able to share with a Service. */
+  /**
+   * Groups the users of the address by their consent, which is their sharing parameters other than the ports. A Service
+   * can share with all members of a group or with none, so it is compared with only one member of each.
+   */
   #listGroups(sharing: SharingParams): Iterable<ReadonlyMap<string, SharingParams>> {
-    // Without a custom consent, all users have the same key and backends.
-    if (this.#users.size < 2 || (this.#customUsers === 0 && !hasCustomConsent(sharing))) return [this.#users]
+    // Usually only the sharing key and the backends matter. All users agree on those, so they form one group.
+    const areOnlyKeyAndBackendsCompared = this.#customUsers === 0 && !hasCustomConsent(sharing)
+    if (this.#users.size < 2 || areOnlyKeyAndBackendsCompared) return [this.#users]
 
     if (!this.#usersByConsent) {
       this.#usersByConsent = new Map()

@@ -34,33 +34,39 @@ export function checkOtherClassService(
   service: Service,
   { pools, poolIndex }: ConfigModel,
 ): OtherClassServiceProblem | null {
-  const listed = selectOtherClassAddressesToAnnounce(service, poolIndex, () => false)?.ingress ?? []
-  const name = service.loadBalancerClass ?? NO_LB_CLASS
+  const className = service.loadBalancerClass ?? NO_LB_CLASS
   const notHandled = `This load balancer does not handle Services with ${describeLoadBalancerClass(service)}`
-  const mode = findModeOfClass(name)
+  // The class may be that of Cilium or kube-vip, whose Services this load balancer takes over with --compatibility.
+  const mode = findModeOfClass(className)
   const hint = mode ? ` If this load balancer replaces ${mode}, ${formatCompatibilityHint(mode)} instead.` : ''
 
+  // First, look for a pool address in the status that no speaker announces. Only the class matters here, not whether
+  // the address belongs to another Service.
+  const isAddressProtected = () => false
+  const announced = selectOtherClassAddressesToAnnounce(service, poolIndex, isAddressProtected)?.ingress ?? []
   for (const { ip: address } of service.ingress) {
     const ip = parseIp(address)
     const pool = ip && poolIndex.find(ip)
-    if (!pool || listed.some((item) => item.ip === address)) continue
+    if (!pool || announced.some((item) => item.ip === address)) continue
 
-    const isClassListed = pool.announceClasses.includes(name)
+    const isClassListed = pool.announceClasses.includes(className)
     if (!isClassListed && getAnnotation(service, ALLOCATED_FROM_POOL_ANNOTATION_NAME) === pool.name) {
       // The class of a Service is immutable, so it is this load balancer's classes that have changed.
-      const message = `${notHandled} any more. The address was allocated here, but no speaker announces it now. Undo the change of the Helm value loadBalancerClass (--lb-class), or add ${quoteUserString(name)} to it.${hint}`
+      const message = `${notHandled} any more. The address was allocated here, but no speaker announces it now. Undo the change of the Helm value loadBalancerClass (--lb-class), or add ${quoteUserString(className)} to it.${hint}`
       return { annotation: null, message, wasAllocatedHere: true }
     }
 
     const unannounced = `no speaker announces ${address} of pool ${pool.name}`
     const message = isClassListed
       ? `The addresses of a Service must be in one pool, so ${unannounced}. Put both networks into one pool.`
-      : `${notHandled}, so ${unannounced}. Add ${quoteUserString(name)} to spec.announceClasses of the pool.${hint}`
+      : `${notHandled}, so ${unannounced}. Add ${quoteUserString(className)} to spec.announceClasses of the pool.${hint}`
     return { annotation: null, message }
   }
 
-  if (pools.some(({ announceClasses }) => announceClasses.includes(name))) return null
+  if (pools.some(({ announceClasses }) => announceClasses.includes(className))) return null
 
+  // Then look for other signs that the Service is meant for this load balancer: it is pending with the class of Cilium
+  // or kube-vip, or it has a MetalLB annotation.
   const annotation = Object.keys(service.annotations).find(isUserSetMetalLbAnnotation)
   if (mode && annotation === undefined && service.ingress.length === 0) {
     return {
@@ -70,7 +76,7 @@ export function checkOtherClassService(
   }
 
   if (annotation === undefined) return null
-  const remediation = `Add ${quoteUserString(name)} to --lb-class, or to spec.announceClasses of the pool if another controller writes the address.${hint}`
+  const remediation = `Add ${quoteUserString(className)} to --lb-class, or to spec.announceClasses of the pool if another controller writes the address.${hint}`
   return {
     annotation,
     message: `${notHandled}, so annotation ${quoteUserString(annotation)} has no effect. ${remediation}`,

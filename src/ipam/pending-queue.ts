@@ -72,18 +72,21 @@ export class PendingServiceQueue {
 
   /** Returns the keys of the Services that may be able to use the capacity freed since the last call. */
   wake(): readonly string[] {
-    // A queue that waits for several pools is listed under each of them, and can use capacity in any of them.
-    const freed = new Map<string, { times: number; waiters: readonly Waiter[] }>()
-    for (const [pool, times] of this.#freed) {
+    // A queue that waits for several pools is listed under each of them, so add up the releases in all of its pools.
+    const byQueue = new Map<string, { releases: number; waiters: readonly Waiter[] }>()
+    for (const [pool, releasesInPool] of this.#freed) {
       for (const [queue, waiters] of this.#queues.get(pool) ?? []) {
-        freed.set(queue, { times: times + (freed.get(queue)?.times ?? 0), waiters })
+        const releasesInOtherPools = byQueue.get(queue)?.releases ?? 0
+        byQueue.set(queue, { releases: releasesInPool + releasesInOtherPools, waiters })
       }
     }
-
     this.#freed.clear()
-    return [...freed.values()].flatMap(({ times, waiters }) =>
-      waiters.slice(0, times * WAKEUPS_PER_RELEASE).map(({ key }) => key),
+
+    // Wake only as many Services at the head of each queue as the releases can serve.
+    const woken = [...byQueue.values()].flatMap(({ releases, waiters }) =>
+      waiters.slice(0, releases * WAKEUPS_PER_RELEASE),
     )
+    return woken.map(({ key }) => key)
   }
 }
 
@@ -93,7 +96,15 @@ export class PendingServiceQueue {
  */
 function getQueueKey(service: Service, pools: readonly string[]): string {
   const { requested, familySet, pool, sharing } = parseAllocationRequest(service)
-  const isNamespaceIrrelevant = isAutomaticRequest(requested) && service.externalIps.length === 0
+
+  // A property is blanked where it cannot affect the allocation, so that more Services share a queue. The namespace
+  // matters only for a requested address, which may be reserved or retained for one namespace.
+  const requestsNoAddress = isAutomaticRequest(requested) && service.externalIps.length === 0
+  const relevantNamespace = requestsNoAddress ? '' : service.namespace
+  const relevantPorts = isSharing(sharing) ? sharing.ports : []
+  // The sharing rules of Cilium and kube-vip (--compatibility) depend on all sharing parameters.
+  const compatibilitySharing = service.compatibility && isSharing(sharing) ? sharing : null
+
   return JSON.stringify([
     pools,
     pool,
@@ -102,12 +113,12 @@ function getQueueKey(service: Service, pools: readonly string[]): string {
     service.ipFamilies[0] ?? '',
     requested.ok ? requested.ips.map(formatIp) : [],
     service.externalIps,
-    isNamespaceIrrelevant ? '' : service.namespace,
+    relevantNamespace,
     service.ingress.map(({ ip }) => ip),
     sharing.key,
     sharing.allowsDifferentBackends,
-    isSharing(sharing) ? sharing.ports : [],
-    service.compatibility && isSharing(sharing) ? sharing : null,
+    relevantPorts,
+    compatibilitySharing,
   ])
 }
 
