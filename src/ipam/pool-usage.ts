@@ -135,8 +135,8 @@ export class PoolAddressUsageTracker {
 
   /**
    * Returns the relative cost of giving an address to a Service of this namespace: 0 if the address is not retained, 1
-   * if only this namespace retains it, and 2 if it does so together with others. Otherwise the cost is above 2, and
-   * decreases with the number of addresses that the owner retains in this pool.
+   * if only this namespace retains it, and 2 if it does so together with others. Otherwise the cost is between 2 and 3,
+   * and is lowest for the namespace that retains most addresses in this pool.
    */
   getReassignmentCost(bits: bigint, namespace: string): number {
     const state = this.#states.get(bits)
@@ -227,6 +227,8 @@ export class PoolAddressUsageTracker {
     assert(users.findConflict(service, sharing) === null, 'the sharing check comes first')
     users.add(service, sharing)
 
+    // Index the address, so that other Services with this sharing key find it. The index by sharing key alone ignores
+    // ports.
     if (sharing.key === '') return
     for (const key of listIndexKeys(sharing)) this.#getSharedIndex(key).occupy(position, sharing.ports)
     this.#getSharedIndex(toSharingKeyOnly(sharing)).occupy(position, [])
@@ -372,8 +374,10 @@ export class SharedAddressIndex {
 
   /**
    * Returns the position of the first shared address, starting at `from`, on which none of `ports` is in use, or null.
-   * Each port advances the search to the next address on which that port is free, until all ports agree. Each advance
-   * costs O(log² n), and first-fit allocation needs few advances.
+   *
+   * The ports take turns (a leapfrog join). Each moves the candidate forward to the next address on which that port is
+   * free. The search ends once all ports in a row have accepted the same candidate. Each turn costs O(log² n), and
+   * first-fit allocation needs few turns.
    */
   findFirstWithFreePorts(ports: readonly string[], from = 0n): bigint | null {
     const usedPositions = ports.map((port) => this.#byPort.get(port)).filter((positions) => positions !== undefined)

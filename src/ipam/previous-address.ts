@@ -88,6 +88,8 @@ export function buildRetainedAddressLostEvents(
   const lost = listPreviousIps(table, request).find((ip) => !ips.map(formatIp).includes(formatIp(ip)))
   if (!lost) return []
 
+  // If the retained address is valid by itself, the Service can have passed it over only because it needs both IP
+  // families.
   const found = validatePreviousAddress(table, request, lost)
   const error = found.ok ? { message: 'Its pool has no address of the other family.' } : found.error
   const describe = (cause: string) => `${formatIp(lost)} was retained for this Service, but cannot be reused: ${cause}`

@@ -93,6 +93,8 @@ export class ReservationIndex {
     const newAddresses = record?.state === 'Retained' ? record.addresses : []
     this.#retained.set(service, newAddresses)
 
+    // Report the new and the old addresses as changed. Only the old ones can have become free, so only their pools are
+    // returned.
     for (const address of newAddresses) this.#onAddressChanged(address)
     return oldAddresses.flatMap(this.#onAddressChanged)
   }
