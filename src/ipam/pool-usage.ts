@@ -1,4 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+/**
+ * Tracks the use of the addresses of a pool. An address appears in three forms: `bits` is its numeric value, its
+ * position is its index in the pool's allocation order (free-ranges.ts), and its rank is the position prefixed with a
+ * priority, which orders the addresses that are assigned only when no free one is left.
+ */
 
 import assert from 'node:assert/strict'
 import {
@@ -34,6 +39,9 @@ const POSITION_BITS = 130n
  * the number of such addresses.
  */
 const MAX_SHARED_CANDIDATES = 32
+
+/** Argument of `findConflict` that compares a Service with all users of the address. */
+const IGNORE_NO_SERVICE = ['', ''] as const
 
 /** Tracks one IP family of one pool: which Services use which address, and which address is allocated next. */
 export class PoolAddressUsageTracker {
@@ -99,7 +107,8 @@ export class PoolAddressUsageTracker {
     const fallback = findFirstPosition(this.#hinted) ?? toPosition(this.#retained.findNext(sharing.namespace))
 
     // Cilium puts Services with one key on one address, even if an earlier address is free.
-    const prefersShared = shared !== null && (free === null || shared < free || sharing.otherNamespaces)
+    const hasCiliumSharingKey = sharing.otherNamespaces !== undefined
+    const prefersShared = shared !== null && (free === null || shared < free || hasCiliumSharingKey)
     const position = prefersShared ? shared : (free ?? fallback)
     return position === undefined ? null : { family: this.family, bits: this.#free.toAddress(position) }
   }
@@ -108,8 +117,12 @@ export class PoolAddressUsageTracker {
   #findShared(sharing: SharingParams): bigint | null {
     if (sharing.key === '') return null
 
-    const otherBackends = sharing.allowsDifferentBackends ? [toSharingKeyOnly(sharing)] : []
-    for (const key of [toNamespacedKey(sharing), sharing.key, ...otherBackends]) {
+    // Search from the closest match to the loosest: the same sharing key and backends in this namespace, the same in
+    // any namespace, and, if the Service allows it, the same sharing key with other backends.
+    const indexKeys = [toNamespacedKey(sharing), sharing.key]
+    if (sharing.allowsDifferentBackends) indexKeys.push(toSharingKeyOnly(sharing))
+
+    for (const key of indexKeys) {
       const index = this.#shared.get(key)
       if (!index) continue
 
@@ -117,7 +130,7 @@ export class PoolAddressUsageTracker {
       for (let tries = 0; position !== null && tries < MAX_SHARED_CANDIDATES; tries++) {
         const bits = this.#free.toAddress(position)
         if (!this.#isShareable(bits)) break
-        if (!this.findConflict(bits, ['', ''], sharing)) return position
+        if (!this.findConflict(bits, IGNORE_NO_SERVICE, sharing)) return position
         position = index.findFirstWithFreePorts(sharing.ports, position + 1n)
       }
     }
@@ -190,6 +203,7 @@ export class PoolAddressUsageTracker {
     return position === null ? null : { family: this.family, bits: this.#free.toAddress(position) }
   }
 
+  /** Returns why a Service cannot share the address with its users other than `service` and `leaving`, or null. */
   findConflict(
     bits: bigint,
     [service, leaving]: readonly [string, string],
@@ -251,6 +265,7 @@ export class PoolAddressUsageTracker {
     this.#vacate(toSharingKeyOnly(sharing), position, [])
   }
 
+  /** Counts an address as assigned, and takes it out of the collection that holds unused addresses in its state. */
   #markAssigned(bits: bigint): void {
     const position = this.#free.toPosition(bits)
     const state = this.#states.get(bits)
@@ -263,6 +278,7 @@ export class PoolAddressUsageTracker {
     this.#assigned++
   }
 
+  /** Counts an address as unused, and files it as free, hinted, retained or withheld according to its state. */
   #markUnassigned(bits: bigint): void {
     const position = this.#free.toPosition(bits)
     const state = this.#states.get(bits)
@@ -380,15 +396,21 @@ export class SharedAddressIndex {
    * first-fit allocation needs few turns.
    */
   findFirstWithFreePorts(ports: readonly string[], from = 0n): bigint | null {
-    const usedPositions = ports.map((port) => this.#byPort.get(port)).filter((positions) => positions !== undefined)
-    let position = getSortedMapEntryAt(this.#all, countKeysBelow(this.#all, from))?.key ?? null
+    const usedPositionsByPort = ports.map((port) => this.#byPort.get(port)).filter((used) => used !== undefined)
+    const portCount = usedPositionsByPort.length
 
-    for (let agreed = 0, i = 0; agreed < usedPositions.length && position !== null; i++) {
-      const next = findFirstNotInSubset(this.#all, usedPositions[i % usedPositions.length] ?? null, position)
-      agreed = next === position ? agreed + 1 : 1
-      position = next
+    const firstIndex = countKeysBelow(this.#all, from)
+    let candidate = getSortedMapEntryAt(this.#all, firstIndex)?.key ?? null
+    let acceptingPorts = 0
+
+    for (let turn = 0; acceptingPorts < portCount && candidate !== null; turn++) {
+      const usedPositions = usedPositionsByPort[turn % portCount] ?? null
+      const nextFree = findFirstNotInSubset(this.#all, usedPositions, candidate)
+      // If this port moves the candidate, it is the only port so far that accepts the new one.
+      acceptingPorts = nextFree === candidate ? acceptingPorts + 1 : 1
+      candidate = nextFree
     }
-    return position
+    return candidate
   }
 }
 

@@ -41,10 +41,14 @@ export function reusePreviousAddresses(table: AllocationTable, request: Allocati
   const ips = families.flatMap((family) => {
     const previous = candidate.ips.find((ip) => ip.family === family)
     if (!previous) return table.findFirstUsable(candidate.pool, family, sharing) ?? []
-    return isAvoided(table, request, previous) ? (table.findUnclaimed(candidate.pool, family) ?? previous) : previous
+    if (!isAvoided(table, request, previous)) return previous
+
+    // A hint is not proof, so the previous address is still used if the pool has no replacement.
+    return table.findUnclaimed(candidate.pool, family) ?? previous
   })
 
-  return ips.length === families.length || service.ipFamilyPolicy === 'PreferDualStack' ? { ...candidate, ips } : null
+  const hasAllFamilies = ips.length === families.length
+  return hasAllFamilies || service.ipFamilyPolicy === 'PreferDualStack' ? { ...candidate, ips } : null
 }
 
 /**
@@ -102,6 +106,11 @@ function listPreviousIps(table: AllocationTable, { service, requested, familySet
   return parseReservationIps(record).filter(({ family }) => listFamilies(familySet).includes(family))
 }
 
+/**
+ * Checks whether the Service may get one of its previous addresses back. The rules are those for a requested address,
+ * and stricter: the Service has not asked for it, so it must also be an address that could be assigned automatically.
+ * A Service for which the address is retained is exempt from some of the stricter rules.
+ */
 function validatePreviousAddress(table: AllocationTable, request: AllocationRequest, ip: Ip): AllocateResult {
   const { service, sharing } = request
   const isRetained = table.reservations.getRecord(service.key)?.state === 'Retained'
@@ -116,14 +125,18 @@ function validatePreviousAddress(table: AllocationTable, request: AllocationRequ
   }
 
   // Unless the address is retained for the Service, the Service has no more right to it than any other Service.
+  // The exception is a Service with a sharing key. `allocateRequested` decides whether it may share the address.
   const reserved = isRetained ? undefined : table.reservations.getAddressState(formatIp(ip))
   if (reserved && sharing.key === '') {
     return createAllocateFailure({ code: 'addressRetained', message: `${formatIp(ip)} is ${reserved.description}.` })
   }
 
   const pool = table.findPool(ip)
-  const isOffered = request.pool !== '' || (pool && listAutoAssignPoolGroups([pool], service).flat().length > 0)
-  if (!isRetained && !isOffered) return createAllocateFailure(createAutoAssignOffError(pool ? [pool.name] : []))
+  const isAutoAssignable = pool && listAutoAssignPoolGroups([pool], service).flat().length > 0
+  const requestsPool = request.pool !== ''
+  if (!isRetained && !requestsPool && !isAutoAssignable) {
+    return createAllocateFailure(createAutoAssignOffError(pool ? [pool.name] : []))
+  }
 
   return allocateRequested(table, { ...request, familySet: ip.family }, [ip])
 }

@@ -105,8 +105,10 @@ export class ReservationIndex {
     if (reservation) this.#reservations.set(name, reservation)
     else this.#reservations.delete(name)
 
+    // The index also finds a reservation by its spec.service, provided that this has the form `namespace/name`.
     const { addresses = [], service = '' } = reservation ?? {}
-    this.#reserved.set(name, service.includes('/') ? [...addresses, service] : addresses)
+    const lookupKeys = service.includes('/') ? [...addresses, service] : addresses
+    this.#reserved.set(name, lookupKeys)
     return [...(before?.addresses ?? []), ...addresses].flatMap(this.#onAddressChanged)
   }
 }
