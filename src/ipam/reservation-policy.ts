@@ -120,6 +120,8 @@ export function applyReservation(table: AllocationTable, request: AllocationRequ
   }
 
   const requested = getReservedIps(table, request, reservation)
+  // A PreferDualStack Service accepts a reservation with a single address. It then needs only the family of that
+  // address.
   const allowsOneFamily = requested.ok && familySet === 'dual' && service.ipFamilyPolicy === 'PreferDualStack'
   return {
     ...request,
@@ -261,8 +263,9 @@ export function checkReservationAccess(
 }
 
 /**
- * Checks that the Service may share a reservation with its owner (spec.service) when the owner does not use this IP
- * family. The per-address sharing check misses this case. Returns the reason, or null if allowed.
+ * Returns why the Service may not use a reserved address that the reservation's owner (spec.service) leaves unused, or
+ * null if it may. An example is the IPv6 address of a reservation whose owner has only IPv4. That address has no user
+ * to conflict with, so the Service must instead be able to share the addresses that the owner does have.
  */
 function checkSharedOwner(
   table: AllocationTable,

@@ -62,6 +62,7 @@ export class ReservationStore {
     if (object.kind !== RESERVATION_KIND) return null
 
     const { name, namespace } = object.metadata
+    // In a manifest directory, the status of a reservation arrives as a separate object without a spec.
     const isStatusOnly = object['spec'] === undefined && object['status'] !== undefined
     const problems = type === 'deleted' || isStatusOnly ? [] : validateReservationObject(object, this.#namespace)
     if (problems.length === 0) this.#problems.delete(`${namespace}/${name}`)

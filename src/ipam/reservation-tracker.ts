@@ -3,6 +3,9 @@
  * Tracks AddressReservations: requeues the Services that a change affects, assigns addresses to reservations that only
  * name a pool, and computes the status of each reservation. Moves need no code here, because reservation-policy.ts lets
  * spec.service take over the addresses.
+ *
+ * The owner of a reservation is the Service in its spec.service. A binder is a Service that names the reservation in an
+ * annotation. A holder is a Service to which a reserved address is allocated.
  */
 
 import { isDeepStrictEqual } from 'node:util'
@@ -140,6 +143,8 @@ export class ReservationTracker {
 
     const request = parseAllocationRequest(service, this.#table)
     const { reservation } = request
+    // Other Services are affected only if this Service is the owner of its reservation and now has the reserved
+    // addresses.
     if (reservation?.service !== service.key || !isReservationBoundToOwner(this.#table, reservation)) return
 
     // The source of a move still has the addresses in its status, and must give them up.
@@ -183,6 +188,8 @@ export class ReservationTracker {
     if (!reservation) return null
 
     const { addresses, moveId: observedMoveId } = reservation
+    // The status names one Service that has the addresses: preferably the owner, or else the first holder by key. It is
+    // '' if no Service has them.
     const [firstHolder = ''] = addresses.flatMap((address) => [...this.#table.listHolders(address)]).toSorted()
     const service = isReservationBoundToOwner(this.#table, reservation) ? reservation.service : firstHolder
 
@@ -229,8 +236,8 @@ export class ReservationTracker {
   }
 
   /**
-   * Returns why the Service in spec.service does not have the reserved addresses, or null if it has them. Also returns
-   * null while that Service does not exist and no other Service has the addresses.
+   * Returns why the Service in spec.service does not have the reserved addresses. Returns null if it has them, or if
+   * spec.service is empty. `holder` is the key of the Service that has the addresses, or '' if none does.
    */
   #checkOwnerHasAddresses({ service: key, addresses, takeFrom }: Reservation, holder: string): Rejection | null {
     if (key === '' || key === holder) return null
@@ -242,6 +249,7 @@ export class ReservationTracker {
       return service || holder !== '' ? { reason: 'ServiceNotHandled', message } : null
     }
 
+    // Try the allocation, to find out what prevents it.
     const request = parseAllocationRequest(service, this.#table)
     const found = request.requested.ok
       ? allocateRequested(this.#table, request, request.requested.ips)
