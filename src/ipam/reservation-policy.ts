@@ -135,6 +135,11 @@ function createRequestError(code: AllocationError['code'], message: string): Req
   return { ok: false, error: { code, message } }
 }
 
+/**
+ * Returns the addresses of a reservation that the Service is to get, which are those of its IP families. Returns an
+ * error if the Service has no access to the reservation, the reservation is unusable or does not fit the Service's
+ * families, or the Service also requests another address.
+ */
 function getReservedIps(table: AllocationTable, request: AllocationRequest, reservation: Reservation): RequestedIps {
   const { service, familySet, requested: explicit } = request
   const { name, addresses, takeFrom } = reservation
@@ -152,11 +157,13 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
 
   const families = familySet === null ? [] : listFamilies(familySet)
   const ips = parseReservationIps(reservation).filter(({ family }) => families.includes(family))
-  const moved = table.getAllocation(findPendingMoveSourceService(reservation))?.ips ?? []
-  // An address of another family is an error only if no address is left, or if that address is being moved.
-  const unusableIp = parseReservationIps(reservation).find(
-    (ip) => !families.includes(ip.family) && (ips.length === 0 || moved.includes(formatIp(ip))),
-  )
+
+  // A reserved address of a family that the Service lacks is normally just left out. It is an error if no other address
+  // remains, or if the address is being moved to this Service, because its current Service would lose it for nothing.
+  const addressesOfMoveSource = table.getAllocation(findPendingMoveSourceService(reservation))?.ips ?? []
+  const unusableIp = parseReservationIps(reservation)
+    .filter(({ family }) => !families.includes(family))
+    .find((ip) => ips.length === 0 || addressesOfMoveSource.includes(formatIp(ip)))
   if (unusableIp) {
     const family = IP_FAMILY_NAMES[unusableIp.family]
     return createRequestError(
@@ -220,13 +227,15 @@ export function validateReservation(table: AllocationTable, reservation: Reserva
   const vip = excluded.find((item) => item?.kind === 'controlPlane')
   if (vip) return createControlPlaneAddressError(vip).message
 
+  // If several reservations name the same address or the same Service, only the oldest is valid.
   for (const addressOrService of [...addresses, service]) {
-    const [first] = table.reservations.findReservations(addressOrService)
-    if (!first || first.name === name) continue
+    const [oldest] = table.reservations.findReservations(addressOrService)
+    if (!oldest || oldest.name === name) continue
 
+    // A message for a Service must not name objects of other tenants.
     const subject =
       reader && addressOrService === service ? describeServiceForTenant(reader, service) : addressOrService
-    const other = reader ? describeReservationForTenant(reader, first) : `AddressReservation ${first.name}`
+    const other = reader ? describeReservationForTenant(reader, oldest) : `AddressReservation ${oldest.name}`
     return `This reservation and ${other} both name ${subject}. Delete one of the two.`
   }
 
@@ -258,8 +267,13 @@ export function checkReservationAccess(
     return `is not for namespace ${service.namespace}. An administrator can add the namespace to its spec.namespaces.`
   }
 
-  const isSharer = isSharing(sharing) && service.key !== takeFrom && isReservationBoundToOwner(table, reservation)
-  return owner === '' || isSharer ? null : describeOwner(owner, service)
+  const isForAnyService = owner === ''
+  if (isForAnyService) return null
+
+  // Other Services may only share the addresses, once the owner has them. The source of a move must give them up.
+  const maySharePerOwner =
+    isSharing(sharing) && service.key !== takeFrom && isReservationBoundToOwner(table, reservation)
+  return maySharePerOwner ? null : describeOwner(owner, service)
 }
 
 /**
@@ -345,18 +359,20 @@ export function checkReservedOrRetained(
   const retained = table.reservations.listRetainedRecords(address)
   if (!reservation && retained.length === 0) return null
 
-  const isMoved =
+  // A Service that already has the address keeps it despite a reservation, unless the reservation has moved it away.
+  const hasBeenMovedAway =
     reservation &&
     findPendingMoveSourceService(reservation) === service.key &&
     isReservationBoundToOwner(table, reservation)
-  if (hasAddressFromThisController(table, service, address) && !isMoved) {
-    // A sharer must leave the ports of a deleted Service free, as it did while that Service existed. A Service that was
-    // never compatible with the retention record got the address by other means, so the record is stale.
-    const serviceRecord = table.reservations.getRecord(service.key)
-    const sharers = serviceRecord?.addresses.includes(address)
-      ? retained.filter((record) => canShareWithRetainedService(record, serviceRecord))
+  if (hasAddressFromThisController(table, service, address) && !hasBeenMovedAway) {
+    // The Service must stay compatible with the deleted Services with which it shared the address, so that they can
+    // return. Its own record shows which those are. Any other retention record is stale: the Service was never
+    // compatible with it, so it got the address by other means.
+    const ownRecord = table.reservations.getRecord(service.key)
+    const formerSharers = ownRecord?.addresses.includes(address)
+      ? retained.filter((record) => canShareWithRetainedService(record, ownRecord))
       : []
-    return checkRetained(request, address, sharers)
+    return checkRetained(request, address, formerSharers)
   }
 
   if (reservation) {
@@ -384,9 +400,10 @@ function checkRetained(
 ): AllocationError | null {
   const { service, sharing } = request
   const record = records.find((item) => {
-    const canOverride =
+    // A Service may take an address that is retained in its own namespace, or that a reservation moves to it.
+    const mayTakeOver =
       item.service.startsWith(`${service.namespace}/`) || item.service === getDisplacedService(request)
-    return !canOverride && !canShareWithRetainedService(item, sharing)
+    return !mayTakeOver && !canShareWithRetainedService(item, sharing)
   })
 
   if (!record) return null

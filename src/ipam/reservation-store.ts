@@ -115,12 +115,14 @@ export class ReservationStore {
     return { service, type: isNew ? 'created' : 'changed' }
   }
 
+  /** Stores a user-created reservation together with its status. */
   #onReservation(object: KubeObject): void {
     const { name, uid, resourceVersion } = object.metadata
-    // An object without a resourceVersion comes from a manifest directory. It keeps the status that the store already
-    // has.
-    const before = resourceVersion === undefined ? this.reservations.get(name)?.status : undefined
-    const status = asRecord(before ?? this.#statuses.get(name) ?? object['status'])
+    const isFromManifest = resourceVersion === undefined
+
+    // A manifest is not where its status is stored, so it keeps the status that the store has or has read ahead of it.
+    const storedStatus = isFromManifest ? this.reservations.get(name)?.status : undefined
+    const status = asRecord(storedStatus ?? this.#statuses.get(name) ?? object['status'])
     this.#statuses.delete(name)
 
     this.reservations.set(name, { reservation: parseReservation({ ...object, status }), status, uid })

@@ -172,10 +172,11 @@ export class ReservationTracker {
       if (!reservation || !this.#table.pool(reservation.pool)) continue
       if (this.#table.probingPools.has(reservation.pool)) continue
 
-      const held = this.#listBinderAddresses(reservation)
+      // For each IP family, adopt the address that a Service of the reservation already has, or else take a free one.
+      const inUse = this.#listBinderAddresses(reservation)
       const addresses = (['ipv4', 'ipv6'] as const).flatMap((family) => {
+        const adopted = inUse.find((address) => (address.includes(':') ? 'ipv6' : 'ipv4') === family)
         const free = this.#table.findUnclaimed(reservation.pool, family)
-        const adopted = held.find((address) => (address.includes(':') ? 'ipv6' : 'ipv4') === family)
         return adopted ?? (free ? formatIp(free) : [])
       })
       if (addresses.length > 0) this.set(name, { ...reservation, addresses })
@@ -213,16 +214,23 @@ export class ReservationTracker {
 
     const { addresses, service, takeFrom } = reservation
     const hasAddress = (key: string) => readStored(key).some((address) => addresses.includes(address))
+
+    // A Service is bound from when it gets a reserved address for as long as it uses this reservation and has any
+    // address. That record later reveals if another controller has moved the Service to a different address.
     const isBound = (key: string) => {
       const binder = this.#hooks.getService(key)
       if (!binder || findReservation(this.#table, binder)?.name !== name) return false
-      return hasAddress(key) || (reservation.boundServices.includes(key) && readStored(key).length > 0)
+      if (hasAddress(key)) return true
+
+      const wasBound = reservation.boundServices.includes(key)
+      return wasBound && readStored(key).length > 0
     }
+    const ownerAndBinders = new Set([service, ...this.#binders.listServices(name)])
+    const boundServices = [...ownerAndBinders].filter(isBound).toSorted()
 
-    const boundServices = [...new Set([service, ...this.#binders.listServices(name)])].filter(isBound).toSorted()
-
-    const isCompleted = findPendingMoveSourceService(reservation) !== '' && hasAddress(service) && !hasAddress(takeFrom)
-    const { movedFrom, movedTo } = isCompleted ? { movedFrom: takeFrom, movedTo: service } : reservation
+    const isMovePending = findPendingMoveSourceService(reservation) !== ''
+    const hasMoveJustCompleted = isMovePending && hasAddress(service) && !hasAddress(takeFrom)
+    const { movedFrom, movedTo } = hasMoveJustCompleted ? { movedFrom: takeFrom, movedTo: service } : reservation
     return { movedFrom, movedTo, boundServices }
   }
 
@@ -245,8 +253,12 @@ export class ReservationTracker {
     const service = this.#hooks.getService(key)
     const prefix = `Service ${key} cannot get the reserved address`
     if (service?.type !== 'LoadBalancer') {
+      // A reservation may be created before its Service. That is no problem as long as the addresses are unused.
+      const isAwaitingService = !service && holder === ''
+      if (isAwaitingService) return null
+
       const message = `${prefix}. It is not a Service of type LoadBalancer that this controller handles. Set spec.service to such a Service.`
-      return service || holder !== '' ? { reason: 'ServiceNotHandled', message } : null
+      return { reason: 'ServiceNotHandled', message }
     }
 
     // Try the allocation, to find out what prevents it.
