@@ -56,6 +56,7 @@ export class RetainedAddressQueue {
   }
 
   #update(namespace: string, change: (ranks: SortedMap<null>) => SortedMap<null>): void {
+    // An address that several namespaces retain is also listed under each of them.
     if (namespace.includes(',')) {
       for (const member of namespace.split(',')) {
         const ranks = change(this.#sharedRanks.get(member) ?? null)

@@ -77,18 +77,18 @@ export function validateExistingAddresses(
 
   const { kept, events } = validateStatusAddresses(table, request)
   if (familySet === null && hasIngressIp(service)) {
-    // Rule 7, for invalid cluster IPs.
+    // Rule 7: the cluster IPs have no valid family, so the Service keeps what the pools allow and gets nothing new.
     return { kept, events, isFinal: true, error: createUnknownFamilyError(service.headless) }
   }
 
-  // Rule 10.
+  // Rule 10: if the request is invalid or cannot be met, report it and keep the current addresses.
   if (!requested.ok) return rejectRequest(service, { kept, events }, createAllocateFailure(requested.error))
   if (!kept) return { kept, events, isFinal: false, error: null }
   const failure =
     checkOutdated(table, request, kept) ?? checkUnmetRequest(table, request, { kept, requested: requested.ips })
   if (failure) return rejectRequest(service, { kept, events }, failure)
 
-  // Rule 11.
+  // Rule 11: release the addresses that the Service no longer requests.
   const ips = filterByRequest(table, request, { kept, requested: requested.ips })
   return { kept: ips.length > 0 ? { ...kept, ips } : null, events, isFinal: false, error: null }
 }
@@ -183,12 +183,13 @@ export function validateStatusAddresses(
   }
   if (!ips || !currentFamilySet) return { kept: null, events }
 
-  // Rule 7. It uses the families of the cluster IPs, because the request may be narrowed to the family of a reservation
-  // that the Service does not get.
+  // Rule 7: drop an address whose family the Service does not have. This uses the families of the cluster IPs, because
+  // `familySet` may be narrowed to the family of a reservation that the Service does not get.
   const usable = ips.filter(({ family }) => familySet === null || service.clusterFamilies.includes(family))
   if (usable.length === 0) return { kept: null, events }
 
-  // Rule 8. If the Service cannot keep its addresses together, each address is judged by itself.
+  // Rule 8: drop an address that the pools or other Services no longer allow. If the Service cannot keep its addresses
+  // together, each address is judged by itself.
   const together = checkAddressesAllowed(table, request, usable)
   if (!together.ok) {
     const describe = (cause: string) => `${service.key} cannot keep its address: ${cause}`
