@@ -55,6 +55,7 @@ export class RetainedAddressQueue {
     return findMinEntry(ranks)?.key ?? findMinEntry(this.#oldestByNamespace)?.value
   }
 
+  /** Applies `change`, which adds or removes a rank, to the ranks of a namespace, and updates the derived indexes. */
   #update(namespace: string, change: (ranks: SortedMap<null>) => SortedMap<null>): void {
     // An address that several namespaces retain is also listed under each of them.
     if (namespace.includes(',')) {

@@ -117,14 +117,21 @@ export class AddressConflictChecker {
     return `${found}. To permit it, ${remediations.join(', and ')}.`
   }
 
+  /**
+   * Returns a warning if another Service also has this pool address from the Service's status, either in its own status
+   * or in spec.externalIPs. Returns null otherwise.
+   */
   #checkDuplicateAddress(address: string, { service: { key }, isForeign }: ServiceUnderConflictCheck): string | null {
-    const [holder] = isForeign ? this.#table.listHolders(address) : [this.#table.findUnmanagedUser(address, key)]
-    const other = holder ?? this.#external.findFirstService(address, key)
+    // Services that were all allocated the address share it legitimately. A foreign Service therefore conflicts with
+    // one that was allocated the address, and any other Service with one that has it without an allocation.
+    const [otherByStatus] = isForeign ? this.#table.listHolders(address) : [this.#table.findUnmanagedUser(address, key)]
+    const other = otherByStatus ?? this.#external.findFirstService(address, key)
     const pool = this.#findPool(address)
     if (other === undefined || !pool) return null
 
-    const where = holder === undefined ? 'spec.externalIPs' : 'its status'
-    const hint = holder === undefined ? formatOptionalAllowHint(pool) : ''
+    const isInExternalIps = otherByStatus === undefined
+    const where = isInExternalIps ? 'spec.externalIPs' : 'its status'
+    const hint = isInExternalIps ? formatOptionalAllowHint(pool) : ''
     return `Traffic of this Service may go elsewhere, because ${this.#describe(key, other)} has ${address} in ${where}, too. Give one of the two another address.${hint}`
   }
 

@@ -123,10 +123,11 @@ function checkUnmetRequest(
   { kept, requested }: KeptAndRequested,
 ): AllocateFailure | null {
   const { service, reservation, foreignAnnotation } = request
-  const isDelegated = service.annotations[FLEET_ADDRESS_ANNOTATION] !== undefined || reservation || foreignAnnotation
-  const isPartial =
+  const isRequestedInOtherWay =
+    service.annotations[FLEET_ADDRESS_ANNOTATION] !== undefined || reservation || foreignAnnotation
+  const omitsOneOfTwoAddresses =
     requested.length < kept.ips.length && requested.some((ip) => kept.ips.some((keptIp) => isSameIp(ip, keptIp)))
-  if (!isDelegated && !isPartial) return null
+  if (!isRequestedInOtherWay && !omitsOneOfTwoAddresses) return null
 
   const found = allocateRequested(table, request, requested)
   return found.ok ? null : found
@@ -198,10 +199,10 @@ export function validateStatusAddresses(
   const results = together.ok ? [together] : usable.map((ip) => checkAddressesAllowed(table, request, [ip]))
   const allowed = results.flatMap((result) => (result.ok ? result.candidate : []))
 
-  // Rule 9.
-  const kept = allowed.find(
-    (candidate) => pool === '' || familySet === null || table.poolNameMatches(pool, candidate.pool),
-  )
+  // Rule 9: keep the first allowed candidate that is in the requested pool. The pool does not matter if the Service
+  // requests none, or if it could get no other address because its cluster IPs are invalid.
+  const acceptsAnyPool = pool === '' || familySet === null
+  const kept = allowed.find((candidate) => acceptsAnyPool || table.poolNameMatches(pool, candidate.pool))
   return { kept: kept ?? null, events }
 }
 
@@ -233,9 +234,13 @@ function filterByRequest(
   { reservation }: AllocationRequest,
   { kept, requested }: KeptAndRequested,
 ): readonly Ip[] {
-  const isUnaffected = ({ family }: Ip) =>
-    requested.every((ip) => reservation && ip.family !== family && table.findPool(ip)?.name === kept.pool)
-  return kept.ips.filter((held) => isUnaffected(held) || requested.some((ip) => isSameIp(ip, held)))
+  const requestsAnyAddress = requested.length === 0
+  if (requestsAnyAddress) return kept.ips
+
+  const isRequested = (held: Ip) => requested.some((ip) => isSameIp(ip, held))
+  const isOutsideReservedFamily = ({ family }: Ip) =>
+    reservation && requested.every((ip) => ip.family !== family && table.findPool(ip)?.name === kept.pool)
+  return kept.ips.filter((held) => isOutsideReservedFamily(held) || isRequested(held))
 }
 
 /** Returns the AllocationFailed event for a Service that gets no address. */
