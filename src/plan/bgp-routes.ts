@@ -18,6 +18,7 @@ export type ServiceRouteInput = Readonly<{ ads: readonly BgpAdvertisement[]; ips
  * of the session.
  */
 export function buildPeerRoutes(peer: Peer, { ads, ips, rank = null }: ServiceRouteInput): BgpRoute[] {
+  // Several advertisements can yield the same prefix, but a peer gets only one route for it. Group them by prefix.
   const groups: { prefix: Cidr; ads: BgpAdvertisement[] }[] = []
   for (const ip of ips) {
     if (!supportsFamily(peer, ip.family)) continue
