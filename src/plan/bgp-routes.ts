@@ -32,7 +32,10 @@ export function buildPeerRoutes(peer: Peer, { ads, ips, rank = null }: ServiceRo
   }
 
   const routes = groups.map((group) => buildMergedRoute(group.prefix, group.ads, peer))
-  return rank === null ? routes : routes.map((route) => ({ ...route, ...buildRankAttributes(rank, peer) }))
+  if (rank === null) return routes
+
+  // Several clusters announce these addresses. This cluster's rank overrides the attributes of the advertisements.
+  return routes.map((route) => ({ ...route, ...buildRankAttributes(rank, peer) }))
 }
 
 /** Reports whether a BGPAdvertisement applies to a peer. An advertisement without spec.peers applies to all peers. */
@@ -89,6 +92,7 @@ function getEffectiveLocalAsn({ localAsn, myAsn }: Peer): number {
   return localAsn ?? myAsn
 }
 
+/** Splits communities into standard (RFC 1997) and large (RFC 8092) ones, each sorted and without duplicates. */
 function mergeCommunities(all: readonly BgpCommunity[]): Pick<BgpRoute, 'communities' | 'largeCommunities'> {
   if (all.length === 0) return { communities: [], largeCommunities: [] }
 

@@ -22,17 +22,17 @@ export function isBgpStatusReporter(
 ): boolean {
   const { clusterState, node, dependsOn } = context
   const nonDraining = { ...clusterState, draining: false } // `draining` applies only to the local node.
-  const isBefore = createPrecedesPredicate(node, service.key)
+  const hasLowerHash = createPrecedesPredicate(node, service.key)
   const isPrecedingAnnouncer = (other: string) =>
-    isBefore(other) &&
+    hasLowerHash(other) &&
     getPeerCoverage(service, endpoints, { clusterState: nonDraining, node: other, dependsOn }) !== 'none'
 
-  const [preceding] = sampleMatchingNodes(
-    findCandidates(service, endpoints, clusterState),
-    { seed: service.key, count: 1 },
-    isPrecedingAnnouncer,
-  )
-  dependsOn?.(preceding ?? isBefore)
+  // One announcing node with a lower hash is enough to rule out the local node.
+  const candidates = findCandidates(service, endpoints, clusterState)
+  const [preceding] = sampleMatchingNodes(candidates, { seed: service.key, count: 1 }, isPrecedingAnnouncer)
+
+  // The answer can change only if that node changes or, if there is none, if any node with a lower hash does.
+  dependsOn?.(preceding ?? hasLowerHash)
   return preceding === undefined
 }
 
@@ -53,7 +53,8 @@ export function findOtherBgpAnnouncer(
   { clusterState, node }: PlanContext,
 ): string | null {
   const { speakers, noBgpSession, legacySpeakers, drained } = clusterState
-  if (!noBgpSession || noBgpSession.size === speakers.size) return null
+  const isAnySessionKnown = noBgpSession !== undefined && noBgpSession.size !== speakers.size
+  if (!isAnySessionKnown) return null
 
   const nonDraining = { ...clusterState, draining: false }
   for (const other of findCandidates(service, endpoints, clusterState)) {
