@@ -14,6 +14,8 @@ export function groupEquivalentBgpNodes(clusterState: ClusterState): readonly (r
   const ads = [...model.bgpByPool.values()].flat()
   const selectedNodeSets = [...ads, ...model.peers].map(({ nodes }) => nodes)
 
+  // Nodes with equal signatures form a group. A signature has one digit per flag and then the last-resort reason, such
+  // as `00011controlPlane`.
   const getSignature = (name: string) => {
     // A node whose own address is in a pool forms a group by itself, because only that node may announce the address.
     if (model.nodes.get(name)?.addresses.some((ip) => model.poolIndex.find(ip))) return `Node ${name}`

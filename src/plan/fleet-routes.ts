@@ -29,6 +29,7 @@ export function resolveFleetRoute(
   const { annotations } = service
   if (annotations[FLEET_ROUTE_RANK_ANNOTATION] === undefined) return AS_ADVERTISED
 
+  // Until the Service has been given the multi-cluster address, only this cluster announces the address that it has.
   const hasOtherAddress = annotations[FLEET_ADDRESS_ANNOTATION] !== undefined && !isShared(service, { ips })
   return hasOtherAddress ? AS_ADVERTISED : parseFleetRouteRankAnnotation(service)
 }

@@ -82,7 +82,8 @@ export function rankL2Candidates(input: ElectionInput): string[] {
   const firstDrained = order.findIndex((node) => input.drained?.has(node))
   if (firstDrained === -1) return [...new Set(order)]
 
-  // From the first drained node on, the nodes that may take over move ahead of the others.
+  // From the first drained node on, the nodes that may take over move ahead of the others. The Set keeps only the first
+  // occurrence of each node. For example, [a, drained, legacy, b] becomes [a, b, drained, legacy].
   const successors = order.filter((node) => canTakeOver(node, input))
   return [...new Set([...order.slice(0, firstDrained), ...successors, ...order])]
 }

@@ -35,6 +35,7 @@ export function filterUnusableInterfaces(
   { interfaces }: Pick<L2Advertisement, 'interfaces'>,
   protocols: readonly NeighborProtocol[],
 ): readonly UnusableInterface[] {
+  // An advertisement without `interfaces` uses all of them, so only a problem of the whole node affects it.
   return unusable.filter(
     ({ protocol, name, isNodeWide }) =>
       protocols.includes(protocol) && (interfaces.length === 0 ? isNodeWide : interfaces.includes(name)),
