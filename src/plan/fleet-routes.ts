@@ -16,6 +16,7 @@ import { formatIp, parseIp } from '../net/ip.ts'
 import type { AssignedAddresses } from './eligibility.ts'
 import { buildSkippedPlan, formatFirstAddress, formatService, type SkippedPlan } from './skip-reason.ts'
 
+/** No multi-cluster rule applies: the cluster announces the Service as its BGPAdvertisements say. */
 const AS_ADVERTISED: FleetRoutePreference = { announces: true, rank: null }
 
 /**

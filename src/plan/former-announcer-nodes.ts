@@ -19,9 +19,11 @@ const MAX_NODES = 8
 
 /**
  * Returns the updated lists of the current and former announcing nodes of an address, given the `nodes` that may now
- * announce it for `service`. A rolling update, which replaces the nodes one at a time, adds no former node because a
- * deleted Pod leaves no connections. A node that still `hasPods` was excluded or deselected, and has kept its
- * connections.
+ * announce it for `service`.
+ *
+ * A node that drops out counts as former only if it may still hold connections. That is so if the address now points to
+ * other Pods altogether, or if the node still `hasPods` and was merely excluded or deselected. A rolling update, which
+ * replaces the nodes one at a time, adds no former node, because a deleted Pod leaves no connections.
  */
 export function updateFormerAnnouncerNodes(
   before: CurrentAndFormerAnnouncerNodes | undefined,
@@ -33,10 +35,11 @@ export function updateFormerAnnouncerNodes(
   if (nodes.length === 0) return before
 
   const source = `${service.key} ${service.externalTrafficPolicy}`
-  const isGone = (name: string) => !nodes.includes(name)
-  const isReplaced = before !== undefined && (before.source !== source || before.current.every(isGone))
+  const hasDroppedOut = (name: string) => !nodes.includes(name)
+  const pointsToOtherPods = before !== undefined && (before.source !== source || before.current.every(hasDroppedOut))
 
-  const holders = before?.current.filter((name) => isReplaced || hasPods?.(name)) ?? []
-  const former = new Set([...holders, ...(before?.former ?? [])])
-  return { source, current: nodes.slice(0, MAX_NODES), former: [...former].filter(isGone).slice(0, MAX_NODES) }
+  const withConnections = before?.current.filter((name) => pointsToOtherPods || hasPods?.(name)) ?? []
+  const mostRecentFirst = new Set([...withConnections, ...(before?.former ?? [])])
+  const former = [...mostRecentFirst].filter(hasDroppedOut)
+  return { source, current: nodes.slice(0, MAX_NODES), former: former.slice(0, MAX_NODES) }
 }

@@ -26,22 +26,27 @@ export function findHigherRankedNode(node: string, input: EligibilityInput & Rea
   const withoutHealthCheck = { ...input, healthCheck: null }
   const getPenalty = createL2ElectionPenaltyFunction(input)
   const localPenalty = getIneligibleReason(node, withoutHealthCheck) === null ? getPenalty(node) : Infinity
-  const isBefore = createOutranksPredicate(node, { ads, ip })
-  const isDrained = drained?.has(node) ?? false
+  const winsByScoreAndHash = createOutranksPredicate(node, { ads, ip })
+  const isLocalDrained = drained?.has(node) ?? false
   const localFailback = failback?.get(node)
 
+  // Applies the criteria of the full election in order: penalty, draining, failback, and then score and hash. It
+  // returns false whenever the outcome depends on third nodes.
   const ranksHigher = (other: string) => {
+    // The lower penalty wins. However, a drained node may hand over to a control-plane node with the exclude label, so
+    // it wins for certain only if its lead exceeds the penalty for that label.
     const otherPenalty = getPenalty(other)
-    // A drained node may hand over to a labelled control-plane node.
     const margin = drained?.has(other) ? LAST_RESORT_PENALTIES.controlPlane : 0
     if (otherPenalty !== localPenalty) return otherPenalty + margin < localPenalty
 
     // Whether a drained node, or a node without drain support, announces depends on third nodes.
     if (drained?.size && (drained.has(other) || legacySpeakers?.has(other))) return false
 
-    const { epoch = 0, holdDown = false } = failback?.get(other) ?? {}
-    if (localFailback?.holdDown && epoch < localFailback.epoch) return true
-    return isDrained || (!holdDown && isBefore(other))
+    // A node in failback hold-down yields to any node that rejoined before it, which has a lower epoch.
+    const { epoch: otherEpoch = 0, holdDown: isOtherInHoldDown = false } = failback?.get(other) ?? {}
+    if (localFailback?.holdDown && otherEpoch < localFailback.epoch) return true
+
+    return isLocalDrained || (!isOtherInHoldDown && winsByScoreAndHash(other))
   }
 
   const isEligibleAndHigher = (other: string) =>

@@ -40,6 +40,7 @@ function canTakeOver(node: string, { drained, legacySpeakers }: ElectionInput): 
   return !drained?.has(node) && !legacySpeakers?.has(node)
 }
 
+/** Returns the candidates that have the highest preference score. */
 function filterByBestScore(input: ElectionInput): string[] {
   let best = -Infinity
   let tied: string[] = []
@@ -55,6 +56,7 @@ function filterByBestScore(input: ElectionInput): string[] {
   return tied
 }
 
+/** Returns the candidate with the highest score and, among those, the lowest hash. Returns null if there is none. */
 function findTopCandidate(input: ElectionInput): string | null {
   const { ip } = input
   const [first, ...rest] = filterByBestScore(input)
