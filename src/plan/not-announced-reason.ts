@@ -223,6 +223,7 @@ export function getNotAnnouncedDependencies(
   const assigned = resolveAssignedAddresses(service, clusterState.model)
   if (!assigned.ok) return []
 
+  // Look for one node that could announce the Service alone. To keep this cheap, try only a few of the likely nodes.
   const nodeSets =
     service.externalTrafficPolicy === 'Local'
       ? [findServingNodes(endpoints)]
@@ -295,7 +296,11 @@ export function checkAnyNodeAnnounces(
   return toNotAnnouncedStatus(selectSkippedPlan(service, endpoints, { clusterState, pool, preferredOwner }))
 }
 
-/** Returns the plan of a single node that best explains why no node announces a Service. */
+/**
+ * Returns the plan of a single node that best explains why no node announces a Service. A node that an advertisement
+ * selects has the more specific reason, so its plan is preferred, and Layer 2 is preferred to BGP. `preferredOwner` is
+ * the node that would announce on Layer 2 if it had the advertised interfaces, or null.
+ */
 function selectSkippedPlan(
   service: SpeakerCachedService,
   endpoints: readonly Endpoint[],
