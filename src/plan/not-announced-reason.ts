@@ -99,20 +99,21 @@ export function checkSessionsEstablished(
 ): NotAnnouncedStatus | null {
   if (planL2ForAllNodes(service, endpoints, clusterState).announcer) return null
 
-  const byNode = Map.groupBy(sessionsDown, ({ node }) => node)
-  const found = new Set<DownBgpSession>()
+  const downByNode = Map.groupBy(sessionsDown, ({ node }) => node)
+  const neededButDown = new Set<DownBgpSession>()
   for (const node of clusterState.speakers) {
     const plan = planBgp(service, endpoints, { clusterState, node })
     if (!plan.announce) continue
 
     for (const { peer } of plan.routes) {
-      const session = byNode.get(node)?.find((item) => item.peer === peer)
-      if (!session) return null
-      found.add(session)
+      const downSession = downByNode.get(node)?.find((item) => item.peer === peer)
+      // A session that is not reported as down is established, so this route reaches a router.
+      if (!downSession) return null
+      neededButDown.add(downSession)
     }
   }
 
-  return found.size === 0 ? null : buildNoSessionStatus(service, [...found])
+  return neededButDown.size === 0 ? null : buildNoSessionStatus(service, [...neededButDown])
 }
 
 /** Returns the L2Advertisements and BGPAdvertisements of a pool. */
@@ -167,25 +168,25 @@ export function getNotAnnouncedReport(
   const { clusterState, node, arpInterfaces } = reporter
   if (checkServiceHasAdvertisement(service, clusterState)) return null
 
-  const known = restrictToLocalKnowledge(service, endpoints, reporter)
-  const status = checkAnyNodeAnnounces(service, endpoints, known)
+  const localView = restrictToLocalKnowledge(service, endpoints, reporter)
+  const status = checkAnyNodeAnnounces(service, endpoints, localView)
   if (!status) return null
 
+  // No node has the interfaces that the advertisement names. List the local ones, so that the user can spot a typo.
   if (status.reason === 'announceFailed') {
-    return {
-      ...status,
-      message: `${status.message} The interfaces of ${node} are: ${formatList(arpInterfaces) || 'none'}.`,
-    }
+    const localInterfaces = formatList(arpInterfaces) || 'none'
+    return { ...status, message: `${status.message} The interfaces of ${node} are: ${localInterfaces}.` }
   }
 
   // If the Service would be announced with a speaker on every Node, then the missing speakers are the cause.
   const withAllSpeakers = { ...clusterState, speakers: new Set(clusterState.model.nodes.keys()) }
-  if (withAllSpeakers.speakers.size === known.speakers.size) return status
+  const hasEveryNodeSpeaker = withAllSpeakers.speakers.size === localView.speakers.size
+  if (hasEveryNodeSpeaker) return status
 
-  const wouldBeOwner = planL2ForAllNodes(service, endpoints, withAllSpeakers).announcer?.node
-  const missing =
-    wouldBeOwner === undefined ? [...findBgpAnnouncers(service, endpoints, withAllSpeakers)] : [wouldBeOwner]
-  return missing.length > 0 ? buildNoSpeakerStatus(service, missing) : status
+  const layer2Owner = planL2ForAllNodes(service, endpoints, withAllSpeakers).announcer?.node
+  const wouldAnnounce =
+    layer2Owner === undefined ? [...findBgpAnnouncers(service, endpoints, withAllSpeakers)] : [layer2Owner]
+  return wouldAnnounce.length > 0 ? buildNoSpeakerStatus(service, wouldAnnounce) : status
 }
 
 /**
@@ -198,7 +199,9 @@ function restrictToLocalKnowledge(
   endpoints: readonly Endpoint[],
   { clusterState, node, interfaces }: NotAnnouncedReporterContext,
 ): ClusterState {
-  if (clusterState.networks) return clusterState
+  // Speakers learn each other's networks only through the memberlist.
+  const hasMemberlist = clusterState.networks !== undefined
+  if (hasMemberlist) return clusterState
 
   const owner = planL2ForAllNodes(service, endpoints, clusterState).announcer?.node
   if (!owner || hasBgpAnnouncer(service, endpoints, clusterState)) return clusterState
@@ -243,7 +246,10 @@ export function getNotAnnouncedDependencies(
 
   const found = sampled.find(announcesAlone)
   if (found !== undefined) return [found]
-  return checkServiceHasAdvertisement(service, clusterState) ? [] : [DEPENDS_ON_ALL_NODES]
+
+  // A cause that follows from the configuration alone is reported by the controller, whichever speakers run.
+  const isReportedByController = checkServiceHasAdvertisement(service, clusterState) !== null
+  return isReportedByController ? [] : [DEPENDS_ON_ALL_NODES]
 }
 
 /** Returns the nodes that have an endpoint that can serve. */
@@ -315,18 +321,21 @@ function selectSkippedPlan(
   let layer2Nodes = isLayer2 ? nodes : []
   if (preferredOwner !== null) layer2Nodes = [preferredOwner]
 
-  // The iterators are lazy, so planning stops at the first relevant node.
+  // The iterators are lazy, so planning stops at the first node that is found.
   const planLayer2 = () => layer2Nodes.values().map((node) => planL2(service, endpoints, { clusterState, node }))
   const bgpPlans = nodes.values().map((node) => planBgp(service, endpoints, { clusterState, node }))
-  const layer2 = findRelevantSkip(planLayer2(), 'noMatchingAdvertisement')
-  const bgp = findRelevantSkip(bgpPlans, 'notOwner')
+
+  // Pass over the nodes that no advertisement selects. The two protocols give different reasons for those.
+  const layer2 = findSkippedPlan(planLayer2(), { exceptReason: 'noMatchingAdvertisement' })
+  const bgp = findSkippedPlan(bgpPlans, { exceptReason: 'notOwner' })
 
   // Layer 2 never announces an address that several clusters share, so the BGP reason is the relevant one.
   const relevant = layer2?.reason === 'sharedByClusters' ? (bgp ?? layer2) : (layer2 ?? bgp)
   if (relevant) return relevant
 
-  // If no Layer 2 plan has another reason, any of them names the advertisement and its selectors.
-  return findRelevantSkip(planLayer2(), 'notOwner') ?? buildUnadvertisedPlan(service, pool, nodes)
+  // No advertisement applies on any node. A Layer 2 plan, if there is one, names the selectors that do not match.
+  const unselected = findSkippedPlan(planLayer2(), { exceptReason: 'notOwner' })
+  return unselected ?? buildUnadvertisedPlan(service, pool, nodes)
 }
 
 /**
@@ -377,10 +386,13 @@ export function buildNoSessionStatus(
   }
 }
 
-/** Returns the first skipped plan whose reason is more specific than that no advertisement selects the node. */
-function findRelevantSkip(plans: Iterable<L2Plan | BgpPlan>, uninvolved: SkipReason): SkippedPlan | null {
+/** Returns the first plan that announces nothing for a reason other than `exceptReason`, or null if there is none. */
+function findSkippedPlan(
+  plans: Iterable<L2Plan | BgpPlan>,
+  { exceptReason }: Readonly<{ exceptReason: SkipReason }>,
+): SkippedPlan | null {
   for (const plan of plans) {
-    if (!plan.announce && plan.reason !== uninvolved) return plan
+    if (!plan.announce && plan.reason !== exceptReason) return plan
   }
   return null
 }
