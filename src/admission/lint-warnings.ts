@@ -54,7 +54,8 @@ function lint({ objects, namespace, nodeNetworks }: AdmissionLintInput): readonl
     const object = objects.find(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === pool.name)
     if (!object || !l2ByPool.has(pool.name) || networks.length === 0) return []
 
-    // A named interface may have no address, which only its speaker knows.
+    // An advertisement may name an interface that is on the pool's network without having an address there. Only the
+    // speaker of that node can tell.
     if (l2ByPool.get(pool.name)?.some(({ interfaces }) => interfaces.length > 0)) return []
     if (networks.some((network) => doesPoolOverlapNetwork(pool, network))) return []
 

@@ -30,8 +30,9 @@ export class SharedNodeSelector {
   }
 
   /**
-   * Returns the only nodes that may announce a Service, and the address to hash in their election. `skipped` is set if
-   * the Service is left out. Returns null if no other Service shares the address.
+   * Returns the only nodes that may announce a Service, or null if no other Service shares its address. `ip` is the
+   * first address of the oldest sharer, which all sharers hash in their election. `skipped` is set if none of these
+   * nodes can announce this Service, although another node could.
    */
   select(
     service: SpeakerCachedService,
