@@ -31,8 +31,11 @@ export function buildLintWarnings(object: KubeObject, input: AdmissionLintInput)
   const objects = [...input.objects.filter((other) => getObjectKey(other) !== key), object]
   const after = lint({ ...input, objects })
 
+  // A warning about another object is shown only if it is new. The old configuration is linted only if there is one.
   const isOwn = (problem: Problem) => getObjectRefKey(problem.object) === key
-  const before = new Set(after.every(isOwn) ? [] : lint(input).map(formatAdmissionProblem))
+  const previousProblems = after.every(isOwn) ? [] : lint(input)
+  const before = new Set(previousProblems.map(formatAdmissionProblem))
+
   return after
     .filter((problem) => isOwn(problem) || !before.has(formatAdmissionProblem(problem)))
     .filter((problem) => !isAcknowledged(problem, objects))
@@ -45,11 +48,15 @@ function isAcknowledged({ code, object: ref }: Problem, objects: readonly KubeOb
   return object !== undefined && listAcknowledgedCodes(object).includes(code)
 }
 
+/**
+ * Returns the warnings about a configuration: problems with node selectors, restrictions that have no effect, and
+ * Layer 2 pools that are outside the networks of all nodes.
+ */
 function lint({ objects, namespace, nodeNetworks }: AdmissionLintInput): readonly Problem[] {
   const context = { draft: loadConfig(objects, { namespace }), objects, invalidKinds: new Set<string>() }
   const { pools, l2ByPool } = context.draft.model
 
-  const outside = pools.flatMap((pool) => {
+  const poolsOutsideNetworks = pools.flatMap((pool) => {
     const networks = nodeNetworks.filter(({ family }) => pool.blocks.some(({ range }) => range.family === family))
     const object = objects.find(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === pool.name)
     if (!object || !l2ByPool.has(pool.name) || networks.length === 0) return []
@@ -63,5 +70,5 @@ function lint({ objects, namespace, nodeNetworks }: AdmissionLintInput): readonl
     return buildLintWarning(object, { field: 'spec.addresses', code: 'poolOutsideNetworks', message })
   })
 
-  return [...lintNodeSelectors(context), ...lintIneffectiveRestrictions(context), ...outside]
+  return [...lintNodeSelectors(context), ...lintIneffectiveRestrictions(context), ...poolsOutsideNetworks]
 }
