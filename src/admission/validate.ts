@@ -86,6 +86,7 @@ async function validateWithLiveObjects(
   object: KubeObject,
   { api, namespace, compute }: AdmissionDeps,
 ): Promise<ObjectValidation> {
+  // An unauthenticated caller must learn nothing about other objects, so the object is validated by itself.
   if (api === null) {
     const { errors } = await compute(() => validateWithExistingObjects(object, [], { namespace }))
     return { ...VALID, errors }
@@ -298,12 +299,14 @@ export function validateWithExistingObjects(
 
   const isAboutCandidate = ({ object }: Problem) => getObjectRefKey(object) === key
   const errors = after.filter(isError)
+  // The previous configuration is loaded only if other objects have errors, to tell which of those errors are new.
   const previousProblems = errors.every(isAboutCandidate) ? [] : loadConfig(readable, scope).problems
   const before = new Set(previousProblems.map(formatProblemKey))
 
   return {
     errors: errors.filter((problem) => isAboutCandidate(problem) || !before.has(formatProblemKey(problem))),
     warnings: after.filter((problem) => problem.severity === 'warning' && isAboutCandidate(problem)),
+    // An error is transient if it is about a reference to an object that does not exist yet.
     missing: after.filter((problem) => problem.severity === 'error' && problem.transient && isAboutCandidate(problem)),
   }
 }
