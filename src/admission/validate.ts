@@ -54,16 +54,17 @@ export async function reviewAdmissionRequest(
 ): Promise<AdmissionDecision> {
   const { operation, object, oldObject } = request
   if (operation === 'DELETE') {
-    return toAdmissionDecision(oldObject ? await validateDeletion(rule, oldObject, context) : VALID, [])
+    return toAdmissionDecision(oldObject ? await validateDeletion(rule, oldObject, context) : VALID)
   }
 
-  if (object === null || operation === 'CONNECT') return toAdmissionDecision(VALID, [])
-  if (await context.compute(() => isExemptUpdate(object, oldObject))) return toAdmissionDecision(VALID, [])
+  if (object === null || operation === 'CONNECT') return toAdmissionDecision(VALID)
+  if (await context.compute(() => isExemptUpdate(object, oldObject))) return toAdmissionDecision(VALID)
   // An object in the wrong namespace cannot be created, but an existing one is harmless and may be updated.
-  if (operation === 'UPDATE' && object.metadata.namespace !== context.namespace) return toAdmissionDecision(VALID, [])
+  if (operation === 'UPDATE' && object.metadata.namespace !== context.namespace) return toAdmissionDecision(VALID)
 
   const validation = await validateWithLiveObjects(rule, object, context)
-  return toAdmissionDecision(validation, disablesMp(object) ? [DISABLE_MP_WARNING] : [])
+  const deprecationWarnings = disablesMp(object) ? [DISABLE_MP_WARNING] : []
+  return toAdmissionDecision(validation, deprecationWarnings)
 }
 
 /**
@@ -97,20 +98,25 @@ async function validateWithLiveObjects(
   const lists = await Promise.all(resources.map((resource) => listFromApiServer(reader, resource, namespace)))
   const existing = lists.flat()
 
-  const isPaired = await compute(() => replacesOrIsReplaced(object, existing))
+  // All speakers must support the annotation metallb.io/replaces. If it is used, find the nodes that still run MetalLB.
+  const usesReplaces = await compute(() => replacesOrIsReplaced(object, existing))
   // oxlint-disable-next-line typescript/no-unsafe-type-assertion -- a trimmed Pod has a subset of a Pod's fields
-  const pods = isPaired ? ((await listFromApiServer(reader, PODS, namespace)) as Json<V1Pod>[]) : []
+  const pods = usesReplaces ? ((await listFromApiServer(reader, PODS, namespace)) as Json<V1Pod>[]) : []
   const metallbNodes = listUpstreamSpeakerNodes(pods)
   const scope = { namespace, admission: { name: object.metadata.name, metallbNodes } }
 
   const result = await compute(() => validateWithExistingObjects(object, existing, scope))
   if (result.missing.length > 0 && result.errors.length === 0) {
+    // A referenced object, such as a Secret, may look missing only because its kind has not been listed yet.
     const missing = await checkReferences(result.missing, reader, { object, existing, scope, compute })
     return { ...result, missing }
   }
 
-  if (!result.errors.some(({ code }) => rule.perNodeCodes?.includes(code))) return result
-  const nodes = await listFromApiServer(reader, NODES, '')
+  const dependsOnNodes = result.errors.some(({ code }) => rule.perNodeCodes?.includes(code))
+  if (!dependsOnNodes) return result
+
+  const allNamespaces = ''
+  const nodes = await listFromApiServer(reader, NODES, allNamespaces)
   return await compute(() => validateWithExistingObjects(object, [...existing, ...nodes], scope))
 }
 
@@ -191,7 +197,7 @@ function disablesMp({ kind, spec }: KubeObject): boolean {
 
 function toAdmissionDecision(
   { errors, warnings, missing }: ObjectValidation,
-  extraWarnings: readonly string[],
+  extraWarnings: readonly string[] = [],
 ): AdmissionDecision {
   const referenceWarnings = missing.map(
     (problem) => `${formatAdmissionProblem(problem)} Until then, the affected nodes keep their BGP configuration.`,
