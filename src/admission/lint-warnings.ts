@@ -31,7 +31,7 @@ export function buildLintWarnings(object: KubeObject, input: AdmissionLintInput)
   const objects = [...input.objects.filter((other) => getObjectKey(other) !== key), object]
   const after = lint({ ...input, objects })
 
-  // A warning about another object is shown only if it is new. The old configuration is linted only if there is one.
+  // A warning about another object is shown only if it is new. Without such warnings, skip the comparison.
   const isOwn = (problem: Problem) => getObjectRefKey(problem.object) === key
   const previousProblems = after.every(isOwn) ? [] : lint(input)
   const before = new Set(previousProblems.map(formatAdmissionProblem))

@@ -271,9 +271,9 @@ export function checkReservationAccess(
   if (isForAnyService) return null
 
   // Other Services may only share the addresses, once the owner has them. The source of a move must give them up.
-  const maySharePerOwner =
+  const mayShareWithOwner =
     isSharing(sharing) && service.key !== takeFrom && isReservationBoundToOwner(table, reservation)
-  return maySharePerOwner ? null : describeOwner(owner, service)
+  return mayShareWithOwner ? null : describeOwner(owner, service)
 }
 
 /**
