@@ -18,6 +18,8 @@ import {
 import { parseIp } from '../net/ip.ts'
 import { createWarningEvent, type ServiceEvent } from './validate-existing-addresses.ts'
 
+const NO_ADDRESS_IS_PROTECTED = () => false
+
 /**
  * A problem of a Service with another loadBalancerClass. `annotation` is the MetalLB annotation that has no effect on
  * the Service. It is null if the problem is in the status, which has an unannounced address or no address.
@@ -42,8 +44,7 @@ export function checkOtherClassService(
 
   // First, look for a pool address in the status that no speaker announces. Only the class matters here, not whether
   // the address belongs to another Service.
-  const isAddressProtected = () => false
-  const announced = selectOtherClassAddressesToAnnounce(service, poolIndex, isAddressProtected)?.ingress ?? []
+  const announced = selectOtherClassAddressesToAnnounce(service, poolIndex, NO_ADDRESS_IS_PROTECTED)?.ingress ?? []
   for (const { ip: address } of service.ingress) {
     const ip = parseIp(address)
     const pool = ip && poolIndex.find(ip)
