@@ -106,8 +106,10 @@ export class AdjRibOut {
   }
 
   /**
-   * Updates the Adj-RIB-Out entry for a prefix. Returns the attributes to announce, `withdraw`, or null if the peer is
-   * already up to date.
+   * Updates the Adj-RIB-Out entry for a prefix. `path` is null if no Service originates the prefix for this peer.
+   * `refreshed` holds the address families that the peer has asked to receive again.
+   *
+   * Returns the attributes to announce, `withdraw`, or null if the peer is already up to date.
    */
   updatePrefix(
     entry: OriginatedPrefix,
