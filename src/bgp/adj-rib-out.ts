@@ -117,22 +117,27 @@ export class AdjRibOut {
     refreshed: ReadonlySet<AddressFamily>,
   ): OutboundAttributes | 'withdraw' | null {
     const { family } = entry.prefix
-    const before = this.#sent.get(entry)
+    const advertised = this.#sent.get(entry)
 
-    const desired = path && this.getOutboundAttributes(path, family)
-    const after = typeof desired === 'string' ? null : desired
+    const attributesOrReason = path && this.getOutboundAttributes(path, family)
+    const isSuppressed = typeof attributesOrReason === 'string'
+    const desired = isSuppressed ? null : attributesOrReason
 
-    if (before && before.key === after?.key) return refreshed.has(family) ? before : null
+    const isUnchanged = advertised !== undefined && advertised.key === desired?.key
+    if (isUnchanged) return refreshed.has(family) ? advertised : null
 
-    if (before) this.#interner.release(before)
-    if (after) {
-      const outgoing = this.#interner.intern(after)
-      this.#sent.set(entry, outgoing)
-      return outgoing
+    if (advertised) this.#interner.release(advertised)
+    if (desired) {
+      const interned = this.#interner.intern(desired)
+      this.#sent.set(entry, interned)
+      return interned
     }
-    return this.#sent.delete(entry) ? 'withdraw' : null
+
+    const wasAdvertised = this.#sent.delete(entry)
+    return wasAdvertised ? 'withdraw' : null
   }
 
+  /** Number of distinct sets of path attributes among the advertised routes. */
   get attributeSets(): number {
     return this.#interner.size
   }

@@ -132,8 +132,11 @@ export function listMissingCapabilityNames(
     .filter((family) => !codecOptions.families.has(family))
     .map((family): CapabilityName => (family === 'ipv4' ? 'IPv4' : 'IPv6'))
 
+  // If any one family is enough, a family that the peer lacks is no loss, but a family that our own OPEN omitted is.
   const missing = missingFamilies.filter((family) => !config.isAnyFamilyEnough || omitted.includes(family))
-  missing.push(...omitted.filter((name) => name === 'extended next hop'))
+
+  // Extended next hop counts only if our own OPEN omitted it, and not if the peer lacks it.
+  if (omitted.includes('extended next hop')) missing.push('extended next hop')
   if (config.gracefulRestart !== null && peerRestart === null) missing.push('graceful restart')
   if (config.localAsn > MAX_UINT16 && !codecOptions.fourOctetAs) missing.push('4-octet AS')
   return missing

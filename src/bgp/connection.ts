@@ -94,6 +94,7 @@ class BgpConnection {
     })
   }
 
+  /** Allows queued data to be sent from the connection's local address even though this node has lost that address. */
   keepSource(): void {
     this.#stream.keepSource?.()
   }
@@ -133,10 +134,12 @@ class BgpConnection {
 
     // Decode one message at a time, because each may change how the next is decoded or close the connection.
     while (!this.#isClosed) {
-      const next = this.#framer.next(this.codecOptions.maxBytes)
-      if (next === null) return
+      const frame = this.#framer.next(this.codecOptions.maxBytes)
+      const needsMoreBytes = frame === null
+      if (needsMoreBytes) return
 
-      const decoded = next instanceof Uint8Array ? decodeBgpMessage(next, this.codecOptions) : next
+      // The framer returns the bytes of one message, or the error if the message's header is malformed.
+      const decoded = frame instanceof Uint8Array ? decodeBgpMessage(frame, this.codecOptions) : frame
       counters.received(decoded)
 
       // Stop here, because message boundaries are lost after a malformed message.
