@@ -80,8 +80,9 @@ function buildHardCease({ negotiated, state }: BgpFsmState, subcode: number, tex
     return { ...buildNotification(CEASE.code, subcode), reason: text }
   }
 
-  const inner = text === '' ? [] : encodeLengthPrefixedText(text, MAX_SHUTDOWN_COMMUNICATION_BYTES)
-  return buildNotification(CEASE.code, CEASE.hardReset, Uint8Array.of(CEASE.code, subcode, ...inner))
+  // The data of a Hard Reset is the code, subcode and data of the wrapped NOTIFICATION.
+  const wrappedData = text === '' ? [] : encodeLengthPrefixedText(text, MAX_SHUTDOWN_COMMUNICATION_BYTES)
+  return buildNotification(CEASE.code, CEASE.hardReset, Uint8Array.of(CEASE.code, subcode, ...wrappedData))
 }
 
 /** Returns whether a NOTIFICATION is a Hard Reset (RFC 8538), after which no routes are retained. */
