@@ -103,6 +103,7 @@ export function handleBfdDown(
   const hasBfdRecovered = session.state === 'Established' && session.bfd === 'recovered'
   if (!independent && !hasBfdRecovered) return onBfdDownDuringRestart(session, reason)
 
+  // The forwarding path has really failed, so the restart is aborted and the stale routes are dropped.
   const [lost, actions] = closeOnBfdDown({ ...session, stale: [] }, reason)
   return [lost, [buildStopTimersAction('stale'), ...actions]]
 }
@@ -192,13 +193,16 @@ export function handleConnectionClosed(session: BgpFsmState, id: number, reason:
   if (id === colliding?.id) return [{ ...session, colliding: null }, [buildStopTimersAction('collisionHold')]]
   if (id !== connection?.id) return [session, []]
 
-  // Record an OPEN rejection only if there is no collision. In a collision the peer closes one connection regardless of
-  // our OPEN (RFC 4271 §6.8).
+  // Some peers reject our OPEN by closing the connection. A close during a collision is not such a rejection, because
+  // the peer then closes one connection regardless of our OPEN (RFC 4271 §6.8).
   if (state === 'OpenSent' && colliding === null) {
     return handlePrimaryConnectionLost(recordOpenRejection(session), reason)
   }
 
   if (state !== 'Established') return handlePrimaryConnectionLost(session, reason)
+
+  // An established connection that closes without a NOTIFICATION may mean that the peer is restarting (RFC 4724 §4.2).
+  // If the peer has already opened a second connection, the session continues on that one.
   return colliding === null
     ? transitionToIdle(session, { reason, notification: null, keepsRoutes: true })
     : replaceConnectionAfterPeerRestart(session, colliding, reason)
@@ -213,19 +217,22 @@ export function replaceConnectionAfterPeerRestart(
   replacement: BgpConnectionRef,
   reason: string,
 ): BgpFsmStep {
+  // The replacement is the colliding connection. It is removed from the state first, so that it is not closed as well.
   const [idle, actions] = transitionToIdle(
     { ...session, colliding: null },
     { reason, notification: null, keepsRoutes: true },
   )
 
+  // Our OPEN was already sent on the replacement, so the session does not wait in Idle.
   const next: BgpFsmState = { ...idle, state: 'OpenSent', primary: replacement }
   return [next, [...actions, buildStopTimersAction('idleHold'), buildOpenTimerAction('hold', session)]]
 }
 
 /**
  * Handles the loss of the primary BGP connection and continues with the colliding connection or pending dial, if any.
- * `hasOtherSession` means that the peer has a session with another process on this node, such as the previous speaker,
- * which may end at any moment.
+ *
+ * `hasOtherSession` means that the peer has a session with another process on this node, such as the previous speaker.
+ * That session may end at any moment, so this one waits in Active, where it accepts connections, and not in Idle.
  */
 export function handlePrimaryConnectionLost(
   session: BgpFsmState,
@@ -293,6 +300,8 @@ export function handleHoldTimerExpired(session: BgpFsmState): BgpFsmStep {
   }
 
   const { holdMs = 0, notificationRestart = false } = session.negotiated ?? {}
+
+  // With a negotiated hold time of 0, the timer runs only in OpenConfirm, to limit the wait for the first KEEPALIVE.
   if (holdMs === 0) {
     return transitionToIdle(session, {
       reason: `no KEEPALIVE within ${MAX_OPEN_TIMEOUT_MS / 1000} s`,
