@@ -98,7 +98,8 @@ export function handleBfdDown(
   session: BgpFsmState,
   { reason, independent }: Readonly<{ reason: string; independent: boolean }>,
 ): BgpFsmStep {
-  if (session.stale.length === 0) return closeOnBfdDown(session, reason)
+  const isPeerRestarting = session.stale.length > 0
+  if (!isPeerRestarting) return closeOnBfdDown(session, reason)
 
   const hasBfdRecovered = session.state === 'Established' && session.bfd === 'recovered'
   if (!independent && !hasBfdRecovered) return onBfdDownDuringRestart(session, reason)
@@ -142,6 +143,10 @@ export function finishPeerGracefulRestart(session: BgpFsmState): BgpFsmStep {
   return isBfdStillDown ? closeOnBfdDown(finished, bfd.silent) : [finished, []]
 }
 
+/**
+ * Closes the primary connection, the colliding connection and the pending dial, whichever exist, and enters Idle. The
+ * caller decides whether and when the session reconnects.
+ */
 function closeAllConnections(session: BgpFsmState, closeReason: CloseReason): BgpFsmStep {
   const { reason, notification, abort = false, isFinal = false } = closeReason
   const { primary, colliding, dialling } = session
@@ -157,11 +162,15 @@ function closeAllConnections(session: BgpFsmState, closeReason: CloseReason): Bg
   if (dialling !== null) actions.push(buildCloseConnectionAction(dialling))
 
   actions.push(buildStopTimersAction(...CONNECTION_TIMERS))
-  if (wasUp && stale.length > 0) {
+
+  // The stale timer limits how long the routes of a restarting peer are retained (RFC 4724 §4.2).
+  const peerRestartBegins = wasUp && stale.length > 0
+  if (peerRestartBegins) {
     const restartSeconds = session.negotiated?.peerRestart?.restartSeconds ?? 0
     actions.push(buildStartTimerAction('stale', 1000 * restartSeconds))
   }
-  if (stale.length === 0 && session.stale.length > 0) actions.push(buildStopTimersAction('stale'))
+  const peerRestartEnds = stale.length === 0 && session.stale.length > 0
+  if (peerRestartEnds) actions.push(buildStopTimersAction('stale'))
 
   if (wasUp) actions.push({ type: 'down', reason })
   else if (!isFinal) actions.push({ type: 'failed', reason })
@@ -189,9 +198,9 @@ function getRestartFamilies({ negotiated }: BgpFsmState): BgpFsmState['stale'] {
 
 /** Handles a BGP connection that closed without a NOTIFICATION. */
 export function handleConnectionClosed(session: BgpFsmState, id: number, reason: string): BgpFsmStep {
-  const { primary: connection, colliding, state } = session
+  const { primary, colliding, state } = session
   if (id === colliding?.id) return [{ ...session, colliding: null }, [buildStopTimersAction('collisionHold')]]
-  if (id !== connection?.id) return [session, []]
+  if (id !== primary?.id) return [session, []]
 
   // Some peers reject our OPEN by closing the connection. A close during a collision is not such a rejection, because
   // the peer then closes one connection regardless of our OPEN (RFC 4271 §6.8).
@@ -239,9 +248,9 @@ export function handlePrimaryConnectionLost(
   reason: string,
   { hasOtherSession = false } = {},
 ): BgpFsmStep {
-  const { primary: connection, colliding, state } = session
+  const { primary, colliding, state } = session
   const teardown = [
-    ...(connection === null ? [] : [buildCloseConnectionAction(connection.id)]),
+    ...(primary === null ? [] : [buildCloseConnectionAction(primary.id)]),
     buildStopTimersAction('hold', 'keepalive', 'collisionHold'),
   ]
   const failed = { type: 'failed', reason } as const

@@ -28,6 +28,7 @@ const MAX_PASSWORD_BYTES = 80
 /** Device name of the default socket, which is not bound to a device. */
 const DEFAULT_DEVICE = ''
 
+/** The peers that may connect to one socket: the TCP MD5 password and minimum TTL for each peer address. */
 type AccessList = ReadonlyMap<string, BgpPeerSecurity>
 
 /**
@@ -49,7 +50,9 @@ export function getScopedPeerAddress({ to: { address }, device }: BgpDialOptions
 
 export class BgpListener {
   readonly #options: ListenerOptions
+  /** Address and port to listen on, or null until `listen` is called. */
   #local: SocketAddress | null = null
+  /** Desired access list of each device's socket, keyed by device name. */
   #desired = new Map<string, Map<string, BgpPeerSecurity>>()
   readonly #open = new Map<string, BgpListenSocket>()
   readonly #opening = new Set<string>()
@@ -83,17 +86,20 @@ export class BgpListener {
 
       const device = getListenDevice(transport.dial)
       const peerAddress = getScopedPeerAddress(transport.dial)
-      const access = desired.get(device) ?? new Map<string, BgpPeerSecurity>()
-      access.set(peerAddress, mergePeerAccess(access.get(peerAddress), transport.dial))
-      desired.set(device, access)
+      const accessList = desired.get(device) ?? new Map<string, BgpPeerSecurity>()
+      const security = mergePeerAccess(accessList.get(peerAddress), transport.dial)
+      accessList.set(peerAddress, security)
+      desired.set(device, accessList)
     }
 
-    const before = this.#desired
+    const previous = this.#desired
     this.#desired = desired
+
     for (const [device, listener] of this.#open) {
-      const access = this.#getAccessList(device)
-      if (!areAccessListsEqual(before.get(device) ?? new Map(), access)) {
-        this.#runReportingErrors(device, () => listener.setPeers(access))
+      const oldAccessList: AccessList = previous.get(device) ?? new Map()
+      const newAccessList = this.#getAccessList(device)
+      if (!areAccessListsEqual(oldAccessList, newAccessList)) {
+        this.#runReportingErrors(device, () => listener.setPeers(newAccessList))
       }
     }
 
@@ -129,7 +135,8 @@ export class BgpListener {
   /** Opens missing listening sockets and closes those that are no longer needed. */
   #reconcile(): void {
     const local = this.#local
-    if (local === null || this.#isClosed || !this.#open.has(DEFAULT_DEVICE)) return
+    const hasStartedListening = local !== null && this.#open.has(DEFAULT_DEVICE)
+    if (!hasStartedListening || this.#isClosed) return
 
     const devices = new Set([DEFAULT_DEVICE, ...this.#desired.keys()])
     for (const [device, listener] of this.#open) {
