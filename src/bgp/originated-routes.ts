@@ -32,13 +32,15 @@ export class OriginatedRouteTable {
   readonly #pathGroups = new RefCountedInterner<PathGroup>()
 
   /**
-   * Replaces the routes that a Service originates. Returns its old and new contributions, or an empty list if nothing
-   * changed.
+   * Replaces the routes that a Service originates. A contribution is a prefix with the path that this Service gives it.
+   * Returns the Service's old and new contributions, or an empty list if nothing changed.
    */
   set(service: string, routes: readonly PeerRoute[]): readonly ServicePrefixPath[] {
     const before = this.#services.get(service) ?? []
     const after = this.#buildContributions(routes)
 
+    // Each contribution is counted twice: on its prefix, and in the interner of path groups. `#buildContributions` has
+    // already added the interner's references for the new contributions.
     for (const contribution of after) adjustRefCount(contribution, 1)
     for (const contribution of before) {
       adjustRefCount(contribution, -1)
@@ -125,6 +127,7 @@ function groupEqualRoutes(routes: readonly PeerRoute[]): readonly RouteGroup[] {
  * sends it to that peer.
  */
 export function getMergedPath({ pathGroups }: OriginatedPrefix, peer: string): BgpPath | null {
+  // Most prefixes have a single path, which needs neither filtering nor merging.
   const [first, second] = pathGroups
   if (first && !second) return first.pathGroup.peers.has(peer) ? first.pathGroup.path : null
 

@@ -113,6 +113,7 @@ export class BgpPeerRunner {
     const { dial } = peerConfig.transport
     this.#peerConfig = peerConfig
 
+    // `dial` is null while the peer cannot be dialed. That does not count as a change: the last known options stay.
     const hasDialChanged = dial !== null && this.#dial !== null && !areDialOptionsEqual(this.#dial, dial)
     const isSameRouter = dial === null || dial.to.address === this.#dial?.to.address
     this.#dial = dial ?? this.#dial
@@ -152,6 +153,8 @@ export class BgpPeerRunner {
   onAddressesChanged(lost: ReadonlySet<string>): void {
     const hasLostConnection = this.#session.onAddressesLost(lost)
     if (hasLostConnection) this.#needsAddress = true
+
+    // Until a session is up again, any change may have brought a usable address, so the backoff is skipped.
     if (this.#needsAddress) this.#session.retry()
 
     const established = this.#established
@@ -235,6 +238,7 @@ export class BgpPeerRunner {
     this.#isReady = false // Otherwise the old session's down event would restart it.
     old.stop(RECONFIGURED)
 
+    // What the old session has learned about rejected capabilities applies only to the same router.
     this.#session = this.#createSession(isSameRouter ? old.fallback : undefined)
     this.#startAfter(Promise.all([this.#previousSessionsClosed, old.waitForClose()]))
   }
