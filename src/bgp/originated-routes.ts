@@ -72,12 +72,12 @@ export class OriginatedRouteTable {
     if (this.#entries.get(entry.key) === entry) this.#entries.delete(entry.key)
   }
 
+  /** Converts a Service's routes to contributions. Each holds a reference to its interned path group. */
   #buildContributions(routes: readonly PeerRoute[]): readonly ServicePrefixPath[] {
-    return groupEqualRoutes(routes).map(({ route, prefix, path, peers }) => {
-      const pathGroup = this.#pathGroups.internByKey(`${peers.join()}|${path}`, (key) =>
-        createPathGroup(key, peers, route),
-      )
-      return { entry: this.#getOrCreateEntry(prefix, route.prefix), pathGroup }
+    return groupEqualRoutes(routes).map(({ route, prefixKey, pathKey, peers }) => {
+      const groupKey = `${peers.join()}|${pathKey}`
+      const pathGroup = this.#pathGroups.internByKey(groupKey, (key) => createPathGroup(key, peers, route))
+      return { entry: this.#getOrCreateEntry(prefixKey, route.prefix), pathGroup }
     })
   }
 
@@ -91,33 +91,36 @@ export class OriginatedRouteTable {
   }
 }
 
-/** Equal routes and the peers to which they are advertised. `prefix` and `path` are string keys. */
-type RouteGroup = Readonly<{ index: number; route: BgpRoute; prefix: string; path: string; peers: string[] }>
+/** Equal routes and the peers to which they are advertised. `index` is the group's position in the list of groups. */
+type RouteGroup = Readonly<{ index: number; route: BgpRoute; prefixKey: string; pathKey: string; peers: string[] }>
 
 /**
- * Groups equal routes across peers. A Service usually sends the same routes to every peer in the same order, so the
- * group after the previous match is tried first, which avoids building keys.
+ * Groups equal routes across peers. A Service usually sends the same routes to every peer in the same order, such as
+ * A, B, A, B for two peers. Each route is therefore first compared with the group that follows the previous route's
+ * group, wrapping around at the end. String keys are built only if that guess is wrong.
  */
 function groupEqualRoutes(routes: readonly PeerRoute[]): readonly RouteGroup[] {
   const groups: RouteGroup[] = []
   const byKey = new Map<string, RouteGroup>()
-  let next = 0
+  let expectedIndex = 0
 
   for (const { peer, route } of routes) {
-    let group = groups[next]
+    let group = groups[expectedIndex]
     if (group === undefined || !areRoutesEqual(group.route, route)) {
-      const prefix = formatPrefixKey(route.prefix)
-      const path = formatPathKey(route)
-      const key = `${prefix}|${path}`
-      group = byKey.get(key) ?? { index: groups.length, route, prefix, path, peers: [] }
-      if (group.index === groups.length) {
+      const prefixKey = formatPrefixKey(route.prefix)
+      const pathKey = formatPathKey(route)
+      const key = `${prefixKey}|${pathKey}`
+
+      group = byKey.get(key)
+      if (group === undefined) {
+        group = { index: groups.length, route, prefixKey, pathKey, peers: [] }
         groups.push(group)
         byKey.set(key, group)
       }
     }
 
     group.peers.push(peer)
-    next = (group.index + 1) % groups.length
+    expectedIndex = (group.index + 1) % groups.length
   }
   return groups
 }

@@ -31,7 +31,8 @@ export class BgpPeerRenameTracker {
       this.#renamed.set(name, key)
     }
 
-    return key + session.slice(name.length)
+    const sessionSuffix = session.slice(name.length)
+    return key + sessionSuffix
   }
 
   /** Returns the routes with each peer name replaced by its RIB key. */

@@ -74,6 +74,10 @@ export class BgpPeerRunner {
   #isStopped = false
   #hasQueriedSpeakers = false
 
+  /**
+   * `before` resolves when an earlier session with the same router has closed, and the new session starts only then.
+   * It is null if there is no such session.
+   */
   constructor(
     peerConfig: BgpPeerConfig,
     deps: BgpPeerDeps,
@@ -119,7 +123,7 @@ export class BgpPeerRunner {
     this.#dial = dial ?? this.#dial
 
     if (hasDialChanged || doesConfigChangeResetSession(before.config, peerConfig.config)) {
-      this.#replaceSession(isSameRouter)
+      this.#replaceSession({ isSameRouter })
       return
     }
 
@@ -216,24 +220,27 @@ export class BgpPeerRunner {
     })
   }
 
-  #startAfter(before: Promise<unknown> | null): void {
-    this.#previousSessionsClosed = before
+  /** Allows the current session to start once `previousSessionsClosed` resolves, or immediately if that is null. */
+  #startAfter(previousSessionsClosed: Promise<unknown> | null): void {
+    this.#previousSessionsClosed = previousSessionsClosed
+    this.#isReady = false
 
     const session = this.#session
-    const begin = (): void => {
-      if (this.#session !== session) return
+    const start = (): void => {
+      const wasReplacedWhileWaiting = this.#session !== session
+      if (wasReplacedWhileWaiting) return
+
       this.#previousSessionsClosed = null
       this.#isReady = true
       this.#syncDialing()
     }
 
-    this.#isReady = false
-    if (before === null) begin()
-    else runInBackground('ending a BGP session', before.then(begin))
+    if (previousSessionsClosed === null) start()
+    else runInBackground('ending a BGP session', previousSessionsClosed.then(start))
   }
 
   /** Replaces the BGP session with a new one, which starts only after the old connection has closed. */
-  #replaceSession(isSameRouter: boolean): void {
+  #replaceSession({ isSameRouter }: Readonly<{ isSameRouter: boolean }>): void {
     const old = this.#session
     this.#isReady = false // Otherwise the old session's down event would restart it.
     old.stop(RECONFIGURED)
@@ -246,13 +253,16 @@ export class BgpPeerRunner {
   /** Starts or stops dialing according to the peer configuration. An established session is kept. */
   #syncDialing(): void {
     if (!this.#isReady || this.#isStopped) return
-    if (this.#peerConfig.transport.dial !== null) {
+
+    const canDial = this.#peerConfig.transport.dial !== null
+    if (canDial) {
       this.#session.start()
       return
     }
 
     const { state } = this.#session.getStatus()
-    if (state === 'Idle' || state === 'Connect' || state === 'Active') this.#session.stop(RECONFIGURED)
+    const hasNoConnection = state === 'Idle' || state === 'Connect' || state === 'Active'
+    if (hasNoConnection) this.#session.stop(RECONFIGURED)
   }
 
   async #connect(): Promise<BgpStream> {
@@ -301,7 +311,9 @@ export class BgpPeerRunner {
 
   #onFailed(reason: string): void {
     if (this.#peerConfig.transport.dial !== null) this.#deps.onEvent({ type: 'failed', peer: this.name, reason })
-    if (this.#session.fallback.series && !this.#hasQueriedSpeakers) {
+
+    const hasPeerRejectedOpen = this.#session.fallback.series !== null
+    if (hasPeerRejectedOpen && !this.#hasQueriedSpeakers) {
       runInBackground('querying other speakers about a BGP peer', this.#queryOtherSpeakers())
     }
     this.#syncDialing()
