@@ -36,6 +36,7 @@ const PREFIXES_PER_YIELD = 256
  */
 export class Rib {
   readonly #originated = new OriginatedRouteTable()
+  /** Adj-RIB-Out of each established session, by session name. */
   readonly #adjRibsOut = new Map<string, AdjRibOut>()
   /** The Adj-RIBs-Out for which a round of UPDATEs is in progress. */
   readonly #busy = new Set<AdjRibOut>()
@@ -55,9 +56,11 @@ export class Rib {
   /** Replaces the routes that a Service originates. An empty list removes the Service. */
   set(service: string, routes: readonly PeerRoute[]): void {
     const changed = this.#originated.set(service, routes)
+
+    // Routes name a BGPPeer, which can have several sessions. Each of them must re-evaluate the changed prefixes.
     for (const { entry, pathGroup } of changed) {
-      for (const [peer, out] of this.#adjRibsOut) {
-        if (pathGroup.peers.has(getBgpPeerNameOfSession(peer))) out.markDirty(entry)
+      for (const [sessionName, adjRibOut] of this.#adjRibsOut) {
+        if (pathGroup.peers.has(getBgpPeerNameOfSession(sessionName))) adjRibOut.markDirty(entry)
       }
     }
 
@@ -122,19 +125,20 @@ export class Rib {
    * session. The generator stops when the session ends.
    */
   *generateUpdates(peer: string): Generator<Uint8Array | null, void> {
-    const out = this.#adjRibsOut.get(peer)
-    if (!out) return
+    const adjRibOut = this.#adjRibsOut.get(peer)
+    if (!adjRibOut) return
 
-    assert(!this.#busy.has(out), 'only one round of UPDATEs may run per session')
-    this.#busy.add(out)
+    assert(!this.#busy.has(adjRibOut), 'only one round of UPDATEs may run per session')
+    this.#busy.add(adjRibOut)
     try {
-      const batch = yield* this.#scan(peer, out)
-      for (const bytes of batch.pack(out.egress.codecOptions)) {
-        if (this.#adjRibsOut.get(peer) !== out) return
+      const batch = yield* this.#scan(peer, adjRibOut)
+      for (const bytes of batch.pack(adjRibOut.egress.codecOptions)) {
+        const hasSessionEnded = this.#adjRibsOut.get(peer) !== adjRibOut
+        if (hasSessionEnded) return
         yield bytes
       }
     } finally {
-      this.#busy.delete(out)
+      this.#busy.delete(adjRibOut)
     }
   }
 
@@ -157,37 +161,47 @@ export class Rib {
    * prefixes.
    */
   *listSuppressed(peer: string): Generator<SuppressedRoute> {
-    const out = this.#adjRibsOut.get(peer)
+    const adjRibOut = this.#adjRibsOut.get(peer)
     const bgpPeer = getBgpPeerNameOfSession(peer)
 
     for (const entry of this.#originated.entries()) {
+      const { prefix } = entry
       const path = getMergedPath(entry, bgpPeer)
-      if (!path) continue
-      const reason = out ? out.getOutboundAttributes(path, entry.prefix.family) : 'notEstablished'
-      if (typeof reason === 'string') yield { prefix: entry.prefix, reason }
+      const isIntendedForPeer = path !== null
+      if (!isIntendedForPeer) continue
+
+      const attributesOrReason = adjRibOut ? adjRibOut.getOutboundAttributes(path, prefix.family) : 'notEstablished'
+      if (typeof attributesOrReason === 'string') yield { prefix, reason: attributesOrReason }
     }
   }
 
-  *#scan(peer: string, out: AdjRibOut): Generator<null, UpdateBatch> {
+  /** Runs `#buildBatch`, and defers the removal of prefixes for as long as it iterates over them. */
+  *#scan(peer: string, adjRibOut: AdjRibOut): Generator<null, UpdateBatch> {
     this.#activeScans++
     try {
-      return yield* this.#buildBatch(peer, out)
+      return yield* this.#buildBatch(peer, adjRibOut)
     } finally {
       this.#activeScans--
       this.#flushPendingRemovals()
     }
   }
 
-  *#buildBatch(peer: string, out: AdjRibOut): Generator<null, UpdateBatch> {
+  /**
+   * Compares the pending prefixes with what the peer has been sent, and returns the differences as a batch. Yields
+   * after each slice of prefixes so that the event loop can run. The batch is empty if the session ends meanwhile.
+   */
+  *#buildBatch(peer: string, adjRibOut: AdjRibOut): Generator<null, UpdateBatch> {
     const batch = new UpdateBatch()
     // Read before the scan yields, so that End-of-RIB follows only a round that began after all Services were planned.
     const planned = this.#planned
     const bgpPeer = getBgpPeerNameOfSession(peer)
-    const { all, dirty, refreshed } = out.beginRound()
+    const { all, dirty, refreshed } = adjRibOut.beginRound()
+    const pendingPrefixes = all ? this.#originated.entries() : dirty
 
     let scanned = 0
-    for (const entry of all ? this.#originated.entries() : dirty) {
-      const change = out.updatePrefix(entry, getMergedPath(entry, bgpPeer), refreshed)
+    for (const entry of pendingPrefixes) {
+      // The change is `withdraw`, the attributes to announce, or null if the peer is up to date.
+      const change = adjRibOut.updatePrefix(entry, getMergedPath(entry, bgpPeer), refreshed)
       if (change === 'withdraw') batch.withdraw(entry.prefix)
       else if (change) batch.announce(entry.prefix, change)
       this.#removeIfUnused(entry)
@@ -195,13 +209,13 @@ export class Rib {
       scanned++
       if (scanned % this.#slicePrefixes === 0) {
         yield null
-        const hasSessionEnded = this.#adjRibsOut.get(peer) !== out
+        const hasSessionEnded = this.#adjRibsOut.get(peer) !== adjRibOut
         if (hasSessionEnded) return new UpdateBatch()
       }
     }
 
     if (planned) {
-      for (const family of out.takeEndOfRib()) batch.addEndOfRib(family)
+      for (const family of adjRibOut.takeEndOfRib()) batch.addEndOfRib(family)
     }
     return batch
   }

@@ -51,6 +51,7 @@ export class BgpSessionCounters {
     this.counters.ups++
   }
 
+  /** Records that an established session went `down`, or that a connection attempt `failed`. */
   recordEnd(type: 'down' | 'failed', error: TimestampedError): void {
     if (type === 'down') {
       this.counters.downs++
@@ -60,9 +61,10 @@ export class BgpSessionCounters {
       this.counters.failures++
     }
 
-    // A router that has shut a session down refuses further attempts without repeating why.
-    const isFollowUp = this.#peerReason !== '' && this.#peerReason !== error.reason
-    this.lastError = isFollowUp ? { ...error, afterNotification: this.#peerReason } : error
+    // A router that has shut a session down refuses further attempts without repeating why. The reason from its
+    // NOTIFICATION is therefore attached to later errors, unless an error already gives the same reason.
+    const addsPeerReason = this.#peerReason !== '' && this.#peerReason !== error.reason
+    this.lastError = addsPeerReason ? { ...error, afterNotification: this.#peerReason } : error
   }
 
   received(message: BgpMessage | MalformedMessage): void {
