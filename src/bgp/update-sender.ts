@@ -43,7 +43,10 @@ export class UpdateSender {
     return new Promise((resolve) => this.#flushWaiters.push(resolve))
   }
 
-  /** Sends all pending UPDATEs, yielding after each one. Stops early if the send buffer fills up. */
+  /**
+   * Sends all pending UPDATEs, yielding after each one. The RIB generates them in rounds, and changes made during one
+   * round go into the next. Stops early if the send buffer fills up, and a later call continues the same round.
+   */
   *run(): Generator<void> {
     const { send } = this.#options
     while (!this.#isClosed && this.#pollTimer === null) {

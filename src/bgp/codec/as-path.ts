@@ -94,6 +94,8 @@ function isConfederation(type: AsPathSegment['type']): boolean {
 /**
  * Reconstructs the full AS path from AS_PATH and AS4_PATH: the leading part of AS_PATH that AS4_PATH does not cover,
  * followed by AS4_PATH (RFC 6793 §4.2.3). An AS4_PATH that is longer than AS_PATH is ignored.
+ *
+ * For example, the AS_PATH `100 23456 200` and the AS4_PATH `70000 200` give `100 70000 200`.
  */
 export function mergeAs4Path(
   path: readonly AsPathSegment[],
