@@ -68,7 +68,7 @@ export class BgpSession {
   #machine: Machine
   #sinceMs: number
   /** The source address of the current attempt, and the number of OPENs that had been received before it. */
-  #attempt: Readonly<{ source: string; openCount: number }> | null = null
+  #attempt: Readonly<{ source: string; opensReceivedBefore: number }> | null = null
 
   constructor(options: BgpSessionOptions) {
     const { config, restarting, clock, random } = options
@@ -207,7 +207,9 @@ export class BgpSession {
     // RFC 9687: a peer that is still reading is not stalled, however slow it is.
     const isSendProgressing = this.#connections.get(this.#machine.primary)?.pollSendProgress() === true
     if (isSendProgressing) this.#dispatch({ type: 'sent' })
-    if (timer !== 'sendHold' || !isSendProgressing) this.#dispatch({ type: 'expired', timer })
+
+    const isSendHoldRestarted = timer === 'sendHold' && isSendProgressing
+    if (!isSendHoldRestarted) this.#dispatch({ type: 'expired', timer })
   }
 
   #execute(action: BgpFsmAction): void {
@@ -270,13 +272,15 @@ export class BgpSession {
     onEstablished(negotiated, send, connection?.local ?? null)
   }
 
+  /** Reports a failed connection attempt, with a hint about its source address if that may be the cause. */
   #reportFailure(cause: string): void {
     const { clock, describeSource, onFailed } = this.#options
     const attempt = this.#attempt
     this.#attempt = null
 
     // A router that does not know the source address ends the connection before it sends an OPEN.
-    const endedWithoutOpen = attempt !== null && attempt.openCount === this.#counters.counters.received.open
+    const opensReceivedNow = this.#counters.counters.received.open
+    const endedWithoutOpen = attempt !== null && attempt.opensReceivedBefore === opensReceivedNow
     const sourceHint = endedWithoutOpen ? (describeSource?.(attempt.source) ?? '') : ''
     const reason = cause + sourceHint
 
@@ -294,8 +298,8 @@ export class BgpSession {
       return
     }
 
-    const openCount = this.#counters.counters.received.open
-    this.#attempt = stream.local ? { source: stream.local.address, openCount } : null
+    const opensReceivedBefore = this.#counters.counters.received.open
+    this.#attempt = stream.local ? { source: stream.local.address, opensReceivedBefore } : null
     this.#connections.add(id, stream)
     this.#dispatch({ type: 'connected', id })
   }

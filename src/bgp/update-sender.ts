@@ -22,7 +22,9 @@ const MAX_POLL_INTERVAL_MS = 50
 
 export class UpdateSender {
   readonly #options: UpdateSenderOptions
+  /** The round in progress: a generator of the UPDATEs for the changes that were pending when it started. */
   #round: Generator<Uint8Array | null, void> | null = null
+  /** Set while the send buffer is full. The timer checks whether the buffer has drained. */
   #pollTimer: Timer | null = null
   #isClosed = false
   #flushWaiters: (() => void)[] = []
@@ -49,9 +51,10 @@ export class UpdateSender {
    */
   *run(): Generator<void> {
     const { send } = this.#options
-    while (!this.#isClosed && this.#pollTimer === null) {
+    while (!this.#isClosed && !this.#isWaitingForSendBuffer) {
       const round = this.#getOrStartRound()
-      if (round === null) {
+      const isPeerUpToDate = round === null
+      if (isPeerUpToDate) {
         this.#resolveFlushWaiters()
         return
       }
@@ -78,6 +81,10 @@ export class UpdateSender {
     this.#round?.return()
     this.#round = null
     this.#resolveFlushWaiters()
+  }
+
+  get #isWaitingForSendBuffer(): boolean {
+    return this.#pollTimer !== null
   }
 
   #getOrStartRound(): Generator<Uint8Array | null, void> | null {

@@ -101,18 +101,22 @@ export function mergeAs4Path(
   path: readonly AsPathSegment[],
   as4Path: readonly AsPathSegment[],
 ): readonly AsPathSegment[] {
-  let missing = countHops(path) - countHops(as4Path)
-  if (missing < 0) return path
+  let hopsToTake = countHops(path) - countHops(as4Path)
+  if (hopsToTake < 0) return path
 
   const leading: AsPathSegment[] = []
   for (const segment of path) {
     // Confederation segments add no hops and are kept with their adjacent segments (RFC 6793 §4.2.3).
-    if (missing === 0 && !isConfederation(segment.type)) break
+    if (hopsToTake === 0 && !isConfederation(segment.type)) break
 
-    const asns = segment.type === 'sequence' ? segment.asns.slice(0, missing) : segment.asns
-    leading.push({ type: segment.type, asns })
-    missing -= countHops([{ type: segment.type, asns }])
-    if (asns.length < segment.asns.length) break
+    // Only a sequence can be taken in part, because a whole set counts as one hop.
+    const asns = segment.type === 'sequence' ? segment.asns.slice(0, hopsToTake) : segment.asns
+    const taken = { type: segment.type, asns }
+    leading.push(taken)
+    hopsToTake -= countHops([taken])
+
+    const wasTakenInPart = asns.length < segment.asns.length
+    if (wasTakenInPart) break
   }
 
   return concatSegments(leading, as4Path)

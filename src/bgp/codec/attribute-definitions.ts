@@ -59,17 +59,18 @@ export type PathAttributeRule = Readonly<{
   internal: boolean
 }>
 
-type Details = Partial<Pick<PathAttributeRule, 'treatment' | 'subcode' | 'internal'>>
+type RuleOverrides = Partial<Pick<PathAttributeRule, 'treatment' | 'subcode' | 'internal'>>
 
+/** Builds the rule for a path attribute. By default it is valid from any peer, and errors cause treat-as-withdraw. */
 function defineRule(
   name: PathAttributeName,
   flags: number,
   isValidLength: PathAttributeRule['isValidLength'],
-  details: Details = {},
-) {
-  const subcode =
-    (flags & ATTRIBUTE_FLAGS.optional) === 0 ? UPDATE_ERROR_SUBCODES.malformedList : UPDATE_ERROR_SUBCODES.optional
-  return { name, flags, isValidLength, treatment: 'treatAsWithdraw', subcode, internal: false, ...details } as const
+  overrides: RuleOverrides = {},
+): PathAttributeRule {
+  const isOptional = (flags & ATTRIBUTE_FLAGS.optional) !== 0
+  const subcode = isOptional ? UPDATE_ERROR_SUBCODES.optional : UPDATE_ERROR_SUBCODES.malformedList
+  return { name, flags, isValidLength, treatment: 'treatAsWithdraw', subcode, internal: false, ...overrides }
 }
 
 /** Length validators. Only AS_PATH and ATOMIC_AGGREGATE may be empty (RFC 7606 §4). */

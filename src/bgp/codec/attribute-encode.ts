@@ -18,6 +18,8 @@ const ORIGINS: Readonly<Record<NonNullable<PathAttributes['origin']>, number>> =
  * Maximum size in bytes of a BGP path attribute value whose length fits in one byte, without the Extended Length flag.
  */
 export const MAX_NON_EXTENDED_ATTRIBUTE_BYTES = 255
+const TWO_OCTET_ASN_BYTES = 2
+const FOUR_OCTET_ASN_BYTES = 4
 
 type EncodedAttribute = Readonly<{ code: number; bytes: Uint8Array }>
 
@@ -49,6 +51,7 @@ export function encodePathAttributes(
 /** The name of a path attribute and its encoded value, or null if the attribute is not sent. */
 type Value = readonly [PathAttributeName, Uint8Array | null]
 
+/** Returns each known attribute's name with its encoded value. The value is null if the attribute is unset or empty. */
 function encodeKnownValues(
   attributes: PathAttributes,
   nextHop: Ip | null,
@@ -79,15 +82,19 @@ function encodeKnownValues(
  */
 function encodeAsPathValues(asPath: PathAttributes['asPath'], { fourOctetAs }: CodecOptions): readonly Value[] {
   if (asPath === undefined) return []
-  if (fourOctetAs) return [['asPath', encodeAsPath(asPath, 4)]]
+  if (fourOctetAs) return [['asPath', encodeAsPath(asPath, FOUR_OCTET_ASN_BYTES)]]
 
-  const as4Path = buildAs4Path(asPath)
+  const as4Path = buildAs4Path(asPath) // Null if every AS number fits in two octets.
   return [
-    ['asPath', encodeAsPath(asPath, 2)],
-    ['as4Path', as4Path && encodeAsPath(as4Path, 4)],
+    ['asPath', encodeAsPath(asPath, TWO_OCTET_ASN_BYTES)],
+    ['as4Path', as4Path && encodeAsPath(as4Path, FOUR_OCTET_ASN_BYTES)],
   ]
 }
 
+/**
+ * Encodes AGGREGATOR, which is an AS number followed by an IPv4 address. If the number is too large for a 2-octet AS
+ * speaker, that speaker receives AS_TRANS in its place, plus AS4_AGGREGATOR with the real number (RFC 6793 §4.2.2).
+ */
 function encodeAggregatorValues(
   aggregator: PathAttributes['aggregator'],
   { fourOctetAs }: CodecOptions,
@@ -98,11 +105,12 @@ function encodeAggregatorValues(
   const fourOctetValue = encodeUint32List([asn, address])
   if (fourOctetAs) return [['aggregator', fourOctetValue]]
 
-  const twoOctetAsn = asn > 0xffff ? AS_TRANS : asn
-  const addressBytes = fourOctetValue.subarray(4)
+  const needsFourOctets = asn > 0xffff
+  const twoOctetAsn = needsFourOctets ? AS_TRANS : asn
+  const addressBytes = fourOctetValue.subarray(FOUR_OCTET_ASN_BYTES)
   return [
     ['aggregator', Uint8Array.of(twoOctetAsn >> 8, twoOctetAsn & 0xff, ...addressBytes)],
-    ['as4Aggregator', asn > 0xffff ? fourOctetValue : null],
+    ['as4Aggregator', needsFourOctets ? fourOctetValue : null],
   ]
 }
 
