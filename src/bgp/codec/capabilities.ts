@@ -139,6 +139,7 @@ function encodeCapability(capability: BgpCapability, all: readonly BgpCapability
     case 'unknown':
       return [capability.code, capability.value]
     case 'multiprotocol':
+      // AFI 2 | reserved 1 | SAFI 1
       return [CAPABILITY_CODES.multiprotocol, Uint8Array.of(0, toAfi(capability.family), 0, SAFI_UNICAST)]
     case 'otherFamily': {
       const { afi, safi } = capability
@@ -160,11 +161,13 @@ function encodeCapability(capability: BgpCapability, all: readonly BgpCapability
     case 'softwareVersion':
       return [CAPABILITY_CODES.softwareVersion, encodeLengthPrefixedText(capability.version, MAX_NAME_BYTES)]
     default:
+      // The remaining capabilities have no value.
       return [CAPABILITY_CODES[capability.type], new Uint8Array(0)]
   }
 }
 
 function encodeExtendedNextHop(all: readonly BgpCapability[]): Uint8Array {
+  // AFI 2 | SAFI 2 | next hop AFI 2
   const tuples = all.flatMap((capability) =>
     capability.type === 'extendedNextHop' ? [0, toAfi(capability.family), 0, SAFI_UNICAST, 0, toAfi('ipv6')] : [],
   )

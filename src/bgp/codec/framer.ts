@@ -17,6 +17,7 @@ export class BgpMessageFramer {
   push(bytes: Uint8Array): void {
     const pending = this.pendingBytes
     if (pending === 0) {
+      // Nothing has to be joined, so the caller's bytes serve as the buffer without being copied.
       this.#buffer = bytes
       this.#start = 0
       this.#end = bytes.length
