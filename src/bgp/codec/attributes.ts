@@ -22,6 +22,7 @@ import type { CodecOptions, PathAttributes } from './message-types.ts'
 import { decodeMpReachNlri, decodeMpUnreachNlri, type MpNlriDecodeFailure } from './multiprotocol.ts'
 import { buildAttributeDiscardError, type UpdateError, type UpdateErrorCollector } from './update-errors.ts'
 
+/** A path attribute before decoding. `whole` includes the header, and serves as the data of a NOTIFICATION. */
 type RawAttribute = Readonly<{ flags: number; code: number; value: Uint8Array; whole: Uint8Array }>
 type Unknown = NonNullable<PathAttributes['unknown']>[number]
 
@@ -96,15 +97,22 @@ function buildDuplicateError({ code, whole }: RawAttribute): UpdateError {
   return { treatment, subcode: UPDATE_ERROR_SUBCODES.malformedList, data: whole, reason: `duplicate attribute ${code}` }
 }
 
+/**
+ * Handles an attribute with an unknown type code (RFC 4271 §5, §6.3). A well-known attribute is an error, an optional
+ * transitive one is kept in `unknown`, and an optional non-transitive one is ignored.
+ */
 function handleUnknownAttribute(
   { flags, code, value, whole }: RawAttribute,
   unknown: Unknown[],
   errors: UpdateErrorCollector,
 ): void {
-  if ((flags & ATTRIBUTE_FLAGS.optional) === 0) {
+  const isWellKnown = (flags & ATTRIBUTE_FLAGS.optional) === 0
+  const isTransitive = (flags & ATTRIBUTE_FLAGS.transitive) !== 0
+
+  if (isWellKnown) {
     const reason = `unrecognized well-known attribute ${code}`
     errors.add({ treatment: 'reset', subcode: UPDATE_ERROR_SUBCODES.unrecognizedWellKnown, data: whole, reason })
-  } else if ((flags & ATTRIBUTE_FLAGS.transitive) !== 0) {
+  } else if (isTransitive) {
     unknown.push({ flags, code, value: value.slice() })
   }
 }
@@ -116,6 +124,7 @@ type DecodeContext = Readonly<{
   errors: UpdateErrorCollector
 }>
 
+/** Validates an attribute against its rule, and adds either its value to `draft` or its error to `errors`. */
 function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, context: DecodeContext): void {
   const { draft, unknown, codecOptions, errors } = context
   const { name } = rule
@@ -150,11 +159,18 @@ function handleKnownAttribute(raw: RawAttribute, rule: PathAttributeRule, contex
   }
 
   const decoded = decodeAttributeValue(name, raw.value, codecOptions)
-  if (decoded === undefined) unknown.push({ flags: raw.flags, code: raw.code, value: raw.value.slice() })
-  else if (typeof decoded === 'string') reportError(rule.subcode, decoded)
+  const hasNoDecoder = decoded === undefined // Extended communities, for example, are validated but kept as bytes.
+  const isErrorMessage = typeof decoded === 'string'
+
+  if (hasNoDecoder) unknown.push({ flags: raw.flags, code: raw.code, value: raw.value.slice() })
+  else if (isErrorMessage) reportError(rule.subcode, decoded)
   else Object.assign(draft, decoded)
 }
 
+/**
+ * Decodes MP_REACH_NLRI or MP_UNREACH_NLRI into `draft`. An attribute for a family that was not negotiated is
+ * discarded. An unreadable one resets the session, because its prefixes cannot be withdrawn (RFC 7606 §7.11).
+ */
 function handleMultiprotocolAttribute(
   raw: RawAttribute,
   name: 'mpReach' | 'mpUnreach',
@@ -168,13 +184,15 @@ function handleMultiprotocolAttribute(
 
   if (name === 'mpUnreach') {
     const unreach = decodeMpUnreachNlri(raw.value, codecOptions)
-    if ('family' in unreach) draft.mpUnreach = unreach
+    const isDecoded = 'family' in unreach
+    if (isDecoded) draft.mpUnreach = unreach
     else reportUndecoded(unreach)
     return
   }
 
   const reach = decodeMpReachNlri(raw.value, codecOptions)
-  if (!('family' in reach)) {
+  const isDecoded = 'family' in reach
+  if (!isDecoded) {
     reportUndecoded(reach)
     return
   }

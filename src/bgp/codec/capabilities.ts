@@ -50,16 +50,29 @@ export function decodeCapability(code: number, value: Uint8Array): BgpCapability
 export function parseUnsupportedCapabilities(data: Uint8Array): string[] {
   const names = new Set<string>()
   for (let at = 0; at < data.length; ) {
-    // The value of a multiprotocol capability is: AFI 2 | reserved 1 | SAFI 1
-    const [code, length = 0, afiHigh = 0, afiLow = 0, , safi = 0] = data.subarray(at, at + 6)
-    const capability = Object.entries(CAPABILITY_CODES).find(([, knownCode]) => knownCode === code)?.[0]
-    const hasFamily = capability === 'multiprotocol' && length === 4
-    const name = hasFamily ? toAddressFamily((afiHigh << 8) | afiLow, safi) : capability
-    if (name) names.add(name)
+    // code 1 | length 1 | value
+    const [code, length = 0] = data.subarray(at, at + 2)
+    const name = findCapabilityName(code)
+
+    if (name === 'multiprotocol' && length === 4) {
+      // AFI 2 | reserved 1 | SAFI 1
+      const [afiHigh = 0, afiLow = 0, , safi = 0] = data.subarray(at + 2, at + 2 + length)
+      const family = toAddressFamily((afiHigh << 8) | afiLow, safi)
+      if (family !== null) names.add(family)
+    } else if (name !== undefined) {
+      names.add(name)
+    }
 
     at += 2 + length
   }
   return [...names]
+}
+
+function findCapabilityName(code: number | undefined): string | undefined {
+  for (const [name, knownCode] of Object.entries(CAPABILITY_CODES)) {
+    if (knownCode === code) return name
+  }
+  return undefined
 }
 
 function toMultiprotocolCapability(afi: number, safi: number): BgpCapability {
@@ -67,6 +80,7 @@ function toMultiprotocolCapability(afi: number, safi: number): BgpCapability {
   return family === null ? { type: 'otherFamily', afi, safi } : { type: 'multiprotocol', family }
 }
 
+/** Decodes a capability that the session can do without. Returns null if its code is unknown or its value invalid. */
 function decodeOptional(code: number, value: Uint8Array): BgpCapability[] | null {
   const empty = value.length === 0
   switch (code) {
@@ -89,6 +103,10 @@ function decodeOptional(code: number, value: Uint8Array): BgpCapability[] | null
   }
 }
 
+/**
+ * Decodes the extended next hop capability (RFC 8950), whose entries are `AFI 2 | SAFI 2 | next hop AFI 2`. Returns one
+ * capability for each known family that may have an IPv6 next hop, or null if the length is invalid.
+ */
 function decodeExtendedNextHop(value: Uint8Array): BgpCapability[] | null {
   if (value.length === 0 || value.length % EXTENDED_NEXT_HOP_BYTES !== 0) return null
 
@@ -125,16 +143,24 @@ function decodeVersion(value: Uint8Array): BgpCapability[] | null {
  */
 export function encodeCapabilities(capabilities: readonly BgpCapability[]): Uint8Array {
   const parts: Uint8Array[] = []
-  const firstNextHop = capabilities.find(({ type }) => type === 'extendedNextHop')
+  const firstExtendedNextHop = capabilities.find(({ type }) => type === 'extendedNextHop')
+
   for (const capability of capabilities) {
-    if (capability.type === 'extendedNextHop' && capability !== firstNextHop) continue
+    // The first extended next hop capability is encoded with the families of all of them.
+    const isAlreadyEncoded = capability.type === 'extendedNextHop' && capability !== firstExtendedNextHop
+    if (isAlreadyEncoded) continue
+
     const [code, value] = encodeCapability(capability, capabilities)
     parts.push(Uint8Array.of(code, value.length), value)
   }
   return Buffer.concat(parts)
 }
 
-function encodeCapability(capability: BgpCapability, all: readonly BgpCapability[]): readonly [number, Uint8Array] {
+/** Returns the code and the encoded value of a capability. `all` lists every capability of the OPEN. */
+function encodeCapability(
+  capability: BgpCapability,
+  all: readonly BgpCapability[],
+): readonly [code: number, value: Uint8Array] {
   switch (capability.type) {
     case 'unknown':
       return [capability.code, capability.value]
@@ -204,15 +230,18 @@ function decodeGracefulRestart(value: Uint8Array): BgpCapability[] | null {
   return [{ type: 'gracefulRestart', restarting, notification, restartSeconds, families }]
 }
 
-/** Encodes the value of the graceful restart capability. The restart time is capped at 4,095 s. */
+/**
+ * Encodes the value of the graceful restart capability (RFC 4724 §3): four flag bits, twelve bits of restart time, then
+ * one entry per family. The restart time is capped at 4,095 s.
+ */
 function encodeGracefulRestart({ restarting, notification, restartSeconds, families }: GracefulRestartCapability) {
   const seconds = Math.min(restartSeconds, MAX_RESTART_SECONDS)
   const flags = (restarting ? RESTART_STATE_BIT : 0) | (notification ? NOTIFICATION_BIT : 0)
-  const tuples = families.flatMap(({ family, preserved }) => [
-    0,
-    toAfi(family),
-    SAFI_UNICAST,
-    preserved ? FORWARDING_STATE_BIT : 0,
-  ])
-  return Uint8Array.of(flags | (seconds >> 8), seconds & 0xff, ...tuples)
+  const header = [flags | (seconds >> 8), seconds & 0xff]
+
+  const familyEntries = families.flatMap(({ family, preserved }) => {
+    const familyFlags = preserved ? FORWARDING_STATE_BIT : 0
+    return [0, toAfi(family), SAFI_UNICAST, familyFlags] // AFI 2 | SAFI 1 | flags 1
+  })
+  return Uint8Array.of(...header, ...familyEntries)
 }

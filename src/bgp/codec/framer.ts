@@ -9,6 +9,7 @@ import type { MalformedMessage } from './message-types.ts'
 const NO_BYTES: Uint8Array = new Uint8Array(0)
 
 export class BgpMessageFramer {
+  /** The pending bytes are those from `#start` up to `#end`. */
   #buffer = NO_BYTES
   #start = 0
   #end = 0

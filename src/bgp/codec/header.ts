@@ -67,7 +67,8 @@ export function validateBgpHeader(bytes: Uint8Array, maxBytes: number): Malforme
   }
 
   const minLength = MIN_BYTES_BY_TYPE[type] ?? 0
-  if (minLength === 0) {
+  const isUnknownType = minLength === 0
+  if (isUnknownType) {
     const data = bytes.subarray(BGP_TYPE_OFFSET, BGP_HEADER_BYTES)
     return buildMalformedResult(
       { code: NOTIFICATION_ERROR_CODES.header, subcode: BAD_TYPE, data },
@@ -75,8 +76,9 @@ export function validateBgpHeader(bytes: Uint8Array, maxBytes: number): Malforme
     )
   }
 
-  const maxLength =
-    type === BGP_MESSAGE_TYPES.open || type === BGP_MESSAGE_TYPES.keepalive ? MAX_STANDARD_MESSAGE_BYTES : maxBytes
+  // RFC 8654 §4: extended messages apply to all types except OPEN and KEEPALIVE.
+  const isNeverExtended = type === BGP_MESSAGE_TYPES.open || type === BGP_MESSAGE_TYPES.keepalive
+  const maxLength = isNeverExtended ? MAX_STANDARD_MESSAGE_BYTES : maxBytes
   if (length < minLength || length > maxLength) {
     return buildBadLengthError(bytes, `invalid length ${length} for message type ${type}`)
   }
