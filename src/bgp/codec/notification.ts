@@ -35,6 +35,7 @@ export function decodeNotification(bytes: Uint8Array): NotificationMessage {
 function decodeShutdownCommunication(code: number, subcode: number, data: Uint8Array): string {
   if (code !== CEASE.code) return ''
 
+  // A Hard Reset wraps another NOTIFICATION, which may carry the text (RFC 8538 §3.1). Only one level is unwrapped.
   if (subcode === CEASE.hardReset) {
     const inner = decodeHardResetCause(data)
     if (inner === null || inner.subcode === CEASE.hardReset) return ''

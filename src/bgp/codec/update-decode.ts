@@ -137,6 +137,7 @@ function assembleUpdate(
   { codecOptions, updateError }: AssembleOptions,
 ): UpdateMessage {
   const { nextHop, mpReach, mpUnreach, ...attributes } = draft
+  // The IPv4 fields are ignored unless IPv4 was negotiated.
   const ipv4Fields = codecOptions.families.has('ipv4') ? fields : { withdrawn: [], announced: [] }
   const treatsAsWithdraw = updateError?.treatment === 'treatAsWithdraw'
 
@@ -160,6 +161,7 @@ function assembleUpdate(
     unreach,
     attributes: treatsAsWithdraw ? {} : attributes,
     endOfRib: isEndOfRib ? mpUnreach.family : null,
+    // An error that resets the session never gets here. It is tested only to narrow the type.
     updateError:
       updateError === null || updateError.treatment === 'reset'
         ? null
