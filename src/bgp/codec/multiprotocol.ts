@@ -50,6 +50,10 @@ export function decodeMpReachNlri(value: Uint8Array, codecOptions: CodecOptions)
   return { family, nextHops, prefixes }
 }
 
+/**
+ * Decodes the next hop field, whose length tells its family: 4 bytes for IPv4, and 16 or 32 for IPv6. Returns null if
+ * the length is invalid for prefixes of `family`. IPv4 prefixes may have an IPv6 next hop only if that was negotiated.
+ */
 function readNextHops(bytes: Uint8Array, family: AddressFamily, { extendedNextHop }: CodecOptions): Ip[] | null {
   if (bytes.length === 4 && family === 'ipv4') return [decodeIpFromBytes(bytes, 'ipv4')]
   if (family === 'ipv4' && !extendedNextHop.has(family)) return null

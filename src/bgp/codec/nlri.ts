@@ -10,7 +10,12 @@ import type { AddressFamily } from './message-types.ts'
 
 /** Returns the size in bytes of a prefix in NLRI encoding. */
 export function getEncodedPrefixSize({ prefixBits }: Cidr): number {
-  return 1 + ((prefixBits + 7) >> 3)
+  return 1 + countAddressBytes(prefixBits)
+}
+
+/** Returns the number of bytes that hold `prefixBits` bits, rounded up. For example, a /20 needs 3 bytes. */
+function countAddressBytes(prefixBits: number): number {
+  return (prefixBits + 7) >> 3
 }
 
 /**
@@ -21,10 +26,12 @@ export function decodeNlriPrefixes(bytes: Uint8Array, family: AddressFamily): Ci
   const prefixes: Cidr[] = []
   for (let at = 0; at < bytes.length; ) {
     const prefixBits = bytes[at] ?? 0
-    const end = at + 1 + ((prefixBits + 7) >> 3)
+    const addressStart = at + 1
+    const end = addressStart + countAddressBytes(prefixBits)
     if (prefixBits > ADDRESS_BITS[family] || end > bytes.length) return null
 
-    prefixes.push({ family, first: readNetwork(bytes.subarray(at + 1, end), family, prefixBits), prefixBits })
+    const first = readNetwork(bytes.subarray(addressStart, end), family, prefixBits)
+    prefixes.push({ family, first, prefixBits })
     at = end
   }
   return prefixes
@@ -53,22 +60,22 @@ function readNetwork(bytes: Uint8Array, family: AddressFamily, prefixBits: numbe
  */
 export function writeNlriPrefix(out: Uint8Array, at: number, cidr: Cidr): number {
   const { family, first, prefixBits } = cidr
-  const bytes = (prefixBits + 7) >> 3
+  const addressStart = at + 1
+  const end = addressStart + countAddressBytes(prefixBits)
   out[at] = prefixBits
 
   if (family === 'ipv4') {
-    const value = Number(first)
-    for (let index = 0; index < bytes; index++) out[at + 1 + index] = value >>> (24 - 8 * index)
-    return at + 1 + bytes
+    writeWord(out, { word: Number(first), start: addressStart, end })
+    return end
   }
 
-  // Work in 32-bit words, because bitwise operations on numbers are limited to 32 bits and every bigint operation
-  // allocates.
-  for (let word = 0; word * 4 < bytes; word++) {
-    const value = Number(BigInt.asUintN(32, first >> BigInt(96 - 32 * word)))
-    for (let index = 0; index < 4 && word * 4 + index < bytes; index++) {
-      out[at + 1 + word * 4 + index] = value >>> (24 - 8 * index)
-    }
+  // Split the address into 32-bit words, most significant first, because bitwise operations on numbers are limited to
+  // 32 bits and every bigint operation allocates.
+  let shiftBits = 96
+  for (let start = addressStart; start < end; start += 4) {
+    const word = Number(BigInt.asUintN(32, first >> BigInt(shiftBits)))
+    writeWord(out, { word, start, end })
+    shiftBits -= 32
   }
-  return at + 1 + bytes
+  return end
 }

@@ -32,6 +32,10 @@ export function decodeNotification(bytes: Uint8Array): NotificationMessage {
   return { type: 'notification', code, subcode, data, reason: decodeShutdownCommunication(code, subcode, data) }
 }
 
+/**
+ * Returns the shutdown communication in the data of a NOTIFICATION, which is a length byte followed by UTF-8 text (RFC
+ * 9003 §2). Returns '' if there is none.
+ */
 function decodeShutdownCommunication(code: number, subcode: number, data: Uint8Array): string {
   if (code !== CEASE.code) return ''
 

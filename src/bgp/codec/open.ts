@@ -85,10 +85,12 @@ function keepLastRestartCapability(capabilities: readonly BgpCapability[]): BgpC
   return capabilities.filter((capability) => capability.type !== 'gracefulRestart' || capability === last)
 }
 
+/** Returns the capabilities in the optional parameters of an OPEN, which may be in the plain or the extended format. */
 function decodeParameters(body: Uint8Array): BgpCapability[] | MalformedMessage {
   const length = body[PARAMETERS_LENGTH_OFFSET] ?? 0
   // RFC 9072 §2: the type byte selects the format. The length byte before it only has to be non-zero.
-  if (length === 0 || body[FIXED_BYTES] !== EXTENDED_PARAMETERS_TYPE) {
+  const isExtendedFormat = length !== 0 && body[FIXED_BYTES] === EXTENDED_PARAMETERS_TYPE
+  if (!isExtendedFormat) {
     const parameters = body.subarray(FIXED_BYTES)
     if (parameters.length !== length) {
       return buildOpenError('unspecific', 'optional parameters length does not match the message length')
@@ -162,22 +164,26 @@ export function encodeOpen({ asn, holdSeconds, routerId, capabilities }: OpenMes
   return prependBgpHeader(BGP_MESSAGE_TYPES.open, body)
 }
 
-/** Returns the bytes from the Optional Parameters Length field through the length field of the single parameter. */
-function encodeParametersHeader(length: number): readonly number[] {
-  if (length === 0) return [0]
+/**
+ * Returns the bytes that precede the capabilities: the total length of the optional parameters, then the type and
+ * length of the single parameter. The extended format is used once the total length would reach 255.
+ */
+function encodeParametersHeader(capabilitiesBytes: number): readonly number[] {
+  if (capabilitiesBytes === 0) return [0]
 
-  const plainLength = PARAMETER_HEADER_BYTES.plain + length
-  if (plainLength < EXTENDED_PARAMETERS_TYPE) return [plainLength, CAPABILITIES_PARAMETER_TYPE, length]
+  // total length 1 | parameter type 1 | parameter length 1
+  const plainLength = PARAMETER_HEADER_BYTES.plain + capabilitiesBytes
+  if (plainLength < 255) return [plainLength, CAPABILITIES_PARAMETER_TYPE, capabilitiesBytes]
 
   // RFC 9072 §2: 255 | 255 | total length 2 | parameter type 1 | parameter length 2
-  const extendedLength = PARAMETER_HEADER_BYTES.extended + length
+  const extendedLength = PARAMETER_HEADER_BYTES.extended + capabilitiesBytes
   return [
     EXTENDED_PARAMETERS_TYPE,
     EXTENDED_PARAMETERS_TYPE,
     extendedLength >> 8,
     extendedLength & 0xff,
     CAPABILITIES_PARAMETER_TYPE,
-    length >> 8,
-    length & 0xff,
+    capabilitiesBytes >> 8,
+    capabilitiesBytes & 0xff,
   ]
 }

@@ -70,8 +70,9 @@ function splitUpdate(body: Uint8Array): UpdateFields | MalformedMessage {
   const view = new DataView(body.buffer, body.byteOffset, body.byteLength)
   const withdrawnEnd = 2 + view.getUint16(0)
   const attributesStart = withdrawnEnd + 2
-  const attributesEnd = attributesStart > body.length ? Infinity : attributesStart + view.getUint16(withdrawnEnd)
-  if (attributesEnd > body.length) {
+  const hasAttributesLength = attributesStart <= body.length
+  const attributesEnd = attributesStart + (hasAttributesLength ? view.getUint16(withdrawnEnd) : 0)
+  if (!hasAttributesLength || attributesEnd > body.length) {
     return buildMalformedResult(
       { code: NOTIFICATION_ERROR_CODES.update, subcode: UPDATE_ERROR_SUBCODES.malformedList },
       'field lengths exceed the UPDATE length',
@@ -131,6 +132,10 @@ function requiresSessionReset(
 
 type AssembleOptions = Readonly<{ codecOptions: CodecOptions; updateError: UpdateError | null }>
 
+/**
+ * Builds the decoded UPDATE by combining its IPv4 fields with its multiprotocol attributes. After a treat-as-withdraw
+ * error, the announced prefixes become withdrawals and the attributes are dropped (RFC 7606 §2).
+ */
 function assembleUpdate(
   fields: UpdateFields,
   { draft, present }: DecodedAttributes,

@@ -65,15 +65,17 @@ export function* packAnnouncements(
   const budgetBytes = codecOptions.maxBytes - EMPTY_UPDATE_BYTES - shared.length
 
   if (usesIpv4NlriField(reach)) {
-    for (const prefixes of encodePrefixChunks(reach.prefixes, budgetBytes)) {
-      yield assembleUpdate(NO_BYTES, [shared], prefixes)
+    for (const announced of encodePrefixChunks(reach.prefixes, budgetBytes)) {
+      yield assembleUpdate({ attributes: [shared], announced })
     }
     return
   }
 
   const head = encodeMpReachHeader(reach)
-  for (const prefixes of encodePrefixChunks(reach.prefixes, computeMultiprotocolBudget(budgetBytes, head))) {
-    yield assembleUpdate(NO_BYTES, [...encodeMultiprotocolAttribute('mpReach', head, prefixes), shared], NO_BYTES)
+  const prefixBudgetBytes = computeMultiprotocolBudget(budgetBytes, head)
+  for (const chunk of encodePrefixChunks(reach.prefixes, prefixBudgetBytes)) {
+    const mpReach = encodeMultiprotocolAttribute('mpReach', head, chunk)
+    yield assembleUpdate({ attributes: [...mpReach, shared] })
   }
 }
 
@@ -84,13 +86,15 @@ export function* packWithdrawals(
 ): Generator<Uint8Array> {
   const budgetBytes = maxBytes - EMPTY_UPDATE_BYTES
   if (family === 'ipv4') {
-    for (const bytes of encodePrefixChunks(prefixes, budgetBytes)) yield assembleUpdate(bytes, [], NO_BYTES)
+    for (const withdrawn of encodePrefixChunks(prefixes, budgetBytes)) yield assembleUpdate({ withdrawn })
     return
   }
 
   const head = encodeMpUnreachHeader(family)
-  for (const bytes of encodePrefixChunks(prefixes, computeMultiprotocolBudget(budgetBytes, head))) {
-    yield assembleUpdate(NO_BYTES, encodeMultiprotocolAttribute('mpUnreach', head, bytes), NO_BYTES)
+  const prefixBudgetBytes = computeMultiprotocolBudget(budgetBytes, head)
+  for (const chunk of encodePrefixChunks(prefixes, prefixBudgetBytes)) {
+    const mpUnreach = encodeMultiprotocolAttribute('mpUnreach', head, chunk)
+    yield assembleUpdate({ attributes: mpUnreach })
   }
 }
 
@@ -128,6 +132,7 @@ function sumPrefixBytes(prefixes: readonly Cidr[]): number {
   return bytes
 }
 
+/** Returns the pieces of a multiprotocol attribute. `head` is the part of its value that precedes the prefixes. */
 function encodeMultiprotocolAttribute(
   name: 'mpReach' | 'mpUnreach',
   head: Uint8Array,
@@ -140,7 +145,19 @@ function encodeMultiprotocolAttribute(
   ]
 }
 
-function assembleUpdate(withdrawn: Uint8Array, attributes: readonly Uint8Array[], announced: Uint8Array): Uint8Array {
+/** The encoded fields of an UPDATE (RFC 4271 §4.3). `withdrawn` and `announced` hold IPv4 prefixes. */
+type EncodedUpdateFields = Readonly<{
+  withdrawn?: Uint8Array
+  attributes?: readonly Uint8Array[]
+  announced?: Uint8Array
+}>
+
+/** Builds a complete UPDATE from its encoded fields. Omitted fields are empty. */
+function assembleUpdate({
+  withdrawn = NO_BYTES,
+  attributes = [],
+  announced = NO_BYTES,
+}: EncodedUpdateFields): Uint8Array {
   const attributeBytes = attributes.reduce((sum, bytes) => sum + bytes.length, 0)
   const withdrawnLength = encodeUint16(withdrawn.length)
   const attributesLength = encodeUint16(attributeBytes)
@@ -160,37 +177,44 @@ export function encodeUpdate(
 ): Uint8Array {
   if (endOfRib !== null) return encodeEndOfRib(endOfRib)
 
+  // IPv4 prefixes with an IPv4 next hop have their own field. All other prefixes go into MP_REACH_NLRI.
   const ipv4Reach = reach.find(usesIpv4NlriField)
   const [mpReach, ...further] = reach.filter((entry) => entry !== ipv4Reach)
   assert(further.length === 0, 'an UPDATE can carry only one NEXT_HOP and one MP_REACH_NLRI')
 
   const listWithdrawn = (family: 'ipv4' | 'ipv6'): Cidr[] =>
     unreach.flatMap((entry) => (entry.family === family ? entry.prefixes : []))
-  const withdrawn4 = listWithdrawn('ipv4')
-  const withdrawn6 = listWithdrawn('ipv6')
+  const withdrawnIpv4 = listWithdrawn('ipv4')
+  const withdrawnIpv6 = listWithdrawn('ipv6')
 
-  const parts: Uint8Array[] = []
+  const encodedAttributes: Uint8Array[] = []
   if (mpReach) {
-    parts.push(
-      ...encodeMultiprotocolAttribute('mpReach', encodeMpReachHeader(mpReach), encodePrefixes(mpReach.prefixes)),
-    )
+    const head = encodeMpReachHeader(mpReach)
+    const prefixes = encodePrefixes(mpReach.prefixes)
+    encodedAttributes.push(...encodeMultiprotocolAttribute('mpReach', head, prefixes))
   }
-  if (withdrawn6.length > 0) {
-    parts.push(...encodeMultiprotocolAttribute('mpUnreach', encodeMpUnreachHeader('ipv6'), encodePrefixes(withdrawn6)))
+  if (withdrawnIpv6.length > 0) {
+    const head = encodeMpUnreachHeader('ipv6')
+    const prefixes = encodePrefixes(withdrawnIpv6)
+    encodedAttributes.push(...encodeMultiprotocolAttribute('mpUnreach', head, prefixes))
   }
-  parts.push(encodePathAttributes(attributes, ipv4Reach?.nextHops[0] ?? null, codecOptions))
 
-  return assembleUpdate(encodePrefixes(withdrawn4), parts, ipv4Reach ? encodePrefixes(ipv4Reach.prefixes) : NO_BYTES)
+  const ipv4NextHop = ipv4Reach?.nextHops[0] ?? null
+  encodedAttributes.push(encodePathAttributes(attributes, ipv4NextHop, codecOptions))
+
+  return assembleUpdate({
+    withdrawn: encodePrefixes(withdrawnIpv4),
+    attributes: encodedAttributes,
+    announced: ipv4Reach ? encodePrefixes(ipv4Reach.prefixes) : NO_BYTES,
+  })
 }
 
 /** Encodes the End-of-RIB marker for an address family (RFC 4724 §2). */
 function encodeEndOfRib(family: 'ipv4' | 'ipv6'): Uint8Array {
-  if (family === 'ipv4') return assembleUpdate(NO_BYTES, [], NO_BYTES)
-  return assembleUpdate(
-    NO_BYTES,
-    encodeMultiprotocolAttribute('mpUnreach', encodeMpUnreachHeader(family), NO_BYTES),
-    NO_BYTES,
-  )
+  if (family === 'ipv4') return assembleUpdate({})
+
+  const emptyMpUnreach = encodeMultiprotocolAttribute('mpUnreach', encodeMpUnreachHeader(family), NO_BYTES)
+  return assembleUpdate({ attributes: emptyMpUnreach })
 }
 
 function encodePrefixes(prefixes: readonly Cidr[]): Uint8Array {
