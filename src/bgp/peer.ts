@@ -75,20 +75,20 @@ export class BgpPeerRunner {
   #hasQueriedSpeakers = false
 
   /**
-   * `before` resolves when an earlier session with the same router has closed, and the new session starts only then.
-   * It is null if there is no such session.
+   * `previousSessionClosed` resolves when the session of a removed peer with the same key has closed, and the new
+   * session starts only then. It is null if there is no such session.
    */
   constructor(
     peerConfig: BgpPeerConfig,
     deps: BgpPeerDeps,
-    { key, before }: Readonly<{ key: string; before: Promise<void> | null }>,
+    { key, previousSessionClosed }: Readonly<{ key: string; previousSessionClosed: Promise<void> | null }>,
   ) {
     this.key = key
     this.#deps = deps
     this.#peerConfig = peerConfig
     this.#dial = peerConfig.transport.dial
     this.#session = this.#createSession()
-    this.#startAfter(before)
+    this.#startAfter(previousSessionClosed)
   }
 
   get name(): string {

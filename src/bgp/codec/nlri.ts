@@ -64,18 +64,16 @@ export function writeNlriPrefix(out: Uint8Array, at: number, cidr: Cidr): number
   const end = addressStart + countAddressBytes(prefixBits)
   out[at] = prefixBits
 
-  if (family === 'ipv4') {
-    writeWord(out, { word: Number(first), start: addressStart, end })
-    return end
-  }
+  // The address is split into 32-bit words, because bitwise operations on numbers are limited to 32 bits and every
+  // bigint operation allocates. An IPv4 address is a single word.
+  let bitsAfterWord = ADDRESS_BITS[family] - 32
+  for (let wordStart = addressStart; wordStart < end; wordStart += 4) {
+    const word = family === 'ipv4' ? Number(first) : Number(BigInt.asUintN(32, first >> BigInt(bitsAfterWord)))
+    bitsAfterWord -= 32
 
-  // Split the address into 32-bit words, most significant first, because bitwise operations on numbers are limited to
-  // 32 bits and every bigint operation allocates.
-  let shiftBits = 96
-  for (let start = addressStart; start < end; start += 4) {
-    const word = Number(BigInt.asUintN(32, first >> BigInt(shiftBits)))
-    writeWord(out, { word, start, end })
-    shiftBits -= 32
+    // Write the word's bytes, most significant first. The prefix may end within the word.
+    const byteCount = Math.min(4, end - wordStart)
+    for (let index = 0; index < byteCount; index++) out[wordStart + index] = word >>> (24 - 8 * index)
   }
   return end
 }
