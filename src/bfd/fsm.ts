@@ -77,8 +77,9 @@ export function passesBfdSpoofingCheck(
   { state, remoteId }: BfdStateVariables,
   { state: remoteState, yourId, myId }: BfdControlPacket,
 ): boolean {
-  if (state === 'Up') return yourId !== 0 && myId === remoteId
-  return yourId !== 0 || remoteState !== 'AdminDown'
+  const hasOurDiscriminator = yourId !== 0
+  if (state === 'Up') return hasOurDiscriminator && myId === remoteId
+  return hasOurDiscriminator || remoteState !== 'AdminDown'
 }
 
 function applyEvent(session: BfdStateVariables, event: BfdEvent): BfdStateVariables {
@@ -98,6 +99,7 @@ function applyEvent(session: BfdStateVariables, event: BfdEvent): BfdStateVariab
   }
 }
 
+/** Records the peer's parameters from a control packet, and makes the state transition of RFC 5880 §6.8.6, if any. */
 function onPacket(session: BfdStateVariables, packet: BfdControlPacket): BfdStateVariables {
   const polling = session.polling && !packet.final // RFC 5880 §6.5: a Final terminates the poll sequence.
   const updated: BfdStateVariables = {
@@ -109,8 +111,9 @@ function onPacket(session: BfdStateVariables, packet: BfdControlPacket): BfdStat
     previousTimers: polling ? session.previousTimers : null,
   }
 
-  const to = TRANSITIONS[session.state][packet.state] ?? session.state
-  return transition(updated, to, to === 'Down' ? 'neighborDown' : 'none')
+  const nextState = TRANSITIONS[session.state][packet.state] ?? session.state
+  const diag = nextState === 'Down' ? 'neighborDown' : 'none'
+  return transition(updated, nextState, diag)
 }
 
 function extractRemoteParameters(packet: BfdControlPacket): BfdRemoteParameters {
@@ -136,7 +139,9 @@ function pollIfTimersChanged(before: BfdStateVariables, next: BfdStateVariables)
     oldTimers.desiredMinTxUs !== newTimers.desiredMinTxUs || oldTimers.requiredMinRxUs !== newTimers.requiredMinRxUs
   if (!hasChanged) return next
 
-  return { ...next, polling: true, previousTimers: next.previousTimers ?? oldTimers }
+  // If an earlier poll sequence is still running, the peer has acknowledged only the timers from before that one.
+  const acknowledgedTimers = next.previousTimers ?? oldTimers
+  return { ...next, polling: true, previousTimers: acknowledgedTimers }
 }
 
 function transition(session: BfdStateVariables, to: BfdState, diag: BfdDiagnostic): BfdStateVariables {

@@ -106,9 +106,9 @@ export class BfdMeshSessions {
     const desired = new Map(peers.map((peer) => [peer.name, peer]))
     for (const [name, { peer }] of this.#peers) {
       const updated = desired.get(name)
-      if (updated?.address !== peer.address || updated.port !== peer.port || updated.start !== peer.start) {
-        this.#closeSession(name)
-      }
+      const hasSameEndpoint = updated?.address === peer.address && updated.port === peer.port
+      const isSameProcess = updated?.start === peer.start // `start` is the random ID of the speaker's process.
+      if (!hasSameEndpoint || !isSameProcess) this.#closeSession(name)
     }
 
     for (const peer of desired.values()) {
@@ -173,14 +173,15 @@ export class BfdMeshSessions {
     this.#options.fastPath.close()
   }
 
-  #openSession({ name, address, port, start }: MeshPeer): BfdSessionRunner | null {
+  /** Opens the BFD session with another speaker. Logs a warning and returns null if that fails. */
+  #openSession({ name, address, port, start: remoteInstanceId }: MeshPeer): BfdSessionRunner | null {
     const { fastPath, intervalMs, multiplier, log, key, random } = this.#options
     const intervalUs = Math.round(intervalMs * 1000)
     const timers = { desiredMinTxUs: intervalUs, requiredMinRxUs: intervalUs, detectMult: multiplier }
 
-    const inUse = new Set([...this.#peers.values()].map((other) => other.runner?.session.localId))
-    const localId = allocateDiscriminator(random(), inUse)
-    const auth = deriveBfdAuthKeys(key, this.#options.instanceId, start)
+    const discriminatorsInUse = new Set([...this.#peers.values()].map((other) => other.runner?.session.localId))
+    const localId = allocateDiscriminator(random(), discriminatorsInUse)
+    const auth = deriveBfdAuthKeys(key, this.#options.instanceId, remoteInstanceId)
     // The source port is not checked, because the address and the authentication tag are sufficient.
     const peer = { to: { address, port }, remotePort: null, discriminator: localId, minTtl: ANY_TTL, auth }
 

@@ -19,8 +19,11 @@ import { type BfdSocketPool, getBfdPort, getOtherBfdPort } from './socket-pool.t
  */
 const EXPIRY_MS = 10_000
 
+/** Returns whether a session is open but receives no packets from its peer. */
 function isUnanswered({ id, session }: SharedBfdSession): boolean {
-  return id !== null && session.remoteId === 0
+  const isOpen = id !== null
+  const knowsPeerDiscriminator = session.remoteId !== 0
+  return isOpen && !knowsPeerDiscriminator
 }
 
 export class BfdPortMismatchDetector {
@@ -39,8 +42,11 @@ export class BfdPortMismatchDetector {
 
   /** Starts listening on the other BFD port for each of the given sessions that has no response from its peer. */
   listen(peers: readonly SharedBfdSession[]): void {
-    this.#monitored = new Set(peers.filter(isUnanswered))
-    for (const config of this.listMonitored(peers)) {
+    const unanswered = peers.filter(isUnanswered)
+    this.#monitored = new Set(unanswered)
+
+    for (const peer of unanswered) {
+      const { config } = peer.shared
       try {
         this.#sockets.getOrOpen(config, getOtherBfdPort(config))
       } catch (error) {
@@ -60,13 +66,19 @@ export class BfdPortMismatchDetector {
    * mismatch for a session.
    */
   record({ socket, from }: BfdReceivedPacket, peers: Iterable<SharedBfdSession>): void {
-    const [sender] = from.address.split('%', 1)
+    const [sender] = from.address.split('%', 1) // Strips the zone of a link-local address.
     for (const peer of peers) {
       const { config, names } = peer.shared
-      if (config.address !== sender || !isUnanswered(peer) || !this.#sockets.isOtherPort(config, socket)) continue
+      if (config.address !== sender) continue
 
-      const message = `BFD with ${describeBfdPeer(config)} stays down: ${describeMismatch(config)}`
-      if (!this.#lastMismatchMs.has(peer)) this.#log.warn(message, { event: 'bfdPortMismatch', bgpPeers: names })
+      const isMismatch = isUnanswered(peer) && this.#sockets.isOtherPort(config, socket)
+      if (!isMismatch) continue
+
+      const isFirstMismatch = !this.#lastMismatchMs.has(peer)
+      if (isFirstMismatch) {
+        const message = `BFD with ${describeBfdPeer(config)} stays down: ${describeMismatch(config)}`
+        this.#log.warn(message, { event: 'bfdPortMismatch', bgpPeers: names })
+      }
       this.#lastMismatchMs.set(peer, this.#clock.monotonicMs())
     }
   }
