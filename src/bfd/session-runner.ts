@@ -169,8 +169,8 @@ export class BfdSessionRunner {
   }
 
   /**
-   * Pushes the echo settings to the fast path only if they changed, because each update restarts the echo detection
-   * timer.
+   * Pushes the echo settings to the fast path, where null turns the echo function off. Unchanged settings are not
+   * pushed, because each update restarts the echo detection timer.
    */
   #syncEcho(echo: BfdEchoConfig | null): void {
     if (echo?.intervalUs === this.#echo?.intervalUs && echo?.detectUs === this.#echo?.detectUs) return
@@ -182,6 +182,8 @@ export class BfdSessionRunner {
       if (!(error instanceof OperationalError)) throw error
       this.#echo = null
       this.#options.onEchoUnavailable?.(error.message)
+
+      // Treat this like a peer that loops no echo packets back: the session stays Up and relies on control packets.
       this.dispatch({ type: 'echoExpired', neverReturned: true })
     }
   }
