@@ -211,10 +211,13 @@ export class BfdSessionManager {
     return new SharedBfdSession({ fastPath, clock, localId, shared, onEchoUnavailable })
   }
 
+  /** Applies a new configuration to an existing session. A failure is logged unless it repeats the previous error. */
   #reconfigure(peer: SharedBfdSession, shared: SharedBfdConfig): void {
     try {
       peer.configure(shared)
-      if (peer.id !== null) peer.lastError = null
+
+      // A session that is not open keeps the error that prevented it from opening.
+      if (peer.isOpen) peer.lastError = null
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error
       const { message } = error
@@ -232,9 +235,10 @@ export class BfdSessionManager {
     const peers = [...this.#sessionsByKey.values()]
     this.#closeOnLostInterface(peers.filter(({ hasLostInterface }) => hasLostInterface))
     for (const peer of peers) {
-      if (peer.id === null) this.#open(peer)
+      if (!peer.isOpen) this.#open(peer)
     }
 
+    // Check again while any session is not Up: it may have failed to open, lose its interface, or use the wrong port.
     if (!peers.every(({ isUp }) => isUp)) this.#scheduleRetry()
   }
 
@@ -260,7 +264,7 @@ export class BfdSessionManager {
       peer.close()
     }
 
-    const open = [...this.#sessionsByKey.values()].filter(({ id }) => id !== null)
+    const open = [...this.#sessionsByKey.values()].filter(({ isOpen }) => isOpen)
     this.#sockets.closeUnused([...open, ...this.#closing.keys()].map(({ shared }) => shared.config))
   }
 
@@ -311,24 +315,29 @@ export class BfdSessionManager {
     this.#sockets.closeUnused(configs, this.#mismatches.listMonitored(peers))
   }
 
+  /** Passes a received control packet to its session, or counts it as dropped. */
   #onPacket(arrival: BfdReceivedPacket): void {
-    const { session, bytes } = arrival
+    const { session: fastPathId, bytes } = arrival
     const packet = decodeControlPacket(bytes)
     if ('malformed' in packet) {
       this.#drop(packet.malformed)
       return
     }
 
-    const matched = session === null ? undefined : this.#findSession(session)
+    // The ID is null if the fast path has found no session for the packet.
+    const matched = fastPathId === null ? undefined : this.#findSession(fastPathId)
     if (!matched) {
       this.#mismatches.record(arrival, this.#sessionsByKey.values())
-      if (!this.#isClosing(session)) this.#drop('unknownSession')
+      if (!this.#isClosing(fastPathId)) this.#drop('unknownSession')
       return
     }
 
     const peer = this.#resolveSession(matched, packet)
     if (!passesBfdSpoofingCheck(peer.session, packet)) {
-      if (packet.state !== 'AdminDown' && packet.diag === 'none') peer.onLivenessHint()
+      // A peer that has restarted BFD sends such packets, because its new session does not know our discriminator. The
+      // packet is still dropped, but if the session then goes down, that is treated as a restart of the peer.
+      const mayBeFromNewSession = packet.state !== 'AdminDown' && packet.diag === 'none'
+      if (mayBeFromNewSession) peer.onLivenessHint()
       this.#drop('authFailed')
       return
     }
@@ -342,19 +351,28 @@ export class BfdSessionManager {
    * session that knows the sender's discriminator, then one that has no remote discriminator yet.
    */
   #resolveSession(matched: SharedBfdSession, packet: BfdControlPacket): SharedBfdSession {
-    if (packet.yourId !== 0 || matched.session.remoteId === packet.myId) return matched
+    const knowsSender = ({ session }: SharedBfdSession) => session.remoteId === packet.myId
+    const hasNoRemoteDiscriminator = ({ session }: SharedBfdSession) => session.remoteId === 0
+
+    const hasOurDiscriminator = packet.yourId !== 0
+    if (hasOurDiscriminator || knowsSender(matched)) return matched
 
     const endpointKey = formatRemoteEndpointKey(matched.shared.config)
     const candidates = [...this.#sessionsByKey.values()].filter(
       ({ shared }) => formatRemoteEndpointKey(shared.config) === endpointKey,
     )
 
-    const existing = candidates.find(({ session }) => session.remoteId === packet.myId)
+    const existing = candidates.find(knowsSender)
     if (existing) return existing
-    if (matched.session.remoteId === 0) return matched
-    return candidates.find(({ session }) => session.remoteId === 0) ?? matched
+    if (hasNoRemoteDiscriminator(matched)) return matched
+    return candidates.find(hasNoRemoteDiscriminator) ?? matched
   }
 
+  /**
+   * Reports that a session has entered or left Up. `transition` is null if it has done neither. If the peer seems to
+   * have restarted BFD, the loss is reported only after a grace period. The peer's AdminDown is not reported as a loss,
+   * because it does not indicate a path failure (RFC 5882 §3.2).
+   */
   #reportTransition(peer: SharedBfdSession, transition: BfdSessionTransition | null): void {
     if (!transition) return
 

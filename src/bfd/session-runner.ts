@@ -153,8 +153,9 @@ export class BfdSessionRunner {
    * as RFC 5880 §6.8.7 permits.
    */
   #syncFastPath(): void {
+    // An empty packet tells the fast path to send nothing.
     const packet = mayTransmit(this.#session) ? encodeControlPacket(buildControlPacket(this.#session)) : NO_BYTES
-    const hasChanged = packet.length > 0 && Buffer.compare(packet, this.#lastSent) !== 0
+    const shouldSendNow = packet.length > 0 && Buffer.compare(packet, this.#lastSent) !== 0
     this.#lastSent = packet
 
     const state: BfdFastPathSession = {
@@ -164,7 +165,7 @@ export class BfdSessionRunner {
       detectUs: computeDetectionTimeUs(this.#session),
       expected: this.#getExpectedPacket(),
     }
-    this.#options.fastPath.setSession(this.#id, state, hasChanged)
+    this.#options.fastPath.setSession(this.#id, state, shouldSendNow)
     this.#syncEcho(computeEchoTimers(this.#session))
   }
 

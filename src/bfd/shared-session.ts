@@ -86,6 +86,10 @@ export class SharedBfdSession {
     return this.#shared
   }
 
+  get isOpen(): boolean {
+    return this.#running !== null
+  }
+
   get isUp(): boolean {
     return this.#running?.session.state === 'Up'
   }
@@ -137,6 +141,8 @@ export class SharedBfdSession {
 
     const minTtl = getMinReceiveTtl(shared.config)
     if (minTtl === this.#minTtl) return
+
+    // The fast path takes the minimum TTL only when a session is opened. Reopening also resets the packet counters.
     this.#running.reopen(this.#buildPeerOptions())
     this.#minTtl = minTtl
     this.#echoesAtUp = 0
@@ -198,6 +204,10 @@ export class SharedBfdSession {
     }
   }
 
+  /**
+   * Runs `apply`, which passes an event to the state machine, and records any state change in the history. Returns the
+   * transition if the session entered or left Up, and null otherwise.
+   */
   #applyAndDetectTransition(apply: (running: BfdSessionRunner) => void): BfdSessionTransition | null {
     const running = this.#running
     if (!running) return null
@@ -218,6 +228,7 @@ export class SharedBfdSession {
     return { type: 'up' }
   }
 
+  /** Records that the session has left Up, and determines whether the peer disabled BFD or probably restarted it. */
   #recordDown(before: BfdStateVariables, after: BfdStateVariables): BfdSessionTransition {
     this.history.downEvents++
     const reason = describeDownReason(before, after)
@@ -230,11 +241,13 @@ export class SharedBfdSession {
     // The peer reports Neighbor Signaled Session Down although we never signaled Down. FRR does this when it replaces a
     // session.
     const isUnsolicitedDown = isSignaled && after.remoteState === 'Down' && after.remote?.diag === 'neighborDown'
-    // The session also counts as replaced if nothing has arrived since the liveness hint, except for the Down itself.
+
+    // The peer has also replaced its session if it recently showed signs of life, such as BGP coming up, but this
+    // session has received no packet since then. A packet that signaled the Down itself does not count.
     const { controlIn } = this.counters
     const packetsBeforeDown = isSignaled ? controlIn - 1 : controlIn
-    const isReplaced = this.#packetsAtLivenessHint === packetsBeforeDown
-    const isRestart = isUnsolicitedDown || isReplaced
+    const isSilentSinceLivenessHint = this.#packetsAtLivenessHint === packetsBeforeDown
+    const isRestart = isUnsolicitedDown || isSilentSinceLivenessHint
 
     return { type: 'down', reason, diag: after.diag, isAdminDown, isRestart, peerIndependent }
   }
