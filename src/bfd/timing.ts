@@ -40,12 +40,14 @@ export function mayTransmit({ role, remoteId }: BfdStateVariables): boolean {
  */
 export function computeTxIntervalUs(session: BfdStateVariables): number {
   const { remote, previousTimers } = session
-  if (remote?.requiredMinRxUs === 0 || isRemoteDemandActive(session) || !mayTransmit(session)) return 0
+  const doesPeerRefusePackets = remote?.requiredMinRxUs === 0
+  if (doesPeerRefusePackets || isRemoteDemandActive(session) || !mayTransmit(session)) return 0
 
   const advertised = getAdvertisedTimers(session).desiredMinTxUs
   // RFC 5880 §6.8.3: slow down only after the peer has acknowledged the change.
   const desired = previousTimers ? Math.min(advertised, previousTimers.desiredMinTxUs) : advertised
-  return Math.max(desired, remote?.requiredMinRxUs ?? 1)
+  const remoteMinRxUs = remote?.requiredMinRxUs ?? 1 // RFC 5880 §6.8.1: the initial value is 1.
+  return Math.max(desired, remoteMinRxUs)
 }
 
 /**

@@ -19,21 +19,23 @@ type ClaimRefCounts = { allInterfaces: number; interfaces: Map<string, number> }
 export class ClaimedAddressTable {
   readonly #services = new Map<string, readonly AddressClaim[]>()
   readonly #refCounts = new Map<string, ClaimRefCounts>()
+  /** Restrictions have the same shape as claims and merge in the same way, so a second table holds them. */
   #restrictions: ClaimedAddressTable | undefined
 
   /** Replaces the claims of a Service. Returns the addresses whose ownership or interfaces changed, in any order. */
   set(service: string, claims: readonly AddressClaim[]): AddressClaimChange[] {
-    const old = this.#services.get(service) ?? []
-    const before = new Map([...old, ...claims].map(({ ip }) => [ip, this.get(ip)]))
+    const oldClaims = this.#services.get(service) ?? []
+    const affectedIps = [...oldClaims, ...claims].map(({ ip }) => ip)
+    const mergedClaimsBefore = new Map(affectedIps.map((ip) => [ip, this.get(ip)]))
 
     for (const claim of claims) this.#adjustRefCounts(claim, 1)
-    for (const claim of old) this.#adjustRefCounts(claim, -1)
+    for (const claim of oldClaims) this.#adjustRefCounts(claim, -1)
     if (claims.length > 0) this.#services.set(service, claims)
     else this.#services.delete(service)
 
-    return [...before]
-      .map(([ip, claim]) => ({ ip, before: claim, after: this.get(ip) }))
-      .filter((change) => !isSameClaim(change.before, change.after))
+    return [...mergedClaimsBefore]
+      .map(([ip, before]) => ({ ip, before, after: this.get(ip) }))
+      .filter(({ before, after }) => !isSameClaim(before, after))
   }
 
   /**
@@ -42,13 +44,15 @@ export class ClaimedAddressTable {
    * Returns the changes like `set`.
    */
   restrict(service: string, restrictions: readonly AddressClaim[]): AddressClaimChange[] {
+    // Restrictions merge across Services just like claims, so they are kept in a table of the same kind.
     this.#restrictions ??= new ClaimedAddressTable()
-    const changes = this.#restrictions.set(service, restrictions)
+    const restrictionChanges = this.#restrictions.set(service, restrictions)
 
-    // A changed restriction matters only for a claimed address. Without a restriction, the claim itself applies.
-    return changes.flatMap(({ ip, before, after }) => {
-      const claim = this.#merge(ip)
-      return claim ? { ip, before: before ?? claim, after: after ?? claim } : []
+    return restrictionChanges.flatMap(({ ip, before: oldRestriction, after: newRestriction }) => {
+      // A changed restriction matters only for a claimed address. Without a restriction, the claim itself applies.
+      const unrestrictedClaim = this.#merge(ip)
+      if (!unrestrictedClaim) return []
+      return { ip, before: oldRestriction ?? unrestrictedClaim, after: newRestriction ?? unrestrictedClaim }
     })
   }
 

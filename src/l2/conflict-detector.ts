@@ -69,13 +69,18 @@ export class AddressConflictDetector {
     const record = this.#owned.get(conflict.ip)
     if (!record || this.#isMember(conflict.mac)) return 'ignored'
 
-    if (nowMs - record.lastMs > CONFLICT_EXPIRY_MS) record.sinceMs = nowMs
+    const isNewConflict = nowMs - record.lastMs > CONFLICT_EXPIRY_MS
+    if (isNewConflict) record.sinceMs = nowMs
     record.conflict = conflict
     record.lastMs = nowMs
-    if (nowMs - record.sinceMs <= MIN_CONFLICT_DURATION_MS) return 'noted'
 
+    const isConfirmed = nowMs - record.sinceMs > MIN_CONFLICT_DURATION_MS
+    if (!isConfirmed) return 'noted'
     record.count++
-    if (nowMs - record.reportedMs < REPORT_INTERVAL_MS) return 'noted'
+
+    const wasReportedRecently = nowMs - record.reportedMs < REPORT_INTERVAL_MS
+    if (wasReportedRecently) return 'noted'
+
     record.reportedMs = nowMs
     return 'report'
   }

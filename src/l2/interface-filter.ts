@@ -85,21 +85,25 @@ export function findUnusableInterfaces(
 
   const explain = (name: string): UnusableInterface => {
     const link = links.find((candidate) => candidate.name === name)
+    // Only interfaces without a socket are explained. If the link itself is usable, opening its socket has failed.
     const reason = link ? (explainUnusableLink(link, protocol, exclude) ?? 'socketFailed') : 'missing'
 
+    // For a port of a bond or bridge, suggest the master interface that answers in its place. A bond is often a port of
+    // a bridge itself, so the master's master is considered too.
     const master = findMaster(link)
-    // A bond is often a port of a bridge itself.
     const masters = [master, findMaster(master)]
     const replacement = masters.find((candidate) => candidate && hasSocket(candidate.name))?.name ?? ''
     return { protocol, name, reason, master: master?.name ?? '', replacement, isNodeWide: names === 'all' }
   }
 
   if (names !== 'all') return names.filter((name) => !hasSocket(name)).map(explain)
-  if (links.some(({ name }) => hasSocket(name))) return []
 
-  const ethernet = links.filter(({ name, mac }) => mac !== null && name !== 'lo')
-  const expected = ethernet.find(({ addresses }) => addresses.length > 0) ?? ethernet[0]
-  return [explain(expected?.name ?? '')]
+  const isAnyLinkUsable = links.some(({ name }) => hasSocket(name))
+  if (isAnyLinkUsable) return []
+
+  const ethernetLinks = links.filter(({ name, mac }) => mac !== null && name !== 'lo')
+  const likelyIntended = ethernetLinks.find(({ addresses }) => addresses.length > 0) ?? ethernetLinks[0]
+  return [explain(likelyIntended?.name ?? '')]
 }
 
 /** Returns whether clients can currently reach this node over a link, which requires carrier and ARP support. */
