@@ -68,6 +68,8 @@ const FLAGS_OFFSET = 58
 const TARGET_OFFSET = 62
 const OPTIONS_OFFSET = 78
 const OPTION_BYTES = 8
+/** Size of a neighbor solicitation or advertisement without options. */
+const MIN_ICMP_BYTES = OPTIONS_OFFSET - ICMP_OFFSET
 const ALL_NODES = { destination: '33:33:00:00:00:01', destinationIp: 'ff02::1' } as const
 
 /**
@@ -78,13 +80,15 @@ export function decodeNdpFrame(bytes: Uint8Array): NdpFrame | MalformedNdp {
   if (bytes.length < OPTIONS_OFFSET) return { malformed: 'truncated' }
 
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const length = view.getUint16(LENGTH_OFFSET)
-  const malformed = validateFrame(view, length)
+  const icmpLength = view.getUint16(LENGTH_OFFSET)
+  const malformed = validateFrame(view, icmpLength)
   if (malformed) return { malformed }
 
   const type = bytes[ICMP_OFFSET] === TYPES.solicitation ? 'solicitation' : 'advertisement'
-  const linkLayer = readOption(bytes.subarray(OPTIONS_OFFSET, ICMP_OFFSET + length), OPTIONS[type])
-  if (linkLayer === undefined) return { malformed: 'option' }
+  const options = bytes.subarray(OPTIONS_OFFSET, ICMP_OFFSET + icmpLength)
+  const linkLayer = readOption(options, OPTIONS[type]) // Null if the option is absent, which is valid.
+  const areOptionsMalformed = linkLayer === undefined
+  if (areOptionsMalformed) return { malformed: 'option' }
 
   const addresses: NdpAddresses = {
     destination: formatMac(bytes.subarray(0, SOURCE_OFFSET)),
@@ -101,18 +105,28 @@ export function decodeNdpFrame(bytes: Uint8Array): NdpFrame | MalformedNdp {
   return { type, ...addresses, router: has(ROUTER), solicited: has(SOLICITED), override: has(OVERRIDE) }
 }
 
-function validateFrame(view: DataView, length: number): MalformedNdp['malformed'] | undefined {
-  const type = view.getUint8(ICMP_OFFSET)
-
+/**
+ * Applies the checks of RFC 4861 §7.1, except those for options. Returns the first failure, or undefined. `icmpLength`
+ * is the IPv6 payload length.
+ */
+function validateFrame(view: DataView, icmpLength: number): MalformedNdp['malformed'] | undefined {
   if (view.getUint16(ETHER_TYPE_OFFSET) !== ETHER_TYPE) return 'etherType'
-  if (view.getUint8(IP_OFFSET) >> 4 !== IP_VERSION || view.getUint8(NEXT_HEADER_OFFSET) !== ICMPV6) return 'packet'
-  if (length < OPTIONS_OFFSET - ICMP_OFFSET || length > view.byteLength - ICMP_OFFSET) return 'truncated'
+
+  const ipVersion = view.getUint8(IP_OFFSET) >> 4
+  if (ipVersion !== IP_VERSION || view.getUint8(NEXT_HEADER_OFFSET) !== ICMPV6) return 'packet'
+  if (icmpLength < MIN_ICMP_BYTES || ICMP_OFFSET + icmpLength > view.byteLength) return 'truncated'
+
+  const type = view.getUint8(ICMP_OFFSET)
+  const code = view.getUint8(ICMP_OFFSET + 1)
   if (type !== TYPES.solicitation && type !== TYPES.advertisement) return 'type'
-  if (view.getUint8(ICMP_OFFSET + 1) !== 0) return 'code'
-  if (view.getUint8(TARGET_OFFSET) === 0xff) return 'target'
+  if (code !== 0) return 'code'
+
+  const isMulticastTarget = view.getUint8(TARGET_OFFSET) === 0xff
+  if (isMulticastTarget) return 'target'
   if (view.getUint8(HOP_LIMIT_OFFSET) !== HOP_LIMIT) return 'hopLimit'
-  if (computeChecksum(view, length) !== 0xffff) return 'checksum'
-  return undefined
+
+  const isChecksumValid = computeChecksum(view, icmpLength) === 0xffff
+  return isChecksumValid ? undefined : 'checksum'
 }
 
 /**
@@ -137,19 +151,22 @@ function readOption(bytes: Uint8Array, optionType: number): string | null | unde
 
 /** Encodes a neighbor solicitation or advertisement, with a link-layer address option if `linkLayer` is set. */
 export function encodeNdpFrame(frame: NdpFrame): Uint8Array {
-  const length = OPTIONS_OFFSET - ICMP_OFFSET + (frame.linkLayer === null ? 0 : OPTION_BYTES)
-  const bytes = new Uint8Array(ICMP_OFFSET + length)
+  const icmpLength = MIN_ICMP_BYTES + (frame.linkLayer === null ? 0 : OPTION_BYTES)
+  const bytes = new Uint8Array(ICMP_OFFSET + icmpLength)
   const view = new DataView(bytes.buffer)
+
   const putMac = (at: number, mac: string) => bytes.set(parseMac(mac) ?? [], at)
-  const putIp = (at: number, text: string) =>
-    bytes.set(encodeIpToBytes(mapToIpv6(parseIp(text) ?? IPV6_UNSPECIFIED)), at)
+  const putIp = (at: number, text: string) => {
+    const ip = mapToIpv6(parseIp(text) ?? IPV6_UNSPECIFIED)
+    bytes.set(encodeIpToBytes(ip), at)
+  }
 
   putMac(0, frame.destination)
   putMac(SOURCE_OFFSET, frame.source)
   view.setUint16(ETHER_TYPE_OFFSET, ETHER_TYPE)
 
   view.setUint8(IP_OFFSET, IP_VERSION << 4)
-  view.setUint16(LENGTH_OFFSET, length)
+  view.setUint16(LENGTH_OFFSET, icmpLength)
   view.setUint8(NEXT_HEADER_OFFSET, ICMPV6)
   view.setUint8(HOP_LIMIT_OFFSET, HOP_LIMIT)
   putIp(IP_SOURCE_OFFSET, frame.sourceIp)
@@ -160,11 +177,12 @@ export function encodeNdpFrame(frame: NdpFrame): Uint8Array {
   putIp(TARGET_OFFSET, frame.target)
 
   if (frame.linkLayer !== null) {
-    bytes.set([OPTIONS[frame.type], 1], OPTIONS_OFFSET)
+    view.setUint8(OPTIONS_OFFSET, OPTIONS[frame.type])
+    view.setUint8(OPTIONS_OFFSET + 1, 1) // The option's length, in units of 8 bytes.
     putMac(OPTIONS_OFFSET + 2, frame.linkLayer)
   }
 
-  view.setUint16(CHECKSUM_OFFSET, ~computeChecksum(view, length) & 0xffff)
+  view.setUint16(CHECKSUM_OFFSET, ~computeChecksum(view, icmpLength) & 0xffff)
   return bytes
 }
 

@@ -38,19 +38,23 @@ const cache = new WeakMap<Link, Readonly<{ nodeAddress: string | null; permanent
  * address in the subnet of the probed address is preferred, since many hosts ignore senders from other subnets.
  * Tentative addresses are not part of a `Link`.
  */
-export function selectProbeSource(link: Link, target: string, roles: PermanentAddressHints): string | null {
+export function selectProbeSource(link: Link, target: string, hints: PermanentAddressHints): string | null {
   if (getNeighborProtocol(target) === 'ndp') {
-    return link.linkLocalMayFloat || link.linkLocal === target ? null : link.linkLocal
+    const isLinkLocalUsable = !link.linkLocalMayFloat && link.linkLocal !== target
+    return isLinkLocalUsable ? link.linkLocal : null
   }
 
+  // The permanent addresses of a link are cached until the Node's address changes.
   let cached = cache.get(link)
-  if (cached?.nodeAddress !== roles.nodeAddress) {
-    cached = { nodeAddress: roles.nodeAddress, permanent: listPermanentAddresses(link, roles.nodeAddress) }
+  if (cached?.nodeAddress !== hints.nodeAddress) {
+    cached = { nodeAddress: hints.nodeAddress, permanent: listPermanentAddresses(link, hints.nodeAddress) }
     cache.set(link, cached)
   }
 
-  const usable = cached.permanent.filter(({ address }) => address !== target && !roles.isServiceAddress(address))
-  const targetIp = usable.length > 1 ? parseIp(target) : undefined
+  const usable = cached.permanent.filter(({ address }) => address !== target && !hints.isServiceAddress(address))
+  if (usable.length <= 1) return usable[0]?.address ?? null
+
+  const targetIp = parseIp(target)
   const inTargetSubnet = usable.find(({ subnet }) => targetIp && isIpInCidrPrefix(subnet, targetIp))
   return (inTargetSubnet ?? usable[0])?.address ?? null
 }
@@ -67,13 +71,18 @@ export function selectProbeSource(link: Link, target: string, roles: PermanentAd
 function listPermanentAddresses({ addresses }: Link, nodeAddress: string | null): readonly Candidate[] {
   const candidates = addresses.flatMap((linkAddress) => {
     const { address, prefixBits } = linkAddress
-    const subnet = getNeighborProtocol(address) === 'arp' ? parseCidr(`${address}/${prefixBits}`) : undefined
+    const isIpv4 = getNeighborProtocol(address) === 'arp'
+    const subnet = isIpv4 ? parseCidr(`${address}/${prefixBits}`) : undefined
     return subnet ? { ...linkAddress, subnet } : []
   })
 
+  // An address appears to be fixed unless the link marks it as possibly floating, or it is a /32.
   const fixed = candidates.filter(({ mayFloat, prefixBits }) => !mayFloat && prefixBits < ADDRESS_BITS.ipv4)
+  const floatsInFixedSubnet = (candidate: Candidate) => !fixed.includes(candidate) && overlapsAny(candidate, fixed)
+
+  // Start with the Node's address, then add the first fixed address of each other subnet.
   const permanent = candidates.filter(
-    (candidate) => candidate.address === nodeAddress && (fixed.includes(candidate) || !overlapsAny(candidate, fixed)),
+    (candidate) => candidate.address === nodeAddress && !floatsInFixedSubnet(candidate),
   )
   for (const candidate of fixed) {
     if (!overlapsAny(candidate, permanent)) permanent.push(candidate)
