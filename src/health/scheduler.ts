@@ -149,11 +149,15 @@ export class HealthCheckScheduler {
     return started !== null && this.#options.clock.monotonicMs() - started.sinceMs >= HUNG_PROBE_TIMEOUT_MS
   }
 
-  /** Starts waiting probes in first-in, first-out order, as far as their tenants have free slots. */
+  /**
+   * Starts waiting probes in first-in, first-out order, as far as their tenants have free slots. A check that several
+   * tenants request uses a slot of the first tenant that has one free.
+   */
   #startWaitingProbes(): void {
     for (const check of this.#waiting) {
       const tenant = check.target.tenants.find((name) => this.#countSlotsInUse(name) < MAX_CONCURRENT_PROBES_PER_TENANT)
       if (tenant === undefined) continue
+
       this.#waiting.delete(check)
       if (!check.attempt) continue
 
