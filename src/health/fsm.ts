@@ -38,10 +38,14 @@ export function applyProbeResult(
 ): [HealthCheckState, reason: string | null] {
   const nextStreak = computeNextStreak(streak, result)
 
-  if (nextStreak === SUCCESS_THRESHOLD && state !== 'passing') {
+  // A positive streak counts consecutive successes, and a negative streak consecutive failures.
+  const hasEnoughSuccesses = nextStreak === SUCCESS_THRESHOLD
+  const hasEnoughFailures = !result.ok && nextStreak === -FAILURE_THRESHOLD
+
+  if (hasEnoughSuccesses && state !== 'passing') {
     return [{ state: 'passing', streak: nextStreak }, `${SUCCESS_THRESHOLD} consecutive successful probes`]
   }
-  if (!result.ok && nextStreak === -FAILURE_THRESHOLD && state !== 'failing') {
+  if (hasEnoughFailures && state !== 'failing') {
     return [{ state: 'failing', streak: nextStreak }, result.reason]
   }
   return [{ state, streak: nextStreak }, null]

@@ -76,45 +76,48 @@ export function sendHealthProbe(server: HealthProbeRequestConfig, onEnd: (outcom
     return
   }
 
-  // Null while the outcome is undecided. The first outcome applies.
-  let failure: string | null = null
+  // The verdict is null while undecided, then NO_FAILURE or the reason for the failure. The first verdict is final.
+  let verdict: string | null = null
   const parser = new HttpStatusParser()
   let receivedBytes = 0
   let isUnresponsive = true
-  const socket = dial(server, read).unref()
+  const socket = dial(server, onData).unref()
 
   function finish(reason: string): void {
-    failure ??= reason
+    verdict ??= reason
     socket.destroy()
   }
 
-  function read(length: number): boolean {
-    if (failure === null) {
+  /** Handles the `length` bytes that the socket has just read into READ_BUFFER. */
+  function onData(length: number): boolean {
+    if (verdict === null) {
+      // The parser returns null until the headers are complete.
       const statusOrError = parser.read(READ_BUFFER.subarray(0, length))
-      if (statusOrError === 200) failure = NO_FAILURE
-      else if (typeof statusOrError === 'number') failure = `HTTP status ${statusOrError}`
+      if (statusOrError === 200) verdict = NO_FAILURE
+      else if (typeof statusOrError === 'number') verdict = `HTTP status ${statusOrError}`
       else if (statusOrError !== null) finish(HEADER_ERRORS[statusOrError])
     }
 
     receivedBytes += length
     if (receivedBytes > MAX_PROBE_RESPONSE_BYTES) socket.destroy()
-    return true
+    return true // Returning false would pause the socket.
   }
 
   const timer = setTimeout(() => finish(`no response within ${timeoutMs} ms`), timeoutMs).unref()
   socket.on('connect', () => {
     isUnresponsive = false
-    if (path === null) finish(NO_FAILURE)
+    const isTcpProbe = path === null
+    if (isTcpProbe) finish(NO_FAILURE)
     else socket.write(formatRequest(server, path), 'latin1')
   })
   socket.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'ECONNREFUSED') isUnresponsive = false
     // Errors that occur after the response headers do not affect the result.
-    failure ??= formatSocketError(error)
+    verdict ??= formatSocketError(error)
   })
   socket.on('close', () => {
     clearTimeout(timer)
-    onEnd({ reason: failure ?? CONNECTION_CLOSED_REASON, isUnresponsive })
+    onEnd({ reason: verdict ?? CONNECTION_CLOSED_REASON, isUnresponsive })
   })
 }
 
@@ -196,8 +199,8 @@ export type HttpHeaderError = 'notHttp' | 'tooLarge'
  */
 export class HttpStatusParser {
   /** The first characters of the current response, up to the end of its status code. */
-  #start = ''
-  #bytes = 0
+  #statusLineStart = ''
+  #headerBytes = 0
   /** Length of the current line so far, without CR. */
   #lineBytes = 0
 
@@ -207,11 +210,12 @@ export class HttpStatusParser {
    */
   read(bytes: Uint8Array): number | HttpHeaderError | null {
     for (const byte of bytes) {
-      this.#bytes++
-      if (this.#bytes > MAX_HEADER_BYTES) return 'tooLarge'
+      this.#headerBytes++
+      if (this.#headerBytes > MAX_HEADER_BYTES) return 'tooLarge'
 
-      if (this.#start.length < STATUS_CHARACTERS) {
-        this.#start += String.fromCharCode(byte)
+      // Keep only the part of the status line that ends with the status code, such as `HTTP/1.1 200 `.
+      if (this.#statusLineStart.length < STATUS_CHARACTERS) {
+        this.#statusLineStart += String.fromCharCode(byte)
         if (!this.#isHttp()) return 'notHttp'
       }
 
@@ -222,18 +226,21 @@ export class HttpStatusParser {
 
       // An empty line ends the headers.
       if (this.#lineBytes === 0) {
-        const status = Number(STATUS.exec(this.#start)?.[1] ?? 0)
+        const statusDigits = STATUS.exec(this.#statusLineStart)?.[1] ?? '000'
+        const status = Number(statusDigits)
         if (status === 0) return 'notHttp'
         if (status >= 200 || status === SWITCHING_PROTOCOLS) return status
-        this.#start = '' // This was an interim response, so another one follows.
+        this.#statusLineStart = '' // This was an interim (1xx) response, so another one follows.
       }
       this.#lineBytes = 0
     }
     return null
   }
 
+  /** Returns whether the characters received so far can be the start of an HTTP/1.x status line. */
   #isHttp(): boolean {
-    if (this.#start.length === STATUS_CHARACTERS) return STATUS.test(this.#start)
-    return this.#start.startsWith(PROTOCOL) || PROTOCOL.startsWith(this.#start)
+    const received = this.#statusLineStart
+    if (received.length === STATUS_CHARACTERS) return STATUS.test(received)
+    return received.startsWith(PROTOCOL) || PROTOCOL.startsWith(received)
   }
 }

@@ -108,7 +108,7 @@ export class HealthCheckScheduler {
     const check: ScheduledCheck = { target, atMs, session: INITIAL_HEALTH_CHECK_STATE, timer: null, attempt: null }
     this.#checks.set(key, check)
 
-    this.#arm(check, (atMs - phaseMs + HEALTH_CHECK_INTERVAL_MS) % HEALTH_CHECK_INTERVAL_MS)
+    this.#arm(check, computeDelayToPhaseMs({ fromMs: phaseMs, toMs: atMs }))
   }
 
   #remove(key: string, check: ScheduledCheck): void {
@@ -118,6 +118,7 @@ export class HealthCheckScheduler {
     this.#endAttempt(check)
   }
 
+  /** Returns the current position within the repeating probe interval. */
   #getPhaseMs(): number {
     return (this.#options.clock.monotonicMs() - this.#startMs) % HEALTH_CHECK_INTERVAL_MS
   }
@@ -126,20 +127,27 @@ export class HealthCheckScheduler {
     check.timer = this.#options.clock.after(delayMs, () => this.#onDue(check))
   }
 
+  /**
+   * Schedules a check's next turn and queues its probe. This turn is skipped if the previous probe is still waiting or
+   * running, unless that probe has hung.
+   */
   #onDue(check: ScheduledCheck): void {
-    // Re-arm for the check's own phase in the interval, regardless of how late or early this timer fired.
-    const untilMs = (check.atMs - this.#getPhaseMs() + HEALTH_CHECK_INTERVAL_MS) % HEALTH_CHECK_INTERVAL_MS
-    const hasFiredEarly = untilMs < HEALTH_CHECK_INTERVAL_MS / 2
-    this.#arm(check, hasFiredEarly ? untilMs + HEALTH_CHECK_INTERVAL_MS : untilMs)
+    // Each check has a fixed offset (phase) in the interval, and the timer is set for that phase so that it cannot
+    // drift. If the phase is only a moment away, this timer has fired early, and the next turn is one interval later.
+    const untilPhaseMs = computeDelayToPhaseMs({ fromMs: this.#getPhaseMs(), toMs: check.atMs })
+    const hasFiredEarly = untilPhaseMs < HEALTH_CHECK_INTERVAL_MS / 2
+    this.#arm(check, hasFiredEarly ? untilPhaseMs + HEALTH_CHECK_INTERVAL_MS : untilPhaseMs)
 
-    if (check.attempt) {
-      if (!this.#isHung(check.attempt)) return
+    const previousAttempt = check.attempt
+    if (previousAttempt) {
+      if (!this.#isHung(previousAttempt)) return
       this.#finish(check, { ok: false, reason: `the probe did not finish within ${HUNG_PROBE_TIMEOUT_MS} ms` })
     }
 
-    // `onChange` may have removed the health check.
-    if (this.#checks.get(formatTargetKey(check.target)) === check) {
-      check.attempt = { started: null }
+    // `#finish` may call `onChange`, which may remove the health check.
+    const isStillScheduled = this.#checks.get(formatTargetKey(check.target)) === check
+    if (isStillScheduled) {
+      check.attempt = { started: null } // The probe waits for a slot.
       this.#waiting.add(check)
     }
     this.#startWaitingProbes()
@@ -173,7 +181,9 @@ export class HealthCheckScheduler {
 
   async #probe(check: ScheduledCheck, attempt: ProbeAttempt): Promise<void> {
     const result = await this.#options.probe(check.target)
-    if (check.attempt !== attempt) return
+    const wasAbandoned = check.attempt !== attempt // The probe was treated as hung, or its check was removed.
+    if (wasAbandoned) return
+
     this.#finish(check, result)
     this.#startWaitingProbes()
   }
@@ -186,6 +196,7 @@ export class HealthCheckScheduler {
     if (reason !== null) this.#options.onChange(check.target, session.state, reason)
   }
 
+  /** Ends a check's running or waiting probe, if it has one. A running probe gives its slot back to its tenant. */
   #endAttempt(check: ScheduledCheck): void {
     const tenant = check.attempt?.started?.tenant
     if (tenant !== undefined) {
@@ -197,6 +208,14 @@ export class HealthCheckScheduler {
     check.attempt = null
     this.#waiting.delete(check)
   }
+}
+
+/**
+ * Returns the time from one position in the repeating probe interval to the next occurrence of another. For example,
+ * with an interval of 2,000 ms it takes 600 ms to get from 1,500 to 100.
+ */
+function computeDelayToPhaseMs({ fromMs, toMs }: Readonly<{ fromMs: number; toMs: number }>): number {
+  return (toMs - fromMs + HEALTH_CHECK_INTERVAL_MS) % HEALTH_CHECK_INTERVAL_MS
 }
 
 function formatTargetKey({ port, path }: HealthCheckTarget): string {
