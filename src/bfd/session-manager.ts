@@ -351,11 +351,12 @@ export class BfdSessionManager {
    * session that knows the sender's discriminator, then one that has no remote discriminator yet.
    */
   #resolveSession(matched: SharedBfdSession, packet: BfdControlPacket): SharedBfdSession {
+    const hasOurDiscriminator = packet.yourId !== 0
+    if (hasOurDiscriminator) return matched
+
     const knowsSender = ({ session }: SharedBfdSession) => session.remoteId === packet.myId
     const hasNoRemoteDiscriminator = ({ session }: SharedBfdSession) => session.remoteId === 0
-
-    const hasOurDiscriminator = packet.yourId !== 0
-    if (hasOurDiscriminator || knowsSender(matched)) return matched
+    if (knowsSender(matched)) return matched
 
     const endpointKey = formatRemoteEndpointKey(matched.shared.config)
     const candidates = [...this.#sessionsByKey.values()].filter(

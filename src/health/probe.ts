@@ -226,9 +226,9 @@ export class HttpStatusParser {
 
       // An empty line ends the headers.
       if (this.#lineBytes === 0) {
-        const statusDigits = STATUS.exec(this.#statusLineStart)?.[1] ?? '000'
-        const status = Number(statusDigits)
-        if (status === 0) return 'notHttp'
+        const status = Number(STATUS.exec(this.#statusLineStart)?.[1] ?? 0)
+        const hasStatusCode = status !== 0
+        if (!hasStatusCode) return 'notHttp'
         if (status >= 200 || status === SWITCHING_PROTOCOLS) return status
         this.#statusLineStart = '' // This was an interim (1xx) response, so another one follows.
       }

@@ -19,7 +19,6 @@ type ClaimRefCounts = { allInterfaces: number; interfaces: Map<string, number> }
 export class ClaimedAddressTable {
   readonly #services = new Map<string, readonly AddressClaim[]>()
   readonly #refCounts = new Map<string, ClaimRefCounts>()
-  /** Restrictions have the same shape as claims and merge in the same way, so a second table holds them. */
   #restrictions: ClaimedAddressTable | undefined
 
   /** Replaces the claims of a Service. Returns the addresses whose ownership or interfaces changed, in any order. */
