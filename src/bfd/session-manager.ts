@@ -355,7 +355,6 @@ export class BfdSessionManager {
     if (hasOurDiscriminator) return matched
 
     const knowsSender = ({ session }: SharedBfdSession) => session.remoteId === packet.myId
-    const hasNoRemoteDiscriminator = ({ session }: SharedBfdSession) => session.remoteId === 0
     if (knowsSender(matched)) return matched
 
     const endpointKey = formatRemoteEndpointKey(matched.shared.config)
@@ -475,4 +474,8 @@ export class BfdSessionManager {
   #drop(reason: BfdDropReason): void {
     this.#drops.set(reason, (this.#drops.get(reason) ?? 0) + 1)
   }
+}
+
+function hasNoRemoteDiscriminator({ session }: SharedBfdSession): boolean {
+  return session.remoteId === 0
 }
