@@ -242,7 +242,7 @@ export class SharedBfdSession {
     // session.
     const isUnsolicitedDown = isSignaled && after.remoteState === 'Down' && after.remote?.diag === 'neighborDown'
 
-    // The peer has also replaced its session if it recently showed signs of life, such as BGP coming up, but this
+    // The peer has also replaced its session if it has shown signs of life, such as BGP coming up, but this
     // session has received no packet since then. A packet that signaled the Down itself does not count.
     const { controlIn } = this.counters
     const packetsBeforeDown = isSignaled ? controlIn - 1 : controlIn

@@ -77,7 +77,8 @@ export class BgpListener {
 
   /**
    * Sets the peers that may connect. Each device has its own socket, with an access list that maps peer addresses to a
-   * password and a minimum TTL. If several peers share an address, the highest minimum TTL and the first password apply.
+   * password and a minimum TTL. If several peers share an address, the highest minimum TTL and the first password
+   * apply.
    */
   setPeers(peers: Iterable<BgpPeerConfig>): void {
     const desired = new Map<string, Map<string, BgpPeerSecurity>>()

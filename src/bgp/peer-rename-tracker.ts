@@ -16,8 +16,8 @@ export class BgpPeerRenameTracker {
    * Returns the RIB key for a BGPPeer name, or for a session name such as `NAME%2`. A name that has no key yet is
    * assigned an unused one.
    *
-   * For example, after `a` is renamed to `b`, `b` has the key `a` and its session `b%2` has the key `a%2`. A new BGPPeer
-   * named `a` then gets the key `a~`.
+   * For example, after `a` is renamed to `b`, `b` has the key `a` and its session `b%2` has the key `a%2`. A new
+   * BGPPeer named `a` then gets the key `a~`.
    */
   getKey(session: string): string {
     if (this.#renamed.size === 0) return session
