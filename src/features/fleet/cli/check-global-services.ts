@@ -61,6 +61,8 @@ export function* checkGlobalServices(subject: LintContext): Generator<Problem> {
 function checkMemberService(service: GlobalService, member: KubeObject | null): MemberProblem | null {
   const type = v.parse(ServiceSpecFields, member?.spec).type || 'ClusterIP'
   if (member && type === 'LoadBalancer') return null
+
+  // The Service is missing or is not a LoadBalancer. `checkLocalMember` words the problem for both cases.
   const unassigned = { type, ips: [], allocationError: null, notAnnouncedReason: null, probeAt: [], ports: [] }
   return checkLocalMember(service, { member: member && unassigned, endpoints: 0 })
 }

@@ -63,8 +63,9 @@ export async function readMemberWithCredentials(cluster: Cluster): Promise<Membe
 }
 
 /**
- * Throws if one of `others` reads a cluster that the user did not name. The user must name all contexts, because a
- * compromised cluster must not choose who receives credentials.
+ * Throws if one of `others` has credentials for a cluster that the user did not name. `subject` is the name of the
+ * cluster that joins or leaves. The user must name all contexts, because a compromised cluster must not choose who
+ * receives credentials.
  */
 export function assertAllClustersNamed(others: readonly MemberWithCredentials[], subject: string): void {
   const named = new Set([subject, ...others.map(({ name }) => name)])
