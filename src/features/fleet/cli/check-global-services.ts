@@ -30,27 +30,29 @@ export function* checkGlobalServices(subject: LintContext): Generator<Problem> {
   const { objects, draft, invalidKinds } = subject
   if (draft.model.pools.length === 0 || invalidKinds.has('IPAddressPool')) return
 
-  const pools = listMetallbObjects(subject, 'IPAddressPool').filter(
+  const sharedPools = listMetallbObjects(subject, 'IPAddressPool').filter(
     ({ metadata }) => metadata.annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true',
   )
-  yield* pools.filter(isAutoAssign).map((pool) => buildLintWarning(pool, AUTO_ASSIGN_WARNING))
+  yield* sharedPools.filter(isAutoAssign).map((pool) => buildLintWarning(pool, AUTO_ASSIGN_WARNING))
 
-  const shared = new Set(pools.map(({ metadata }) => metadata.name))
+  const sharedPoolNames = new Set(sharedPools.map(({ metadata }) => metadata.name))
   const objectsByKey = new Map(objects.map((object) => [getObjectKey(object), object]))
-  for (const service of parseGlobalServices(objects).valid.values()) {
-    const { namespace, name, address } = service
-    const object = objectsByKey.get(buildObjectKey('GlobalService', namespace, name))
-    if (!object) continue
+  for (const globalService of parseGlobalServices(objects).valid.values()) {
+    const { namespace, name, address } = globalService
+    const manifest = objectsByKey.get(buildObjectKey('GlobalService', namespace, name))
+    if (!manifest) continue
 
-    const member = objectsByKey.get(buildObjectKey('Service', namespace, name)) ?? null
-    // The Service may seem to be missing only because its manifest is invalid.
-    const isMemberUnknown = !member && invalidKinds.has('Service')
-    const problem = isMemberUnknown ? null : checkMemberService(service, member)
+    // A GlobalService is backed by the Service of the same name, which seems to be missing if its manifest is invalid.
+    const backingService = objectsByKey.get(buildObjectKey('Service', namespace, name)) ?? null
+    const mayHaveInvalidManifest = !backingService && invalidKinds.has('Service')
+    const problem = mayHaveInvalidManifest ? null : checkMemberService(globalService, backingService)
     if (problem) {
-      yield buildLintWarning(object, { field: 'metadata.name', ...problem, code: adoptFindingCode(problem.code) })
+      yield buildLintWarning(manifest, { field: 'metadata.name', ...problem, code: adoptFindingCode(problem.code) })
     }
 
-    if (address) yield* checkGlobalAddress(address, subject, shared).map((details) => buildLintWarning(object, details))
+    if (!address) continue
+    const addressWarnings = checkGlobalAddress(address, subject, sharedPoolNames)
+    yield* addressWarnings.map((details) => buildLintWarning(manifest, details))
   }
 }
 
@@ -67,10 +69,11 @@ function checkMemberService(service: GlobalService, member: KubeObject | null): 
   return checkLocalMember(service, { member: member && unassigned, endpoints: 0 })
 }
 
+/** Checks that the address that all clusters share is in a pool that is marked as shared and announced with BGP. */
 function checkGlobalAddress(
   address: Ip,
   { draft, invalidKinds }: LintContext,
-  shared: ReadonlySet<string>,
+  sharedPoolNames: ReadonlySet<string>,
 ): readonly LintWarningDetails[] {
   const field = 'spec.address'
   const text = formatIp(address)
@@ -82,7 +85,7 @@ function checkGlobalAddress(
   }
 
   const warnings: LintWarningDetails[] = []
-  if (!shared.has(pool.name)) {
+  if (!sharedPoolNames.has(pool.name)) {
     const message = `IPAddressPool ${pool.name} contains ${text}, but is not marked as shared with other clusters. Set its annotation ${MULTI_CLUSTER_POOL_ANNOTATION} to "true".`
     warnings.push({ field, code: 'poolNotShared', message })
   }

@@ -24,18 +24,24 @@ export function evaluateDrain(
   before: readonly GlobalServiceCopy[],
   after: readonly GlobalServiceCopy[],
 ): readonly DrainOutcome[] {
-  const servedBefore = new Map(before.map(({ key, status }) => [key, status?.serving.includes(cluster) ?? false]))
+  const wasServingByKey = new Map(before.map(({ key, status }) => [key, status?.serving.includes(cluster) ?? false]))
   return after.flatMap(({ key, status }): DrainOutcome[] => {
     if (!status) return []
-
     const { serving, message, isDrained, endpoints } = status
-    if (servedBefore.has(key) && !isDrained) {
+
+    // A GlobalService that was created after the drain began has no annotation, so no confirmation is expected.
+    const wasAnnotated = wasServingByKey.has(key)
+    if (wasAnnotated && !isDrained) {
       return [{ key, outcome: 'unknown', message: `the fleet controller of ${cluster} has not confirmed the drain` }]
     }
 
     if (serving.includes(cluster)) return [{ key, outcome: 'remains', message }]
-    if (serving.length === 0 && isDrained && endpoints > 0) return [{ key, outcome: 'outage', message }]
-    if (!servedBefore.get(key)) return []
+
+    const isUnservedDespiteEndpoints = serving.length === 0 && isDrained && endpoints > 0
+    if (isUnservedDespiteEndpoints) return [{ key, outcome: 'outage', message }]
+
+    const wasServing = wasServingByKey.get(key) ?? false
+    if (!wasServing) return []
     return [{ key, outcome: serving.length > 0 ? 'moved' : 'outage', message }]
   })
 }

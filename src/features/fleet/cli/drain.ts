@@ -27,6 +27,8 @@ type DrainedCluster = Readonly<{ name: string; cluster: Cluster; copies: readonl
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const POLL_INTERVAL_MS = 500
+/** Values of the drain annotation. The empty string stands for its absence. */
+const DRAIN_VALUES = { drained: 'true', absent: '' } as const
 
 /** Drains the cluster `name`, waits until other clusters serve, and prints what became of each GlobalService. */
 export async function runFleetDrain(
@@ -39,18 +41,26 @@ export async function runFleetDrain(
   const { cluster, copies } = drained
 
   const signal = context.trapInterrupts()
-  const advice = `To continue, run ${context.formatCommand('fleet', 'drain', name)}. To undo it, run ${context.formatCommand('fleet', 'undrain', name)}`
+  const drainCommand = context.formatCommand('fleet', 'drain', name)
+  const undrainCommand = context.formatCommand('fleet', 'undrain', name)
+  const advice = `To continue, run ${drainCommand}. To undo it, run ${undrainCommand}`
   const consequence = dryRun === 'none' ? `Cluster ${name} may be partly drained. ${advice}` : 'Nothing was changed'
-  await withErrorContext(annotateAll(drained, { value: 'true', dryRun }, signal), (cause) => `${cause}. ${consequence}`)
+
+  await withErrorContext(
+    annotateAll(drained, { value: DRAIN_VALUES.drained, dryRun }, signal),
+    (cause) => `${cause}. ${consequence}`,
+  )
   if (dryRun !== 'none') return printDrainPreview(context, drained, dryRun)
 
   io.showProgress(`Waiting for other clusters to take over from ${name}`)
   let outcomes: readonly DrainOutcome[] = []
+  const checkOutcomes = async () => {
+    outcomes = evaluateDrain(name, copies, await listGlobalServices(cluster.api))
+    const hasAllTrafficMoved = getDrainExitStatus(outcomes) === EXIT_CODE.ok
+    return hasAllTrafficMoved ? true : undefined // `pollUntil` continues while the result is undefined.
+  }
   const waited = await withErrorContext(
-    pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS, signal }, async () => {
-      outcomes = evaluateDrain(name, copies, await listGlobalServices(cluster.api))
-      return getDrainExitStatus(outcomes) === EXIT_CODE.ok ? true : undefined
-    }),
+    pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS, signal }, checkOutcomes),
     (cause) => `${cause}. Cluster ${name} is marked as drained, but may still serve. ${advice}`,
   )
 
@@ -68,7 +78,7 @@ export async function runFleetUndrain(
 ): Promise<number> {
   const drained = await readCluster(context, name)
   await withErrorContext(
-    annotateAll(drained, { value: '', dryRun }, context.trapInterrupts()),
+    annotateAll(drained, { value: DRAIN_VALUES.absent, dryRun }, context.trapInterrupts()),
     (cause) => `${cause}. Cluster ${name} may still be drained. Run the command again`,
   )
 
@@ -83,6 +93,7 @@ async function readCluster(context: CommandContext, name: string): Promise<Drain
   return { name, cluster, copies }
 }
 
+/** Sets or removes the drain annotation on each GlobalService of the cluster. Throws if the user interrupts it. */
 async function annotateAll(
   { cluster, copies }: DrainedCluster,
   change: Readonly<{ value: string; dryRun: DryRunMode }>,
@@ -90,7 +101,8 @@ async function annotateAll(
 ): Promise<void> {
   for (const copy of copies) {
     if (signal.aborted) throw createCommandError('interrupted')
-    if ((copy.annotations[DRAIN_ANNOTATION] ?? '') === change.value) continue
+    const currentValue = copy.annotations[DRAIN_ANNOTATION] ?? DRAIN_VALUES.absent
+    if (currentValue === change.value) continue
     await ignoreNotFound(setDrainAnnotation(cluster.api, copy, change))
   }
 }
