@@ -35,6 +35,7 @@ export type FleetJoinOptions = Readonly<{
   dryRun: DryRunMode
 }>
 
+/** A Secret to store in the cluster `reader`. `exists` says whether it must be patched rather than created. */
 type SecretWrite = Readonly<{ reader: MemberWithCredentials; secret: KubeconfigSecret; exists: boolean }>
 
 const POLL_INTERVAL_MS = 1000

@@ -46,6 +46,8 @@ export async function buildReaderSecret(member: FleetInstallation, server: Serve
     throw createCommandError(`a cluster cannot be named ${name}, because the Secret ${secretName} has another purpose`)
   }
 
+  // The entries of the flag look like `a=192.0.2.53`. The Secret passes on the addresses of this cluster's own DNS
+  // server, so that the other clusters can list it in their zones.
   const nameServers = getFlagValues(member, '--dns-name-servers').flatMap((entry) =>
     entry.startsWith(`${name}=`) ? entry.slice(name.length + 1) : [],
   )

@@ -13,7 +13,10 @@ import { summarizeDnsZones } from '../policy/name-servers.ts'
 import type { DnsZoneSummary, FleetStatusResponse } from '../policy/status-response.ts'
 import { queryLocalFleetController, readFleetReport } from './read-report.ts'
 
-/** Prints the DNS configuration of each zone. Returns 1 if the cluster has no DNS server. */
+/**
+ * Prints the DNS configuration of each zone. Returns 1 if the cluster has no DNS server. If `runDir` is set, it asks the
+ * fleet controller on this host through the socket in that directory, and does not use the API server.
+ */
 export async function runFleetDns(
   context: CommandContext,
   { output, runDir }: DiagnosticOptions & Readonly<{ runDir?: string | undefined }>,
