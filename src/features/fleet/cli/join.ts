@@ -47,15 +47,16 @@ export async function runFleetJoin(context: CommandContext, name: string, option
   const others = await connectMembers(context, options.with, readMemberWithCredentials)
   if (!options.force) assertAllClustersNamed(others, name)
 
-  const subject = await readMemberWithCredentials(await context.connect())
-  assertClusterName(subject.cluster, subject.name, name)
-  const members = [...others, subject]
+  const joining = await readMemberWithCredentials(await context.connect())
+  assertClusterName(joining.cluster, joining.name, name)
+  const members = [...others, joining]
   assertDistinctNames(members)
 
   const writes = await planWrites(members, name, options)
 
   const signal = context.trapInterrupts()
-  const advice = `Run the command again to finish, or undo it with ${context.formatCommand('fleet', 'leave', name, '--with', options.with.join(','))}`
+  const leaveCommand = context.formatCommand('fleet', 'leave', name, '--with', options.with.join(','))
+  const advice = `Run the command again to finish, or undo it with ${leaveCommand}`
   for (const write of writes) {
     if (signal.aborted) throw createCommandError(`interrupted before all Secrets were written. ${advice}`)
 
@@ -67,11 +68,11 @@ export async function runFleetJoin(context: CommandContext, name: string, option
   if (dryRun !== 'none') return EXIT_CODE.ok
 
   io.showProgress('Waiting for the clusters to read each other')
-  let problem: string | null = null
+  let lastProblem: string | null = null
   const poll = { clock: context.clock, timeoutMs: options.timeout, intervalMs: POLL_INTERVAL_MS, signal }
   const { outcome } = await pollUntil(poll, async () => {
-    problem = await findUnreadCluster(context, members)
-    return problem === null ? true : undefined
+    lastProblem = await findUnreadCluster(context, members)
+    return lastProblem === null ? true : undefined // `pollUntil` continues while the result is undefined.
   })
 
   if (outcome === 'done') {
@@ -79,14 +80,18 @@ export async function runFleetJoin(context: CommandContext, name: string, option
     return EXIT_CODE.ok
   }
 
-  io.print(`The Secrets are in place, but ${problem ?? ''}`)
+  io.print(`The Secrets are in place, but ${lastProblem ?? ''}`)
   io.warn(advice)
   return outcome === 'timeout' ? EXIT_CODE.problemsFound : EXIT_CODE.fatal
 }
 
+/**
+ * Returns the Secrets to write so that every cluster can read every other one. For each pair, the cluster `reader`
+ * stores a Secret with the credentials for the cluster `source`. Throws if an existing Secret must not be replaced.
+ */
 async function planWrites(
   members: readonly MemberWithCredentials[],
-  subject: string,
+  joiningCluster: string,
   { server: servers = new Map(), force = false }: FleetJoinOptions,
 ): Promise<readonly SecretWrite[]> {
   for (const name of servers.keys()) {
@@ -95,31 +100,34 @@ async function planWrites(
     }
   }
 
-  const secrets = new Map<string, KubeconfigSecret>()
+  const secretsBySource = new Map<string, KubeconfigSecret>()
   for (const member of members) {
     const server = { url: servers.get(member.name), flagPrefix: `--server ${member.name}=` }
     const explain = (cause: string) => `cluster ${member.name}: ${cause}`
-    secrets.set(member.name, await withErrorContext(buildReaderSecret(member, server), explain))
+    secretsBySource.set(member.name, await withErrorContext(buildReaderSecret(member, server), explain))
   }
 
   const writes: SecretWrite[] = []
   for (const reader of members) {
-    for (const [source, secret] of secrets) {
+    for (const [source, secret] of secretsBySource) {
       if (source === reader.name) continue
 
       // The credentials that the other clusters have for each other are not renewed.
       const stored = reader.credentials.filter(({ cluster }) => cluster === source)
-      const involvesSubject = reader.name === subject || source === subject
-      if (stored.length > 0 && !involvesSubject) continue
+      const hasCredentials = stored.length > 0
+      const involvesJoiningCluster = reader.name === joiningCluster || source === joiningCluster
+      if (hasCredentials && !involvesJoiningCluster) continue
 
+      // The kubeconfig is JSON, so it contains the server's URL in quotes.
       const hasSameServer = stored.some(({ kubeconfig }) => kubeconfig.includes(`"${secret.server}"`))
-      if (stored.length > 0 && !hasSameServer && !force) {
+      if (hasCredentials && !hasSameServer && !force) {
         throw createCommandError(
           `cluster ${reader.name} already reads a cluster named ${source}, but not at ${secret.server}. Give each cluster its own name, or pass the address with --server ${source}=URL. If the address has changed, add --force`,
         )
       }
 
-      writes.push({ reader, secret, exists: await checkReplaceable(reader, secret, source) })
+      const exists = await checkReplaceable(reader, secret, source)
+      writes.push({ reader, secret, exists })
     }
   }
 

@@ -67,6 +67,7 @@ export async function runFleetLeave(
   return EXIT_CODE.ok
 }
 
+/** Reads the cluster that is to leave. Throws if it still has GlobalServices or a DNS server. */
 async function readLeavingCluster(context: CommandContext, name: string): Promise<MemberWithCredentials> {
   const member = await withErrorContext(
     context.connect().then(readMemberWithCredentials),
