@@ -65,12 +65,16 @@ export class PoolOverlapChecker {
    */
   checkOverlaps(localPools: readonly KubeObject[], remotePools: ReadonlyMap<string, readonly KubeObject[]>): void {
     const { self, namespace, writer, isLeader, clock } = this.#options
-    const clusters = [...remotePools].map(([name, pools]) => ({ name: `cluster ${name}`, pools }))
-    const all = [...clusters, { name: self, pools: localPools }]
-    const compared = all.map(({ name, pools }) => [name, ...pools.map(extractComparedFields)])
-    if (!isDeepStrictEqual(compared, this.#compared)) {
-      this.#compared = compared
-      this.#problems = findCrossClusterPoolProblems(all)
+
+    // Problems are reported for the last cluster in the list, which is the local one.
+    const remoteClusters = [...remotePools].map(([name, pools]) => ({ name: `cluster ${name}`, pools }))
+    const clusters = [...remoteClusters, { name: self, pools: localPools }]
+
+    // The search for overlaps is repeated only if a field that affects its result has changed.
+    const comparedFields = clusters.map(({ name, pools }) => [name, ...pools.map(extractComparedFields)])
+    if (!isDeepStrictEqual(comparedFields, this.#compared)) {
+      this.#compared = comparedFields
+      this.#problems = findCrossClusterPoolProblems(clusters)
     }
 
     if (!isLeader()) return
@@ -83,7 +87,7 @@ export class PoolOverlapChecker {
       currentStatus: this.#latestStatus,
       wallMs: clock.wallMs(),
     })
-    if (!status) return
+    if (!status) return // The status is already up to date.
 
     this.#latestStatus = status
     writer.enqueueStatus({

@@ -54,6 +54,10 @@ export class StatusHeartbeat {
     this.#job.triggerAfter(MIN_HEARTBEAT_GAP_MS)
   }
 
+  /**
+   * Requests a heartbeat for the status that was written longest ago, if it is due. Handling at most one status per tick
+   * limits the rate of writes.
+   */
   #tick(): void {
     const [oldest] = this.#writtenMs
     if (!oldest) return
