@@ -136,6 +136,7 @@ export class MemberHealthProber {
       return
     }
 
+    // Each member starts at a different fraction of its interval, the phase, so that the probes are spread evenly.
     const { clock } = this.#options
     this.#phase = (this.#phase + PHASE_STEP) % 1
     const dueMs = clock.monotonicMs() + this.#phase * Math.min(member.check.intervalMs, MAX_INITIAL_DELAY_MS)
