@@ -128,6 +128,7 @@ export class MemberHealthProber {
     this.#job.close()
   }
 
+  /** Adds or updates a member. Its next probe is scheduled anew only if it is new or its interval has changed. */
   #upsert(key: string, member: ProbedMember): void {
     const state = this.#states.get(key)
     if (state && state.member.tenant !== member.tenant) this.#dequeue(state)
@@ -164,9 +165,11 @@ export class MemberHealthProber {
       // A due probe waits for the running one. Skipping it would double the time until a hanging member is marked down
       // whenever the timeout equals the interval.
       if (nowMs < state.dueMs || state.isRunning) continue
+
+      // Advance by whole intervals to the first due time after now. This keeps the member's phase, however late the tick.
       const { intervalMs } = state.member.check
-      // Keep the member's phase within the interval, however late this tick is.
-      state.dueMs += (Math.floor((nowMs - state.dueMs) / intervalMs) + 1) * intervalMs
+      const missedIntervals = Math.floor((nowMs - state.dueMs) / intervalMs)
+      state.dueMs += (missedIntervals + 1) * intervalMs
       this.#waiting[state.isSlow ? 'slow' : 'quick'].add(state.member.tenant, state)
     }
   }
@@ -180,6 +183,7 @@ export class MemberHealthProber {
     }
   }
 
+  /** Starts the probe of one member. It occupies a slot of the lane and of its tenant until it ends. */
   #probe(state: ProbeState, lane: 'slow' | 'quick'): void {
     const { clock } = this.#options
     const { check, probeAddresses, tenant } = state.member
@@ -189,18 +193,23 @@ export class MemberHealthProber {
     this.#reserved[lane].charge(tenant)
     state.isRunning = true
 
-    // One address of each IP family is probed. Only IPv6 addresses begin with a bracket.
-    const addressesByFamily = Map.groupBy(probeAddresses, (address) => address.startsWith('['))
+    // One address of each IP family is probed, and each failure moves on to the next address of the family.
+    const addressesByFamily = Map.groupBy(probeAddresses, (address) => (address.startsWith('[') ? 'ipv6' : 'ipv4'))
     const addresses = [...addressesByFamily.values()].flatMap(
       (candidates) => candidates[state.failures % candidates.length] ?? [],
     )
+
     this.#probeAll(addresses, check, (result) => {
       this.#inFlight[lane]--
       this.#reserved[lane].charge(tenant, -1)
       state.isRunning = false
       state.isSlow = clock.monotonicMs() - startMs >= Math.min(SLOW_PROBE_MS, check.timeoutMs)
-      if (result.reason !== '') state.failures++
-      if (this.#states.get(state.key) === state) this.#recordResult(state, result)
+
+      const hasFailed = result.reason !== ''
+      if (hasFailed) state.failures++
+
+      const isStillProbed = this.#states.get(state.key) === state
+      if (isStillProbed) this.#recordResult(state, result)
     })
   }
 

@@ -60,6 +60,7 @@ export class DnsOrHaproxySyncerManager<F extends DnsOrHaproxyPodSyncer> {
     this.#syncers.clear()
   }
 
+  /** Starts a syncer for each new Pod, stops those of removed Pods, and collects their failures. */
   #poll(): void {
     const { servers, createSyncer, clock } = this.#options
     this.#timer = clock.after(POLL_INTERVAL_MS, () => this.#poll())
@@ -76,12 +77,14 @@ export class DnsOrHaproxySyncerManager<F extends DnsOrHaproxyPodSyncer> {
     const results = [...desired].map(([key, { host, isReady }]) => {
       const syncer = this.#syncers.get(key) ?? createSyncer(new DnsOrHaproxyControlClient(host, servers.keyDirectory))
       this.#syncers.set(key, syncer)
-      return { isReady, reason: syncer.failure && `Pod ${key}: ${syncer.failure}` }
+      return { isReady, reason: syncer.failure === '' ? '' : `Pod ${key}: ${syncer.failure}` }
     })
 
-    this.#recordFailure(pods ? selectFailure(results) : '')
+    const isSyncedByAnotherReplica = pods === null
+    this.#recordFailure(isSyncedByAnotherReplica ? '' : selectFailure(results))
   }
 
+  /** Records the current failure, or '' if there is none. It becomes persistent after the grace period. */
   #recordFailure(reason: string): void {
     const nowMs = this.#options.clock.monotonicMs()
     this.#failingSinceMs = reason === '' ? null : (this.#failingSinceMs ?? nowMs)
