@@ -52,6 +52,7 @@ export class HaproxyPublisher implements TrafficTargetPublisher {
   }
 
   getProblem(key: string): GlobalServiceProblem | null {
+    // Until the backends have been read, any GlobalService may be behind the balancer.
     const isBalanced = this.#backends?.some(({ service }) => service === key) ?? true
     return isBalanced ? this.#getSyncProblem() : null
   }

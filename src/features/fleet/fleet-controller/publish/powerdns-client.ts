@@ -54,6 +54,9 @@ export class PowerDnsClient {
   constructor(port: DnsOrHaproxyControlClient, log?: Pick<Log, 'warn'>) {
     this.#port = port
     this.#log = log
+
+    // Send the requests through the mutual TLS connection to the control port. Returning undefined makes the agent wait
+    // for the callback, whose type requires a socket even in case of an error.
     this.#agent.createConnection = (_, onOpen) => {
       port.open().then(
         (socket) => onOpen?.(null, socket),
