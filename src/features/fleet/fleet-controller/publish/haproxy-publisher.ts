@@ -64,7 +64,9 @@ export class HaproxyPublisher implements TrafficTargetPublisher {
   #buildCommands(backends: readonly HaproxyBackend[]): readonly string[] {
     this.#backends = backends
     this.#warnOrphanedBackends(backends)
-    return backends.flatMap((port) => buildHaproxyCommands(port, this.#desired.get(port.service) ?? NO_TARGETS))
+    return backends.flatMap((backend) =>
+      buildHaproxyCommands(backend, this.#desired.get(backend.service) ?? NO_TARGETS),
+    )
   }
 
   #warnOrphanedBackends(backends: readonly HaproxyBackend[]): void {

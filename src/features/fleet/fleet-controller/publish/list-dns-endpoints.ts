@@ -43,21 +43,25 @@ export async function listDnsEndpoints(
   const managed = new Map<string, DnsEndpointSummary>()
   const conflicting = new Map<string, DnsEndpointSummary>()
 
+  // Always returns null, so that `listAllObjects` drops the object once it is indexed.
   const indexEndpoint = (object: unknown) => {
     const endpoint = parseDnsEndpoint(object)
     const { owner, name } = endpoint
 
-    // Any tenant can set the fleet label, so it is trusted on only one DNSEndpoint per existing GlobalService. A
-    // restarted list returns that object again.
-    const trustedName = owner !== null && services.has(owner) ? (managed.get(owner)?.name ?? name) : null
-    if (owner !== null && name === trustedName) {
-      managed.set(owner, limitRecords(endpoint))
-      return null
+    // Any tenant can set the owner label, so it is trusted only on the first DNSEndpoint that names an existing
+    // GlobalService. The names are compared because a restarted list returns that DNSEndpoint again.
+    if (owner !== null && services.has(owner)) {
+      const firstName = managed.get(owner)?.name ?? name
+      if (name === firstName) {
+        managed.set(owner, limitRecords(endpoint))
+        return null
+      }
     }
 
-    const foreign = { ...endpoint, owner: null }
-    for (const hostname of indexUnmanagedDnsEndpoints([foreign]).keys()) {
-      if (hostnames.has(hostname)) conflicting.set(copyStringToReleaseParent(hostname), { ...foreign, records: [] })
+    const unmanaged = { ...endpoint, owner: null }
+    const publishedHostnames = indexUnmanagedDnsEndpoints([unmanaged]).keys()
+    for (const hostname of publishedHostnames) {
+      if (hostnames.has(hostname)) conflicting.set(copyStringToReleaseParent(hostname), { ...unmanaged, records: [] })
     }
     return null
   }
