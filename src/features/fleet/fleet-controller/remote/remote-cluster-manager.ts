@@ -174,6 +174,7 @@ export class RemoteClusterManager {
       const access = await parseKubeconfig(kubeconfig, `Secret ${credentials.secretName}`)
       if (isSuperseded()) return
 
+      // If the kubeconfig names no namespace, the remote cluster is assumed to use the same one as the local cluster.
       const namespace = access.namespace === DEFAULT_NAMESPACE ? this.#options.namespace : access.namespace
       const onChange = (service: string) => this.#onClusterChange(connection, service)
       const next = new RemoteCluster({ ...this.#options, name: cluster, access, namespace, onChange })
