@@ -97,14 +97,15 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
     if (!isUpToDate) this.#scheduleRebuild()
   }
 
+  /** Returns the problem with a GlobalService's own hostnames, or else the first problem of a zone that contains them. */
   getProblem(key: string): GlobalServiceProblem | null {
     const hostnameProblem = this.#hostnames.problems.get(key)
     if (hostnameProblem) return hostnameProblem
 
-    const names = this.#builder.listLocalHostnames(key)
-    const zones = [...this.#hostnames.owners].flatMap(([zone, owners]) =>
-      names.some((name) => owners.get(name) === key) ? zone : [],
-    )
+    const hostnames = this.#builder.listLocalHostnames(key)
+    const zones = [...this.#hostnames.owners]
+      .filter(([, ownerByHostname]) => hostnames.some((hostname) => ownerByHostname.get(hostname) === key))
+      .map(([zone]) => zone)
     if (zones.length === 0) return null
 
     const syncFailure = this.#getSyncFailure()
@@ -150,15 +151,18 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
     this.#rebuildTimer ??= this.#options.clock.after(0, () => this.#rebuildZones())
   }
 
+  /** Builds all zones, passes them to the syncers, and reports each GlobalService whose hostname problem has changed. */
   #rebuildZones(): void {
     this.#rebuildTimer = null
     const { config, hasExternalDns, log, onChange } = this.#options
-    const before = this.#hostnames.problems
+    const previousProblems = this.#hostnames.problems
 
     this.#isComplete = this.#options.isEveryClusterRead()
     this.#nameServers = config.nameServers
-    const { owners, problems: found, zones } = this.#builder.build(config, this.#isComplete)
-    const problems = new Map([...found].filter(([, { code }]) => !hasExternalDns || code !== 'hostnameInNoZone'))
+    const { owners, problems: allProblems, zones } = this.#builder.build(config, this.#isComplete)
+
+    const isServedByExternalDns = ({ code }: GlobalServiceProblem) => hasExternalDns && code === 'hostnameInNoZone'
+    const problems = new Map([...allProblems].filter(([, problem]) => !isServedByExternalDns(problem)))
     this.#hostnames = { owners, problems }
 
     for (const [zone, content] of zones) {
@@ -166,9 +170,9 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
       for (const syncer of this.#syncers.all) syncer.set(zone, content)
     }
 
-    for (const key of new Set([...before.keys(), ...problems.keys()])) {
+    for (const key of new Set([...previousProblems.keys(), ...problems.keys()])) {
       const problem = problems.get(key)
-      if (before.get(key)?.message === problem?.message) continue
+      if (previousProblems.get(key)?.message === problem?.message) continue
       if (problem) log.warn(problem.message, { code: problem.code, service: key })
       onChange(key)
     }

@@ -79,16 +79,19 @@ export class PowerDnsZoneSyncer implements DnsOrHaproxyPodSyncer {
     }
   }
 
+  /** Creates the zone on the server, or writes the record sets that differ. Then caches the result with its serial. */
   async #syncZone(zone: string): Promise<void> {
     const { server, buildSoa } = this.#options
     const cached = await this.#takeVerifiedCache(zone)
     const current = cached?.sets ?? (await server.readZone(zone))
-    // During the reads, this syncer may have been closed, and another leader may have written the zone.
+
+    // If this syncer was closed during the reads, it has no desired content any more, and another leader may be writing.
     const desired = this.#desired.get(zone)
     if (!desired) return
 
-    const changes = current ? diffZoneRecords(current, desired) : []
-    if (!current) await server.createZone(zone, [buildSoa(zone), ...applyZoneContent([], desired)])
+    const isZoneMissing = current === null
+    const changes = isZoneMissing ? [] : diffZoneRecords(current, desired)
+    if (isZoneMissing) await server.createZone(zone, [buildSoa(zone), ...applyZoneContent([], desired)])
     else if (changes.length > 0) await server.patchZone(zone, changes)
 
     const isUnchanged = cached !== null && changes.length === 0

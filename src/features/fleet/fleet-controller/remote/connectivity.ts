@@ -37,6 +37,7 @@ export class ClusterConnectivityTracker {
     }
   }
 
+  /** Stores the connectivity of a cluster. Logs a new kind of problem, and the recovery from one. */
   #set(cluster: string, state: Omit<ClusterConnectivity, 'sinceMs'>): void {
     const previous = this.#states.get(cluster)
     const nowMs = this.#clock.wallMs()
@@ -44,7 +45,8 @@ export class ClusterConnectivityTracker {
     this.#states.set(cluster, { ...state, sinceMs })
 
     if (previous?.code === state.code) return
-    if (state.code !== '') {
+    const hasProblem = state.code !== ''
+    if (hasProblem) {
       this.#log.warn(state.problem, { code: state.code, details: { cluster } })
     } else if (previous) {
       const outageSeconds = Math.round((nowMs - previous.sinceMs) / 1000)

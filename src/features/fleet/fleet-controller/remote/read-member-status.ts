@@ -82,18 +82,23 @@ function indexByCluster<Value>(
   return values
 }
 
+/** Returns what is known about a GlobalService in the remote cluster `name`, from its status or else from memory. */
 function readRemoteMember({ remotes, allowlist }: RemoteSources, query: MemberQuery, name: string): KnownMember {
   const cluster = remotes.get(name)
   const copy = cluster?.getGlobalService(query.key)
+
+  // A status that names another cluster is ignored, because the kubeconfig then points to the wrong cluster.
   const status = copy?.status?.report.cluster === name ? copy.status : null
   const isConfirmed = status !== null && cluster?.isAlive === true && cluster.isStatusConfirmed(query.key)
 
-  // Once the GlobalService is deleted in that cluster, its address may have been assigned to another Service.
+  // Without a status, the last known addresses apply. They are dropped once the GlobalService is deleted in that
+  // cluster, because they may then be assigned to another Service.
   const isDeleted = cluster?.isAlive && !copy
-  const lastKnown = isDeleted ? null : query
-  const reported = status
-    ? { probeAddresses: status.probeAt, addresses: status.addresses.get(name) ?? [] }
-    : { probeAddresses: lastKnown?.probeAddresses.get(name) ?? [], addresses: lastKnown?.addresses.get(name) ?? [] }
+  const lastKnown = isDeleted
+    ? { probeAddresses: [], addresses: [] }
+    : { probeAddresses: query.probeAddresses.get(name) ?? [], addresses: query.addresses.get(name) ?? [] }
+  const reported = status ? { probeAddresses: status.probeAt, addresses: status.addresses.get(name) ?? [] } : lastKnown
+
   const allowed = filterAllowedAddresses({ cluster: name, shared: query.shared, ...reported }, allowlist)
   const { probeAddresses, addresses, violation } = allowed
 
@@ -110,7 +115,9 @@ function findMemberProblem(
   const cluster = remotes.get(name)
   const copy = cluster?.getGlobalService(key)
 
-  const accessProblem = remotes.getProblem(name) ?? checkClusterName(name, copy?.status?.report.cluster ?? name)
+  // A cluster that has not written a status yet is assumed to have the expected name.
+  const reportedName = copy?.status?.report.cluster ?? name
+  const accessProblem = remotes.getProblem(name) ?? checkClusterName(name, reportedName)
   if (!accessProblem && !cluster?.isAlive) return null // The connection has only just been created.
   if (!accessProblem && violation) return violation
 

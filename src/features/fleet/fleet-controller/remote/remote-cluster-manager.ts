@@ -117,7 +117,11 @@ export class RemoteClusterManager {
     const affected = new Set<string>()
     for (const { type, object } of events) {
       const { name } = object.metadata
-      for (const secret of [this.#secrets.get(name), object]) affected.add(getClusterName(secret))
+
+      // If the label has changed, the cluster that the Secret named before is affected too.
+      affected.add(getClusterName(this.#secrets.get(name)))
+      affected.add(getClusterName(object))
+
       if (type === 'applied') this.#secrets.set(name, object)
       else this.#secrets.delete(name)
     }
@@ -163,6 +167,7 @@ export class RemoteClusterManager {
     runInBackground('reading a kubeconfig', this.#connect(cluster, connection))
   }
 
+  /** Parses the kubeconfig and opens a new connection. An existing connection stays in use until the new one replaces it. */
   async #connect(cluster: string, connection: ClusterConnection): Promise<void> {
     const { credentials } = connection
     const kubeconfig = Buffer.from(credentials.encodedKubeconfig, 'base64').toString()
@@ -194,6 +199,7 @@ export class RemoteClusterManager {
     this.#onClusterChange(connection, ALL_GLOBAL_SERVICES)
   }
 
+  /** Switches to the new connection once it works or the old one has failed, and passes the change on. */
   #onClusterChange(connection: ClusterConnection, service: string): void {
     const { state } = connection
     if (state.phase === 'reconnecting' && (state.next.isAlive || !state.current.isAlive)) {
