@@ -272,6 +272,7 @@ export class RemoteCluster {
 
       const wasResponding = this.isResponding
       this.#liveness = updateClusterLiveness(this.#liveness, result, clock.monotonicMs())
+
       if (result.ok && !this.#isFresh) {
         const canList = await this.#probeListAccess()
         if (canList && !this.#isWatching) {
@@ -280,8 +281,8 @@ export class RemoteCluster {
         }
       }
 
-      // Retry every second: an API server that has just started denies access at first, and a reflector would back off
-      // for several seconds.
+      // While the cache is stale, each poll relists. An API server that has just started denies access at first, and the
+      // informers on their own would back off for several seconds.
       const needsRelist = !wasResponding || !this.#isFresh
       if (result.ok && this.#hasSynced && needsRelist) runInBackground('reading a cluster again', this.#refresh())
 
