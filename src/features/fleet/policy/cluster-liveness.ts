@@ -59,15 +59,24 @@ export function updateClusterLiveness(
   if (!result.ok) {
     const failures = previous.failures + 1
     const failed = { ...previous, failures, isDenied: result.isDenied, reason: result.reason }
-    // When the cluster returns, its status is stale. Its fleet controller rewrites the status after renewing the Lease.
-    return failures > MAX_FAILURES ? { ...failed, renewTime: '', renewedMs: null, sinceMs: nowMs } : failed
+
+    // After an outage, the cluster's statuses are stale until its fleet controller has renewed the Lease and rewritten
+    // them. The renewals seen so far are therefore forgotten, so that only a new one makes the cluster alive again.
+    const isUnreachable = failures > MAX_FAILURES
+    return isUnreachable ? { ...failed, renewTime: '', renewedMs: null, sinceMs: nowMs } : failed
   }
 
   const { renewTime, wallMs } = result
   const reached = { ...previous, failures: 0, isDenied: false, reason: '', hasResponded: true, renewTime }
-  // The first renewTime observed may be old, so only a change proves that the controller is alive.
-  if (renewTime === previous.renewTime || previous.renewTime === '' || renewTime === '') return reached
-  return { ...reached, renewedMs: nowMs, clockSkewMs: (Date.parse(renewTime) || wallMs) - wallMs }
+
+  // The first renewTime observed may be old, so only a change between two reads proves that the controller is alive.
+  const hasSeenLeaseTwice = previous.renewTime !== '' && renewTime !== ''
+  const wasRenewed = hasSeenLeaseTwice && renewTime !== previous.renewTime
+  if (!wasRenewed) return reached
+
+  // The renewal has just happened, so its timestamp shows the remote clock. An unparsable one counts as no skew.
+  const remoteWallMs = Date.parse(renewTime) || wallMs
+  return { ...reached, renewedMs: nowMs, clockSkewMs: remoteWallMs - wallMs }
 }
 
 /** Returns whether a remote cluster's API server responds, even if only to deny access. */

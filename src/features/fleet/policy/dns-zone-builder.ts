@@ -72,61 +72,76 @@ export class DnsZoneBuilder {
     config: FleetDnsConfig,
     isEveryClusterRead: boolean,
   ): HostnameOwnership & Readonly<{ zones: ReadonlyMap<string, DnsZoneContent> }> {
-    const hostnames = assignHostnames(new Map([...this.#local].map(([key, { source }]) => [key, source])), config)
+    const localClaims = new Map([...this.#local].map(([key, { source }]) => [key, source]))
+    const ownership = assignHostnames(localClaims, config)
 
     const zones = new Map<string, DnsZoneContent>()
-    for (const [zone, owners] of hostnames.owners) {
-      const found: ZoneNames = { names: new Map(), servfailNames: new Set() }
-      for (const [hostname, key] of owners) {
+    for (const [zone, localOwners] of ownership.owners) {
+      const zoneNames: ZoneNames = { names: new Map(), servfailNames: new Set() }
+      for (const [hostname, key] of localOwners) {
         const claim = this.#local.get(key)
         if (!claim) continue
-        found.names.set(hostname, getRecords(claim, hostname))
-        if (shouldDefer(claim.source, config)) found.servfailNames.add(hostname)
+        zoneNames.names.set(hostname, getRecords(claim, hostname))
+        if (shouldDeferToOtherServer(claim.source, config)) zoneNames.servfailNames.add(hostname)
       }
 
-      const hasAllRemoteNames = this.#addRemoteNames(found, { zone, config, owners })
+      // If some remote hostnames are missing, a remote wildcard could match them and send their clients to the wrong
+      // Service. Such wildcards get SERVFAIL.
+      const hasAllRemoteNames = this.#addRemoteNames(zoneNames, { zone, config, localOwners })
       if (!hasAllRemoteNames) {
-        // A remote wildcard must not match hostnames of another cluster that were left out.
-        for (const hostname of found.names.keys()) {
-          if (hostname.startsWith('*.') && !owners.has(hostname)) found.servfailNames.add(hostname)
+        for (const hostname of zoneNames.names.keys()) {
+          const isRemoteWildcard = hostname.startsWith('*.') && !localOwners.has(hostname)
+          if (isRemoteWildcard) zoneNames.servfailNames.add(hostname)
         }
       }
 
-      zones.set(zone, buildZoneContent(zone, config, { ...found, isComplete: isEveryClusterRead && hasAllRemoteNames }))
+      const isComplete = isEveryClusterRead && hasAllRemoteNames
+      zones.set(zone, buildZoneContent(zone, config, { ...zoneNames, isComplete }))
     }
 
-    return { ...hostnames, zones }
+    return { ...ownership, zones }
   }
 
-  /** Adds the remote hostnames of a zone. Returns whether all of them are known and within the limit. */
+  /**
+   * Adds the hostnames that remote clusters define in a zone. Returns whether all of them are known and within the limit.
+   * `localOwners` maps each local hostname of the zone to its GlobalService.
+   */
   #addRemoteNames(
     { names, servfailNames }: ZoneNames,
-    { zone, config, owners }: Readonly<{ zone: string; config: FleetDnsConfig; owners: ReadonlyMap<string, string> }>,
+    {
+      zone,
+      config,
+      localOwners,
+    }: Readonly<{ zone: string; config: FleetDnsConfig; localOwners: ReadonlyMap<string, string> }>,
   ): boolean {
-    const servers = new Set(config.nameServers.map((server) => formatNameServerHostname(server, zone)))
+    const nameServerHostnames = new Set(config.nameServers.map((server) => formatNameServerHostname(server, zone)))
     let isComplete = true
-    let labels = 0
+    let labelCount = 0
 
     for (const claim of this.#remote.values()) {
       isComplete &&= claim.source.isComplete
       for (const hostname of claim.source.hostnames) {
-        if (findEnclosingZone(hostname, config.zones) !== zone || owners.has(hostname) || servers.has(hostname)) {
-          continue
-        }
+        if (findEnclosingZone(hostname, config.zones) !== zone) continue
 
+        // A remote cluster cannot take over the name of a DNS server or of a local GlobalService, even a name that only
+        // a local wildcard covers.
+        if (localOwners.has(hostname) || nameServerHostnames.has(hostname)) continue
         const ancestors = listAncestorDomains(hostname, zone)
-        // A remote cluster cannot take over a name of a local GlobalService, even one that only a local wildcard
-        // covers.
-        if (ancestors.some((ancestor) => owners.has(`*.${ancestor}`))) continue
-        labels += ancestors.length
-        if (labels > MAX_REMOTE_HOSTNAME_DNS_LABELS) return false
+        if (ancestors.some((ancestor) => localOwners.has(`*.${ancestor}`))) continue
 
-        const records = getRecords(claim, hostname)
+        // A hostname has one ancestor for each of its labels below the zone.
+        labelCount += ancestors.length
+        if (labelCount > MAX_REMOTE_HOSTNAME_DNS_LABELS) return false
+
         // If remote copies of two GlobalServices claim the same hostname, there is no way to know which is right.
-        if (names.has(hostname) || records.length === 0 || shouldDefer(claim.source, config)) {
+        const records = getRecords(claim, hostname)
+        const isClaimedTwice = names.has(hostname)
+        if (isClaimedTwice || records.length === 0 || shouldDeferToOtherServer(claim.source, config)) {
           servfailNames.add(hostname)
         }
-        if (!names.get(hostname)?.length) names.set(hostname, records)
+
+        const hasEarlierRecords = (names.get(hostname) ?? []).length > 0
+        if (!hasEarlierRecords) names.set(hostname, records)
       }
     }
 
@@ -145,7 +160,7 @@ function extractRouting(evaluation: GlobalServiceEvaluation | null): HostnameRou
  * Returns whether to respond with SERVFAIL, which makes resolvers try the next server. If none of the better-informed
  * clusters has a DNS server, the local guess is better than no answer.
  */
-function shouldDefer({ betterInformed }: HostnameRouting, { nameServers }: FleetDnsConfig): boolean {
+function shouldDeferToOtherServer({ betterInformed }: HostnameRouting, { nameServers }: FleetDnsConfig): boolean {
   return betterInformed.some((name) => nameServers.some(({ cluster }) => cluster === name))
 }
 

@@ -124,8 +124,8 @@ const PoolSpec = lenientObject({
   addresses: firstValidStrings((text) => (text.length <= MAX_RANGE_LENGTH ? text : undefined), MAX_RANGES_PER_POOL),
 } satisfies EntriesOf<IPAddressPoolSpec>)
 const SpecHostnames = lenientObject({ hostnames: RawList } satisfies EntriesOf<GlobalServiceSpec>)
-/** The spec of a GlobalService after `trimRemoteObject`. */
-const TrimmedSpec = lenientObject({ fingerprints: RawObject, named: RawValue })
+/** The spec of a GlobalService after `trimRemoteObject`. `originalSpec` is kept only if DNS needs its hostnames. */
+const TrimmedSpec = lenientObject({ fingerprints: RawObject, originalSpec: RawValue })
 const LeaderStatus = lenientObject({ leaderSince: RawText } satisfies EntriesOf<GlobalServiceStatus>)
 
 /** Connection to one remote cluster, with its liveness and a cache of its GlobalServices and pools. */
@@ -189,11 +189,12 @@ export class RemoteCluster {
   get problem(): MemberProblem | null {
     const { name, clock } = this.#options
     const nowMs = clock.monotonicMs()
-    const problem = explainClusterNotAlive(name, this.#liveness, nowMs)
-    if (problem || this.#isFresh) return problem
+    const leaseProblem = explainClusterNotAlive(name, this.#liveness, nowMs)
+    if (leaseProblem || this.#isFresh) return leaseProblem
 
+    // The Lease shows no problem, but the cache is stale. That is tolerated for a while, because an API server that has
+    // just restarted denies access for a few seconds. A cluster that has never granted access is reported at once.
     const { isDenied, reason } = this.#lastReadError
-    // An API server that has just started denies access for a few seconds.
     const isDeniedFromStart = isDenied && !this.#hasSynced
     const isInGracePeriod = nowMs - this.#staleSinceMs < CLUSTER_LIVENESS_TIMEOUT_MS && !isDeniedFromStart
     if (isInGracePeriod) return null
@@ -262,6 +263,10 @@ export class RemoteCluster {
     this.#notifyIfChanged()
   }
 
+  /**
+   * Reads the remote Lease every second until the connection is closed. It also starts the informers once the cluster
+   * permits listing, and relists after an outage.
+   */
   async #pollLease(): Promise<void> {
     const { clock } = this.#options
     const { signal } = this.#closing
@@ -300,10 +305,12 @@ export class RemoteCluster {
     this.#notifyIfChanged()
   }
 
+  /** Streams a list or watch response, and throws KubeError if it exceeds the size limit. All pages of a list count. */
   async *#stream(request: KubeRequest): AsyncGenerator<Buffer> {
     const { path, query } = request
     const maxBytes = path.endsWith(GLOBAL_SERVICES.plural) ? MAX_LIST_BYTES : MAX_POOL_LIST_BYTES
-    const bytesOfEarlierPages = query?.['continue'] ? (this.#bytes.get(path) ?? 0) : 0
+    const isLaterPage = Boolean(query?.['continue'])
+    const bytesOfEarlierPages = isLaterPage ? (this.#bytes.get(path) ?? 0) : 0
     let bytes = MIN_PAGE_BYTES + bytesOfEarlierPages
 
     for await (const chunk of this.#api.stream(request)) {
@@ -341,6 +348,10 @@ export class RemoteCluster {
     }
   }
 
+  /**
+   * Reads the Lease of the remote fleet controller, and remembers since when its leader has held it. A missing Lease
+   * counts as a successful read with an empty `renewTime`, because the API server has responded.
+   */
   async #readLease(): Promise<RemoteLeaderLeaseReadResult> {
     const target = { namespace: this.#options.namespace, name: FLEET_CONTROLLER_LEASE }
     const { signal } = this.#closing
@@ -434,15 +445,17 @@ export function trimRemoteObject(object: KubeObject): KubeObject | null {
   const { namespace, name, resourceVersion = '', annotations } = metadata
   if (`${namespace}${name}${resourceVersion}`.length > MAX_KEY_LENGTH) return null
 
-  const shared =
-    annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true' ? { [MULTI_CLUSTER_POOL_ANNOTATION]: 'true' } : {}
-  const trimmed = { apiVersion, kind, metadata: { namespace, name, resourceVersion, labels: {}, annotations: shared } }
+  const isSharedPool = annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true'
+  const keptAnnotations = isSharedPool ? { [MULTI_CLUSTER_POOL_ANNOTATION]: 'true' } : {}
+  const keptMetadata = { namespace, name, resourceVersion, labels: {}, annotations: keptAnnotations }
+  const trimmed = { apiVersion, kind, metadata: keptMetadata }
 
   if (kind === GLOBAL_SERVICES.kind) {
-    const hasNames = v.parse(SpecHostnames, spec).hostnames.length > 0 && JSON.stringify(spec).length <= MAX_SPEC_LENGTH
+    const hasHostnames = v.parse(SpecHostnames, spec).hostnames.length > 0
+    const keepsSpec = hasHostnames && JSON.stringify(spec).length <= MAX_SPEC_LENGTH
     return {
       ...trimmed,
-      spec: { fingerprints: computeSpecFingerprints(object), ...(hasNames && { named: spec }) },
+      spec: { fingerprints: computeSpecFingerprints(object), ...(keepsSpec && { originalSpec: spec }) },
       status: trimStatus(status),
     }
   }
@@ -455,12 +468,12 @@ export function trimRemoteObject(object: KubeObject): KubeObject | null {
  */
 export function parseRemoteGlobalService(object: KubeObject, keepsSpec: boolean): RemoteGlobalService {
   const { spec, status } = object
-  const { fingerprints, named } = v.parse(TrimmedSpec, spec)
+  const { fingerprints, originalSpec } = v.parse(TrimmedSpec, spec)
   return {
     status: parseGlobalServiceStatus(status),
     leaderSince: v.parse(LeaderStatus, status).leaderSince,
     fingerprints,
-    storedObject: !keepsSpec || named === undefined ? null : { ...object, spec: named },
+    storedObject: keepsSpec && originalSpec !== undefined ? { ...object, spec: originalSpec } : null,
   }
 }
 
