@@ -197,6 +197,7 @@ export function buildHostnameRecords(
     weighted: [...sumWeightsByAddress(family, targets)],
   }))
 
+  // An IP family with a single address gets a plain A or AAAA record.
   const plain = choices.flatMap(({ type, weighted }) => {
     if (weighted.length !== 1) return []
     return { name, type, ttlSeconds, contents: weighted.map(([address]) => address) }
