@@ -54,6 +54,7 @@ type ZoneInput = Readonly<{
  * SERVFAIL records.
  */
 export function buildZoneContent(zone: string, config: FleetDnsConfig, input: ZoneInput): DnsZoneContent {
+  // If some hostnames may be missing, a wildcard answers all unknown names with SERVFAIL instead of NXDOMAIN.
   const names = new Map(input.names)
   const servfailNames = new Set(input.servfailNames)
   if (!input.isComplete && !names.has(`*.${zone}`)) {
@@ -61,11 +62,13 @@ export function buildZoneContent(zone: string, config: FleetDnsConfig, input: Zo
     servfailNames.add(`*.${zone}`)
   }
 
+  // The source of a name is the hostname whose records it gets: the name itself, or a wildcard that covers it.
   const sets = [...buildNameServerRecords(zone, config)]
-  const origins = expandWildcards(zone, names)
-  for (const server of config.nameServers) origins.delete(formatNameServerHostname(server, zone))
+  const sourceByName = expandWildcards(zone, names)
+  for (const server of config.nameServers) sourceByName.delete(formatNameServerHostname(server, zone))
 
-  // A resolver with QNAME minimisation (RFC 9156) queries the ancestors of a name first, and may give up on SERVFAIL.
+  // The ancestors of a name that has an answer never get SERVFAIL. A resolver with QNAME minimisation (RFC 9156) queries
+  // them first, and might give up. They are computed only when first needed.
   let parents: ReadonlySet<string> | undefined
   const isParentOfAnswer = (name: string) => {
     parents ??= new Set(
@@ -76,13 +79,15 @@ export function buildZoneContent(zone: string, config: FleetDnsConfig, input: Zo
 
   const preservedNames = new Set<string>()
   const placeholders: DnsRecordSet[] = []
-  for (const [name, origin] of origins) {
-    const records = names.get(origin) ?? []
-    if (servfailNames.has(origin) && !isParentOfAnswer(name)) {
+  for (const [name, source] of sourceByName) {
+    const records = names.get(source) ?? []
+    const wantsServfail = servfailNames.has(source)
+    if (wantsServfail && !isParentOfAnswer(name)) {
       sets.push(buildServfailSet(name))
     } else if (records.length > 0) {
-      sets.push(...(name === origin ? records : renameSets(records, name)))
-    } else if (!servfailNames.has(origin)) {
+      sets.push(...(name === source ? records : renameSets(records, name)))
+    } else if (!wantsServfail) {
+      // No address is known. The server keeps the records that it has, and answers with SERVFAIL if it has none.
       preservedNames.add(`${name}.`)
       if (name !== zone && !isParentOfAnswer(name)) placeholders.push(buildServfailSet(name))
     }
@@ -114,20 +119,24 @@ export function listAncestorDomains(name: string, zone: string): readonly string
  * an answer.
  */
 function expandWildcards(zone: string, names: ReadonlyMap<string, unknown>): Map<string, string> {
-  const origins = new Map(names.keys().map((name) => [name, name]))
-  if (!names.keys().some((name) => name.startsWith('*.'))) return origins
+  const sourceByName = new Map(names.keys().map((name) => [name, name]))
+  if (!names.keys().some((name) => name.startsWith('*.'))) return sourceByName
 
   for (const hostname of names.keys()) {
-    let wildcard: string | undefined
-    for (const name of [hostname, ...listAncestorDomains(hostname, zone)].toReversed()) {
+    // Walk from the zone down to the hostname, such as `zone`, `b.zone`, `a.b.zone`, and remember the last wildcard.
+    const path = [hostname, ...listAncestorDomains(hostname, zone)].toReversed()
+    let closestWildcard: string | undefined
+    for (const name of path) {
       if (name.startsWith('*.')) break
-      if (wildcard && !names.has(name)) origins.set(name, wildcard)
-      const below = `*.${name}`
-      if (names.has(below)) wildcard = below
-      else if (wildcard && below.length <= MAX_NAME_LENGTH) origins.set(below, wildcard)
+      if (closestWildcard && !names.has(name)) sourceByName.set(name, closestWildcard)
+
+      const childWildcard = `*.${name}`
+      if (names.has(childWildcard)) closestWildcard = childWildcard
+      else if (closestWildcard && childWildcard.length <= MAX_NAME_LENGTH)
+        sourceByName.set(childWildcard, closestWildcard)
     }
   }
-  return origins
+  return sourceByName
 }
 
 function renameSets(sets: readonly DnsRecordSet[], name: string): readonly DnsRecordSet[] {
@@ -167,6 +176,12 @@ export function buildSoaRecord(zone: string, { nameServers: [first] }: FleetDnsC
  */
 const FORCE_TCP_SCRIPT = `;local x=(('x'):rep(60)..'.'):rep(4) if not tcp then return {x..'1.',x..'2.',x..'3.'} end return `
 
+/**
+ * Returns the NS record set of a zone, and the A and AAAA records of its name servers (glue).
+ *
+ * The NS set is a Lua record, because only a script can force its queries to use TCP. The long NS response could
+ * otherwise be abused for amplification over UDP.
+ */
 function buildNameServerRecords(zone: string, { nameServers }: FleetDnsConfig): readonly DnsRecordSet[] {
   const ttlSeconds = NAME_SERVER_TTL_SECONDS
   const hosts = Map.groupBy(nameServers, (server) => `${formatNameServerHostname(server, zone)}.`)
@@ -177,10 +192,14 @@ function buildNameServerRecords(zone: string, { nameServers }: FleetDnsConfig): 
     }),
   )
 
-  // A character string in a record is limited to 255 characters, so the script is split into parts.
-  const script = [`${FORCE_TCP_SCRIPT}{`, ...[...hosts.keys()].map((name) => `'${name}',`), '}']
-  const servers = { name: `${zone}.`, type: 'LUA', ttlSeconds, contents: [`NS "${script.join('" "')}"`] }
-  return [servers, ...glue.filter(({ contents }) => contents.length > 0)]
+  // The script ends in `return {'ns-a.zone.','ns-b.zone.',}`. A character string in a record is limited to 255
+  // characters, so each name is quoted as a string of its own.
+  const nameEntries = [...hosts.keys()].map((name) => `'${name}',`)
+  const scriptParts = [`${FORCE_TCP_SCRIPT}{`, ...nameEntries, '}']
+  const quotedScript = scriptParts.map((part) => `"${part}"`).join(' ')
+
+  const nsRecordSet = { name: `${zone}.`, type: 'LUA', ttlSeconds, contents: [`NS ${quotedScript}`] }
+  return [nsRecordSet, ...glue.filter(({ contents }) => contents.length > 0)]
 }
 
 /**
@@ -203,10 +222,14 @@ export function buildHostnameRecords(
     return { name, type, ttlSeconds, contents: weighted.map(([address]) => address) }
   })
 
+  // An IP family with several addresses gets a Lua record: A "pickwrandom({{3,'192.0.2.1'}," "{1,'192.0.2.2'}})"
   const scripts = choices.flatMap(({ type, weighted }) => {
+    if (weighted.length <= 1) return []
+
+    // Each pair begins a new quoted string, because PowerDNS would split a long string anywhere and insert a space.
     const pairs = weighted.map(([address, weight]) => `{${weight},'${address}'}`)
-    // The script is split explicitly, because PowerDNS would split a long string anywhere and insert a space.
-    return pairs.length > 1 ? `${type} "pickwrandom({${pairs.join('," "')}})"` : []
+    const pairList = pairs.join('," "')
+    return `${type} "pickwrandom({${pairList}})"`
   })
 
   return scripts.length === 0 ? plain : [...plain, { name, type: 'LUA', ttlSeconds, contents: scripts }]
