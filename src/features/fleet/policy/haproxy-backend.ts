@@ -108,6 +108,7 @@ function assignServerSlots(
   members: readonly string[],
   targets: readonly TrafficTarget[],
 ): ReadonlyMap<string, DesiredServer> {
+  // If a weight exceeds HAProxy's limit, all weights are scaled down in proportion. Rounding up keeps them above 0.
   const maxWeight = Math.max(...targets.map(({ weight }) => weight))
   const scaleWeight = (weight: number) =>
     maxWeight > MAX_SERVER_WEIGHT ? Math.ceil((weight * MAX_SERVER_WEIGHT) / maxWeight) : weight
