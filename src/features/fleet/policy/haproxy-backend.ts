@@ -31,6 +31,7 @@ export type HaproxyBackendTargets = Pick<GlobalServiceEvaluation, 'members' | 't
 const MAINT_OR_DRAIN_MASK = 0x01 | 0x08
 /** Maximum server weight that HAProxy accepts. */
 const MAX_SERVER_WEIGHT = 256
+const BACKUP_SERVER_WEIGHT = 1
 
 /**
  * Parses the response to HAProxy's `show servers state`. Skips backends whose names do not refer to a GlobalService.
@@ -114,17 +115,20 @@ function assignServerSlots(
     maxWeight > MAX_SERVER_WEIGHT ? Math.ceil((weight * MAX_SERVER_WEIGHT) / maxWeight) : weight
 
   const servers = new Map<string, DesiredServer>()
-  const assign = (slot: string, { ips: [ip] }: TrafficTarget, weight: number) => {
-    if (ip) servers.set(slot, { ip: formatIp(ip), weight })
+  const assign = (slot: string, target: TrafficTarget, weight: number) => {
+    const [firstIp] = target.ips
+    if (firstIp) servers.set(slot, { ip: formatIp(firstIp), weight })
   }
 
+  // Each cluster always uses the same active slot, which is numbered by its position among the members.
   const active = targets.filter(({ isServing }) => isServing)
   for (const target of active) {
-    assign(`active${members.indexOf(target.cluster) + 1}`, target, scaleWeight(target.weight))
+    const position = members.indexOf(target.cluster) + 1
+    assign(`active${position}`, target, scaleWeight(target.weight))
   }
 
   const backups = targets.filter(({ isServing }) => !isServing)
-  for (const [index, target] of backups.entries()) assign(`backup${index + 1}`, target, 1)
+  for (const [index, target] of backups.entries()) assign(`backup${index + 1}`, target, BACKUP_SERVER_WEIGHT)
 
   return servers
 }

@@ -19,17 +19,20 @@ export type HostnameOwnership = Readonly<{
 export function assignHostnames(claims: ReadonlyMap<string, HostnameClaim>, config: FleetDnsConfig): HostnameOwnership {
   const owners = new Map(config.zones.map((zone) => [zone, new Map<string, string>()]))
   const problems = new Map<string, GlobalServiceProblem>()
-  const servers = new Set(
+  const nameServerHostnames = new Set(
     config.zones.flatMap((zone) => config.nameServers.map((server) => formatNameServerHostname(server, zone))),
   )
 
-  for (const [key, { hostnames }] of [...claims].toSorted(compareByAge)) {
+  const oldestFirst = [...claims].toSorted(compareByAge)
+  for (const [key, { hostnames }] of oldestFirst) {
     for (const hostname of hostnames) {
-      const names = owners.get(findEnclosingZone(hostname, config.zones) ?? '')
-      const problem = names
-        ? checkHostnameConflict(hostname, { key, owner: names.get(hostname) }, servers)
+      const zone = findEnclosingZone(hostname, config.zones)
+      const ownersInZone = owners.get(zone ?? '')
+      const problem = ownersInZone
+        ? checkHostnameConflict(hostname, { key, owner: ownersInZone.get(hostname) }, nameServerHostnames)
         : buildNoZoneProblem(hostname, config.zones)
-      if (!problem) names?.set(hostname, key)
+
+      if (!problem) ownersInZone?.set(hostname, key)
       else if (!problems.has(key)) problems.set(key, problem)
     }
   }

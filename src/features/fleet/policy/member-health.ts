@@ -58,22 +58,29 @@ export function recordProbeResult(
   }: Pick<HealthCheckConfig, 'successThreshold' | 'failureThreshold'> & Readonly<{ nowMs: number }>,
 ): HealthProbeHistory {
   const { health } = previous
-  const downTimesMs = previous.downTimesMs.filter((fallMs) => nowMs - fallMs < FLAP_WINDOW_MS)
-  const streak = reason === '' ? Math.max(previous.streak, 0) + 1 : Math.min(previous.streak, 0) - 1
-  const doublings = Math.min(Math.max(downTimesMs.length - 1, 0), MAX_DOUBLINGS)
-  const requiredSuccesses = successThreshold * 2 ** doublings
+  const hasSucceeded = reason === ''
 
-  if (health !== 'up' && streak >= requiredSuccesses) {
+  // `streak` stores successes as a positive number and failures as a negative one. Each kind of result resets the other.
+  const successes = hasSucceeded ? Math.max(previous.streak, 0) + 1 : 0
+  const failures = hasSucceeded ? 0 : Math.max(-previous.streak, 0) + 1
+  const streak = successes - failures
+
+  // Flap damping: each recent transition to down, except the first, doubles the number of successes that are required.
+  const downTimesMs = previous.downTimesMs.filter((downMs) => nowMs - downMs < FLAP_WINDOW_MS)
+  const repeatedDowns = Math.max(downTimesMs.length - 1, 0)
+  const requiredSuccesses = successThreshold * 2 ** Math.min(repeatedDowns, MAX_DOUBLINGS)
+
+  if (health !== 'up' && successes >= requiredSuccesses) {
     return { health: 'up', sinceMs: nowMs, reason, isUnresponsive, streak, downTimesMs }
   }
-  if (health !== 'down' && streak <= -failureThreshold) {
+  if (health !== 'down' && failures >= failureThreshold) {
     const updatedDownTimesMs = health === 'up' ? [...downTimesMs, nowMs] : downTimesMs
     return { health: 'down', sinceMs: nowMs, reason, isUnresponsive, streak, downTimesMs: updatedDownTimesMs }
   }
 
-  // A member that responds again after being unresponsive has not necessarily failed. Its health is unknown until it
-  // reaches the success threshold.
-  const isReturning = health === 'down' && previous.isUnresponsive && reason === ''
+  // A member that responds again after being unresponsive has not necessarily failed. It stays marked as unresponsive,
+  // which observers treat as unknown health, until it reaches the success threshold.
+  const isReturning = health === 'down' && previous.isUnresponsive && hasSucceeded
   return { ...previous, reason, isUnresponsive: isUnresponsive || isReturning, streak, downTimesMs }
 }
 
@@ -108,12 +115,14 @@ export function observeMemberHealth({
   previous,
   nowMs,
 }: HealthObservationInput): ObservedHealth {
-  const isRefuted = isLocal && previous?.health === 'up' && probeHistory?.reason !== ''
-  if (probeHistory?.health === 'unknown' && previous && !isRefuted) return previous
+  const areProbesInconclusive = probeHistory?.health === 'unknown'
+  const hasFailedLastProbe = probeHistory?.reason !== ''
+  const isPreviousRefuted = isLocal && previous?.health === 'up' && hasFailedLastProbe
+  if (areProbesInconclusive && previous && !isPreviousRefuted) return previous
 
   const { health: rawHealth, reason } = probeHistory ?? deriveHealthFromReport(report)
-  const isConfirmed = rawHealth === 'up' && report !== undefined
-  const mayBePartitioned = probeHistory?.isUnresponsive && !isLocal && !isConfirmed
+  const isUpAndReadable = rawHealth === 'up' && report !== undefined
+  const mayBePartitioned = probeHistory?.isUnresponsive && !isLocal && !isUpAndReadable
   const health = mayBePartitioned ? 'unknown' : rawHealth
   const sinceMs = previous?.health === health ? previous.sinceMs : nowMs
   return { health, sinceMs, reason }
