@@ -103,6 +103,7 @@ export function checkLocalMember(
   const portProblem = findPortProblem(service, member)
   if (portProblem) return portProblem
 
+  // With a shared address, the other clusters probe the node ports, so the Service must have one.
   if (!service.address || !service.healthCheck || member.probeAt.length > 0) return null
   const message = `The other clusters cannot probe Service ${name}. It has no node port for the health check, or no endpoint on a node with an address of its IP family. Do not set allocateLoadBalancerNodePorts: false.`
   return { code: 'noProbeTarget', message }

@@ -25,10 +25,11 @@ type PoolRange = Readonly<{
 }>
 
 /**
- * Returns a problem for each range of the last cluster that overlaps a range of another one.
+ * Returns a problem for each range of the last cluster, which is the local one, that overlaps a range of another cluster.
  *
- * It sweeps the ranges by first address and compares each with the furthest-reaching range of every other cluster.
- * Pools within one cluster do not overlap, so no overlap is missed. Runs in O(ranges × clusters).
+ * It visits the ranges in order of their first address. A range overlaps an earlier one if that ends at or after its
+ * start, so it is enough to compare it with the furthest-reaching range of each other cluster. Pools within one cluster
+ * do not overlap, so no overlap is missed. Runs in O(ranges × clusters).
  */
 export function findCrossClusterPoolProblems(clusters: readonly ClusterPools[]): readonly Problem[] {
   const ranges = clusters.flatMap(({ pools }, cluster) => parsePoolRanges(pools, cluster))
