@@ -61,6 +61,7 @@ export type RemoteMember = Readonly<{
  * misleading, but affects no decision.
  */
 const MAX_CLOCK_SKEW_MS = 60_000
+const MS_PER_MINUTE = 60_000
 
 /** Returns the problem code for member clusters that has the given name, or undefined if the name is unknown. */
 export function parseMemberProblemCode(text: string): MemberProblemCode | undefined {
@@ -92,7 +93,10 @@ export function checkLocalMember(
   }
 
   if (!hasRequiredAddress(member, service)) return buildAddressProblem(service, member)
+
+  // Without endpoints, it is normal that no node announces the Service and that there is nothing to probe.
   if (endpoints === 0) return findPortProblem(service, member)
+
   if (member.notAnnouncedReason !== null) {
     return {
       code: 'memberNotAnnounced',
@@ -169,23 +173,28 @@ export function checkRemoteMember(
   { accessProblem, reportedProblem, differences, clockSkewMs }: RemoteMember,
 ): MemberProblem | null {
   if (accessProblem) return accessProblem
-  if (differences === null) {
+  const isMissingThere = differences === null
+  if (isMissingThere) {
     return { code: 'notApplied', message: `Cluster ${cluster} does not have this GlobalService. Apply it there, too.` }
   }
 
-  // A persistent but less severe problem must not hide `specMismatch`.
-  const isReportedWorse =
-    reportedProblem &&
-    (differences.length === 0 || compareBySeverity(reportedProblem, { code: 'specMismatch', message: '' }) < 0)
-  if (isReportedWorse) return { ...reportedProblem, message: `Cluster ${cluster} reports: ${reportedProblem.message}` }
-  if (differences.length > 0) {
+  // The problem that the cluster reports about itself comes next, unless it would hide a more severe spec mismatch.
+  const hasSpecMismatch = differences.length > 0
+  if (reportedProblem) {
+    const isWorseThanMismatch = compareBySeverity(reportedProblem, { code: 'specMismatch', message: '' }) < 0
+    if (!hasSpecMismatch || isWorseThanMismatch) {
+      return { ...reportedProblem, message: `Cluster ${cluster} reports: ${reportedProblem.message}` }
+    }
+  }
+
+  if (hasSpecMismatch) {
     const message = `Cluster ${cluster} has a different ${formatList(differences)} in this GlobalService. Apply the same spec to all clusters.`
     return { code: 'specMismatch', message }
   }
 
   if (Math.abs(clockSkewMs) <= MAX_CLOCK_SKEW_MS) return null
   // The skew is rounded to minutes, because each change of the message causes a write that all clusters read.
-  const minutes = Math.round(Math.abs(clockSkewMs) / MAX_CLOCK_SKEW_MS)
+  const minutes = Math.round(Math.abs(clockSkewMs) / MS_PER_MINUTE)
   const message = `The clock of cluster ${cluster} is ${minutes} min ${clockSkewMs > 0 ? 'ahead of' : 'behind'} the local clock. Synchronize both with NTP.`
   return { code: 'clockSkew', message }
 }

@@ -38,9 +38,13 @@ export function mergeFlagAndRemoteNameServers(
 ): readonly NameServer[] {
   const joined = [...advertised].flatMap(([cluster, text]) => {
     if (configured.some((server) => server.cluster === cluster)) return []
-    const parsed = text.split(',', ADDRESS_RECORD_TYPES.length).flatMap((address) => parseIp(address) ?? [])
-    const ips = ADDRESS_RECORD_TYPES.flatMap(([family]) => parsed.find((ip) => ip.family === family) ?? [])
-    const allowed = ips.filter((ip) => isAllowed(cluster, ip))
+
+    const familyCount = ADDRESS_RECORD_TYPES.length
+    const parsed = text.split(',', familyCount).flatMap((address) => parseIp(address) ?? [])
+    const firstOfEachFamily = ADDRESS_RECORD_TYPES.flatMap(
+      ([family]) => parsed.find((ip) => ip.family === family) ?? [],
+    )
+    const allowed = firstOfEachFamily.filter((ip) => isAllowed(cluster, ip))
     return allowed.length === 0 ? [] : { cluster, ips: allowed }
   })
   return [...configured, ...joined]

@@ -16,6 +16,7 @@ export type ClusterPools = Readonly<{
 }>
 
 type PoolRange = Readonly<{
+  /** Index of the cluster in the list that is being compared. */
   cluster: number
   pool: KubeObject
   field: string
@@ -34,31 +35,37 @@ type PoolRange = Readonly<{
 export function findCrossClusterPoolProblems(clusters: readonly ClusterPools[]): readonly Problem[] {
   const ranges = clusters.flatMap(({ pools }, cluster) => parsePoolRanges(pools, cluster))
   const overlaps = new Map<PoolRange, PoolRange[]>()
-  const furthest = new Map<string, PoolRange>()
+  const furthestByGroup = new Map<string, PoolRange>()
 
   for (const entry of ranges.toSorted(compareByRange)) {
-    for (const other of furthest.values()) {
+    for (const other of furthestByGroup.values()) {
       if (!isConflict(entry, other)) continue
-      const [earlier, later] = other.cluster < entry.cluster ? [other, entry] : [entry, other]
-      const found = overlaps.get(later)
-      if (found) found.push(earlier)
-      else overlaps.set(later, [earlier])
+
+      // An overlap is recorded under the range whose cluster comes later in the list.
+      const [ofEarlierCluster, ofLaterCluster] = other.cluster < entry.cluster ? [other, entry] : [entry, other]
+      const recorded = overlaps.get(ofLaterCluster)
+      if (recorded) recorded.push(ofEarlierCluster)
+      else overlaps.set(ofLaterCluster, [ofEarlierCluster])
     }
 
-    const key = `${entry.cluster} ${entry.range.family} ${entry.shared}`
-    const known = furthest.get(key)
-    if (!known || known.range.last < entry.range.last) furthest.set(key, entry)
+    // Shared ranges form a group of their own, because they may overlap each other.
+    const group = `${entry.cluster} ${entry.range.family} ${entry.shared}`
+    const furthest = furthestByGroup.get(group)
+    if (!furthest || furthest.range.last < entry.range.last) furthestByGroup.set(group, entry)
   }
 
+  const localCluster = clusters.length - 1
   return [...overlaps].flatMap(([entry, others]) =>
-    entry.cluster === clusters.length - 1 ? buildOverlapProblem(entry, others, clusters) : [],
+    entry.cluster === localCluster ? buildOverlapProblem(entry, others, clusters) : [],
   )
 }
 
+/** Returns the valid ranges of one cluster's pools. Namespace selectors and validation errors do not matter here. */
 function parsePoolRanges(pools: readonly KubeObject[], cluster: number) {
-  const report = new ProblemCollector('')
+  const ignoredProblems = new ProblemCollector('')
   return pools.flatMap((object): PoolRange[] => {
-    const { pool, positions } = parsePool(object, new Map(), report.forObject(toObjectRef(object)))
+    const noNamespaces = new Map<string, null>()
+    const { pool, positions } = parsePool(object, noNamespaces, ignoredProblems.forObject(toObjectRef(object)))
     const shared = object.metadata.annotations[MULTI_CLUSTER_POOL_ANNOTATION] === 'true'
     return pool.blocks.map(({ text, range }, index) => {
       return { cluster, pool: object, field: `spec.addresses[${positions[index]}]`, text, range, shared }

@@ -61,7 +61,10 @@ export function extractLocalNetworks(object: KubeObject): readonly ProtectedNetw
     return cidrs.flatMap((text) => parseNetwork(String(text), 'in the local Service CIDR'))
   }
 
-  const { pool } = parsePool(object, new Map(), new ProblemCollector('').forObject(toObjectRef(object)))
+  // Only the ranges of an IPAddressPool matter here, not its namespace selectors or its validation errors.
+  const noNamespaces = new Map<string, null>()
+  const ignoredProblems = new ProblemCollector('').forObject(toObjectRef(object))
+  const { pool } = parsePool(object, noNamespaces, ignoredProblems)
   return pool.blocks.map(({ range }) => ({ range, description: `in the local pool ${name}`, isPool: true }))
 }
 

@@ -51,22 +51,27 @@ export function filterAllowedAddresses(
   const serviceRanges = listClusterRanges(services, cluster)
   const nodeRanges = listClusterRanges(nodes, cluster)
 
+  // A cluster without configured Service networks may use any address that is not protected.
   const mayServe = (ip: Ip) =>
     serviceRanges.length > 0 ? isWithinRanges(serviceRanges, ip, allowlist) : findProtectedNetworks(ip).length === 0
-  // A shared address is in a local pool. Sharing exempts no other protected network, such as cluster IPs or a metadata
-  // server.
+
+  // An address that the cluster shares with the local Service is allowed although it is in a local pool. It must not be
+  // in any other protected network, such as the cluster IPs or a metadata server.
   const isShared = (ip: Ip) =>
     shared.some((sharedIp) => isSameIp(sharedIp, ip)) && findProtectedNetworks(ip).every(({ isPool }) => isPool)
   const isAllowedAddress = (ip: Ip) => mayServe(ip) || isShared(ip)
+
   const isAllowedProbeAddress = (probeAddress: string) => {
     const ip = parseProbeAddressIp(probeAddress)
     return ip !== undefined && (mayServe(ip) || isWithinRanges(nodeRanges, ip, allowlist))
   }
 
+  // The problem names a rejected Service address if there is one, and the chart value that would allow the address.
   const rejectedAddress = addresses.find((ip) => !isAllowedAddress(ip))
-  const rejectedIp =
-    rejectedAddress ?? parseProbeAddressIp(probeAddresses.find((probeAddress) => !isAllowedProbeAddress(probeAddress)))
-  const chartValue = `fleet.${rejectedAddress ? 'clusterNetworks' : 'clusterNodeNetworks'}.${cluster}`
+  const findRejectedProbeAddress = () => probeAddresses.find((probeAddress) => !isAllowedProbeAddress(probeAddress))
+  const rejectedIp = rejectedAddress ?? parseProbeAddressIp(findRejectedProbeAddress())
+  const chartValue = rejectedAddress ? `fleet.clusterNetworks.${cluster}` : `fleet.clusterNodeNetworks.${cluster}`
+
   return {
     probeAddresses: probeAddresses.filter(isAllowedProbeAddress),
     addresses: addresses.filter(isAllowedAddress),
