@@ -28,6 +28,7 @@ export function computeSpecFingerprints(object: KubeObject): SpecFingerprints {
   const parsed = JSON.stringify(object.spec ?? {}).length <= MAX_SPEC_LENGTH ? parseGlobalService(object) : null
   if (!parsed?.ok) return { spec: computeFingerprint(object.spec) }
 
+  // The metadata is not part of the spec. The weights are hashed with the clusters, as the spec lists them together.
   const { namespace: _namespace, name: _name, createdMs: _createdMs, weights, ...fields } = parsed.service
   const clusters = fields.clusters?.map((cluster) => [cluster, weights.get(cluster) ?? 1])
   // A parsed field is named after its spec field, optionally with a unit suffix.
