@@ -25,15 +25,18 @@ const MAX_SPEC_LENGTH = 40_000
  * hashed as a whole.
  */
 export function computeSpecFingerprints(object: KubeObject): SpecFingerprints {
-  const parsed = JSON.stringify(object.spec ?? {}).length <= MAX_SPEC_LENGTH ? parseGlobalService(object) : null
+  const isOversized = JSON.stringify(object.spec ?? {}).length > MAX_SPEC_LENGTH
+  const parsed = isOversized ? null : parseGlobalService(object)
   if (!parsed?.ok) return { spec: computeFingerprint(object.spec) }
 
   // The metadata is not part of the spec. The weights are hashed with the clusters, as the spec lists them together.
   const { namespace: _namespace, name: _name, createdMs: _createdMs, weights, ...fields } = parsed.service
   const clusters = fields.clusters?.map((cluster) => [cluster, weights.get(cluster) ?? 1])
-  // A parsed field is named after its spec field, optionally with a unit suffix.
+
+  // Dropping the unit from the name of a parsed field gives its path: `ttlSeconds` becomes `spec.ttl`.
   const entries = Object.entries({ ...fields, clusters }).map(([key, value]) => {
-    return [`spec.${key.replace(/(?:Ms|Seconds)$/, '')}`, computeFingerprint(value)]
+    const fieldName = key.replace(/(?:Ms|Seconds)$/, '')
+    return [`spec.${fieldName}`, computeFingerprint(value)]
   })
   return Object.fromEntries(entries)
 }

@@ -40,15 +40,20 @@ export function selectTrafficTargets({ service, candidates, addresses }: Traffic
     const ips = addresses.get(cluster) ?? []
     if (ips.length === 0) return []
 
+    // Targets are sorted by impairment, and then by priority. With `failover`, the priority is the rank of the route.
+    // With the other policies, all clusters are equal, except that one with weight 0 comes last.
     const weight = service.policy === 'weighted' ? (service.weights.get(cluster) ?? 1) : 1
     const priorityByWeight = weight === 0 ? 1 : 0
     const priority = service.policy === 'failover' ? (rank ?? Number.POSITIVE_INFINITY) : priorityByWeight
-    return [{ cluster, ips, penalty: MEMBER_IMPAIRMENTS.indexOf(impairment), priority, weight }]
+    const penalty = MEMBER_IMPAIRMENTS.indexOf(impairment)
+    return [{ cluster, ips, penalty, priority, weight }]
   })
 
   const sorted = known.toSorted(compareTargets)
   const [best] = sorted
-  const servesOnlyBest = service.policy === 'failover' && best?.penalty !== UNKNOWN_PENALTY
+  const isBestHealthUnknown = best?.penalty === UNKNOWN_PENALTY
+  const servesOnlyBest = service.policy === 'failover' && !isBestHealthUnknown
+
   return sorted.map(({ cluster, ips, penalty, priority, weight }, index) => {
     const isTiedWithBest = penalty === best?.penalty && priority === best.priority
     const isServing = servesOnlyBest ? index === 0 : isTiedWithBest

@@ -40,14 +40,17 @@ export class UnreachableHaproxyBackendTracker {
   update(key: string, evaluation: Pick<GlobalServiceEvaluation, 'candidates' | 'targets'> | null): readonly string[] {
     if (!evaluation) this.#balancers.delete(key)
 
+    // Balancers depend on two facts about a GlobalService: whether it exists, and whether its best target is known to
+    // be healthy. Any balancer may depend on this one, so all are returned if either fact changes.
     const bestTarget = evaluation?.candidates.find(({ name }) => name === evaluation.targets[0]?.cluster)
-    const isUnknown = bestTarget?.impairment === 'unknown'
+    const isHealthUnknown = bestTarget?.impairment === 'unknown'
     const isEvaluated = evaluation !== null
-    if (isUnknown === this.#unknown.has(key) && isEvaluated === this.#evaluated.has(key)) return []
+    const isUnchanged = isHealthUnknown === this.#unknown.has(key) && isEvaluated === this.#evaluated.has(key)
+    if (isUnchanged) return []
 
     if (evaluation) this.#evaluated.add(key)
     else this.#evaluated.delete(key)
-    if (isUnknown) this.#unknown.add(key)
+    if (isHealthUnknown) this.#unknown.add(key)
     else this.#unknown.delete(key)
     return [...this.#balancers]
   }
