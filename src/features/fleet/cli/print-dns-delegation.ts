@@ -14,8 +14,8 @@ import type { DnsZoneSummary, FleetStatusResponse } from '../policy/status-respo
 import { queryLocalFleetController, readFleetReport } from './read-report.ts'
 
 /**
- * Prints the DNS configuration of each zone. Returns 1 if the cluster has no DNS server. If `runDir` is set, it asks the
- * fleet controller on this host through the socket in that directory, and does not use the API server.
+ * Prints the DNS configuration of each zone. Returns 1 if the cluster has no DNS server. If `runDir` is set, it asks
+ * the fleet controller on this host through the socket in that directory, and does not use the API server.
  */
 export async function runFleetDns(
   context: CommandContext,

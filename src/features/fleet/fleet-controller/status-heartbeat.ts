@@ -55,8 +55,8 @@ export class StatusHeartbeat {
   }
 
   /**
-   * Requests a heartbeat for the status that was written longest ago, if it is due. Handling at most one status per tick
-   * limits the rate of writes.
+   * Requests a heartbeat for the status that was written longest ago, if it is due. Handling at most one status per
+   * tick limits the rate of writes.
    */
   #tick(): void {
     const [oldest] = this.#writtenMs

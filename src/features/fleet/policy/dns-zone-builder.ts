@@ -103,8 +103,8 @@ export class DnsZoneBuilder {
   }
 
   /**
-   * Adds the hostnames that remote clusters define in a zone. Returns whether all of them are known and within the limit.
-   * `localOwners` maps each local hostname of the zone to its GlobalService.
+   * Adds the hostnames that remote clusters define in a zone. Returns whether all of them are known and within the
+   * limit. `localOwners` maps each local hostname of the zone to its GlobalService.
    */
   #addRemoteNames(
     { names, servfailNames }: ZoneNames,

@@ -67,8 +67,8 @@ export function buildZoneContent(zone: string, config: FleetDnsConfig, input: Zo
   const sourceByName = expandWildcards(zone, names)
   for (const server of config.nameServers) sourceByName.delete(formatNameServerHostname(server, zone))
 
-  // The ancestors of a name that has an answer never get SERVFAIL. A resolver with QNAME minimisation (RFC 9156) queries
-  // them first, and might give up. They are computed only when first needed.
+  // The ancestors of a name that has an answer never get SERVFAIL. A resolver with QNAME minimisation (RFC 9156)
+  // queries them first, and might give up. They are computed only when first needed.
   let parents: ReadonlySet<string> | undefined
   const isParentOfAnswer = (name: string) => {
     parents ??= new Set(
@@ -131,9 +131,11 @@ function expandWildcards(zone: string, names: ReadonlyMap<string, unknown>): Map
       if (closestWildcard && !names.has(name)) sourceByName.set(name, closestWildcard)
 
       const childWildcard = `*.${name}`
-      if (names.has(childWildcard)) closestWildcard = childWildcard
-      else if (closestWildcard && childWildcard.length <= MAX_NAME_LENGTH)
+      if (names.has(childWildcard)) {
+        closestWildcard = childWildcard
+      } else if (closestWildcard && childWildcard.length <= MAX_NAME_LENGTH) {
         sourceByName.set(childWildcard, closestWildcard)
+      }
     }
   }
   return sourceByName

@@ -60,7 +60,8 @@ export function recordProbeResult(
   const { health } = previous
   const hasSucceeded = reason === ''
 
-  // `streak` stores successes as a positive number and failures as a negative one. Each kind of result resets the other.
+  // `streak` stores successes as a positive number and failures as a negative one. Each kind of result resets the
+  // other.
   const successes = hasSucceeded ? Math.max(previous.streak, 0) + 1 : 0
   const failures = hasSucceeded ? 0 : Math.max(-previous.streak, 0) + 1
   const streak = successes - failures

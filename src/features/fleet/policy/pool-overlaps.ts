@@ -26,7 +26,8 @@ type PoolRange = Readonly<{
 }>
 
 /**
- * Returns a problem for each range of the last cluster, which is the local one, that overlaps a range of another cluster.
+ * Returns a problem for each range of the last cluster, which is the local one, that overlaps a range of another
+ * cluster.
  *
  * It visits the ranges in order of their first address. A range overlaps an earlier one if that ends at or after its
  * start, so it is enough to compare it with the furthest-reaching range of each other cluster. Pools within one cluster

@@ -40,8 +40,8 @@ export class UnreachableHaproxyBackendTracker {
   update(key: string, evaluation: Pick<GlobalServiceEvaluation, 'candidates' | 'targets'> | null): readonly string[] {
     if (!evaluation) this.#balancers.delete(key)
 
-    // Balancers depend on two facts about a GlobalService: whether it exists, and whether its best target is known to
-    // be healthy. Any balancer may depend on this one, so all are returned if either fact changes.
+    // Balancers depend on two facts about a GlobalService: whether it exists, and whether the health of its best target
+    // is unknown. Any balancer may depend on this GlobalService, so all are returned if either fact changes.
     const bestTarget = evaluation?.candidates.find(({ name }) => name === evaluation.targets[0]?.cluster)
     const isHealthUnknown = bestTarget?.impairment === 'unknown'
     const isEvaluated = evaluation !== null

@@ -166,7 +166,8 @@ export class MemberHealthProber {
       // whenever the timeout equals the interval.
       if (nowMs < state.dueMs || state.isRunning) continue
 
-      // Advance by whole intervals to the first due time after now. This keeps the member's phase, however late the tick.
+      // Advance by whole intervals to the first due time after now. This keeps the member's phase, however late the
+      // tick.
       const { intervalMs } = state.member.check
       const missedIntervals = Math.floor((nowMs - state.dueMs) / intervalMs)
       state.dueMs += (missedIntervals + 1) * intervalMs

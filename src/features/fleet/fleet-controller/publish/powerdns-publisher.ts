@@ -97,7 +97,9 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
     if (!isUpToDate) this.#scheduleRebuild()
   }
 
-  /** Returns the problem with a GlobalService's own hostnames, or else the first problem of a zone that contains them. */
+  /**
+   * Returns the problem with a GlobalService's own hostnames, or else the first problem of a zone that contains them.
+   */
   getProblem(key: string): GlobalServiceProblem | null {
     const hostnameProblem = this.#hostnames.problems.get(key)
     if (hostnameProblem) return hostnameProblem
@@ -151,7 +153,9 @@ export class PowerDnsPublisher implements TrafficTargetPublisher {
     this.#rebuildTimer ??= this.#options.clock.after(0, () => this.#rebuildZones())
   }
 
-  /** Builds all zones, passes them to the syncers, and reports each GlobalService whose hostname problem has changed. */
+  /**
+   * Builds all zones, passes them to the syncers, and reports each GlobalService whose hostname problem has changed.
+   */
   #rebuildZones(): void {
     this.#rebuildTimer = null
     const { config, hasExternalDns, log, onChange } = this.#options

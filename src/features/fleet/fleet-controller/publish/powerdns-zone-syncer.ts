@@ -85,7 +85,8 @@ export class PowerDnsZoneSyncer implements DnsOrHaproxyPodSyncer {
     const cached = await this.#takeVerifiedCache(zone)
     const current = cached?.sets ?? (await server.readZone(zone))
 
-    // If this syncer was closed during the reads, it has no desired content any more, and another leader may be writing.
+    // If this syncer was closed during the reads, it has no desired content any more, and another leader may be
+    // writing.
     const desired = this.#desired.get(zone)
     if (!desired) return
 

@@ -167,7 +167,10 @@ export class RemoteClusterManager {
     runInBackground('reading a kubeconfig', this.#connect(cluster, connection))
   }
 
-  /** Parses the kubeconfig and opens a new connection. An existing connection stays in use until the new one replaces it. */
+  /**
+   * Parses the kubeconfig and opens a new connection. An existing connection stays in use until the new one replaces
+   * it.
+   */
   async #connect(cluster: string, connection: ClusterConnection): Promise<void> {
     const { credentials } = connection
     const kubeconfig = Buffer.from(credentials.encodedKubeconfig, 'base64').toString()

@@ -286,8 +286,8 @@ export class RemoteCluster {
         }
       }
 
-      // While the cache is stale, each poll relists. An API server that has just started denies access at first, and the
-      // informers on their own would back off for several seconds.
+      // While the cache is stale, each poll relists. An API server that has just started denies access at first, and
+      // the informers on their own would back off for several seconds.
       const needsRelist = !wasResponding || !this.#isFresh
       if (result.ok && this.#hasSynced && needsRelist) runInBackground('reading a cluster again', this.#refresh())
 
