@@ -135,7 +135,7 @@ export function buildAccessFindings(
   })
 }
 
-type Entry = AccessProblem & Omit<AccessReport, 'problems'>
+/** One problem, together with the process that has reported it. */
 
 function describeProblems(code: AccessProblemCode, entries: readonly Entry[]): string {
   const subjects = [...new Set(entries.map(({ subject }) => subject))].toSorted()

@@ -77,8 +77,11 @@ export class Acknowledgements {
   }
 
   /**
-   * Returns the ways to acknowledge a warning, each as the objects that must all have the annotation. The first is the
-   * one to suggest: a configuration object, because its annotation also covers nodes that join later.
+   * Returns the ways to acknowledge a warning. Each way is a group of objects that must all have the annotation: the
+   * pools that the warning names, the affected objects of one kind, or the pools of the affected Services.
+   *
+   * The first group is the one to suggest. Configuration objects come before Nodes, because their annotation also
+   * covers nodes that join later.
    */
   #listOptions(warning: Warning): readonly (readonly KubeObject[])[] {
     const { concerns = [], pools = [] } = warning
