@@ -112,23 +112,28 @@ export function buildAccessFindings(
   reports: readonly AccessReport[],
   missingCrds: readonly string[] = [],
 ): readonly Finding[] {
-  const observed = missingCrds.map((subject): AccessProblem => ({ code: 'crdMissing', subject }))
-  const allReports: readonly AccessReport[] = [...reports, { component: 'controller', node: '', problems: observed }]
-  const entries = allReports.flatMap(({ problems, ...reporter }) =>
+  // The caller's own observations take the form of one more report. Its component never appears in the message.
+  const callerProblems = missingCrds.map((subject): AccessProblem => ({ code: 'crdMissing', subject }))
+  const callerReport: AccessReport = { component: 'controller', node: '', problems: callerProblems }
+
+  const entries = [...reports, callerReport].flatMap(({ problems, ...reporter }) =>
     problems.map((problem): Entry => ({ ...reporter, ...problem })),
   )
-  const isCrdMissing = entries.some(({ code, subject }) => code === 'crdMissing' && CONFIG_CRD_PATTERN.test(subject))
+  const isConfigCrdMissing = entries.some(
+    ({ code, subject }) => code === 'crdMissing' && CONFIG_CRD_PATTERN.test(subject),
+  )
 
   return ACCESS_PROBLEM_CODES.flatMap((code) => {
     // The advice for a missing CRD includes applying its objects again.
-    if (isCrdMissing && code === 'configurationDeleted') return []
+    if (isConfigCrdMissing && code === 'configurationDeleted') return []
 
     const matching = entries.filter((entry) => entry.code === code)
-    const isShared = code === 'crdMissing' || code === 'configurationDeleted'
-    const groups = Map.groupBy(matching, ({ component }) => (isShared ? 'all' : component))
+    const isClusterWide = code === 'crdMissing' || code === 'configurationDeleted'
+    const groups = Map.groupBy(matching, ({ component }) => (isClusterWide ? 'all' : component))
 
     return Array.from(groups.values(), (group): Finding => {
-      const nodes = new Set(isShared ? [] : group.flatMap(({ node }) => node || []))
+      const reportingNodes = group.map(({ node }) => node).filter((node) => node !== '')
+      const nodes = new Set(isClusterWide ? [] : reportingNodes)
       const concerns = [...nodes].toSorted().map((node) => `Node ${node}` as const)
       return createFinding(code, describeProblems(code, group), { concerns })
     })

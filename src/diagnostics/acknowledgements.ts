@@ -90,10 +90,10 @@ export class Acknowledgements {
 
     const servicePools = getAffectedObjectNames(warning, 'Service').flatMap((key) => this.#findPool(key) ?? [])
     const affectedByKind = [...Map.groupBy(lookUp(concerns), ({ kind }) => kind).values()]
-    const configObjects = affectedByKind.filter((objects) => objects[0]?.kind !== 'Node')
-    const nodes = affectedByKind.filter((objects) => objects[0]?.kind === 'Node')
+    const configObjectGroups = affectedByKind.filter((objects) => objects[0]?.kind !== 'Node')
+    const nodeGroups = affectedByKind.filter((objects) => objects[0]?.kind === 'Node')
 
-    const candidates = [lookUpPools(pools), ...configObjects, ...nodes, lookUpPools(servicePools)]
+    const candidates = [lookUpPools(pools), ...configObjectGroups, ...nodeGroups, lookUpPools(servicePools)]
     const options = candidates.filter((objects) => objects.length > 0)
     if (options.length > 0) return options
 

@@ -117,11 +117,16 @@ export function checkUdpTargetPorts(
   const ready = pods.filter(({ isReady }) => isReady)
   if (ready.length === 0) return []
 
-  const isUnused = ({ name, port }: ContainerPort) => !targets.includes(name) && !targets.includes(port)
-  const isLacking = ({ ports, udpPorts }: PodSummary, target: number | string) => {
+  const isUnusedByService = ({ name, port }: ContainerPort) => !targets.includes(name) && !targets.includes(port)
+  const isLacking = ({ ports: tcpPorts, udpPorts }: PodSummary, target: number | string) => {
+    // The summary omits the UDP ports of a Pod that has too many, and the target may be among them.
     if (!udpPorts) return false
-    if (typeof target === 'string') return udpPorts.every(({ name }) => name !== target)
-    return udpPorts.some(isUnused) && [...udpPorts, ...ports].every(({ port }) => port !== target)
+
+    const isNamedPort = typeof target === 'string'
+    if (isNamedPort) return udpPorts.every(({ name }) => name !== target)
+
+    const declaresTarget = [...udpPorts, ...tcpPorts].some(({ port }) => port === target)
+    return udpPorts.some(isUnusedByService) && !declaresTarget
   }
 
   return targets
@@ -231,21 +236,26 @@ function formatTarget(target: number | string): string {
   return typeof target === 'string' ? quoteUserString(target) : String(target)
 }
 
+function isProblem(fact: ExplainFact): boolean {
+  return fact.ok === false
+}
+
 /** A port that no Pod serves is idle if the Service may work without it, as with an HTTPS port while TLS is off. */
 function isIdlePort(port: TargetPortProbe, { ports, udpPorts = [] }: ServiceBackends): boolean {
   const isUnserved = port.result === 'refused' || port.result === 'undeclared'
   if (!isUnserved) return false
 
-  // A port whose probe timed out may be the working one. That is assumed only to excuse a port that would be a problem.
-  const isProblem = buildPortFact(port).ok === false
-  const mayTcpWork = ports.some(({ result }) => result === 'open' || (result === 'timeout' && isProblem))
+  // A port whose probe has timed out may or may not work. It gets the benefit of the doubt only if `port` would
+  // otherwise be reported as a problem.
+  const countsTimeoutAsOpen = isProblem(buildPortFact(port))
+  const mayTcpWork = ports.some(({ result }) => result === 'open' || (result === 'timeout' && countsTimeoutAsOpen))
   const mayUdpWork = udpPorts.some(({ isUndeclared }) => !isUndeclared)
   return mayTcpWork || mayUdpWork
 }
 
 /** Reports whether the Pods refuse so many connections that a failed data path probe needs no other explanation. */
 export function explainsFailedConnections(backends: ServiceBackends): boolean {
-  return backends.ports.some((port) => buildPortFact(port).ok === false && !isIdlePort(port, backends))
+  return backends.ports.some((port) => isProblem(buildPortFact(port)) && !isIdlePort(port, backends))
 }
 
 /**
@@ -254,15 +264,17 @@ export function explainsFailedConnections(backends: ServiceBackends): boolean {
  */
 function assessTargetPorts(backends: ServiceBackends): readonly (ExplainFact & { severity?: Finding['severity'] })[] {
   const tcp = backends.ports.map((port) => {
-    const fact = buildPortFact(port)
-    if (!isIdlePort(port, backends)) {
-      if (fact.ok !== false) return fact
-      return { ...fact, severity: port.result === 'open' ? 'warning' : 'error' } as const
+    if (isIdlePort(port, backends)) {
+      const hint = port.result === 'refused' ? ` ${LOOPBACK_HINT}` : ''
+      const text = `No Pod answers on port ${formatTarget(port.target)}, which is one of several ports of the Service. If clients need this port, check its targetPort.${hint}`
+      return { ...buildFact('note', text), severity: 'warning' } as const
     }
 
-    const hint = port.result === 'refused' ? ` ${LOOPBACK_HINT}` : ''
-    const text = `No Pod answers on port ${formatTarget(port.target)}, which is one of several ports of the Service. If clients need this port, check its targetPort.${hint}`
-    return { ...buildFact('note', text), severity: 'warning' } as const
+    const fact = buildPortFact(port)
+    if (!isProblem(fact)) return fact
+
+    const isOpenOnSomePods = port.result === 'open'
+    return { ...fact, severity: isOpenOnSomePods ? 'warning' : 'error' } as const
   })
 
   const udp = (backends.udpPorts ?? []).flatMap(({ target, isUndeclared }) => {
@@ -298,19 +310,22 @@ export function explainBackendPods(
   { namespace, clusterFamilies }: Pick<Service, 'namespace' | 'clusterFamilies'>,
 ): readonly ExplainFact[] {
   const { pods, isComplete } = backends
-  const ready = pods.filter(({ isReady }) => isReady).length
-  const diagnosis = formatRemediation(diagnoseUnreadyPods(backends, nodes, namespace))
+  const readyCount = pods.filter(({ isReady }) => isReady).length
   const total = isComplete ? `${pods.length}` : `the first ${pods.length}`
-  const verb = ready === 1 ? 'is' : 'are'
-  const podFact: ExplainFact =
-    diagnosis === ''
-      ? buildFact(ready > 0 ? 'ok' : 'note', `${ready} of ${total} ${verb} ready`)
-      : { ...buildFact('problem', diagnosis), restates: 'noEndpoints' }
+  const verb = readyCount === 1 ? 'is' : 'are'
 
-  const limit = clusterFamilies.length > 1 ? ' (only its primary IP family is checked)' : ''
+  const whyNoPodIsReady = formatRemediation(diagnoseUnreadyPods(backends, nodes, namespace))
+  const podFact: ExplainFact =
+    whyNoPodIsReady === ''
+      ? buildFact(readyCount > 0 ? 'ok' : 'note', `${readyCount} of ${total} ${verb} ready`)
+      : { ...buildFact('problem', whyNoPodIsReady), restates: 'noEndpoints' }
+
+  const dualStackCaveat = clusterFamilies.length > 1 ? ' (only its primary IP family is checked)' : ''
   const portFacts = assessTargetPorts(backends).map(({ severity, ...fact }): ExplainFact => {
-    if (severity) return { ...fact, restates: 'targetPortClosed' }
-    return fact.ok ? buildFact('ok', fact.text + limit) : fact
+    const isAlsoFinding = severity !== undefined
+    if (isAlsoFinding) return { ...fact, restates: 'targetPortClosed' }
+
+    return fact.ok ? buildFact('ok', fact.text + dualStackCaveat) : fact
   })
 
   return [podFact, ...portFacts]

@@ -14,16 +14,20 @@ type Session = Pick<BgpSessionStatusRow, 'bfd' | 'isLocal' | 'holdTime' | 'grace
 export function explainBgpFailoverTime(peer: Peer, sessions: readonly Session[]): readonly ExplainFact[] {
   if (sessions.some(({ isLocal }) => isLocal)) return []
 
-  const texts = sessions.flatMap(({ bfd, holdTime = '', gracefulRestartTime = '' }) => {
+  const durations = sessions.flatMap(({ bfd, holdTime = '', gracefulRestartTime = '' }) => {
     const holdMs = parseDuration(holdTime)
-    return holdMs === undefined || bfd === 'up' ? [] : formatTime(holdMs, parseDuration(gracefulRestartTime))
+    const hasNegotiatedTimers = holdMs !== undefined
+    if (!hasNegotiatedTimers || bfd === 'up') return []
+
+    return formatTime(holdMs, parseDuration(gracefulRestartTime))
   })
 
-  if (texts.length === 0 && peer.bfdProfile === null) {
-    texts.push(formatTime(peer.holdMs ?? DEFAULT_HOLD_TIME_MS, peer.gracefulRestart?.restartMs))
+  const isBfdConfigured = peer.bfdProfile !== null
+  if (durations.length === 0 && !isBfdConfigured) {
+    durations.push(formatTime(peer.holdMs ?? DEFAULT_HOLD_TIME_MS, peer.gracefulRestart?.restartMs))
   }
 
-  return [...new Set(texts)].map((text) =>
+  return [...new Set(durations)].map((text) =>
     buildFact('note', `without BFD, peer ${peer.name} may keep sending traffic to a dead node ${text}`),
   )
 }
