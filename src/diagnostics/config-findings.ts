@@ -20,7 +20,8 @@ export function configProblemsToFindings(problems: Iterable<Problem>, context: L
   return [...problems].flatMap((problem) => {
     const { severity, object } = problem
     const code = adoptFindingCode(problem.code)
-    const concerns = object.kind === '' ? [] : [formatObjectLabel(object)]
+    const concernsNoObject = object.kind === ''
+    const concerns = concernsNoObject ? [] : [formatObjectLabel(object)]
     const finding = {
       code,
       severity,
@@ -51,21 +52,27 @@ export function listAdvertisementCauses(pool: string, context: LintContext): rea
   return causes.get(pool) ?? []
 }
 
+/**
+ * Maps each pool to the findings that would explain why it is not advertised. It corrects the typos of each
+ * advertisement in memory, to learn which pools the advertisement was meant for. Such a pool stays unadvertised if the
+ * advertisement as written does not select the pool, or selects no Node.
+ */
 function indexAdvertisementCauses(context: LintContext): ReadonlyMap<string, readonly CauseReference[]> {
   const { l2, bgp, model } = context.draft
   const causes = new Map<string, readonly CauseReference[]>()
 
   for (const [kind, parsed] of [['L2Advertisement', l2] as const, ['BGPAdvertisement', bgp] as const]) {
     for (const object of listMetallbObjects(context, kind)) {
-      const found = parsed.find(({ advertisement }) => advertisement.name === object.metadata.name)
+      const asWritten = parsed.find(({ advertisement }) => advertisement.name === object.metadata.name)
       const typoPatch = buildTypoPatch(object, context.objects) ?? {}
       const { spec: correctedSpec } = applyObjectEdit({ object, patch: typoPatch })
+      const intendedPools = selectPools(asRecord(correctedSpec), model.pools, NOOP_PROBLEM_REPORTER)
 
-      for (const { name } of selectPools(asRecord(correctedSpec), model.pools, NOOP_PROBLEM_REPORTER)) {
+      for (const { name } of intendedPools) {
         const codes: CauseReference['code'][] = []
-        const isAlreadySelected = found?.pools.some((pool) => pool.name === name)
-        if (!isAlreadySelected) codes.push('unknownPool', 'advertisesNoPool')
-        if (found?.advertisement.nodes.size === 0) codes.push('unknownLabel', 'selectsNoNode')
+        const isSelectedAsWritten = asWritten?.pools.some((pool) => pool.name === name)
+        if (!isSelectedAsWritten) codes.push('unknownPool', 'advertisesNoPool')
+        if (asWritten?.advertisement.nodes.size === 0) codes.push('unknownLabel', 'selectsNoNode')
 
         const objects = [`${kind} ${object.metadata.name}`] as const
         causes.set(name, [...(causes.get(name) ?? []), ...codes.map((code) => ({ code, objects }))])
@@ -88,8 +95,9 @@ function buildFixCommand(problem: Problem, context: LintContext): string {
       const pool = context.draft.model.pools.find(({ name }) => name === problem.object.name)
       if (!pool) return ''
 
-      const addresses = excludeInfrastructureAddresses(pool, [...context.taken, ...(context.answered ?? [])])
-      return addresses.length === 0 ? '' : formatPatchCommand(problem, { addresses })
+      const usedByOtherHosts = [...context.taken, ...(context.answered ?? [])]
+      const remainingRanges = excludeInfrastructureAddresses(pool, usedByOtherHosts)
+      return remainingRanges.length === 0 ? '' : formatPatchCommand(problem, { addresses: remainingRanges })
     }
     case 'unknownPool':
     case 'unknownPeer':
@@ -131,7 +139,8 @@ function mergeExclusions(selectors: readonly LabelSelector[]): readonly LabelSel
   const others = selectors.filter((selector) => !isExclusionOnly(selector))
   const conditions = excluding.flatMap(({ matchExpressions = [] }) => matchExpressions)
 
-  const targets: readonly LabelSelector[] = others.length === 0 ? [{}] : others
+  const selectAllNodes: LabelSelector = {}
+  const targets = others.length === 0 ? [selectAllNodes] : others
   return targets.map((selector) => {
     return { ...selector, matchExpressions: [...(selector.matchExpressions ?? []), ...conditions] }
   })
