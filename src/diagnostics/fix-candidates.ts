@@ -48,8 +48,9 @@ export type FixCandidateInput = Readonly<{
   table: AllocationTable
   /** The Service object as stored in the API server. */
   object: KubeObject
-  /** The configuration objects. The next field is their namespace. */
+  /** The configuration objects. */
   objects: readonly KubeObject[]
+  /** The namespace of the configuration objects. */
   namespace: string
   endpoints: readonly Endpoint[]
   /** Returns the stored object of another Service, given as `namespace/name`. */
@@ -107,6 +108,7 @@ function* generateServiceFixes(input: FixCandidateInput): Generator<FixCandidate
   const patchService = (patch: UnstructuredObject, caution = ''): FixCandidate => ({ object, patch, caution })
   const annotate = (annotations: Annotations, caution = '') => patchService({ metadata: { annotations } }, caution)
 
+  // Correct what looks like a mistake: a misspelled key, an address in CIDR notation, or a misspelled pool name.
   yield* generateAnnotationTypoFixes({ object, service })
   const requestedIps = getAnnotation(service, 'loadBalancerIPs') ?? ''
   const withoutPrefixLength = requestedIps.replaceAll(/\/\d+/g, '')
@@ -118,6 +120,7 @@ function* generateServiceFixes(input: FixCandidateInput): Generator<FixCandidate
   const suggestion = table.pool(requestedPool) ? undefined : findClosestMatch(requestedPool, getNames(model.pools))
   if (suggestion !== undefined) yield annotate({ [`${ANNOTATION_PREFIX}address-pool`]: suggestion })
 
+  // Share the requested address with the Services that hold it.
   const sharingKey = findSharingKey(service, table)
   if (sharingKey !== '') {
     yield annotate({ [`${ANNOTATION_PREFIX}allow-shared-ip`]: sharingKey }, 'Both Services then share one address.')
@@ -125,6 +128,7 @@ function* generateServiceFixes(input: FixCandidateInput): Generator<FixCandidate
     yield* generateSharingFixes(input)
   }
 
+  // Give up the requested address or pool.
   const dropsRequest =
     'With this fix, the Service no longer requests its address or pool. Check who can reach the new address.'
   if (foreignAnnotation) yield annotate({ [foreignAnnotation]: null }, dropsRequest)
@@ -133,11 +137,13 @@ function* generateServiceFixes(input: FixCandidateInput): Generator<FixCandidate
     if (hasAnnotation(service, name)) yield annotate(buildAnnotationRemoval(service, name), dropsRequest)
   }
 
+  // Request another pool.
   for (const { name, autoAssign } of model.pools) {
     const caution = autoAssign ? '' : `Pool ${name} has autoAssign: false, so it may be meant for other Services.`
     if (name !== requestedPool) yield annotate({ [`${ANNOTATION_PREFIX}address-pool`]: name }, caution)
   }
 
+  // Give up sharing, or the need for both IP families.
   if (hasAnnotation(service, 'allow-shared-ip')) yield annotate(buildAnnotationRemoval(service, 'allow-shared-ip'))
   if (service.ipFamilyPolicy === 'RequireDualStack') yield patchService({ spec: { ipFamilyPolicy: 'PreferDualStack' } })
 }
@@ -197,7 +203,8 @@ function* generateSharingFixes(input: FixCandidateInput): Generator<FixCandidate
   if (holders.length === 0 || holders.length > MAX_ANNOTATED_HOLDERS) return
   if (!holders.every((holder) => isInSameNamespace(service.key, holder))) return
 
-  // A key works across namespaces, so a new one must be hard to guess. Only manifests lack a UID.
+  // A sharing key works across namespaces, so a new key must be hard to guess. The Service's UID serves as that key. A
+  // Service that was read from a manifest has no UID, so its name is used.
   const key = sharing.sharingKey || (object.metadata.uid ?? object.metadata.name)
   const patch = { metadata: { annotations: { [`${ANNOTATION_PREFIX}allow-shared-ip`]: key } } }
   const edits = holders.flatMap((holder) => getServiceObject(holder) ?? []).map((holder) => ({ object: holder, patch }))

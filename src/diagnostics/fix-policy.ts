@@ -32,7 +32,14 @@ const RestrictingFields = lenientObject({
 } satisfies EntriesOf<L2AdvertisementSpec & BGPAdvertisementSpec>)
 const EDITABLE_SERVICE_FIELDS = ['loadBalancerIP', 'ipFamilyPolicy'] satisfies (keyof V1ServiceSpec)[]
 
-/** Returns whether an edit keeps all selectors, source ranges and serviceAllocation limits in force. */
+/**
+ * Returns whether an edit keeps all selectors, source ranges and serviceAllocation limits in force. These edits do:
+ * - creating the cluster's first pool, or changing only the addresses of a pool
+ * - creating the first advertisement, or one with the same restrictions as an existing one
+ * - changing a Service's annotations or its `EDITABLE_SERVICE_FIELDS`
+ * - removing the exclude label from a Node
+ * - correcting the typos of a configuration object
+ */
 export function keepsRestrictions(edit: ObjectEdit, context: FixPolicyContext): boolean {
   const { object } = edit
   if ('isNew' in edit) {

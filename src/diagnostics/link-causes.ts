@@ -27,6 +27,7 @@ const UNRESPONSIVE_NODE_SYMPTOMS: ReadonlySet<FindingCode | typeof DATA_PATH_FAI
 export class CauseLinker {
   readonly #snapshot: FullSnapshot
   readonly #rows: ReadonlyMap<string, ServiceStatusRow>
+  /** Caches the results of `#listCauses`, because thousands of Services can share a reason, a pool and a node. */
   readonly #causes = new Map<string, readonly CauseReference[]>()
   readonly #unresponsive: readonly CauseReference[]
 
@@ -88,11 +89,14 @@ export class CauseLinker {
       case 'speakersForbidden':
         return [{ code: reason }]
       case 'noSpeakerOnEligibleNodes': {
+        // A reported entry names the node that lacks a speaker, if any. Without an entry, it may be any node that
+        // advertises the pool.
         const reported = entry?.node === undefined ? [] : [`Node ${entry.node}` as const]
         const nodes = entry ? reported : listNodes([...l2, ...bgp])
         return referTo(['speakerMissing', 'nodeLost'], nodes)
       }
       case 'noSession': {
+        // An advertisement that names no peers applies to all peers.
         const isAdvertisedOver = (node: string, peer: string) =>
           bgp.some(({ nodes, peers }) => nodes.has(node) && (peers.size === 0 || peers.has(peer)))
         const sessions = (overview.sessions ?? []).filter(({ node, peer }) => isAdvertisedOver(node, peer))
