@@ -158,12 +158,19 @@ export type FindingLayout = Readonly<{
 export function layOutFinding({ message, concerns = [] }: Pick<Finding, 'message' | 'concerns'>): FindingLayout {
   const [heading, ...details] = splitSentences(message)
 
-  // Sentences name nodes and Services without their kind. The names of other objects are often ordinary words.
-  const words = ` ${heading.replaceAll(/[,:;()]|\.$|'s\b/g, ' ')} `
-  const isNamed = (object: ObjectLabel) => words.includes(` ${object.replace(/^(?:Node|Service) /, '')} `)
-  const unnamed = [...groupByKind(concerns).values()].filter((objects) => !objects.every(isNamed))
+  // Replacing punctuation and the possessive 's by spaces lets the search below match whole words only.
+  const withoutPunctuation = heading.replaceAll(/[,:;()]|\.$|'s\b/g, ' ')
+  const paddedHeading = ` ${withoutPunctuation} `
+  const isInHeading = (object: ObjectLabel) => {
+    // Sentences name nodes and Services without their kind. Other objects must appear with their kind, because their
+    // names are often ordinary words.
+    const mention = object.replace(/^(?:Node|Service) /, '')
+    return paddedHeading.includes(` ${mention} `)
+  }
 
-  return { heading, affects: formatObjects(unnamed.flat()), details }
+  // If the heading omits one object of a kind, all objects of that kind are listed.
+  const groupsToList = [...groupByKind(concerns).values()].filter((objects) => !objects.every(isInHeading))
+  return { heading, affects: formatObjects(groupsToList.flat()), details }
 }
 
 const MAX_LISTED_NAMES = 6

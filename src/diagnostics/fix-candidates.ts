@@ -103,6 +103,7 @@ function generateConfigTypoFixes({ objects, namespace }: FixCandidateInput): Ite
     .take(MAX_TYPO_CANDIDATES)
 }
 
+/** Yields edits of the Service itself. They are JSON merge patches, in which null removes a field. */
 function* generateServiceFixes(input: FixCandidateInput): Generator<FixCandidate> {
   const { object, service, model, table } = input
   const patchService = (patch: UnstructuredObject, caution = ''): FixCandidate => ({ object, patch, caution })
@@ -122,7 +123,8 @@ function* generateServiceFixes(input: FixCandidateInput): Generator<FixCandidate
 
   // Share the requested address with the Services that hold it.
   const sharingKey = findSharingKey(service, table)
-  if (sharingKey !== '') {
+  const isAlreadyShared = sharingKey !== ''
+  if (isAlreadyShared) {
     yield annotate({ [`${ANNOTATION_PREFIX}allow-shared-ip`]: sharingKey }, 'Both Services then share one address.')
   } else {
     yield* generateSharingFixes(input)
@@ -157,7 +159,9 @@ export function* generateAnnotationTypoFixes({
     const suggestion = suggestAnnotation(key)
     if (suggestion === undefined) continue
 
-    const annotations = { ...(field === 'annotations' && { [key]: null }), [suggestion]: service[field][key] ?? '' }
+    // The key is either a misspelled annotation, which the patch removes, or a label, which stays.
+    const removal = field === 'annotations' ? { [key]: null } : {}
+    const annotations = { ...removal, [suggestion]: service[field][key] ?? '' }
     yield { object, patch: { metadata: { annotations } } }
   }
 }
@@ -187,8 +191,11 @@ function findSharingKey(service: Service, table: AllocationTable): string {
   const pool = ip && table.findPool(ip)
   const conflict = pool ? table.findConflict(service.key, { pool: pool.name, ips: [ip], sharing }) : null
 
-  const isKnown = conflict?.type === 'key' && conflict.users.some((user) => isInSameNamespace(service.key, user))
-  return isKnown ? conflict.existing.sharingKey : ''
+  const hasDifferentSharingKey = conflict?.type === 'key'
+  if (!hasDifferentSharingKey) return ''
+
+  const isKeyUsedInOwnNamespace = conflict.users.some((user) => isInSameNamespace(service.key, user))
+  return isKeyUsedInOwnNamespace ? conflict.existing.sharingKey : ''
 }
 
 /**
@@ -208,11 +215,14 @@ function* generateSharingFixes(input: FixCandidateInput): Generator<FixCandidate
   const key = sharing.sharingKey || (object.metadata.uid ?? object.metadata.name)
   const patch = { metadata: { annotations: { [`${ANNOTATION_PREFIX}allow-shared-ip`]: key } } }
   const edits = holders.flatMap((holder) => getServiceObject(holder) ?? []).map((holder) => ({ object: holder, patch }))
-  if (sharing.sharingKey === '') edits.push({ object, patch })
+  const lacksOwnKey = sharing.sharingKey === ''
+  if (lacksOwnKey) edits.push({ object, patch })
 
-  const last = edits.pop()
+  // All edits form one candidate, which consists of a main edit and its prerequisites.
+  const mainEdit = edits.at(-1)
+  const prerequisites = edits.slice(0, -1)
   const caution = `The Service then shares the address with ${formatList(holders)}. Any Service with the same sharing key can claim the unused ports of the address, even in another namespace.`
-  if (last) yield { ...last, caution, prerequisites: edits }
+  if (mainEdit) yield { ...mainEdit, caution, prerequisites }
 }
 
 /** Yields the removal of the exclude label, first for the nodes that run a Pod of the Service. */
@@ -272,6 +282,7 @@ function buildObject(
   return { apiVersion: 'metallb.io/v1beta1', kind, metadata: { name, namespace, labels: {}, annotations: {} }, spec }
 }
 
+/** Yields a first pool if there is none, and a further address range for each pool that the Service may use. */
 function* generatePoolFixes({ service, objects, model, namespace, table }: FixCandidateInput): Generator<FixCandidate> {
   if (model.pools.length === 0) {
     const spec = { addresses: [EXAMPLE_RANGE] }
@@ -280,7 +291,8 @@ function* generatePoolFixes({ service, objects, model, namespace, table }: FixCa
   }
 
   const { pool: requestedPool } = parseAllocationRequest(service)
-  for (const pool of model.pools.filter(({ name }) => requestedPool === '' || name === requestedPool)) {
+  const acceptsAnyPool = requestedPool === ''
+  for (const pool of model.pools.filter(({ name }) => acceptsAnyPool || name === requestedPool)) {
     const object = objects.find(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === pool.name)
     if (!object || isManagedByController(object)) continue
 

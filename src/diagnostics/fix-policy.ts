@@ -43,7 +43,10 @@ const EDITABLE_SERVICE_FIELDS = ['loadBalancerIP', 'ipFamilyPolicy'] satisfies (
 export function keepsRestrictions(edit: ObjectEdit, context: FixPolicyContext): boolean {
   const { object } = edit
   if ('isNew' in edit) {
-    if (object.kind === 'IPAddressPool') return context.objects.every(({ kind }) => kind !== object.kind)
+    if (object.kind === 'IPAddressPool') {
+      const isFirstPool = context.objects.every(({ kind }) => kind !== 'IPAddressPool')
+      return isFirstPool
+    }
 
     const templates = listAdvertisementTemplates(context)
     const hasSameRestrictions = (other: KubeObject) =>

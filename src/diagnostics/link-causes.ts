@@ -41,39 +41,52 @@ export class CauseLinker {
 
   /** Returns the finding with its cause fields. Fields that a check has set are kept, unless a node is unresponsive. */
   link(finding: Finding): Finding {
-    const row = this.#rows.get(getAffectedObjectNames(finding, 'Service')[0] ?? '')
     const { code, concerns = [] } = finding
     if (this.#unresponsive.length > 0 && UNRESPONSIVE_NODE_SYMPTOMS.has(code)) {
+      // The cause takes over the objects of its symptoms, and should not list the nodes that merely saw a symptom.
       const concernsWithoutNodes = concerns.filter((label) => !label.startsWith('Node '))
       return { ...finding, causedBy: this.#unresponsive, concerns: concernsWithoutNodes }
     }
 
     const { causedBy = [], causedOnSameObjectBy = [], mergeBy } = describeCode(code)
-    const causes = [...causedBy.map((cause) => ({ code: cause })), ...referTo(causedOnSameObjectBy, concerns)]
-    const fields = row?.code === code && mergeBy !== 'cause' ? this.#linkService(row, code) : buildMergeKey(finding)
-    return { ...fields, ...(causes.length > 0 && { causedBy: causes }), ...finding }
+    const catalogueCauses = [...causedBy.map((cause) => ({ code: cause })), ...referTo(causedOnSameObjectBy, concerns)]
+
+    const [service = ''] = getAffectedObjectNames(finding, 'Service')
+    const row = this.#rows.get(service)
+    const reportsServiceState = row?.code === code
+    const derived = reportsServiceState && mergeBy !== 'cause' ? this.#linkService(row, code) : buildMergeKey(finding)
+
+    // Later fields win, so the check's own fields override the catalogue's, and those override the derived ones.
+    return { ...derived, ...(catalogueCauses.length > 0 && { causedBy: catalogueCauses }), ...finding }
   }
 
+  /** Derives the cause fields for the finding about a Service that has failed an ARP/NDP probe or is not announced. */
   #linkService(row: ServiceStatusRow, code: FindingCode): CauseFields {
-    const probed = row.addresses.flatMap((ip) => this.#snapshot.probeFailures?.get(`${code} ${ip}`) ?? [])[0]
-    if (probed) {
-      // Packet loss at either end explains a missing reply, but not an extra one.
+    const [failedProbe] = row.addresses.flatMap((ip) => this.#snapshot.probeFailures?.get(`${code} ${ip}`) ?? [])
+    if (failedProbe) {
+      // Packet loss on the probing or the announcing node explains a missing reply, but not a reply from a second host.
+      const isReplyMissing = row.state === 'NotAnnounced'
       const owners = row.announcers?.flatMap(({ protocol, node }) => (protocol === 'layer2' ? node : [])) ?? []
-      const ends = row.state === 'NotAnnounced' ? [probed.from, ...owners] : []
-      const endLabels = ends.map((node) => `Node ${node}` as const)
-      return { sharedMessage: probed.message, causedBy: referTo(['packetLoss'], endLabels) }
+      const suspectNodes = isReplyMissing ? [failedProbe.from, ...owners] : []
+      const suspectLabels = suspectNodes.map((node) => `Node ${node}` as const)
+      return { sharedMessage: failedProbe.message, causedBy: referTo(['packetLoss'], suspectLabels) }
     }
 
+    if (row.state !== 'NotAnnounced') return {}
+
+    // A message that describes the Service's own Pods cannot be merged with those of other Services.
     const { hasPodDiagnosis } = describeCode(code)
-    if (row.state !== 'NotAnnounced' || (hasPodDiagnosis && this.#snapshot.backends.has(row.service))) return {}
+    if (hasPodDiagnosis && this.#snapshot.backends.has(row.service)) return {}
 
     const entry = this.#snapshot.notAnnounced?.get(row.service)
     const nodeKey = entry ? `node ${entry.node}` : ''
-    const key = `${code} ${row.pool} ${nodeKey}`
-    const causedBy = this.#causes.get(key) ?? this.#listCauses(code, row.pool ?? '', entry)
-    this.#causes.set(key, causedBy)
+    const cacheKey = `${code} ${row.pool} ${nodeKey}`
+    const causedBy = this.#causes.get(cacheKey) ?? this.#listCauses(code, row.pool ?? '', entry)
+    this.#causes.set(cacheKey, causedBy)
 
-    if (!entry) return { causedBy, ...(!hasPodDiagnosis && { mergeKey: row.pool ?? '' }) }
+    // Without an entry there is no wording that fits several Services, so the findings are merged by pool.
+    if (!entry) return hasPodDiagnosis ? { causedBy } : { causedBy, mergeKey: row.pool ?? '' }
+
     const message = fillPlaceholders(entry, { key: 'the Service', ip: 'its address' })
     return { causedBy, sharedMessage: buildNotAnnouncedRemediation({ reason: entry.reason, message }).message }
   }
@@ -131,6 +144,7 @@ function buildMergeKey(finding: Finding): CauseFields {
   return {}
 }
 
+/** Returns one reference for each combination of a code and an object. */
 function referTo(codes: readonly FindingCode[], objects: readonly ObjectLabel[]): readonly CauseReference[] {
   return codes.flatMap((code) => objects.map((object) => ({ code, objects: [object] })))
 }
