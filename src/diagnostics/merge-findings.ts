@@ -18,7 +18,12 @@ export type MergedFinding = Readonly<{ finding: Finding; members: readonly Findi
 
 type Group = Readonly<{ members: [Finding, ...Finding[]]; symptoms: Finding[] }>
 
-/** Groups findings by cause, in the order of their first report. A symptom whose cause is not found is kept. */
+/**
+ * Groups findings by cause, in the order of their first report. It works in three steps:
+ * 1. A finding is a root if none of the findings in its `causedBy` exists. It is a symptom if one of them is a root.
+ * 2. All findings but the symptoms are grouped by `formatGroupKey`.
+ * 3. Each symptom is attached to the groups of its causes.
+ */
 export function mergeFindings(findings: readonly Finding[]): readonly MergedFinding[] {
   // A symptom is attributed only to findings that are not symptoms themselves, so a cycle cannot hide its findings.
   const findAny = createCauseFinder(findings)
@@ -49,6 +54,7 @@ export function mergeFindings(findings: readonly Finding[]): readonly MergedFind
     groupOf.set(finding, group)
   }
 
+  // Thousands of symptoms may share one `causedBy` list, so the groups are looked up once for each list.
   for (const [causedBy, alike] of Map.groupBy(symptoms, (symptom) => symptom.causedBy)) {
     const causeGroups = new Set(findRoots(causedBy).map((cause) => groupOf.get(cause)))
     for (const group of causeGroups) {
@@ -64,7 +70,10 @@ function formatGroupKey({ code, fix, acknowledgedBy, mergeKey, sharedMessage, me
   return JSON.stringify([code, fix, acknowledgedBy !== undefined, mergeKey ?? sharedMessage ?? message])
 }
 
-/** Indexes findings by code and object. Results are cached by list, which thousands of Services may share. */
+/**
+ * Returns a function that resolves a `causedBy` list to those of `findings` that it refers to. The function caches its
+ * result for each list, because thousands of Services may share one list.
+ */
 function createCauseFinder(findings: readonly Finding[]): (causes?: readonly CauseReference[]) => readonly Finding[] {
   // The entry with the empty object serves the references that name only a code.
   const entries = findings.flatMap((finding) =>

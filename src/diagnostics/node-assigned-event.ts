@@ -22,9 +22,9 @@ export function buildNodeAssignedAnnotations({ node, protocol }: Announcer): v.I
 }
 
 /**
- * Parses an untrusted Event into its moves, the latest first. A repeated Event keeps only the times of the first and
- * the last move. Returns no moves if the Event lacks a time or valid annotations. MetalLB's speakers do not write the
- * annotations.
+ * Parses an untrusted Event into the times at which the Service moved to the Event's node, the latest first. A repeated
+ * Event keeps only the times of the first and the last move. Returns an empty list if the Event lacks a time or valid
+ * annotations. MetalLB's speakers do not write the annotations.
  */
 export function parseNodeAssignedEvent(event: Json<CoreV1Event>): readonly AnnouncerChangeRow[] {
   const { metadata, involvedObject, firstTimestamp, lastTimestamp, count = 1 } = event

@@ -66,6 +66,7 @@ export function runDoctorChecks(snapshot: FullSnapshot, checks: readonly DoctorC
   })
 
   const unordered = mergeFindings(runs.flatMap(({ found }) => [...found]))
+  // Unresponsive nodes come first, because they make other checks fail.
   const merged = [
     ...unordered.filter(({ finding }) => namesUnresponsiveNode(finding)),
     ...unordered.filter(({ finding }) => !namesUnresponsiveNode(finding)),
@@ -86,6 +87,8 @@ function buildCheckResult(
   const indexes = merged.flatMap(({ members, symptoms }, index) =>
     members.some(isFromCheck) || symptoms.some(isFromCheck) ? index : [],
   )
+  // A merged finding is as severe as its worst symptom. A check therefore also fails if its own finding is harmless,
+  // but causes a symptom that needs attention.
   const hasFailed =
     found.values().some(needsAttention) ||
     merged.some(({ finding, members }) => needsAttention(finding) && members.some(isFromCheck))
