@@ -75,17 +75,18 @@ function formatGroupKey({ code, fix, acknowledgedBy, mergeKey, sharedMessage, me
  * result for each list, because thousands of Services may share one list.
  */
 function createCauseFinder(findings: readonly Finding[]): (causes?: readonly CauseReference[]) => readonly Finding[] {
-  // The entry with the empty object serves the references that name only a code.
+  // Each finding is indexed once for each of its objects, and once for the references that name no object.
+  const anyObject = ''
   const entries = findings.flatMap((finding) =>
-    ['', ...(finding.concerns ?? [])].map((object) => ({ key: `${finding.code} ${object}`, finding })),
+    [anyObject, ...(finding.concerns ?? [])].map((object) => ({ key: `${finding.code} ${object}`, finding })),
   )
   const index = Map.groupBy(entries, ({ key }) => key)
   const cache = new Map<readonly CauseReference[], readonly Finding[]>()
 
   const lookUp = ({ code, objects = [] }: CauseReference) => {
-    const [first = '', ...others] = objects
-    const candidates = (index.get(`${code} ${first}`) ?? []).map(({ finding }) => finding)
-    return candidates.filter(({ concerns = [] }) => others.every((object) => concerns.includes(object)))
+    const [firstObject = anyObject, ...otherObjects] = objects
+    const candidates = (index.get(`${code} ${firstObject}`) ?? []).map(({ finding }) => finding)
+    return candidates.filter(({ concerns = [] }) => otherObjects.every((object) => concerns.includes(object)))
   }
 
   return (causes) => {
@@ -100,23 +101,25 @@ function createCauseFinder(findings: readonly Finding[]): (causes?: readonly Cau
 function combine({ members, symptoms }: Group): Finding {
   const all = [...members, ...symptoms]
   const worst = all.reduce((a, b) => (compareFindings(b, a) < 0 ? b : a))
-  const { causedBy: _causes, sharedMessage: _shared, mergeKey: _key, acknowledgedBy: _by, ...first } = members[0]
-
-  const collect = <T>(select: (finding: Finding) => readonly T[] | undefined, from: readonly Finding[] = members) => [
-    ...new Set(from.flatMap((finding) => select(finding) ?? [])),
-  ]
-  const acknowledgers = collect(({ acknowledgedBy }) => (acknowledgedBy === undefined ? [] : [acknowledgedBy]), all)
   const isAcknowledged = worst.severity === 'warning' && !needsAttention(worst)
+  const acknowledgers = removeDuplicates(all.flatMap(({ acknowledgedBy }) => acknowledgedBy ?? []))
+
+  // The first member supplies the remaining fields, except those that only serve the merging or are computed here.
+  const { causedBy: _causes, sharedMessage: _shared, mergeKey: _key, acknowledgedBy: _by, ...first } = members[0]
 
   return {
     ...first,
     message: describeMembers(members),
     severity: worst.severity,
-    concerns: collect(({ concerns }) => concerns, all),
-    ...(first.pools && { pools: collect(({ pools }) => pools) }),
-    ...(first.peerNodes && { peerNodes: collect(({ peerNodes }) => peerNodes) }),
+    concerns: removeDuplicates(all.flatMap(({ concerns }) => concerns ?? [])),
+    ...(first.pools && { pools: removeDuplicates(members.flatMap(({ pools }) => pools ?? [])) }),
+    ...(first.peerNodes && { peerNodes: removeDuplicates(members.flatMap(({ peerNodes }) => peerNodes ?? [])) }),
     ...(isAcknowledged && { acknowledgedBy: formatList(acknowledgers) }),
   }
+}
+
+function removeDuplicates<T>(items: readonly T[]): readonly T[] {
+  return [...new Set(items)]
 }
 
 /** Returns the common message of the findings, or else the most frequent one with the objects that report it. */

@@ -101,7 +101,11 @@ function buildCheckResult(
   return { group, subject, ...verdict, findings: indexes, notChecked, limits, ...(verified && { verified }) }
 }
 
-function addAcknowledgeCommand({ finding, members, symptoms }: MergedFinding, from: Acknowledgements): Finding {
+/** Adds to an unacknowledged warning the command that acknowledges it, where such a command makes sense. */
+function addAcknowledgeCommand(
+  { finding, members, symptoms }: MergedFinding,
+  acknowledgements: Acknowledgements,
+): Finding {
   if (finding.severity !== 'warning' || !needsAttention(finding)) return finding
   // A misspelt acknowledgement should be corrected, which takes no more work than acknowledging it.
   if (finding.code === 'unknownAcknowledgement') return finding
@@ -109,10 +113,10 @@ function addAcknowledgeCommand({ finding, members, symptoms }: MergedFinding, fr
   if (getAffectedObjectNames(finding, 'GlobalService').length > 0) return finding
 
   const byCode = Map.groupBy([...members, ...symptoms].filter(needsAttention), ({ code }) => code)
-  // One code at a time, because two commands for one object would overwrite each other.
-  const [warnings = []] = byCode.values()
+  // The command covers only the first code, because two commands for one object would overwrite each other.
+  const [warningsOfFirstCode = []] = byCode.values()
 
-  const acknowledgeCommand = from.buildCommand(warnings)
+  const acknowledgeCommand = acknowledgements.buildCommand(warningsOfFirstCode)
   return acknowledgeCommand === '' ? finding : { ...finding, acknowledgeCommand }
 }
 
