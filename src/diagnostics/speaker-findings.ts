@@ -74,8 +74,11 @@ export function parseSpeakerFinding(state: ConfigurationState, code: FixedSeveri
   if (condition.status !== 'True') return null
 
   const entry = v.parse(RawList, state.status.findings).find((item) => parseOrNull(Code, item)?.code === code)
+  // A finding without an entry consists only of the message, which the condition has too.
   const { message, command, cause, services, pools, peerNodes } = parseWithFallbacks(Details, entry ?? condition)
-  const affectedServices = code === 'healthCheckNeverPassed' ? services.slice(0, MAX_AFFECTED_SERVICES) : []
+
+  const listsServicesAsAffected = code === 'healthCheckNeverPassed'
+  const affectedServices = listsServicesAsAffected ? services.slice(0, MAX_AFFECTED_SERVICES) : []
   const concerns = affectedServices.map((key) => `Service ${key}` as const)
 
   return createFinding(code, message, {
