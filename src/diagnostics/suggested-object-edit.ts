@@ -54,6 +54,7 @@ export function formatKubectlCommand(edit: ObjectEdit): string {
     const changes = metadataPatch && getOnlyField(metadataPatch, field)
     if (!changes) continue
 
+    // kubectl sets a key with `key=value`, and removes it with `key-`.
     const args = Object.entries(changes).map(([key, value]) =>
       typeof value === 'string' ? `${key}=${quoteShellArgument(value)}` : `${key}-`,
     )

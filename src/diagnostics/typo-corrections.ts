@@ -32,6 +32,7 @@ export function buildTypoPatch(
   objects: readonly KubeObject[],
 ): Readonly<{ spec: UnstructuredObject }> | null {
   const spec: EntriesOf<IPAddressPoolSpec> = asRecord(object.spec)
+  // A pool refers to other objects only in spec.serviceAllocation.
   const isPool = object.kind === 'IPAddressPool'
   const changes = correctFields(isPool ? asRecord(spec.serviceAllocation) : spec, objects)
   if (Object.keys(changes).length === 0) return null
@@ -63,7 +64,7 @@ function correctSelector(selector: LabelSelector, labels: readonly Labels[]): La
 
   const entries = Object.entries(matchLabels ?? {}).map(([given, value]) => {
     const key = correctWord(given, keys)
-    // Two equal keys would become one condition.
+    // If the selector already has the corrected key, the correction would overwrite that condition.
     const wouldCollide = key !== given && Object.hasOwn(matchLabels ?? {}, key)
     return wouldCollide ? [given, value] : [key, correctWord(value, listValues(key))]
   })
