@@ -20,6 +20,7 @@ export function applyObjectEdit(edit: ObjectEdit): KubeObject {
   return applyMergePatch(edit.object, edit.patch)
 }
 
+/** Returns a copy of `target` with a JSON merge patch (RFC 7386) applied: objects merge, and null removes a field. */
 function applyMergePatch<T extends UnstructuredObject>(target: T, patch: UnstructuredObject): T {
   const entries = Object.entries(patch).map(([key, value]) => {
     if (!isRecord(value)) return [key, value]

@@ -39,6 +39,7 @@ export function buildTypoPatch(
   return { spec: isPool ? { serviceAllocation: changes } : changes }
 }
 
+/** Returns those name lists and selector lists of `section` that contain a typo, in their corrected form. */
 function correctFields(section: UnstructuredObject, objects: readonly KubeObject[]): UnstructuredObject {
   const changes: Record<string, unknown> = {}
   for (const [field, kind] of Object.entries({ ...NAME_FIELDS, ...SELECTOR_FIELDS })) {
@@ -57,10 +58,14 @@ function correctFields(section: UnstructuredObject, objects: readonly KubeObject
   return changes
 }
 
-function correctSelector(selector: LabelSelector, labels: readonly Labels[]): LabelSelector {
+/**
+ * Corrects the keys and values of a selector to those that exist. `labelSets` holds the labels of each object that the
+ * selector could select. Negative expressions stay as they are, because correcting one would exclude more objects.
+ */
+function correctSelector(selector: LabelSelector, labelSets: readonly Labels[]): LabelSelector {
   const { matchLabels, matchExpressions } = selector
-  const keys = [...new Set(labels.flatMap(Object.keys))]
-  const listValues = (key: string) => [...new Set(labels.flatMap((objectLabels) => objectLabels[key] ?? []))]
+  const keys = [...new Set(labelSets.flatMap(Object.keys))]
+  const listValues = (key: string) => [...new Set(labelSets.flatMap((labels) => labels[key] ?? []))]
 
   const entries = Object.entries(matchLabels ?? {}).map(([given, value]) => {
     const key = correctWord(given, keys)

@@ -57,9 +57,11 @@ export function formatVerdict(status: VerdictInput): string {
 function describeHealth(status: VerdictInput): string {
   const { findings, unchecked } = status
   const exitStatus = computeExitStatus(findings, unchecked)
-  if (exitStatus === 2) return 'Some checks could not run'
+  const isInconclusive = exitStatus === 2
+  if (isInconclusive) return 'Some checks could not run'
 
-  if (exitStatus === 0) {
+  const isHealthy = exitStatus === 0
+  if (isHealthy) {
     const isChanging = findings.some(({ code }) => code === 'transitionInProgress')
     return isChanging ? 'No problems found, but a change is in progress' : 'No problems found'
   }
@@ -104,9 +106,14 @@ function countBySeverity(problems: readonly Finding[]): string {
   return counts.join(' and ')
 }
 
+/**
+ * Groups the Services by a phrase such as `announced`, and writes one clause for each group. For example: `3 of 4
+ * Services are announced, but 1 of them has a problem, and 1 is scaled to zero`.
+ */
 function describeServices(status: VerdictInput): string {
   const { services, nodes } = status
-  if (services.length === 0 && status.unreadable?.LoadBalancerClasses === undefined) {
+  const isServiceListComplete = status.unreadable?.LoadBalancerClasses === undefined
+  if (services.length === 0 && isServiceListComplete) {
     return 'there are no Services to announce'
   }
   if (findUnreadableReason(status, ...ANNOUNCEMENT_INPUTS) !== undefined) {
@@ -124,13 +131,14 @@ function describeServices(status: VerdictInput): string {
     return phrase === NOT_ANNOUNCED ? [] : `${count} ${predicate}`
   })
 
-  const impaired = groups.get(ANNOUNCED)?.filter(isServiceUnhealthy).length ?? 0
-  if (impaired === 0) return formatList(clauses)
+  const impairedCount = groups.get(ANNOUNCED)?.filter(isServiceUnhealthy).length ?? 0
+  if (impairedCount === 0) return formatList(clauses)
 
-  const subject = services.length === 1 ? 'it' : `${impaired} of them`
-  const verb = impaired === 1 ? 'has' : 'have'
-  const [announced, ...others] = clauses
-  return [`${announced}, but ${subject} ${verb} a problem`, ...others].join(', and ')
+  // PHRASE_ORDER puts the clause about the announced Services first.
+  const [announcedClause, ...otherClauses] = clauses
+  const subject = services.length === 1 ? 'it' : `${impairedCount} of them`
+  const verb = impairedCount === 1 ? 'has' : 'have'
+  return [`${announcedClause}, but ${subject} ${verb} a problem`, ...otherClauses].join(', and ')
 }
 
 function describeService(row: ServiceStatusRow, deadNodes: ReadonlySet<string>): string {
