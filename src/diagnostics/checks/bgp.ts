@@ -64,7 +64,11 @@ function explainMissingSessions(snapshot: ClusterSnapshot): CheckOutcome {
   }
 }
 
-/** A node closes its sessions when it stops announcing, and needs a moment to reopen them after a restart or drain. */
+/**
+ * Returns the finding for a session that is down, taking its node into account. A node closes its sessions when it stops
+ * announcing, and needs a moment to reopen them after a restart or drain. `workingPeers` are the BGPPeers that have an
+ * established session with any node.
+ */
 function checkSession(
   row: BgpSessionStatusRow,
   node: NodeStatusRow | undefined,
