@@ -71,14 +71,17 @@ export function findAggregatedLocalServices(
     if (!first) return []
 
     const { ad, prefix } = first
+    // A node sends the aggregate route if it announces any Service that the route covers.
     const senders = new Set(group.flatMap(({ routed }) => routed.nodes)).intersection(ad.nodes)
-    const listOthers = ({ nodes }: RoutedService) => [...senders.difference(new Set(nodes))]
+
+    // A node announces a Local Service only if it has an endpoint, so all other senders drop the Service's traffic.
+    const listDroppingNodes = ({ nodes }: RoutedService) => [...senders.difference(new Set(nodes))]
     const affected = group
       .map(({ routed }) => routed)
-      .filter((routed) => routed.isLocal && listOthers(routed).length > 0)
+      .filter((routed) => routed.isLocal && listDroppingNodes(routed).length > 0)
     if (affected.length === 0) return []
 
-    const nodes = [...new Set(affected.flatMap(listOthers))].toSorted()
+    const nodes = [...new Set(affected.flatMap(listDroppingNodes))].toSorted()
     const message =
       `The aggregate route ${prefix} sends traffic to nodes that drop it. ` +
       `The route covers a Service that has externalTrafficPolicy Local and no endpoint on ${formatList(nodes)}. ` +
@@ -93,8 +96,9 @@ export function findAggregatedLocalServices(
 function listAggregates(routed: RoutedService, { bgpByPool, peers }: ConfigModel): readonly Aggregate[] {
   const ads = bgpByPool.get(routed.pool ?? '') ?? []
   const isOverridden = (ad: BgpAdvertisement, ip: Ip) => {
-    const longer = ads.filter((other) => getLength(other, ip) > getLength(ad, ip))
-    return peers.every(({ name }) => !selectsPeer(ad, name) || longer.some((other) => selectsPeer(other, name)))
+    const moreSpecificAds = ads.filter((other) => getLength(other, ip) > getLength(ad, ip))
+    const receivers = peers.filter(({ name }) => selectsPeer(ad, name))
+    return receivers.every(({ name }) => moreSpecificAds.some((other) => selectsPeer(other, name)))
   }
 
   const ips = routed.addresses.flatMap((address) => parseIp(address) ?? [])

@@ -42,6 +42,10 @@ export const API_ACCESS_CHECKS: readonly DoctorCheck[] = [
   }),
 ]
 
+/**
+ * Creates a check that fails if a daemon reports one of `codes`. If none does, the check passes only if the daemons were
+ * able to report such a problem.
+ */
 function createAccessCheck(
   subject: string,
   codes: readonly AccessProblemCode[],
@@ -49,9 +53,9 @@ function createAccessCheck(
 ): DoctorCheck {
   const run = (snapshot: ClusterSnapshot): CheckOutcome => {
     const { speakerAccess } = snapshot
-    const all = buildAccessFindings(collectReports(snapshot), snapshot.missingCrds)
+    const allAccessFindings = buildAccessFindings(collectReports(snapshot), snapshot.missingCrds)
     const findings = codes.flatMap((code) => {
-      const matching = all.filter((finding) => finding.code === code)
+      const matching = allAccessFindings.filter((finding) => finding.code === code)
       return matching.length > 0 ? matching : readConditions(snapshot, code)
     })
     if (findings.length > 0) return { findings, summary: summaries.failed }
@@ -61,12 +65,13 @@ function createAccessCheck(
 
     if (listLiveSpeakerStates(snapshot).length === 0) {
       const outcome = reportNoSpeakerStates(snapshot)
-      if ('unknown' in outcome || outcome.notChecked) return outcome
+      const mayMissSpeakerReports = 'unknown' in outcome || outcome.notChecked !== undefined
+      if (mayMissSpeakerReports) return outcome
     }
 
-    // The other two checks report a missing CRD or permission. This check cannot pass then, as an informer is not in
-    // sync.
-    if (all.length > 0 && codes.includes('informerNotSynced')) {
+    // Any finding that remains belongs to another check, and is about a CRD or a permission. Without those, an informer
+    // cannot be in sync, so the check of the informers must not pass.
+    if (allAccessFindings.length > 0 && codes.includes('informerNotSynced')) {
       return { unknown: 'a CRD or a permission is missing, so the daemons cannot watch all resources' }
     }
     return { findings, summary: summaries.passed }
@@ -86,6 +91,7 @@ function isControllerState(state: ConfigurationState): boolean {
   return state.metadata.name === 'controller'
 }
 
+/** Gathers the access problems from the daemons' ConfigurationStates and from all other sources. */
 function collectReports(snapshot: ClusterSnapshot): readonly AccessReport[] {
   const fromStates = listCurrentStates(snapshot).map((state): AccessReport => {
     const problems = parseAccessProblems(state.status.accessProblems)
@@ -95,8 +101,11 @@ function collectReports(snapshot: ClusterSnapshot): readonly AccessReport[] {
   })
 
   const { accessReports = [], speakerAccess } = snapshot
-  const problems = 'value' in speakerAccess ? speakerAccess.value : []
-  return [...fromStates, ...accessReports, { component: 'speaker', node: '', problems }]
+  // The controller checks a permission on behalf of all speakers, so that report names no node.
+  const speakerProblems = 'value' in speakerAccess ? speakerAccess.value : []
+  const reportForAllSpeakers: AccessReport = { component: 'speaker', node: '', problems: speakerProblems }
+
+  return [...fromStates, ...accessReports, reportForAllSpeakers]
 }
 
 /**

@@ -82,10 +82,13 @@ function checkSession(
   if (isExplainedByNode) return finding
   if (listNodeOptOutReasons(node).length > 0) return null
 
-  if (node.maintenance === undefined) {
+  const isInMaintenance = node.maintenance !== undefined
+  if (!isInMaintenance) {
     const mayLackNeighbor = row.state === 'Active' && !row.isLocal && workingPeers.has(row.peer)
     return mayLackNeighbor ? { ...finding, message: `${endSentence(finding.message)} ${NEIGHBOR_HINT}` } : finding
   }
+
+  // Planned work does not excuse a cluster that has no established session at all.
   if (workingPeers.size === 0) return finding
 
   const concerns = [`Node ${row.node}`, `BGPPeer ${row.peer}`] as const

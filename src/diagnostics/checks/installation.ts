@@ -73,12 +73,13 @@ function checkWebhooks(snapshot: ClusterSnapshot<'ControllerReport'>): CheckOutc
   const { webhookError, certificate, nowMs, webhookCalledAtMs = nowMs } = snapshot
   if ('error' in webhookError) return { unknown: webhookError.error }
 
-  const reason = webhookError.value
-  if (reason === null) {
-    return certificate ? { findings: [], summary: 'no failed call from the API server' } : NO_WEBHOOKS
+  const callError = webhookError.value
+  if (callError === null) {
+    const servesWebhooks = Boolean(certificate)
+    return servesWebhooks ? { findings: [], summary: 'no failed call from the API server' } : NO_WEBHOOKS
   }
 
-  const error = `The error was ${JSON.stringify(reason)}.`
+  const error = `The error was ${JSON.stringify(callError)}.`
   if (isControllerInTransition(snapshot, nowMs) || isControllerInTransition(snapshot, webhookCalledAtMs)) {
     const note = buildTransitionNote(`A webhook call failed while a controller was starting or stopping. ${error}`)
     return { findings: [note], summary: 'a call failed while a controller was starting or stopping' }
@@ -117,12 +118,12 @@ function checkCertificate({ certificate, namespace, nowMs }: ClusterSnapshot<'Co
   const expiry = `${endMs < nowMs ? 'expired' : 'expires'} at ${formatTime(endMs)}`
   if (endMs - nowMs > CERT_EXPIRY_THRESHOLD_MS) return { findings: [], summary: expiry }
 
-  const hint =
-    secret === ''
-      ? 'Renew the files in --cert-dir.'
-      : 'Delete the Secret of the certificate, so that the controller creates a new one.'
+  const isManagedExternally = secret === ''
+  const hint = isManagedExternally
+    ? 'Renew the files in --cert-dir.'
+    : 'Delete the Secret of the certificate, so that the controller creates a new one.'
   const message = `The webhook certificate ${expiry}, and has not been renewed. ${hint}`
-  const fix = secret === '' ? '' : `kubectl -n ${namespace} delete secret ${secret}`
+  const fix = isManagedExternally ? '' : `kubectl -n ${namespace} delete secret ${secret}`
   return { findings: [createFinding('certificateExpires', message, { fix })], summary: 'not renewed' }
 }
 
