@@ -57,7 +57,7 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
   const pods = listPods(snapshot, 'speaker').filter(({ isReady }) => isReady !== null)
   if (pods.length === 0) return { notApplicable: 'no kubelet has reported on a speaker Pod' }
 
-  // The checks of the nodes and of the configuration explain these Pods.
+  // Other checks already report the nodes that are unresponsive, are drained, or have rejected the configuration.
   const unresponsive = findUnresponsiveSpeakers(overview.nodes, states ?? [])
   const invalid = (states ?? []).filter((state) => state.isInvalid)
   const drained = overview.nodes.filter((node) => node.drained !== null).map(({ name }) => name)

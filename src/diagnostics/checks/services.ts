@@ -106,6 +106,7 @@ function checkAllocation(snapshot: ClusterSnapshot): CheckOutcome {
   if (services.length === 0) return NO_SERVICES
 
   const satisfied = services.length - services.filter(isUnsatisfied).length
+  // A Service without an error code has not been rejected. The controller has just not reached it yet.
   const isNew = ({ code, since }: ServiceStatusRow) =>
     code === null && snapshot.nowMs - Date.parse(since ?? '') < ALLOCATION_GRACE_MS
   const waiting = services.filter((row) => isUnsatisfied(row) && row.code !== OTHER_LOAD_BALANCER_REASON)
