@@ -25,7 +25,10 @@ const CLEANUP_TIMEOUT_MS = 600_000
 export function findLeftovers(snapshot: ClusterSnapshot): readonly Finding[] {
   const { overview, serviceObjects = [], nowMs } = snapshot
   // Without a pool or an error code, the controller has not taken the Service over.
-  const rows = overview.services.filter(({ pool, code }) => (code ?? pool) && code !== OTHER_LOAD_BALANCER_REASON)
+  const rows = overview.services.filter(({ pool, code }) => {
+    const isTakenOver = Boolean(code ?? pool)
+    return isTakenOver && code !== OTHER_LOAD_BALANCER_REASON
+  })
   const keys = new Set(rows.map(({ service }) => service))
   const ours = serviceObjects.filter((object) => keys.has(formatKey(object)))
 
@@ -49,8 +52,8 @@ function findFinalizers(services: readonly KubeObject[]): readonly Finding[] {
       'Turn that load balancer off, and then remove the finalizer.'
 
     // Unlike a JSON patch or a new list, this directive keeps the other finalizers even if they change meanwhile.
-    const fix = buildPatchFix(affected, [], { metadata: { '$deleteFromPrimitiveList/finalizers': [finalizer] } })
-    return createFinding('leftoverFinalizer', message, fix)
+    const patch = { metadata: { '$deleteFromPrimitiveList/finalizers': [finalizer] } }
+    return createFinding('leftoverFinalizer', message, buildPatchFix(affected, { patch }))
   })
 }
 
@@ -59,6 +62,7 @@ function findFinalizers(services: readonly KubeObject[]): readonly Finding[] {
  */
 function findCiliumConditions(services: readonly KubeObject[]): readonly Finding[] {
   return CILIUM_CONDITIONS.flatMap((type): readonly Finding[] => {
+    // `findCondition` returns an empty object if the Service lacks the condition.
     const affected = services.filter((service) => 'type' in findCondition(service, type))
     if (affected.length === 0) return []
 
@@ -68,7 +72,7 @@ function findCiliumConditions(services: readonly KubeObject[]): readonly Finding
       'Set enableLBIPAM=false in the Helm values of Cilium, restart its operator, and then remove the condition.'
 
     const patch = { status: { conditions: [{ type, $patch: 'delete' }] } }
-    const fix = buildPatchFix(affected, ['--subresource=status'], patch)
+    const fix = buildPatchFix(affected, { patch, flags: ['--subresource=status'] })
     return [createFinding('leftoverCondition', message, fix)]
   })
 }
@@ -76,8 +80,7 @@ function findCiliumConditions(services: readonly KubeObject[]): readonly Finding
 /** Builds the commands that apply a strategic merge patch to Services, starting with those that are being deleted. */
 function buildPatchFix(
   services: readonly KubeObject[],
-  flags: readonly string[],
-  patch: object,
+  { patch, flags = [] }: Readonly<{ patch: object; flags?: readonly string[] }>,
 ): Pick<Finding, 'fix' | 'concerns'> {
   const sorted = [...services.filter(isDeleting), ...services.filter((service) => !isDeleting(service))]
   const byNamespace = Map.groupBy(sorted.slice(0, MAX_PATCHED_SERVICES), ({ metadata }) => metadata.namespace)
@@ -91,6 +94,7 @@ function buildPatchFix(
   return { fix: commands.join(' && '), concerns: sorted.map((object) => `Service ${formatKey(object)}` as const) }
 }
 
+/** Returns a finding for each node on whose interfaces another program has left the address of one of our Services. */
 function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
   const { nodes, poolIndex } = snapshot.lintContext.draft.model
   const uses = snapshot.overview.services
@@ -107,20 +111,21 @@ function findInterfaceAddresses(snapshot: ClusterSnapshot): readonly Finding[] {
   const interfaceAddresses = states.flatMap(({ status }) => parseInterfaceAddresses(status))
   const holders = Map.groupBy(interfaceAddresses, ({ address }) => address)
 
-  const isServiceAddress = (address: string) => {
+  const isLeftover = (address: string) => {
     if (!usesByAddress.has(address)) return false
     const ip = parseIp(address)
     if (!ip || !poolIndex.find(ip) || nodeAddresses.has(address)) return false
 
-    // A provider routes a floating address to one of the nodes, which all have it on purpose.
-    const isRouted = networks.length > 0 && !networks.some((network) => isIpInCidrPrefix(network, ip))
+    // An address outside the nodes' networks may be a floating address, which a hosting provider routes to one node at
+    // a time. All nodes have such an address on purpose, so it is a leftover only if a single node has it.
+    const isOutsideNodeNetworks = networks.length > 0 && !networks.some((network) => isIpInCidrPrefix(network, ip))
     const isOnOnlyOneNode = states.length > 1 && holders.get(address)?.length === 1
-    return !isRouted || isOnOnlyOneNode
+    return !isOutsideNodeNetworks || isOnOnlyOneNode
   }
 
   return states.flatMap((state): readonly Finding[] => {
     const { node } = state
-    const found = parseInterfaceAddresses(state.status).filter(({ address }) => isServiceAddress(address))
+    const found = parseInterfaceAddresses(state.status).filter(({ address }) => isLeftover(address))
     if (found.length === 0 || !nodes.has(node)) return []
 
     const places = formatList(found.map(({ address, interface: link }) => `${address} on ${link}`))

@@ -75,9 +75,10 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
 
   const ads = [...draft.l2, ...draft.bgp].map(({ advertisement }) => advertisement)
   // A node that no advertisement selects does not need a speaker Pod.
-  const expectedNodes = nodes.filter(
-    ({ name, speaker, pod }) => speaker !== false || pod !== undefined || ads.some((ad) => ad.nodes.has(name)),
-  )
+  const expectedNodes = nodes.filter(({ name, speaker, pod }) => {
+    const isKnownToHaveNoPod = speaker === false && pod === undefined
+    return !isKnownToHaveNoPod || ads.some((ad) => ad.nodes.has(name))
+  })
 
   const nodeObjects = new Map(
     objects.filter(({ kind }) => kind === 'Node').map((object) => [object.metadata.name, object]),
@@ -89,7 +90,8 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
     return reminder ?? finding ?? []
   })
 
-  if (findings.length === 0 && nodes.some(({ speaker }) => speaker === null)) return reportUnreadable(overview, 'Pod')
+  const areSpeakersUnknown = nodes.some(({ speaker }) => speaker === null)
+  if (findings.length === 0 && areSpeakersUnknown) return reportUnreadable(overview, 'Pod')
   if (expectedNodes.length === 0) return { notApplicable: 'no node is known to need a speaker' }
 
   const running = expectedNodes.filter(isReadyWithRunningSpeaker)
@@ -103,7 +105,8 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
 
 function isReadyWithRunningSpeaker(node: NodeStatusRow): boolean {
   const isNodeReady = node.ready && node.lastResort !== 'notReady' && node.maintenance !== 'down'
-  const isSpeakerRunning = node.speaker === true && node.pod === undefined && !node.unresponsive
+  const hasBrokenPod = node.pod !== undefined
+  const isSpeakerRunning = node.speaker === true && !hasBrokenPod && !node.unresponsive
   return isNodeReady && isSpeakerRunning
 }
 
@@ -146,6 +149,7 @@ function findForgottenDrains({ states, lintContext, nowMs }: ClusterSnapshot): R
   return findings
 }
 
+/** Returns why the check of the nftables agents does not apply, or null if it may apply. */
 function explainAgentUnused({ overview, states, rollout }: ClusterSnapshot): string | null {
   if (!states || !rollout || overview.connectionForwarding) return null
   return rollout.pods.some(({ hasNftablesAgent }) => hasNftablesAgent) ? null : 'no speaker Pod has the nftables agent'

@@ -42,7 +42,7 @@ export function isControllerInTransition(snapshot: ClusterSnapshot, atMs: number
   const down = new Set(snapshot.overview.nodes.flatMap(({ name, maintenance }) => (maintenance === 'down' ? name : [])))
 
   return listPods(snapshot, 'controller').some((pod) => {
-    if (pod.isReady === null) return false
+    if (!isReadinessKnown(pod)) return false
     return isPodInTransition(pod, atMs) || (pod.isReady && down.has(pod.node))
   })
 }
@@ -52,9 +52,13 @@ export function listPods({ rollout }: ClusterSnapshot, wanted: ComponentPod['com
   return rollout?.pods.filter(({ component }) => component === wanted) ?? []
 }
 
+function isReadinessKnown({ isReady }: ComponentPod): boolean {
+  return isReady !== null
+}
+
 function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
   const { overview, states, nowMs } = snapshot
-  const pods = listPods(snapshot, 'speaker').filter(({ isReady }) => isReady !== null)
+  const pods = listPods(snapshot, 'speaker').filter(isReadinessKnown)
   if (pods.length === 0) return { notApplicable: 'no kubelet has reported on a speaker Pod' }
 
   // Other checks already report the nodes that are unresponsive, are drained, or have rejected the configuration.
@@ -65,7 +69,8 @@ function checkSpeakerPods(snapshot: ClusterSnapshot): CheckOutcome {
 
   const findings = pods.flatMap((pod): readonly Finding[] => {
     const { node, failures, isReady, isTerminating } = pod
-    if (node === '' || unresponsive.has(node)) return []
+    const isUnscheduled = node === ''
+    if (isUnscheduled || unresponsive.has(node)) return []
 
     const concerns = [`Node ${node}`] as const
     if (failures.length > 0) {
@@ -94,26 +99,27 @@ export function checkControllerPods(
 ): CheckOutcome {
   const title = DAEMON_TITLES[component]
   const pods = listPods(snapshot, component).filter(({ isTerminating }) => !isTerminating)
-  if (!workload && pods.every(({ isReady }) => isReady === null)) {
+  if (!workload && !pods.some(isReadinessKnown)) {
     return { notApplicable: `Kubernetes has not reported on a ${title} Pod` }
   }
 
   const desired = workload?.desired ?? pods.length
   const ready = pods.filter(({ isReady }) => isReady).length
   const summary = `${ready} of ${desired} ready`
-  const count = `${ready} of ${formatPluralizedCount(desired, title)} ${ready === 1 ? 'is' : 'are'} ready`
+  const readiness = `${ready} of ${formatPluralizedCount(desired, title)} ${ready === 1 ? 'is' : 'are'} ready`
 
   const unready = pods.filter(({ isReady, failures }) => !isReady || failures.length > 0)
-  const findings = unready.flatMap((pod) => checkControllerPod(pod, snapshot, { count, isAnyReady: ready > 0 }))
+  const findings = unready.flatMap((pod) => checkControllerPod(pod, snapshot, { readiness, isAnyReady: ready > 0 }))
 
   if (!workload || pods.length >= desired) return { findings, summary }
-  return { findings: [...findings, describeMissingPods(workload, { count, title }, snapshot.nowMs)], summary }
+  return { findings: [...findings, describeMissingPods(workload, { readiness, title }, snapshot.nowMs)], summary }
 }
 
+/** Says why a Pod is not ready. `readiness` begins the message, as in `1 of 2 controllers is ready`. */
 function checkControllerPod(
   pod: ComponentPod,
   { overview, lintContext, nowMs }: ClusterSnapshot,
-  { count, isAnyReady }: Readonly<{ count: string; isAnyReady: boolean }>,
+  { readiness, isAnyReady }: Readonly<{ readiness: string; isAnyReady: boolean }>,
 ): readonly Finding[] {
   const { name, node, failures, schedulingError } = pod
   const title = DAEMON_TITLES[pod.component]
@@ -124,14 +130,15 @@ function checkControllerPod(
   }
   if (isPodInTransition(pod, nowMs)) return [buildTransitionNote(`A ${title} is starting.`, concerns)]
 
-  // With a required anti-affinity, the replacement of an evicted Pod has to wait for the drained node.
-  const awaited = overview.nodes.find((row) => {
+  // The Pod may be waiting for the maintenance of its own node to end. An unschedulable Pod may be waiting for any
+  // cordoned node, because a required anti-affinity can leave it no other node.
+  const awaitedNode = overview.nodes.find((row) => {
     const isInMaintenance = row.drained !== null || row.maintenance !== undefined
     const mayBlockScheduling = schedulingError !== '' && lintContext.draft.model.nodes.get(row.name)?.cordoned
     return isInMaintenance && (row.name === node || mayBlockScheduling)
   })
-  if (awaited && isAnyReady) {
-    return [buildTransitionNote(`A ${title} is waiting for the maintenance of ${awaited.name} to end.`, concerns)]
+  if (awaitedNode && isAnyReady) {
+    return [buildTransitionNote(`A ${title} is waiting for the maintenance of ${awaitedNode.name} to end.`, concerns)]
   }
 
   const cause =
@@ -139,12 +146,12 @@ function checkControllerPod(
       ? 'Read the events and the log of each affected Pod.'
       : `The scheduler finds no node, and says ${JSON.stringify(schedulingError)}.`
   const causedBy = [...ACCESS_CAUSES, { code: 'nodeLost', objects: [`Node ${node}`] } as const]
-  return [createFinding('controllerNotReady', `${count}. ${cause}`, { concerns, causedBy })]
+  return [createFinding('controllerNotReady', `${readiness}. ${cause}`, { concerns, causedBy })]
 }
 
 function describeMissingPods(
   { creationError, changedMs }: ComponentWorkload,
-  { count, title }: Readonly<{ count: string; title: string }>,
+  { readiness, title }: Readonly<{ readiness: string; title: string }>,
   nowMs: number,
 ): Finding {
   if (creationError === '' && isWithinRolloutGrace(changedMs, nowMs)) {
@@ -153,7 +160,7 @@ function describeMissingPods(
 
   const cause =
     creationError === '' ? 'Read the events of the Deployment.' : endSentence(`The error is: ${creationError}`)
-  return createFinding('controllerNotReady', `${count}. Kubernetes does not create the missing Pods. ${cause}`, {
+  return createFinding('controllerNotReady', `${readiness}. Kubernetes does not create the missing Pods. ${cause}`, {
     concerns: [],
   })
 }

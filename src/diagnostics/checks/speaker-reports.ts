@@ -97,6 +97,7 @@ function classifyNodes({ overview: { nodes }, states }: ClusterSnapshot): NodeCl
   }
 }
 
+/** Reads one speaker's findings. A finding that is expected during the current planned work becomes a note. */
 function readFindings(
   state: ConfigurationState,
   codes: readonly FixedSeverityCode[],
@@ -104,7 +105,7 @@ function readFindings(
 ): readonly Finding[] {
   const { node } = state
   const concerns = [`Node ${node}`] as const
-  const work = {
+  const isWorkInProgress = {
     anyRestart: nodes.restarting.size > 0,
     anyDrain: nodes.drained.size > 0,
     ownRestartOrDrain: nodes.restarting.has(node) || nodes.drained.has(node),
@@ -113,7 +114,8 @@ function readFindings(
   return codes.flatMap((code) => {
     const finding = parseSpeakerFinding(state, code)
     if (!finding || isAboutAbsentSpeakers(finding, nodes)) return []
-    const isExpected = describeCode(code).expectedDuring?.some((kind) => work[kind])
+
+    const isExpected = describeCode(code).expectedDuring?.some((work) => isWorkInProgress[work])
     return { concerns, ...finding, ...(isExpected && { severity: 'note' }) }
   })
 }
