@@ -34,6 +34,7 @@ type Advertisement = Readonly<{
   nodes: ReadonlySet<string>
   pools: ReadonlySet<string>
 }>
+/** How one advertisement's selection relates to another's. `different` means that it is not a subset. */
 type Comparison = 'same' | 'narrower' | 'different'
 
 /** The restricting fields, and what each of them selects. */
@@ -93,7 +94,7 @@ function findCoverageWarning(narrow: Advertisement, wide: Advertisement): Proble
   const pools = narrow.pools.intersection(wide.pools)
   if (pools.size === 0) return null
 
-  // A restricted default for all pools may have an exception for some of them.
+  // It is intentional if `narrow` is the default for all pools, and `wide` lifts the restriction for some of them.
   const namesPools = spec.ipAddressPools.length > 0 || spec.ipAddressPoolSelectors.length > 0
   const isDefaultWithException = !namesPools && pools.size < narrow.pools.size
   if (isDefaultWithException || addsAttributes(narrow, wide)) return null

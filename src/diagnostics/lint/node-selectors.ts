@@ -38,6 +38,7 @@ export function* lintNodeSelectors(
     for (const object of listMetallbObjects(context, kind)) {
       const found = [...findUnknownLabels(object, labels)]
       yield* found.map((details) => buildLintWarning(object, details))
+      // An unknown label already explains why the selectors do not work.
       if (found.length > 0) continue
 
       yield* warnEmptySelection(object, nodes)
