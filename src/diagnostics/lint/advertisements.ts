@@ -53,6 +53,7 @@ function* warnNoPool(object: KubeObject, { draft, invalidKinds }: LintContext): 
   }
 }
 
+/** Yields warnings for the BGPAdvertisements that reach no peer, and for the BGPPeers that no advertisement reaches. */
 function* lintPeers(context: LintContext): Generator<Problem> {
   if (context.invalidKinds.has('BGPPeer')) return
 
@@ -100,17 +101,21 @@ function findReachedPeers(advertisement: BgpAdvertisement, { draft: { model } }:
 function* warnNoPeer(object: KubeObject, context: LintContext): Generator<Problem> {
   const { peers = [] } = (object.spec ?? {}) as BGPAdvertisementSpec
   const existing = listMetallbObjects(context, 'BGPPeer').map(({ metadata }) => metadata.name)
-  const targeted = peers.length === 0 ? existing : existing.filter((name) => peers.includes(name))
-  const readable = context.draft.model.peers.filter(
+  const targetsAllPeers = peers.length === 0
+  const targeted = targetsAllPeers ? existing : existing.filter((name) => peers.includes(name))
+
+  // A peer that is invalid or selects no Node has a problem of its own, which explains the missing routes.
+  const usable = context.draft.model.peers.filter(
     (peer) => targeted.includes(peer.name) && !selectsNoNode(peer, context),
   )
+  const areAllTargetsUsable = usable.length === targeted.length
 
   const code = 'reachesNoPeer'
-  if (peers.length === 0 && existing.length === 0) {
+  if (targetsAllPeers && existing.length === 0) {
     const message = 'There is no BGPPeer, so no router receives these routes. Create a BGPPeer.'
     yield buildLintWarning(object, { field: 'metadata.name', code, message })
-  } else if (targeted.length > 0 && readable.length === targeted.length) {
-    const field = peers.length === 0 ? 'metadata.name' : 'spec.peers'
+  } else if (targeted.length > 0 && areAllTargetsUsable) {
+    const field = targetsAllPeers ? 'metadata.name' : 'spec.peers'
     const message = `This advertisement selects no node that has a session with BGPPeer ${formatList(targeted)}. No router receives the routes of this advertisement. Change the nodeSelectors so that the advertisement and a peer share a node.`
     yield buildLintWarning(object, { field, code, message })
   }

@@ -100,14 +100,16 @@ function findCoverageWarning(narrow: Advertisement, wide: Advertisement): Proble
   if (isDefaultWithException || addsAttributes(narrow, wide)) return null
 
   const results = RESTRICTIONS.map(([field, noun]) => ({ field, noun, result: compare(field, narrow, wide) }))
-  const first = results.find(({ result }) => result === 'narrower')
-  if (!first || results.some(({ result }) => result === 'different')) return null
+  const firstRestriction = results.find(({ result }) => result === 'narrower')
+  const selectsMoreThanWide = results.some(({ result }) => result === 'different')
+  if (!firstRestriction || selectsMoreThanWide) return null
 
+  const { field, noun } = firstRestriction
   const other = `${object.kind} ${wide.object.metadata.name}`
-  const amount = wide.spec[first.field].length === 0 ? 'all' : 'the same and additional'
+  const amount = wide.spec[field].length === 0 ? 'all' : 'the same and additional'
   const action = isManagedByController(wide.object) ? 'Restrict' : 'Restrict or delete'
-  const message = `This restriction has no effect on pool ${formatList([...pools])}, because ${other} selects ${amount} ${first.noun}. An address is announced wherever any advertisement allows it. ${action} ${other}.`
-  return buildLintWarning(object, { field: `spec.${first.field}`, code: 'ineffectiveRestriction', message })
+  const message = `This restriction has no effect on pool ${formatList([...pools])}, because ${other} selects ${amount} ${noun}. An address is announced wherever any advertisement allows it. ${action} ${other}.`
+  return buildLintWarning(object, { field: `spec.${field}`, code: 'ineffectiveRestriction', message })
 }
 
 function addsAttributes({ spec }: Advertisement, { spec: other }: Advertisement): boolean {

@@ -50,7 +50,8 @@ export function* lintPoolOverlaps(
     const field = getAddressFieldPath(block, object)
     const inside = findUsedAddresses(block, pool, taken)
     if (inside.length > 0) {
-      const message = formatOverlapMessage(block, inside, findUsedAddresses(block, pool, [...taken, ...answered]))
+      const addressesToAvoid = findUsedAddresses(block, pool, [...taken, ...answered])
+      const message = formatOverlapMessage(block, inside, addressesToAvoid)
       yield buildLintWarning(object, { field, code: 'poolOverlapsNode', message })
     }
 
@@ -124,18 +125,20 @@ function splitRangeAround(range: IpRange, inside: readonly ExcludedAddress[]): r
   return subtractRanges(range, holes).map(formatRange)
 }
 
+/** Names the used addresses `inside` a block, and suggests ranges that leave out all `addressesToAvoid`. */
 function formatOverlapMessage(
   { text, range }: AddressBlock,
   inside: readonly ExcludedAddress[],
-  omitted: readonly ExcludedAddress[],
+  addressesToAvoid: readonly ExcludedAddress[],
 ): string {
   const machines = inside.filter(({ kind }) => kind !== 'network')
   const networks = inside.filter(({ kind }) => kind === 'network')
   const details = formatList([...machines, ...networks].map(describeExcludedAddress))
   const problem = `${quoteUserString(text)} contains addresses that are already in use: ${details}.`
 
-  // A pool without other addresses may assign the used ones (ipam/infrastructure-addresses.ts).
-  const ranges = splitRangeAround(range, omitted)
+  // If no address remains, the message must not say that Services get these addresses only on request. Such a pool
+  // may assign them automatically (ipam/infrastructure-addresses.ts).
+  const ranges = splitRangeAround(range, addressesToAvoid)
   if (ranges.length === 0) return `${problem} Choose other addresses.`
 
   const more = ranges.length > MAX_SUGGESTED_RANGES ? ` and ${ranges.length - MAX_SUGGESTED_RANGES} more ranges` : ''

@@ -28,7 +28,10 @@ export function loadAndLintReservations(table: AllocationTable, objects: readonl
   })
 
   return loaded.flatMap(({ object, reservation }) => {
-    const message = reservation.error ? null : validateReservation(table, reservation)
+    // Only a reservation with a valid spec is compared with the pools.
+    if (reservation.error) return []
+
+    const message = validateReservation(table, reservation)
     return message === null ? [] : buildLintWarning(object, { field: 'spec', code: 'invalidReservation', message })
   })
 }

@@ -29,15 +29,18 @@ export function lintSharedAddresses(services: readonly Service[], model: ConfigM
 
   const messages = new Map<Service, string>()
   for (const [ip, sharers] of Map.groupBy(uses, (use) => use.ip)) {
-    const names = new Set(sharers.flatMap(({ ads }) => getNames(ads)))
-    // With allow-different-backends, the election is among the common nodes.
-    if (names.size < 2 || sharers.some(({ service }) => allowsDifferentBackends(service))) continue
+    const adNames = new Set(sharers.flatMap(({ ads }) => getNames(ads)))
+    if (adNames.size < 2) continue
 
-    const selections = sharers.map(({ ads }) => listCandidates(ads, ip, model).join())
-    // A sharer without candidates adds no announcer.
-    if (new Set(selections.filter(Boolean)).size < 2) continue
+    // With allow-different-backends, the election is among the nodes that all sharers have in common.
+    if (sharers.some(({ service }) => allowsDifferentBackends(service))) continue
 
-    const message = `Two nodes can answer for the shared address ${ip} at the same time. L2Advertisements ${formatList([...names].toSorted())} select or prefer different nodes for the Services that share the address. Make the same advertisements select all of these Services.`
+    // A sharer without candidates adds no announcer, so its empty ranking is ignored.
+    const rankings = sharers.map(({ ads }) => listCandidates(ads, ip, model).join())
+    const distinctRankings = new Set(rankings.filter((ranking) => ranking !== ''))
+    if (distinctRankings.size < 2) continue
+
+    const message = `Two nodes can answer for the shared address ${ip} at the same time. L2Advertisements ${formatList([...adNames].toSorted())} select or prefer different nodes for the Services that share the address. Make the same advertisements select all of these Services.`
     for (const { service } of sharers) messages.set(service, message)
   }
   return messages
