@@ -101,6 +101,7 @@ export class AnnouncementIndex {
   /** The reflector store for BGPSessionState objects. */
   readonly sessions: ObjectStore
   readonly #hooks: AnnouncementIndexHooks
+  /** The number of status objects of each Service that has any, keyed by `namespace/name`. */
   readonly #tallies = new Map<string, L2BgpStatusObjectCount>()
   readonly #statuses: L2BgpStatusObjectIndex[] = []
   readonly #sessions: BgpSessionIndex
