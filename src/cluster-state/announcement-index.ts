@@ -63,17 +63,18 @@ export function watchSpeakerStatusObjects(
 
   const resources = [
     // MetalLB's CRDs do not include this kind.
-    { known: index.sessions, resource: BGP_SESSION_STATES, optional: true },
-    { known: index.createStatusStore('layer2'), resource: SERVICE_L2_STATUSES },
-    { known: index.createStatusStore('bgp'), resource: SERVICE_BGP_STATUSES },
+    { store: index.sessions, resource: BGP_SESSION_STATES, optional: true },
+    { store: index.createStatusStore('layer2'), resource: SERVICE_L2_STATUSES },
+    { store: index.createStatusStore('bgp'), resource: SERVICE_BGP_STATUSES },
   ]
 
+  // The stores update the index directly and emit no events, so the reflectors' callbacks have nothing to do.
   const reflectors = resources.map(
-    ({ known, ...wanted }) =>
+    ({ store, ...watched }) =>
       new Reflector({
         api,
-        watched: { ...wanted, namespace },
-        store: known,
+        watched: { ...watched, namespace },
+        store,
         slicer,
         batcher: new WatchEventBatcher(clock),
         isKnown: () => false,
@@ -172,7 +173,9 @@ export class AnnouncementIndex {
 
   #isActive(node: string, peers: readonly string[]): boolean {
     if (this.#lostNodes.has(node)) return false
-    return peers.length === 0 || peers.some((peer) => !this.#sessions.isDown(node, peer))
+
+    const isLayer2 = peers.length === 0
+    return isLayer2 || peers.some((peer) => !this.#sessions.isDown(node, peer))
   }
 
   #onStatusAdded(service: string, { isActive }: StatusObjectsWithSamePeers): L2BgpStatusObjectCount {

@@ -97,17 +97,18 @@ export class BgpSessionIndex implements ObjectStore {
   /** Does nothing, because this store does not compare resource versions: the last event wins. */
   resetVersions(): void {}
 
+  /** Records the session of a BGPSessionState, or removes it if `session` is null. Returns null: there is no event. */
   #set(name: string, session: Session | null): null {
-    const before = this.#down.get(name)
-    const after = session?.isDown ? session : undefined
+    const downBefore = this.#down.get(name)
+    const downNow = session?.isDown ? session : undefined
 
     if (session) this.#all.set(name, session)
     else this.#all.delete(name)
 
-    if (after) this.#down.set(name, after)
+    if (downNow) this.#down.set(name, downNow)
     else this.#down.delete(name)
 
-    for (const node of new Set([before?.node, after?.node])) {
+    for (const node of new Set([downBefore?.node, downNow?.node])) {
       if (node !== undefined) this.#hooks.onChange(node)
     }
     this.#hooks.onCountsChanged()

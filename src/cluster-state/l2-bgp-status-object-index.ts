@@ -45,6 +45,8 @@ type StatusIndexHooks = Readonly<{
 }>
 
 const NONE = Object.freeze({})
+/** The `service` of a status object that announces nothing. The index does not keep such an object. */
+const NO_SERVICE = ''
 /** Separator for joined BGPPeer names, which cannot contain a comma. */
 const PEER_SEPARATOR = ','
 
@@ -91,6 +93,10 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     return { apiVersion: '', kind: '', metadata, node, peers, service }
   }
 
+  /**
+   * Replaces all objects after a relist. It counts the new objects before it removes the old ones, so that a Service
+   * that stays announced never drops to a count of zero.
+   */
   *replace(objects: readonly TrimmedStatus[]): Generator<null> {
     this.#previousGroups = this.#groups
     this.#groups = new Map()
@@ -116,33 +122,40 @@ export class L2BgpStatusObjectIndex implements ObjectStore {
     const { name } = object.metadata
     const isOnNode = (node: string) => findGroup(name, this.#groups.get(node)) !== undefined
     const node = isOnNode(object.node) ? object.node : (this.#groups.keys().find(isOnNode) ?? object.node)
-    return this.#set({ ...object, node }, '')
+    return this.#set({ ...object, node }, NO_SERVICE)
   }
 
   /** Does nothing, because this store does not compare resource versions: the last event wins. */
   resetVersions(): void {}
 
+  /** Records that a status object announces `service`, in place of what it announced before. Emits no event. */
   #set({ metadata: { name }, node, peers }: TrimmedStatus, service: string): null {
     const nodeGroups = this.#groups.get(node) ?? new Map<string, StatusObjectsWithSamePeers>()
-    const before = findGroup(name, nodeGroups)
-    const tally = before?.tallies.get(name)
-    if (service === '' && !tally) return null
-    if (tally?.service === service && before === nodeGroups.get(peers)) return null
+    const oldGroup = findGroup(name, nodeGroups)
+    const oldTally = oldGroup?.tallies.get(name)
 
-    before?.tallies.delete(name)
-    if (service !== '') {
+    const isRemoval = service === NO_SERVICE
+    if (isRemoval && !oldTally) return null
+
+    const isUnchanged = oldTally?.service === service && oldGroup === nodeGroups.get(peers)
+    if (isUnchanged) return null
+
+    oldGroup?.tallies.delete(name)
+    if (!isRemoval) {
       const group = nodeGroups.get(peers) ?? this.#createGroup(node, peers)
       nodeGroups.set(peers, group)
       group.tallies.set(name, this.#hooks.onAdded(service, group))
     }
 
+    // Drop the groups that have become empty, and the node if it has no group left.
     for (const [key, { tallies }] of nodeGroups) {
       if (tallies.size === 0) nodeGroups.delete(key)
     }
     if (nodeGroups.size === 0) this.#groups.delete(node)
     else this.#groups.set(node, nodeGroups)
 
-    if (tally && before) this.#hooks.onRemoved(tally, before)
+    // The removal is reported last, so that a Service whose object only changes its peers stays announced.
+    if (oldTally && oldGroup) this.#hooks.onRemoved(oldTally, oldGroup)
     return null
   }
 

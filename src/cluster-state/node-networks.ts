@@ -149,6 +149,7 @@ export class NodeNetworkIndex {
     this.#cached = null
   }
 
+  /** Keeps the networks that a speaker has stopped reporting for `NODE_NETWORK_RETENTION_MS`. */
   #retain(name: string, networks: readonly ReportedNetwork[]): void {
     this.#retained.get(name)?.timer.cancel()
 
