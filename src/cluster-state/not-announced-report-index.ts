@@ -31,7 +31,10 @@ type Options = Readonly<{
 /** Indexes the reasons that the speakers report for not announcing a Service, by Service key. */
 export class NotAnnouncedReportIndex {
   readonly #options: Options
-  /** Non-empty reports keyed by node, ordered from least to most recently written. */
+  /**
+   * Non-empty reports keyed by node, ordered from least to most recently written. `text` is the report as JSON, which
+   * serves to detect a change and to measure its size.
+   */
   readonly #reports = new Map<string, Readonly<{ text: string; values: ReadonlyMap<string, NotAnnouncedEntry> }>>()
   #totalChars = 0
 
@@ -51,6 +54,7 @@ export class NotAnnouncedReportIndex {
     const before = this.#reports.get(node)
     if (text === (before?.text ?? '')) return
 
+    // The old report is deleted first, so that the new one moves to the end of the Map as the most recent.
     this.#reports.delete(node)
     this.#totalChars -= before?.text.length ?? 0
     const fitsIntoCache = this.#totalChars + text.length <= MAX_CACHED_SPEAKER_REPORT_CHARS

@@ -69,6 +69,7 @@ export class PodSecurityCheck {
   async report({ mayWrite, writeEvent }: EventReporter, signal: AbortSignal): Promise<void> {
     const { namespace, clock, log } = this.#options
     const waitForNextCheck = () => sleep(clock, mayWrite() ? POLL_INTERVAL_MS : FOLLOWER_POLL_INTERVAL_MS, signal)
+    // The log and the Event are tracked separately, so that a failed Event write is retried without logging again.
     let loggedMessage = ''
     let recordedMessage = ''
 

@@ -52,6 +52,7 @@ export function buildSpeakerInventory(pods: readonly Json<V1Pod>[], states: read
     else notRunning.set(node, state)
   }
 
+  // During a rolling update, a node can have both a running Pod and one that is not running.
   for (const node of running.keys()) notRunning.delete(node)
   return { running, notRunning }
 }

@@ -77,6 +77,7 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
   const liveSessions = sessions && markDeadSpeakerBgpSessionsUnknown(sessions, nodes, states)
   const staleParts = listStaleConfigParts(configuration, liveSessions ?? [])
   const reservationRows = buildReservationRows(view.reservationStore)
+  // The errors that make a section stale are listed with that section, and not again among the warnings.
   const blockingErrors = new Set(staleParts.flatMap(({ errors }) => errors))
   const warnings = configuration.problems.filter((problem) => {
     const mayBeFalseAlarm = adoptFindingCode(problem.code) === 'unknownPeer' && view.unreadable?.BGPPeer !== undefined
@@ -138,6 +139,7 @@ function listStaleConfigParts(
         ? 'Changes to BGP are not applied, because of an error. Speakers still report established sessions.'
         : (buildStaleConfigWarnings([stale])[0]?.message ?? '')
 
+    // An error in an object that belongs to no particular section counts for every section.
     const partErrors = errors.filter(({ object }) => (getConfigPart(object) ?? part) === part)
     return partErrors.length === 0 ? [] : { part, nodes, message, errors: partErrors }
   })
@@ -153,7 +155,7 @@ function buildNodeRows(
 
   const counts = Map.groupBy([...(announcers?.values() ?? [])].flat(), ({ node }) => node)
   const clusterState = buildAnnouncementPlannerInput(model, speakers)
-  // The label makes no difference if all nodes have it.
+  // The exclude-from-external-load-balancers label makes no difference if all nodes have it.
   const isLabelRelevant = model.nodes.values().some(({ excluded }) => !excluded)
 
   const buildRow = (node: Node): NodeStatusRow => {
@@ -220,5 +222,6 @@ function toPoolUsage(assigned: bigint, available: bigint, capacity: bigint): Poo
 
 /** Reports whether the cluster is so large that only one of the nodes that announce a Service by BGP may report it. */
 export function mayBgpStatusesBeSampled({ services, nodes }: Pick<ClusterOverview, 'services' | 'nodes'>): boolean {
+  // A speaker that samples keeps doing so until the number of objects is down to half of the limit.
   return services.length * nodes.length > MAX_PER_NODE_BGP_STATUSES / 2
 }
