@@ -167,12 +167,15 @@ export class ServiceCache {
     return { key, type: wasHandled ? 'gone' : 'foreign' }
   }
 
+  /** Caches a handled Service, and carries over the write state of its previous version. */
   #store(object: KubeObject, service: Service, { readable }: Pick<CachedService, 'readable'>): ServiceCacheChange {
     const { key } = service
     const cached = this.#findSameObject(key, object)
     const current = parseServiceStatus(object)
     const isOverwritten = cached !== undefined && service.type === 'LoadBalancer' && isReplaced(cached, current)
-    const pending = cached && isSuperseded(cached, current) ? null : (cached?.pending ?? null)
+
+    const isPendingSuperseded = cached !== undefined && isSuperseded(cached, current)
+    const pending = isPendingSuperseded ? null : (cached?.pending ?? null)
 
     const entry: CachedService = {
       object,
@@ -252,6 +255,7 @@ function isReplaced(entry: CachedService, now: ServiceStatusFields): boolean {
   return (entry.isWritten || entry.pending !== null) && !isExpected(entry, now)
 }
 
+/** Reports whether `now` has the addresses of the stored status, or of one of this controller's latest writes. */
 function isExpected({ current, pending, previousPending }: CachedService, now: ServiceStatusFields): boolean {
   return [current, pending?.desired, previousPending].some((cached) => isDeepStrictEqual(cached?.ips, now.ips))
 }

@@ -51,26 +51,31 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
   const { configuration } = view
   const announcers = view.listAnnouncers()
 
-  // Without the Nodes, the reports of live speakers cannot be distinguished from those that dead speakers have left
-  // behind.
-  const hasReports = findUnreadableReason(view, 'Node', 'ConfigurationState') === undefined
   const nodeRows = buildNodeRows(view, cluster, announcers)
-  const nodes = markUnresponsiveNodes(addNodeMaintenance(nodeRows, { rollout, states, nowMs }), states)
-  const rows = markDeadSpeakerServicesNotAnnounced(buildServiceRows(view, announcers), nodes)
+  const nodesWithMaintenance = addNodeMaintenance(nodeRows, { rollout, states, nowMs })
+  const nodes = markUnresponsiveNodes(nodesWithMaintenance, states)
 
+  // A Service that is reported as announced may not be: its speakers may be dead, or no BGP session may carry it.
+  const rows = markDeadSpeakerServicesNotAnnounced(buildServiceRows(view, announcers), nodes)
   const bgp = {
     view,
     sessions: Map.groupBy(sessions ?? [], ({ node }) => node),
     isSampled: mayBgpStatusesBeSampled({ services: rows, nodes }),
   }
-  const hasPeers = findUnreadableReason(view, 'Node', 'BGPPeer') === undefined
-  const services = rows.map((row) => (hasPeers ? markUnannouncedAddress(row, bgp) : row)).toSorted(compareServiceRows)
+  const arePeersReadable = findUnreadableReason(view, 'Node', 'BGPPeer') === undefined
+  const services = rows
+    .map((row) => (arePeersReadable ? markUnannouncedAddress(row, bgp) : row))
+    .toSorted(compareServiceRows)
 
   const unresponsive = new Set(listUnresponsiveNodes(nodes))
   const liveStates = states.filter(({ node }) => !unresponsive.has(node))
   const reports = { nodes, services, states: liveStates, model: configuration.model, speakers }
+
+  // Without the Nodes, the reports of live speakers cannot be distinguished from those that dead speakers have left
+  // behind.
+  const areReportsUsable = findUnreadableReason(view, 'Node', 'ConfigurationState') === undefined
   const summaries: Partial<ClusterOverview> = {}
-  if (hasReports) {
+  if (areReportsUsable) {
     for (const feature of DIAGNOSTICS_FEATURES) Object.assign(summaries, feature.summarize?.(reports))
   }
 
@@ -123,6 +128,7 @@ function filterCurrentConflicts(
   return conflicts.filter(({ service, address }) => addressesByService.get(service)?.includes(address))
 }
 
+/** Returns each configuration section whose changes are not applied, with the errors that block them. */
 function listStaleConfigParts(
   { staleParts, problems }: ClusterView['configuration'],
   sessions: readonly BgpSessionStatusRow[],
@@ -133,7 +139,8 @@ function listStaleConfigParts(
 
     // Without a peer's password, the last valid configuration cannot be rebuilt here, but running speakers still have
     // it.
-    const hasSessions = sessions.some(({ node, state }) => state === 'Established' && (nodes?.includes(node) ?? true))
+    const isStaleOn = (node: string) => nodes?.includes(node) ?? true
+    const hasSessions = sessions.some(({ node, state }) => state === 'Established' && isStaleOn(node))
     const message =
       part === 'bgp' && !hasFallback && hasSessions
         ? 'Changes to BGP are not applied, because of an error. Speakers still report established sessions.'
@@ -153,18 +160,23 @@ function buildNodeRows(
 ): readonly NodeStatusRow[] {
   if (!model) return []
 
-  const counts = Map.groupBy([...(announcers?.values() ?? [])].flat(), ({ node }) => node)
+  const announcementsByNode = Map.groupBy([...(announcers?.values() ?? [])].flat(), ({ node }) => node)
   const clusterState = buildAnnouncementPlannerInput(model, speakers)
   // The exclude-from-external-load-balancers label makes no difference if all nodes have it.
   const isLabelRelevant = model.nodes.values().some(({ excluded }) => !excluded)
 
   const buildRow = (node: Node): NodeStatusRow => {
     const { name, isUnreachable, leaving, drain, networkUnavailable, addresses } = node
-    const announcements = counts.get(name) ?? []
+    const announcements = announcementsByNode.get(name) ?? []
     const layer2 = announcements.filter(({ protocol }) => protocol === 'layer2').length
     const pod = notRunningSpeakers?.get(name)
+
     const lastResort = findLastResortReason(name, clusterState)
     const showsLastResort = lastResort === 'notReady' || isLabelRelevant
+
+    // A node that is drained without the drain annotation is drained because it is cordoned.
+    const isDrained = isNodeDrained(node, getDrainOnCordonPolicy(node, speakers))
+    const drainReason = drain ?? (isDrained ? 'cordoned' : null)
 
     return {
       name,
@@ -173,7 +185,7 @@ function buildNodeRows(
       excluded: isNodeExcluded(node, clusterState.ignoreExcludeLabel),
       ...(lastResort && showsLastResort && { lastResort }),
       leaving,
-      drained: drain ?? (isNodeDrained(node, getDrainOnCordonPolicy(node, speakers)) ? 'cordoned' : null),
+      drained: drainReason,
       networkUnavailable,
       ...(node.outOfService && { outOfService: true }),
       ...(pod !== undefined && { pod }),
