@@ -65,6 +65,10 @@ function explainMismatch(pool: Pool, service: Service, table: AllocationTable): 
   return mismatch && `${mismatch} (it is for ${describeServiceAllocation(pool)})`
 }
 
+/**
+ * Returns the error that the Service would get if it had no address and asked this pool for one, or null if the pool can
+ * serve it. A request for specific addresses is tried unchanged.
+ */
 function tryPool({ name }: Pool, service: Service, table: AllocationTable) {
   const request = parseAllocationRequest({ ...service, ingress: [] }, table)
   const hasAddresses = request.requested.ok && request.requested.ips.length > 0
