@@ -27,7 +27,10 @@ export function findSilentNodes({ status, cluster }: ExplainContext): ReadonlyMa
       const reports = liveStates.filter((state) =>
         parseSpeakerFinding(state, 'speakerUnreachable')?.peerNodes?.includes(node),
       )
-      const isConfirmed = reports.length !== 1 || liveNodes.size === 1
+
+      // A single reporter may itself be at fault. It is believed only if no other speaker could confirm its report.
+      const hasSingleReporter = reports.length === 1
+      const isConfirmed = !hasSingleReporter || liveNodes.size === 1
       const observation = isConfirmed
         ? 'does not answer the other speakers'
         : `does not answer the speaker on ${reports[0]?.node} (no other speaker reports that)`
