@@ -29,6 +29,8 @@ export function collectNonServiceAddresses(
   const services = Iterator.from(view.services.values()).map(({ service }) => service)
   return {
     taken: listInfrastructureAddresses(view.getExcludedAddresses(), services),
+    // A weak hint is left out, because it may come from a router with proxy ARP, which also replies for unused
+    // addresses.
     answered: [...view.getExcludedAddresses().values()].filter(
       ({ kind, isWeak }) => kind === 'controlPlane' || (kind === 'hint' && !isWeak),
     ),
@@ -54,7 +56,8 @@ export function checkNonServiceAddressConflict(
   const { requested } = parseAllocationRequest(service, { findPool: (ip) => model?.poolIndex.find(ip) })
   const isAutomatic = isAutomaticRequest(requested)
 
-  // Without its address, the Service would get the same one again.
+  // Clearing the status does not help if the Service requests this address, or if its pool is dedicated to it. The
+  // controller would allocate the same address again.
   if (!isAutomatic || conflict.isDedicated) {
     const change = isAutomatic ? 'Give the pool other addresses' : 'Change the Service to request another address'
     const alternative = conflict.kind === 'node' ? ", or let the pool's advertisements select only that node" : ''

@@ -140,8 +140,9 @@ export async function buildAllocationTable(
 }
 
 /**
- * Records the addresses in a Service's status. Two statuses can show an address that their Services cannot share, for
- * example during a move or after an edit of the sharing key. The address then counts for the Service recorded first.
+ * Records the addresses in a Service's status, provided that they all belong to one pool. Two statuses can show an
+ * address that their Services cannot share, for example while an AddressReservation moves the address between them, or
+ * after an edit of the sharing key. The address then counts for the Service that was recorded first.
  */
 function recordAllocation(table: AllocationTable, service: Service): void {
   const ips = service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
@@ -194,6 +195,7 @@ export function buildAnnouncementPlannerInput(
   const [firstSpeaker] = speakers?.values() ?? []
   const ignoreExcludeLabel = firstSpeaker?.ignoreExcludeLabel ?? null
 
+  // Some speakers report that they ignore their node's NotReady condition. The planner must treat those nodes as ready.
   const getReadyState = (node: string) => ({
     ...deriveLastResortState(model.nodes.get(node), ignoreExcludeLabel),
     isNotReady: false,
