@@ -77,7 +77,10 @@ export function findIneffectiveSettings(view: ClusterView): readonly Finding[] {
 
   const checkForeign = (service: Service) =>
     checkForeignAnnotations(service, findPool).flatMap(({ code, message, mode }): Finding | [] => {
-      if (mode && unreadable?.LoadBalancerClasses !== undefined) return []
+      // The warning that an annotation needs a --compatibility mode may be wrong while the flag's value is unknown.
+      const areControllerFlagsUnknown = unreadable?.LoadBalancerClasses !== undefined
+      if (mode && areControllerFlagsUnknown) return []
+
       return { code, severity: 'warning', message, fix: '', concerns: [`Service ${service.key}`] }
     })
 

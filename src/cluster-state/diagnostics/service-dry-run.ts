@@ -94,23 +94,32 @@ export class ServiceDryRunner {
 
     const table = await this.buildAllocationTable(model)
 
-    // The table is cached, so the edits of other Services are undone afterwards.
-    const others = [...changed.values()]
+    // A fix may also edit other Services, for example to give them a sharing key.
+    const otherEditedServices = [...changed.values()]
       .filter(({ kind }) => kind === 'Service')
       .flatMap(({ metadata }) => view.services.get(`${metadata.namespace}/${metadata.name}`) ?? [])
       .filter((other) => other.service.key !== key)
-    for (const other of others) recordAllocation(table, applyServiceEdits(other, changed) ?? other.service)
+    for (const other of otherEditedServices) {
+      const edited = applyServiceEdits(other, changed) ?? other.service
+      recordAllocation(table, edited)
+    }
+
+    // This also records the Service's new allocation in the table.
     const { allocation, error } = convergeService(table, service)
+
+    // The next dry run reuses the table, so all changes to it are undone.
     table.release(key)
-    for (const other of others) recordAllocation(table, other.service)
+    for (const other of otherEditedServices) recordAllocation(table, other.service)
 
-    // An address move removes the allocation of another Service, so restore it.
-    const moved = view.services.get(getDisplacedService(parseAllocationRequest(service, table)))
-    if (moved) recordAllocation(table, moved.service)
+    // If an AddressReservation moves an address from another Service to this one, `convergeService` has also removed
+    // the allocation of that other Service.
+    const displacedKey = getDisplacedService(parseAllocationRequest(service, table))
+    const displaced = view.services.get(displacedKey)
+    if (displaced) recordAllocation(table, displaced.service)
 
-    const after = { ...service, ingress: (allocation?.ips ?? []).map((ip) => ({ ip })) }
-    const announcer = findAnnouncer(after, endpoints, buildAnnouncementPlannerInput(model, speakers))
-    return { service: after, error, announcer, model, table }
+    const allocatedService = { ...service, ingress: (allocation?.ips ?? []).map((ip) => ({ ip })) }
+    const announcer = findAnnouncer(allocatedService, endpoints, buildAnnouncementPlannerInput(model, speakers))
+    return { service: allocatedService, error, announcer, model, table }
   }
 }
 
@@ -155,6 +164,10 @@ function recordAllocation(table: AllocationTable, service: Service): void {
   if (usable.length > 0) table.claim(service.key, { ...candidate, ips: usable })
 }
 
+/**
+ * Returns a Service as it is in `changed`, the edited objects by key, but with its current addresses. Returns null if the
+ * Service does not exist, or if the edits make it invalid.
+ */
 function applyServiceEdits(
   entry: ReturnType<DryRunInput['view']['services']['get']>,
   changed: ReadonlyMap<string, KubeObject>,

@@ -96,18 +96,20 @@ export function addRemediation(
   }
 
   if (row.state !== 'NotAnnounced') return row
-  const reason = expandNotAnnouncedEntry(entry, service)
-  if (!reason) return row
+  const notAnnounced = expandNotAnnouncedEntry(entry, service)
+  if (!notAnnounced) return row
 
-  const remediation = buildNotAnnouncedRemediation(reason)
+  const remediation = buildNotAnnouncedRemediation(notAnnounced)
   const { model } = view.configuration
 
-  // The condition omits the required labels, because a tenant could copy them.
-  const ads = model && reason.reason === 'noMatchingAdvertisement' ? listPoolAdvertisements(row.pool ?? '', model) : []
-  const labels = describeSelectors(ads.flatMap(({ serviceSelectors }) => serviceSelectors))
-  const message = labels
-    ? `${endSentence(reason.message)} The serviceSelectors require ${labels} on the Service itself. Label the Service, or correct the selectors.`
+  // The Service's condition omits the labels that the serviceSelectors require, because a tenant could copy them. This
+  // row is for administrators, so it names them.
+  const lacksAdvertisement = notAnnounced.reason === 'noMatchingAdvertisement'
+  const ads = model && lacksAdvertisement ? listPoolAdvertisements(row.pool ?? '', model) : []
+  const requiredLabels = describeSelectors(ads.flatMap(({ serviceSelectors }) => serviceSelectors))
+  const message = requiredLabels
+    ? `${endSentence(notAnnounced.message)} The serviceSelectors require ${requiredLabels} on the Service itself. Label the Service, or correct the selectors.`
     : row.message
 
-  return { ...row, message, cause: reason.message, ...(remediation.fix !== '' && { remediation }) }
+  return { ...row, message, cause: notAnnounced.message, ...(remediation.fix !== '' && { remediation }) }
 }

@@ -94,12 +94,17 @@ function updateStatusFromConfig(
 
   const ip = parseIp(current.ips[0] ?? '')
   const pool = ip && model?.poolIndex.find(ip)
-  const external = model && pool && checkAdvertisedExternally(pool, model)
-  const stored = current.announced?.reason === 'advertisedExternally' ? null : current.announced
+  const isHandledByController = Boolean(current.condition)
+
+  // Only the configuration decides whether another program advertises the Service. A stored condition that says so is
+  // therefore discarded.
+  const externalReason = model && pool && checkAdvertisedExternally(pool, model)
+  const storedCondition = current.announced?.reason === 'advertisedExternally' ? null : current.announced
+
   return {
     ...current,
-    pool: pool && current.condition ? pool.name : current.pool,
-    announced: external ? { status: 'False', ...external } : stored,
+    pool: pool && isHandledByController ? pool.name : current.pool,
+    announced: externalReason ? { status: 'False', ...externalReason } : storedCondition,
   }
 }
 
