@@ -37,7 +37,11 @@ type DryRunner = Pick<ServiceDryRunner, 'evaluate' | 'endpoints'>
 /** The edits that together fix a Service, and the result of their dry run. */
 export type Fix = Readonly<{ edits: readonly FixCandidate[]; outcome: DryRunResult }>
 
-/** Returns the edits that would get the Service an address and an announcer, or null if none is needed or helps. */
+/**
+ * Returns the edits that would get the Service an address and an announcer, or null if none is needed or helps. The
+ * search is greedy: each round adds one change that raises the Service's `RANK`, such as first a pool and then an
+ * advertisement for it.
+ */
 export async function findFix(
   { services, configuration }: FixSources,
   key: string,
@@ -112,6 +116,7 @@ async function findBestNextFix({
   chosen,
   dryRun,
 }: SearchState): Promise<EvaluatedFix | null> {
+  // The candidates are generated for the objects as they would be after the edits that are already chosen.
   const changed = new Map(chosen.map((edit) => [getObjectKey(edit.object), applyObjectEdit(edit)]))
   const objects = [...configuration.objects.filter((object) => !changed.has(getObjectKey(object))), ...changed.values()]
   const object = changed.get(getObjectKey(entry.object)) ?? entry.object
