@@ -59,6 +59,7 @@ export async function buildDoctorResponse(
   return { version: VERSION, findings, checks, remarks: [...formatServiceNotes(overview.services), ...remarks] }
 }
 
+/** Builds the snapshot of the cluster, lets the features extend it, and runs all doctor checks on it. */
 async function collectFindings(sources: StatusSources) {
   const { view, cluster, nowMs } = sources
   const addressConflicts = await findAddressConflicts(view)

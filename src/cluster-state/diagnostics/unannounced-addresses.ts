@@ -45,8 +45,11 @@ function checkAddress(address: string, row: ServiceStatusRow, { view, sessions, 
   const family = address.includes(':') ? 'ipv6' : 'ipv4'
   const peers = model.peers.filter((peer) => supportsFamily(peer, family))
 
-  let fault: AddressFault = { address, code: 'noPeer', message: describeUncarriedAddress(address) }
+  // If the status objects are only a sample, any node may be announcing the Service.
   const nodes = isSampled ? model.nodes.keys() : (row.announcers ?? []).map(({ node }) => node)
+
+  // One working session is enough. Otherwise the last faulty session is reported, or this fault if there is no session.
+  let fault: AddressFault = { address, code: 'noPeer', message: describeUncarriedAddress(address) }
   for (const node of nodes) {
     for (const peer of peers) {
       if (!peer.nodes.has(node)) continue
