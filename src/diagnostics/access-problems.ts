@@ -141,6 +141,7 @@ export function buildAccessFindings(
 }
 
 /** One problem, together with the process that has reported it. */
+type Entry = AccessProblem & Omit<AccessReport, 'problems'>
 
 function describeProblems(code: AccessProblemCode, entries: readonly Entry[]): string {
   const subjects = [...new Set(entries.map(({ subject }) => subject))].toSorted()
