@@ -56,7 +56,7 @@ export function checkNonServiceAddressConflict(
   const { requested } = parseAllocationRequest(service, { findPool: (ip) => model?.poolIndex.find(ip) })
   const isAutomatic = isAutomaticRequest(requested)
 
-  // Clearing the status does not help if the Service requests this address, or if its pool is dedicated to it. The
+  // Clearing the status does not help if the Service requests this address, or if the pool was made for the address. The
   // controller would allocate the same address again.
   if (!isAutomatic || conflict.isDedicated) {
     const change = isAutomatic ? 'Give the pool other addresses' : 'Change the Service to request another address'
