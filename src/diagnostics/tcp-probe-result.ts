@@ -14,8 +14,8 @@ const Result = v.object({
 export type TcpProbeResult = Readonly<v.InferOutput<typeof Result>>
 
 /**
- * Validates the result of a TCP probe, which comes from another machine. Returns null if it is invalid, or if no attempt
- * has succeeded.
+ * Validates the result of a TCP probe, which comes from another machine. Returns null if it is invalid, or if no
+ * attempt has succeeded.
  */
 export function parseTcpProbeResult(value: unknown): TcpProbeResult | null {
   const result = parseOrNull(Result, value)

@@ -66,8 +66,8 @@ function explainMismatch(pool: Pool, service: Service, table: AllocationTable): 
 }
 
 /**
- * Returns the error that the Service would get if it had no address and asked this pool for one, or null if the pool can
- * serve it. A request for specific addresses is tried unchanged.
+ * Returns the error that the Service would get if it had no address and asked this pool for one, or null if the pool
+ * can serve it. A request for specific addresses is tried unchanged.
  */
 function tryPool({ name }: Pool, service: Service, table: AllocationTable) {
   const request = parseAllocationRequest({ ...service, ingress: [] }, table)

@@ -56,8 +56,8 @@ export function checkNonServiceAddressConflict(
   const { requested } = parseAllocationRequest(service, { findPool: (ip) => model?.poolIndex.find(ip) })
   const isAutomatic = isAutomaticRequest(requested)
 
-  // Clearing the status does not help if the Service requests this address, or if the pool was made for the address. The
-  // controller would allocate the same address again.
+  // Clearing the status does not help if the Service requests this address, or if the pool was made for the address.
+  // The controller would allocate the same address again.
   if (!isAutomatic || conflict.isDedicated) {
     const change = isAutomatic ? 'Give the pool other addresses' : 'Change the Service to request another address'
     const alternative = conflict.kind === 'node' ? ", or let the pool's advertisements select only that node" : ''

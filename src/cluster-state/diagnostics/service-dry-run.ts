@@ -165,8 +165,8 @@ function recordAllocation(table: AllocationTable, service: Service): void {
 }
 
 /**
- * Returns a Service as it is in `changed`, the edited objects by key, but with its current addresses. Returns null if the
- * Service does not exist, or if the edits make it invalid.
+ * Returns a Service as it is in `changed`, the edited objects by key, but with its current addresses. Returns null if
+ * the Service does not exist, or if the edits make it invalid.
  */
 function applyServiceEdits(
   entry: ReturnType<DryRunInput['view']['services']['get']>,

@@ -43,8 +43,8 @@ export const API_ACCESS_CHECKS: readonly DoctorCheck[] = [
 ]
 
 /**
- * Creates a check that fails if a daemon reports one of `codes`. If none does, the check passes only if the daemons were
- * able to report such a problem.
+ * Creates a check that fails if a daemon reports one of `codes`. If none does, the check passes only if the daemons
+ * were able to report such a problem.
  */
 function createAccessCheck(
   subject: string,

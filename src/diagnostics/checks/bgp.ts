@@ -65,9 +65,9 @@ function explainMissingSessions(snapshot: ClusterSnapshot): CheckOutcome {
 }
 
 /**
- * Returns the finding for a session that is down, taking its node into account. A node closes its sessions when it stops
- * announcing, and needs a moment to reopen them after a restart or drain. `workingPeers` are the BGPPeers that have an
- * established session with any node.
+ * Returns the finding for a session that is down, taking its node into account. A node closes its sessions when it
+ * stops announcing, and needs a moment to reopen them after a restart or drain. `workingPeers` are the BGPPeers that
+ * have an established session with any node.
  */
 function checkSession(
   row: BgpSessionStatusRow,

@@ -12,9 +12,9 @@ import { resolveAssignedAddresses } from '../../plan/eligibility.ts'
 import { rankL2Candidates } from '../../plan/l2-election.ts'
 
 /**
- * Returns the message of the warning `sharedIPNodeMismatch` for each affected Service. Each Service elects its announcer
- * among the nodes of its own L2Advertisements. If the Services that share an address rank different nodes, two nodes
- * can answer for that address. Addresses are read from the status.
+ * Returns the message of the warning `sharedIPNodeMismatch` for each affected Service. Each Service elects its
+ * announcer among the nodes of its own L2Advertisements. If the Services that share an address rank different nodes,
+ * two nodes can answer for that address. Addresses are read from the status.
  */
 export function lintSharedAddresses(services: readonly Service[], model: ConfigModel): ReadonlyMap<Service, string> {
   const uses = services.flatMap((service) => {
