@@ -108,10 +108,13 @@ export function parseAdmissionReview(body: string): ReviewParseResult<AdmissionR
   if (operation === undefined) return parseFailure('request.operation must be one of CREATE, UPDATE, DELETE or CONNECT')
 
   const defaultNamespace = typeof namespace === 'string' ? namespace : ''
-  const object = parseObject(rawObject, defaultNamespace)
-  const oldObject = parseObject(rawOldObject, defaultNamespace)
-  if (object === undefined) return parseFailure('request.object is not a Kubernetes object')
-  if (oldObject === undefined) return parseFailure('request.oldObject is not a Kubernetes object')
+  const parsedObject = parseObject(rawObject, defaultNamespace)
+  const parsedOldObject = parseObject(rawOldObject, defaultNamespace)
+  if (!parsedObject.ok) return parseFailure('request.object is not a Kubernetes object')
+  if (!parsedOldObject.ok) return parseFailure('request.oldObject is not a Kubernetes object')
+
+  const object = parsedObject.object
+  const oldObject = parsedOldObject.object
 
   const requiresObject = operation !== 'DELETE' && operation !== 'CONNECT'
   if (requiresObject && object === null) return parseFailure('request.object is missing')
@@ -215,18 +218,20 @@ function checkJsonLimits(body: string, maxValues: number): string | null {
   return null
 }
 
+type ObjectParseResult = Readonly<{ ok: true; object: KubeObject | null }> | Readonly<{ ok: false }>
+
 /**
- * Parses `object` or `oldObject` of an admission request. Returns null for null, and undefined if the value is not a
- * valid Kubernetes object. The name is '' if it has not been generated yet (generateName).
+ * Parses `object` or `oldObject` of an admission request. A null value is valid, because a CREATE has no old object and
+ * a DELETE has no new one. The name is '' if it has not been generated yet (generateName).
  */
-function parseObject(value: unknown, namespace: string): KubeObject | null | undefined {
-  if (value === null) return null
-  if (!isUnconvertedObject(value) || typeof value['kind'] !== 'string') return undefined
+function parseObject(value: unknown, defaultNamespace: string): ObjectParseResult {
+  if (value === null) return { ok: true, object: null }
+  if (!isUnconvertedObject(value) || typeof value['kind'] !== 'string') return { ok: false }
 
   const rawMetadata: UnstructuredObject = value.metadata
   const ref = getUnvalidatedRef(value)
-  const names = { name: ref.name, namespace: ref.namespace || namespace }
-  if (Math.max(names.name.length, names.namespace.length) > MAX_NAME_LENGTH) return undefined
+  const names = { name: ref.name, namespace: ref.namespace || defaultNamespace }
+  if (Math.max(names.name.length, names.namespace.length) > MAX_NAME_LENGTH) return { ok: false }
 
   const metadata = {
     ...rawMetadata,
@@ -234,7 +239,7 @@ function parseObject(value: unknown, namespace: string): KubeObject | null | und
     labels: toStringMap(rawMetadata['labels']),
     annotations: toStringMap(rawMetadata['annotations']),
   }
-  return { ...value, kind: value['kind'], metadata }
+  return { ok: true, object: { ...value, kind: value['kind'], metadata } }
 }
 
 function isUnconvertedObject(value: unknown): value is UnconvertedObject {

@@ -28,6 +28,10 @@ export function createKubeClient(
   return new KubeTransport({ ...options, server: config.server, credentials, connectTimeoutMs: CONNECT_TIMEOUT_MS })
 }
 
+/**
+ * Returns the source from which the transport takes the HTTP agent and the Authorization header of each request. An
+ * agent keeps the TLS options that it was created with, so it is replaced after the TLS files have been rotated.
+ */
 function createCredentialSource(config: KubeConfig): CredentialSource {
   const files = new ReloadingCredentials(config, performance.now())
   const options = { keepAlive: true, timeout: IDLE_TIMEOUT_MS }
