@@ -125,6 +125,8 @@ class InformerSet implements KubeInformerSet {
     for (const reflector of this.#reflectors) runInBackground('watching the API server', reflector.run())
     await Promise.all(this.#reflectors.map(({ ready }) => ready))
 
+    // The initial lists of all resources are delivered in one call, so that the listener never sees only some of them.
+    // Setting #initialEvents to null makes later events go straight to the listener.
     const events = this.#initialEvents ?? []
     this.#initialEvents = null
     if (!this.#stopped) listener.onEvents(events)
@@ -154,6 +156,7 @@ class InformerSet implements KubeInformerSet {
       if (type === 'applied') this.#logTruncation(object)
     }
 
+    // Until every resource has been listed, events are collected for `start`, which delivers them together.
     if (this.#initialEvents) {
       for (const event of events) this.#initialEvents.push(event)
     } else {

@@ -125,7 +125,9 @@ export class JsonListScanner {
 
     const envelope = parse(Buffer.from(this.#envelope, 'latin1').toString())
     const { items, metadata } = (envelope ?? {}) as Readonly<{ items?: unknown; metadata?: Json<V1ListMeta> }>
-    // Go encodes a nil slice as null. A non-empty array at this point was not recognized as the items during scanning.
+
+    // `feed` has cut the items out, so the envelope of a valid list has `"items": []`. It may also have
+    // `"items": null`, which is how Go encodes a nil slice.
     const isList = items === null || (Array.isArray(items) && items.length === 0)
     if (!isList) throw createMalformedError('it is not a list of objects')
 
@@ -139,6 +141,8 @@ export class JsonListScanner {
   /** Returns the index of the closing quote of the current string, or the chunk length if the string continues. */
   #skipString(chunk: Buffer, from: number): number {
     const at = findStringEnd(chunk, this.#escaped ? from + 1 : from)
+    // findStringEnd returns the chunk length if the string continues, and one more if the chunk ends in an escaping
+    // backslash.
     this.#inString = at >= chunk.length
     this.#escaped = at > chunk.length
     return Math.min(at, chunk.length)
