@@ -107,6 +107,7 @@ export function parseRetryAfter(text: string | undefined, nowMs: number = Date.n
   return Number.isNaN(atMs) ? null : Math.max(0, atMs - nowMs)
 }
 
+/** Turns response text into one short line. Each run of spaces and control characters becomes a single space. */
 function toExcerpt(text: string): string {
   // oxlint-disable-next-line no-control-regex
   const line = text.replace(/[\u0000-\u0020\u007f-\u009f]+/g, ' ').trim()

@@ -95,11 +95,13 @@ export class FieldSizeLimiter {
     { measure, isPreferred }: ItemRanking<Item>,
   ): readonly Item[] {
     const limit = CACHED_FIELD_SIZE_LIMITS[field]
-    if (items.length <= limit.items && items.reduce((sum, item) => sum + measure(item), 0) <= limit.chars) return items
+    const isWithinLimit =
+      items.length <= limit.items && items.reduce((sum, item) => sum + measure(item), 0) <= limit.chars
+    if (isWithinLimit) return items
 
     const ranked = items
-      .map((item, index) => ({ index, rank: isPreferred(item) ? 0 : 1, chars: measure(item) }))
-      .toSorted((a, b) => a.rank - b.rank || a.chars - b.chars)
+      .map((item, index) => ({ index, preference: isPreferred(item) ? 1 : 0, chars: measure(item) }))
+      .toSorted((a, b) => b.preference - a.preference || a.chars - b.chars)
 
     const chosen = new Set<number>()
     let charsLeft: number = limit.chars

@@ -65,6 +65,7 @@ const TRUNCATION_LOG_INTERVAL_MS = 10_000
 class InformerSet implements KubeInformerSet {
   readonly #options: InformerSetOptions
   readonly #reflectors: readonly Reflector[]
+  /** Indexes in #reflectors of the reflectors that reach the API server. */
   readonly #healthyReflectors = new Set<number>()
   readonly #initialDelivery = Promise.withResolvers<void>()
   #connection: ApiConnectionState
@@ -80,16 +81,18 @@ class InformerSet implements KubeInformerSet {
     const { api, resources, versions, log, clock, random } = options
     const slicer = new TimeSlicer()
     const batcher = new WatchEventBatcher(clock)
-    const parts = resources.map((watched) => ({
+    const resourceStores = resources.map((watched) => ({
       watched,
       store: new ObjectVersionStore(versions, new ObjectTrimmer(watched.resource), watched.maxObjects),
     }))
     const isKnown = (object: ObjectRef): boolean =>
-      parts.some(({ watched, store }) => watched.resource.kind === object.kind && store.has(getObjectRefKey(object)))
+      resourceStores.some(
+        ({ watched, store }) => watched.resource.kind === object.kind && store.has(getObjectRefKey(object)),
+      )
 
     this.#options = options
     this.#connection = { up: false, sinceMs: clock.wallMs() }
-    this.#reflectors = parts.map(
+    this.#reflectors = resourceStores.map(
       ({ watched, store }, index) =>
         new Reflector({
           api,
@@ -191,6 +194,7 @@ class InformerSet implements KubeInformerSet {
     for (const resolve of this.#waiting.splice(0)) resolve()
   }
 
+  /** Records that a reflector keeps failing. The API server counts as unreachable once no reflector reaches it. */
   #handleReflectorDown(index: number, reason: string): void {
     this.#healthyReflectors.delete(index)
     if (this.#healthyReflectors.size > 0 || this.#stopped) return

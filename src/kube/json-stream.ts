@@ -58,21 +58,28 @@ export function parseJsonItem(bytes: Buffer): unknown {
   return parse(bytes.toString())
 }
 
+/** Bracket depth directly inside the top-level object of a list response. */
+const ENVELOPE_DEPTH = 1
+/** Bracket depth directly inside the `items` array, where a comma separates two items. */
+const ITEMS_DEPTH = 2
+
 /** Extracts the elements of the top-level `items` array from a streamed list response. */
 export class JsonListScanner {
-  /** Number of open brackets: 1 directly in the top-level object, and 2 directly in its `items` array. */
+  /** Number of open brackets. */
   #depth = 0
   #inString = false
+  /** Whether the previous chunk ended in a backslash that escapes the first byte of the next chunk. */
   #escaped = false
   #inItems = false
   #hadItems = false
-  #count = 0
+  /** Number of commas seen between items. */
+  #separatorCount = 0
   /** Whether the current item is nested deeper than MAX_DEPTH. */
   #isDeep = false
   /** The envelope received so far, decoded as one character per byte. */
   #envelope = ''
-  /** Index in #envelope of the last string that started directly in the top-level object. */
-  #stringAt = 0
+  /** Index in #envelope of the last string that started directly in the top-level object. It may be the `items` key. */
+  #lastStringStart = 0
   readonly #item: ChunkBuffer
 
   constructor(maxObjectBytes?: number) {
@@ -97,16 +104,21 @@ export class JsonListScanner {
       const byte = chunk[at]
       if (byte === QUOTE) {
         this.#inString = true
-        if (this.#depth === 1) this.#stringAt = this.#envelope.length + at - from
+        if (this.#depth === ENVELOPE_DEPTH) {
+          // The bytes from `from` to `at` will be appended to the envelope before this string.
+          this.#lastStringStart = this.#envelope.length + (at - from)
+        }
       } else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) {
-        if (byte === OPEN_BRACKET && this.#depth === 1) from = this.#maybeEnterItems(chunk, from, at)
+        const opensTopLevelArray = byte === OPEN_BRACKET && this.#depth === ENVELOPE_DEPTH
+        if (opensTopLevelArray) from = this.#maybeEnterItems(chunk, from, at)
         this.#increaseDepth()
       } else if (byte === CLOSE_BRACE || byte === CLOSE_BRACKET) {
         this.#depth--
-        if (this.#depth === 1 && this.#inItems) from = this.#leaveItems(chunk, { from, at }, items)
-      } else if (byte === COMMA && this.#inItems && this.#depth === 2) {
+        const closesItems = this.#inItems && this.#depth === ENVELOPE_DEPTH
+        if (closesItems) from = this.#leaveItems(chunk, { from, at }, items)
+      } else if (byte === COMMA && this.#inItems && this.#depth === ITEMS_DEPTH) {
         items.push(this.#takeItem(chunk.subarray(from, at)))
-        this.#count++
+        this.#separatorCount++
         from = at + 1
       }
     }
@@ -149,14 +161,18 @@ export class JsonListScanner {
   }
 
   /**
-   * Handles a `[` directly in the top-level object. Returns the index of the first item if it opens `items`, and `at`
-   * otherwise.
+   * Handles the `[` at index `at`, which opens an array directly in the top-level object. If the key before it is
+   * `items`, the following bytes are scanned as items. Returns the index of the first byte that has not been added to
+   * the envelope.
    */
   #maybeEnterItems(chunk: Buffer, from: number, at: number): number {
     this.#appendToEnvelope(chunk, from, at)
-    if (this.#envelope.length - this.#stringAt > MAX_KEY_LENGTH) return at
 
-    const key = TRAILING_KEY_PATTERN.exec(this.#envelope.slice(this.#stringAt))?.[1]
+    // The text from the last string up to the bracket is the key of the array, such as `"items": `.
+    const keyLength = this.#envelope.length - this.#lastStringStart
+    if (keyLength > MAX_KEY_LENGTH) return at
+
+    const key = TRAILING_KEY_PATTERN.exec(this.#envelope.slice(this.#lastStringStart))?.[1]
     if (key === undefined || parse(key) !== 'items') return at
     if (this.#hadItems) throw createMalformedError('it has a duplicate "items" key')
 
@@ -172,7 +188,7 @@ export class JsonListScanner {
    */
   #leaveItems(chunk: Buffer, { from, at }: { from: number; at: number }, items: Buffer[]): number {
     const last = this.#takeItem(chunk.subarray(from, at))
-    if (this.#count > 0 || !isBlank(last)) items.push(last)
+    if (this.#separatorCount > 0 || !isBlank(last)) items.push(last)
     this.#inItems = false
     return at
   }
@@ -265,34 +281,36 @@ function findStringEnd(bytes: Buffer, from: number): number {
 }
 
 /**
- * Returns the JSON text with arrays and objects below MAX_DEPTH emptied, because recursive functions would otherwise
- * overflow the stack.
+ * Returns the JSON text with the arrays and objects that are nested deeper than MAX_DEPTH emptied, because recursive
+ * functions would otherwise overflow the stack. Their content is overwritten with spaces in a copy of the text: with a
+ * limit of 1, `[[1,2],3]` would become `[[   ],3]`.
  */
 function dropDeepLevels(text: Buffer): Buffer {
   // Most objects have too few brackets to exceed the limit, and a native search is faster than inspecting each byte.
-  if (text.toString('latin1').replaceAll(/[^[{]+/g, '').length <= MAX_DEPTH) return text
+  const openingBrackets = text.toString('latin1').replaceAll(/[^[{]+/g, '')
+  if (openingBrackets.length <= MAX_DEPTH) return text
 
-  let shallow: Buffer | undefined
+  let blankedCopy: Buffer | undefined
   let depth = 0
-  let contentAt = 0
+  let deepContentStart = 0
   for (let at = 0; at < text.length; at++) {
     const byte = text[at]
     if (byte === QUOTE) {
       at = findStringEnd(text, at + 1)
     } else if (byte === OPEN_BRACE || byte === OPEN_BRACKET) {
-      if (depth === MAX_DEPTH) contentAt = at + 1
+      if (depth === MAX_DEPTH) deepContentStart = at + 1
       depth++
     } else if (byte === CLOSE_BRACE || byte === CLOSE_BRACKET) {
       depth--
       if (depth === MAX_DEPTH) {
-        shallow ??= Buffer.from(text)
-        shallow.fill(' ', contentAt, at)
+        blankedCopy ??= Buffer.from(text)
+        blankedCopy.fill(' ', deepContentStart, at)
       }
     }
   }
 
   if (depth > 0) throw createMalformedError('it is not valid JSON')
-  return shallow ?? text
+  return blankedCopy ?? text
 }
 
 function parse(text: string): unknown {
