@@ -173,6 +173,7 @@ function handleObserved(state: LeaderElectionState, record: LeaseRecord | null, 
   const observed = { ...state, record }
   const isHeldBySelf = record?.holder === state.self.identity
   if (state.role === 'leader' && !isHeldBySelf) {
+    // The leader has lost the Lease. It steps down and then handles the same observation as a follower.
     return chainEvent(stepDown(observed), { type: 'observed', record, atMs })
   }
 

@@ -147,6 +147,8 @@ export class LeaderElection {
     for (const action of actions) this.#execute(action)
 
     this.#reportHolder()
+
+    // `start` returns once this replica leads, has stopped, or has seen the Lease and is not trying to acquire it.
     const { role, record, writing } = state
     const isHolderKnown = Boolean(record) && !writing
     if (role !== 'follower' || isHolderKnown) this.#leaderKnown.resolve()
@@ -228,11 +230,13 @@ export class LeaderElection {
     const { identity } = this.#state.self
     const sentMs = bootMs()
 
+    // leaseTransitions counts the changes of holder. It starts at 0 in a new Lease.
     const isRenewal = current?.holder === identity
     const addedTransitions = isRenewal ? 0 : 1
     const transitions = current ? Math.min(current.transitions + addedTransitions, MAX_LEASE_TRANSITIONS) : 0
 
     try {
+      // acquireTime tells when the current term as leader began, so only a renewal by the acting leader keeps it.
       const keepsAcquireTime = isRenewal && this.#state.role === 'leader' && Boolean(current.acquireTime)
       const acquireTime = keepsAcquireTime ? current.acquireTime : formatApiMicroTime(this.#options.clock.wallMs())
       const response = await this.#write(current, {
@@ -353,6 +357,7 @@ export class LeaderElection {
     if (!(thrown instanceof OperationalError)) throw thrown
     if (hasKubeErrorCode(thrown, 'aborted')) return
 
+    // A retry is unlikely to resolve these errors, so `start` stops waiting for a leader.
     if (hasKubeErrorCode(thrown, 'unauthorized', 'forbidden', 'notFound', 'invalid')) this.#leaderKnown.resolve()
     this.#listener?.onError(thrown)
   }
