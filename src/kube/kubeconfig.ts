@@ -136,19 +136,22 @@ class KubeconfigResolver {
     return names.find((name) => name !== '') ?? ''
   }
 
-  /** Returns the `inner` map of the named entry in `list` (contexts, clusters or users). Throws if there is none. */
-  getEntry(list: string, inner: string, name: string): UnstructuredObject {
+  /**
+   * Returns the fields of a named entry from the first file that has it. Throws if there is none. Entries have the form
+   * `<listKey>: [{name: <name>, <fieldsKey>: {…}}]`, for example `clusters: [{name: prod, cluster: {server: …}}]`.
+   */
+  getEntry(listKey: string, fieldsKey: string, name: string): UnstructuredObject {
     for (const { directory, root } of this.#files) {
-      const entries = root[list]
+      const entries = root[listKey]
       if (!Array.isArray(entries)) continue
 
       const named: unknown = entries.find((entry: unknown) => isRecord(entry) && entry['name'] === name)
-      const fields: unknown = isRecord(named) ? named[inner] : undefined
+      const fields: unknown = isRecord(named) ? named[fieldsKey] : undefined
       if (isRecord(fields)) return resolvePaths(fields, directory)
     }
 
     throw this.createError(
-      `${list} has no entry "${name}" with a ${inner}; expected one, as the current context names it`,
+      `${listKey} has no entry "${name}" with a ${fieldsKey}; expected one, as the current context names it`,
     )
   }
 

@@ -95,7 +95,12 @@ export type LeaderElectionAction =
   | Readonly<{ type: 'wake'; atMs: number }>
   | Readonly<{ type: 'stopped' }>
 
-type Transition = readonly [LeaderElectionState, readonly LeaderElectionAction[]]
+type Transition = readonly [nextState: LeaderElectionState, actions: readonly LeaderElectionAction[]]
+
+/** Value of `record` while the content of the Lease is unknown or stale, so that it must be read before a write. */
+const UNKNOWN_LEASE = undefined
+/** Value of `attemptAtMs` while no write is scheduled. */
+const NEVER = Number.POSITIVE_INFINITY
 
 /** Returns the initial leader election state: a follower that has not read the Lease yet. */
 export function createLeaderElectionState(self: LeaseCandidate, timing: LeaderElectionTiming): LeaderElectionState {
@@ -103,8 +108,8 @@ export function createLeaderElectionState(self: LeaseCandidate, timing: LeaderEl
     self,
     timing,
     role: 'follower',
-    record: undefined,
-    attemptAtMs: Number.POSITIVE_INFINITY,
+    record: UNKNOWN_LEASE,
+    attemptAtMs: NEVER,
     renewDeadlineMs: Number.NEGATIVE_INFINITY,
     heldUntilMs: Number.NEGATIVE_INFINITY,
     writing: false,
@@ -144,15 +149,17 @@ function handleEvent(state: LeaderElectionState, event: LeaderElectionEvent): Tr
     case 'written':
       return handleWritten({ ...state, writing: false, record: event.record }, event)
     case 'writeConflict':
-      return stopIfRequested({ ...state, writing: false, record: undefined }, [{ type: 'read' }])
+      return stopIfRequested({ ...state, writing: false, record: UNKNOWN_LEASE }, [{ type: 'read' }])
     case 'failed': {
       const requestedDelayMs = Math.min(event.retryAfterMs ?? 0, MAX_DURATION_MS)
       const delayMs = Math.max(requestedDelayMs, getRetryDelayMs(state, FOLLOWER_RETRY_MS / 2))
       return stopIfRequested({ ...state, writing: false, attemptAtMs: event.atMs + delayMs }, [])
     }
     case 'readFailed':
-      if (state.record !== undefined) return [state, []]
-      // A follower's watch loop reads the Lease again by itself, before this retry is due.
+      // The read needs no retry if the Lease has become known in the meantime.
+      if (state.record !== UNKNOWN_LEASE) return [state, []]
+
+      // Schedule another read. The watch loop of a follower reads the Lease again by itself, before this retry is due.
       return [{ ...state, attemptAtMs: event.atMs + getRetryDelayMs(state, FOLLOWER_RETRY_MS) }, []]
     case 'timer':
       return tryAcquireOrRenew(state, event.atMs)
@@ -166,6 +173,10 @@ function getRetryDelayMs({ role }: LeaderElectionState, followerDelayMs: number)
   return role === 'leader' ? RENEW_RETRY_MS : followerDelayMs
 }
 
+/**
+ * Handles a Lease from a read or a watch event; `record` is null if the Lease does not exist. If the Lease is free, it
+ * is acquired now. Otherwise the attempt is scheduled for the time at which the Lease expires without another renewal.
+ */
 function handleObserved(state: LeaderElectionState, record: LeaseRecord | null, atMs: number): Transition {
   // The response to an in-flight write is more authoritative.
   if (state.writing || !isNewerRecord(state.record, record)) return [state, []]
@@ -177,8 +188,8 @@ function handleObserved(state: LeaderElectionState, record: LeaseRecord | null, 
     return chainEvent(stepDown(observed), { type: 'observed', record, atMs })
   }
 
-  // This replica may be the holder because of a request that appeared to fail. Another renewal then establishes the
-  // renew deadline.
+  // A follower can find itself as the holder if one of its writes appeared to fail but was applied. It renews the Lease
+  // now, because only an acknowledged write establishes a renew deadline.
   const isUnheld = record === null || record.holder === ''
   const isFree = isUnheld || isHeldBySelf || isHeldByPreviousProcess(state.self, record)
   const attemptAtMs = isFree ? atMs : atMs + Math.min(record.durationMs, MAX_DURATION_MS)
@@ -193,16 +204,26 @@ function isHeldByPreviousProcess({ pod }: LeaseCandidate, { holder }: LeaseRecor
   return pod !== '' && holder.startsWith(pod)
 }
 
-function isNewerRecord(observed: LeaderElectionState['record'], record: LeaseRecord | null): boolean {
-  if (observed === undefined || observed === null || record === null) return observed !== record
-  return compareResourceVersions(record.resourceVersion, observed.resourceVersion) > 0
+/** Reports whether `record` is news: the first observation, a creation, a deletion or a higher resourceVersion. */
+function isNewerRecord(known: LeaderElectionState['record'], record: LeaseRecord | null): boolean {
+  if (known === UNKNOWN_LEASE || known === null || record === null) return known !== record
+  return compareResourceVersions(record.resourceVersion, known.resourceVersion) > 0
 }
 
+/**
+ * Handles a successful acquisition or renewal, which was sent at `sentMs` and acknowledged at `atMs`. The next renewal
+ * and the renew deadline count from `sentMs`, because other replicas may have observed the write right after that.
+ */
 function handleWritten(state: LeaderElectionState, { sentMs, atMs }: { sentMs: number; atMs: number }): Transition {
-  const { retryPeriodMs, renewDeadlineMs } = state.timing
-  const renewed = { ...state, attemptAtMs: sentMs + retryPeriodMs, renewDeadlineMs: sentMs + renewDeadlineMs }
+  const { timing } = state
+  const renewed = {
+    ...state,
+    attemptAtMs: sentMs + timing.retryPeriodMs,
+    renewDeadlineMs: sentMs + timing.renewDeadlineMs,
+  }
 
-  // A response that arrives after the renew deadline does not prove that the Lease is still held.
+  // A response that arrives after the renew deadline does not prove that the Lease is still held, so the write is
+  // repeated at once.
   if (atMs >= renewed.renewDeadlineMs) return stopIfRequested({ ...renewed, attemptAtMs: atMs }, [])
 
   if (state.stopping) return stop(renewed)
@@ -211,19 +232,19 @@ function handleWritten(state: LeaderElectionState, { sentMs, atMs }: { sentMs: n
   return [{ ...renewed, role: 'leader' }, actions]
 }
 
+/** Starts a write of the Lease if one is due. An unknown Lease is read first, because a write needs its version. */
 function tryAcquireOrRenew(state: LeaderElectionState, atMs: number): Transition {
   const { record, writing, stopping } = state
   if (writing || stopping || atMs < state.attemptAtMs) return [state, []]
 
-  if (record === undefined) return [{ ...state, attemptAtMs: atMs + FOLLOWER_RETRY_MS }, [{ type: 'read' }]]
-  return [
-    { ...state, writing: true, attemptAtMs: Number.POSITIVE_INFINITY },
-    [{ type: 'acquireOrRenew', current: record }],
-  ]
+  if (record === UNKNOWN_LEASE) return [{ ...state, attemptAtMs: atMs + FOLLOWER_RETRY_MS }, [{ type: 'read' }]]
+
+  // The outcome of this write schedules the next one.
+  return [{ ...state, writing: true, attemptAtMs: NEVER }, [{ type: 'acquireOrRenew', current: record }]]
 }
 
 function stepDown(state: LeaderElectionState): Transition {
-  return [{ ...state, role: 'follower', record: undefined }, [{ type: 'follow' }]]
+  return [{ ...state, role: 'follower', record: UNKNOWN_LEASE }, [{ type: 'follow' }]]
 }
 
 function stopIfRequested(state: LeaderElectionState, actions: readonly LeaderElectionAction[]): Transition {

@@ -86,7 +86,7 @@ export class LeaderElection {
   /** Aborts the Lease watch, which neither a leader nor a stopped replica needs. */
   #watching = new AbortController()
   /** Wakes the watch loop. It is called when this replica steps down or stops. */
-  #resume: () => void = () => {}
+  #wakeWatchLoop: () => void = () => {}
 
   /** Creates the elector. It sends no requests until `start` is called. */
   constructor(options: LeaderElectionOptions) {
@@ -141,6 +141,7 @@ export class LeaderElection {
     await Promise.all([this.#stopped.promise, writesFinished])
   }
 
+  /** Feeds an event to the state machine and executes the resulting actions. */
   #apply(event: LeaderElectionEvent): void {
     const [state, actions] = stepLeaderElection(this.#state, event)
     this.#state = state
@@ -180,7 +181,7 @@ export class LeaderElection {
         this.#listener?.onStartedLeading()
         break
       case 'follow':
-        this.#resume()
+        this.#wakeWatchLoop()
         this.#listener?.onStoppedLeading()
         break
       case 'wake':
@@ -189,7 +190,8 @@ export class LeaderElection {
       case 'stopped':
         this.#timer?.cancel()
         this.#watching.abort()
-        this.#resume()
+        this.#wakeWatchLoop()
+        // If the Lease is being released, #release resolves the promise when it has finished.
         if (!this.#releasing) this.#stopped.resolve()
     }
   }
@@ -225,6 +227,10 @@ export class LeaderElection {
     }
   }
 
+  /**
+   * Writes this replica into the Lease as its holder, and feeds the outcome to the state machine. `current` is the last
+   * observed Lease, or null if the Lease does not exist.
+   */
   async #acquireOrRenew(current: LeaseRecord | null): Promise<void> {
     const { bootMs, timing } = this.#options
     const { identity } = this.#state.self
@@ -271,6 +277,7 @@ export class LeaderElection {
     this.#stopped.resolve()
   }
 
+  /** Writes `record` over the `current` Lease, unless that has changed since. Creates the Lease if `current` is null. */
   #write(current: LeaseRecord | null, record: Omit<LeaseRecord, 'resourceVersion'>): Promise<Lease> {
     const { api, name, namespace } = this.#options
     const resourceVersion = current ? { resourceVersion: current.resourceVersion } : {}
@@ -295,36 +302,43 @@ export class LeaderElection {
     const { clock, random } = this.#options
     while (this.#state.role !== 'stopped') {
       if (this.#state.role === 'leader') {
+        // A leader needs no watch. Wait until this replica steps down or stops.
         await new Promise<void>((resolve) => {
-          this.#resume = resolve
+          this.#wakeWatchLoop = resolve
         })
         continue
       }
 
       try {
         const record = await this.#read()
-        if (record !== undefined && this.#isFollowing) await this.#watch(record)
+        const hasReadFailed = record === undefined
+        if (!hasReadFailed && this.#isFollowing) await this.#watch(record)
       } catch (thrown) {
         this.#handleError(thrown)
       }
 
       if (!this.#isFollowing) continue
+
+      // Pause for 50 to 100 % of FOLLOWER_RETRY_MS before the next read. Stopping ends the pause early.
       const pauseMs = (FOLLOWER_RETRY_MS / 2) * (1 + random())
       await new Promise<void>((resolve) => {
-        this.#resume = resolve
+        this.#wakeWatchLoop = resolve
         clock.after(pauseMs, resolve)
       })
     }
   }
 
-  /** Runs one watch of the Lease, until the API server closes it or this replica is no longer a follower. */
-  async #watch(from: LeaseRecord | null): Promise<void> {
+  /**
+   * Runs one watch of the Lease, until the API server closes it, sends an error or this replica is no longer a
+   * follower. The watch starts at the version of `lastRead`, which is null if the Lease did not exist.
+   */
+  async #watch(lastRead: LeaseRecord | null): Promise<void> {
     const { api, name, namespace, bootMs } = this.#options
     const query = {
       watch: 'true',
       fieldSelector: `metadata.name=${name}`,
       timeoutSeconds: String(WATCH_TIMEOUT_SECONDS),
-      ...(from ? { resourceVersion: from.resourceVersion } : {}),
+      ...(lastRead ? { resourceVersion: lastRead.resourceVersion } : {}),
     }
 
     const lines = new JsonLineScanner()

@@ -15,6 +15,9 @@ const LIST_IDLE_TIMEOUT_MS = 30_000
  */
 const MAX_RESTARTS = 3
 
+/** The continue token with which the first page of a list is requested. */
+const FIRST_PAGE_TOKEN = ''
+
 export type ListResult = Readonly<{ objects: readonly KubeObject[]; resourceVersion: string }>
 
 export type ListOptions<T = unknown> = Readonly<{
@@ -51,13 +54,14 @@ export async function listAllObjects<T>(options: ListOptions<T>): Promise<ListRe
  */
 export async function listFirstPage<T>(options: ListOptions<T>, limit: number): Promise<boolean> {
   const query = { ...options.query, limit: String(limit) }
-  const { continueToken } = await streamPage({ ...options, query }, '', [])
+  const unusedResults: KubeObject[] = []
+  const { continueToken } = await streamPage({ ...options, query }, FIRST_PAGE_TOKEN, unusedResults)
   return continueToken === ''
 }
 
 async function listPages<T>(options: ListOptions<T>): Promise<ListResult> {
   const objects: KubeObject[] = []
-  let token = ''
+  let token = FIRST_PAGE_TOKEN
   for (;;) {
     const { resourceVersion, continueToken } = await streamPage(options, token, objects)
     if (continueToken === '') return { objects, resourceVersion }
@@ -69,7 +73,7 @@ async function listPages<T>(options: ListOptions<T>): Promise<ListResult> {
 async function streamPage<T>(options: ListOptions<T>, token: string, into: KubeObject[]) {
   const { api, slicer, signal, resource } = options
   const path = buildResourcePath(resource, options)
-  const query = { ...options.query, ...(token !== '' && { continue: token }) }
+  const query = { ...options.query, ...(token !== FIRST_PAGE_TOKEN && { continue: token }) }
   const request: KubeRequest = { method: 'GET', path, query, timeoutMs: LIST_IDLE_TIMEOUT_MS, signal }
 
   const scanner = new JsonListScanner(api.maxObjectBytes)
