@@ -84,6 +84,7 @@ export class ObjectVersionStore implements ObjectStore {
     if (isNew && this.#deliveredVersions.size >= this.#maxObjects) return null
     if (!isNew && compareResourceVersions(version, delivered) <= 0) return null
 
+    // The tracker also knows the versions that this process has written, whose watch events may still be on their way.
     const isLatest = this.#versions.observe(key, version)
     if (!isLatest) return null
 
