@@ -58,19 +58,23 @@ export async function findMissingPermissions(
 ): Promise<readonly RequiredPermission[]> {
   const byNamespace = Map.groupBy(required, ({ namespace }) => namespace)
 
-  // A review needs a namespace. The rules that apply in an unrelated one come from ClusterRoleBindings.
-  const unrelated = byNamespace.has('kube-system') ? 'kube-public' : 'kube-system'
+  // A rules review needs a namespace. Cluster-wide permissions are therefore reviewed in a namespace that is unrelated
+  // to this client, where any rule that applies comes from a ClusterRoleBinding.
+  const unrelatedNamespace = byNamespace.has('kube-system') ? 'kube-public' : 'kube-system'
 
   const missing: RequiredPermission[] = []
-  for (const [scope, permissions] of byNamespace) {
-    const namespace = scope || unrelated
+  for (const [requiredNamespace, permissions] of byNamespace) {
+    const isClusterWide = requiredNamespace === ''
+    const namespace = isClusterWide ? unrelatedNamespace : requiredNamespace
     const { status } = await createObject(api, RULES_REVIEWS, { object: { spec: { namespace } } })
     const rules = status?.resourceRules ?? []
-    const isComplete = status?.incomplete !== true
+    const hasAllRules = status?.incomplete !== true
 
     for (const permission of permissions) {
       if (rules.some((rule) => isGrantedBy(rule, permission))) continue
-      if (isComplete || !(await isAllowed(api, { ...permission, namespace }))) missing.push(permission)
+
+      const isAllowedByUnlistedRule = !hasAllRules && (await isAllowed(api, { ...permission, namespace }))
+      if (!isAllowedByUnlistedRule) missing.push(permission)
     }
   }
   return missing
