@@ -222,7 +222,10 @@ class RequestDeadline {
   readonly #timeoutMs: number
   #hasResponse = false
   #timer: NodeJS.Timeout | null = null
-  /** Monotonic time from which the timeout is measured: the start of the request or the last chunk. */
+  /**
+   * Monotonic time from which the timeout is measured: the start of the request or the last chunk. It is infinite while
+   * the timeout is paused.
+   */
   #idleSinceMs = 0
   #sent: ClientRequest | null = null
   #error: KubeError | null = null
