@@ -167,10 +167,14 @@ export class KubeStatusWriter implements StatusAndEventSink {
       ...(Object.keys(annotations).length === 0 ? {} : { annotations }),
     }
 
+    // `ownedConditions` is set if the other conditions of the Service are unknown. They must then be preserved, and
+    // only a strategic merge patch can replace single entries of a list.
+    const contentType = write.ownedConditions ? STRATEGIC_MERGE_PATCH_CONTENT_TYPE : MERGE_PATCH_CONTENT_TYPE
+
     return this.#send(object.kind, {
       method: 'PATCH',
       path: buildStatusPath(write),
-      contentType: write.ownedConditions ? STRATEGIC_MERGE_PATCH_CONTENT_TYPE : MERGE_PATCH_CONTENT_TYPE,
+      contentType,
       body: { metadata, ...buildStatusPatch(write) },
     })
   }
@@ -186,17 +190,18 @@ export class KubeStatusWriter implements StatusAndEventSink {
       // The API server reports this as an internal error, with no reason or cause that would identify it.
       if (!(thrown instanceof KubeError && thrown.message.includes('field not declared in schema'))) throw thrown
 
-      const { result, errorSummary, conditions: written = [] } = write.status as ConfigurationStateStatus
-      const outdated = {
+      // Write only the fields that MetalLB's CRD has, and add a condition that asks the operator to update the CRD.
+      const { result, errorSummary, conditions: requestedConditions = [] } = write.status as ConfigurationStateStatus
+      const outdatedCondition = {
         type: CRD_OUTDATED_CONDITION,
         status: 'True',
         reason: 'CRDOutdated',
         message: 'the ConfigurationState CRD lacks status fields that this version writes; update the CRDs',
         // The current time would change the object with each write, and each change causes another write.
-        lastTransitionTime: written[0]?.lastTransitionTime ?? '',
+        lastTransitionTime: requestedConditions[0]?.lastTransitionTime ?? '',
       }
 
-      const conditions = [...written, outdated]
+      const conditions = [...requestedConditions, outdatedCondition]
       return await this.#applyState({ ...write, status: { result, errorSummary, conditions } })
     }
   }
@@ -268,7 +273,10 @@ export class KubeStatusWriter implements StatusAndEventSink {
     }
 
     const response = api.request(request)
-    if (kind !== 'Event') this.#inFlight.add(response)
+    // `waitForInFlightWrites` waits only for statuses, not for Events.
+    const isStatusWrite = kind !== 'Event'
+    if (isStatusWrite) this.#inFlight.add(response)
+
     try {
       return await response
     } catch (thrown) {

@@ -63,11 +63,11 @@ export class KubeTransport implements KubeApi {
 
   async request(request: KubeRequest): Promise<unknown> {
     const { server, credentials, maxResponseBytes = MAX_RESPONSE_BYTES } = this.#options
-    const current = await credentials.get()
+    const requestCredentials = await credentials.get()
     const deadline = new RequestDeadline(request, server.host)
 
     try {
-      const { body } = await this.#open(request, current, deadline)
+      const { body } = await this.#open(request, requestCredentials, deadline)
       return await readJsonResponse(request, body, maxResponseBytes)
     } catch (thrown) {
       throw this.#translateError(request, deadline, thrown)
@@ -77,17 +77,18 @@ export class KubeTransport implements KubeApi {
   }
 
   async *stream(request: KubeRequest): AsyncGenerator<Buffer> {
-    const current = await this.#options.credentials.get()
+    const requestCredentials = await this.#options.credentials.get()
     const deadline = new RequestDeadline(request, this.#options.server.host)
-    let opened: IncomingMessage | null = null
+    let responseToClose: IncomingMessage | null = null
 
     try {
-      const { response, body } = await this.#open(request, current, deadline)
-      opened = response
+      const { response, body } = await this.#open(request, requestCredentials, deadline)
+      responseToClose = response
       response.socket?.setTimeout(0) // Otherwise the agent's idle timer would be restarted for every chunk.
       request.onOpen?.()
       deadline.resume()
 
+      // The timeout limits the wait for each chunk. The time that the consumer spends on a chunk does not count.
       for await (const chunk of body) {
         deadline.pause()
         yield chunk
@@ -97,7 +98,7 @@ export class KubeTransport implements KubeApi {
       throw this.#translateError(request, deadline, thrown)
     } finally {
       deadline.end()
-      opened?.destroy()
+      responseToClose?.destroy()
     }
   }
 
@@ -107,17 +108,20 @@ export class KubeTransport implements KubeApi {
     if (typeof this.#agent === 'object') this.#agent.destroy()
   }
 
-  /** Sends a request and returns the 2xx response. Throws for any other status. */
-  async #open(request: KubeRequest, used: RequestCredentials, deadline: RequestDeadline) {
+  /**
+   * Sends a request and returns the 2xx response. Throws for any other status. After a 401, the credentials are
+   * reloaded, and the request is sent once more if the token has changed.
+   */
+  async #open(request: KubeRequest, firstCredentials: RequestCredentials, deadline: RequestDeadline) {
     const { credentials, onResponse, parseError = parseErrorResponse } = this.#options
     const sentAtMs = Date.now()
-    let response = await this.#send(request, used, deadline)
+    let response = await this.#send(request, firstCredentials, deadline)
 
     if (response.statusCode === 401 && credentials.reload) {
       credentials.reload()
       // Compare with the token that was sent, because a concurrent request may already have reloaded it.
       const reloaded = await credentials.get()
-      if (reloaded.headers['Authorization'] !== used.headers['Authorization']) {
+      if (reloaded.headers['Authorization'] !== firstCredentials.headers['Authorization']) {
         response.destroy()
         response = await this.#send(request, reloaded, deadline)
       }
@@ -133,6 +137,7 @@ export class KubeTransport implements KubeApi {
     throw parseError(request, { status, headers, body: errorBody ?? '' })
   }
 
+  /** Sends one HTTP request, and resolves when the response headers have arrived, whatever the status is. */
   #send(request: KubeRequest, credentials: RequestCredentials, deadline: RequestDeadline): Promise<IncomingMessage> {
     if (this.#closed) throw createAbortError(request, 'the client is closed')
     const { server, userAgent, connectTimeoutMs } = this.#options
@@ -149,43 +154,51 @@ export class KubeTransport implements KubeApi {
       ...credentials.headers,
     }
 
-    const suffix = query ? `?${new URLSearchParams(query).toString()}` : ''
-    const path = server.pathname.replace(/\/$/, '') + request.path + suffix
+    const queryString = query ? `?${new URLSearchParams(query).toString()}` : ''
+    const pathPrefix = server.pathname.replace(/\/$/, '')
+    const path = pathPrefix + request.path + queryString
     const sendRequest = server.protocol === 'https:' ? httpsRequest : httpRequest
-    const sent = sendRequest(server, { ...credentials, method, path, headers })
+    const outgoing = sendRequest(server, { ...credentials, method, path, headers })
 
+    // `close` destroys the agent and the requests that are in flight.
     this.#agent = credentials.agent
-    this.#inFlight.add(sent)
-    deadline.attach(sent)
-    sent.on('socket', (socket) => {
+    this.#inFlight.add(outgoing)
+
+    deadline.attach(outgoing)
+    outgoing.on('socket', (socket) => {
       socket.setKeepAlive(true, KEEPALIVE_MS)
       if (socket.connecting && connectTimeoutMs) deadline.limitConnectTime(socket, connectTimeoutMs)
     })
-    sent.on('close', () => this.#inFlight.delete(sent))
+    outgoing.on('close', () => this.#inFlight.delete(outgoing))
 
     return new Promise<IncomingMessage>((resolve, reject) => {
-      sent
+      outgoing
         .on('response', resolve)
         .on('error', reject)
         .on('close', () => reject(new Error('the connection was closed')))
-      sent.end(body)
+      outgoing.end(body)
     }).catch((error: unknown) => {
-      // The server or a load balancer may close an idle connection just as it is reused. A watch is not repeated,
-      // because its reflector must learn that the server may have restarted.
-      const isStale = sent.reusedSocket && getErrorCode(error) === 'ECONNRESET'
+      // The server or a load balancer may close an idle connection just as it is reused. A read is then sent again. A
+      // watch is not, because its reflector must learn that the server may have restarted.
+      const wasConnectionStale = outgoing.reusedSocket && getErrorCode(error) === 'ECONNRESET'
       const isRepeatable = method === 'GET' && !query?.['watch']
-      if (!isStale || !isRepeatable || deadline.error) throw error
+      if (!wasConnectionStale || !isRepeatable || deadline.error) throw error
       return this.#send(request, credentials, deadline)
     })
   }
 
+  /**
+   * Returns the error to throw for a failed request. A timeout, a cancellation and `close` all destroy the connection,
+   * so they are reported instead of the socket error that they cause.
+   */
   #translateError(request: KubeRequest, deadline: RequestDeadline, thrown: unknown): unknown {
     if (deadline.error) return deadline.error
     if (this.#closed) return createAbortError(request, 'the client is closed')
     if (thrown instanceof OperationalError) return thrown
 
-    // These errors indicate a bug, unless Node.js has rejected a header or a proxy setting, which gives them a code.
-    if ((thrown instanceof TypeError || thrown instanceof RangeError) && getErrorCode(thrown) === '') return thrown
+    // A TypeError or RangeError without a code is a bug. Node.js sets a code if it rejects a header or a proxy setting.
+    const isBug = (thrown instanceof TypeError || thrown instanceof RangeError) && getErrorCode(thrown) === ''
+    if (isBug) return thrown
 
     if (isCertificateError(thrown)) this.#options.credentials.reload?.()
     return wrapConnectionError(request, this.#options.server.host, thrown)
@@ -271,6 +284,7 @@ class RequestDeadline {
     this.#timer ??= setTimeout(this.#onTimer, this.#timeoutMs)
   }
 
+  /** Aborts the request if it has been idle for the whole timeout. Otherwise sets the timer to the remaining time. */
   readonly #onTimer = (): void => {
     const leftMs = Math.min(this.#timeoutMs, this.#idleSinceMs + this.#timeoutMs - performance.now())
     if (leftMs > 0) this.#timer = setTimeout(this.#onTimer, Math.ceil(leftMs))
