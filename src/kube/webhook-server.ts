@@ -160,6 +160,7 @@ export class WebhookServer {
       if (!(thrown instanceof OperationalError)) throw thrown
       this.#fail(response, 503, `cannot process the review at the moment: ${getErrorMessage(thrown)}`)
     } finally {
+      // The body is no longer held, so its size stops counting against the memory budget.
       this.#limiter.setRequestCost(request, 0)
     }
   }
