@@ -23,7 +23,6 @@ import {
   type ConversionResult,
   parseAdmissionReview,
   parseConversionReview,
-  type ReviewParseResult,
 } from './admission-review.ts'
 
 /** Maximum size of a webhook request body in bytes. It equals the API server's request size limit. */
@@ -144,7 +143,7 @@ export class WebhookServer {
 
     try {
       const body = await this.#readBody(request)
-      if (body === 'gone') return
+      if (body === 'disconnected') return
       if (body === 'tooLong') {
         this.#fail(response, 413, `the request body exceeds ${MAX_WEBHOOK_BODY_BYTES} bytes`)
         return
@@ -155,7 +154,7 @@ export class WebhookServer {
         this.#fail(response, 400, result.message)
         return
       }
-      response.writeHead(200, { 'Content-Type': 'application/json' }).end(result.request)
+      response.writeHead(200, { 'Content-Type': 'application/json' }).end(result.responseBody)
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
       this.#fail(response, 503, `cannot process the review at the moment: ${getErrorMessage(thrown)}`)
@@ -165,7 +164,8 @@ export class WebhookServer {
     }
   }
 
-  async #readBody(request: IncomingMessage): Promise<Buffer | 'tooLong' | 'gone'> {
+  /** Reads the request body, and charges the bytes received so far to the memory budget of the connections. */
+  async #readBody(request: IncomingMessage): Promise<Buffer | 'tooLong' | 'disconnected'> {
     if (Number(request.headers['content-length'] ?? 0) > MAX_WEBHOOK_BODY_BYTES) return 'tooLong'
 
     const chunks: Buffer[] = []
@@ -180,7 +180,7 @@ export class WebhookServer {
       }
       return Buffer.concat(chunks)
     } catch {
-      return 'gone' // The client disconnected, timed out or was evicted by the connection limiter.
+      return 'disconnected' // The client closed the connection, timed out or was evicted by the connection limiter.
     }
   }
 
@@ -192,19 +192,21 @@ export class WebhookServer {
   }
 }
 
-/** Parses a review, runs the route's handler and returns the serialized response. */
-async function handleReview(
-  route: WebhookRoute,
-  body: Buffer,
-  compute: ScheduleTaskFn,
-): Promise<ReviewParseResult<string>> {
+/** The JSON response to a review, or a message that explains why the review is invalid. */
+type ReviewOutcome = Readonly<{ ok: true; responseBody: string }> | Readonly<{ ok: false; message: string }>
+
+/**
+ * Parses a review, runs the route's handler and returns the serialized response. `compute` runs CPU-intensive work when
+ * it is this client's turn.
+ */
+async function handleReview(route: WebhookRoute, body: Buffer, compute: ScheduleTaskFn): Promise<ReviewOutcome> {
   if (route.review === 'conversion') {
     return await compute(() => {
       const parsed = parseConversionReview(body.toString())
       if (!parsed.ok) return parsed
 
       const conversion = route.decide(parsed.request)
-      return { ok: true, request: JSON.stringify(buildConversionResponse(parsed.request, conversion)) }
+      return { ok: true, responseBody: JSON.stringify(buildConversionResponse(parsed.request, conversion)) }
     })
   }
 
@@ -212,5 +214,5 @@ async function handleReview(
   if (!parsed.ok) return parsed
 
   const decision = await route.decide(parsed.request, compute)
-  return { ok: true, request: JSON.stringify(buildAdmissionResponse(parsed.request.uid, decision)) }
+  return { ok: true, responseBody: JSON.stringify(buildAdmissionResponse(parsed.request.uid, decision)) }
 }

@@ -50,6 +50,7 @@ export class CoalescingTaskRunner {
     setImmediate(() => this.#runSlice())
   }
 
+  /** Continues the current run, or starts a new one, for one time slice. Schedules another slice if work remains. */
   #runSlice(): void {
     this.#scheduled = false
     if (this.#closed) return
