@@ -95,6 +95,10 @@ export class ConnectionLimiter<Key> {
     if (group.keys.size === 0) this.#groups.delete(getGroupKey(connection))
   }
 
+  /**
+   * Inserts or replaces a connection as the most recently active one, and then evicts connections until the budget is
+   * met. Returns their keys. The connection `protectedKey`, if given, is never evicted.
+   */
   #put(key: Key, connection: TrackedConnection, protectedKey: Key | null = null): readonly Key[] {
     this.remove(key)
     this.#used += connection.size
@@ -121,17 +125,18 @@ export class ConnectionLimiter<Key> {
     return this.#groups.get(getGroupKey(connection)) ?? { trustLevel: connection.trustLevel, keys: new Set(), used: 0 }
   }
 
+  /** Returns the longest-idle connection of the group that is first in eviction order. It is never `protectedKey`. */
   #findEvictionCandidate(protectedKey: Key | null): Key | undefined {
-    let worst: SourceGroup<Key> | undefined
+    let victimGroup: SourceGroup<Key> | undefined
     for (const group of this.#groups.values()) {
       const hasOnlyProtectedKey = group.keys.size === 1 && protectedKey !== null && group.keys.has(protectedKey)
       if (hasOnlyProtectedKey) continue
-      if (worst === undefined || isEvictedBefore(group, worst)) worst = group
+      if (victimGroup === undefined || isEvictedBefore(group, victimGroup)) victimGroup = group
     }
-    if (worst === undefined) return undefined
+    if (victimGroup === undefined) return undefined
 
     // The longest-idle connection comes first.
-    for (const key of worst.keys) {
+    for (const key of victimGroup.keys) {
       if (key !== protectedKey) return key
     }
     return undefined

@@ -46,6 +46,7 @@ export class FairScheduler {
     }
   }
 
+  /** Queues a task of `source` and resolves when it is that task's turn. Rejects if the socket closes first. */
   async #waitForSlot(source: string, socket: Socket): Promise<void> {
     if (socket.destroyed) throw createClosedError()
 
@@ -77,16 +78,19 @@ export class FairScheduler {
     setImmediate(() => this.#runNext())
   }
 
+  /** Starts the queued task whose source has used the least CPU time. Among equals, the oldest task runs first. */
   #runNext(): void {
     this.#isScheduled = false
 
     const getUsedMs = ({ source }: QueuedTask) => this.#usedMs.get(source) ?? 0
-    const [first] = [...this.#queue].toSorted((a, b) => getUsedMs(a) - getUsedMs(b))
-    if (!first || this.#usedMs.size > MAX_TRACKED_SOURCES) this.#usedMs.clear()
-    if (!first) return
+    const [nextTask] = [...this.#queue].toSorted((a, b) => getUsedMs(a) - getUsedMs(b))
 
-    this.#queue.delete(first)
-    first.begin()
+    // The accounting starts over when the queue is empty, or when it has grown too large.
+    if (!nextTask || this.#usedMs.size > MAX_TRACKED_SOURCES) this.#usedMs.clear()
+    if (!nextTask) return
+
+    this.#queue.delete(nextTask)
+    nextTask.begin()
     this.#schedule()
   }
 }

@@ -18,6 +18,8 @@ const MAX_NAME_LENGTH = 253
 const MAX_MESSAGE_LENGTH = 1000
 /** Characters that each name adds to a JSON list besides its text: two quotes and a comma. */
 const NAME_OVERHEAD = 3
+/** Characters that each group adds besides its value and the name of its list: the punctuation in `,"":[]`. */
+const GROUP_OVERHEAD = 6
 
 /**
  * Groups object names by their value, to keep a list in a status field compact. Returns one entry for each distinct
@@ -33,21 +35,26 @@ export function groupNamesByValue(
   values: Iterable<readonly [name: string, value: UnstructuredObject]>,
   namesField: string,
 ): readonly UnstructuredObject[] {
-  const sorted = [...values].toSorted(([a], [b]) => (a < b ? -1 : 1))
+  // Namespaces take turns, so the names that are dropped at the end belong to the namespaces that have the most.
+  const sortedByName = [...values].toSorted(([a], [b]) => (a < b ? -1 : 1))
+  const candidates = interleaveByTenant(sortedByName, ([name]) => name).slice(0, MAX_NAMES)
+
   const groups = new Map<string, Readonly<{ value: UnstructuredObject; names: string[] }>>()
-  let characters = 0
+  let totalChars = 0
 
-  for (const [name, value] of interleaveByTenant(sorted, ([key]) => key).slice(0, MAX_NAMES)) {
-    const key = JSON.stringify(value)
-    const group = groups.get(key)
-    const groupChars = group ? 0 : key.length + namesField.length + 2 * NAME_OVERHEAD
-    const size = name.length + NAME_OVERHEAD + groupChars
-    if (characters + size > MAX_GROUPED_STATUS_LIST_CHARS) continue
-    if (!group && groups.size === MAX_GROUPS) continue
+  for (const [name, value] of candidates) {
+    const valueJson = JSON.stringify(value)
+    const existingGroup = groups.get(valueJson)
 
-    characters += size
-    if (group) group.names.push(name)
-    else groups.set(key, { value, names: [name] })
+    // The first name with a given value also adds the JSON text of a new group.
+    const newGroupChars = existingGroup ? 0 : valueJson.length + namesField.length + GROUP_OVERHEAD
+    const addedChars = name.length + NAME_OVERHEAD + newGroupChars
+    if (totalChars + addedChars > MAX_GROUPED_STATUS_LIST_CHARS) continue
+    if (!existingGroup && groups.size === MAX_GROUPS) continue
+
+    totalChars += addedChars
+    if (existingGroup) existingGroup.names.push(name)
+    else groups.set(valueJson, { value, names: [name] })
   }
 
   return Array.from(groups.values(), ({ value, names }) => ({ ...value, [namesField]: names.toSorted() }))

@@ -44,8 +44,12 @@ export class HttpConnectionLimiter {
       // Pipelining is allowed by RFC 9112 §9.3.2, but no legitimate client uses it and it would queue requests without
       // limit. A response is treated as complete from `end` on, because the client may receive it before the write is
       // confirmed.
-      if (this.#responses.get(socket)?.writableEnded === false) socket.destroy()
+      const previousResponse = this.#responses.get(socket)
+      const isPipelined = previousResponse !== undefined && !previousResponse.writableEnded
+      if (isPipelined) socket.destroy()
       this.#responses.set(socket, response)
+
+      // An update without changes only records that the connection is active.
       this.#update(socket, {})
     })
   }
