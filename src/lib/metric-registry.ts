@@ -145,6 +145,7 @@ function createEmptyMetric({ type, name, help, labelNames }: MetricDescriptor): 
 
 /** The library's Histogram accepts only single observations, so buckets that are already counted need a custom metric. */
 async function formatHistogram({ name, help }: MetricDescriptor, { bounds, counts, sum }: HistogramData) {
+  // Prometheus buckets are cumulative: each one counts all observations up to its bound. The last has no bound.
   let total = 0
   const buckets = counts.map((count, index) => {
     total += count

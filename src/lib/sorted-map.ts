@@ -85,6 +85,7 @@ export function countKeysBelow<V>(tree: SortedMap<V>, key: bigint): number {
   let current = tree
   while (current !== null) {
     if (current.key < key) {
+      // The current key and all keys in its left subtree are below `key`.
       rank += countSortedMapEntries(current.left) + 1
       current = current.right
     } else {
