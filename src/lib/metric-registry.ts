@@ -120,19 +120,24 @@ function* formatInBatches(descriptor: MetricDescriptor, samples: Iterable<Metric
   if (isFirst || batch.length > 0) yield formatBatch(descriptor, batch, isFirst)
 }
 
+/** Formats some samples of one metric, by loading them into a temporary metric of the library. */
 function formatBatch(descriptor: MetricDescriptor, samples: readonly MetricSample[], isFirst: boolean): Batch {
   const metric = createEmptyMetric(descriptor)
   for (const [labels, value] of samples) {
-    const present: Record<string, string> = {}
+    const nonNullLabels: Record<string, string> = {}
     for (const name of descriptor.labelNames) {
       const label = labels[name]
-      if (typeof label === 'string') present[name] = label
+      if (typeof label === 'string') nonNullLabels[name] = label
     }
-    metric.inc(present, value)
+
+    // A counter has no `set`. Each series starts at 0, so incrementing it has the same effect.
+    metric.inc(nonNullLabels, value)
   }
 
-  // The text format allows HELP and TYPE only once per metric.
-  const text = formatMetric(metric).then((all) => (isFirst ? all : all.replace(/^# HELP .*\n# TYPE .*\n/, '')))
+  // The text format allows HELP and TYPE only once per metric, so they are removed from all batches but the first.
+  const text = formatMetric(metric).then((fullText) =>
+    isFirst ? fullText : fullText.replace(/^# HELP .*\n# TYPE .*\n/, ''),
+  )
   return { text, seriesCount: samples.length }
 }
 

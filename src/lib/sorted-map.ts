@@ -63,16 +63,17 @@ export function findFloorEntry<V>(tree: SortedMap<V>, key: bigint): SortedMapEnt
 
 /** Returns the entry at the zero-based `index` in key order, or null if the index is out of range. */
 export function getSortedMapEntryAt<V>(tree: SortedMap<V>, index: number): SortedMapEntry<V> | null {
-  let skip = index
+  let indexInSubtree = index
   let current = tree
   while (current !== null) {
+    // The entries of the left subtree come first, then the current entry, and then those of the right subtree.
     const leftSize = countSortedMapEntries(current.left)
-    if (skip === leftSize) return current
+    if (indexInSubtree === leftSize) return current
 
-    if (skip < leftSize) {
+    if (indexInSubtree < leftSize) {
       current = current.left
     } else {
-      skip -= leftSize + 1
+      indexInSubtree -= leftSize + 1
       current = current.right
     }
   }
@@ -125,20 +126,30 @@ function balance<V>(entry: SortedMapEntry<V>, left: SortedMap<V>, right: SortedM
   return createNode(entry, left, right)
 }
 
+/** Builds a balanced node from an entry whose right subtree is too large. */
 function rotateLeft<V>(entry: SortedMapEntry<V>, left: SortedMap<V>, right: Node<V>): Node<V> {
-  const inner = right.left
-  if (inner === null || countSortedMapEntries(inner) < RATIO * countSortedMapEntries(right.right)) {
-    return createNode(right, createNode(entry, left, inner), right.right)
+  const { left: inner, right: outer } = right
+
+  // In a single rotation, the right child becomes the root.
+  if (inner === null || countSortedMapEntries(inner) < RATIO * countSortedMapEntries(outer)) {
+    return createNode(right, createNode(entry, left, inner), outer)
   }
-  return createNode(inner, createNode(entry, left, inner.left), createNode(right, inner.right, right.right))
+
+  // In a double rotation, the inner grandchild becomes the root.
+  return createNode(inner, createNode(entry, left, inner.left), createNode(right, inner.right, outer))
 }
 
+/** Builds a balanced node from an entry whose left subtree is too large. */
 function rotateRight<V>(entry: SortedMapEntry<V>, left: Node<V>, right: SortedMap<V>): Node<V> {
-  const inner = left.right
-  if (inner === null || countSortedMapEntries(inner) < RATIO * countSortedMapEntries(left.left)) {
-    return createNode(left, left.left, createNode(entry, inner, right))
+  const { left: outer, right: inner } = left
+
+  // In a single rotation, the left child becomes the root.
+  if (inner === null || countSortedMapEntries(inner) < RATIO * countSortedMapEntries(outer)) {
+    return createNode(left, outer, createNode(entry, inner, right))
   }
-  return createNode(inner, createNode(left, left.left, inner.left), createNode(entry, inner.right, right))
+
+  // In a double rotation, the inner grandchild becomes the root.
+  return createNode(inner, createNode(left, outer, inner.left), createNode(entry, inner.right, right))
 }
 
 /** Joins the two subtrees of a removed node, replacing the node with its in-order successor. */

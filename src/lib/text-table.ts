@@ -19,25 +19,35 @@ export type TableFormatter = Readonly<{
 export function createTableFormatter(measureWidth: (text: string) => number): TableFormatter {
   return {
     formatTable(items, cells) {
-      const rows = items.map((item) => Object.values(cells).map((cell) => cell(item)))
-      return `${alignColumns([Object.keys(cells), ...rows], measureWidth).join('\n')}\n`
+      const headers = Object.keys(cells)
+      const rows = items.map((item) => Object.values(cells).map((formatCell) => formatCell(item)))
+      const lines = alignColumns([headers, ...rows], measureWidth)
+      return `${lines.join('\n')}\n`
     },
     formatTableSection(title, headers, rows) {
       const lines = rows.length === 0 ? ['none'] : alignColumns([headers, ...rows], measureWidth)
-      return `${title}\n${lines.map((line) => `  ${line}\n`).join('')}\n`
+      const indentedTable = lines.map((line) => `  ${line}\n`).join('')
+      return `${title}\n${indentedTable}\n`
     },
   }
 }
 
+/** Returns one line per row, with each cell padded to the widest cell of its column. The first row is the header. */
 function alignColumns(rows: readonly TableRow[], measureWidth: (text: string) => number): readonly string[] {
-  const measured = rows.map((row) => row.map(sanitizeForTerminal).map((text) => ({ text, width: measureWidth(text) })))
-  const widths = (rows[0] ?? []).map((_, index) =>
-    measured.reduce((max, row) => Math.max(max, row[index]?.width ?? 0), 0),
+  const measureCell = (text: string) => ({ text, width: measureWidth(text) })
+  const measuredRows = rows.map((row) => row.map(sanitizeForTerminal).map(measureCell))
+
+  const [headers = []] = rows
+  const columnWidths = headers.map((_, column) =>
+    measuredRows.reduce((widest, row) => Math.max(widest, row[column]?.width ?? 0), 0),
   )
 
-  return measured.map((row) => {
-    const cells = row.map(({ text, width }, index) => text + ' '.repeat((widths[index] ?? width) - width))
-    return cells.join('  ').trimEnd()
+  return measuredRows.map((row) => {
+    const paddedCells = row.map(({ text, width }, column) => {
+      const columnWidth = columnWidths[column] ?? width
+      return text + ' '.repeat(columnWidth - width)
+    })
+    return paddedCells.join('  ').trimEnd()
   })
 }
 

@@ -21,16 +21,21 @@ export class TimeSlicer {
     return new Promise((resolve) => this.#waiters.push(resolve))
   }
 
+  /**
+   * Starts a time slice that stays active until the next event loop iteration. If tasks are waiting by then, the first
+   * of them resumes in a new slice.
+   */
   #beginSlice(): void {
     this.#isSliceActive = true
     this.#endMs = computeTimeSliceDeadline()
+
     setImmediate(() => {
       this.#isSliceActive = false
-      const next = this.#waiters.shift()
-      if (!next) return
+      const resumeTask = this.#waiters.shift()
+      if (!resumeTask) return
 
       this.#beginSlice()
-      next()
+      resumeTask()
     })
   }
 }
