@@ -157,6 +157,7 @@ export class WorkQueue {
     }
 
     this.#processing.delete(key)
+    // Queue the key again if it was added while it was being processed.
     const priority = this.#requeued.get(key)
     if (priority === 'expedited') this.#expedited.add(key)
     if (priority === 'normal') this.#ready.add(getTenantOfKey(key), key)

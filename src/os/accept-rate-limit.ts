@@ -122,6 +122,9 @@ export class AcceptRateLimiter {
 /**
  * Returns a function that sets the throttled sources of a server in the kernel. If the kernel does not support this,
  * all connections pass.
+ *
+ * Connections are dropped by diverting them to a sink: a second listener on the same port that never accepts them. A BPF
+ * filter chooses between the server and the sink. The sink exists only while a source is throttled.
  */
 function createThrottler(server: Server): (sources: readonly string[]) => void {
   // The descriptor of the listener that never accepts its connections. It is negative while there is no such listener.
@@ -192,8 +195,10 @@ function guardWithConditions(
  */
 function buildRandomDrop(ttlOffset: number): readonly BpfInstruction[] {
   return [
+    // If the TTL is 255, skip two instructions and return SERVER.
     buildBpfStatement(BPF_LOAD_BYTE, SKF_NET_OFF + ttlOffset),
     { code: BPF_JUMP_EQUAL, jt: 2, jf: 0, k: MAX_TTL },
+    // Draw a random 32-bit number. Return SERVER if it is in the lowest quarter, and otherwise skip to SINK.
     buildBpfStatement(BPF_LOAD_WORD, SKF_RANDOM_OFF),
     { code: BPF_JUMP_GREATER_OR_EQUAL, jt: 1, jf: 0, k: 2 ** 32 / ACCEPT_ONE_IN },
     buildBpfStatement(BPF_RETURN, SERVER),

@@ -32,7 +32,11 @@ const SESSION_COUNTER_COUNT = 5
 const MAX_INTERFACE_NAME_BYTES = 15
 const EMPTY = new Uint8Array(0)
 
-/** Generation numbers of a session's latest configuration, and the socket to which the session belongs. */
+/**
+ * Generation numbers of a session's latest configuration, and the socket to which the session belongs. Each change of
+ * the configuration gets the next number, which the native thread sends back with a timeout. A timeout that was queued
+ * before the change is recognized by its older number.
+ */
 type SessionGenerations = { readonly socket: FastPathId; control: number; echo: number }
 
 /**
@@ -54,6 +58,8 @@ class LinuxBfdFastPath implements BfdFastPath {
   #finalCounters: BfdFastPathCounters | undefined
 
   constructor(lateMs: number) {
+    // The meaning of `value` depends on the event. It is the TTL of a packet, the generation of the configuration under
+    // which a timeout was detected, or the duration of a pause in milliseconds.
     const opened = this.#native.bfdOpen(lateMs, (kind, session, socket, value, from, bytes) => {
       switch (kind) {
         case EVENT_PACKET:

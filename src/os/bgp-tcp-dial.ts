@@ -59,6 +59,7 @@ export async function dialTcp(dial: TcpDialOptions): Promise<TcpStream> {
     socket.once('connect', () => {
       clearTimeout(timer)
       socket.off('error', fail)
+      // A socket has no endpoints if the peer has already reset the connection.
       const endpoints = getSocketEndpoints(socket)
       if (endpoints) {
         resolve(new TcpStream(socket, { local: endpoints.local, remote: to }))
