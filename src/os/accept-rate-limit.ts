@@ -45,6 +45,9 @@ const SKF_NET_OFF = 0xfff0_0000
 const SKF_RANDOM_OFF = 0xffff_f038
 const IP_VERSION_MASK = 0xf0
 const MAX_TTL = 255
+/** Byte offsets of the source address and of the TTL or hop limit in the IP headers. */
+const IPV4_HEADER = { sourceAt: 12, ttlAt: 8 } as const
+const IPV6_HEADER = { sourceAt: 8, ttlAt: 7 } as const
 /** Return values of the filter, which select the listener that receives the connection (see `tcpSetAcceptFilter`). */
 const SERVER = 0
 const SINK = 1
@@ -55,67 +58,70 @@ const SINK = 1
  */
 export function limitAcceptRate(server: Server): void {
   const limiter = new AcceptRateLimiter()
-  const throttle = createThrottler(server)
+  const setThrottledSources = createThrottler(server)
   let timer: NodeJS.Timeout | undefined
 
-  const update = () => {
+  // Passes the throttled sources to the kernel. It repeats while there are any, so that expired ones are removed.
+  const updateKernelFilter = () => {
     clearTimeout(timer)
     const nowMs = performance.now()
     limiter.forgetExpiredSources(nowMs)
 
     const sources = limiter.listThrottledSources(nowMs)
-    throttle(sources)
-    if (sources.length > 0) timer = setTimeout(update, WINDOW_MS).unref()
+    setThrottledSources(sources)
+    if (sources.length > 0) timer = setTimeout(updateKernelFilter, WINDOW_MS).unref()
   }
 
   server.on('connection', ({ remoteAddress }: Socket) => {
     if (remoteAddress === undefined) return
     const isNewlyThrottled = limiter.recordConnection(getClientRateLimitKey(remoteAddress), performance.now())
-    if (isNewlyThrottled) update()
+    if (isNewlyThrottled) updateKernelFilter()
   })
 
   server.once('close', () => {
     clearTimeout(timer)
-    throttle([])
+    setThrottledSources([])
   })
 }
 
 /** Counts connections per source and identifies the sources that exceed the rate limit. */
 export class AcceptRateLimiter {
+  /** Number of connections from each source in the current window. */
   readonly #counts = new Map<string, number>()
-  readonly #untilMs = new Map<string, number>()
-  #windowMs = 0
+  readonly #throttledUntilMs = new Map<string, number>()
+  #windowStartMs = 0
 
   /** Records a connection. Returns true if its source becomes throttled as a result. */
   recordConnection(source: string, nowMs: number): boolean {
-    if (nowMs - this.#windowMs >= WINDOW_MS) {
+    if (nowMs - this.#windowStartMs >= WINDOW_MS) {
       this.#counts.clear()
-      this.#windowMs = nowMs
+      this.#windowStartMs = nowMs
     }
 
     const count = (this.#counts.get(source) ?? 0) + 1
     this.#counts.set(source, count)
     if (count < MAX_CONNECTIONS_PER_WINDOW) return false
 
-    const isNew = !this.#untilMs.has(source)
-    setEvictingOldest(this.#untilMs, {
+    // Start the throttling of the source, or extend it.
+    const wasThrottled = this.#throttledUntilMs.has(source)
+    setEvictingOldest(this.#throttledUntilMs, {
       key: source,
       value: nowMs + THROTTLE_DURATION_MS,
       maxSize: MAX_THROTTLED_SOURCES,
     })
-    return isNew
+    return !wasThrottled
   }
 
   /** Forgets the sources whose throttling has expired, so that `recordConnection` can report them again. */
   forgetExpiredSources(nowMs: number): void {
-    for (const [source, untilMs] of this.#untilMs) {
-      if (untilMs <= nowMs) this.#untilMs.delete(source)
+    for (const [source, untilMs] of this.#throttledUntilMs) {
+      if (untilMs <= nowMs) this.#throttledUntilMs.delete(source)
     }
   }
 
   /** Returns the sources that are currently throttled. */
   listThrottledSources(nowMs: number): readonly string[] {
-    return [...this.#untilMs].filter(([, untilMs]) => untilMs > nowMs).map(([source]) => source)
+    return [...this.#throttledUntilMs].filter(([, untilMs]) => untilMs > nowMs).map(([source]) => source)
   }
 }
 
@@ -154,28 +160,39 @@ export function buildAcceptThrottleBpfFilter(sources: readonly string[]): BpfIns
   return [...sources.flatMap(buildSourceFilter), buildBpfStatement(BPF_RETURN, SERVER)]
 }
 
+/** Returns BPF instructions that throttle the connections of one source, and fall through for any other source. */
 function buildSourceFilter(source: string): readonly BpfInstruction[] {
   const ip = parseIp(source)
   if (ip === undefined) return []
 
-  const word = (shift: bigint) => Number(BigInt.asUintN(32, ip.bits >> shift))
-  // IPv4 has its source at byte 12 and its TTL at 8. IPv6 has the /64 of its source at 8 and its hop limit at 7.
-  return ip.family === 'ipv4'
-    ? guardWithConditions([matchIpVersion(4), matchWord(12, word(0n))], buildRandomDrop(8))
-    : guardWithConditions([matchIpVersion(6), matchWord(8, word(96n)), matchWord(12, word(64n))], buildRandomDrop(7))
+  if (ip.family === 'ipv4') {
+    const conditions = [matchIpVersion(4), matchWord(IPV4_HEADER.sourceAt, Number(ip.bits))]
+    return guardWithConditions(conditions, buildRandomDrop(IPV4_HEADER.ttlAt))
+  }
+
+  // An IPv6 source is a /64, which is the first two 32-bit words of the address.
+  const firstWord = Number(BigInt.asUintN(32, ip.bits >> 96n))
+  const secondWord = Number(BigInt.asUintN(32, ip.bits >> 64n))
+  const conditions = [
+    matchIpVersion(6),
+    matchWord(IPV6_HEADER.sourceAt, firstWord),
+    matchWord(IPV6_HEADER.sourceAt + 4, secondWord),
+  ]
+  return guardWithConditions(conditions, buildRandomDrop(IPV6_HEADER.ttlAt))
 }
 
-type BpfCondition = Readonly<{ load: readonly BpfInstruction[]; k: number }>
+/** A condition that holds if the `load` instructions leave the value `expected` in the accumulator. */
+type BpfCondition = Readonly<{ load: readonly BpfInstruction[]; expected: number }>
 
 function matchIpVersion(version: 4 | 6): BpfCondition {
   return {
     load: [buildBpfStatement(BPF_LOAD_BYTE, SKF_NET_OFF), buildBpfStatement(BPF_AND, IP_VERSION_MASK)],
-    k: version << 4,
+    expected: version << 4,
   }
 }
 
-function matchWord(at: number, k: number): BpfCondition {
-  return { load: [buildBpfStatement(BPF_LOAD_WORD, SKF_NET_OFF + at)], k }
+function matchWord(ipHeaderOffset: number, expected: number): BpfCondition {
+  return { load: [buildBpfStatement(BPF_LOAD_WORD, SKF_NET_OFF + ipHeaderOffset)], expected }
 }
 
 /** Returns BPF instructions that run `decide` if all conditions match, and otherwise skip those instructions. */
@@ -183,8 +200,9 @@ function guardWithConditions(
   conditions: readonly BpfCondition[],
   decide: readonly BpfInstruction[],
 ): readonly BpfInstruction[] {
+  // The program is built from its end, because a failed condition jumps over everything that follows it.
   return conditions.reduceRight(
-    (rest, { load, k }) => [...load, { code: BPF_JUMP_EQUAL, jt: 0, jf: rest.length, k }, ...rest],
+    (rest, { load, expected }) => [...load, { code: BPF_JUMP_EQUAL, jt: 0, jf: rest.length, k: expected }, ...rest],
     decide,
   )
 }

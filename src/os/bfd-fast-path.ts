@@ -30,6 +30,8 @@ const COUNTER_COUNT = 9
 const SESSION_COUNTER_COUNT = 5
 /** Maximum length of an interface name: the kernel's IFNAMSIZ without the terminating NUL. */
 const MAX_INTERFACE_NAME_BYTES = 15
+/** Tells the native thread to accept packets from any source port of the peer. */
+const ANY_REMOTE_PORT = -1
 const EMPTY = new Uint8Array(0)
 
 /**
@@ -99,16 +101,24 @@ class LinuxBfdFastPath implements BfdFastPath {
 
   openSession(socket: FastPathId, peer: BfdFastPathPeer): FastPathId {
     const { to, remotePort, discriminator, minTtl, source, device, auth } = peer
+
+    // The native thread takes an empty array for an option that is not set.
+    const remoteAddress = encodeAddress(to)
+    const sourceAddress = source ? encodeAddress({ address: source.address, port: 0 }) : EMPTY
+    const deviceName = encodeDevice(device)
+    const authKeys = auth ? Uint8Array.of(...auth.sendKey, ...auth.receiveKey) : EMPTY
+
+    // The result is the ID of the session, or a negative errno.
     const result = this.#native.bfdOpenSession(
       this.#handle,
       socket,
-      encodeAddress(to),
-      remotePort ?? -1,
+      remoteAddress,
+      remotePort ?? ANY_REMOTE_PORT,
       discriminator,
       minTtl,
-      source ? encodeAddress({ address: source.address, port: 0 }) : EMPTY,
-      encodeDevice(device),
-      auth ? Uint8Array.of(...auth.sendKey, ...auth.receiveKey) : EMPTY,
+      sourceAddress,
+      deviceName,
+      authKeys,
     )
 
     if (result < 0) {
@@ -121,14 +131,16 @@ class LinuxBfdFastPath implements BfdFastPath {
     return result
   }
 
-  setSession(session: FastPathId, state: BfdFastPathSession, now: boolean): void {
+  setSession(session: FastPathId, state: BfdFastPathSession, sendNow: boolean): void {
     const generations = this.#generations.get(session)
-    if (!generations) return
+    if (!generations) return // The session is closed.
 
+    // With a new generation, a detection timeout that is still queued for the old configuration is ignored.
     generations.control = (generations.control + 1) % 2 ** 32
+
     const { intervalUs, detectMult, detectUs, packet, expected } = state
-    const numbers = Float64Array.of(generations.control, intervalUs, detectMult, detectUs, now ? 1 : 0)
-    const result = this.#native.bfdConfigure(this.#handle, session, asByteView(numbers), packet, expected)
+    const settings = Float64Array.of(generations.control, intervalUs, detectMult, detectUs, sendNow ? 1 : 0)
+    const result = this.#native.bfdConfigure(this.#handle, session, asByteView(settings), packet, expected)
     if (result < 0) throw toNetworkError(result, 'change a BFD session')
   }
 
@@ -138,11 +150,14 @@ class LinuxBfdFastPath implements BfdFastPath {
 
   setEcho(session: FastPathId, echo: BfdEchoConfig | null): void {
     const generations = this.#generations.get(session)
-    if (!generations) return
+    if (!generations) return // The session is closed.
 
+    // With a new generation, an echo timeout that is still queued for the old configuration is ignored.
     generations.echo = (generations.echo + 1) % 2 ** 32
-    const numbers = Float64Array.of(generations.echo, echo?.intervalUs ?? 0, echo?.detectUs ?? 0)
-    const result = this.#native.bfdConfigureEcho(this.#handle, session, asByteView(numbers))
+
+    // An `echo` of null stops the Echo function, which the native thread expects as intervals of 0.
+    const settings = Float64Array.of(generations.echo, echo?.intervalUs ?? 0, echo?.detectUs ?? 0)
+    const result = this.#native.bfdConfigureEcho(this.#handle, session, asByteView(settings))
     if (result < 0) throw toNetworkError(result, 'send BFD echoes')
     this.#closeUnusedDescriptors()
   }
@@ -202,11 +217,17 @@ class LinuxBfdFastPath implements BfdFastPath {
     }
   }
 
+  /**
+   * Passes a received packet to the listener. The native thread gives a negative `session` if no session matches the
+   * packet, and a negative `ttl` if the kernel did not report the TTL.
+   */
   #onPacket(session: number, socket: number, packet: { ttl: number; from: Uint8Array; bytes: Uint8Array }): void {
-    if (session >= 0 && !this.#generations.has(session)) return // The session was closed while this event was queued.
+    const hasSession = session >= 0
+    if (hasSession && !this.#generations.has(session)) return // The session was closed while this event was queued.
+
     this.#listener?.onPacket({
       socket,
-      session: session < 0 ? null : session,
+      session: hasSession ? session : null,
       from: decodeAddress(packet.from),
       ttl: packet.ttl < 0 ? null : packet.ttl,
       bytes: packet.bytes,

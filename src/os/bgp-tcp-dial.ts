@@ -44,8 +44,10 @@ export async function dialTcp(dial: TcpDialOptions): Promise<TcpStream> {
 
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
-      const password = dial.md5 === undefined ? 'a password that only the router has' : 'another password'
-      const reason = `no answer within ${timeoutMs} ms. The cause may be a firewall, or ${password}. Open the port, and compare the passwords`
+      const passwordMismatch = dial.md5 === undefined ? 'a password that only the router has' : 'another password'
+      const reason =
+        `no answer within ${timeoutMs} ms. The cause may be a firewall, or ${passwordMismatch}. ` +
+        'Open the port, and compare the passwords'
       reject(new OperationalError<TcpError>({ code: 'timeout' }, `cannot ${action}: ${reason}`))
       socket.destroy()
     }, timeoutMs)
