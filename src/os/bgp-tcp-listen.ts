@@ -182,6 +182,9 @@ export class BgpTcpListener implements BgpListenSocket {
    */
   #applyRule({ cidr, key, minTtl }: PeerAccessRule, fd: number, remote: SocketAddress): boolean {
     const syn = readSavedSyn(fd)
+
+    // The kernel has enforced only the listener's minimum TTL. If this peer has a stricter one, it is checked on the
+    // SYN here, and set on the connection for all later segments.
     const listenerTtl = getTtlSettings(this.#options)
     if (minTtl > listenerTtl.minTtl) {
       if (syn === null || syn.ttl < minTtl) return false
@@ -193,6 +196,8 @@ export class BgpTcpListener implements BgpListenSocket {
     const isAuthenticated = syn === null ? this.#keys.has(formatCidr(cidr)) : syn.isSigned
     if (!isAuthenticated) return false
 
+    // The SYN may have been verified with a key that has been replaced since. Later segments must match the current
+    // key.
     const { family, bits } = parseScopedAddress(remote.address).ip
     setTcpMd5Key(fd, { family, first: bits, prefixBits: ADDRESS_BITS[family] }, key)
     return true
