@@ -191,8 +191,10 @@ export class BgpTcpListener implements BgpListenSocket {
       setTtlOptions(fd, { ttl: listenerTtl.ttl, minTtl })
     }
 
-    if (key === null) return true
-    // The kernel saves the SYN except during a SYN flood. Even then, the kernel verifies the keys that are installed.
+    const needsPassword = key !== null
+    if (!needsPassword) return true
+
+    // The kernel saves no SYN during a SYN flood. It has still verified the signature if the peer's key is installed.
     const isAuthenticated = syn === null ? this.#keys.has(formatCidr(cidr)) : syn.isSigned
     if (!isAuthenticated) return false
 
@@ -242,20 +244,27 @@ const OPTION_MD5_BYTES = 18
  * headers.
  */
 export function parseSavedTcpSyn(bytes: Uint8Array): TcpSynSecurityInfo | null {
-  const version = (bytes[0] ?? 0) >> 4
+  // The upper four bits of the first byte are the IP version. In IPv4, the lower four are the header length in words.
+  const firstByte = bytes[0] ?? 0
+  const version = firstByte >> 4
   if (version !== 4 && version !== 6) return null
 
   const { minBytes, ttlAt, protocolAt } = IP_HEADERS[version]
-  const ipBytes = version === 4 ? ((bytes[0] ?? 0) & 0x0f) * WORD_BYTES : minBytes
+  const ipHeaderBytes = version === 4 ? (firstByte & 0x0f) * WORD_BYTES : minBytes
   const ttl = bytes[ttlAt]
-  if (ttl === undefined || ipBytes < minBytes || bytes[protocolAt] !== TCP) return null
+  if (ttl === undefined || ipHeaderBytes < minBytes || bytes[protocolAt] !== TCP) return null
 
-  const tcp = bytes.subarray(ipBytes)
-  const tcpBytes = ((tcp[TCP_HEADER.lengthAt] ?? 0) >> 4) * WORD_BYTES
-  if (tcpBytes < TCP_HEADER.minBytes || tcp.length < tcpBytes) return null
-  return { ttl, isSigned: hasSignature(tcp.subarray(TCP_HEADER.minBytes, tcpBytes)) }
+  // TCP's data offset, in the upper four bits of its byte, is the header length in words, including the options.
+  const tcp = bytes.subarray(ipHeaderBytes)
+  const dataOffset = (tcp[TCP_HEADER.lengthAt] ?? 0) >> 4
+  const tcpHeaderBytes = dataOffset * WORD_BYTES
+  if (tcpHeaderBytes < TCP_HEADER.minBytes || tcp.length < tcpHeaderBytes) return null
+
+  const tcpOptions = tcp.subarray(TCP_HEADER.minBytes, tcpHeaderBytes)
+  return { ttl, isSigned: hasSignature(tcpOptions) }
 }
 
+/** Reports whether the options of a TCP header include an MD5 signature option of the correct length. */
 function hasSignature(options: Uint8Array): boolean {
   let at = 0
   while (at < options.length) {

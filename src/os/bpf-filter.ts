@@ -43,7 +43,9 @@ const ETHER_TYPE_IPV6 = 0x86dd
 const ICMPV6 = 58
 const SOLICITATION = 135
 const ADVERTISEMENT = 136
+/** A filter returns the number of bytes of the frame to keep, so it accepts with a large number and drops with 0. */
 const WHOLE_FRAME = 0xffff_ffff
+const DROP_FRAME = 0
 /**
  * Maximum number of values compared sequentially. Longer lists are split by binary search. This affects program size
  * more than speed.
@@ -62,9 +64,9 @@ export const EMPTY_BPF_FILTER_PREFIX_SET: BpfFilterPrefixSet = { prefixBits: 32,
  * The keys must be ascending and may repeat. For up to `limit` keys the match is exact (32 bits). With a limit of 0 the
  * result matches everything.
  */
-export function computeBpfFilterPrefixSet(numbers: Uint32Array, limit: number): BpfFilterPrefixSet {
+export function computeBpfFilterPrefixSet(sortedKeys: Uint32Array, limit: number): BpfFilterPrefixSet {
   for (let prefixBits = 32; prefixBits > 0; prefixBits--) {
-    const values = listPrefixes(numbers, prefixBits, limit)
+    const values = listPrefixes(sortedKeys, prefixBits, limit)
     if (values) return { prefixBits, values }
   }
   return { prefixBits: 0, values: [0] }
@@ -79,11 +81,13 @@ export function areBpfFilterPrefixSetsEqual(a: BpfFilterPrefixSet, b: BpfFilterP
   )
 }
 
-function listPrefixes(numbers: Uint32Array, prefixBits: number, limit: number): number[] | undefined {
+/** Returns the distinct prefixes of the given length among the keys, or undefined if there are more than `limit`. */
+function listPrefixes(sortedKeys: Uint32Array, prefixBits: number, limit: number): number[] | undefined {
   const mask = toPrefixMask(prefixBits)
   const values: number[] = []
-  for (const number of numbers) {
-    const value = (number & mask) >>> 0
+  for (const key of sortedKeys) {
+    const value = (key & mask) >>> 0
+    // The keys are sorted, so equal prefixes are adjacent.
     if (value === values.at(-1)) continue
     if (values.length === limit) return undefined
     values.push(value)
@@ -109,8 +113,9 @@ export function buildBpfEtherTypeCheck(etherType: number): BpfInstruction[] {
 
 /** Returns BPF instructions that drop the frame unless the accumulator has one of the given values. */
 export function buildBpfValueInListCheck(...allowed: readonly number[]): BpfInstruction[] {
+  // A match skips the remaining comparisons and the instruction that drops the frame.
   const pass = (k: number, i: number): BpfInstruction => ({ code: BPF_JUMP_EQUAL, jt: allowed.length - i, jf: 0, k })
-  return [...allowed.map(pass), buildBpfStatement(BPF_RETURN, 0)]
+  return [...allowed.map(pass), buildBpfStatement(BPF_RETURN, DROP_FRAME)]
 }
 
 /**
@@ -119,40 +124,46 @@ export function buildBpfValueInListCheck(...allowed: readonly number[]): BpfInst
  */
 export function buildBpfAcceptIfPrefixMatches({ prefixBits, values }: BpfFilterPrefixSet): BpfInstruction[] {
   const mask = prefixBits === 32 ? [] : [buildBpfStatement(BPF_AND, toPrefixMask(prefixBits))]
-  return [...mask, ...buildLookup(values, 0)]
+  return [...mask, ...buildLookup(values)]
 }
 
 /**
- * Returns BPF instructions that accept the frame if the accumulator is one of `values`, and otherwise skip `after`
- * instructions past this block.
+ * Returns BPF instructions that accept the frame if the accumulator is one of the ascending `values`. Otherwise the
+ * program continues behind these instructions, after skipping `skipOnMiss` more.
+ *
+ * A short list is compared value by value. A long list becomes a binary search:
+ *
+ *   short:  if A == value goto accept   (for each value)      long:  if A >= pivot goto upper
+ *           goto miss                                                lookup of the lower half
+ *   accept: return WHOLE_FRAME                               upper:  lookup of the upper half
  */
-function buildLookup(values: readonly number[], after: number): BpfInstruction[] {
+function buildLookup(values: readonly number[], skipOnMiss = 0): BpfInstruction[] {
   if (values.length <= MAX_LINEAR_COMPARISONS) {
+    // A match skips the remaining comparisons and the jump for a miss.
     const jumpToAcceptIfEqual = (value: number, i: number): BpfInstruction => ({
       code: BPF_JUMP_EQUAL,
       jt: values.length - i,
       jf: 0,
       k: value,
     })
-    return [
-      ...values.map(jumpToAcceptIfEqual),
-      buildBpfStatement(BPF_JUMP, after + 1),
-      buildBpfStatement(BPF_RETURN, WHOLE_FRAME),
-    ]
+    const accept = buildBpfStatement(BPF_RETURN, WHOLE_FRAME)
+    const jumpPastAccept = buildBpfStatement(BPF_JUMP, 1 + skipOnMiss)
+    return [...values.map(jumpToAcceptIfEqual), jumpPastAccept, accept]
   }
 
   const middle = values.length >>> 1
-  const upper = buildLookup(values.slice(middle), after)
-  const lower = buildLookup(values.slice(0, middle), after + upper.length)
-  const k = values[middle] ?? 0
+  const pivot = values[middle] ?? 0
+  const upper = buildLookup(values.slice(middle), skipOnMiss)
+  // A miss in the lower half must also skip the upper half, which follows it.
+  const lower = buildLookup(values.slice(0, middle), skipOnMiss + upper.length)
 
   if (lower.length <= MAX_CONDITIONAL_JUMP) {
-    return [{ code: BPF_JUMP_GREATER_OR_EQUAL, jt: lower.length, jf: 0, k }, ...lower, ...upper]
+    return [{ code: BPF_JUMP_GREATER_OR_EQUAL, jt: lower.length, jf: 0, k: pivot }, ...lower, ...upper]
   }
 
   // The upper half is out of reach for a conditional jump, so an unconditional jump leads there.
-  const far = buildBpfStatement(BPF_JUMP, lower.length)
-  return [{ code: BPF_JUMP_GREATER_OR_EQUAL, jt: 0, jf: 1, k }, far, ...lower, ...upper]
+  const jumpToUpper = buildBpfStatement(BPF_JUMP, lower.length)
+  return [{ code: BPF_JUMP_GREATER_OR_EQUAL, jt: 0, jf: 1, k: pivot }, jumpToUpper, ...lower, ...upper]
 }
 
 /** Returns the 32-bit BPF filter key of an IPv4 address, which is the address itself. */
@@ -166,15 +177,16 @@ export function toArpFilterKey(address: Uint8Array): number {
  * limit of 4,096 instructions.
  */
 export function buildArpFilter(covered: BpfFilterPrefixSet): BpfInstruction[] {
-  if (covered.values.length === 0) return [buildBpfStatement(BPF_RETURN, 0)]
-  const pass = buildBpfAcceptIfPrefixMatches(covered)
+  if (covered.values.length === 0) return [buildBpfStatement(BPF_RETURN, DROP_FRAME)]
+
+  const acceptIfAnnounced = buildBpfAcceptIfPrefixMatches(covered)
   return [
     ...buildBpfEtherTypeCheck(ETHER_TYPE_ARP),
     buildBpfStatement(BPF_LOAD_WORD, TARGET_IP_OFFSET),
-    ...pass,
+    ...acceptIfAnnounced,
     buildBpfStatement(BPF_LOAD_WORD, SENDER_IP_OFFSET),
-    ...pass,
-    buildBpfStatement(BPF_RETURN, 0),
+    ...acceptIfAnnounced,
+    buildBpfStatement(BPF_RETURN, DROP_FRAME),
   ]
 }
 
@@ -195,7 +207,8 @@ export function toNdpFilterKey(address: Uint8Array): number {
  * announces.
  */
 export function buildNdpFilter(covered: BpfFilterPrefixSet): BpfInstruction[] {
-  if (covered.values.length === 0) return [buildBpfStatement(BPF_RETURN, 0)]
+  if (covered.values.length === 0) return [buildBpfStatement(BPF_RETURN, DROP_FRAME)]
+
   return [
     ...buildBpfEtherTypeCheck(ETHER_TYPE_IPV6),
     buildBpfStatement(BPF_LOAD_BYTE, NEXT_HEADER_OFFSET),
@@ -210,7 +223,7 @@ export function buildNdpFilter(covered: BpfFilterPrefixSet): BpfInstruction[] {
       buildBpfStatement(BPF_XOR_X, 0),
     ]),
     ...buildBpfAcceptIfPrefixMatches(covered),
-    buildBpfStatement(BPF_RETURN, 0),
+    buildBpfStatement(BPF_RETURN, DROP_FRAME),
   ]
 }
 
