@@ -3,6 +3,9 @@
  * Stores the addresses that this node announces in the memory layout that the native ARP/NDP responder reads
  * (neighbor-table.h): parallel arrays sorted by address, plus the keys for the BPF filter. A change moves memory
  * without allocating, so it takes microseconds even with thousands of addresses.
+ *
+ * `keys` holds the address bytes. The lists of interface indexes are concatenated in `indexes`, and address number i is
+ * announced on the `counts[i]` interfaces that start at `indexes[firsts[i]]`. Addresses with equal lists share one.
  */
 import type { LinkSelection } from '../net/neighbor-fast-path.ts'
 

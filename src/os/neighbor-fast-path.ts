@@ -67,6 +67,7 @@ class LinuxNeighborFastPath implements NeighborFastPath {
     this.#protocols[protocol].attach(link)
     if (protocol === 'arp') return
 
+    // NDP also needs the solicited-node multicast groups of the announced addresses.
     try {
       this.#groups.attach(link, this.#protocols.ndp.table)
     } catch (error) {
