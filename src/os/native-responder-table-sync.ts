@@ -96,12 +96,13 @@ export class NativeResponderTableSyncer {
     if (haveKeysChanged) this.#isFilterStale = true
   }
 
+  /** Makes the changes of `set` take effect: updates the socket filters and hands the table to the native thread. */
   swap(): void {
-    const { keys, firsts, counts, indexes, numbers } = this.table.getArrays()
+    const { keys, firsts, counts, indexes, filterKeys } = this.table.getArrays()
 
-    // The filter accepts a new address before the table contains it. A request in between is treated as having arrived
-    // before the claim.
-    if (this.#isFilterStale) this.#updateFilters(numbers)
+    // The filter accepts a new address before the table contains it. A request in between gets no reply, just as if it
+    // had arrived before the address was claimed.
+    if (this.#isFilterStale) this.#updateFilters(filterKeys)
     this.#isFilterStale = false
 
     const arrays = [keys, asByteView(firsts), asByteView(counts), asByteView(indexes)] as const
@@ -114,15 +115,18 @@ export class NativeResponderTableSyncer {
     return this.#native.neighborSend(this.#handle, this.#params.code, index, frame)
   }
 
+  /** Returns the native thread's counters of requests and replies for each address, and of dropped frames. */
   read(): NeighborProtocolCounters {
-    const { keys, firsts } = this.table.getArrays()
+    const { keys } = this.table.getArrays()
     const { code, keyBytes } = this.#params
+    const addressCount = keys.length / keyBytes
+
     // The addon writes two counters for each address: the requests and then the replies.
-    const counts = new BigUint64Array(2 * firsts.length)
+    const counts = new BigUint64Array(2 * addressCount)
     const drops = new BigUint64Array(NATIVE_DROP_REASON_COUNT)
     this.#native.neighborRead(this.#handle, code, asByteView(counts), asByteView(drops))
 
-    const addresses = Array.from(firsts, (_, i) => ({
+    const addresses = Array.from({ length: addressCount }, (_, i) => ({
       ip: formatIpFromWireBytes(keys.subarray(i * keyBytes, (i + 1) * keyBytes)),
       requests: Number(counts[2 * i]),
       replies: Number(counts[2 * i + 1]),
@@ -131,8 +135,8 @@ export class NativeResponderTableSyncer {
   }
 
   /** Rebuilds the BPF filter for the given keys and, if it changed, attaches it on every link. */
-  #updateFilters(numbers: Uint32Array): void {
-    const next = computeBpfFilterPrefixSet(numbers, MAX_FILTER_VALUES)
+  #updateFilters(filterKeys: Uint32Array): void {
+    const next = computeBpfFilterPrefixSet(filterKeys, MAX_FILTER_VALUES)
     if (areBpfFilterPrefixSetsEqual(this.#cover, next)) return
     this.#cover = next
 
@@ -154,13 +158,14 @@ export class NativeResponderTableSyncer {
    * accepts all frames of the EtherType.
    */
   #attachFilterWithFallback(attempt: (filter: Uint8Array) => number): number {
-    const { numbers } = this.table.getArrays()
+    const { filterKeys } = this.table.getArrays()
     const tryProgram = (program: readonly BpfInstruction[]) => attempt(encodeBpfProgram(program))
 
     let result = tryProgram(this.#params.filter(this.#cover))
     for (const limit of FALLBACK_FILTER_LIMITS) {
       if (result !== -ENOMEM) break
-      result = tryProgram(this.#params.filter(computeBpfFilterPrefixSet(numbers, limit)))
+      const coarserCover = computeBpfFilterPrefixSet(filterKeys, limit)
+      result = tryProgram(this.#params.filter(coarserCover))
     }
     return result === -ENOMEM ? attempt(NO_FILTER) : result
   }

@@ -24,7 +24,7 @@ export type NativeResponderTableArrays = Readonly<{
    * The BPF filter key of each address. The keys are ascending, so their order differs from the other arrays, and they
    * may repeat.
    */
-  numbers: Uint32Array
+  filterKeys: Uint32Array
 }>
 
 export class NativeResponderTable {
@@ -34,7 +34,7 @@ export class NativeResponderTable {
   #keys: Uint8Array
   #firsts = new Uint32Array(INITIAL_CAPACITY)
   #counts = new Uint32Array(INITIAL_CAPACITY)
-  #numbers = new Uint32Array(INITIAL_CAPACITY)
+  #filterKeys = new Uint32Array(INITIAL_CAPACITY)
   #indexes: number[] = []
   #offsetByLinkList = new Map<string, number>()
 
@@ -57,6 +57,8 @@ export class NativeResponderTable {
     }
 
     if (!exists) this.#insert(at, key)
+
+    // Record where the address's list of links starts in #indexes, and how long it is.
     this.#firsts[at] = links === 'all' ? ALL_LINKS : this.#intern(links)
     this.#counts[at] = links === 'all' ? 0 : links.length
     return !exists
@@ -83,7 +85,7 @@ export class NativeResponderTable {
       firsts: this.#firsts.subarray(0, this.#length),
       counts: this.#counts.subarray(0, this.#length),
       indexes: Int32Array.from(this.#indexes),
-      numbers: this.#numbers.subarray(0, this.#length),
+      filterKeys: this.#filterKeys.subarray(0, this.#length),
     }
   }
 
@@ -106,27 +108,34 @@ export class NativeResponderTable {
     return 0
   }
 
-  #findNumber(number: number): number {
-    return findLowerBound((i) => (this.#numbers[i] ?? 0) < number, this.#length)
+  #findFilterKey(filterKey: number): number {
+    return findLowerBound((i) => (this.#filterKeys[i] ?? 0) < filterKey, this.#length)
   }
 
+  /** Inserts an address at index `at`. The caller sets its links. */
   #insert(at: number, key: Uint8Array): void {
-    const number = this.#toFilterKey(key)
-    const numberAt = this.#findNumber(number)
-    if (this.#length === this.#firsts.length) this.#grow()
+    // The filter keys are sorted separately, so the filter key has a position of its own.
+    const filterKey = this.#toFilterKey(key)
+    const filterKeyAt = this.#findFilterKey(filterKey)
 
+    const isFull = this.#length === this.#firsts.length
+    if (isFull) this.#grow()
+
+    // Open a gap at both positions.
     this.#move(at, at + 1)
-    this.#numbers.copyWithin(numberAt + 1, numberAt, this.#length)
+    this.#filterKeys.copyWithin(filterKeyAt + 1, filterKeyAt, this.#length)
     this.#length++
+
     this.#keys.set(key, at * this.#keyBytes)
-    this.#numbers[numberAt] = number
+    this.#filterKeys[filterKeyAt] = filterKey
   }
 
   #remove(at: number): void {
-    const bytes = this.#keyBytes
-    const numberAt = this.#findNumber(this.#toFilterKey(this.#keys.subarray(at * bytes, (at + 1) * bytes)))
+    const key = this.#keys.subarray(at * this.#keyBytes, (at + 1) * this.#keyBytes)
+    const filterKeyAt = this.#findFilterKey(this.#toFilterKey(key))
+
     this.#move(at + 1, at)
-    this.#numbers.copyWithin(numberAt, numberAt + 1, this.#length)
+    this.#filterKeys.copyWithin(filterKeyAt, filterKeyAt + 1, this.#length)
     this.#length--
   }
 
@@ -144,7 +153,7 @@ export class NativeResponderTable {
     this.#keys = keys
     this.#firsts = doubleCapacity(this.#firsts)
     this.#counts = doubleCapacity(this.#counts)
-    this.#numbers = doubleCapacity(this.#numbers)
+    this.#filterKeys = doubleCapacity(this.#filterKeys)
   }
 
   /** Returns the offset of a link list in `#indexes`, adding it if necessary. Equal lists share one offset. */
@@ -159,14 +168,18 @@ export class NativeResponderTable {
     return first
   }
 
+  /** Removes the link lists that no address uses any more, by building `#indexes` anew from those that are in use. */
   #compact(): void {
-    const before = this.#indexes
+    const oldIndexes = this.#indexes
     this.#indexes = []
     this.#offsetByLinkList = new Map()
 
     for (let i = 0; i < this.#length; i++) {
       const first = this.#firsts[i] ?? ALL_LINKS
-      if (first !== ALL_LINKS) this.#firsts[i] = this.#intern(before.slice(first, first + (this.#counts[i] ?? 0)))
+      if (first === ALL_LINKS) continue
+
+      const links = oldIndexes.slice(first, first + (this.#counts[i] ?? 0))
+      this.#firsts[i] = this.#intern(links)
     }
   }
 }

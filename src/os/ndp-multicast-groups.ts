@@ -107,6 +107,7 @@ export class NdpMulticastGroups {
     clearImmediate(this.#immediate)
   }
 
+  /** Retries the failed joins after RETRY_MS, and keeps doing so while any link has some. */
   #retryLater(): void {
     const failed = [...this.#links.values()].filter(({ failure }) => failure < 0)
     if (failed.length === 0 || this.#retryTimer) return
@@ -123,6 +124,7 @@ function includesLink(links: LinkSelection | null, index: number): boolean {
   return links === 'all' || (links?.includes(index) ?? false)
 }
 
+/** The multicast memberships of one link. A group is identified by the last three bytes of its address, as a number. */
 class LinkGroups {
   readonly #native: NativeAddon
   readonly #index: number
@@ -153,6 +155,7 @@ class LinkGroups {
     if (count === 0) this.#changed.add(groupId)
   }
 
+  /** Releases an address. Its group is left once no other claimed address is in it. */
   remove(key: Uint8Array): void {
     const groupId = getGroupId(key)
     const count = this.#counts.get(groupId) ?? 0
@@ -211,6 +214,11 @@ class LinkGroups {
     this.#allMulticastSocket = undefined
   }
 
+  /**
+   * Joins a group. One socket can hold only a limited number of memberships and then fails with ENOMEM, so further
+   * sockets are opened as needed. If joining still fails, all multicast is received instead. If even that fails, the
+   * group is recorded for `retry`.
+   */
   #join(groupId: number): void {
     const group = toGroupAddress(groupId)
     let result = -ENOMEM
@@ -227,8 +235,9 @@ class LinkGroups {
       result = socket < 0 ? socket : this.#joinWithSocket(socket, group)
     }
 
-    // A deleted link needs no groups.
-    const isSettled = result === 0 || result === -ENODEV || this.#joinAllMulticast()
+    const isLinkDeleted = result === -ENODEV
+    const needsFallback = result !== 0 && !isLinkDeleted
+    const isSettled = needsFallback ? this.#joinAllMulticast() : true
     if (isSettled) {
       this.#missing.delete(groupId)
       return

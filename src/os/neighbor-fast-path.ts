@@ -82,20 +82,24 @@ class LinuxNeighborFastPath implements NeighborFastPath {
   }
 
   update(changes: readonly ResponderAddressUpdate[]): void {
-    const changed = new Set<NativeResponderTableSyncer>()
-    const groupChanges: (readonly [key: Uint8Array, before: LinkSelection | null, after: LinkSelection | null])[] = []
+    const changedSyncers = new Set<NativeResponderTableSyncer>()
+    const groupChanges: Readonly<{ key: Uint8Array; before: LinkSelection | null; after: LinkSelection | null }>[] = []
+
     for (const { ip, links } of changes) {
-      const name = getNeighborProtocol(ip)
-      const protocol = this.#protocols[name]
+      const protocol = getNeighborProtocol(ip)
+      const syncer = this.#protocols[protocol]
       const key = parseIpToWireBytes(ip)
-      if (name === 'ndp') groupChanges.push([key, protocol.table.get(key), links])
-      protocol.set(key, links)
-      changed.add(protocol)
+
+      // An IPv6 address also needs its multicast group on the links where it is announced.
+      if (protocol === 'ndp') groupChanges.push({ key, before: syncer.table.get(key), after: links })
+      syncer.set(key, links)
+      changedSyncers.add(syncer)
     }
 
     // Update the tables first, because joining thousands of multicast groups takes the kernel a tenth of a second.
-    for (const protocol of changed) protocol.swap()
-    for (const groupChange of groupChanges) this.#groups.change(...groupChange)
+    for (const syncer of changedSyncers) syncer.swap()
+
+    for (const { key, before, after } of groupChanges) this.#groups.change(key, before, after)
     if (groupChanges.length > 0) this.#groups.processChanges()
   }
 

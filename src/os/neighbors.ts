@@ -54,13 +54,15 @@ export function listUnresolvedGateways(links: readonly Link[]) {
     const { gateway, link = '' } = lookUpDefaultRoute(family, links) ?? {}
     if (!gateway) return []
 
+    // `listEntries` returns only permanent and unresolved entries, so one that is not permanent is unresolved.
     const linkIndex = links.find(({ name }) => name === link)?.index
-    const entry = listEntries(gateway).find(({ index, isPermanent }) => index === linkIndex && !isPermanent)
-    const cacheInfo = entry?.attributes.get(NDA_CACHEINFO)
-    const ticks = readUint32(cacheInfo?.subarray(CACHEINFO_UPDATED_OFFSET, CACHEINFO_UPDATED_OFFSET + 4))
-    if (ticks === null) return []
+    const unresolved = listEntries(gateway).find(({ index, isPermanent }) => index === linkIndex && !isPermanent)
 
-    return { gateway, link, attemptAgeMs: ticks * CLOCK_TICK_MS }
+    const cacheInfo = unresolved?.attributes.get(NDA_CACHEINFO)
+    const ticksSinceUpdate = readUint32(cacheInfo?.subarray(CACHEINFO_UPDATED_OFFSET, CACHEINFO_UPDATED_OFFSET + 4))
+    if (ticksSinceUpdate === null) return []
+
+    return { gateway, link, attemptAgeMs: ticksSinceUpdate * CLOCK_TICK_MS }
   })
 }
 
