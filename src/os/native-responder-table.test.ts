@@ -56,7 +56,7 @@ for (const { name, width } of WIDTHS) {
           expected,
         )
         const numbers = [...map.keys()].map((text) => toFilterKey(Buffer.from(text, 'hex')))
-        assert.deepEqual(table.getArrays().numbers, Uint32Array.from(numbers).toSorted())
+        assert.deepEqual(table.getArrays().filterKeys, Uint32Array.from(numbers).toSorted())
       }),
       { seed: 826 },
     )
