@@ -113,6 +113,7 @@ const GUEST_PORT_PATTERN = /^(?:tap|vnet|veth|fw)/
  * The kernel reports that a bridge has a carrier as long as any port has one, even the port of a guest.
  */
 function applyUplinkCarriers(links: readonly DecodedLink[]): Link[] {
+  // The uplinks of a bridge are its ports that do not lead to guests. A bridge without uplinks maps to undefined.
   const nonGuestLinks = links.filter(({ name }) => !GUEST_PORT_PATTERN.test(name))
   const uplinksByMaster = Map.groupBy(nonGuestLinks, ({ master }) => master)
   const uplinksByBridge = new Map<number | null, readonly Link[] | undefined>()
@@ -121,6 +122,7 @@ function applyUplinkCarriers(links: readonly DecodedLink[]): Link[] {
   }
 
   return links.map(({ kind, parent, ...link }) => {
+    // A VLAN or macvlan depends on the uplinks of its parent, and a bridge on its own. Other links find no uplinks.
     const bridgeIndex = kind.endsWith('vlan') ? parent : link.index
     const uplinks = uplinksByBridge.get(bridgeIndex)
     if (!uplinks) return link
@@ -199,6 +201,8 @@ function collectAddress(bytes: Uint8Array, addressesByLink: Map<number, Addresse
     return
   }
 
+  // A floating address can move to another machine. kube-vip marks its addresses as deprecated. Those of a VRRP daemon
+  // look like any static address.
   const isDeprecated = (flags & DEPRECATED) !== 0
   const isStatic = (flags & NO_LIFETIME) !== 0
   const mayFloat = isDeprecated || (hasVrrp && isStatic)
@@ -252,9 +256,11 @@ function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
   const name = attributes.get(ATTRIBUTE_NAME)
   const address = attributes.get(ATTRIBUTE_ADDRESS)
   if (!name) return undefined
+
   const hardwareType = view.getUint16(IFINFOMSG.hardwareTypeAt, LITTLE_ENDIAN)
   const isEthernet = hardwareType === HARDWARE_ETHERNET && address?.length === MAC_BYTES
 
+  // IFLA_LINKINFO nests the kind of this link, the kind of its master (IFLA_INFO_SLAVE_KIND) and kind-specific data.
   const info = decodeNetlinkAttributes(attributes.get(ATTRIBUTE_LINK_INFO) ?? new Uint8Array())
   const kind = decodeLinkKind(info.get(LINK_INFO_KIND))
   const masterKind = decodeLinkKind(info.get(LINK_INFO_SLAVE_KIND))

@@ -123,6 +123,7 @@ export function openTcpSynSocket(family: IpFamily, sequencePrefix: number, bypas
   if (descriptor < 0) throw createSystemError(descriptor, 'open a packet socket')
 
   const buffer = new Uint8Array(MAX_FRAME_BYTES)
+  // One struct sockaddr_ll holds the destination for `send` and receives the sender for `receive`.
   const address = Buffer.alloc(SOCKADDR_LL.bytes)
   const macField = address.subarray(SOCKADDR_LL.macAt, SOCKADDR_LL.macAt + MAC_BYTES)
   return {
