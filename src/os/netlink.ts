@@ -150,13 +150,14 @@ export function encodeNetlinkRequest(
   header: Uint8Array,
   attributes: ReadonlyMap<number, Uint8Array> = new Map(),
 ): Uint8Array {
-  // The header of an attribute is written as one little-endian word: the length below the type.
-  const parts = [...attributes].flatMap(([kind, value]) => [
-    encodeUint32((kind << 16) | (ATTRIBUTE_HEADER_BYTES + value.length)),
-    value,
-  ])
+  // An attribute starts with a u16 length and a u16 type. As one little-endian word, the type is the upper half.
+  const attributeParts = [...attributes].flatMap(([attributeType, value]) => {
+    const length = ATTRIBUTE_HEADER_BYTES + value.length
+    return [encodeUint32((attributeType << 16) | length), value]
+  })
 
-  const message = Buffer.concat([new Uint8Array(HEADER_BYTES), header, ...parts])
+  // The nlmsghdr is filled in last, when the total length is known.
+  const message = Buffer.concat([new Uint8Array(HEADER_BYTES), header, ...attributeParts])
   message.writeUInt32LE(message.length)
   message.writeUInt16LE(type, NLMSGHDR.typeAt)
   message.writeUInt16LE(isDump ? FLAG_REQUEST | FLAG_DUMP : FLAG_REQUEST, NLMSGHDR.flagsAt)
@@ -175,6 +176,10 @@ export function encodeUint32(value: number): Uint8Array {
 type LinkLocal = Readonly<{ ip: Ip; skipsDad: boolean; createdCs: number }>
 type Addresses = { linkLocal: LinkLocal | null; readonly others: LinkAddress[] }
 
+/**
+ * Decodes the body of an RTM_NEWADDR message and adds the address to the entry of its link in `addressesByLink`. Skips
+ * an address that has not passed duplicate address detection. Of a link's IPv6 link-local addresses, only one is kept.
+ */
 function collectAddress(bytes: Uint8Array, addressesByLink: Map<number, Addresses>, hasVrrp: boolean): void {
   const family = IP_FAMILIES_BY_AF_NUMBER.get(bytes[0])
   if (bytes.length < ADDR_BYTES || !family) return
@@ -247,6 +252,7 @@ export function readUint32(bytes: Uint8Array | undefined): number | null {
   return bytes?.length === 4 ? new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0, LITTLE_ENDIAN) : null
 }
 
+/** Decodes the body of an RTM_NEWLINK message into a link without addresses. Returns undefined if it is incomplete. */
 function decodeLink(bytes: Uint8Array): DecodedLink | undefined {
   if (bytes.length < INFO_BYTES) return undefined
 

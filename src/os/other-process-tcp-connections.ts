@@ -30,6 +30,7 @@ const SOCK_DIAG_BY_FAMILY = 20
 const IPPROTO_TCP = 6
 const TCP_ESTABLISHED = 1
 const REQUEST_BYTES = 56
+const REQUEST_STATES_OFFSET = 4
 const MESSAGE_BYTES = 72
 /** Byte offsets in inet_diag_msg. */
 const AT = { localPort: 4, remotePort: 6, localIp: 8, remoteIp: 24, device: 40, inode: 68 } as const
@@ -61,24 +62,26 @@ export function listOtherProcessTcpConnections(remotes: readonly Ip[]): readonly
   const sockets = families.flatMap((family) => dumpSockets(family, remotes)).filter(({ inode }) => inode !== 0)
   if (sockets.length === 0) return []
 
-  const inodes = listProcessSocketInodes()
-  const localSockets = sockets.filter(({ inode }) => inodes.has(inode))
+  const ownInodes = listProcessSocketInodes()
+  const ownSockets = sockets.filter(({ inode }) => ownInodes.has(inode))
 
   // If the peer runs on this node, its end of this process's connection is also listed and must be excluded.
-  const isPeerOfLocalSocket = ({ local, remote }: SocketEntry) =>
-    localSockets.some((socket) => isSameEndpoint(socket.local, remote) && isSameEndpoint(socket.remote, local))
-  return sockets.flatMap((socket) => {
-    const { inode, ...connection } = socket
-    return inodes.has(inode) || isPeerOfLocalSocket(socket) ? [] : connection
-  })
+  const isPeerOfOwnSocket = ({ local, remote }: SocketEntry) =>
+    ownSockets.some((own) => isSameEndpoint(own.local, remote) && isSameEndpoint(own.remote, local))
+
+  const otherSockets = sockets.filter((socket) => !ownInodes.has(socket.inode) && !isPeerOfOwnSocket(socket))
+  return otherSockets.map(({ inode: _inode, ...connection }) => connection)
 }
 
+/** Asks the kernel for the established TCP sockets of one family that are connected to one of `remotes`. */
 function dumpSockets(family: IpFamily, remotes: readonly Ip[]): readonly SocketEntry[] {
-  const header = Buffer.alloc(REQUEST_BYTES)
+  // Both fields are bit masks. `extensions` requests attribute N with bit N - 1; these two attributes carry the DSCP.
   const extensions = (1 << (INET_DIAG_TOS - 1)) | (1 << (INET_DIAG_TCLASS - 1))
   const states = 1 << TCP_ESTABLISHED
+
+  const header = Buffer.alloc(REQUEST_BYTES)
   header.set([ADDRESS_FAMILY_NUMBERS[family], IPPROTO_TCP, extensions])
-  header.writeUInt32LE(states, 4)
+  header.writeUInt32LE(states, REQUEST_STATES_OFFSET)
 
   const filter = new Map([[INET_DIAG_REQ_BYTECODE, encodeFilter(remotes)]])
   const request = encodeNetlinkRequest({ type: SOCK_DIAG_BY_FAMILY, isDump: true }, header, filter)

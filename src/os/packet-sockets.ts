@@ -109,10 +109,12 @@ export function openTcpSynSocket(family: IpFamily, sequencePrefix: number, bypas
     ...buildBpfValueInListCheck(etherType),
     buildBpfStatement(BPF_LOAD_BYTE, protocolAt),
     ...buildBpfValueInListCheck(IPPROTO_TCP, icmp),
-    // Load the upper half of TCP's acknowledgment number, or of the sequence number that an ICMP error quotes.
+    // For ICMP, skip the next two instructions.
     { code: BPF_JUMP_EQUAL, jt: 2, jf: 0, k: icmp },
+    // TCP: load the upper half of the acknowledgment number, and skip the load for ICMP.
     buildBpfStatement(BPF_LOAD_HALF, acknowledgmentAt),
     buildBpfStatement(BPF_JUMP, 1),
+    // ICMP: load the upper half of the sequence number in the TCP header that the error quotes.
     buildBpfStatement(BPF_LOAD_HALF, quotedSequenceAt),
     ...buildBpfValueInListCheck(sequencePrefix),
     buildBpfStatement(BPF_RETURN, WHOLE_FRAME),

@@ -98,21 +98,23 @@ export function readIpv4DefaultGateways(): readonly string[] {
  * because CNI plugins add one per node. If `link` is given, the routes of other interfaces are ignored too.
  */
 export function parseDefaultGateways(routes: string, routes6: string, link?: string): readonly string[] {
-  const isOnLink = (row: Row) => link === undefined || row.includes(link)
+  const usesLink = (row: Row) => link === undefined || row.includes(link)
 
-  const ipv4Routes = parseDefaultRoutes(routes).filter(isOnLink)
+  const ipv4Routes = parseDefaultRoutes(routes).filter(usesLink)
   const ipv4Gateways = ipv4Routes.map((row) => {
+    // The kernel prints an IPv4 address as a number in host byte order: 192.0.2.1 is 010200C0 on little-endian machines.
     const bytes = Buffer.from(row[IPV4_ROUTE_COLUMNS.gateway] ?? '', 'hex')
     return decodeIpFromBytes(endianness() === 'LE' ? bytes.toReversed() : bytes, 'ipv4')
   })
 
-  const ipv6Routes = parseRowsWithoutHeading(routes6).filter(
-    (row) => isOnLink(row) && row[IPV6_ROUTE_COLUMNS.prefixBits] === '00',
-  )
-  const ipv6Gateways = ipv6Routes.map((row) =>
-    decodeIpFromBytes(Buffer.from(row[IPV6_ROUTE_COLUMNS.gateway] ?? '', 'hex'), 'ipv6'),
-  )
+  const isIpv6DefaultRoute = (row: Row) => row[IPV6_ROUTE_COLUMNS.prefixBits] === '00'
+  const ipv6Routes = parseRowsWithoutHeading(routes6).filter((row) => usesLink(row) && isIpv6DefaultRoute(row))
+  const ipv6Gateways = ipv6Routes.map((row) => {
+    const bytes = Buffer.from(row[IPV6_ROUTE_COLUMNS.gateway] ?? '', 'hex')
+    return decodeIpFromBytes(bytes, 'ipv6')
+  })
 
+  // A route without a gateway has the zero address in that column.
   return [...ipv4Gateways, ...ipv6Gateways].filter(({ bits }) => bits !== 0n).map(formatIp)
 }
 
