@@ -109,6 +109,7 @@ export class RouterDiscoverySession {
   }
 
   #scheduleReply(nowMs: number): void {
+    // Bring the next advertisement forward to now, but keep the minimum gap after the previous one.
     this.#advertiseMs = Math.min(this.#advertiseMs, Math.max(nowMs, this.#advertisedMs + MIN_ADVERTISE_GAP_MS))
   }
 
