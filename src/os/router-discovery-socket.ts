@@ -91,6 +91,10 @@ export class RouterDiscoverySocket {
     this.#native.routersSend(this.#handle, from, to, message)
   }
 
+  /**
+   * Reads the waiting messages. The addon calls this once after each `routersArm`, when the socket is readable. An
+   * empty socket is armed again at once. After an error or MAX_MESSAGES_PER_READ messages, it is armed after a pause.
+   */
   #read(): void {
     for (let remaining = MAX_MESSAGES_PER_READ; remaining > 0; remaining--) {
       const length = this.#native.routersRead(this.#handle, this.#buffer)

@@ -17,12 +17,15 @@ const NO_SCOPE = new Uint8Array(0)
 export function reserveSourcePort(ip: Ip, port: number): () => void {
   const addon = loadNativeAddon()
   const action = 'reserve a TCP port'
-  const bound = openTcpDescriptor(ip.family, action)
-  // This socket does not allow sharing, so binding fails if any other socket has the port.
-  const result = addon.tcpBind(bound, encodeIpToBytes(mapToIpv6(ip)), port, NO_SCOPE)
-  const sink = result < 0 ? result : addon.tcpOpenSink(bound)
 
-  addon.tcpClose(bound)
+  // A temporary socket checks that the port is free. It does not allow sharing, so binding fails if another has it.
+  const temporary = openTcpDescriptor(ip.family, action)
+  const bindResult = addon.tcpBind(temporary, encodeIpToBytes(mapToIpv6(ip)), port, NO_SCOPE)
+
+  // The port is then held by a sink: a listener on the same address and port that never accepts a connection.
+  const sink = bindResult < 0 ? bindResult : addon.tcpOpenSink(temporary)
+  addon.tcpClose(temporary)
+
   if (sink < 0) throw createSystemError(sink, action)
   return () => addon.tcpClose(sink)
 }
