@@ -124,6 +124,7 @@ export function formatIp({ family, bits }: Ip): string {
     return `${value >>> 24}.${(value >>> 16) & 255}.${(value >>> 8) & 255}.${value & 255}`
   }
 
+  // Split the 128 bits into eight 16-bit groups, the most significant first.
   const groups = Array.from({ length: IPV6_GROUPS }, (_, i) => Number((bits >> BigInt(112 - 16 * i)) & 0xffffn))
   const run = findLongestZeroRun(groups)
   const hex = groups.map((group) => group.toString(16))
