@@ -23,6 +23,8 @@ export function isSameIp(a: Ip, b: Ip): boolean {
 /** The length of ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255. */
 const MAX_IP_CHARS = 45
 const ZERO_CHAR_CODE = 48
+/** The value of an IPv4 octet before its first digit has been read. */
+const NO_DIGITS = -1
 /** Number of 16-bit groups in an IPv6 address. */
 const IPV6_GROUPS = 8
 
@@ -47,25 +49,29 @@ export function parseIp(text: string): Ip | undefined {
  */
 function parseIpv4(text: string): number | undefined {
   let value = 0
-  // The value of the current octet, or -1 before its first digit. A digit after the value 0 means a leading zero.
-  let octet = -1
+  let octet = NO_DIGITS
   let dots = 0
 
   for (let i = 0; i < text.length; i++) {
-    const digit = text.charCodeAt(i) - ZERO_CHAR_CODE
-    if (text[i] === '.' && octet >= 0) {
+    if (text[i] === '.') {
+      if (octet === NO_DIGITS) return undefined
       value = value * 256 + octet
-      octet = -1
+      octet = NO_DIGITS
       dots++
-    } else if (digit >= 0 && digit <= 9 && octet !== 0) {
-      octet = octet < 0 ? digit : octet * 10 + digit
-      if (octet > 255) return undefined
-    } else {
-      return undefined
+      continue
     }
+
+    const digit = text.charCodeAt(i) - ZERO_CHAR_CODE
+    const isDigit = digit >= 0 && digit <= 9
+    const followsLeadingZero = octet === 0
+    if (!isDigit || followsLeadingZero) return undefined
+
+    octet = octet === NO_DIGITS ? digit : octet * 10 + digit
+    if (octet > 255) return undefined
   }
 
-  return dots === 3 && octet >= 0 ? value * 256 + octet : undefined
+  const hasFourOctets = dots === 3 && octet !== NO_DIGITS
+  return hasFourOctets ? value * 256 + octet : undefined
 }
 
 function parseIpv6(text: string): bigint | undefined {

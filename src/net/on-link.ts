@@ -22,19 +22,21 @@ export function findOnLinkInterface(ip: Ip, links: readonly Link[]): OnLinkMatch
   let best: (OnLinkMatch & Readonly<{ prefixBits: number }>) | null = null
   for (const link of links) {
     const addresses = link.addresses.flatMap(({ address }) => parseIp(address) ?? [])
-    const candidates = addresses.filter(({ family }) => family === ip.family)
-    const [first] = candidates
-    if (!first) continue
+    const localIps = addresses.filter(({ family }) => family === ip.family)
+    const [firstLocalIp] = localIps
+    if (!firstLocalIp) continue
 
     for (const prefix of listOnLinkPrefixes(link)) {
       const isLongerMatch = isIpInCidrPrefix(prefix, ip) && (!best || prefix.prefixBits > best.prefixBits)
       if (!isLongerMatch) continue
 
-      const localIp = candidates.find((candidate) => isIpInCidrPrefix(prefix, candidate)) ?? first
+      // Prefer a local address within the matching prefix.
+      const localIp = localIps.find((candidate) => isIpInCidrPrefix(prefix, candidate)) ?? firstLocalIp
       best = { link, localIp, prefixBits: prefix.prefixBits }
     }
 
-    if (!best && candidates.some(({ bits }) => bits === ip.bits)) best = { link, localIp: ip, prefixBits: 0 }
+    // An address of this interface is on-link even without a prefix. The length 0 lets a later prefix match win.
+    if (!best && localIps.some(({ bits }) => bits === ip.bits)) best = { link, localIp: ip, prefixBits: 0 }
   }
   return best && { link: best.link, localIp: best.localIp }
 }

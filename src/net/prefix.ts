@@ -15,7 +15,8 @@ export function parseCidr(text: string): Cidr | undefined {
   const ip = slash < 0 ? undefined : parseIp(text.slice(0, slash))
   const length = text.slice(slash + 1)
   if (!ip || !/^\d{1,3}$/.test(length)) return undefined
-  if (ip.family === 'ipv4' && text.includes(':')) return undefined
+  const isIpv4Mapped = ip.family === 'ipv4' && text.includes(':')
+  if (isIpv4Mapped) return undefined
 
   const prefixBits = Number(length)
   if (prefixBits > ADDRESS_BITS[ip.family]) return undefined
@@ -74,13 +75,15 @@ export function doRangesOverlap(a: IpRange, b: IpRange): boolean {
  */
 export function subtractRanges({ family, first, last }: IpRange, excluded: readonly IpRange[]): readonly IpRange[] {
   const gaps: IpRange[] = []
-  let next = first
+  // The first address after all excluded ranges seen so far. Excluded ranges may overlap each other.
+  let gapStart = first
   for (const range of excluded) {
-    if (range.first > next) gaps.push({ family, first: next, last: range.first - 1n })
-    if (range.last >= next) next = range.last + 1n
+    if (range.first > gapStart) gaps.push({ family, first: gapStart, last: range.first - 1n })
+    if (range.last >= gapStart) gapStart = range.last + 1n
   }
 
-  return next > last ? gaps : [...gaps, { family, first: next, last }]
+  if (gapStart <= last) gaps.push({ family, first: gapStart, last })
+  return gaps
 }
 
 /** Formats an IP range as `192.0.2.10-192.0.2.20`, the notation of an IPAddressPool's spec.addresses. */
