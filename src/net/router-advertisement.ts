@@ -116,16 +116,18 @@ function readOptions(options: Uint8Array): Omit<RouterSolicitation, 'type'> | nu
 
   let at = 0
   while (at < options.length) {
-    const bytes = (options[at + 1] ?? 0) * OPTION_UNIT_BYTES
-    if (bytes === 0 || at + bytes > options.length) return null
+    // An option consists of a type byte, a length byte in units of 8 bytes, and the value.
+    const optionBytes = (options[at + 1] ?? 0) * OPTION_UNIT_BYTES
+    if (optionBytes === 0 || at + optionBytes > options.length) return null
+    const option = options.subarray(at, at + optionBytes)
 
-    if (options[at] === SOURCE_LINK_LAYER && bytes === OPTION_UNIT_BYTES) {
-      linkLayer ??= formatMac(options.subarray(at + 2, at + OPTION_UNIT_BYTES))
-    }
-    const option = options.subarray(at, at + bytes)
-    if (SPEAKER_OPTION.every((byte, index) => option[index] === byte)) isFromSpeaker = true
+    const holdsSourceMac = option[0] === SOURCE_LINK_LAYER && optionBytes === OPTION_UNIT_BYTES
+    if (holdsSourceMac) linkLayer ??= formatMac(option.subarray(2))
 
-    at += bytes
+    const isSpeakerOption = SPEAKER_OPTION.every((byte, index) => option[index] === byte)
+    if (isSpeakerOption) isFromSpeaker = true
+
+    at += optionBytes
   }
 
   return { linkLayer, ...(isFromSpeaker && { isFromSpeaker }) }
