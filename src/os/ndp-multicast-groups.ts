@@ -235,10 +235,10 @@ class LinkGroups {
       result = socket < 0 ? socket : this.#joinWithSocket(socket, group)
     }
 
-    const isLinkDeleted = result === -ENODEV
-    const needsFallback = result !== 0 && !isLinkDeleted
-    const isSettled = needsFallback ? this.#joinAllMulticast() : true
-    if (isSettled) {
+    // A deleted link (ENODEV) needs no groups.
+    const needsFallback = result !== 0 && result !== -ENODEV
+    const hasFallenBack = needsFallback && this.#joinAllMulticast()
+    if (!needsFallback || hasFallenBack) {
       this.#missing.delete(groupId)
       return
     }

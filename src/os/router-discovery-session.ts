@@ -50,19 +50,17 @@ export class RouterDiscoverySession {
   readonly #lastSeenMs = new Map<string, number>()
   readonly #startedMs: number
   #initialRemaining = INITIAL_MESSAGE_COUNT
-  /** Time of the last advertisement. */
-  #advertisedMs = Number.NEGATIVE_INFINITY
-  /** Times at which the next advertisement and the next solicitation are due. */
-  #advertiseMs: number
-  #solicitMs: number
+  #lastAdvertisementMs = Number.NEGATIVE_INFINITY
+  #nextAdvertisementMs: number
+  #nextSolicitationMs: number
   #timer: Timer | undefined
 
   constructor(options: RouterDiscoverySessionOptions) {
     this.#options = options
     const nowMs = options.clock.monotonicMs()
     this.#startedMs = nowMs
-    this.#advertiseMs = nowMs
-    this.#solicitMs = nowMs
+    this.#nextAdvertisementMs = nowMs
+    this.#nextSolicitationMs = nowMs
 
     this.#run()
   }
@@ -110,7 +108,10 @@ export class RouterDiscoverySession {
 
   #scheduleReply(nowMs: number): void {
     // Bring the next advertisement forward to now, but keep the minimum gap after the previous one.
-    this.#advertiseMs = Math.min(this.#advertiseMs, Math.max(nowMs, this.#advertisedMs + MIN_ADVERTISE_GAP_MS))
+    this.#nextAdvertisementMs = Math.min(
+      this.#nextAdvertisementMs,
+      Math.max(nowMs, this.#lastAdvertisementMs + MIN_ADVERTISE_GAP_MS),
+    )
   }
 
   /** Sends the messages that are due and arms the timer for the next one. */
@@ -119,25 +120,27 @@ export class RouterDiscoverySession {
 
     const { clock } = this.#options
     const nowMs = clock.monotonicMs()
-    if (this.#advertiseMs <= nowMs) this.#advertise(nowMs)
+    if (this.#nextAdvertisementMs <= nowMs) this.#advertise(nowMs)
     const hasNoRouter = this.#lastSeenMs.size === 0
-    if (hasNoRouter && this.#solicitMs <= nowMs) this.#solicit(nowMs)
+    if (hasNoRouter && this.#nextSolicitationMs <= nowMs) this.#solicit(nowMs)
 
-    const nextMs = hasNoRouter ? Math.min(this.#advertiseMs, this.#solicitMs) : this.#advertiseMs
+    const nextMs = hasNoRouter
+      ? Math.min(this.#nextAdvertisementMs, this.#nextSolicitationMs)
+      : this.#nextAdvertisementMs
     this.#timer = clock.after(Math.max(1, nextMs - nowMs), () => this.#run())
   }
 
   #advertise(nowMs: number): void {
     this.#initialRemaining = Math.max(0, this.#initialRemaining - 1)
-    this.#advertisedMs = nowMs
+    this.#lastAdvertisementMs = nowMs
     const intervalMs = ADVERTISE_INTERVAL_MS * (1 - JITTER * this.#options.random())
-    this.#advertiseMs = nowMs + (this.#initialRemaining > 0 ? INITIAL_INTERVAL_MS : intervalMs)
+    this.#nextAdvertisementMs = nowMs + (this.#initialRemaining > 0 ? INITIAL_INTERVAL_MS : intervalMs)
     this.#options.send('advertisement')
   }
 
   #solicit(nowMs: number): void {
     const isStarting = nowMs - this.#startedMs < (INITIAL_MESSAGE_COUNT - 1) * INITIAL_INTERVAL_MS
-    this.#solicitMs = nowMs + (isStarting ? INITIAL_INTERVAL_MS : SOLICIT_INTERVAL_MS)
+    this.#nextSolicitationMs = nowMs + (isStarting ? INITIAL_INTERVAL_MS : SOLICIT_INTERVAL_MS)
     this.#options.send('solicitation')
   }
 }
