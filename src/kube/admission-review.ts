@@ -93,7 +93,7 @@ export type ConversionResult =
   | Readonly<{ ok: false; message: string }>
 
 /** Result of parsing a webhook review: the request, or a message that explains why it is invalid. */
-export type ReviewParseResult<T> = Readonly<{ ok: true; request: T }> | Readonly<{ ok: false; message: string }>
+type ReviewParseResult<T> = Readonly<{ ok: true; request: T }> | Readonly<{ ok: false; message: string }>
 
 /**
  * Parses the JSON body of an admission.k8s.io/v1 AdmissionReview. Returns the request, or an error message if it is

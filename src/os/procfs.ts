@@ -107,7 +107,6 @@ export function parseDefaultGateways(routes: string, routes6: string, link?: str
     return decodeIpFromBytes(endianness() === 'LE' ? bytes.toReversed() : bytes, 'ipv4')
   })
 
-  const isIpv6DefaultRoute = (row: Row) => row[IPV6_ROUTE_COLUMNS.prefixBits] === '00'
   const ipv6Routes = parseRowsWithoutHeading(routes6).filter((row) => usesLink(row) && isIpv6DefaultRoute(row))
   const ipv6Gateways = ipv6Routes.map((row) => {
     const bytes = Buffer.from(row[IPV6_ROUTE_COLUMNS.gateway] ?? '', 'hex')
@@ -116,6 +115,10 @@ export function parseDefaultGateways(routes: string, routes6: string, link?: str
 
   // A route without a gateway has the zero address in that column.
   return [...ipv4Gateways, ...ipv6Gateways].filter(({ bits }) => bits !== 0n).map(formatIp)
+}
+
+function isIpv6DefaultRoute(row: Row): boolean {
+  return row[IPV6_ROUTE_COLUMNS.prefixBits] === '00'
 }
 
 /** Parses the name server addresses from the contents of resolv.conf(5). */
