@@ -277,7 +277,7 @@ export class LeaderElection {
     this.#stopped.resolve()
   }
 
-  /** Writes `record` over the `current` Lease, unless that has changed since. Creates the Lease if `current` is null. */
+  /** Replaces the `current` Lease with `record`, unless it has changed. Creates the Lease if `current` is null. */
   #write(current: LeaseRecord | null, record: Omit<LeaseRecord, 'resourceVersion'>): Promise<Lease> {
     const { api, name, namespace } = this.#options
     const resourceVersion = current ? { resourceVersion: current.resourceVersion } : {}

@@ -129,8 +129,8 @@ export class AcceptRateLimiter {
  * Returns a function that sets the throttled sources of a server in the kernel. If the kernel does not support this,
  * all connections pass.
  *
- * Connections are dropped by diverting them to a sink: a second listener on the same port that never accepts them. A BPF
- * filter chooses between the server and the sink. The sink exists only while a source is throttled.
+ * Connections are dropped by diverting them to a sink: a second listener on the same port that never accepts them. A
+ * BPF filter chooses between the server and the sink. The sink exists only while a source is throttled.
  */
 function createThrottler(server: Server): (sources: readonly string[]) => void {
   // The descriptor of the listener that never accepts its connections. It is negative while there is no such listener.

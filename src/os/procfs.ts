@@ -102,7 +102,7 @@ export function parseDefaultGateways(routes: string, routes6: string, link?: str
 
   const ipv4Routes = parseDefaultRoutes(routes).filter(usesLink)
   const ipv4Gateways = ipv4Routes.map((row) => {
-    // The kernel prints an IPv4 address as a number in host byte order: 192.0.2.1 is 010200C0 on little-endian machines.
+    // The kernel prints an IPv4 address in host byte order: 192.0.2.1 is 010200C0 on a little-endian machine.
     const bytes = Buffer.from(row[IPV4_ROUTE_COLUMNS.gateway] ?? '', 'hex')
     return decodeIpFromBytes(endianness() === 'LE' ? bytes.toReversed() : bytes, 'ipv4')
   })
