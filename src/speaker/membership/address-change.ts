@@ -30,32 +30,42 @@ export function waitForAddressChange(
 ): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>()
   const initialAddresses = new Set(links.list().flatMap(listAddresses))
-  // The addresses of the other links when `bound` was last seen. `bound` may never be on a link, like 127.0.0.2.
+  // The addresses that the other links had when `bound` was last seen on a link. They are never successors. The set is
+  // undefined until `bound` has been seen, which never happens for an address such as 127.0.0.2.
   let unrelatedAddresses: ReadonlySet<string> | undefined
   let exitTimer: Timer | undefined
   let recheckTimer: Timer | undefined
 
   const hasBound = (link: Link) => listAddresses(link).includes(bound)
+  const hasSeenBound = () => unrelatedAddresses !== undefined
 
   const isSuccessor = ({ address, mayFloat }: Link['addresses'][number]) => {
     if (mayFloat || LINK_LOCAL.test(address)) return false
-    if (!unrelatedAddresses || unrelatedAddresses.has(address)) return false
+    if (!hasSeenBound() || unrelatedAddresses?.has(address)) return false
 
     const isSameFamily = address.includes(':') === bound.includes(':')
-    return isSameFamily && !(initialAddresses.has(address) && isListed())
+    if (!isSameFamily) return false
+
+    const isNew = !initialAddresses.has(address)
+    return isNew || !isListed()
   }
 
   const check = () => {
     const allLinks = links.list()
-    const isBound = allLinks.some(hasBound)
-    if (isBound) unrelatedAddresses = new Set(allLinks.filter((link) => !hasBound(link)).flatMap(listAddresses))
-    const successor = allLinks.flatMap(({ carrier, addresses }) => (carrier ? addresses : [])).find(isSuccessor)
+    const isMissing = !allLinks.some(hasBound)
+    if (!isMissing) {
+      const otherLinks = allLinks.filter((link) => !hasBound(link))
+      unrelatedAddresses = new Set(otherLinks.flatMap(listAddresses))
+    }
 
-    // The Node may stop listing `bound` without any change of the links.
+    const linksWithCarrier = allLinks.filter(({ carrier }) => carrier)
+    const successor = linksWithCarrier.flatMap(({ addresses }) => addresses).find(isSuccessor)
+
+    // Poll while there is no successor, because the Node may stop listing `bound` without any change of the links.
     recheckTimer?.cancel()
-    if (unrelatedAddresses && !successor && !isBound) recheckTimer = clock.after(SETTLE_MS, check)
+    if (isMissing && hasSeenBound() && !successor) recheckTimer = clock.after(SETTLE_MS, check)
 
-    if (successor && !isBound) {
+    if (isMissing && successor) {
       exitTimer ??= clock.after(SETTLE_MS, () => {
         const change = `from ${bound} to ${successor.address}`
         log.warn(`the address of this node has changed ${change}; exiting, so that the kubelet restarts this container`)

@@ -20,11 +20,14 @@ export const BFD_MESH_PEERS_PER_HASH_RING_SIDE = 3
  * their names. The relation is symmetric. `self` is treated as a member even if it is not in `members`.
  */
 export function selectBfdMeshPeers(self: string, members: readonly string[]): string[] {
+  // The ring is the sorted list of the members' hashes. `positions` has the same hashes in the order of `names`, and
+  // so leads from a hash back to its name.
   const names = [...new Set(members).add(self)]
   const positions = new Float64Array(names.map(computeHashPosition))
   const hashRing = positions.toSorted()
   const selfIndex = hashRing.indexOf(computeHashPosition(self))
 
+  /** Returns the member that is `offset` steps after `self` on the ring, or before it if `offset` is negative. */
   const getNameAtOffset = (offset: number) => {
     const position = hashRing.at((selfIndex + offset) % hashRing.length) ?? 0
     return names[positions.indexOf(position)] ?? ''

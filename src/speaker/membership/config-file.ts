@@ -18,21 +18,25 @@ const MAX_INTEGER = 2 ** 31 - 1
 /** Upper limit of UDPBufferSize. Members never send a larger UDP datagram, whatever the file specifies. */
 const MAX_UDP_BYTES = 65_535
 
+/** What a duration of 0 means for a setting: it turns the feature off, or it is refused as invalid. */
+type ZeroMeaning = 'off' | 'refused'
+
 /**
  * Parses a memberlist duration in Go format and returns milliseconds, or undefined if it is invalid. The range is 1 ms
- * to 24 h, because a shorter timer would monopolize the process. With `zero` set to `off`, 0 is accepted too.
+ * to 24 h, because a shorter timer would monopolize the process. If 0 means `off`, it is accepted too.
  */
-export function parseMemberlistDuration(text: string, zero: 'off' | 'refused'): number | undefined {
+export function parseMemberlistDuration(text: string, zeroMeans: ZeroMeaning): number | undefined {
   const ms = parseDuration(text)
   if (ms === undefined || ms > MAX_DURATION_MS) return undefined
 
-  const isDisabled = ms === 0 && zero === 'off'
+  const isDisabled = ms === 0 && zeroMeans === 'off'
   return ms >= 1 || isDisabled ? ms : undefined
 }
 
 /** Describes the valid memberlist durations, for use in error messages. */
-export function describeValidDuration(zero: 'off' | 'refused'): string {
-  return `a duration such as "10s", from 1ms to ${MAX_DURATION_TEXT}${zero === 'off' ? ', or "0"' : ''}`
+export function describeValidDuration(zeroMeans: ZeroMeaning): string {
+  const range = `a duration such as "10s", from 1ms to ${MAX_DURATION_TEXT}`
+  return zeroMeans === 'off' ? `${range}, or "0"` : range
 }
 
 /**
@@ -46,25 +50,25 @@ export function parseMemberlistConfigFile(text: string): MemberlistFileParseResu
 
   const reader = new SettingsReader(parsed.value)
   const gossip: GossipConfig = {
-    tcpTimeoutMs: reader.readDuration('TCPTimeout', 'refused'),
+    tcpTimeoutMs: reader.readDuration('TCPTimeout', { zeroMeans: 'refused' }),
     indirectChecks: reader.readInteger('IndirectChecks'),
     retransmitMult: reader.readInteger('RetransmitMult'),
     suspicionMult: reader.readInteger('SuspicionMult'),
     suspicionMaxTimeoutMult: reader.readInteger('SuspicionMaxTimeoutMult'),
-    pushPullIntervalMs: reader.readDuration('PushPullInterval', 'off'),
-    probeTimeoutMs: reader.readDuration('ProbeTimeout', 'refused'),
-    probeIntervalMs: reader.readDuration('ProbeInterval', 'off'),
+    pushPullIntervalMs: reader.readDuration('PushPullInterval', { zeroMeans: 'off' }),
+    probeTimeoutMs: reader.readDuration('ProbeTimeout', { zeroMeans: 'refused' }),
+    probeIntervalMs: reader.readDuration('ProbeInterval', { zeroMeans: 'off' }),
     disableTcpPings: reader.readBoolean('DisableTcpPings'),
     awarenessMaxMultiplier: reader.readInteger('AwarenessMaxMultiplier'),
     gossipNodes: reader.readInteger('GossipNodes'),
-    gossipIntervalMs: reader.readDuration('GossipInterval', 'off'),
-    gossipToTheDeadTimeMs: reader.readDuration('GossipToTheDeadTime', 'off'),
+    gossipIntervalMs: reader.readDuration('GossipInterval', { zeroMeans: 'off' }),
+    gossipToTheDeadTimeMs: reader.readDuration('GossipToTheDeadTime', { zeroMeans: 'off' }),
     gossipVerifyIncoming: reader.readBoolean('GossipVerifyIncoming'),
     gossipVerifyOutgoing: reader.readBoolean('GossipVerifyOutgoing'),
     enableCompression: reader.readBoolean('EnableCompression'),
     handoffQueueDepth: reader.readInteger('HandoffQueueDepth'),
     udpBufferSize: reader.readInteger('UDPBufferSize', MAX_UDP_BYTES),
-    queueCheckIntervalMs: reader.readDuration('QueueCheckInterval', 'off'),
+    queueCheckIntervalMs: reader.readDuration('QueueCheckInterval', { zeroMeans: 'off' }),
   }
 
   return reader.finish(gossip)
@@ -93,12 +97,12 @@ class SettingsReader {
     this.#unread = new Map(entries.map(([name, value]) => [name.toLowerCase(), { name, value }]))
   }
 
-  readDuration(name: string, zero: 'off' | 'refused'): number {
+  readDuration(name: string, { zeroMeans }: Readonly<{ zeroMeans: ZeroMeaning }>): number {
     const value = this.#consume(name)
-    const ms = typeof value === 'string' ? parseMemberlistDuration(value, zero) : undefined
+    const ms = typeof value === 'string' ? parseMemberlistDuration(value, zeroMeans) : undefined
 
     if (value === undefined) this.#missingDurations.push(name)
-    else if (ms === undefined) this.#addError(name, value, describeValidDuration(zero))
+    else if (ms === undefined) this.#addError(name, value, describeValidDuration(zeroMeans))
     return ms ?? 0
   }
 
