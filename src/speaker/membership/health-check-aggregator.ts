@@ -32,6 +32,7 @@ export class HealthCheckAggregator {
     }
     for (const [name, states] of members) this.#updateMember(name, states)
 
+    // BGP sessions decide who can take over from a failing member, so they affect only the checks that a member fails.
     const haveBgpSessionsChanged = this.#noBgpSession.symmetricDifference(noBgpSession).size > 0
     this.#noBgpSession = noBgpSession
     if (haveBgpSessionsChanged) {
@@ -41,6 +42,7 @@ export class HealthCheckAggregator {
       }
     }
 
+    // The starting member counts as failing every check that it has not passed yet, so any check may be affected.
     if (startingMember !== this.#startingMember) {
       this.#startingMember = startingMember
       for (const check of this.#membersByCheck.keys()) this.#changed.add(check)
