@@ -80,13 +80,18 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
 
   async listPeers(): Promise<readonly DiscoveredSpeaker[]> {
     const { clock, nodes, port, local } = this.#options
-    if (clock.monotonicMs() >= this.#nextListMs) this.#refreshing ??= this.#refresh()
+    const isListDue = clock.monotonicMs() >= this.#nextListMs
+    if (isListDue) this.#refreshing ??= this.#refresh()
     if (this.#refreshing) await awaitWithTimeout(clock, LIST_WAIT_MS, this.#refreshing)
 
-    // The Nodes may have been unknown when the Pods were listed.
-    if (this.#pods) this.#pods = omitNodeAddresses(this.#pods, nodes())
+    // Until a list of the Pods succeeds, every Node is assumed to run a speaker.
+    if (!this.#pods) return selectPeerAddresses(listNodeAddresses(nodes()), port, local)
 
-    const candidates = this.#pods ? addNodeAddresses(this.#pods, nodes()) : listNodeAddresses(nodes())
+    // The cache keeps no address that a Pod shares with its Node. Such addresses are taken from the current Nodes on
+    // each call, so a Pod follows its Node to a new address. The cache is pruned here and not only after a list,
+    // because the Nodes may have been unknown at that time.
+    this.#pods = omitNodeAddresses(this.#pods, nodes())
+    const candidates = addNodeAddresses(this.#pods, nodes())
     return selectPeerAddresses(candidates, port, local)
   }
 
@@ -95,7 +100,9 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
     try {
       this.#pods = await this.#listPods()
       this.#nextListMs = clock.monotonicMs() + RELIST_INTERVAL_MS
-      if (this.#lastErrorCode !== null) log.info('speaker Pods can be listed again', {})
+
+      const hasRecovered = this.#lastErrorCode !== null
+      if (hasRecovered) log.info('speaker Pods can be listed again', {})
       this.#lastErrorCode = null
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown
@@ -118,7 +125,7 @@ export class SpeakerPodDiscovery implements SpeakerDiscovery {
       query: { labelSelector: labels },
       transform(pod) {
         entries.push(...parsePodAddresses(pod))
-        return null
+        return null // Only the addresses are needed, so the list keeps nothing of the Pod.
       },
     })
     return entries

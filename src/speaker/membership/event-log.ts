@@ -29,15 +29,16 @@ export class MembershipEventLog {
   logMemberUpdate({ name, state, meta }: MemberView): void {
     const { version, instanceId } = decodeSpeakerMetadata(meta) ?? {}
 
-    let isChange = false
-    if (state === 'alive') {
-      isChange = !this.#present.has(name) || this.#present.get(name) !== instanceId
-      this.#present.set(name, instanceId)
-    } else if (state !== 'suspect') {
-      isChange = this.#present.has(name)
-      this.#present.delete(name)
-    }
+    // A suspected member may yet refute the suspicion, so it still counts as present.
+    const wasPresent = this.#present.has(name)
+    const hasJoinedOrRestarted = state === 'alive' && (!wasPresent || this.#present.get(name) !== instanceId)
+    const isGone = state === 'dead' || state === 'left'
 
+    if (state === 'alive') this.#present.set(name, instanceId)
+    if (isGone) this.#present.delete(name)
+
+    // The members that this node finds while it joins are logged together, by `logJoined`.
+    const isChange = hasJoinedOrRestarted || (isGone && wasPresent)
     const write = isChange && this.#hasJoined ? this.#log.info : this.#log.debug
     write?.(`the speaker of node ${name} is ${state === 'left' ? 'gone' : state}`, {
       event: 'member',

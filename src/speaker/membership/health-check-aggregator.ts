@@ -87,6 +87,10 @@ export class HealthCheckAggregator {
     }
   }
 
+  /**
+   * Records one member's result for a check, and marks the check as changed if its failing members now differ. A result
+   * that is pending, or undefined because the member no longer reports the check, neither passes nor fails.
+   */
   #recordResult(check: HealthCheckKey, name: string, state: string | undefined): void {
     const results = this.#membersByCheck.get(check) ?? { passing: new Set(), failing: new Set() }
     const failingBefore = joinSortedNames(this.get(check))

@@ -21,14 +21,16 @@ const MAX_PORT = 65_535
 
 /** Encodes the passing and failing health checks as delta-coded varints. Pending checks are omitted. */
 export function encodeHealthCheckResults(states: HealthCheckResults): readonly number[] {
-  const checks = [...states].flatMap(([check, state]) =>
-    state === 'pending' ? [] : { id: toHealthCheckId(check), state },
-  )
+  const checks = [...states]
+    .filter(([, state]) => state !== 'pending')
+    .map(([check, state]) => ({ id: toHealthCheckId(check), state }))
 
   const bytes: number[] = []
   let previousId = 0
   for (const { id, state } of checks.toSorted((a, b) => a.id - b.id)) {
-    appendVarint(bytes, 2 * (id - previousId) + (state === 'failing' ? 1 : 0))
+    const idDelta = id - previousId
+    const failingBit = state === 'failing' ? 1 : 0
+    appendVarint(bytes, 2 * idDelta + failingBit)
     previousId = id
   }
   return bytes
@@ -40,12 +42,17 @@ export function decodeHealthCheckResults(bytes: Uint8Array): HealthCheckResults 
   let id = 0
 
   for (const value of readVarints(bytes)) {
-    id += value >> 1
+    // value = 2 · idDelta + (1 if the check fails)
+    const idDelta = value >> 1
+    const isFailing = value % 2 === 1
+
+    // id = 2 · port + (1 for /healthz)
+    id += idDelta
     const port = id >> 1
+    const path = id % 2 === 0 ? '/' : '/healthz'
     if (port > MAX_PORT) break
 
-    const key = formatHealthCheckKey({ port, path: id % 2 === 0 ? '/' : '/healthz' })
-    states.set(key, value % 2 === 0 ? 'passing' : 'failing')
+    states.set(formatHealthCheckKey({ port, path }), isFailing ? 'failing' : 'passing')
   }
   return states
 }
@@ -58,14 +65,18 @@ export function selectHealthChecksThatFit(
   checks: Iterable<HealthCheckKey>,
   maxBytes: number,
 ): readonly HealthCheckKey[] {
-  // Each check takes at least one byte.
+  // Each check takes at least one byte, so no more than `maxBytes` checks can fit.
   let fitting = Iterator.from(checks).take(Math.max(maxBytes, 0)).toArray()
+
   while (fitting.length > 0) {
+    // Measure the worst case, in which every check is encoded.
     const allFailing: HealthCheckResults = new Map(fitting.map((check) => [check, 'failing']))
     const excessBytes = encodeHealthCheckResults(allFailing).length - maxBytes
     if (excessBytes <= 0) break
 
-    fitting = fitting.slice(0, -Math.ceil(excessBytes / MAX_VARINT_BYTES))
+    // Dropping a check saves at most one varint, so at least this many checks must go.
+    const dropCount = Math.ceil(excessBytes / MAX_VARINT_BYTES)
+    fitting = fitting.slice(0, -dropCount)
   }
   return fitting
 }

@@ -41,15 +41,18 @@ export function buildLinkMetadata(
   const usableLinks = links.filter(isUsableWithCarrier).map((link) => omitUnanswerableNetworks(link, responder))
   const networks = listAttachedNetworks(usableLinks)
 
-  // The end of each list may not fit into the metadata, so the important entries come first. Most replies are sent
-  // from links that have an address.
+  // The end of each list may not fit into the metadata, so the important entries come first: the networks that have a
+  // pool, and the MACs of links with an address, which send most replies. A Set keeps the first of two equal entries.
   const hasPool = (network: Cidr) => pools.some((pool) => doesPoolOverlapNetwork(pool, network))
+  const networksByPriority = new Set([...networks.filter(hasPool), ...networks])
   const linksWithAddress = links.filter(({ addresses }) => addresses.length > 0)
+  const macsByPriority = new Set([...listMacs(linksWithAddress), ...listMacs(links)])
+
   return {
     missingInterfaces: interfaceNames.difference(local),
     noCarrierInterfaces: interfaceNames.intersection(noCarrierNames),
-    networks: [...new Set([...networks.filter(hasPool), ...networks])],
-    macs: [...new Set([...listMacs(linksWithAddress), ...listMacs(links)])],
+    networks: [...networksByPriority],
+    macs: [...macsByPriority],
   }
 }
 
