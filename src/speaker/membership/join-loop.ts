@@ -66,6 +66,8 @@ export class MemberlistJoinLoop {
     this.#discovered = peers
     onDiscovered(peers)
 
+    // Each reply names further members, so the next batch is selected only after the previous one has had time to
+    // respond.
     const contacted = new Set<SocketAddress>()
     const joins: Promise<number>[] = []
     let batch = this.#selectBatch(peers, contacted)
@@ -98,7 +100,10 @@ export class MemberlistJoinLoop {
     this.#timer = clock.after(delayMs, () => runInBackground('joining peer speakers', this.run()))
   }
 
-  /** Returns the addresses of the discovered speakers that are not members, neither at that address nor a newer one. */
+  /**
+   * Returns the addresses of the discovered speakers that are not members. A speaker counts as a member if either its
+   * address or its node name is known, since the node may have moved to a newer address.
+   */
   listMissing(): readonly string[] {
     const members = this.#options.gossip.members().filter(({ name }) => name !== this.#options.node)
     // A leaving speaker keeps replying to ARP/NDP until its peers have taken over.
@@ -148,7 +153,7 @@ export class MemberlistJoinLoop {
     const joined = new Set(members.filter(isLiveMember).map(({ address, port }) => `${address} ${port}`))
     const missing = peers.filter((peer) => !contacted.has(peer) && !joined.has(`${peer.address} ${peer.port}`))
 
-    // Each node starts at a different peer, to spread the load.
+    // To spread the load, each node starts at the first peer whose address sorts after its own, and wraps around.
     const localAddress = members.find(({ name }) => name === this.#options.node)?.address ?? ''
     const nextIndex = missing.findIndex(({ address }) => address > localAddress)
     const start = nextIndex === -1 ? 0 : nextIndex
