@@ -95,7 +95,9 @@ export class MemberlistJoinLoop {
       this.#warnIfKeyMismatch()
     }
 
-    const delayMs = isComplete ? JOIN_INTERVAL_MS : (BACKOFF_MS[this.#failures - 1] ?? JOIN_INTERVAL_MS)
+    // Once the backoff steps are used up, the normal interval applies again.
+    const backoffMs = BACKOFF_MS[this.#failures - 1] ?? JOIN_INTERVAL_MS
+    const delayMs = isComplete ? JOIN_INTERVAL_MS : backoffMs
     this.#timer?.cancel() // A concurrent round may have finished in the meantime.
     this.#timer = clock.after(delayMs, () => runInBackground('joining peer speakers', this.run()))
   }
