@@ -66,10 +66,18 @@ export class NameConflictDetector {
     this.#check = null
   }
 
+  /**
+   * Probes the other holder of this node's name, and resolves to whether this node must give the name up.
+   *
+   * - If the other speaker responds and wins, the conflict is reported.
+   * - If it responds and loses, this node later contacts it, so that it notices the conflict too.
+   * - If it does not respond, it is taken for a previous instance of this node, and its entry is replaced.
+   */
   async #verify(other: DuplicateNameNode): Promise<boolean> {
     const { getSelf, getGossip, onConflict, clock } = this.#options
     const isAlive = await getGossip().probeNameConflict(other, PROBE_TIMEOUT_MS)
-    const announces = decodeSpeakerMetadata(other.meta)?.announces !== false
+    // A speaker without metadata, such as MetalLB's, always announces.
+    const announces = decodeSpeakerMetadata(other.meta)?.announces ?? true
     if (isAlive && isNameConflictWinner({ ...other, announces }, getSelf())) {
       this.#logConflict(other)
       onConflict()
@@ -82,9 +90,11 @@ export class NameConflictDetector {
       if (!hasReplaced) recheckDelayMs = STALE_RECHECK_DELAY_MS
     }
 
+    // Further reports are ignored until `#check` is cleared.
+    const nodesToContact = isAlive ? [other] : []
     clock.after(recheckDelayMs, () => {
       this.#check = null
-      runInBackground('republishing the address of this node', this.#republish(isAlive ? [other] : []))
+      runInBackground('republishing the address of this node', this.#republish(nodesToContact))
     })
     return false
   }
