@@ -53,6 +53,9 @@ export class BroadcastQueue {
   /**
    * Returns the messages for the next packet, within the budget's limits on count and total bytes, where each message
    * costs an extra `overheadBytes`. A message is dropped from the queue after `limit` transmissions.
+   *
+   * Tier n holds the messages that have been sent n times, with the newest last. The search therefore goes up through
+   * the tiers and backwards through each. It also removes the stale (replaced or dropped) entries that it passes.
    */
   takeBatch(
     budget: Readonly<{ budgetBytes: number; overheadBytes: number; maxMessages: number }>,
@@ -81,6 +84,8 @@ export class BroadcastQueue {
       }
     }
 
+    // Each message moves up one tier. The batch has the newest first, so reversing it keeps the newest last in that
+    // tier.
     for (const entry of batch.toReversed()) this.#recordTransmit(entry, limit)
     return batch.map(({ bytes }) => bytes)
   }
