@@ -28,8 +28,8 @@ export class DirectPingRetryTracker {
   }
 
   /**
-   * Returns the checks for the next round of pings. Each check is returned one last time with no pings left, and then
-   * remains until it is removed.
+   * Returns the checks for the next round, and counts each down. A check with `pingsLeft` above 0 needs another ping.
+   * It is returned once with 0, which tells the caller to conclude it. At -1 it only waits to be removed.
    */
   takeRound(): DirectPingRetry[] {
     const due = [...this.#checks.values()].filter(({ pingsLeft }) => pingsLeft >= 0)
