@@ -32,6 +32,8 @@ import { decodeMsgpackMap, type MsgpackScalar, MsgpackWriter } from './msgpack.t
  */
 export const MAX_PUSH_PULL_MEMBER_STATES = 16_384
 
+/** The msgpack map of a message starts after the type byte. */
+const BODY_OFFSET = 1
 const STATES = ['alive', 'suspect', 'dead', 'left'] as const
 
 /**
@@ -46,10 +48,11 @@ export function decodeGossipMessage(bytes: Uint8Array): GossipMessage | Malforme
 
   const read = READERS.get(code)
   if (read === undefined) return { malformed: 'unknownType' }
-  const unpacked = decodeMsgpackMap(bytes, 1)
-  if (typeof unpacked === 'string') return { malformed: unpacked }
 
-  const fields = new MessageFieldReader(unpacked.fields)
+  const mapOrError = decodeMsgpackMap(bytes, BODY_OFFSET)
+  if (typeof mapOrError === 'string') return { malformed: mapOrError }
+
+  const fields = new MessageFieldReader(mapOrError.fields)
   const message = read(fields)
   return fields.failed ? { malformed: 'wrongField' } : message
 }
@@ -112,17 +115,17 @@ type PushPullHeader = Readonly<{ nodeCount: number; userStateBytes: number; join
 
 /** Decodes the header that follows the type byte of a push/pull message. */
 export function decodePushPullHeader(bytes: Uint8Array): PushPullHeader | MalformedGossip {
-  const unpacked = decodeMsgpackMap(bytes, 1)
-  if (typeof unpacked === 'string') return { malformed: unpacked }
+  const mapOrError = decodeMsgpackMap(bytes, BODY_OFFSET)
+  if (typeof mapOrError === 'string') return { malformed: mapOrError }
 
-  const fields = new MessageFieldReader(unpacked.fields)
+  const fields = new MessageFieldReader(mapOrError.fields)
   const nodeCount = fields.unsigned('Nodes')
   const userStateBytes = fields.unsigned('UserStateLen')
   const join = fields.boolean('Join')
 
   if (fields.failed) return { malformed: 'wrongField' }
   if (nodeCount > MAX_PUSH_PULL_MEMBER_STATES) return { malformed: 'tooLarge' }
-  return { nodeCount, userStateBytes, join, end: unpacked.end }
+  return { nodeCount, userStateBytes, join, end: mapOrError.end }
 }
 
 /**
@@ -130,12 +133,12 @@ export function decodePushPullHeader(bytes: Uint8Array): PushPullHeader | Malfor
  * at which the payload starts.
  */
 export function decodeUserMessageHeader(bytes: Uint8Array): { userBytes: number; end: number } | MalformedGossip {
-  const unpacked = decodeMsgpackMap(bytes, 1)
-  if (typeof unpacked === 'string') return { malformed: unpacked }
+  const mapOrError = decodeMsgpackMap(bytes, BODY_OFFSET)
+  if (typeof mapOrError === 'string') return { malformed: mapOrError }
 
-  const fields = new MessageFieldReader(unpacked.fields)
+  const fields = new MessageFieldReader(mapOrError.fields)
   const userBytes = fields.unsigned('UserMsgLen')
-  return fields.failed ? { malformed: 'wrongField' } : { userBytes, end: unpacked.end }
+  return fields.failed ? { malformed: 'wrongField' } : { userBytes, end: mapOrError.end }
 }
 
 /**
@@ -149,12 +152,12 @@ function decodePushPull(bytes: Uint8Array): PushPullMessage | MalformedGossip {
   const nodes: PushPullMemberState[] = []
   let offset = header.end
   for (let index = 0; index < header.nodeCount; index++) {
-    const unpacked = decodeMsgpackMap(bytes, offset)
-    if (typeof unpacked === 'string') return { malformed: unpacked }
+    const mapOrError = decodeMsgpackMap(bytes, offset)
+    if (typeof mapOrError === 'string') return { malformed: mapOrError }
 
-    const node = readRemoteState(new MessageFieldReader(unpacked.fields))
+    const node = readRemoteState(new MessageFieldReader(mapOrError.fields))
     if (node !== null) nodes.push(node)
-    offset = unpacked.end
+    offset = mapOrError.end
   }
 
   const end = offset + header.userStateBytes
