@@ -148,6 +148,8 @@ class BoundedBuffer {
 /**
  * Decompresses LZW data. Returns a malformed result if a code is invalid, the end code is missing, or the output
  * exceeds `maxBytes`.
+ *
+ * Every string in the table already occurs in the output, so an entry is stored as an offset and a length in it.
  */
 export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array | MalformedGossip {
   const out = new BoundedBuffer(maxBytes)
@@ -160,6 +162,7 @@ export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array |
   let lastStart = -1
 
   for (;;) {
+    // Read the next code of `width` bits, lowest bits first.
     while (bitCount < width) {
       const byte = bytes[offset]
       if (byte === undefined) return { malformed: 'badCompression' }
@@ -205,7 +208,10 @@ export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array |
   }
 }
 
-/** Appends the string of a code to the output. The string's last byte may be the first byte appended by this call. */
+/**
+ * Appends the string of a code to the output, and returns null on success. The string of a table entry is copied from
+ * its earlier occurrence in the output.
+ */
 function expand(code: number, out: BoundedBuffer): MalformedGossip | null {
   const length = code < CLEAR ? 1 : (entryLength[code] ?? 0)
   if (!out.ensureCapacity(length)) return { malformed: 'tooLarge' }
@@ -221,7 +227,7 @@ function expand(code: number, out: BoundedBuffer): MalformedGossip | null {
   if (last < out.length) {
     out.bytes.copyWithin(out.length, from, last + 1)
   } else {
-    // The last byte has not been written yet. It equals the string's first byte.
+    // The code refers to the entry that it has just defined, whose last byte is the first byte of this very copy.
     out.bytes.copyWithin(out.length, from, last)
     out.bytes[out.length + length - 1] = out.bytes[from] ?? 0
   }

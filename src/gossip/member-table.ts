@@ -76,6 +76,7 @@ export class MemberTable {
     }
     if (picked.size >= count) return [...picked]
 
+    // The table is small, or few members match. Pick the rest from a list of all remaining candidates.
     const others = this.#order.filter((member) => member !== this.self && filter(member) && !picked.has(member))
     while (picked.size < count && others.length > 0) {
       const [member] = others.splice(Math.floor(random() * others.length), 1)
