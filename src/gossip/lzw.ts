@@ -35,6 +35,7 @@ class CodeWriter {
     this.#bytes = new Uint8Array(maxCodes * 2 + 2)
   }
 
+  /** Appends a code of `width` bits above the pending bits, and writes every complete byte, lowest bits first. */
   put(code: number): void {
     this.#bits |= code << this.#bitCount
     this.#bitCount += this.width
@@ -68,21 +69,21 @@ function findExtension(code: number, byte: number): number {
 export function compressLzw(bytes: Uint8Array): Uint8Array {
   // There is at most one code per byte. The rest is room for the clear codes and the end code.
   const codes = new CodeWriter(bytes.length + Math.ceil(bytes.length / 1024) + 4)
-  let newest = END
+  let newestEntry = END
   const resetTable = (): void => {
     codes.width = MIN_WIDTH
-    newest = END
+    newestEntry = END
     firstChild.fill(0)
   }
 
   /**
-   * Adds a table entry and stores its code in `newest`. Returns false if the table was full and has been cleared
-   * instead.
+   * Allocates the next table entry as `newestEntry`, and widens the codes if that entry needs another bit. Returns
+   * false if the table was full and has been cleared instead.
    */
-  const addEntry = (): boolean => {
-    newest++
-    if (newest === 1 << codes.width) codes.width++
-    if (newest < TABLE_SIZE - 1) return true
+  const allocateEntry = (): boolean => {
+    newestEntry++
+    if (newestEntry === 1 << codes.width) codes.width++
+    if (newestEntry < TABLE_SIZE - 1) return true
 
     codes.put(CLEAR)
     resetTable()
@@ -102,19 +103,20 @@ export function compressLzw(bytes: Uint8Array): Uint8Array {
       continue
     }
 
+    // The match ends here. Its string plus `byte` becomes a new entry, at the front of the children of `code`.
     codes.put(code)
-    const isAdded = addEntry()
-    if (isAdded) {
-      nextSibling[newest] = firstChild[code] ?? 0
-      firstChild[code] = newest
-      lastByte[newest] = byte
+    const isAllocated = allocateEntry()
+    if (isAllocated) {
+      nextSibling[newestEntry] = firstChild[code] ?? 0
+      firstChild[code] = newestEntry
+      lastByte[newestEntry] = byte
     }
     code = byte
   }
 
   if (bytes.length > 0) {
     codes.put(code)
-    addEntry()
+    allocateEntry() // The decoder counts an entry for the last code too, which may widen the end code.
   }
   codes.put(END)
   return codes.finish()
@@ -145,6 +147,9 @@ class BoundedBuffer {
   }
 }
 
+/** Stands in for the start of the previous code's output where the next code must not define a table entry. */
+const NO_PREVIOUS_CODE = -1
+
 /**
  * Decompresses LZW data. Returns a malformed result if a code is invalid, the end code is missing, or the output
  * exceeds `maxBytes`.
@@ -157,9 +162,10 @@ export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array |
   let bits = 0
   let bitCount = 0
   let width = MIN_WIDTH
+  /** The entry that the next code defines. It starts one below the first entry, because the first code defines none. */
   let nextEntry = END
-  /** Offset at which the output of the previous code starts, or -1 if the next code adds no entry. */
-  let lastStart = -1
+  /** The offset at which the output of the previous code starts. */
+  let previousStart = NO_PREVIOUS_CODE
 
   for (;;) {
     // Read the next code of `width` bits, lowest bits first.
@@ -179,14 +185,14 @@ export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array |
     if (code === CLEAR) {
       width = MIN_WIDTH
       nextEntry = END
-      lastStart = -1
+      previousStart = NO_PREVIOUS_CODE
       continue
     }
 
     // An entry is the previous code's string plus the first byte of this one. They are adjacent in the output.
-    if (lastStart >= 0) {
-      entryStart[nextEntry] = lastStart
-      entryLength[nextEntry] = out.length - lastStart + 1
+    if (previousStart !== NO_PREVIOUS_CODE) {
+      entryStart[nextEntry] = previousStart
+      entryLength[nextEntry] = out.length - previousStart + 1
     }
 
     if (code > nextEntry) return { malformed: 'badCompression' }
@@ -194,15 +200,17 @@ export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array |
     const malformed = expand(code, out)
     if (malformed !== null) return malformed
 
-    lastStart = start
+    previousStart = start
     nextEntry++
-    if (nextEntry === 1 << width) {
+
+    const needsWiderCodes = nextEntry === 1 << width
+    if (needsWiderCodes) {
       if (width < MAX_WIDTH) {
         width++
       } else {
         // The table is full, and stays as it is until a clear code arrives.
         nextEntry--
-        lastStart = -1
+        previousStart = NO_PREVIOUS_CODE
       }
     }
   }
@@ -213,10 +221,11 @@ export function decompressLzw(bytes: Uint8Array, maxBytes: number): Uint8Array |
  * its earlier occurrence in the output.
  */
 function expand(code: number, out: BoundedBuffer): MalformedGossip | null {
-  const length = code < CLEAR ? 1 : (entryLength[code] ?? 0)
+  const isLiteral = code < CLEAR
+  const length = isLiteral ? 1 : (entryLength[code] ?? 0)
   if (!out.ensureCapacity(length)) return { malformed: 'tooLarge' }
 
-  if (code < CLEAR) {
+  if (isLiteral) {
     out.bytes[out.length] = code
     out.length++
     return null

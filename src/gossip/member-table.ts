@@ -68,8 +68,9 @@ export class MemberTable {
     const picked = new Set<Member>()
     const { length } = this.#order
 
-    // A few random draws suffice in a large table. Fall back to a full scan if the table is small or few members match.
-    const draws = length > 4 * count ? 3 * count : 0
+    // In a large table, three random draws per wanted member usually suffice, and avoid a scan of all members.
+    const isLargeTable = length > 4 * count
+    const draws = isLargeTable ? 3 * count : 0
     for (let draw = 0; draw < draws && picked.size < count; draw++) {
       const member = this.#order[Math.floor(random() * length)]
       if (member && member !== this.self && filter(member)) picked.add(member)
