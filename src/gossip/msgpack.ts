@@ -54,6 +54,7 @@ const FIXED_BYTES = [0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 4, 8, 1, 2, 4, 8, 1, 2, 4, 8,
 /** Reads a big-endian integer. The result is exact up to 2⁵³ and rounded above that. */
 function readInteger(bytes: Uint8Array, at: number, form: { byteCount: number; signed: boolean }): number {
   const first = bytes[at] ?? 0
+  // A negative number starts from -1, which extends its sign (two's complement).
   let value = form.signed && first >= 0x80 ? -1 : 0
   for (let index = 0; index < form.byteCount; index++) value = value * 256 + (bytes[at + index] ?? 0)
   return value
@@ -95,6 +96,7 @@ class ValueHeader {
     if (tag < FIXMAP || tag >= NEGATIVE_FIXINT) return 'read' // The tag itself is the number.
     if (tag >= NIL) return this.#readLong(bytes, at)
 
+    // The tag of a short map, array or raw value holds its size. Each map entry is two values: a key and its value.
     if (tag < FIXARRAY) this.children = 2 * (tag - FIXMAP)
     else if (tag < FIXRAW) this.children = tag - FIXARRAY
     else this.bodyBytes = tag - FIXRAW
@@ -163,8 +165,9 @@ export class MsgpackScanner {
 export type DecodedMsgpackMap = Readonly<{ fields: ReadonlyMap<string, MsgpackScalar>; end: number }>
 
 /**
- * Decodes the msgpack map of scalars at offset `at`. For duplicate field names the last value wins. Raw values share
- * memory with `bytes`, names are compared byte by byte, and trailing bytes are ignored.
+ * Decodes the msgpack map of scalars at offset `at`. Returns its fields and end offset, or a string that names the
+ * error. For duplicate field names the last value wins. Raw values share memory with `bytes`, names are compared byte
+ * by byte, and trailing bytes are ignored.
  */
 export function decodeMsgpackMap(bytes: Uint8Array, at: number): DecodedMsgpackMap | 'truncated' | 'notMsgpack' {
   const header = new ValueHeader()
