@@ -103,6 +103,10 @@ class ValueHeader {
     return 'read'
   }
 
+  /**
+   * Completes the header for the tags from c0 to df, which may be followed by a length. The length counts entries in a
+   * map, elements in an array, and bytes in all other values.
+   */
   #readLong(bytes: Uint8Array, at: number): 'read' | 'more' {
     const lengthBytes = LENGTH_BYTES[this.tag - NIL] ?? 0
     if (at + 1 + lengthBytes > bytes.length) return 'more'
@@ -153,9 +157,13 @@ export class MsgpackScanner {
       if (found !== 'read') return found
 
       this.at = this.#header.bodyAt + this.#header.bodyBytes
+
+      // Nested values directly follow their parent's header, so a count replaces recursion: this value is done, and its
+      // children are still to come.
       this.#remaining += this.#header.children - 1
-      // Each value has at least one byte.
-      if (this.at + this.#remaining > this.#limit) return 'tooLarge'
+
+      const earliestEnd = this.at + this.#remaining // Each value has at least one byte.
+      if (earliestEnd > this.#limit) return 'tooLarge'
     }
 
     return this.at > bytes.length ? 'more' : 'done'
@@ -177,7 +185,8 @@ export function decodeMsgpackMap(bytes: Uint8Array, at: number): DecodedMsgpackM
 
   const fields = new Map<string, MsgpackScalar>()
   let end = header.bodyAt
-  for (let left = header.children / 2; left > 0; left--) {
+  const fieldCount = header.children / 2 // Each field is two values: its name and its value.
+  for (let index = 0; index < fieldCount; index++) {
     const name = readScalar(bytes, end, header)
     if (typeof name === 'string') return name
     if (!(name.value instanceof Uint8Array)) return 'notMsgpack'
@@ -193,6 +202,10 @@ export function decodeMsgpackMap(bytes: Uint8Array, at: number): DecodedMsgpackM
   return { fields, end }
 }
 
+/**
+ * Returns the value at offset `at` and its end offset, or a string that names the error. An array or map is skipped,
+ * and yields undefined. `header` is overwritten: it is passed in only to save an allocation.
+ */
 function readScalar(
   bytes: Uint8Array,
   at: number,
