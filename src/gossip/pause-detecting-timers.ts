@@ -43,11 +43,13 @@ export class GossipTimers {
     const timer = this.#clock.after(dueMs - armedMs, () => {
       this.#armed.delete(name)
       const nowMs = this.#clock.monotonicMs()
-      const lastMs = this.#lastMs
+      const previousFiringMs = this.#lastMs
       this.#lastMs = nowMs
 
-      // Several timers are late after one pause. Only the first reports it, because it moves `#lastMs` past the pause.
-      if (nowMs - Math.max(dueMs, lastMs) > this.#lateMs) this.#onPause(nowMs - lastMs, nowMs)
+      // Several timers are late after one pause. Only the first reports it, because lateness counts from the previous
+      // firing of any timer at the earliest. That firing is also the last time the process is known to have run.
+      const lateByMs = nowMs - Math.max(dueMs, previousFiringMs)
+      if (lateByMs > this.#lateMs) this.#onPause(nowMs - previousFiringMs, nowMs)
       fire(nowMs)
     })
     this.#armed.set(name, timer)

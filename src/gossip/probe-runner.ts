@@ -42,6 +42,9 @@ type ProbeRunnerDeps = Readonly<{
   isSuspended: () => boolean
 }>
 
+/** The path of a member that acks direct UDP pings, and so needs no fallback path. */
+const DIRECT_PATH = undefined
+
 export class SwimProbeRunner {
   readonly loss = new PingLossTracker()
   readonly #deps: ProbeRunnerDeps
@@ -94,7 +97,9 @@ export class SwimProbeRunner {
   }
 
   #handlePing(ping: PingMessage, from: SocketAddress): void {
-    if (ping.node !== '' && ping.node !== this.#deps.members.self.name) return
+    // A ping without a node name is meant for whichever member has this address.
+    const isForAnotherNode = ping.node !== '' && ping.node !== this.#deps.members.self.name
+    if (isForAnotherNode) return
 
     const ack = { type: 'ack', sequence: ping.sequence, payload: new Uint8Array(0) } as const
     const to = getReplyAddress(ping) ?? from
@@ -112,16 +117,21 @@ export class SwimProbeRunner {
     this.#deps.sender.sendToMember(member, ack, death)
   }
 
+  /**
+   * Pings a target on behalf of another member. The ping has a local sequence number, under which the request is
+   * remembered, so that the ack can be passed on with the requester's sequence number.
+   */
   #handleIndirectPing(request: IndirectPingMessage, from: SocketAddress): void {
-    const to = { address: request.target, port: request.port }
-    if (!isUnicastAddress(to.address) || to.port === 0) return
+    const target = { address: request.target, port: request.port }
+    if (!isUnicastAddress(target.address) || target.port === 0) return
 
-    const sequence = this.#detector.nextSequence()
-    const relay = { to: getReplyAddress(request) ?? from, sequence: request.sequence, wantsNack: request.nack }
-    const isAdded = this.#relays.add(sequence, relay, this.#deps.clock.monotonicMs())
+    const localSequence = this.#detector.nextSequence()
+    const requester = getReplyAddress(request) ?? from
+    const relay = { to: requester, sequence: request.sequence, wantsNack: request.nack }
+    const isAdded = this.#relays.add(localSequence, relay, this.#deps.clock.monotonicMs())
     if (!isAdded) return
 
-    this.#send(request.node, toSocketAddress(to), this.#buildPing(request.node, sequence))
+    this.#send(request.node, toSocketAddress(target), this.#buildPing(request.node, localSequence))
     this.#armRelays()
   }
 
@@ -132,19 +142,21 @@ export class SwimProbeRunner {
 
   /** Handles an ack, which may answer the current probe, a direct path check or a ping relayed for another member. */
   #handleAck(sequence: number, from: SocketAddress): void {
-    this.loss.recordAck(sequence, (name) => this.#findMemberAtAddress(name, from) !== undefined)
+    const isSentBy = (name: string) => this.#findMemberAtAddress(name, from) !== undefined
+    this.loss.recordAck(sequence, isSentBy)
 
-    const helper = this.#detector.helpers.find(({ name }) => this.#findMemberAtAddress(name, from))
+    // An ack that comes from one of the probe's helpers was relayed. Look for the helper before `ack` ends the probe.
+    const helper = this.#detector.helpers.find(({ name }) => isSentBy(name))
     const ackedName = this.#detector.ack(sequence)
     if (ackedName !== undefined) {
-      this.#recordAck(ackedName, helper && { way: 'relay', by: helper.name })
+      this.#recordAck(ackedName, helper ? { way: 'relay', by: helper.name } : DIRECT_PATH)
       this.#armProbe()
       return
     }
 
     const checkedName = this.#directPathChecks.ack(sequence)
     if (checkedName !== undefined) {
-      this.#recordAck(checkedName, undefined)
+      this.#recordAck(checkedName, DIRECT_PATH)
       return
     }
 
@@ -152,6 +164,10 @@ export class SwimProbeRunner {
     if (relay) this.#replyToRequester(relay, 'ack')
   }
 
+  /**
+   * Records that a member has acked, and over which path. A direct or TCP path is recorded at once. A relayed ack may
+   * be due to a single lost packet, so it only starts a check of the direct path.
+   */
   #recordAck(name: string, reachableVia: IndirectReachabilityPath | undefined): void {
     const { membership, members, clock, timers, applyEffects } = this.#deps
     membership.recordAck(name)
@@ -164,14 +180,20 @@ export class SwimProbeRunner {
       this.#directPathChecks.remove(name)
       const effects = membership.setReachableVia(member, reachableVia)
       if (effects.length > 0) applyEffects(effects)
-    } else if (member.reachableVia?.way !== 'relay') {
-      this.#directPathChecks.start({ name, by: reachableVia.by, sequence: this.#detector.nextSequence() })
-      if (!timers.isArmed('directPathChecks')) {
-        timers.arm('directPathChecks', member.lastAckMs, this.#runDirectPathChecks)
-      }
+      return
     }
+
+    const isKnownToNeedRelay = member.reachableVia?.way === 'relay'
+    if (isKnownToNeedRelay) return
+
+    this.#directPathChecks.start({ name, by: reachableVia.by, sequence: this.#detector.nextSequence() })
+    if (!timers.isArmed('directPathChecks')) timers.arm('directPathChecks', member.lastAckMs, this.#runDirectPathChecks)
   }
 
+  /**
+   * Sends the next UDP ping to each member whose direct path is in doubt. An ack ends a check. A check that has used up
+   * its pings is concluded with a TCP ping.
+   */
   readonly #runDirectPathChecks = (nowMs: number): void => {
     const { members, sender, timers } = this.#deps
     for (const check of this.#directPathChecks.takeRound()) {
@@ -297,6 +319,7 @@ type IndirectPingRequest = Readonly<{ to: SocketAddress; sequence: number; wants
 type PendingIndirectPing = IndirectPingRequest & {
   readonly nackAtMs: number
   readonly endMs: number
+  /** Whether no nack is owed any more, because it has been sent or the requester wants none. */
   isNacked: boolean
 }
 
@@ -343,9 +366,12 @@ export class IndirectPingTable {
   expire(nowMs: number): IndirectPingRequest[] {
     const nacks: IndirectPingRequest[] = []
     for (const [localSequence, waiting] of this.#waiting) {
-      if (waiting.nackAtMs > nowMs) break
+      if (waiting.nackAtMs > nowMs) break // The requests are in order of expiry, so no later one is due.
+
       if (!waiting.isNacked) nacks.push(waiting)
       waiting.isNacked = true
+
+      // A request outlives its nack until the full timeout, so that a late ack is still passed on.
       if (waiting.endMs <= nowMs) this.#waiting.delete(localSequence)
     }
     return nacks
