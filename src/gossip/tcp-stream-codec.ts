@@ -97,6 +97,9 @@ class MessageEndScanner {
   /**
    * Returns the offset at which the message ends, or null if more bytes are needed. `bytes` must extend those of the
    * previous call.
+   *
+   * A message is a first map, then the node maps that it declares, and then payload bytes. The scan therefore has two
+   * stages: `head` for the first map, and `nodes` for the rest.
    */
   findEnd(bytes: Uint8Array): number | MalformedGossip | null {
     const status = this.#scanner.advance(bytes)
@@ -114,7 +117,10 @@ class MessageEndScanner {
     return end > bytes.length ? null : end
   }
 
-  /** Reads the first map, which declares how many nodes and payload bytes follow. */
+  /**
+   * Reads the first map, which declares how many nodes and payload bytes follow, and starts a scanner for these nodes.
+   * Only push/pull and user messages declare any. Returns null on success.
+   */
   #readHeader(bytes: Uint8Array): MalformedGossip | null {
     let nodeCount = 0
     if (bytes[0] === MESSAGE_TYPE_CODES.pushPull) {
@@ -215,7 +221,10 @@ export class GossipStreamReader {
     return typeof end === 'number' ? this.#decode(bytes.subarray(0, end)) : end
   }
 
-  /** Checks and removes the label header. Reports a mismatch even before the whole label has arrived. */
+  /**
+   * Checks the label header, and returns a mismatch even before the whole label has arrived. Otherwise it returns null.
+   * Once the label is complete, it is removed from the buffer and `#labelRead` is set.
+   */
   #readLabel(): MalformedGossip | null {
     const expected = encodeLabelHeader(this.#envelope.label)
     if (expected.length === 0) {

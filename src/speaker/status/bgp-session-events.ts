@@ -112,7 +112,7 @@ export class BgpSessionEventRecorder {
     const nowMs = clock.monotonicMs()
 
     for (const [name, peerState] of this.#peers) {
-      // A BGPPeer without a UID was deleted.
+      // A deleted BGPPeer, which no longer has a UID, is forgotten once nothing about it remains to be reported.
       const isDownAndQuiet = peerState.current.state === 'down' && isQuiet(peerState, nowMs)
       if (isDownAndQuiet && getPeerUid?.(name) === undefined) this.#peers.delete(name)
 
