@@ -19,11 +19,15 @@ export function computeSuspicionTimeouts(config: SuspicionConfig, members: numbe
   // Expect two confirmations fewer than the multiplier, because other members need two intervals to probe the suspect
   // themselves.
   const confirmations = suspicionMult - 2
+
+  // The timeout grows with the logarithm of the cluster size. memberlist rounds that factor down to three decimals.
   const scale = Math.max(1, Math.log10(Math.max(1, members)))
-  const minMs = (suspicionMult * Math.floor(scale * 1000) * probeIntervalMs) / 1000
+  const scaleInThousandths = Math.floor(scale * 1000)
+  const minMs = (suspicionMult * scaleInThousandths * probeIntervalMs) / 1000
 
   // If too few members could confirm, the minimum timeout applies immediately.
-  const expectedConfirmations = members - 2 < confirmations ? 0 : Math.max(0, confirmations)
+  const possibleConfirmers = members - 2 // Neither the local member nor the suspect counts.
+  const expectedConfirmations = possibleConfirmers < confirmations ? 0 : Math.max(0, confirmations)
   return { expectedConfirmations, minMs, maxMs: suspicionMaxTimeoutMult * minMs }
 }
 

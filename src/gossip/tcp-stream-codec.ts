@@ -109,7 +109,9 @@ class MessageEndScanner {
     if (this.#stage === 'head') {
       this.#stage = 'nodes'
       const malformed = this.#readHeader(bytes)
-      return malformed ?? this.findEnd(bytes)
+      if (malformed) return malformed
+
+      return this.findEnd(bytes) // The bytes of the second stage may already be here.
     }
 
     const end = this.#scanner.at + this.#restBytes
@@ -180,6 +182,7 @@ export class GossipStreamReader {
     return result
   }
 
+  /** Buffers a chunk. Bytes beyond the size limit are cut off and noted, since the message may end before them. */
   #append(bytes: Uint8Array): void {
     const capacity = this.#maxBytes + encodeLabelHeader(this.#envelope.label).length + FRAME_HEADER_BYTES
     const freeBytes = capacity - this.#length
@@ -189,7 +192,8 @@ export class GossipStreamReader {
 
     const needed = this.#length + accepted.length
     if (needed > this.#buffer.length) {
-      const grown = new Uint8Array(Math.min(capacity, Math.max(needed, INITIAL_BUFFER_BYTES, this.#buffer.length * 2)))
+      const preferredBytes = Math.max(needed, INITIAL_BUFFER_BYTES, this.#buffer.length * 2)
+      const grown = new Uint8Array(Math.min(capacity, preferredBytes))
       grown.set(this.#buffer.subarray(0, this.#length))
       this.#buffer = grown
     }
@@ -198,6 +202,7 @@ export class GossipStreamReader {
     this.#length = needed
   }
 
+  /** Tries to decode the buffered bytes. Returns null if more bytes are needed. */
   #read(): GossipMessage | MalformedGossip | null {
     if (!this.#labelRead) {
       const malformed = this.#readLabel()
@@ -228,7 +233,10 @@ export class GossipStreamReader {
   #readLabel(): MalformedGossip | null {
     const expected = encodeLabelHeader(this.#envelope.label)
     if (expected.length === 0) {
-      if (this.#buffer[0] === MESSAGE_TYPE_CODES.label && this.#length > 0) return { malformed: 'wrongLabel' }
+      // This cluster has no label, so the stream must not start with one.
+      const hasLabel = this.#length > 0 && this.#buffer[0] === MESSAGE_TYPE_CODES.label
+      if (hasLabel) return { malformed: 'wrongLabel' }
+
       this.#labelRead = true
       return null
     }
@@ -244,6 +252,7 @@ export class GossipStreamReader {
     return null
   }
 
+  /** Decrypts and decodes a frame: a type byte, a 32-bit length and the ciphertext. Returns null if it is partial. */
   #readEncrypted(bytes: Uint8Array, key: Uint8Array): GossipMessage | MalformedGossip | null {
     if (bytes.length < FRAME_HEADER_BYTES) return null
     const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1)

@@ -178,8 +178,9 @@ function decryptPacket(bytes: Uint8Array, envelope: GossipWireConfig): Uint8Arra
   if (plain) return plain
   if (!envelope.verifyIncoming) return bytes
 
-  const version = bytes[0]
-  return { malformed: version === 0 || version === 1 ? 'notDecrypted' : 'notEncrypted' }
+  // An encrypted packet has no type byte, and starts with its encryption version: 0 or 1.
+  const looksEncrypted = bytes[0] === 0 || bytes[0] === 1
+  return { malformed: looksEncrypted ? 'notDecrypted' : 'notEncrypted' }
 }
 
 function stripChecksum(bytes: Uint8Array): Uint8Array | MalformedGossip {
@@ -229,6 +230,10 @@ class PacketDecoder {
     return this.decode(inner, depthLeft - 1)
   }
 
+  /**
+   * Decodes a compound message: the type byte, a count, a 16-bit length for each part, and then the parts. A malformed
+   * part is only reported to `onDrop`. Returns an error if the header is truncated, otherwise null.
+   */
   #decodeCompound(bytes: Uint8Array, depthLeft: number): MalformedGossip | null {
     const count = bytes[1]
     if (count === undefined) return { malformed: 'truncated' }

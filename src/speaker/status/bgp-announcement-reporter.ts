@@ -48,21 +48,27 @@ export class BgpAnnouncementReporter {
     this.#options = options
   }
 
+  /** Records the routes that this node should now send for a Service, and updates its status and Event. */
   onServicePlanned({ key, uid, bgp }: PlannedService): void {
     const status = buildBgpStatusContent(bgp)
 
     const before = this.#services.get(key)
     if (bgp?.announce && status) {
-      if (!BGP_STATUS_KIND.same(status, { peers: this.#sharedPeers })) this.#sharedPeers = status.peers
+      // Most Services have the same peers, so they share one list to save memory.
+      const hasSharedPeers = BGP_STATUS_KIND.same(status, { peers: this.#sharedPeers })
+      if (!hasSharedPeers) this.#sharedPeers = status.peers
       this.#services.set(key, { uid, prefixes: listPrefixes(bgp.routes), peers: this.#sharedPeers })
     } else {
       this.#services.delete(key)
-      // While the Service exists, it stays in `#unsent`: its status object may remain until new routes are sent, in
-      // which case no second start of the announcement is signalled.
-      if (!bgp) this.#unsent.delete(key)
+
+      // A Service that still exists keeps waiting for its Event. Its status object may survive until it has routes
+      // again, and without a new status object nothing would signal the start of that announcement.
+      const isServiceGone = !bgp
+      if (isServiceGone) this.#unsent.delete(key)
     }
     this.#options.setStatus(key, status)
 
+    // A new announcement gets its Event when its status object is created. Only a continued one is handled here.
     const now = this.#services.get(key)
     if (!before || !now) return
 
@@ -81,15 +87,16 @@ export class BgpAnnouncementReporter {
     const routed = this.#services.get(key)
     if (!routed || !reportsBgp(key)) return
 
-    const peers = routed.peers.filter((peer) => this.#sessions.has(peer))
-    if (peers.length === 0) {
+    const establishedPeers = routed.peers.filter((peer) => this.#sessions.has(peer))
+    if (establishedPeers.length === 0) {
+      // The Event waits until a local session comes up, or until another node turns out to send the routes.
       this.#unsent.add(key)
       this.onRemoteSessionsChange()
       return
     }
 
     this.#unsent.delete(key)
-    const detail = `: routes are sent to ${formatList(peers)}`
+    const detail = `: routes are sent to ${formatList(establishedPeers)}`
     this.#options.event(buildNodeAssignedEvent(key, routed.uid, { node, protocol: 'bgp', detail }))
   }
 
@@ -122,6 +129,7 @@ export class BgpAnnouncementReporter {
     }
   }
 
+  /** Emits the pending Event of each Service whose routes another node sends, and names that node in it. */
   #reportRemoteSenders(): void {
     this.#timer = undefined
     const { reportsBgp, otherSender } = this.#options

@@ -91,6 +91,7 @@ export class BgpSessionEventRecorder {
     this.#peers.clear()
   }
 
+  /** Records a session's current state, and emits the Events that are due. A recreated BGPPeer has no history. */
   #setState(peer: string, current: PendingEvent): void {
     const uid = this.#options.getPeerUid?.(peer)
     const before = this.#peers.get(peer)
@@ -99,8 +100,13 @@ export class BgpSessionEventRecorder {
 
     peerState.uid = uid ?? peerState.uid
     peerState.current = current
-    if (current.cause === undefined) peerState.failingSinceMs = null
-    else peerState.failingSinceMs ??= this.#options.clock.monotonicMs()
+
+    // `failingSinceMs` is the start of the current series of failed connection attempts.
+    const isFailedAttempt = current.cause !== undefined
+    if (isFailedAttempt) peerState.failingSinceMs ??= this.#options.clock.monotonicMs()
+    else peerState.failingSinceMs = null
+
+    // After the session has been up, each cause of a failure is worth reporting again.
     if (current.state === 'up') peerState.causes.clear()
 
     this.#peers.set(peer, peerState)
@@ -175,7 +181,10 @@ function isQuiet(peerState: PeerEventState, nowMs: number): boolean {
 /** Returns the monotonic time at which the peer's next Event is due, or infinity if its state has been reported. */
 function getDueMs({ current, reportedState, warning, causes, lastReportedMs }: PeerEventState): number {
   const { state, cause, fromMs = Number.NEGATIVE_INFINITY } = current
-  const isReported = cause === undefined ? state === reportedState && current.warning === warning : causes.has(cause)
+
+  // A failed attempt is reported once for each cause. Any other state is reported whenever it or its warning changes.
+  const isFailedAttempt = cause !== undefined
+  const isReported = isFailedAttempt ? causes.has(cause) : state === reportedState && current.warning === warning
   if (isReported) return Number.POSITIVE_INFINITY
 
   return Math.max(lastReportedMs[state] + MIN_BGP_SESSION_EVENT_INTERVAL_MS, fromMs)
