@@ -57,6 +57,7 @@ export function createSessionStateClient(options: SessionStateClientOptions): Se
       const isPatched = await checkObjectExists(patch(name, state))
       if (isPatched) return
 
+      // The object does not exist. Creating it cannot set the status subresource, so a second patch must follow.
       await rateLimiter.waitForSlot()
       await create(name, state)
       await rateLimiter.waitForSlot()

@@ -99,6 +99,7 @@ export class SessionStateReconciler {
     for (const name of states.keys()) this.#getOrAddEntry(name)
 
     for (const [name, entry] of this.#entries) {
+      // The debounce delay counts from the first difference, so further changes do not restart it.
       const wasInSync = isSameSessionState(entry.desired, entry.written)
       entry.desired = states.get(name) ?? null
       if (wasInSync) entry.sinceMs = this.#options.clock.monotonicMs()

@@ -144,6 +144,7 @@ export class ConfigurationStateReporter {
   #buildCordonConditions() {
     if (!this.#node || !this.#isStarted) return []
 
+    // After a restart, only the stored condition tells whether the Node was cordoned earlier in this drain.
     this.#wasCordoned ??=
       this.#current?.conditions?.some(({ type }) => type === CORDONED_DURING_DRAIN_CONDITION) ?? false
     return this.#wasCordoned ? [buildCordonedDuringDrainCondition(this.#node.cordoned)] : []

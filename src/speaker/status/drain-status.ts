@@ -60,6 +60,7 @@ export class DrainStatusTracker {
       return wasReported ? { result: null } : null
     }
 
+    // Listing the Services is expensive, so it is skipped while the annotation and all decisions are unchanged.
     const annotation = cluster.model.nodes.get(this.#node)?.drain ?? ''
     const changeCounts = ANNOUNCE_PROTOCOLS.map((protocol) => this.#decisions[protocol].changeCount)
     const fingerprint = [annotation, ...changeCounts].join()
