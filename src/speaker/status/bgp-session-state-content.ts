@@ -41,27 +41,31 @@ const MAX_NAME_PREFIX_LENGTH = 240
 /** Builds the BGPSessionState status of each of this node's sessions, keyed by object name. */
 export function buildSessionStates(stats: BgpPeerStats): ReadonlyMap<string, BgpSessionStatus> {
   const { node, peers, configured, isLocal, bfd, conflicts } = stats
+  // Several BGP sessions may share one BFD session, which lists all their names.
   const bfdSessions = new Map([...bfd()].flatMap((session) => session.names.map((name) => [name, session])))
 
   const states = new Map<string, BgpSessionStatus>()
-  for (const view of selectRepresentativeSessions(peers())) {
-    const peer = configured(view.name)
+  for (const peerStatus of selectRepresentativeSessions(peers())) {
+    const { name, session } = peerStatus
+    const peer = configured(name)
     if (!peer) continue // The BGPPeer was deleted and its connection is closing.
 
-    const bfdStatus = bfdSessions.get(view.name)?.state === 'Up' ? 'up' : 'down'
-    const omittedCapabilities =
-      view.session.state === 'Established' ? toCapabilityIds(view.session.omittedCapabilities) : []
+    const usesBfd = peer.bfdProfile !== null
+    const bfdStatus = bfdSessions.get(name)?.state === 'Up' ? 'up' : 'down'
+    const isEstablished = session.state === 'Established'
+    const omittedCapabilities = isEstablished ? toCapabilityIds(session.omittedCapabilities) : []
+
     const state = {
       node,
       peer: formatPeerLabel(peer),
       vrf: peer.vrf ?? '',
-      bgpStatus: getBgpStatus(view),
-      bfdStatus: peer.bfdProfile === null ? 'N/A' : bfdStatus,
-      bgpPeer: getBgpPeerNameOfSession(view.name),
-      peerLocation: isLocal?.(view.name) ? 'Local' : '',
-      addressFamilies: view.session.state === 'Established' ? view.session.families.join() : '',
-      message: conflicts?.().get(view.name) ?? getStatusMessage(view, stats),
-      ...readTimers(view),
+      bgpStatus: getBgpStatus(peerStatus),
+      bfdStatus: usesBfd ? bfdStatus : 'N/A',
+      bgpPeer: getBgpPeerNameOfSession(name),
+      peerLocation: isLocal?.(name) ? 'Local' : '',
+      addressFamilies: isEstablished ? session.families.join() : '',
+      message: conflicts?.().get(name) ?? getStatusMessage(peerStatus, stats),
+      ...readTimers(peerStatus),
       ...(omittedCapabilities.length > 0 && { omittedCapabilities }),
     }
     states.set(buildObjectName(state), state)
@@ -98,13 +102,13 @@ export function parseBgpSessionStateStatus(status: BGPSessionStateStatus): BgpSe
 function readTimers({ session }: BgpPeerStatus): typeof NO_TIMERS {
   if (session.state !== 'Established' || session.holdMs === null) return NO_TIMERS
 
-  const [localCapability, remoteCapability] = [session.sent, session.received].map((open) =>
-    open?.capabilities.find((capability) => capability.type === 'gracefulRestart'),
-  )
+  const localCapability = session.sent?.capabilities.find((capability) => capability.type === 'gracefulRestart')
+  const isRouterCapable = session.received?.capabilities.some(({ type }) => type === 'gracefulRestart')
 
   // RFC 4724 §4.2: a router with the capability retains the routes of the families listed in the local capability.
-  const restartSeconds =
-    remoteCapability && localCapability && localCapability.families.length > 0 ? localCapability.restartSeconds : 0
+  const areRoutesRetained = isRouterCapable && localCapability && localCapability.families.length > 0
+  const restartSeconds = areRoutesRetained ? localCapability.restartSeconds : 0
+
   return {
     holdTime: `${session.holdMs / 1000}s`,
     gracefulRestartTime: restartSeconds > 0 ? `${restartSeconds}s` : '',
@@ -188,8 +192,9 @@ export function getNextSessionStateWriteMs({ desired, written, sinceMs, writtenM
   if (isSameSessionState(desired, written)) return Number.POSITIVE_INFINITY
   if (written && endsProblem(desired, written)) return sinceMs
 
-  const limitMs = (writtenMs.at(-MAX_SESSION_STATE_WRITES_PER_MINUTE) ?? Number.NEGATIVE_INFINITY) + MINUTE_MS
-  return Math.max(sinceMs + getDebounceMs(desired, written), limitMs)
+  // The rate limit allows the next write a minute after the oldest of the writes that count against it.
+  const oldestCountedWriteMs = writtenMs.at(-MAX_SESSION_STATE_WRITES_PER_MINUTE) ?? Number.NEGATIVE_INFINITY
+  return Math.max(sinceMs + getDebounceMs(desired, written), oldestCountedWriteMs + MINUTE_MS)
 }
 
 function endsProblem(desired: BgpSessionStatus | null, written: BgpSessionStatus): boolean {

@@ -35,6 +35,7 @@ export type SessionStateReconcilerOptions = Readonly<{
   log: Log
 }>
 
+/** The state of one object. `desired` is null if it should not exist, and `written` is null if it has no status. */
 type Entry = {
   desired: BgpSessionStatus | null
   written: BgpSessionStatus | null
@@ -78,8 +79,10 @@ export class SessionStateReconciler {
 
     const entry = this.#getOrAddEntry(object.metadata.name)
     const observed = type === 'applied' ? parseBgpSessionStateStatus(object.status ?? {}) : null
-    // Ignore the creation event, which arrives after the status was written.
-    if (type === 'deleted' || observed || !entry.written) entry.written = observed
+
+    // An object is created without a status. The event for that may arrive after the status was written.
+    const isLateCreationEvent = type !== 'deleted' && observed === null && entry.written !== null
+    if (!isLateCreationEvent) entry.written = observed
 
     this.#enqueueDue()
     return true
@@ -133,10 +136,13 @@ export class SessionStateReconciler {
       const atMs = getNextSessionStateWriteMs(entry)
       if (atMs <= nowMs) this.#queue.add(name)
       else this.#syncJob.triggerAfter(atMs - nowMs)
-      if (entry.desired === null && entry.written === null) this.#entries.delete(name)
+
+      const isGone = entry.desired === null && entry.written === null
+      if (isGone) this.#entries.delete(name)
     }
   }
 
+  /** Writes or deletes one object if that is due. Throws if the request fails in a way that the queue should retry. */
   async #write(name: string): Promise<void> {
     const { api, clock, log, rateLimiter } = this.#options
     const entry = this.#entries.get(name)
@@ -146,7 +152,8 @@ export class SessionStateReconciler {
     const { desired } = entry // Read after the wait, to write the latest state.
     if (isSameSessionState(desired, entry.written)) return
 
-    let writes = 1
+    // The number of writes that this attempt counts as in the object's limit of writes per minute.
+    let chargedWrites = 1
     try {
       if (desired) await api.write(name, desired)
       else await api.delete(name)
@@ -165,13 +172,13 @@ export class SessionStateReconciler {
       } else if (code === 'notFound') {
         // The missing CRD may still be installed. Using up the rate limit delays the next attempt by a minute.
         entry.written = null
-        writes = MAX_SESSION_STATE_WRITES_PER_MINUTE
+        chargedWrites = MAX_SESSION_STATE_WRITES_PER_MINUTE
       } else {
         throw thrown
       }
     }
 
-    const writeTimes = Array.from({ length: writes }, () => clock.monotonicMs())
+    const writeTimes = Array.from({ length: chargedWrites }, () => clock.monotonicMs())
     entry.writtenMs = [...entry.writtenMs, ...writeTimes].slice(-MAX_SESSION_STATE_WRITES_PER_MINUTE)
     this.#enqueueDue()
   }

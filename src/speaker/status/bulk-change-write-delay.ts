@@ -41,7 +41,9 @@ export class BulkChangeStatusWriteDelay {
    */
   async wait(): Promise<void> {
     const nowMs = this.#clock.monotonicMs()
-    if (this.#bulkPlanMs - this.#endMs >= MIN_INTERVAL_MS) this.#endMs = this.#bulkPlanMs + HOLD_OFF_MS
+
+    const mayStartHoldOff = this.#bulkPlanMs - this.#endMs >= MIN_INTERVAL_MS
+    if (mayStartHoldOff) this.#endMs = this.#bulkPlanMs + HOLD_OFF_MS
     if (nowMs < this.#endMs) await sleep(this.#clock, this.#endMs - nowMs)
   }
 }

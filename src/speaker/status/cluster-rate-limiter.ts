@@ -29,8 +29,8 @@ const MAX_IDLE_WAIT_MS = 5000
 export class ClusterRateLimiter {
   readonly #clock: Clock
   readonly #options: ClusterRateLimiterOptions
-  /** Monotonic time of the last slot used. */
-  #lastMs = Number.NEGATIVE_INFINITY
+  /** Monotonic time of the slot that this speaker used most recently. */
+  #usedSlotMs = Number.NEGATIVE_INFINITY
   /** Resolves when the last queued caller gets its slot. */
   #queue = Promise.resolve()
 
@@ -49,24 +49,36 @@ export class ClusterRateLimiter {
     await this.#queue
   }
 
+  /**
+   * Sleeps until this speaker's next unused slot that is at least `afterMs` away.
+   *
+   * Wall clock time is divided into rounds with one slot for each speaker, in the order of their names. With speakers
+   * a, b and c and slots of 100 ms, a round lasts 300 ms, and b owns the slots at 100 ms, 400 ms, 700 ms and so on.
+   */
   async #takeSlot(afterMs: number): Promise<void> {
     const { node, liveSpeakers, perSecond } = this.#options
     const slotMs = 1000 / (perSecond?.() ?? MAX_SPEAKER_WRITES_PER_SECOND)
 
     const nodes = liveSpeakers()
     const roundMs = Math.max(1, nodes.size) * slotMs
-    let position = 0
+
+    let speakersBefore = 0
     for (const name of nodes) {
-      if (name < node) position++
+      if (name < node) speakersBefore++
     }
+    const offsetInRoundMs = speakersBefore * slotMs
 
+    // The search starts half a slot after the slot that was used before, so that it cannot find that slot again.
     const nowMs = this.#clock.monotonicMs()
-    // Half a slot ensures that the last slot is not reused.
-    const earliestMs = Math.max(nowMs + afterMs, this.#lastMs + slotMs / 2)
-    const earliestWallMs = this.#clock.wallMs() - nowMs + earliestMs
-    const sinceSlotMs = (earliestWallMs - position * slotMs) % roundMs
-    this.#lastMs = sinceSlotMs === 0 ? earliestMs : earliestMs + roundMs - sinceSlotMs
+    const earliestMs = Math.max(nowMs + afterMs, this.#usedSlotMs + slotMs / 2)
 
-    if (this.#lastMs > nowMs) await sleep(this.#clock, this.#lastMs - nowMs)
+    // Only the wall clock is common to all speakers, so it locates the slot. Sleeping uses the monotonic clock.
+    const wallClockOffsetMs = this.#clock.wallMs() - nowMs
+    const earliestWallMs = earliestMs + wallClockOffsetMs
+    const sinceOwnSlotMs = (earliestWallMs - offsetInRoundMs) % roundMs
+
+    // Unless the earliest time is exactly on an own slot, the next one comes a round after the one that has passed.
+    this.#usedSlotMs = sinceOwnSlotMs === 0 ? earliestMs : earliestMs + roundMs - sinceOwnSlotMs
+    if (this.#usedSlotMs > nowMs) await sleep(this.#clock, this.#usedSlotMs - nowMs)
   }
 }

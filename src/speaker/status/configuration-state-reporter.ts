@@ -35,6 +35,7 @@ export type ConfigurationStateReporterOptions = Readonly<{
 export class ConfigurationStateReporter {
   readonly #options: ConfigurationStateReporterOptions
   readonly #name: string
+  /** The summary of the configuration errors, or null until the first configuration has been checked. */
   #summary: string | null = null
   /** Findings by topic. */
   readonly #findings = new Map<string, readonly Finding[]>()
@@ -114,24 +115,30 @@ export class ConfigurationStateReporter {
    * this status.
    */
   setDrainResult(result: DrainResult | null): void {
-    if (result !== null) this.#isUndrained = false
-    else if (this.#drained !== null) this.#isUndrained = true
+    const isDrained = result !== null
+    const wasDrained = this.#drained !== null
+    if (isDrained) this.#isUndrained = false
+    else if (wasDrained) this.#isUndrained = true
 
     this.#drained = result
     this.#sync()
   }
 
-  /** Records whether the Node is drained and cordoned, so that a forgotten `undrain` can be reported. */
-  setNode({ drain, cordoned }: Pick<Node, 'drain' | 'cordoned'>): void {
+  /**
+   * Records whether the Node is drained and cordoned, so that a forgotten `undrain` can be reported. `drain` is the
+   * value of the drain annotation, which identifies one drain request, or null if the Node has none.
+   */
+  setNode({ drain: drainId, cordoned }: Pick<Node, 'drain' | 'cordoned'>): void {
     const before = this.#node
-    if (before?.drain === drain && before.cordoned === cordoned) return
+    if (before?.drain === drainId && before.cordoned === cordoned) return
 
-    const isNewDrain = before !== null && before.drain !== drain
-    if (drain === null) this.#wasCordoned = false
-    else if (cordoned) this.#wasCordoned = true
-    else if (isNewDrain) this.#wasCordoned = false
+    // A cordon is remembered for the rest of its drain, even after the Node has been uncordoned.
+    const isDrainRequested = drainId !== null
+    const isNewDrain = before !== null && before.drain !== drainId
+    if (!isDrainRequested || isNewDrain) this.#wasCordoned = false
+    if (isDrainRequested && cordoned) this.#wasCordoned = true
 
-    this.#node = { drain, cordoned }
+    this.#node = { drain: drainId, cordoned }
     this.#sync()
   }
 
@@ -150,9 +157,13 @@ export class ConfigurationStateReporter {
     return this.#wasCordoned ? [buildCordonedDuringDrainCondition(this.#node.cordoned)] : []
   }
 
+  /** Builds the status from all inputs, and writes it if it differs from the current one. */
   #sync({ isUrgent = false } = {}): void {
     const { clock, namespace, node, write } = this.#options
-    const isReady = this.#isStarted && this.#summary !== null
+
+    // Access problems are written early, because they may be why the speaker never gets ready.
+    const isConfigChecked = this.#summary !== null
+    const isReady = this.#isStarted && isConfigChecked
     if (!isReady && this.#accessProblems.length === 0) return
 
     const findings = [...this.#findings.values()].flat()
@@ -172,10 +183,11 @@ export class ConfigurationStateReporter {
       currentStatus: this.#current,
       wallMs: clock.wallMs(),
     })
-    if (!status) return
+    if (!status) return // The status is unchanged.
 
     this.#current = status
     const object = { kind: 'ConfigurationState', namespace, name: this.#name } as const
-    write({ object, status, annotations: {} }, isUrgent || this.#drained !== null)
+    const isDrained = this.#drained !== null // `kubectl metallb drain` may be waiting for this status.
+    write({ object, status, annotations: {} }, isUrgent || isDrained)
   }
 }

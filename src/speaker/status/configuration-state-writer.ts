@@ -14,15 +14,17 @@ export class ConfigurationStateWriter {
   readonly #writer: StatusWriteQueue
   /** The number of writes so far. */
   #count = 0
-  /** The sequence number of the last urgent write, or 0 once it has been sent. */
-  #urgentNumber = 0
+  /** The sequence number of the latest urgent write that has not been sent yet, or null if there is none. */
+  #pendingUrgentNumber: number | null = null
   /** Releases the request that waits for the rate limit. There is at most one. */
   #release: () => void = () => {}
 
   /** `createWriter` returns a writer whose requests wait for the given rate limit. */
   constructor(rateLimit: RateLimit, createWriter: (rateLimit: RateLimit) => StatusWriteQueue) {
+    // An urgent write lifts the rate limit: new requests do not wait, and the waiting request is released.
     const waitForSlot = async () => {
-      if (this.#urgentNumber > 0) return
+      const isUrgentWritePending = this.#pendingUrgentNumber !== null
+      if (isUrgentWritePending) return
 
       const slot = rateLimit.waitForSlot()
       const released = new Promise<void>((resolve) => {
@@ -41,13 +43,16 @@ export class ConfigurationStateWriter {
     this.#count++
     const sequenceNumber = this.#count
     if (isUrgent) {
-      this.#urgentNumber = sequenceNumber
+      this.#pendingUrgentNumber = sequenceNumber
       this.#release()
     }
 
-    this.#writer.enqueueStatus(write, () => {
-      if (sequenceNumber >= this.#urgentNumber) this.#urgentNumber = 0
-    })
+    // Each write replaces the whole status, so a later write also delivers the urgent change.
+    const onWritten = () => {
+      const coversUrgentWrite = this.#pendingUrgentNumber !== null && sequenceNumber >= this.#pendingUrgentNumber
+      if (coversUrgentWrite) this.#pendingUrgentNumber = null
+    }
+    this.#writer.enqueueStatus(write, onWritten)
   }
 
   /** Drops the writes that have not been sent yet. */

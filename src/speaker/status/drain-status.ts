@@ -53,7 +53,8 @@ export class DrainStatusTracker {
    * `result` when the drain has ended.
    */
   update(cluster: ClusterState): Readonly<{ result: DrainResult | null }> | null {
-    if (cluster.draining || !cluster.drained?.has(this.#node)) {
+    const isHandoverComplete = !cluster.draining && cluster.drained?.has(this.#node)
+    if (!isHandoverComplete) {
       const wasReported = this.#result !== null
       this.#result = null
       this.#fingerprint = ''
@@ -64,7 +65,7 @@ export class DrainStatusTracker {
     const annotation = cluster.model.nodes.get(this.#node)?.drain ?? ''
     const changeCounts = ANNOUNCE_PROTOCOLS.map((protocol) => this.#decisions[protocol].changeCount)
     const fingerprint = [annotation, ...changeCounts].join()
-    if (fingerprint === this.#fingerprint) return null // Skip listing the Services unless a decision has changed.
+    if (fingerprint === this.#fingerprint) return null
     this.#fingerprint = fingerprint
 
     const message = this.#formatMessage(annotation)
