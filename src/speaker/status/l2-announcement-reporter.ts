@@ -44,13 +44,16 @@ export class L2AnnouncementReporter {
     this.#options = options
   }
 
+  /** Updates a Service's status from its new plan. An `announceFailed` Event is emitted only if its message is new. */
   onServicePlanned({ key, uid, l2 }: PlannedService): void {
     const lastFailure = this.#failureMessages.get(key)
     this.#failureMessages.delete(key)
     this.#restricted.delete(key)
 
     if (l2?.announce) {
-      if (l2.claims.some(({ interfaces }) => interfaces !== 'all')) this.#restricted.add(key)
+      // An announcement that names interfaces must be reported again when the node's interfaces change.
+      const namesInterfaces = l2.claims.some(({ interfaces }) => interfaces !== 'all')
+      if (namesInterfaces) this.#restricted.add(key)
       this.#reportClaims(key, uid, l2.claims)
       return
     }
@@ -78,18 +81,24 @@ export class L2AnnouncementReporter {
     if (announced) event(buildNodeAssignedEvent(key, announced.uid, { node, protocol: 'layer2' }))
   }
 
+  /** Records the addresses that this node should answer for, sets the status, and emits Events for what has changed. */
   #reportClaims(key: string, uid: string, claims: readonly AddressClaim[]): void {
     const before = this.#services.get(key)
     const unanswerableIps = listIps(claims.filter((claim) => this.#hasNoLocalInterface(claim)))
     this.#services.set(key, { uid, claims, unanswerableIps })
     this.#options.setStatus(key, this.#buildL2Status(claims))
 
-    if (before && !isDeepStrictEqual(listIps(before.claims), listIps(claims))) this.onAnnouncementStart(key)
+    // The status object stays the same when only the addresses change, so its creation cannot trigger this Event.
+    const haveAddressesChanged = before && !isDeepStrictEqual(listIps(before.claims), listIps(claims))
+    if (haveAddressesChanged) this.onAnnouncementStart(key)
 
-    if (isDeepStrictEqual(before?.unanswerableIps, unanswerableIps)) return
+    const areFailuresReported = isDeepStrictEqual(before?.unanswerableIps, unanswerableIps)
+    if (areFailuresReported) return
+
     for (const ip of unanswerableIps) {
-      const named = claims.flatMap((claim) => (claim.ip === ip && claim.interfaces !== 'all' ? claim.interfaces : []))
-      const reason = `This node cannot announce ${ip}, because it has no interface ${formatList(named)}.`
+      const claimsOfIp = claims.filter((claim) => claim.ip === ip)
+      const missingInterfaces = claimsOfIp.flatMap(({ interfaces }) => (interfaces === 'all' ? [] : interfaces))
+      const reason = `This node cannot announce ${ip}, because it has no interface ${formatList(missingInterfaces)}.`
       this.#emitAnnounceFailed(key, uid, reason)
     }
   }

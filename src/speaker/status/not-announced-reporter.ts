@@ -72,6 +72,10 @@ export class NotAnnouncedReporter {
     this.#job.close()
   }
 
+  /**
+   * Moves Services through three stages. A planned Service is checked. If no node announces it, its reason is
+   * unconfirmed at first. A reason that has persisted long enough is published.
+   */
   #work(): void {
     const nowMs = this.#options.clock.monotonicMs()
     for (const [service, dueMs] of this.#planned.entries().take(BATCH_SIZE)) {
@@ -79,13 +83,15 @@ export class NotAnnouncedReporter {
     }
 
     for (const [service, { entry, sinceMs }] of this.#unconfirmed) {
-      if (nowMs - sinceMs < NOT_ANNOUNCED_REPORT_DELAY_MS) break
-      if (this.#planned.has(service)) continue
+      if (nowMs - sinceMs < NOT_ANNOUNCED_REPORT_DELAY_MS) break // All following reasons are younger.
+      if (this.#planned.has(service)) continue // The pending check may find another reason.
+
       this.#unconfirmed.delete(service)
       this.#published.set(service, entry)
       this.#hasChanged = true
     }
 
+    // Each write carries the whole list, so a longer list is written less often.
     if (this.#hasChanged && nowMs >= this.#nextPublishMs) {
       this.#hasChanged = false
       this.#nextPublishMs = nowMs + DEBOUNCE_MS + this.#published.size * DELAY_PER_ENTRY_MS
@@ -96,17 +102,26 @@ export class NotAnnouncedReporter {
     else if (this.#unconfirmed.size > 0 || this.#hasChanged) this.#job.triggerAfter(DEBOUNCE_MS)
   }
 
+  /**
+   * Determines why no node announces a Service. A new reason is unconfirmed from `sinceMs` on. If there is nothing for
+   * this speaker to report, a published reason is withdrawn without that delay.
+   */
   #checkService(service: string, sinceMs: number): void {
     this.#planned.delete(service)
-    const entry = this.#options.explainNotAnnounced(service)
-    if (entry !== null && isDeepStrictEqual(entry, this.#unconfirmed.get(service)?.entry)) return
 
-    this.#unconfirmed.delete(service)
+    const entry = this.#options.explainNotAnnounced(service)
     if (entry === null) {
+      this.#unconfirmed.delete(service)
       const wasPublished = this.#published.delete(service)
       if (wasPublished) this.#hasChanged = true
-    } else if (!isDeepStrictEqual(entry, this.#published.get(service))) {
-      this.#unconfirmed.set(service, { entry: this.#interner.intern(entry), sinceMs })
+      return
     }
+
+    const isAwaitingConfirmation = isDeepStrictEqual(entry, this.#unconfirmed.get(service)?.entry)
+    if (isAwaitingConfirmation) return
+
+    this.#unconfirmed.delete(service)
+    const isPublished = isDeepStrictEqual(entry, this.#published.get(service))
+    if (!isPublished) this.#unconfirmed.set(service, { entry: this.#interner.intern(entry), sinceMs })
   }
 }

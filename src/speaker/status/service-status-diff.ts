@@ -67,7 +67,8 @@ export function parseL2OrBgpStatusObject<Content>(
   if (!node || !service || !namespace) return null
 
   const fields = asRecord(object['status'])
-  const status = Object.hasOwn(fields, 'node') ? statusKind.read(fields) : null
+  const isStatusWritten = Object.hasOwn(fields, 'node') // Every status that a speaker writes has this field.
+  const status = isStatusWritten ? statusKind.read(fields) : null
   return { service: `${namespace}/${service}`, status: { name, node, status } }
 }
 

@@ -107,7 +107,9 @@ export class ServiceStatusReconciler<Answer> {
    */
   onEvent({ type, object }: ObjectWatchEvent): boolean {
     if (object.kind !== this.#options.statusKind.resource.kind) return false
-    this.#recordObject(object, type === 'applied')
+
+    if (type === 'applied') this.#onObjectApplied(object)
+    else this.#onObjectDeleted(object)
     return true
   }
 
@@ -123,18 +125,19 @@ export class ServiceStatusReconciler<Answer> {
   /** Sets the desired status content for a Service, or null if this node does not announce it. */
   set(service: string, content: Answer | null): void {
     if (content === null) {
-      // This is the common case for most Services on most nodes.
+      // Most Services on most nodes have neither a desired status nor an object, so there is nothing to do.
       const wasDesired = this.#desired.delete(service)
       if (!wasDesired && !this.#known.has(service)) return
 
+      // The objects of other nodes are not watched, so what is known about them would become stale.
       for (const { name, node } of this.#known.get(service) ?? []) {
-        // Another node's object is not watched, so it may be stale.
         if (node !== this.#options.node) this.#forget(service, name)
       }
     } else {
-      if (this.#options.statusKind.isOnePerService && !this.#desired.has(service)) {
-        this.#scheduleLookup(service, PREVIOUS_OWNER_GRACE_MS)
-      }
+      // A new owner looks for an object that the previous owner may have left behind.
+      const isNewOwner = this.#options.statusKind.isOnePerService && !this.#desired.has(service)
+      if (isNewOwner) this.#scheduleLookup(service, PREVIOUS_OWNER_GRACE_MS)
+
       this.#desired.set(service, this.#interner.intern(content))
     }
 
@@ -177,6 +180,7 @@ export class ServiceStatusReconciler<Answer> {
     return this.#options.clock.monotonicMs() < (this.#pendingLookups.get(service) ?? 0)
   }
 
+  /** Lists the objects of other nodes for the Services whose lookup is due, and gets the outdated ones deleted. */
   async #lookUpOtherNodes(): Promise<void> {
     const { api, rateLimiter } = this.#options
     const services = [...this.#pendingLookups.keys()].filter((service) => !this.#isInGracePeriod(service))
@@ -190,8 +194,11 @@ export class ServiceStatusReconciler<Answer> {
     }
 
     for (const service of services) {
+      // A lookup that was scheduled anew during the requests above stays pending.
       if (!this.#isInGracePeriod(service)) this.#pendingLookups.delete(service)
-      if (!this.#desired.has(service) && !this.has(service)) this.#writtenVersions.delete(service)
+
+      const hasAnnouncementEnded = !this.#desired.has(service) && !this.has(service)
+      if (hasAnnouncementEnded) this.#writtenVersions.delete(service)
     }
 
     if (this.#pendingLookups.size > 0) this.#lookupQueue.addAfter('all', LOOKUP_DEBOUNCE_MS)
@@ -208,19 +215,24 @@ export class ServiceStatusReconciler<Answer> {
 
     const { service, status } = parsed
     if (this.#desired.has(service)) {
+      // Once the object is known, the next sync of the Service deletes it.
       this.#upsert(service, status)
       if (this.#isStarted) this.#queue.add(service)
       return
     }
 
-    const writtenVersion = this.#writtenVersions.get(service) ?? ''
-    const isOlder = compareResourceVersions(object.metadata.resourceVersion ?? '', writtenVersion) < 0
-    if (isOlder) {
+    const ownVersion = this.#writtenVersions.get(service) ?? ''
+    const isOlderThanOwnObject = compareResourceVersions(object.metadata.resourceVersion ?? '', ownVersion) < 0
+    if (isOlderThanOwnObject) {
       await rateLimiter.waitForSlot()
       await api.delete(status.name)
     }
   }
 
+  /**
+   * Makes the API calls that bring a Service's objects up to date, one per rate limit slot. If more than a few are
+   * needed, the Service goes to the back of the queue.
+   */
   async #sync(service: string): Promise<void> {
     const { statusKind, log, rateLimiter } = this.#options
     for (let steps = 0; this.#getNextAction(service); steps++) {
@@ -242,7 +254,9 @@ export class ServiceStatusReconciler<Answer> {
       }
     }
 
-    if (!this.#desired.has(service) && this.#writtenVersions.has(service)) this.#scheduleLookup(service)
+    // After this node has stopped announcing, it looks for objects of other nodes that are older than its own was.
+    const hasStoppedAnnouncing = !this.#desired.has(service) && this.#writtenVersions.has(service)
+    if (hasStoppedAnnouncing) this.#scheduleLookup(service)
   }
 
   #getNextAction(service: string): ServiceStatusAction<Answer> | undefined {
@@ -280,37 +294,40 @@ export class ServiceStatusReconciler<Answer> {
     }
   }
 
-  #recordObject(object: KubeObject, present: boolean): void {
-    const parsed = parseL2OrBgpStatusObject(this.#options.statusKind, object)
-    if (!parsed) {
-      this.#recordUnlabeled(object.metadata.name, present)
-      return
-    }
+  /** Records a created or changed status object of this node, and queues its Service. */
+  #onObjectApplied(object: KubeObject): void {
+    const { statusKind, node } = this.#options
+    const parsed = parseL2OrBgpStatusObject(statusKind, object)
+    if (parsed?.status.node !== node) return
 
     const { service, status: observed } = parsed
-    if (present) {
-      if (observed.node !== this.#options.node) return
-      if (this.#options.statusKind.isOnePerService) {
-        this.#writtenVersions.set(service, object.metadata.resourceVersion ?? '')
-      }
+    if (statusKind.isOnePerService) this.#writtenVersions.set(service, object.metadata.resourceVersion ?? '')
 
-      // Ignore the creation event, which can arrive after the status was written.
-      const before = this.#known.get(service)?.find(({ name }) => name === observed.name)
-      if (before?.status && !observed.status) return
+    // An object is created without a status. The event for that may arrive after the status was written.
+    const before = this.#known.get(service)?.find(({ name }) => name === observed.name)
+    const isLateCreationEvent = before?.status && !observed.status
+    if (isLateCreationEvent) return
 
-      const status = observed.status && this.#interner.intern(observed.status)
-      this.#upsert(service, { ...observed, status })
-    } else {
-      this.#forget(service, observed.name)
-    }
-
+    const status = observed.status && this.#interner.intern(observed.status)
+    this.#upsert(service, { ...observed, status })
     if (this.#isStarted) this.#queue.add(service)
   }
 
-  /** Handles an object without labels. The watch event for a deletion may deliver such an object. */
-  #recordUnlabeled(name: string, present: boolean): void {
-    if (present) return
+  /** Forgets a deleted status object, and queues its Service. */
+  #onObjectDeleted(object: KubeObject): void {
+    const { name } = object.metadata
+    const service = parseL2OrBgpStatusObject(this.#options.statusKind, object)?.service
+    if (service === undefined) {
+      this.#onUnlabeledObjectDeleted(name)
+      return
+    }
 
+    this.#forget(service, name)
+    if (this.#isStarted) this.#queue.add(service)
+  }
+
+  /** Handles the event for a deletion that lacks the object's labels, so that its Service must be searched for. */
+  #onUnlabeledObjectDeleted(name: string): void {
     for (const [service, statuses] of this.#known) {
       if (!statuses.some((status) => status.name === name)) continue
       this.#forget(service, name)
