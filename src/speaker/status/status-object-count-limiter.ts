@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Limits the number of per-node status objects in the cluster. While the total is small, every node writes one for each
- * Service that it announces. Above the limit, only one node writes for each Service.
+ * Service that it announces. Above the limit, only one node writes for each Service: its reporter. That mode is called
+ * *sampling*.
  *
  * Nodes need not agree. Each node compares its number of Services with its share of `MAX_PER_NODE_BGP_STATUSES`, so
  * that the nodes that write for all their Services together stay below the limit.
