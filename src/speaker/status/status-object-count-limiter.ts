@@ -72,7 +72,8 @@ export class StatusObjectCountLimiter<Answer> {
     // Hysteresis, so that a node restart does not change the mode.
     const limit = this.#isSampling ? MAX_PER_NODE_BGP_STATUSES / 2 : MAX_PER_NODE_BGP_STATUSES
     const services = this.#options.countServices?.() ?? this.#contents.size
-    const isSampling = services * this.#options.liveSpeakers().size > limit
+    const estimatedClusterTotal = services * this.#options.liveSpeakers().size
+    const isSampling = estimatedClusterTotal > limit
     if (isSampling === this.#isSampling) return false
 
     this.#isSampling = isSampling
@@ -84,11 +85,17 @@ export class StatusObjectCountLimiter<Answer> {
     for (const timer of this.#retained.values()) timer.cancel()
   }
 
+  /**
+   * Publishes or withdraws this node's status object for a Service. While sampling, only the Service's reporter writes
+   * one. Any other node that announces the Service retains an existing object for a while, so that no gap arises
+   * before the reporter has written its own.
+   */
   #decide(service: string): void {
     const content = this.#contents.get(service) ?? null
-    const shouldWrite = content !== null && (!this.#isSampling || this.#options.isReporter(service))
-    const exists = this.#published.has(service) && this.#options.isWritten(service)
-    const isRetained = content !== null && !shouldWrite && exists
+    const isAnnounced = content !== null
+    const shouldWrite = isAnnounced && (!this.#isSampling || this.#options.isReporter(service))
+    const hasObject = this.#published.has(service) && this.#options.isWritten(service)
+    const isRetained = isAnnounced && !shouldWrite && hasObject
 
     if (isRetained) this.#retain(service)
     else this.#release(service)

@@ -115,6 +115,9 @@ export class SpeakerStatusReporter {
   constructor(options: SpeakerStatusReporterOptions) {
     const { api, namespace, node, liveSpeakers, waitUntilReachable, clock } = options
     this.#options = options
+
+    // Writes have the lowest priority. They wait for planning, then for the pause after a bulk change, then for the
+    // deferred BGP status updates, and finally for a slot of the rate limit.
     this.#holdOff = new BulkChangeStatusWriteDelay(clock)
     const waitUntilIdle = () => options.waitUntilPlanned().then(() => this.#holdOff.wait())
 
@@ -319,8 +322,11 @@ export class SpeakerStatusReporter {
       clock,
       explainNotAnnounced: (service) =>
         explainNotAnnounced(service, { interfaces: localInterfaces(), arpInterfaces: answeringInterfaces() }),
-      publish: (entries) =>
-        this.state.setFindings([], 'notAnnounced', { notAnnounced: buildNotAnnouncedStatus(entries) }),
+      publish: (entries) => {
+        // This topic contributes only a status field.
+        const noFindings: readonly Finding[] = []
+        this.state.setFindings(noFindings, 'notAnnounced', { notAnnounced: buildNotAnnouncedStatus(entries) })
+      },
     })
   }
 
