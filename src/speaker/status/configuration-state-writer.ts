@@ -48,11 +48,11 @@ export class ConfigurationStateWriter {
     }
 
     // Each write replaces the whole status, so a later write also delivers the urgent change.
-    const onWritten = () => {
+    const onOutcome = () => {
       const coversUrgentWrite = this.#pendingUrgentNumber !== null && sequenceNumber >= this.#pendingUrgentNumber
       if (coversUrgentWrite) this.#pendingUrgentNumber = null
     }
-    this.#writer.enqueueStatus(write, onWritten)
+    this.#writer.enqueueStatus(write, onOutcome)
   }
 
   /** Drops the writes that have not been sent yet. */

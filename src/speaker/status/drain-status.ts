@@ -53,6 +53,7 @@ export class DrainStatusTracker {
    * `result` when the drain has ended.
    */
   update(cluster: ClusterState): Readonly<{ result: DrainResult | null }> | null {
+    // `draining` means that a graceful shutdown still keeps this node's BGP routes announced.
     const isHandoverComplete = !cluster.draining && cluster.drained?.has(this.#node)
     if (!isHandoverComplete) {
       const wasReported = this.#result !== null
