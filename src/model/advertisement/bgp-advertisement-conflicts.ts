@@ -134,8 +134,9 @@ function removeCoveredBlocks(pool: Pool, pools: readonly Pool[], length: number)
 }
 
 /**
- * Returns an error message, citing the pool's narrowest entry, if prefixes of `length` bits would extend beyond the
- * pool. Returns null otherwise.
+ * Returns an error message if prefixes of `length` bits would extend beyond the pool, and null otherwise. Each entry of
+ * the pool is measured by the largest prefix that it contains, and the entry for which that prefix is smallest decides.
+ * For example, a pool of a /24 and a /28 needs a length of 28 or more.
  */
 function checkAggregationLength(length: number, family: IpFamily, pool: Pool): string | null {
   let narrowest: { text: string; bits: number } | null = null
