@@ -69,21 +69,24 @@ export function groupL2AdvertisementsByPool(
   )
 }
 
+/** Groups advertisements by pool name. Of a pool's advertisements that have the same key, only the first is kept. */
 function groupByPool<A>(
   attachments: readonly AdvertisementWithPools<A>[],
-  identity: (advertisement: A) => string,
+  getKey: (advertisement: A) => string,
 ): ByPool<A> {
   const byPoolAndKey = new Map<string, Map<string, A>>()
   for (const { advertisement, pools } of attachments) {
-    const key = identity(advertisement)
-    for (const { name } of pools) {
-      const attached = byPoolAndKey.get(name) ?? new Map<string, A>()
-      if (!attached.has(key)) attached.set(key, advertisement)
-      byPoolAndKey.set(name, attached)
+    const key = getKey(advertisement)
+    for (const pool of pools) {
+      const byKey = byPoolAndKey.get(pool.name) ?? new Map<string, A>()
+      if (!byKey.has(key)) byKey.set(key, advertisement)
+      byPoolAndKey.set(pool.name, byKey)
     }
   }
 
-  return new Map([...byPoolAndKey].map(([name, attached]) => [name, [...attached.values()]]))
+  const byPool = new Map<string, readonly A[]>()
+  for (const [poolName, byKey] of byPoolAndKey) byPool.set(poolName, [...byKey.values()])
+  return byPool
 }
 
 /**

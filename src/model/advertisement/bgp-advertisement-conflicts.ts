@@ -74,11 +74,12 @@ function checkLocalPref({ localPref }: BgpAdvertisement, peers: readonly Peer[],
   reporter.warning('localPrefOnEbgp', 'spec.localPref', message)
 }
 
-function checkEcho(pools: readonly Pool[], peers: readonly Peer[], reporter: ProblemReporter): void {
+/** Reports an advertisement that sends an IPv6 pool to peers with BFD echo mode, which works only with IPv4. */
+function checkEcho(pools: readonly Pool[], echoPeers: readonly Peer[], reporter: ProblemReporter): void {
   const pool = pools.find(({ blocks }) => blocks.some(({ range }) => range.family === 'ipv6'))
-  if (!pool || peers.length === 0) return
+  if (!pool || echoPeers.length === 0) return
 
-  const names = formatList(peers.map(({ name, bfdProfile }) => `${name} (BFDProfile ${bfdProfile})`))
+  const names = formatList(echoPeers.map(({ name, bfdProfile }) => `${name} (BFDProfile ${bfdProfile})`))
   const message =
     `Pool ${pool.name} has IPv6 addresses, but BFD echo mode works only with IPv4. Echo mode is on for BGPPeer ${names}. ` +
     'Turn echoMode off, or leave that peer out of spec.peers.'

@@ -23,7 +23,8 @@ export function parseCommunityAliases(objects: readonly KubeObject[], report: Pr
     for (const [index, { name = '', value = '' }] of entries.entries()) {
       const field = `spec.communities[${index}]`
       const community = parseCommunity(value)
-      if (typeof community === 'string') {
+      const isInvalid = typeof community === 'string'
+      if (isInvalid) {
         reporter.error(
           'invalidCommunity',
           `${field}.value`,
@@ -31,15 +32,15 @@ export function parseCommunityAliases(objects: readonly KubeObject[], report: Pr
         )
       }
 
-      const first = definedAt.get(name)
-      if (first !== undefined) {
-        const message = `The community ${quoteUserString(name)} is defined here and by ${first}. Remove one of the two.`
+      const firstDefinition = definedAt.get(name)
+      if (firstDefinition !== undefined) {
+        const message = `The community ${quoteUserString(name)} is defined here and by ${firstDefinition}. Remove one of the two.`
         reporter.error('duplicateCommunity', `${field}.name`, message)
         continue
       }
 
       definedAt.set(name, `Community ${metadata.name} (${field})`)
-      aliases.set(name, typeof community === 'string' ? null : community)
+      aliases.set(name, isInvalid ? null : community)
     }
   }
 
@@ -70,7 +71,12 @@ export const BGP_COMMUNITY_ERROR_HINTS = {
     'Write two numbers up to 65535, as in 64512:100, or three numbers up to 4294967295, as in large:64512:100:200.',
 } as const
 
+/**
+ * Parses a standard community (`64512:100`) or a large one (`large:64512:100:200`). Returns the error `format` if the
+ * text has neither two nor four fields, and the error `value` if one of the fields is invalid.
+ */
 function parseCommunity(text: string): BgpCommunity | 'format' | 'value' {
+  // A fifth field is enough to tell that there are too many.
   const fields = text.split(':', 5)
   if (fields.length === 2) {
     const [high, low] = fields.map((field) => parseNumber(field, MAX_16))
