@@ -194,10 +194,12 @@ function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementG
   }
 }
 
+// Lists the valid address entries of all pools, numbered in order.
 function listEntries(pools: readonly ParsedPool[]): Entry[] {
   const entries: Entry[] = []
   for (const { pool, positions } of pools) {
     for (const [index, { range, text }] of pool.blocks.entries()) {
+      // Invalid entries have no block, so `positions` maps the index of a block to its index in spec.addresses.
       const field = `spec.addresses[${positions[index]}]`
       entries.push({ range, text, pool: pool.name, field, order: entries.length })
     }
