@@ -19,32 +19,40 @@ export function applyPoolReplacements(
   pools: readonly Pool[],
   replacements: ReplacementGraph,
 ): Readonly<{ full: readonly Pool[]; inUse: readonly Pool[] }> {
-  const pairs = replacements.listPairs(pools).filter(({ newer, older }) => {
-    const remaining = subtractPools(older.blocks, [newer])
-    // Only a block that has been cut has an `entry`.
-    const hasCutBlock = remaining.some(({ entry }) => entry !== undefined)
-    return remaining.length !== older.blocks.length || hasCutBlock
-  })
+  const overlappingPairs = replacements.listPairs(pools).filter(({ newer, older }) => doPoolsOverlap(newer, older))
 
-  const full = addReplacementOverlaps(pools, pairs)
-  const byOlder = Map.groupBy(pairs, ({ older }) => older.name)
+  const full = addReplacementOverlaps(pools, overlappingPairs)
+  const pairsByOlderName = Map.groupBy(overlappingPairs, ({ older }) => older.name)
 
   const inUse = full.map((pool) => {
-    const replacing = byOlder.get(pool.name)?.map(({ newer }) => newer)
-    return replacing ? { ...pool, blocks: subtractPools(pool.blocks, replacing) } : pool
+    const newerPools = pairsByOlderName.get(pool.name)?.map(({ newer }) => newer)
+    return newerPools ? { ...pool, blocks: subtractPools(pool.blocks, newerPools) } : pool
   })
   return { full, inUse }
 }
 
-/** Returns the address blocks in their original order, without the addresses of these pools. */
+/** Returns whether the pools share an address, so that subtracting `newer` removes or cuts a block of `older`. */
+function doPoolsOverlap(newer: Pool, older: Pool): boolean {
+  const remaining = subtractPools(older.blocks, [newer])
+  // Only a block that has been cut has an `entry`.
+  const hasCutBlock = remaining.some(({ entry }) => entry !== undefined)
+  return remaining.length !== older.blocks.length || hasCutBlock
+}
+
+/**
+ * Returns the address blocks in their original order, without the addresses of these pools. A block that loses some of
+ * its addresses is cut into the remaining ranges, each of which keeps the text of the original block in `entry`.
+ */
 function subtractPools(blocks: readonly AddressBlock[], pools: readonly Pool[]): readonly AddressBlock[] {
   const ranges = pools.flatMap((pool) => pool.blocks.map(({ range }) => range))
-  const replaced = ranges.toSorted((a, b) => (a.first < b.first ? -1 : 1))
+  const rangesToRemove = ranges.toSorted((a, b) => (a.first < b.first ? -1 : 1))
 
   return blocks.flatMap((block) => {
-    const inside = replaced.filter((range) => doRangesOverlap(range, block.range))
-    if (inside.length === 0) return block
-    return subtractRanges(block.range, inside).map((range) => ({ text: formatRange(range), range, entry: block.text }))
+    const overlapping = rangesToRemove.filter((range) => doRangesOverlap(range, block.range))
+    if (overlapping.length === 0) return block
+
+    const remaining = subtractRanges(block.range, overlapping)
+    return remaining.map((range) => ({ text: formatRange(range), range, entry: block.text }))
   })
 }
 
@@ -58,9 +66,9 @@ export function applyPeerReplacements(
     return describePeerEndpoint(newer) === describePeerEndpoint(older) && haveCommonNode(newer, older, nodes)
   })
 
-  const byOlder = Map.groupBy(pairs, ({ older }) => older.name)
+  const pairsByOlderName = Map.groupBy(pairs, ({ older }) => older.name)
   return addReplacementOverlaps(peers, pairs).map((peer) => {
-    const replaced = byOlder.get(peer.name)?.flatMap(({ newer }) => [...newer.nodes])
-    return replaced ? { ...peer, nodes: peer.nodes.difference(new Set(replaced)) } : peer
+    const nodesTakenOver = pairsByOlderName.get(peer.name)?.flatMap(({ newer }) => [...newer.nodes])
+    return nodesTakenOver ? { ...peer, nodes: peer.nodes.difference(new Set(nodesTakenOver)) } : peer
   })
 }

@@ -86,20 +86,24 @@ export function loadConfig(
   )
   const profiles = new Map(index.list('BFDProfile').map((object) => [object.metadata.name, parseBfdProfile(object)]))
 
+  // Where one pool replaces another (metallb.io/replaces), both list the same addresses. Advertisements are checked
+  // against the pools as they are written, whereas in `poolsInUse` each address belongs only to the newer pool.
   const parsedPools = parseAll('IPAddressPool', (object, reporter) => parsePool(object, namespaces, reporter))
   const poolReplacements = new ReplacementGraph(index.list('IPAddressPool'), report, admission)
-  const { full: pools, inUse } = applyPoolReplacements(
+  const { full: pools, inUse: poolsInUse } = applyPoolReplacements(
     parsedPools.map(({ pool }) => pool),
     poolReplacements,
   )
 
+  // The admission webhook first validates without Nodes, and lists them only if it finds an error. Without the Nodes,
+  // any two objects must therefore be assumed to share a node, so that every possible conflict counts as an error.
+  const assumeAllNodesInWebhook = <T extends NodeSelection>(object: T): T =>
+    admission ? assumeAllNodes(object) : object
+
   const findSecret = (name: string) => index.get('Secret', name)
-  // The webhook lists the Nodes only after it has found an error. Without the Nodes, every possible conflict must
-  // therefore count as an error.
-  const widen = <T extends NodeSelection>(object: T): T => (admission ? assumeAllNodes(object) : object)
   const parsedPeers = parseAll('BGPPeer', (object, reporter) => {
     return parseBgpPeer(object, { nodes, profiles, findSecret, listens }, reporter)
-  }).flatMap((peer) => (peer ? widen(peer) : []))
+  }).flatMap((peer) => (peer ? assumeAllNodesInWebhook(peer) : []))
   const peerReplacements = new ReplacementGraph(index.list('BGPPeer'), report, admission)
   const peers = applyPeerReplacements(parsedPeers, peerReplacements, nodes)
 
@@ -108,10 +112,11 @@ export function loadConfig(
   const l2 = parseAll('L2Advertisement', (object, reporter) => parseL2Advertisement(object, { pools, nodes }, reporter))
   const bgp = parseAll('BGPAdvertisement', (object, reporter) => {
     const parsed = parseBgpAdvertisement(object, { pools, nodes, aliases, peers, peerNames }, reporter)
-    return { ...parsed, advertisement: widen(parsed.advertisement) }
+    return { ...parsed, advertisement: assumeAllNodesInWebhook(parsed.advertisement) }
   })
 
-  const poolIndex = new PoolIndex(inUse)
+  // Check the objects against each other.
+  const poolIndex = new PoolIndex(poolsInUse)
   reportOverlaps(parsedPools, poolReplacements, report)
   reportGatewayConflicts(parsedPools, poolIndex, report)
   reportPeerConflicts(parsedPeers, { nodes, replacements: peerReplacements, report })
@@ -122,7 +127,7 @@ export function loadConfig(
 
   const l2ByPool = groupL2AdvertisementsByPool(l2)
   const bgpByPool = groupBgpAdvertisementsByPool(bgp)
-  const model = { pools: inUse, poolIndex, pendingPools: [], l2ByPool, bgpByPool, peers, nodes }
+  const model = { pools: poolsInUse, poolIndex, pendingPools: [], l2ByPool, bgpByPool, peers, nodes }
   return { model, l2, bgp, problems: report.list() }
 }
 
@@ -159,38 +164,45 @@ function rejectBgpExtras(index: ObjectsByKind, report: ProblemCollector): void {
   report.forName('ConfigMap', 'bgpextras').error('bgpExtrasUnsupported', 'data.extras', message)
 }
 
+/** An item of a pool's spec.addresses. `order` is its position among all items, by pool name and then as listed. */
 type Entry = Readonly<{ range: IpRange; text: string; pool: string; field: string; order: number }>
 
 /** Maximum number of overlaps reported for one pool entry. The limit keeps hostile lists from taking quadratic time. */
 const MAX_REPORTED_OVERLAPS = 4
 
 /**
- * Reports pool entries that overlap an earlier entry of the same pool or of an earlier pool by name. A sweep in order
- * of first address compares each entry only with the entries that extend furthest, which finds every overlapping entry
- * in O(n log n). Pools may overlap if one replaces the other, so each replacing pool adds one entry to compare.
+ * Reports pool entries that overlap an earlier entry of the same pool or of an earlier pool by name.
+ *
+ * The entries are visited in order of their first address. An entry can then overlap only those visited entries whose
+ * range has not ended yet. Keeping just the few that end last takes O(n log n), and still detects any overlap.
  */
 function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementGraph, report: ProblemCollector): void {
-  const overlaps = new Map<Entry, Entry[]>()
-  let furthest: readonly Entry[] = []
+  // A pool may overlap a pool that it replaces. There is room for one more entry per replacing pool, so that these
+  // permitted overlaps do not displace the others.
+  const maxOpenEntries = MAX_REPORTED_OVERLAPS + replacements.size
+  const earlierEntriesByLater = new Map<Entry, Entry[]>()
+  let openEntries: readonly Entry[] = []
+
   for (const entry of listEntries(pools).toSorted(compareByRange)) {
-    for (const other of furthest) {
-      if (other.range.family !== entry.range.family || other.range.last < entry.range.first) continue
+    const overlapping = openEntries.filter(({ range }) => doRangesOverlap(range, entry.range))
+
+    for (const other of overlapping) {
       if (replacements.mayOverlap(other.pool, entry.pool)) continue
 
       const [earlier, later] = other.order < entry.order ? [other, entry] : [entry, other]
-      const earlierEntries = overlaps.get(later) ?? []
+      const earlierEntries = earlierEntriesByLater.get(later) ?? []
       earlierEntries.push(earlier)
-      overlaps.set(later, earlierEntries)
+      earlierEntriesByLater.set(later, earlierEntries)
     }
 
-    furthest = [...furthest.filter(({ range }) => doRangesOverlap(range, entry.range)), entry]
-      .toSorted((a, b) => (a.range.last < b.range.last ? 1 : -1))
-      .slice(0, MAX_REPORTED_OVERLAPS + replacements.size)
+    const lastEndingFirst = [...overlapping, entry].toSorted((a, b) => (a.range.last < b.range.last ? 1 : -1))
+    openEntries = lastEndingFirst.slice(0, maxOpenEntries)
   }
 
-  for (const [later, earlier] of [...overlaps].toSorted(([a], [b]) => a.order - b.order)) {
+  const overlaps = [...earlierEntriesByLater].toSorted(([a], [b]) => a.order - b.order)
+  for (const [later, earlierEntries] of overlaps) {
     const reporter = report.forName('IPAddressPool', later.pool)
-    reporter.error('poolOverlap', later.field, describeOverlap(later, earlier, replacements))
+    reporter.error('poolOverlap', later.field, describeOverlap(later, earlierEntries, replacements))
   }
 }
 

@@ -64,31 +64,35 @@ export function mergeLastGoodBgp(
   }
 
   const allNodes: NodeNames = new Set(nodes.keys())
-  const configs = [restrictToNodes(latest.config, latest.nodes)]
-  const staleNodes = allNodes.difference(latest.nodes)
+  const configs = [restrictToNodes(latest.config, latest.errorFreeNodes)]
+  const staleNodes = allNodes.difference(latest.errorFreeNodes)
 
   // Go back through the history until each stale node has a configuration.
   const olderSnapshots = lastValid ? [...partiallyValid, lastValid] : partiallyValid
   const snapshotsInUse: BgpConfigSnapshot[] = []
-  let unresolved = staleNodes
+  let nodesWithoutConfig = staleNodes
   for (const snapshot of olderSnapshots) {
-    const unresolvedCountBefore = unresolved.size
+    const countBefore = nodesWithoutConfig.size
+
+    // Try the snapshot with the current pools and Nodes first, and then with those of its own time.
     for (const clusterObjects of [current.clusterObjects, snapshot.clusterObjects]) {
-      if (unresolved.size === 0) break
-      const evaluation = evaluateSnapshot(snapshot, clusterObjects, options)
-      configs.push(restrictToNodes(evaluation.config, unresolved.intersection(evaluation.nodes)))
-      unresolved = unresolved.difference(evaluation.nodes)
+      if (nodesWithoutConfig.size === 0) break
+
+      const { config, errorFreeNodes } = evaluateSnapshot(snapshot, clusterObjects, options)
+      configs.push(restrictToNodes(config, nodesWithoutConfig.intersection(errorFreeNodes)))
+      nodesWithoutConfig = nodesWithoutConfig.difference(errorFreeNodes)
     }
 
-    const isInUse = unresolved.size < unresolvedCountBefore
+    // A partially valid snapshot stays in the history only while some node uses it. `lastValid` always stays.
+    const isInUse = nodesWithoutConfig.size < countBefore
     if (isInUse && snapshot !== lastValid) snapshotsInUse.push(snapshot)
   }
 
   return {
     config: mergeConfigs(configs),
     staleParts: [
-      ...buildStaleParts(staleNodes.difference(unresolved), allNodes, { hasFallback: true }),
-      ...buildStaleParts(unresolved, allNodes, { hasFallback: false }),
+      ...buildStaleParts(staleNodes.difference(nodesWithoutConfig), allNodes, { hasFallback: true }),
+      ...buildStaleParts(nodesWithoutConfig, allNodes, { hasFallback: false }),
     ],
     history: { partiallyValid: [current, ...snapshotsInUse].slice(0, MAX_PARTIAL_SNAPSHOTS), lastValid },
   }
@@ -103,9 +107,12 @@ function buildStaleParts(
   return [{ part: 'bgp', nodes: nodes.size === all.size ? null : [...nodes], hasFallback }]
 }
 
-/** Result of evaluating a snapshot. `nodes` are the nodes for which it has no error. */
-type SnapshotEvaluation = Readonly<{ config: BgpConfig; nodes: NodeNames; isValid: boolean }>
+type SnapshotEvaluation = Readonly<{ config: BgpConfig; errorFreeNodes: NodeNames; isValid: boolean }>
 
+/**
+ * Loads the BGP objects of a snapshot together with the pools, Nodes and Namespaces in `clusterObjects`. A node is free
+ * of errors if no invalid object selects it.
+ */
 function evaluateSnapshot(
   { objects, unparsable }: BgpConfigSnapshot,
   clusterObjects: readonly KubeObject[],
@@ -115,9 +122,9 @@ function evaluateSnapshot(
   const { peers, bgpByPool, nodes } = model
 
   const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
-  const affected = new Set(invalidObjects.flatMap((object) => [...getNodesMatchingObjectSelectors(object, nodes)]))
-  const unaffected = new Set(nodes.keys()).difference(affected)
-  return { config: { peers, bgpByPool }, nodes: unaffected, isValid: invalidObjects.length === 0 }
+  const affectedNodes = invalidObjects.flatMap((object) => [...getNodesMatchingObjectSelectors(object, nodes)])
+  const errorFreeNodes = new Set(nodes.keys()).difference(new Set(affectedNodes))
+  return { config: { peers, bgpByPool }, errorFreeNodes, isValid: invalidObjects.length === 0 }
 }
 
 function restrictToNodes({ peers, bgpByPool }: BgpConfig, nodes: NodeNames): BgpConfig {
