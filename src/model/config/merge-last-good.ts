@@ -101,6 +101,7 @@ export function mergeWithLastGoodConfig(
     }
   }
 
+  // Load the pools and Layer 2 advertisements that are in effect. BGP is added below, because it differs by node.
   const { model } = loadConfig([...clusterObjects, ...(layer2 ?? [])], options)
   const context = { nodes: model.nodes, scope: options }
 

@@ -60,6 +60,7 @@ export class ReplacementGraph {
   constructor(objects: readonly KubeObject[], report: ProblemCollector, admission?: AdmissionContext) {
     this.#admission = admission
 
+    // Start with the existing objects that each annotation names directly.
     const known = new Set(objects.map(({ metadata }) => metadata.name))
     for (const object of objects) {
       const older = new Set(parseReplacedNames(object)).intersection(known)
@@ -73,8 +74,10 @@ export class ReplacementGraph {
       this.#older.delete(object.metadata.name)
     }
 
+    // Add the indirect replacements: if C replaces B and B replaces A, then C also replaces A.
     for (const name of this.#older.keys()) this.#older.set(name, this.#collectReplaced(name))
 
+    // The original MetalLB's speakers do not support the annotation, so nothing is replaced while any of them runs.
     const hasMetallbSpeakers = admission !== undefined && admission.metallbNodes.length > 0
     if (hasMetallbSpeakers) this.#older.clear()
   }
@@ -131,6 +134,8 @@ export class ReplacementGraph {
       ]
     }
 
+    // There is a cycle if an object that this one replaces, directly or indirectly, names this one in its own
+    // annotation.
     const lastInCycle = [...this.#collectReplaced(name)].find((item) => this.#older.get(item)?.has(name))
     if (lastInCycle === undefined) return []
     return [
