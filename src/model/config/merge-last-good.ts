@@ -77,18 +77,18 @@ export function mergeWithLastGoodConfig(
   const { model: current, problems } = loadConfig(objects, options)
   const invalidObjects = [...unparsable, ...findInvalidObjects(problems, objects)]
 
-  // An object of an unknown kind may have been intended for any part.
-  const listInvalidInPart = (part: ConfigPart) =>
-    invalidObjects.filter((object) => (getConfigPart(object) ?? part) === part)
-  const selectObjects = (part: 'pools' | 'layer2') =>
-    listInvalidInPart(part).length > 0 ? lastGood[part] : objects.filter((object) => getConfigPart(object) === part)
+  const hasErrors = (part: ConfigPart) => invalidObjects.some((object) => mayBelongToPart(object, part))
+  const selectObjectsInEffect = (part: 'pools' | 'layer2') =>
+    hasErrors(part) ? lastGood[part] : objects.filter((object) => getConfigPart(object) === part)
 
-  const pools = selectObjects('pools')
-  const layer2 = selectObjects('layer2')
+  // Each of these is null if the part has errors and has never been valid.
+  const pools = selectObjectsInEffect('pools')
+  const layer2 = selectObjectsInEffect('layer2')
+
   const clusterObjects = [...objects.filter(({ kind }) => CLUSTER_KINDS.has(kind)), ...(pools ?? [])]
   const snapshot = {
     objects: objects.filter((object) => getConfigPart(object) === 'bgp'),
-    unparsable: unparsable.filter((object) => (getConfigPart(object) ?? 'bgp') === 'bgp'),
+    unparsable: unparsable.filter((object) => mayBelongToPart(object, 'bgp')),
     clusterObjects,
   }
 
@@ -105,27 +105,21 @@ export function mergeWithLastGoodConfig(
   const { model } = loadConfig([...clusterObjects, ...(layer2 ?? [])], options)
   const context = { nodes: model.nodes, scope: options }
 
-  // The controller reports a deleted Secret as an error, but speakers still have its password and go on applying edits.
-  // The history must include those edits, because a new speaker falls back to it.
+  // Speakers read BGP passwords from the controller's copy, which outlives a deleted Secret. So they go on applying
+  // edits while the controller reports that Secret as an error. A new speaker falls back to the history, which is
+  // therefore first updated with the objects as speakers see them.
   const speakerObjects = replaceSecretsWithCopies(snapshot.objects)
-  const history =
-    speakerObjects === snapshot.objects
-      ? lastGood.bgp
-      : mergeLastGoodBgp({ ...snapshot, objects: speakerObjects }, lastGood.bgp, context).history
+  const hasPasswordCopies = speakerObjects !== snapshot.objects
+  const history = hasPasswordCopies
+    ? mergeLastGoodBgp({ ...snapshot, objects: speakerObjects }, lastGood.bgp, context).history
+    : lastGood.bgp
 
   const bgp = mergeLastGoodBgp(snapshot, history, context)
 
-  const staleParts = (['pools', 'layer2'] as const).flatMap((part): StaleConfigPart[] =>
-    listInvalidInPart(part).length === 0 ? [] : [{ part, nodes: null, hasFallback: lastGood[part] !== null }],
-  )
-
-  const inUse = new Map(model.pools.map((pool) => [pool.name, pool]))
-  const placeholders = unparsable
-    .filter(({ kind }) => kind === 'IPAddressPool')
-    .map(({ metadata }) => buildPlaceholderPool(metadata.name))
-  const pendingPools = [...current.pools, ...placeholders].filter(
-    (pool) => !isDeepStrictEqual(pool, inUse.get(pool.name)),
-  )
+  const staleParts = (['pools', 'layer2'] as const)
+    .filter(hasErrors)
+    .map((part): StaleConfigPart => ({ part, nodes: null, hasFallback: lastGood[part] !== null }))
+  const pendingPools = listPendingPools({ latest: current.pools, inEffect: model.pools, unparsable })
 
   return {
     model: pools ? { ...model, ...bgp.config, pendingPools } : null,
@@ -133,6 +127,26 @@ export function mergeWithLastGoodConfig(
     staleParts: [...staleParts, ...bgp.staleParts],
     lastGood: { pools, layer2, bgp: bgp.history },
   }
+}
+
+/** Returns whether an object belongs to `part`. An object of an unknown kind may have been intended for any part. */
+function mayBelongToPart(object: KubeObject, part: ConfigPart): boolean {
+  const partOfObject = getConfigPart(object)
+  return partOfObject === null || partOfObject === part
+}
+
+/** Returns the pools whose latest spec is not the one in effect, including those that cannot be parsed. */
+function listPendingPools({
+  latest,
+  inEffect,
+  unparsable,
+}: Readonly<{ latest: readonly Pool[]; inEffect: readonly Pool[]; unparsable: readonly KubeObject[] }>): Pool[] {
+  const inEffectByName = new Map(inEffect.map((pool) => [pool.name, pool]))
+  const placeholders = unparsable
+    .filter(({ kind }) => kind === 'IPAddressPool')
+    .map(({ metadata }) => buildPlaceholderPool(metadata.name))
+
+  return [...latest, ...placeholders].filter((pool) => !isDeepStrictEqual(pool, inEffectByName.get(pool.name)))
 }
 
 /** Returns a pool without addresses that stands in for an IPAddressPool that cannot be parsed. */

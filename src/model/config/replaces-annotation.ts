@@ -101,20 +101,24 @@ export class ReplacementGraph {
     return this.#older.get(a)?.has(b) === true || this.#older.get(b)?.has(a) === true
   }
 
-  /** Returns the remediation for overlapping objects, as the last sentence of an error message. */
+  /**
+   * Returns the remediation for the overlapping objects `names`, as the last sentence of an error message. If the webhook
+   * is admitting one of them, that object is taken to be the new one, and the sentence gives its complete annotation.
+   */
   formatRemediation(names: readonly string[]): string {
-    const { name = '', metallbNodes = [] } = this.#admission ?? {}
+    const { name: admitted = '', metallbNodes = [] } = this.#admission ?? {}
     if (metallbNodes.length > 0) {
       return `The annotation ${REPLACED_OBJECTS_ANNOTATION} cannot permit this overlap while the original MetalLB's speakers run on ${formatList(metallbNodes)}.`
     }
 
-    if (!names.includes(name)) {
+    if (!names.includes(admitted)) {
       return `If one of these objects replaces the other, give the new object the annotation "${REPLACED_OBJECTS_ANNOTATION}: OLD-NAME".`
     }
 
-    const others = [...new Set(names)].filter((other) => other !== name)
-    const annotationValue = [...(this.#older.get(name) ?? []), ...others].join(',')
-    return `If ${name} replaces ${formatList(others)}, give ${name} the annotation "${REPLACED_OBJECTS_ANNOTATION}: ${annotationValue}".`
+    const others = [...new Set(names)].filter((other) => other !== admitted)
+    const alreadyReplaced = this.#older.get(admitted) ?? []
+    const annotationValue = [...alreadyReplaced, ...others].join(',')
+    return `If ${admitted} replaces ${formatList(others)}, give ${admitted} the annotation "${REPLACED_OBJECTS_ANNOTATION}: ${annotationValue}".`
   }
 
   /** Returns the names of all objects that this object replaces, directly or transitively. */
@@ -127,6 +131,7 @@ export class ReplacementGraph {
     return reached
   }
 
+  /** Returns an error message if the object's annotation is too long or is part of a cycle, and otherwise none. */
   #validate({ kind, metadata: { name, annotations } }: KubeObject): readonly string[] {
     if ((annotations[REPLACED_OBJECTS_ANNOTATION] ?? '').length > MAX_ANNOTATION_LENGTH) {
       return [

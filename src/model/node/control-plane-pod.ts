@@ -42,18 +42,23 @@ export function parseControlPlanePod(object: KubeObject, ownNamespace: string): 
 
   const spec = v.parse(PodSpecFields, object['spec'])
   const status = v.parse(PodStatusFields, object['status'])
-  const words = spec.containers
+  const commandLine = spec.containers
     .map(({ command, args }) => [...command, ...args].map(String))
-    .find((commandLine) => commandLine.includes(CONTROL_PLANE_COMMAND))
-  const ip = words && parseIp(findFlagValue(words, 'address') ?? '')
-  if (!ip) return null
+    .find((words) => words.includes(CONTROL_PLANE_COMMAND))
+  if (!commandLine) return null
 
-  const port = Number(findFlagValue(words, 'port') ?? CONTROL_PLANE_PORTS.metrics)
+  const vip = parseIp(findFlagValue(commandLine, 'address') ?? '')
+  if (!vip) return null
+
+  // The port of the metrics also serves /status.
+  const port = Number(findFlagValue(commandLine, 'port') ?? CONTROL_PLANE_PORTS.metrics)
+  const hasStatusPort = Number.isInteger(port) && port > 0 && port <= 65_535
+
   return {
-    address: formatIp(ip),
+    address: formatIp(vip),
     node: spec.nodeName,
     hostIp: parseIp(status.hostIP) ?? null,
-    statusPort: Number.isInteger(port) && port > 0 && port <= 65_535 ? port : 0,
+    statusPort: hasStatusPort ? port : 0,
     isReady: isPodReady({ status }),
     isMirror: metadata.annotations[MIRROR_POD_ANNOTATION] !== undefined,
   }
