@@ -92,6 +92,7 @@ const NEGATED_OPERATORS = { In: 'NotIn', NotIn: 'In', Exists: 'DoesNotExist', Do
 /** Returns whether every node that matches `narrow` also matches `wide`. */
 function implies(narrow: Selector, wide: Selector): boolean {
   return wide.requirements.every((requirement) => {
+    // `narrow` implies a requirement if no labels can match `narrow` and at the same time violate that requirement.
     const negated = { ...requirement, operator: NEGATED_OPERATORS[requirement.operator] }
     return !isSatisfiable([...narrow.requirements, negated])
   })
