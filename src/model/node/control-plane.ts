@@ -81,6 +81,7 @@ function describeBadAddress(flag: string, text: string, expected: string): strin
   return `${flag}: ${JSON.stringify(text.slice(0, 64))} ${reason}; expected ${expected}, without a prefix length or a port`
 }
 
+/** Parses --peers, the addresses of the control-plane nodes behind the VIP `address`. Returns them or an error message. */
 function parsePeers(texts: readonly string[], address: Ip): readonly Ip[] | string {
   const expected = 'the IP addresses of the control-plane nodes, separated by commas'
   if (texts.length === 0) return describeBadAddress('--peers', '', expected)
@@ -106,6 +107,7 @@ function parsePeers(texts: readonly string[], address: Ip): readonly Ip[] | stri
   return [...peers.values()]
 }
 
+/** Parses --ports, whose items are `PORT` or `PORT:TARGET_PORT`. Returns the ports or an error message. */
 function parsePorts(texts: readonly string[]): ControlPlaneSettings['ports'] | string {
   const ports: ControlPlanePort[] = []
   for (const text of texts) {

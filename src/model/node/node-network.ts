@@ -83,14 +83,17 @@ export function buildReportedNetwork(
   network: Cidr,
   getAddresses: (role: (typeof ROLES)[number]) => readonly unknown[],
 ): ReportedNetwork {
-  const lists = ROLES.flatMap((role) => {
+  const addressesByRole: Partial<Record<(typeof ROLES)[number], readonly string[]>> = {}
+  for (const role of ROLES) {
     const texts = getAddresses(role).filter((text) => typeof text === 'string')
     const ips = texts.flatMap((text) => parseIp(text) ?? [])
-    const inside = [...new Set(ips.filter((ip) => isIpInCidrPrefix(network, ip)).map(formatIp))]
-    return inside.length === 0 ? [] : [[role, inside.slice(0, MAX_ADDRESSES_PER_ROLE)] as const]
-  })
+    const ipsInNetwork = ips.filter((ip) => isIpInCidrPrefix(network, ip))
 
-  return { prefix: formatCidr(network), ...Object.fromEntries(lists) }
+    const addresses = [...new Set(ipsInNetwork.map(formatIp))]
+    if (addresses.length > 0) addressesByRole[role] = addresses.slice(0, MAX_ADDRESSES_PER_ROLE)
+  }
+
+  return { prefix: formatCidr(network), ...addressesByRole }
 }
 
 const ReportedName = v.pipe(v.string(), v.nonEmpty(), v.maxLength(MAX_NAME_LENGTH))

@@ -53,6 +53,13 @@ export function selectConflictReporter(
     )
 }
 
+/**
+ * Determines whether two objects select a common node. If no Node is known, their selectors are compared in pairs:
+ *
+ * - `disjoint`: no labels can match both selectors of any pair, as with `rack=a` and `rack=b`.
+ * - `shared`: one selector of a pair implies the other, as `rack=a,role=edge` implies `rack=a`.
+ * - `unknown`: it depends on the labels of the Nodes, as with `rack=a` and `role=edge`.
+ */
 function findNodeOverlap(a: NodeSelection, b: NodeSelection, nodes: Nodes): NodeOverlap {
   if (nodes.size > 0) return a.nodes.isDisjointFrom(b.nodes) ? 'disjoint' : 'shared'
 
