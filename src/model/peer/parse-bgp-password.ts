@@ -46,7 +46,10 @@ export function parseBgpPassword(
     reporter.transient('unknownSecret', 'spec.passwordSecret.name', message)
     return null
   }
-  if (secret['awaited'] === true) {
+
+  // A speaker holds this placeholder until the controller has copied the Secret (bgp-passwords-secret.ts).
+  const isPlaceholder = secret['awaited'] === true
+  if (isPlaceholder) {
     const message = `Secret ${truncateName(name)} has not reached this speaker. Speakers get their BGP passwords from the controller. Check that a controller is running.`
     reporter.transient('secretPending', 'spec.passwordSecret.name', message)
     return null

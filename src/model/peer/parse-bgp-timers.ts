@@ -22,23 +22,28 @@ const DEFAULT_RESTART = '120s'
  * whole seconds, as it is sent.
  */
 export function parseBgpTimers(spec: Partial<BGPPeerSpec>, reporter: ProblemReporter): Timers {
-  const hold = readDuration(spec.holdTime, 'spec.holdTime', reporter)
-  const keepalive = readDuration(spec.keepaliveTime, 'spec.keepaliveTime', reporter)
+  // Each of these is null if the field is unset or invalid.
+  const givenHoldMs = readDuration(spec.holdTime, 'spec.holdTime', reporter)
+  const givenKeepaliveMs = readDuration(spec.keepaliveTime, 'spec.keepaliveTime', reporter)
   const connectMs = parseConnectTime(spec.connectTime, reporter)
 
-  const exactHold = hold ?? (keepalive === null ? null : keepalive * 3)
-  const keepaliveMs = keepalive ?? (hold === null ? null : hold / 3)
-  if (exactHold === null || keepaliveMs === null) return { holdMs: null, keepaliveMs: null, connectMs }
+  const derivedHoldMs = givenKeepaliveMs === null ? null : givenKeepaliveMs * 3
+  const derivedKeepaliveMs = givenHoldMs === null ? null : givenHoldMs / 3
+  const exactHoldMs = givenHoldMs ?? derivedHoldMs
+  const keepaliveMs = givenKeepaliveMs ?? derivedKeepaliveMs
+  if (exactHoldMs === null || keepaliveMs === null) return { holdMs: null, keepaliveMs: null, connectMs }
 
-  const holdMs = Math.trunc(exactHold / 1000) * 1000
-  const isHoldTooShort = exactHold < 0 || (holdMs !== 0 && holdMs < MIN_HOLD_TIME_MS)
+  const holdMs = Math.trunc(exactHoldMs / 1000) * 1000
+  const isHoldTooShort = exactHoldMs < 0 || (holdMs !== 0 && holdMs < MIN_HOLD_TIME_MS)
   if (isHoldTooShort || holdMs > MAX_HOLD_TIME_MS) {
-    const field = hold === null ? 'keepaliveTime' : 'holdTime'
+    // The error names the field that the user has set.
+    const isHoldDerived = givenHoldMs === null
+    const field = isHoldDerived ? 'keepaliveTime' : 'holdTime'
     const given = formatDurationText(spec[field])
-    const origin = hold === null ? `(three times keepaliveTime ${given})` : given
+    const origin = isHoldDerived ? `(three times keepaliveTime ${given})` : given
     const message = `The hold time ${origin} is out of range. Change spec.${field} so that the hold time is 0s, or from 3s to 65535s.`
     reporter.error('invalidHoldTime', `spec.${field}`, message)
-  } else if (keepaliveMs > exactHold || keepaliveMs < 0) {
+  } else if (keepaliveMs > exactHoldMs || keepaliveMs < 0) {
     const message = `keepaliveTime ${formatDurationText(spec.keepaliveTime)} is not between 0s and holdTime ${formatDurationText(spec.holdTime)}. Set keepaliveTime to a value in that range, usually a third of holdTime.`
     reporter.error('invalidKeepaliveTime', 'spec.keepaliveTime', message)
   }

@@ -15,20 +15,22 @@ type Context = Readonly<{ nodes: ReadonlyMap<string, Node>; replacements: Replac
  * name.
  */
 export function reportPeerConflicts(peers: readonly Peer[], { nodes, replacements, report }: Context): void {
-  for (const [endpoint, conflicting] of Map.groupBy(peers, describePeerEndpoint)) {
-    for (const [index, later] of conflicting.entries()) {
-      const earlier = conflicting
+  for (const [endpoint, peersOfEndpoint] of Map.groupBy(peers, describePeerEndpoint)) {
+    for (const [index, later] of peersOfEndpoint.entries()) {
+      const earlier = peersOfEndpoint
         .slice(0, index)
         .filter(({ name }) => !replacements.mayOverlap(name, later.name))
         .filter((peer) => haveCommonNode(peer, later, nodes))
       if (earlier.length === 0) continue
 
-      const shared = [...later.nodes].filter((node) => earlier.some((peer) => peer.nodes.has(node)))
-      const where = shared.length === 0 ? 'the same nodes' : `node ${formatList(shared)}`
-      const names = formatList(earlier.map(({ name }) => name))
+      // If no Node is known, the conflict follows from the selectors alone, and the message cannot name a node.
+      const sharedNodes = [...later.nodes].filter((node) => earlier.some((peer) => peer.nodes.has(node)))
+      const where = sharedNodes.length === 0 ? 'the same nodes' : `node ${formatList(sharedNodes)}`
+      const earlierNames = getNames(earlier)
+      const remediation = replacements.formatRemediation([later.name, ...earlierNames])
       const message =
-        `BGPPeer ${later.name} connects to ${endpoint} from ${where}, and so does BGPPeer ${names}. ` +
-        `Keep only one of them, or give them nodeSelectors that share no node. ${replacements.formatRemediation(getNames([later, ...earlier]))}`
+        `BGPPeer ${later.name} connects to ${endpoint} from ${where}, and so does BGPPeer ${formatList(earlierNames)}. ` +
+        `Keep only one of them, or give them nodeSelectors that share no node. ${remediation}`
 
       const field = later.address ? 'spec.peerAddress' : 'spec.interface'
       const reporter = report.forName('BGPPeer', later.name)
@@ -56,9 +58,9 @@ export function reportBfdConflicts(
 ): void {
   const bfdPeers = peers.filter(({ bfdProfile }) => bfdProfile !== null)
 
-  for (const conflicting of Map.groupBy(bfdPeers, getBfdSessionKey).values()) {
-    for (const [index, later] of conflicting.entries()) {
-      const others = conflicting.slice(0, index).filter(({ bfdProfile }) => bfdProfile !== later.bfdProfile)
+  for (const peersOfSession of Map.groupBy(bfdPeers, getBfdSessionKey).values()) {
+    for (const [index, later] of peersOfSession.entries()) {
+      const others = peersOfSession.slice(0, index).filter(({ bfdProfile }) => bfdProfile !== later.bfdProfile)
       // Peers with the same port are already reported as an endpoint conflict.
       const onOtherPorts = others.filter(({ port }) => port !== later.port)
       const earlier = onOtherPorts.find((peer) => haveCommonNode(peer, later, nodes))

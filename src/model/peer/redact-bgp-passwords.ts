@@ -48,13 +48,17 @@ function redactPeer({ apiVersion, kind, metadata, spec }: KubeObject): KubeObjec
  */
 function redactSecret({ metadata, type, data }: KubeObject, keys: ReadonlySet<string>): KubeObject {
   const values = asRecord(data)
-  const isComplete = [...keys].every((key) => Object.hasOwn(values, key))
+  const hasAllReferencedKeys = [...keys].every((key) => Object.hasOwn(values, key))
 
-  const entries = Object.keys(values).flatMap((key) => {
-    if (!keys.has(key)) return isComplete ? [] : [[key, '']]
-    const password = Buffer.from(getNestedString(values, key), 'base64').toString()
-    return [[key, btoa(redactPassword(password))]]
-  })
+  const entries: [key: string, base64: string][] = []
+  for (const key of Object.keys(values)) {
+    if (keys.has(key)) {
+      const password = Buffer.from(getNestedString(values, key), 'base64').toString()
+      entries.push([key, btoa(redactPassword(password))])
+    } else if (!hasAllReferencedKeys) {
+      entries.push([key, ''])
+    }
+  }
 
   return {
     ...buildPlaceholderSecret(metadata, []),
