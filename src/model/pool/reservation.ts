@@ -177,6 +177,7 @@ function createSpecError(field: string, message: string): Reservation['error'] {
   return { field: `spec.${field}`, message }
 }
 
+// Returns the first error in the spec of an AddressReservation, or null if the spec is valid.
 function validateSpec(spec: v.InferOutput<typeof ReservationSpec>): Reservation['error'] {
   const given = spec.addresses
   const invalid = given.find((text) => !parseIp(text))
@@ -239,6 +240,7 @@ export function validateReservationObject(object: KubeObject, namespace: string)
     return specError ? toProblems('invalidReservation', specError.field, specError.message) : []
   }
 
+  // The name is that of a record that the controller keeps. Such a record has no spec, so a user has written any spec.
   if (object['spec'] === undefined) return []
   return toProblems(
     'invalidReservation',
