@@ -47,12 +47,13 @@ export function parseGateways(
   const entries: GatewayEntry[] = []
   for (const [index, text] of texts.entries()) {
     const field = `spec.gateways[${index}]`
-    const ip = parseGateway(text)
-    if (typeof ip === 'string') {
-      reporter.error('invalidGateway', field, `${quoteUserString(text)} ${ip}`)
+    const ipOrError = parseGateway(text)
+    if (typeof ipOrError === 'string') {
+      reporter.error('invalidGateway', field, `${quoteUserString(text)} ${ipOrError}`)
       continue
     }
 
+    const ip = ipOrError
     const family = IP_FAMILY_NAMES[ip.family]
     const earlier = entries.find((entry) => entry.ip.family === ip.family)
     if (families && !families.has(ip.family)) {

@@ -125,14 +125,15 @@ export function parseRetentionRecordName(name: string): string {
 export function parseReservation(object: KubeObject): Reservation {
   const { metadata, status } = object
   const spec = v.parse(ReservationSpec, object['spec'])
-  const chosen = v.parse(ReservationStatus, status).addresses
-  const addresses = pickOnePerFamily(spec.addresses.length > 0 ? spec.addresses : chosen)
+  const statusAddresses = v.parse(ReservationStatus, status).addresses
+  const addresses = pickOnePerFamily(spec.addresses.length > 0 ? spec.addresses : statusAddresses)
 
-  // The history no longer applies once the administrator has replaced an address.
-  const isHistoryCurrent = chosen.every((address) => addresses.includes(address))
+  // The last move and the bound Services in the status refer to the addresses in the status. They no longer apply once
+  // the administrator has replaced one of those addresses in the spec.
+  const isStatusCurrent = statusAddresses.every((address) => addresses.includes(address))
 
   return {
-    ...parseReservationMoveAndBindStatus(isHistoryCurrent ? status : {}, spec.moveId),
+    ...parseReservationMoveAndBindStatus(isStatusCurrent ? status : {}, spec.moveId),
     moveId: spec.moveId,
     name: metadata.name,
     createdMs: Date.parse(metadata.creationTimestamp ?? '') || 0,
