@@ -187,6 +187,8 @@ export type PoolFinder = (ip: Ip) => Pick<Pool, 'name' | 'overlapsWith'> | undef
 export function resolveForeignRequest(service: Service, findPool?: PoolFinder): ForeignRequest | null {
   if (!service.compatibility) return null
 
+  // A Service may have the annotations of several tools. The tool whose loadBalancerClass it has decides. If it has no
+  // such class, the annotations must agree, which is checked below.
   const annotations = service.compatibility.flatMap((mode) => readAddressAnnotation(service, mode) ?? [])
   const annotationOfClass = annotations.find(({ mode }) => mode === findModeOfClass(service.loadBalancerClass))
   const annotation = annotationOfClass ?? annotations[0]
