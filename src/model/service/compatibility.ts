@@ -145,9 +145,15 @@ export function readAddressAnnotation(service: Annotated, mode: CompatibilityMod
   const entries = splitList(annotation.value, MAX_LISTED_ADDRESSES)
   if (entries.length === 0) return null
 
-  // With the unspecified address, a Service asks kube-vip for a DHCP lease.
-  const unusable = entries.filter((entry) => !parseIp(entry)?.bits)
-  return { ...annotation, mode, ips: parseIps(entries).filter(({ bits }) => bits !== 0n), unusable }
+  // The unspecified address (0.0.0.0 or ::) is unusable too. With it, a Service asks kube-vip for a DHCP lease.
+  const isUsable = (ip: Ip | undefined) => ip !== undefined && !isUnspecified(ip)
+  const ips = parseIps(entries).filter(isUsable)
+  const unusable = entries.filter((entry) => !isUsable(parseIp(entry)))
+  return { ...annotation, mode, ips, unusable }
+}
+
+function isUnspecified({ bits }: Ip): boolean {
+  return bits === 0n
 }
 
 function parseIps(texts: readonly string[]): readonly Ip[] {
@@ -214,7 +220,7 @@ export function resolveForeignRequest(service: Service, findPool?: PoolFinder): 
   }
 
   // Cilium assigns the addresses of both fields, whereas kube-vip reads only its annotation.
-  const extraSpecIps = specIp && specIp.bits !== 0n && !coversSpec ? [specIp] : []
+  const extraSpecIps = specIp && !isUnspecified(specIp) && !coversSpec ? [specIp] : []
   const requested = mode === 'cilium' ? [...annotation.ips, ...extraSpecIps] : annotation.ips
   if (requested.length === 0) return { ...common, type: 'invalidRequest', message: describeUnusable(annotation) }
 
@@ -237,11 +243,17 @@ function describeIgnoredAddresses(
   if (droppedIps.length === 0) return null
 
   const dropped = [...new Set(droppedIps.map(formatIp))]
-  const source = `The annotation ${annotation.key}${extraSpecIps.length > 0 ? ' and spec.loadBalancerIP request' : ' requests'}`
+  const source =
+    extraSpecIps.length > 0
+      ? `The annotation ${annotation.key} and spec.loadBalancerIP request`
+      : `The annotation ${annotation.key} requests`
   return `${source} more than one address for each IP family of the Service. The Service does not get ${formatList(dropped)}. Create another Service for each extra address, or remove the extra addresses from the request.`
 }
 
-/** Returns this load balancer's annotation that decides the Service's addresses, and whether they match `ips`. */
+/**
+ * Returns the key of this load balancer's own annotation that takes precedence over a foreign request for `ips`, or null
+ * if there is none. `agrees` is true if the two do not contradict each other, so that no warning is needed.
+ */
 function findOverride(
   service: Service,
   ips: readonly Ip[],
@@ -253,12 +265,18 @@ function findOverride(
     return { key: `${ANNOTATION_PREFIX}loadBalancerIPs`, agrees }
   }
 
+  // For a reservation or a GlobalService, the request is compared with the addresses that the Service has got, if any.
   const key = [RESERVATION_ANNOTATION, FLEET_ADDRESS_ANNOTATION].find((known) => service.annotations[known])
-  const held = listHeldIps(service)
-  if (key) return { key, agrees: held.length === 0 || ips.every((ip) => containsIp(held, ip)) }
+  if (key) {
+    const heldIps = listHeldIps(service)
+    const agrees = heldIps.length === 0 || ips.every((ip) => containsIp(heldIps, ip))
+    return { key, agrees }
+  }
 
+  // The annotation address-pool overrides the request only if a requested address is outside that pool.
   const poolName = getAnnotation(service, 'address-pool')
   if (!poolName || !findPool) return null
+
   const isInPool = ips.map(findPool).every((pool) => pool?.name === poolName || pool?.overlapsWith?.includes(poolName))
   return isInPool ? null : { key: `${ANNOTATION_PREFIX}address-pool`, agrees: false }
 }

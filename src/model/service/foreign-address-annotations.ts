@@ -77,6 +77,10 @@ export function checkCompatibleAnnotations(
   return warnings
 }
 
+/**
+ * Warns about annotations that request addresses from another load balancer and are ignored here. There is no warning
+ * if another annotation requests addresses and takes effect.
+ */
 function findIgnoredRequests(service: Service, findPool?: PoolFinder): readonly ForeignAnnotationWarning[] {
   const { annotations, compatibility, loadBalancerIp } = service
   const hasMetallbRequest =
@@ -85,9 +89,9 @@ function findIgnoredRequests(service: Service, findPool?: PoolFinder): readonly 
     getAnnotation(service, 'loadBalancerIPs')
   if (hasMetallbRequest || resolveForeignRequest(service)) return []
 
-  // These warnings apply even if spec.loadBalancerIP is set. kube-vip's cloud provider has written that field, so a
-  // recreated Service would lack it.
-  const supported = COMPATIBILITY_MODES.flatMap((mode) => {
+  // Cilium's and kube-vip's annotations would work if their mode were on. They get a warning even if spec.loadBalancerIP
+  // is set, because kube-vip's cloud provider has written that field, so a recreated Service would lack it.
+  const modeOffWarnings = COMPATIBILITY_MODES.flatMap((mode) => {
     const found = compatibility?.includes(mode) ? null : readAddressAnnotation(service, mode)
     if (!found) return []
 
@@ -96,16 +100,17 @@ function findIgnoredRequests(service: Service, findPool?: PoolFinder): readonly 
     const alternative = `set the annotation "${ANNOTATION_PREFIX}loadBalancerIPs: ${addresses}"${removal}`
     return buildModeOffWarning(found.key, mode, alternative)
   })
-  if (supported.length > 0 || loadBalancerIp !== '') return supported
+  if (modeOffWarnings.length > 0 || loadBalancerIp !== '') return modeOffWarnings
 
+  // The annotations of the other load balancers get a warning only if they name an address of one of our pools.
   return UNSUPPORTED_ADDRESS_ANNOTATIONS.flatMap((key) => {
+    // The value is a plain list or a JSON list such as `["192.0.2.1"]`.
     const words = annotations[key]?.slice(0, MAX_VALUE_CHARS).split(/[\s,"[\]]+/) ?? []
-    const ips = words.flatMap((word) => parseIp(word) ?? []).filter((ip) => findPool?.(ip))
-    if (ips.length === 0) return []
-    return buildIgnoredWarning(
-      key,
-      `Set the annotation "${ANNOTATION_PREFIX}loadBalancerIPs: ${ips.map(formatIp).join(',')}" instead.`,
-    )
+    const poolIps = words.flatMap((word) => parseIp(word) ?? []).filter((ip) => findPool?.(ip))
+    if (poolIps.length === 0) return []
+
+    const addresses = poolIps.map(formatIp).join(',')
+    return buildIgnoredWarning(key, `Set the annotation "${ANNOTATION_PREFIX}loadBalancerIPs: ${addresses}" instead.`)
   })
 }
 
@@ -117,6 +122,7 @@ function findIgnoredSharing(service: Service): readonly ForeignAnnotationWarning
   return [buildModeOffWarning(sharing.key, 'cilium', alternative)]
 }
 
+/** Warns if kube-vip's annotation for announcing a Service without endpoints is ignored because that mode is off. */
 function findIgnoredOptIn(service: Service): readonly ForeignAnnotationWarning[] {
   if (isAnnouncedWithoutEndpoints(service)) return []
   const wouldModeApply = isAnnouncedWithoutEndpoints({ ...service, compatibility: ['kube-vip'] })

@@ -100,11 +100,7 @@ export function findUnknownAnnotations(
 ): readonly UnknownAnnotation[] {
   const { annotations, labels = {} } = service
   const misspelled = listSimilarKeys(annotations).filter(isMisspelledAnnotation)
-  const misplaced = listSimilarKeys(labels).filter((key) => {
-    const suggestion = suggestAnnotation(key)
-    if (suggestion === RESERVATION_ANNOTATION) return !Object.hasOwn(annotations, RESERVATION_ANNOTATION)
-    return NAMES.some((name) => ANNOTATION_PREFIX + name === suggestion && !hasAnnotation(service, name))
-  })
+  const misplaced = listSimilarKeys(labels).filter((key) => isLabelMeantAsAnnotation(key, service))
 
   const unknownAnnotations = misspelled.slice(0, limit).map((key): UnknownAnnotation => {
     return { field: 'annotations', key, message: describeMisspelledAnnotation(key) }
@@ -116,6 +112,14 @@ export function findUnknownAnnotations(
   return [...unknownAnnotations, ...unknownLabels].slice(0, limit)
 }
 
+/** Returns whether the key of a label resembles a known annotation that the Service does not have. */
+function isLabelMeantAsAnnotation(key: string, service: Annotated): boolean {
+  const intendedKey = suggestAnnotation(key)
+  if (intendedKey === RESERVATION_ANNOTATION) return !Object.hasOwn(service.annotations, RESERVATION_ANNOTATION)
+  return NAMES.some((name) => ANNOTATION_PREFIX + name === intendedKey && !hasAnnotation(service, name))
+}
+
+/** Returns whether a key has a MetalLB prefix and an unknown name, or another prefix and resembles a known key. */
 function isMisspelledAnnotation(key: string): boolean {
   const name = stripAnnotationPrefix(key)
   if (name === null) return key !== RESERVATION_ANNOTATION && suggestAnnotation(key) !== undefined
@@ -156,16 +160,19 @@ const MIN_TRUNCATED_NAME_CHARS = 4
  */
 export function suggestAnnotation(key: string): string | undefined {
   const name = key.slice(key.indexOf('/') + 1)
-  const completed = name.length < MIN_TRUNCATED_NAME_CHARS ? undefined : NAMES.find((known) => known.startsWith(name))
-  const suggestion =
-    completed === undefined ? findClosestMatch(ANNOTATION_PREFIX + name, KEYS) : ANNOTATION_PREFIX + completed
 
-  // No other annotation has the prefix of `RESERVATION_ANNOTATION`.
-  const isBinding =
+  const mayBeTruncated = name.length >= MIN_TRUNCATED_NAME_CHARS
+  const completedName = mayBeTruncated ? NAMES.find((known) => known.startsWith(name)) : undefined
+  if (completedName !== undefined) return ANNOTATION_PREFIX + completedName
+
+  const closestKey = findClosestMatch(ANNOTATION_PREFIX + name, KEYS)
+  if (closestKey !== undefined) return closestKey
+
+  // The reservation annotation is the only one with its prefix, so either that prefix or a similar name identifies it.
+  const resemblesReservation =
     key.startsWith(RESERVATION_PREFIX) ||
     findClosestMatch(RESERVATION_PREFIX + name, [RESERVATION_ANNOTATION]) !== undefined
-
-  return suggestion ?? (isBinding ? RESERVATION_ANNOTATION : undefined)
+  return resemblesReservation ? RESERVATION_ANNOTATION : undefined
 }
 
 function formatSuggestion(key: string): string {
