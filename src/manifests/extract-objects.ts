@@ -66,6 +66,7 @@ function extractItem(
   item: unknown,
   { namespace, isRelevantKind, allowForeignDocuments = false, relevantTextPattern }: ExtractOptions,
 ): ExtractionResult {
+  // The outer List has been flattened already, so this List is nested in it.
   if (isList(item)) {
     if (!allowForeignDocuments || item.items.some(isMetallbRelated)) return NESTED_LIST_RESULT
     return { foreign: NON_KUBERNETES_DOCUMENTS_LABEL }

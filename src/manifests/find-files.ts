@@ -61,6 +61,9 @@ type WalkCallbacks = Readonly<{
  * Yields the paths of all YAML and JSON files in a directory tree, except hidden ones, which editors use for backup
  * copies. Symbolic links to directories are followed unless they lead back to an ancestor. Throws if the root cannot be
  * read or the tree has more than MAX_VISITED_PATHS entries.
+ *
+ * Only the recursion passes the last two parameters: `ancestorIds` concatenates the `/device.inode/` of each directory
+ * above `dir`, and `seen` counts the paths of the whole walk.
  */
 export function* walkManifestFiles(
   dir: string,

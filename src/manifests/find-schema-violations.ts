@@ -53,6 +53,7 @@ function resolveJsonPointer(pointer: string, root: unknown, rootSchema: Structur
       value = value[Number(token)]
       schema = schema.items ?? schema
     } else {
+      // A JSON pointer escapes `/` as `~1` and `~` as `~0` (RFC 6901 §3), as in the key of a label.
       const key = token.includes('~') ? token.replaceAll('~1', '/').replaceAll('~0', '~') : token
       path.push(key)
       value = isRecord(value) ? value[key] : undefined

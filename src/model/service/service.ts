@@ -255,7 +255,8 @@ function readFamilies(spec: FieldReader<V1ServiceSpec>, fillDefaults: boolean): 
   const ipFamilyPolicy = spec.getEnum('ipFamilyPolicy', POLICIES) ?? (isDualStack ? 'RequireDualStack' : 'SingleStack')
   if (headless || !fillDefaults) return { ipFamilyPolicy, ipFamilies, clusterFamilies, headless }
 
-  // Fill in the families that the API server would assign.
+  // The API server follows spec.ipFamilies, or else the cluster IPs, and IPv4 is assumed if there are neither. If the
+  // Service requires two families and has no cluster IP yet, the other family is added as the second.
   const given = [ipFamilies, clusterFamilies].find((families) => families.length > 0) ?? ['ipv4']
   const [primary] = given
   const needsSecondFamily = ipFamilyPolicy === 'RequireDualStack' && clusterFamilies.length === 0 && given.length === 1
