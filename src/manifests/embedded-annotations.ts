@@ -33,9 +33,10 @@ export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnot
 
   const visit = (value: unknown, path: FieldPath): void => {
     for (const [key, child] of listChildren(value)) {
-      if (typeof child === 'string' && REQUEST_PATTERN.test(`${key}: ${child}\n${child}`)) {
-        found.push({ ref, path: [...path, key], annotations: {} })
-      }
+      // A request is either this field (`type: LoadBalancer`) or a line within its value, if that is a YAML text.
+      const requestsAddress = typeof child === 'string' && REQUEST_PATTERN.test(`${key}: ${child}\n${child}`)
+      if (requestsAddress) found.push({ ref, path: [...path, key], annotations: {} })
+
       if (typeof child !== 'object' || child === null) continue
 
       const isAnnotationMap = /annotations$/i.test(String(key))

@@ -62,6 +62,10 @@ export function* extractObjects(
   for (const { item, path } of flattenList(value)) yield { ...extractItem(item, options), path }
 }
 
+/**
+ * Classifies one document or item of a List as foreign, unrendered, broken or in the wrong namespace. Any other item is
+ * validated against its schema and extracted.
+ */
 function extractItem(
   item: unknown,
   { namespace, isRelevantKind, allowForeignDocuments = false, relevantTextPattern }: ExtractOptions,
@@ -77,13 +81,15 @@ function extractItem(
     return { foreign: foreignKind, embeddedAnnotations: allowForeignDocuments ? findEmbeddedAnnotations(item) : [] }
   }
 
+  // If files may contain arbitrary YAML, an item of ours may be a template that still has placeholders.
   const isRelevant = !allowForeignDocuments || isMetallbRelated(item)
-  const unrenderedReason = allowForeignDocuments && isRelevant && isRecord(item) ? checkForPlaceholders(item) : null
+  const mayBeTemplate = allowForeignDocuments && isRelevant && isRecord(item)
+  const unrenderedReason = mayBeTemplate ? checkForPlaceholders(item) : null
   const parsed = parseKubeObject(item, namespace)
   if (unrenderedReason !== null) return { problems: [createUnrenderedProblem(item, parsed, unrenderedReason)] }
 
-  // Helm values may ask for a Service too. Their annotations are left out, because a problem with an annotation can
-  // only be reported for an object.
+  // An unrelated document that is no Kubernetes object, such as Helm values, may still ask for a Service. Only that
+  // request is kept. Its annotations are left out, because a problem with one can only be reported for an object.
   if (!parsed.ok && !isRelevant && !matchesObjectText(item, relevantTextPattern)) {
     return {
       foreign: NON_KUBERNETES_DOCUMENTS_LABEL,
@@ -118,6 +124,10 @@ function createUnrenderedProblem(item: unknown, parsed: ParseObjectResult, messa
   return { severity: 'warning', object, field: '', code: 'unrendered', message, transient: false }
 }
 
+/**
+ * Returns the apiVersion and kind of an irrelevant object, such as `apps/v1 Deployment`. Returns undefined if the kind
+ * is relevant, or if the item has no apiVersion or kind.
+ */
 function getForeignKind(
   item: unknown,
   isRelevantKind: NonNullable<ExtractOptions['isRelevantKind']>,

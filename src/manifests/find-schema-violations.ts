@@ -42,6 +42,7 @@ function toJsonPointer({ instancePath, keyword, params }: ErrorObject): string {
   return keyword === 'required' ? `${instancePath}/${params['missingProperty']}` : instancePath
 }
 
+/** Follows a JSON pointer such as `/spec/addresses/0` through a value and its schema, and returns what it finds in both. */
 function resolveJsonPointer(pointer: string, root: unknown, rootSchema: StructuralSchema): SchemaViolation {
   const path: (string | number)[] = []
   let value = root

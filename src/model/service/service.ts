@@ -142,17 +142,20 @@ function getRawList(spec: unknown, field: keyof V1ServiceSpec): readonly unknown
 /** Returns the ports and source ranges of a Service spec that a speaker needs. */
 function selectPortFields(spec: unknown, { keepsPorts, keepsAllProtocols }: ServiceTrimOptions): object {
   const ranges = getRawList(spec, 'loadBalancerSourceRanges')
-  const all: readonly RawPort[] = getRawList(spec, 'ports').map(asRecord)
-  const needed = new Set(keepsPorts ? selectConnectionForwardingPorts(all) : selectDataPathProbePorts(all))
+  const allPorts: readonly RawPort[] = getRawList(spec, 'ports').map(asRecord)
+  const needed = new Set(keepsPorts ? selectConnectionForwardingPorts(allPorts) : selectDataPathProbePorts(allPorts))
 
   // One other port is kept, because the meaning of a refused probe depends on whether the Service has another port.
-  const other = all.find((port) => !needed.has(port))
-  if (other) needed.add(other)
+  const otherPort = allPorts.find((port) => !needed.has(port))
+  if (otherPort) needed.add(otherPort)
 
-  // One port beyond the limit is kept, so that the speaker can report that some are not counted.
-  const ports = all
-    .filter((port, index) => needed.has(port) || (keepsAllProtocols && index <= MAX_TRAFFIC_METRICS_PORTS))
-    .map(({ port, protocol }) => (protocol && protocol !== 'TCP' ? { port, protocol } : { port }))
+  // Traffic metrics need the first ports of any protocol. One port beyond their limit is kept, so that the speaker can
+  // report that some ports are not counted.
+  const metricsPortCount = keepsAllProtocols ? MAX_TRAFFIC_METRICS_PORTS + 1 : 0
+  const keptPorts = allPorts.filter((port, index) => needed.has(port) || index < metricsPortCount)
+
+  // TCP is the default protocol and need not be stored.
+  const ports = keptPorts.map(({ port, protocol }) => (protocol && protocol !== 'TCP' ? { port, protocol } : { port }))
 
   return { ...(ports.length > 0 && { ports }), ...(ranges.length > 0 && { loadBalancerSourceRanges: ranges }) }
 }
@@ -242,6 +245,7 @@ export function describeLoadBalancerClass({ loadBalancerClass }: SpeakerCachedSe
 
 type Families = Pick<Service, 'ipFamilyPolicy' | 'ipFamilies' | 'clusterFamilies' | 'headless'>
 
+/** Reads the IP families of a Service. With `fillDefaults`, `clusterFamilies` are those that the API server would assign. */
 function readFamilies(spec: FieldReader<V1ServiceSpec>, fillDefaults: boolean): Families {
   const ipFamilies = spec.getStrings('ipFamilies').flatMap((value, index) => {
     if (value === 'IPv4') return 'ipv4'
