@@ -107,10 +107,13 @@ function isInvalidDuplicate(occurrences: readonly Occurrence[], selectRelevant?:
   const { kind } = first.entry.ref
   if (!selectRelevant && (kind === 'Service' || METALLB_KINDS.has(kind))) return true
 
-  const values = occurrences.map(({ entry: { object } }) =>
-    object && selectRelevant ? selectRelevant(omitToolAnnotations(object)) : object,
-  )
-  return values.some((value) => !isDeepStrictEqual(value, values[0]))
+  // Otherwise, the definitions must be equal in what matters to the caller. `object` is null for an invalid definition.
+  const comparedParts = occurrences.map(({ entry: { object } }) => {
+    if (!object || !selectRelevant) return object
+    return selectRelevant(omitToolAnnotations(object))
+  })
+  const [firstPart] = comparedParts
+  return comparedParts.some((part) => !isDeepStrictEqual(part, firstPart))
 }
 
 const TOOL_ANNOTATION_PATTERN = /(?:argoproj\.io|fluxcd\.io|helm\.sh|(?:kubectl|config)\.kubernetes\.io)\//
@@ -139,20 +142,29 @@ function createDuplicateProblem(
   }
 }
 
+/** The key of all problems that are listed one by one. */
+const NOT_COLLAPSED = ''
+
+/** Returns a key that is equal for `unrendered` warnings that are similar enough to be reported as one. */
+function getCollapseKey({ code, file = '', object }: Problem): string {
+  if (code !== 'unrendered') return NOT_COLLAPSED
+
+  // Objects that have placeholders in their values form one group for each kind.
+  if (object.kind !== '') return `values ${object.kind}`
+
+  // Templates that could not be parsed have no kind. All files below a chart's `templates` directory form one group.
+  return file.replace(/(^|[/\\])templates[/\\].*/, '$1templates')
+}
+
 /**
  * Collapses similar `unrendered` warnings into the first one plus a count, because a chart has many templates with the
  * same problem.
  */
 function collapseUnrendered(problems: readonly Problem[]): readonly Problem[] {
-  const groups = Map.groupBy(problems, ({ code, file = '', object }) => {
-    if (code !== 'unrendered') return ''
-    if (object.kind !== '') return `values ${object.kind}`
-    // All files below the `templates` directory of a chart form one group.
-    return file.replace(/(^|[/\\])templates[/\\].*/, '$1templates')
-  })
+  const groups = Map.groupBy(problems, getCollapseKey)
 
-  const others = groups.get('') ?? []
-  groups.delete('')
+  const others = groups.get(NOT_COLLAPSED) ?? []
+  groups.delete(NOT_COLLAPSED)
 
   const collapsed = [...groups.values()].flatMap(([first, ...more]) => {
     if (!first) return []

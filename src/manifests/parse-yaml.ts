@@ -88,6 +88,10 @@ export function parseYamlDocument(text: string, tokenBudget = getYamlTokenBudget
 
 type Composed = Readonly<{ documents: readonly Document.Parsed[]; tokens: number; limitError?: TextDiagnostic }>
 
+/**
+ * Builds the syntax trees of a YAML text: the lexer feeds the parser, which feeds the composer. The limits on depth and
+ * tokens are checked after each lexeme, and exceeding one ends the parsing with `limitError`.
+ */
 function compose(text: string, tokenBudget: number): Composed {
   const parser = new Parser()
   const composer = new Composer(OPTIONS)

@@ -53,14 +53,17 @@ export function pruneAndDefault(
   const copy: Record<string, unknown> = {}
   for (const key of Object.keys(value)) {
     const field = getFieldSchema(schema, key)
-    const child = value[key]
     if (!field) {
       onUnknown({ path: [...path, key], known: Object.keys(schema.properties ?? {}) })
-    } else if (isScalar(child)) {
-      setField(copy, key, child)
-    } else if (child !== null || field.nullable) {
-      setField(copy, key, pruneAndDefault(child, field, { path: [...path, key], onUnknown }))
+      continue
     }
+
+    // The API server drops a null unless the schema allows it.
+    const child = value[key]
+    if (child === null && !field.nullable) continue
+
+    const pruned = isScalar(child) ? child : pruneAndDefault(child, field, { path: [...path, key], onUnknown })
+    setField(copy, key, pruned)
   }
 
   for (const [key, field] of Object.entries(schema.properties ?? {})) {
