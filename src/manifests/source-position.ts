@@ -70,6 +70,7 @@ export class ManifestPositionIndex {
       this.cacheDocument(start, isAffordable ? parseYamlDocument(document).contents : null)
     }
 
+    // Without a syntax tree, the position is that of the first character of the document that is not white space.
     const contents = this.#lastDocument?.contents
     const offset = contents
       ? findFieldOffset(contents, [...path, ...parseFieldPath(field)])
