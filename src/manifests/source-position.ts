@@ -64,7 +64,10 @@ export class ManifestPositionIndex {
    */
   locateField({ start, end, path }: ManifestLocation, field: string): SourcePosition {
     const document = this.text.slice(start, end)
-    if (this.#lastDocument?.start !== start) {
+
+    const isCached = this.#lastDocument?.start === start
+    if (!isCached) {
+      // Only the first MAX_REPARSED_DOCUMENTS documents that are asked for may be parsed again, as often as needed.
       if (this.#reparsedStarts.size < MAX_REPARSED_DOCUMENTS) this.#reparsedStarts.add(start)
       const isAffordable = this.#reparsedStarts.has(start) && isCheapToReparse(document)
       this.cacheDocument(start, isAffordable ? parseYamlDocument(document).contents : null)
@@ -115,6 +118,7 @@ function findLineStarts(text: string): number[] {
   return starts
 }
 
+/** Follows a path through a syntax tree as far as it exists, and returns the character offset of the last field found. */
 function findFieldOffset(root: ParsedNode, path: FieldPath): number {
   let node: unknown = root
   let offset = root.range[0]
@@ -129,6 +133,7 @@ function findFieldOffset(root: ParsedNode, path: FieldPath): number {
   return offset
 }
 
+/** A child of a YAML node. `consumed` is the number of parts of the path that its key or index spans. */
 type ChildMatch = Readonly<{ node: unknown; offset: number; consumed: number }>
 
 /**
