@@ -118,6 +118,7 @@ export class StatusOverlay {
     // name.
     if (kind === 'Service' && !manifest) return false
 
+    // A retention record has no manifest and consists only of its status, so an empty status deletes it.
     const path = getStatusFilePath(write.object)
     if (isAddressRetentionRecord(write.object) && Object.keys(write.status).length === 0) {
       this.#files.remove(path)
@@ -130,7 +131,8 @@ export class StatusOverlay {
       manifest?.apiVersion ?? (kind === RESERVATION_KIND ? RESERVATION_API_VERSION : 'metallb.io/v1beta1')
     this.#files.write(path, { apiVersion, kind, metadata: { name, namespace, annotations }, status })
 
-    // Caching the write keeps the next refresh from reporting it as a change.
+    // Caching the write keeps the next refresh from reporting it as a change. The empty ID matches no file, so that
+    // refresh still reads the file once.
     if (kind === 'Service') this.#cache.set(path, { id: '', written })
     return true
   }
@@ -182,6 +184,7 @@ export class StatusOverlay {
     const parsed = result.type === 'read' ? parseStatusFile(String(result.bytes), path) : null
     if (parsed) {
       const { ref, written } = parsed
+      // Equal content keeps its previous object, because the store detects a change by comparing identities.
       const cached = { id, written: isDeepStrictEqual(written, before) ? before : written }
       if (!isAddressRetentionRecord(ref)) return cached
 
