@@ -172,13 +172,17 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     this.#loop.trigger()
   }
 
+  /** Reads what has changed on disk, and tells the listener. It yields at points where it may be interrupted. */
   *#sync(): Generator<void> {
     if (this.#needsManifestReload) {
       this.#needsManifestReload = false
       yield* this.#readManifests()
     }
 
-    for (const folder of ['', ...this.#statuses.folders]) this.#statusWatcher.add(join(this.#files.root, folder))
+    // Watch `.status` itself and the folders in it before reading them, so that no change is missed. `sweep` then closes
+    // the watches of all other directories.
+    this.#statusWatcher.add(join(this.#files.root))
+    for (const folder of this.#statuses.folders) this.#statusWatcher.add(join(this.#files.root, folder))
     yield* this.#statuses.refresh()
     this.#statusWatcher.sweep()
 
@@ -240,12 +244,15 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     return isDeepStrictEqual(before?.object, object) ? null : object
   }
 
+  /** Passes the problems to the listener if they have changed, and then the events. The first call always passes events. */
   #publish(changes: readonly ObjectWatchEvent[]): void {
     const isController = this.#options.role === 'controller'
     if (isController) this.#removeStaleStatuses(changes)
 
-    const retained = isController && this.#isFirstSync ? this.#statuses.readStoredReservations() : []
-    const events = [...retained.map((object) => ({ type: 'applied', object }) as const), ...changes]
+    // The controller does not watch the AddressReservation statuses, so it gets those of its predecessor once, at startup.
+    const storedReservations = isController && this.#isFirstSync ? this.#statuses.readStoredReservations() : []
+    const reservationEvents = storedReservations.map((object): ObjectWatchEvent => ({ type: 'applied', object }))
+    const events = [...reservationEvents, ...changes]
 
     const problems = this.#collectProblems()
     if (!isDeepStrictEqual(problems, this.#problems)) {
@@ -284,22 +291,22 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
   }
 }
 
+/** Throws OperationalError `noDirectory` unless `dir` is an accessible directory. */
 function requireDirectory(dir: string): void {
-  const expected = 'expected a directory of manifests (--manifests)'
-  const fail = (reason: string, cause?: unknown): never => {
-    throw new OperationalError<DirectoryErrorDetails>(
-      { code: 'noDirectory', path: dir },
-      `${dir}: ${reason}; ${expected}`,
-      cause,
-    )
+  const createError = (reason: string, cause?: unknown) => {
+    const message = `${dir}: ${reason}; expected a directory of manifests (--manifests)`
+    return new OperationalError<DirectoryErrorDetails>({ code: 'noDirectory', path: dir }, message, cause)
   }
 
+  let isDirectory: boolean
   try {
-    if (!statSync(dir).isDirectory()) fail('it is not a directory')
+    isDirectory = statSync(dir).isDirectory()
   } catch (thrown) {
-    if (getErrorCode(thrown) === '') throw thrown
-    fail(describeFileError(thrown), thrown)
+    const isSystemError = getErrorCode(thrown) !== ''
+    throw isSystemError ? createError(describeFileError(thrown), thrown) : thrown
   }
+
+  if (!isDirectory) throw createError('it is not a directory')
 }
 
 const LOCK_FILE_PATTERN = /^controller\.(\d+)\.(\d+)\.([\da-f]+)\.lock$/

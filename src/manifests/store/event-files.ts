@@ -31,14 +31,20 @@ export class EventFileStore {
   /** Records an Event at the RFC 3339 time `now`. Throws OperationalError if the write fails. */
   write({ object, type, reason, message }: EventWrite, now: string): void {
     const { kind, namespace, name } = object
+
+    // Repetitions of an Event have the same hash, so they go to the same file and raise its count.
     const identity = JSON.stringify([kind, namespace, name, type, reason, message])
-    const path = join('events', buildStatusFileName(object, `.${hash('sha256', identity).slice(0, 16)}`))
+    const digest = hash('sha256', identity).slice(0, 16)
+    const path = join('events', buildStatusFileName(object, `.${digest}`))
     const { count, firstTimestamp = now } = this.#read(path)
+
+    // The file is `<namespace>.<name>.<hash>.json`, and the Event's name is `<name>.<hash>`.
+    const eventName = basename(path, '.json').slice(`${namespace}.`.length)
 
     this.#files.write(path, {
       apiVersion: 'v1',
       kind: 'Event',
-      metadata: { name: basename(path, '.json').slice(namespace.length + 1), namespace },
+      metadata: { name: eventName, namespace },
       involvedObject: { kind, namespace, name },
       type,
       reason: convertCodeToApiReason(reason),

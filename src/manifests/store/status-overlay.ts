@@ -175,6 +175,10 @@ export class StatusOverlay {
     }
   }
 
+  /**
+   * Builds the cache entry for a status file that has changed. If the file is invalid, the entry has a problem and keeps
+   * the content from `before`.
+   */
   #read(
     path: string,
     result: Extract<FileReadResult, { id: string }>,
