@@ -181,7 +181,7 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
 
     // Watch `.status` itself and the folders in it before reading them, so that no change is missed. `sweep` then closes
     // the watches of all other directories.
-    this.#statusWatcher.add(join(this.#files.root))
+    this.#statusWatcher.add(this.#files.root)
     for (const folder of this.#statuses.folders) this.#statusWatcher.add(join(this.#files.root, folder))
     yield* this.#statuses.refresh()
     this.#statusWatcher.sweep()
