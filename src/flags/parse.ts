@@ -65,7 +65,10 @@ export function parseFlags(flags: FlagSet, argv: readonly string[], env: Environ
   return { values: Object.fromEntries(values), warnings }
 }
 
-/** Splits an argument into the flag name and its value, if the value is in the same argument. */
+/**
+ * Splits an argument into the flag name and its value, if the value is in the same argument. The name is '' if the
+ * argument is not a flag.
+ */
 function splitFlagArgument(arg: string): readonly [name: string, text?: string] {
   const [, name = '', text] = /^--?([^-=][^=]*)(?:=([\s\S]*))?$/.exec(arg) ?? []
   return text === undefined ? [name] : [name, text]
