@@ -139,14 +139,20 @@ export function defineListenAddressFlag(options: Readonly<{ help: string; env?: 
 export function parseListenAddress(value: string): ListenAddress | undefined {
   if (value === '') return null
 
-  const [, bracketed, plain = '', digits = ''] = /^(?:\[([^\]]+)\]:|([^:[\]]*):)?(\d{1,5})$/.exec(value) ?? []
-  const port = Number(digits)
+  // The host is optional, and is either in brackets or contains no colon.
+  const match = /^(?:\[([^\]]+)\]:|([^:[\]]*):)?(\d{1,5})$/.exec(value)
+  if (!match) return undefined
+
+  const [, bracketedHost, plainHost = '', portText] = match
+  const port = Number(portText)
   if (port < 1 || port > 65_535) return undefined
-  if (bracketed === undefined && plain === '') return { address: null, port }
+
+  const host = bracketedHost ?? plainHost
+  if (host === '') return { address: null, port }
 
   // An IPv6 address must be in brackets, and an IPv4 address must not.
-  const address = parseIp(bracketed ?? plain)
-  const expectedFamily = bracketed === undefined ? 'ipv4' : 'ipv6'
+  const address = parseIp(host)
+  const expectedFamily = bracketedHost === undefined ? 'ipv4' : 'ipv6'
   return address?.family === expectedFamily ? { address, port } : undefined
 }
 
@@ -160,11 +166,14 @@ export type RemoteEndpoint = Readonly<{ address: Ip; port: number }> | null
 export function defineRemoteEndpointFlag(options: Readonly<{ help: string; port: number }>): Flag<RemoteEndpoint> {
   const { port: defaultPort, ...rest } = options
   const parse = (value: string): RemoteEndpoint | undefined => {
+    // An empty value leaves the flag unset.
+    if (value === '') return null
+
     const bareAddress = parseIp(value)
     if (bareAddress) return { address: bareAddress, port: defaultPort }
 
+    // The syntax with a port is that of a listen address, except that a port alone is invalid.
     const endpoint = parseListenAddress(value)
-    if (endpoint === null) return null
     return endpoint?.address ? { address: endpoint.address, port: endpoint.port } : undefined
   }
 
