@@ -109,6 +109,7 @@ export class EntryTable {
     this.#quota.charge(getTenantOfKey(copy), records.length)
     this.#lists.set(copy, records)
     this.#copies.add(copy)
+    // The last record of an entry is in effect, so the copy goes to the front.
     for (const record of records) {
       const key = getEntryKey(Buffer.from(record, 'latin1'))
       this.#records.get(key)?.unshift(record)

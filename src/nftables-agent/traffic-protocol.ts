@@ -86,6 +86,8 @@ export class TrafficReadingDecoder {
   /** Consumes the first message in `bytes`. Returns the result if it was the last one. */
   push(bytes: Buffer): TrafficReading | undefined {
     if (bytes[0] === MESSAGE_TYPES.counters) {
+      // Counter messages are copied undecoded into buffers of CHUNK_BYTES. A new buffer begins when the previous one is
+      // full.
       const offset = this.#length % CHUNK_BYTES
       if (offset === 0) this.#chunks.push(Buffer.alloc(CHUNK_BYTES))
       this.#chunks.at(-1)?.set(bytes.subarray(0, TRAFFIC_MESSAGE_BYTES), offset)
@@ -93,6 +95,7 @@ export class TrafficReadingDecoder {
       return undefined
     }
 
+    // This is the end message.
     const errno = bytes.readUInt16BE(ERRNO_OFFSET)
     if (errno !== 0) return { ok: false, reason: getSystemErrorName(-errno) }
     const tableHandles = { ipv4: readValue(bytes, 0), ipv6: readValue(bytes, 1) }
