@@ -85,14 +85,22 @@ export class EntryTable {
     if (records.length === 0) this.#lists.delete(service)
     else this.#lists.set(service, records)
 
-    // A retained copy precedes a Service's equal record, and must keep that position when the Service is removed.
-    const find = (all: readonly string[], record: string) =>
-      this.#copies.has(service) ? all.indexOf(record) : all.lastIndexOf(record)
-    for (const record of before) this.#updateEntry(record, (all) => all.toSpliced(find(all, record), 1))
+    // Each entry has a list with one record from every Service that needs it, and the last record is in effect. The
+    // Service's old records are removed from these lists, and then its new ones are appended.
+    //
+    // Equal records look the same, whoever owns them. Retained copies are at the front of a list and must stay there, so
+    // a copy removes the first equal record, and a Service the last.
+    const isRetainedCopy = this.#copies.has(service)
+    for (const record of before) {
+      this.#updateEntry(record, (entryRecords) => {
+        const index = isRetainedCopy ? entryRecords.indexOf(record) : entryRecords.lastIndexOf(record)
+        return entryRecords.toSpliced(index, 1)
+      })
+    }
     this.#copies.delete(service)
 
     // Unlike a spread, `concat` reserves no spare capacity, which would cost 130 bytes per entry.
-    for (const record of records) this.#updateEntry(record, (all) => all.concat(record))
+    for (const record of records) this.#updateEntry(record, (entryRecords) => entryRecords.concat(record))
     return true
   }
 
@@ -142,27 +150,44 @@ export class EntryTable {
     return count !== undefined && count === this.#records.get(getBucketZeroKey(loosePut))?.length
   }
 
-  #updateEntry(record: string, change: (all: readonly string[]) => string[]): void {
+  /**
+   * Applies `change` to the list of records of the entry that `record` belongs to. Queues a `put` of the record that is
+   * then in effect, or a `delete` if none is left.
+   */
+  #updateEntry(record: string, change: (entryRecords: readonly string[]) => string[]): void {
     const put = Buffer.from(record, 'latin1')
     const key = getEntryKey(put)
-    const all = change(this.#records.get(key) ?? [])
-    const last = all.at(-1)
+    const entryRecords = change(this.#records.get(key) ?? [])
+    const recordInEffect = entryRecords.at(-1)
 
-    if (last === undefined) this.#records.delete(key)
-    else this.#records.set(key, all)
-    this.#changes.set(key, last === undefined ? encodeDeleteEntryRecord(put) : Buffer.from(last, 'latin1'))
-
-    if (isLooseReversePathRecord(put)) {
-      const addressKey = getBucketZeroKey(put)
-      const others = (this.#looseRecords.get(addressKey) ?? []).filter((other) => other !== record)
-      if (last !== undefined) others.push(record)
-      if (others.length > 0) this.#looseRecords.set(addressKey, others)
-      else this.#looseRecords.delete(addressKey)
+    const isDeleted = recordInEffect === undefined
+    if (isDeleted) {
+      this.#records.delete(key)
+      this.#changes.set(key, encodeDeleteEntryRecord(put))
+    } else {
+      this.#records.set(key, entryRecords)
+      this.#changes.set(key, Buffer.from(recordInEffect, 'latin1'))
     }
 
-    // Only the key of a bucket 0 can be found in `#looseRecords`.
-    const affectedLooseRecords = isLooseReversePathRecord(put) ? [record] : (this.#looseRecords.get(key) ?? [])
-    for (const loose of affectedLooseRecords) {
+    // A loose reverse-path check applies only while all Services of the address allow it (see `#isUnanimous`). That can
+    // change with the loose record itself, or with bucket 0 of the address, which every such Service has.
+    if (isLooseReversePathRecord(put)) {
+      const bucketZeroKey = getBucketZeroKey(put)
+      const looseRecords = (this.#looseRecords.get(bucketZeroKey) ?? []).filter((other) => other !== record)
+      if (!isDeleted) looseRecords.push(record)
+      if (looseRecords.length > 0) this.#looseRecords.set(bucketZeroKey, looseRecords)
+      else this.#looseRecords.delete(bucketZeroKey)
+
+      this.#queueLooseRecords([record])
+    } else {
+      // This finds records only if the changed entry is a bucket 0.
+      this.#queueLooseRecords(this.#looseRecords.get(key) ?? [])
+    }
+  }
+
+  /** Queues a `put` for each loose reverse-path record that all Services of its address allow, and else a `delete`. */
+  #queueLooseRecords(looseRecords: readonly string[]): void {
+    for (const loose of looseRecords) {
       const loosePut = Buffer.from(loose, 'latin1')
       const update = this.#isUnanimous(loosePut) ? loosePut : encodeDeleteEntryRecord(loosePut)
       this.#changes.set(getEntryKey(loosePut), update)
@@ -170,17 +195,23 @@ export class EntryTable {
   }
 }
 
+/** Encodes the rules of a Service as `put` records: its ports, then the settings of each address, then the source ranges. */
 function encodeList({ forwards, rejects }: ServiceForwardingRules): readonly Buffer[] {
+  // The protocol represents the reject rule of an address as its port 0.
   const rejectRules = rejects.map((ip) => ({ ip, port: 0 }))
   const puts = [...forwards, ...rejectRules].map(encodePortRecord)
 
+  // All ports of an address have the same targets and interfaces, so one entry for each address is enough.
   const byAddress = new Map(forwards.map((entry) => [`${entry.ip.family} ${entry.ip.bits}`, entry]))
   for (const entry of byAddress.values()) {
     const { ip, targets, buckets, links = [] } = entry
     puts.push(...encodeAddressRecords(entry))
-    const linkPuts = links.map((link) => encodeAllowedInterfaceRecord(ip, link))
-    // A list without targets does not constrain where copies go, so it must not relax the check for another list.
-    puts.push(...linkPuts.filter((put) => targets.length > 0 || buckets || !isLooseReversePathRecord(put)))
+
+    // A Service without targets does not constrain where forwarded packets go. It must therefore not count as allowing
+    // the loose reverse-path check, which would also apply to the other Services of the address.
+    const hasTargets = targets.length > 0 || buckets !== undefined
+    const interfacePuts = links.map((link) => encodeAllowedInterfaceRecord(ip, link))
+    puts.push(...interfacePuts.filter((put) => hasTargets || !isLooseReversePathRecord(put)))
   }
 
   for (const { ip, port, sourceRanges = [] } of forwards) {
