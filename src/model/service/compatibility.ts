@@ -145,15 +145,14 @@ export function readAddressAnnotation(service: Annotated, mode: CompatibilityMod
   const entries = splitList(annotation.value, MAX_LISTED_ADDRESSES)
   if (entries.length === 0) return null
 
-  // The unspecified address (0.0.0.0 or ::) is unusable too. With it, a Service asks kube-vip for a DHCP lease.
-  const isUsable = (ip: Ip | undefined) => ip !== undefined && !isUnspecified(ip)
-  const ips = parseIps(entries).filter(isUsable)
-  const unusable = entries.filter((entry) => !isUsable(parseIp(entry)))
+  const ips = parseIps(entries).filter(isUsableAddress)
+  const unusable = entries.filter((entry) => !isUsableAddress(parseIp(entry)))
   return { ...annotation, mode, ips, unusable }
 }
 
-function isUnspecified({ bits }: Ip): boolean {
-  return bits === 0n
+/** Returns whether an address is valid and is not 0.0.0.0 or ::, with which a Service asks kube-vip for a DHCP lease. */
+function isUsableAddress(ip: Ip | undefined): boolean {
+  return ip !== undefined && ip.bits !== 0n
 }
 
 function parseIps(texts: readonly string[]): readonly Ip[] {
@@ -220,7 +219,7 @@ export function resolveForeignRequest(service: Service, findPool?: PoolFinder): 
   }
 
   // Cilium assigns the addresses of both fields, whereas kube-vip reads only its annotation.
-  const extraSpecIps = specIp && !isUnspecified(specIp) && !coversSpec ? [specIp] : []
+  const extraSpecIps = specIp && isUsableAddress(specIp) && !coversSpec ? [specIp] : []
   const requested = mode === 'cilium' ? [...annotation.ips, ...extraSpecIps] : annotation.ips
   if (requested.length === 0) return { ...common, type: 'invalidRequest', message: describeUnusable(annotation) }
 
