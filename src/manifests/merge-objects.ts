@@ -89,7 +89,7 @@ function groupDefinitionsByObjectKey(files: readonly ManifestFile[]): ReadonlyMa
   return occurrences
 }
 
-// Returns the definition that takes effect: the last valid one, or the last one if all are invalid.
+/** Returns the definition that takes effect: the last valid one, or the last one if all are invalid. */
 function selectEffective(occurrences: readonly Occurrence[]): Occurrence {
   const winner = occurrences.findLast(({ entry }) => entry.object !== null) ?? occurrences.at(-1)
   if (!winner) throw new RangeError('an object must have at least one definition')

@@ -206,7 +206,7 @@ function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementG
   }
 }
 
-// Lists the valid address entries of all pools, numbered in order.
+/** Lists the valid address entries of all pools, numbered in order. */
 function listEntries(pools: readonly ParsedPool[]): Entry[] {
   const entries: Entry[] = []
   for (const { pool, positions } of pools) {

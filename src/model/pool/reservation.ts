@@ -178,7 +178,7 @@ function createSpecError(field: string, message: string): Reservation['error'] {
   return { field: `spec.${field}`, message }
 }
 
-// Returns the first error in the spec of an AddressReservation, or null if the spec is valid.
+/** Returns the first error in the spec of an AddressReservation, or null if the spec is valid. */
 function validateSpec(spec: v.InferOutput<typeof ReservationSpec>): Reservation['error'] {
   const given = spec.addresses
   const invalid = given.find((text) => !parseIp(text))
