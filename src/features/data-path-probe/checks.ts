@@ -61,6 +61,7 @@ function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOu
   if (!counts && !isAnnounced) return { notApplicable: 'no Service is announced', notChecked }
   // An outdated CRD prunes the status field that holds the probe results.
   if (listLiveSpeakerStates(snapshot).some(hasOutdatedCrd)) return { unknown: 'the ConfigurationState CRD is outdated' }
+  // Only successful probes have a time in the counts, so without one nothing has been verified.
   if (!counts?.oldestProbeAt) return { notApplicable: summary, notChecked, limits }
 
   const age = formatApproximateAge(counts.oldestProbeAt, nowMs)

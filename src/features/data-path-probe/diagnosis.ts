@@ -47,6 +47,9 @@ const FIREWALL_HINT = `A firewall may block only the probes. ${DATA_PATH_OPT_OUT
 /**
  * Returns one finding for each node that is the likely cause, and one for each other failing Service. A failure that a
  * NetworkPolicy may explain is never held against a node.
+ *
+ * A speaker's report has a limited size. `listed` has the results that the reports contain in full, and `unlisted` has
+ * only the counts of the remaining results, by announcing node.
  */
 export function diagnoseDataPath(
   { listed, unlisted }: CurrentDataPathResults,
@@ -60,6 +63,7 @@ export function diagnoseDataPath(
     paths: new Set(passed.map(getPathKey)),
   }
 
+  // First blame the nodes. The failures of a node are judged together only if they have the same outcome.
   const mayBeFaultOfNode = (failure: Failure) =>
     failure.outcome !== 'intermittent' &&
     !facts.hasClosedTargetPort(failure.service) &&
@@ -67,6 +71,7 @@ export function diagnoseDataPath(
   const byNode = Map.groupBy(failures.filter(mayBeFaultOfNode), ({ node, outcome }) => `${node} ${outcome}`)
   const ofBrokenNodes = [...byNode.values()].filter((ofNode) => isNodeTheCause(ofNode, successes))
 
+  // The failures that no broken node explains are blamed on their Services.
   const explained = new Set(ofBrokenNodes.flat())
   const unexplained = failures.filter((failure) => !explained.has(failure))
   const byService = Map.groupBy(unexplained, ({ service }) => service)
@@ -96,7 +101,10 @@ export function reviseClosedPorts(
   )
 }
 
-/** If the check of the Pods reports the same code, the finding of that check replaces this finding. */
+/**
+ * Warns that one of several ports of a Service refuses connections. The controller also checks the Pods directly. If
+ * that check reports `targetPortClosed` for the Service, its finding replaces this one (`causedBy`).
+ */
 function buildClosedPortFinding(result: ObservedDataPathResult, facts: DataPathServiceFacts): Finding {
   const { service, port } = result
   const named = facts.getPolicyVerdict(result)?.policy
@@ -188,7 +196,8 @@ function buildServiceFinding(
   successes: Successes,
   facts: DataPathServiceFacts,
 ): readonly Finding[] {
-  // A port that admits its clients on purpose must not hide another that is broken.
+  // A failure has a `networkPolicy` if that policy blocks the probes on purpose. Such a failure must not hide a port
+  // that is really broken, so it is described only if there is no other.
   const first = failures.find(({ networkPolicy }) => networkPolicy === undefined) ?? failures[0]
   if (!first) return []
 
@@ -197,6 +206,7 @@ function buildServiceFinding(
   const symptom = describeFailedPath({ address, port, node: formatList(nodes) }, outcome, from)
 
   const verdict = facts.getPolicyVerdict(first)
+  // A failure is isolated if the probes of this Service are lost, although other probes get through the same nodes.
   const isIsolated = outcome !== 'reset' && nodes.every((node) => successes.nodes.has(node))
   const causes =
     describePolicyCause(verdict, facts) ?? describeServiceCauses(first, { nodes, isIsolated, successes }, facts)
