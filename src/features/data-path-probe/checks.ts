@@ -50,15 +50,16 @@ function checkDataPath(snapshot: ClusterSnapshot<'ConfigurationState'>): CheckOu
   const { findings = [], notChecked: skipped = [], errors = [], unprobed } = dataPath ?? {}
   const { services, dataPath: counts } = overview
 
-  const isAnnounced = services.some(({ state }) => state === 'Announced')
-  const isIncomplete = counts ? counts.pending > 0 : isAnnounced
-  const notChecked = [...skipped, ...(isIncomplete ? [describeUnprobedPaths(counts, unprobed)] : [])]
+  // The counts are absent until a speaker has reported a probe.
+  const isAnyServiceAnnounced = services.some(({ state }) => state === 'Announced')
+  const hasUnprobedPaths = counts ? counts.pending > 0 : isAnyServiceAnnounced
+  const notChecked = hasUnprobedPaths ? [...skipped, describeUnprobedPaths(counts, unprobed)] : [...skipped]
   const limits = counts?.ok ? PROBE_LIMITS : []
   const summary = counts ? formatDataPathSummary(counts) : 'no speaker has reported a probe yet'
 
   if (findings.length > 0) return { findings, summary, notChecked: [...notChecked, ...errors], limits }
   if (errors.length > 0) return { unknown: errors.map(endSentence).join(' '), notChecked, limits }
-  if (!counts && !isAnnounced) return { notApplicable: 'no Service is announced', notChecked }
+  if (!counts && !isAnyServiceAnnounced) return { notApplicable: 'no Service is announced', notChecked }
   // An outdated CRD prunes the status field that holds the probe results.
   if (listLiveSpeakerStates(snapshot).some(hasOutdatedCrd)) return { unknown: 'the ConfigurationState CRD is outdated' }
   // Only successful probes have a time in the counts, so without one nothing has been verified.

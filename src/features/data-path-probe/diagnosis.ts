@@ -57,8 +57,9 @@ export function diagnoseDataPath(
 ): readonly Finding[] {
   const failures = listed.filter((result): result is Failure => isDataPathFailure(result.outcome))
   const passed = listed.filter(({ outcome }) => outcome === 'ok' || outcome === 'intermittent')
+  const countsWithSuccess = unlisted.filter(({ ok }) => ok > 0)
   const successes = {
-    nodes: new Set([...passed, ...unlisted.filter(({ ok }) => ok > 0)].map(({ node }) => node)),
+    nodes: new Set([...passed, ...countsWithSuccess].map(({ node }) => node)),
     ports: new Set(passed.filter(({ outcome }) => outcome === 'ok').map(getPortKey)),
     paths: new Set(passed.map(getPathKey)),
   }
@@ -78,11 +79,11 @@ export function diagnoseDataPath(
 
   const nodesWithListedFailures = new Set(failures.map(({ node }) => node))
   const nodesWithUnlistedFailures = new Set(unlisted.flatMap(({ node, failed }) => (failed > 0 ? node : [])))
-  const unlistedNodes = nodesWithUnlistedFailures.difference(nodesWithListedFailures)
+  const nodesWithOnlyUnlistedFailures = nodesWithUnlistedFailures.difference(nodesWithListedFailures)
 
   return [
     ...ofBrokenNodes.flatMap((ofNode) => buildNodeFinding(ofNode, successes, facts)),
-    ...Array.from(unlistedNodes, buildUnlistedFinding),
+    ...Array.from(nodesWithOnlyUnlistedFailures, buildUnlistedFinding),
     ...[...byService.values()].flatMap((ofService) => buildServiceFinding(ofService, successes, facts)),
     ...listed.filter(({ outcome }) => outcome === 'closed').map((result) => buildClosedPortFinding(result, facts)),
   ]
@@ -107,8 +108,9 @@ export function reviseClosedPorts(
  */
 function buildClosedPortFinding(result: ObservedDataPathResult, facts: DataPathServiceFacts): Finding {
   const { service, port } = result
-  const named = facts.getPolicyVerdict(result)?.policy
-  const filter = named ? `the NetworkPolicy ${named}` : (nameUnreadPolicy(result, facts) ?? 'a firewall')
+  const suspectedPolicy = facts.getPolicyVerdict(result)?.policy
+  const unknownFilter = nameUnreadPolicy(result, facts) ?? 'a firewall'
+  const filter = suspectedPolicy ? `the NetworkPolicy ${suspectedPolicy}` : unknownFilter
   const message = `Port ${port} of Service ${service} refuses connections. The Service has other ports, so this port may be unused. If clients need the port, check that the Pods listen on its targetPort, and not only on 127.0.0.1. Also check that ${filter} does not reject the connections.`
 
   const code = 'targetPortClosed'
@@ -140,6 +142,7 @@ function countServices(failures: readonly Failure[]): number {
   return new Set(failures.map(({ service }) => service)).size
 }
 
+/** Builds the finding that blames a node. All `failures` go through that node and have the same outcome. */
 function buildNodeFinding(
   failures: readonly Failure[],
   successes: Successes,
@@ -155,20 +158,23 @@ function buildNodeFinding(
     count === 1
       ? `${describeServiceFailure(first.service, facts)} ${describeFailedPath(first, outcome, from)}`
       : `${scope} through ${node} (${DATA_PATH_FAILURE_LABELS[outcome]}, probed from ${from}).`
-  const concerns = [`Node ${node}` as const, ...new Set(failures.map(({ service }) => `Service ${service}` as const))]
+  const serviceNames = new Set(failures.map(({ service }) => `Service ${service}` as const))
+  const concerns = [`Node ${node}` as const, ...serviceNames]
 
-  const unread = nameUnreadPolicy(first, facts)
+  // If other probes get through the node, a host firewall may admit only the clients of these Services. That is
+  // unlikely if a port works through another node, or if the Pods do not accept the controller's connections either.
+  const speaksAgainstFirewall = (failure: Failure) =>
+    successes.ports.has(getPortKey(failure)) || facts.hasSilentPods(failure.service)
+  const mayBeFirewall = successes.nodes.has(node) && !failures.some(speaksAgainstFirewall)
+
+  const unreadPolicyKind = nameUnreadPolicy(first, facts)
   const suspectsSwitch = outcome === 'timeout' && failures.every(({ service }) => facts.isBalanced(service))
-  // A host firewall may admit only the clients of these Services. The node is still named: see `isNodeTheCause`.
-  const mayBeFirewall =
-    successes.nodes.has(node) &&
-    !failures.some((failure) => successes.ports.has(getPortKey(failure)) || facts.hasSilentPods(failure.service))
   const describeCauses = (where: string) =>
     joinSentences([
       suspectsSwitch &&
         `Check first that the switch lets ${where} reply from a balanced address (IP source guard, port security).`,
       describeLikelyCauses(outcome, where),
-      describeAlternative(unread, choosePolicyHint(first, facts)),
+      describeAlternative(unreadPolicyKind, choosePolicyHint(first, facts)),
       mayBeFirewall && FIREWALL_HINT,
     ])
 
@@ -191,6 +197,7 @@ function buildUnlistedFinding(node: string): Finding {
   return { ...BASE, message, concerns: [`Node ${node}`] }
 }
 
+/** Builds the finding that blames a Service. All `failures` belong to that Service, and the message describes one. */
 function buildServiceFinding(
   failures: readonly Failure[],
   successes: Successes,
@@ -216,19 +223,28 @@ function buildServiceFinding(
   const mayBeFirewall = isAlwaysLost && !verdict?.policy && !facts.hasSilentPods(service)
 
   const concerns = [`Service ${service}`] as const
+  const severity = mayBeFirewall || mayAdmitOnlyClients(first, facts) ? 'warning' : 'error'
+  const headline = describeServiceFailure(service, facts)
+  const message = joinSentences([headline, symptom, causes, mayBeFirewall && FIREWALL_HINT])
+
+  // Intermittent failures may be a symptom of packet loss that another check reports. With the policy Cluster, the
+  // lossy link may also be that of a Pod's node, which can be any node.
+  const isOnlyIntermittent = failures.every((failure) => failure.outcome === 'intermittent')
+  const packetLossCauses: Finding['causedBy'] = facts.keepsClientAddress(service)
+    ? [from, ...nodes].map((node) => ({ code: 'packetLoss', objects: [`Node ${node}`] }))
+    : [{ code: 'packetLoss' }]
+
   return [
     {
       ...BASE,
-      severity: mayBeFirewall || mayAdmitOnlyClients(first, facts) ? 'warning' : 'error',
-      message: joinSentences([describeServiceFailure(service, facts), symptom, causes, mayBeFirewall && FIREWALL_HINT]),
-      ...(failures.every((failure) => failure.outcome === 'intermittent') && {
+      severity,
+      message,
+      ...(isOnlyIntermittent && {
         sharedMessage: `Some probes fail through ${formatList(nodes)}. ${causes}`,
-        // With the policy Cluster, the lossy link may also be that of a Pod's node, which can be any node.
-        causedBy: facts.keepsClientAddress(service)
-          ? [from, ...nodes].map((node) => ({ code: 'packetLoss', objects: [`Node ${node}`] }))
-          : [{ code: 'packetLoss' }],
+        causedBy: packetLossCauses,
       }),
       concerns,
+      // A closed targetPort replaces packet loss as the cause.
       ...(facts.hasClosedTargetPort(service) && { causedBy: [{ code: 'targetPortClosed', objects: concerns }] }),
     },
   ]
@@ -257,19 +273,26 @@ function describeServiceCauses(
   facts: DataPathServiceFacts,
 ): string {
   const { outcome, node } = failure
-  const others =
-    outcome === 'reset' && successes.paths.has(getPathKey(failure))
-      ? 'The probe succeeds in the other IP family, so check that the Pods listen on both 0.0.0.0 and [::].'
-      : describeLikelyCauses(outcome, nodes.length === 1 ? node : 'each node')
+  const isRefusedInOneFamily = outcome === 'reset' && successes.paths.has(getPathKey(failure))
+  const where = nodes.length === 1 ? node : 'each node'
+  const otherCauses = isRefusedInOneFamily
+    ? 'The probe succeeds in the other IP family, so check that the Pods listen on both 0.0.0.0 and [::].'
+    : describeLikelyCauses(outcome, where)
 
   const policyHint = choosePolicyHint(failure, facts)
-  const named = facts.getPolicyVerdict(failure)?.policy
-  const unread = nameUnreadPolicy(failure, facts)
-  const suspect = named ? `the NetworkPolicy ${named}` : isIsolated && unread
-  if (suspect) return `Check first whether ${suspect} blocks the Pods. ${policyHint} ${others}`
+  const blamePolicyFirst = (policy: string) =>
+    `Check first whether ${policy} blocks the Pods. ${policyHint} ${otherCauses}`
+
+  const suspectedPolicy = facts.getPolicyVerdict(failure)?.policy
+  if (suspectedPolicy) return blamePolicyFirst(`the NetworkPolicy ${suspectedPolicy}`)
+
+  // A policy that has not been read is the likeliest cause only if the nodes work for other Services.
+  const unreadPolicyKind = nameUnreadPolicy(failure, facts)
+  if (isIsolated && unreadPolicyKind) return blamePolicyFirst(unreadPolicyKind)
 
   const mayBeEndpoints = isIsolated && outcome !== 'intermittent'
-  return joinSentences([others, describeAlternative(unread, policyHint), mayBeEndpoints && ENDPOINTS_HINT])
+  const policyAlternative = describeAlternative(unreadPolicyKind, policyHint)
+  return joinSentences([otherCauses, policyAlternative, mayBeEndpoints && ENDPOINTS_HINT])
 }
 
 /** Describes a NetworkPolicy that is known to block the probe. Returns null if there is none. */
