@@ -39,7 +39,12 @@ export type PolicyVerdict = Readonly<
   { type: 'outsideOnly' | 'noClients' | 'possible'; policy: string } | { type: 'ruledOut'; policy?: never }
 >
 
-/** Evaluates the NetworkPolicies of a Service's namespace for one probe. */
+/**
+ * Evaluates the NetworkPolicies of a Service's namespace for one probe. Policies are additive: a connection is admitted
+ * if any policy that selects the Pods admits it, and a rule with an empty `from` admits every source.
+ *
+ * Only the labels in the Service's selector are known, so a policy may select the Pods certainly or only possibly.
+ */
 export function evaluateNetworkPolicies(
   policies: readonly Json<V1NetworkPolicy>[],
   { podLabels, targetPort, sources }: ProbedConnection,

@@ -200,7 +200,8 @@ const OnDemandResult = v.object({
 export function parseDataPathReport(state: ConfigurationState): DataPathReport {
   const { updateTime, nodes, results } = parseWithFallbacks(Status, state.status.dataPath)
 
-  // A time of 0 means that there is none, and stays 0.
+  // The report has the times of the speaker's clock, which may be wrong. All of them are shifted by the difference
+  // between the API server's time of the write and the speaker's. A time of 0 means that there is none, and stays 0.
   const updatedAtMs = updateTime && readServerTimeMs(state, 'updateTime', updateTime)
   const toServerTime = (atMs: number) => atMs && atMs + updatedAtMs - updateTime
 

@@ -117,6 +117,7 @@ export function findUnprobedPaths(
     const unfinished = counts.reduce((sum, { pending }) => sum + pending, 0)
     unreported += Math.max(0, paths.length - finished - unfinished)
 
+    // The counts do not say to which paths they belong, so paths can be named only if no counted probe has finished.
     if (finished === 0) {
       for (const { name } of paths) names.add(name)
     }
