@@ -49,34 +49,38 @@ export function evaluateNetworkPolicies(
   policies: readonly Json<V1NetworkPolicy>[],
   { podLabels, targetPort, sources }: ProbedConnection,
 ): PolicyVerdict {
+  // The policies that may select the Pods, each with those of its rules that may apply to the port.
   const candidates = policies.filter(restrictsIngress).flatMap(({ metadata, spec }) => {
     const selection = matchPodSelector(spec?.podSelector, podLabels)
     if (selection === 'no') return []
 
     const rules = (spec?.ingress ?? []).flatMap(({ ports = [], from = [] }) => {
-      const port = matchPort(ports, targetPort)
-      return port === 'no' ? [] : { port, from }
+      const portMatch = matchPort(ports, targetPort)
+      return portMatch === 'no' ? [] : { portMatch, from }
     })
-    const admitsAll = rules.some(({ port, from }) => port === 'yes' && from.length === 0)
-    return { name: metadata?.name ?? '', isSure: selection === 'yes', admitsAll, rules }
+    const admitsAll = rules.some(({ portMatch, from }) => portMatch === 'yes' && from.length === 0)
+    return { name: metadata?.name ?? '', certainlySelects: selection === 'yes', admitsAll, rules }
   })
 
-  const selecting = candidates.filter(({ isSure }) => isSure)
-  const blocking = [...selecting, ...candidates].find(({ admitsAll }) => !admitsAll)
-  if (!blocking || selecting.some(({ admitsAll }) => admitsAll)) return { type: 'ruledOut' }
+  // The suspect is a policy that restricts the sources, preferably one that certainly selects the Pods.
+  const selecting = candidates.filter(({ certainlySelects }) => certainlySelects)
+  const suspect = [...selecting, ...candidates].find(({ admitsAll }) => !admitsAll)
+  if (!suspect || selecting.some(({ admitsAll }) => admitsAll)) return { type: 'ruledOut' }
 
   const admitsProbe = ({ ipBlock }: Peer) => sources.some((source) => isInIpBlock(ipBlock, source))
   const mayAdmitProbe = candidates.some(({ rules }) =>
     rules.some(({ from }) => from.length === 0 || from.some(admitsProbe)),
   )
-  const possible = { type: 'possible', policy: blocking.name } as const
-  if (!blocking.isSure || sources.length === 0 || mayAdmitProbe) return possible
+  const possible = { type: 'possible', policy: suspect.name } as const
+  if (!suspect.certainlySelects || sources.length === 0 || mayAdmitProbe) return possible
 
+  // The probe is certainly blocked. Outside clients get through only if a rule has an ipBlock of the same IP family.
   const admitsClients = ({ ipBlock }: Peer) => parseCidr(ipBlock?.cidr ?? '')?.family === sources[0]?.family
-  const forClients = candidates.filter(({ rules }) => rules.some(({ from }) => from.some(admitsClients)))
-  const sureName = forClients.find(({ isSure }) => isSure)?.name
-  if (sureName !== undefined) return { type: 'outsideOnly', policy: sureName }
-  return forClients.length > 0 ? possible : { type: 'noClients', policy: blocking.name }
+  const admittingClients = candidates.filter(({ rules }) => rules.some(({ from }) => from.some(admitsClients)))
+  if (admittingClients.length === 0) return { type: 'noClients', policy: suspect.name }
+
+  const certainlyAdmitting = admittingClients.find(({ certainlySelects }) => certainlySelects)
+  return certainlyAdmitting ? { type: 'outsideOnly', policy: certainlyAdmitting.name } : possible
 }
 
 function restrictsIngress(policy: Json<V1NetworkPolicy>): boolean {
@@ -84,6 +88,7 @@ function restrictsIngress(policy: Json<V1NetworkPolicy>): boolean {
   return types.length === 0 || types.includes('Ingress')
 }
 
+/** `labels` are only some of the Pods' labels, so a requirement on any other key cannot be decided and gives `maybe`. */
 function matchPodSelector(selector: Json<V1LabelSelector> | undefined, labels: Labels): Match {
   const fromLabels = Object.entries(selector?.matchLabels ?? {}).map(
     ([key, value]): LabelRequirement => ({ key, operator: 'In', values: [value] }),
@@ -97,18 +102,21 @@ function matchPodSelector(selector: Json<V1LabelSelector> | undefined, labels: L
   )
   const requirements = [...fromLabels, ...fromExpressions]
 
-  const known = requirements.filter(({ key }) => Object.hasOwn(labels, key))
-  if (!matchesSelector({ requirements: known }, labels)) return 'no'
-  return known.length === requirements.length ? 'yes' : 'maybe'
+  const decidable = requirements.filter(({ key }) => Object.hasOwn(labels, key))
+  if (!matchesSelector({ requirements: decidable }, labels)) return 'no'
+  return decidable.length === requirements.length ? 'yes' : 'maybe'
 }
 
 /** Returns `maybe` if one side has a port name and the other a number, because the two may be the same port. */
 function matchPort(ports: readonly Json<V1NetworkPolicyPort>[], targetPort: number | string): Match {
   const tcp = ports.filter(({ protocol }) => (protocol || 'TCP') === 'TCP')
-  const matches = ({ port = targetPort, endPort }: Json<V1NetworkPolicyPort>) =>
-    typeof port === 'number' && typeof targetPort === 'number'
-      ? targetPort >= port && targetPort <= (endPort ?? port)
-      : port === targetPort
+  const matches = ({ port, endPort }: Json<V1NetworkPolicyPort>) => {
+    // An entry without a port applies to all ports.
+    const firstPort = port === undefined ? targetPort : port
+    if (typeof firstPort !== 'number' || typeof targetPort !== 'number') return firstPort === targetPort
+
+    return targetPort >= firstPort && targetPort <= (endPort ?? firstPort)
+  }
 
   if (ports.length === 0 || tcp.some(matches)) return 'yes'
   return tcp.some(({ port }) => typeof port !== typeof targetPort) ? 'maybe' : 'no'

@@ -49,34 +49,38 @@ export function collectDataPathResults(
   cluster: Cluster,
   { states, nowMs, onDemand }: DataPathSources,
 ): CurrentDataPathResults {
-  const live = new Set(cluster.nodes.filter(hasRunningSpeaker).map(({ name }) => name))
-  const published = new Map(states.map((state) => [state.node, parseDataPathReport(state)]))
+  const liveNodes = new Set(cluster.nodes.filter(hasRunningSpeaker).map(({ name }) => name))
+  const reportByNode = new Map(states.map((state) => [state.node, parseDataPathReport(state)]))
 
   const isStale = ({ updatedAtMs }: DataPathReport) => Math.abs(nowMs - updatedAtMs) > MAX_DATA_PATH_REPORT_AGE_MS
-  const staleNodes = [...published].flatMap(([node, report]) =>
-    live.has(node) && report.updatedAtMs > 0 && isStale(report) ? node : [],
-  )
+  const staleNodes = [...reportByNode].flatMap(([node, report]) => {
+    const hasPublished = report.updatedAtMs > 0
+    return liveNodes.has(node) && hasPublished && isStale(report) ? node : []
+  })
 
   const isCurrent = createAnnouncerFilter(cluster)
-  const announcing = new Set([
+  const nodesWithTraffic = new Set([
     ...cluster.nodes.flatMap(({ name, announces }) => (announces?.layer2 || announces?.bgp ? name : [])),
     ...cluster.services.flatMap(({ balancingTargets = [] }) => balancingTargets),
   ])
 
-  const bySpeaker = [...live].map((from) => {
-    const report = published.get(from)
-    const { results, nodes } = report && !isStale(report) ? report : { results: [], nodes: [] }
+  // `from` is the node that sends a probe, and `node` is the node through which the probe goes.
+  const bySpeaker = [...liveNodes].map((from) => {
+    const report = reportByNode.get(from)
+    const { results: published, nodes: counts } = report && !isStale(report) ? report : { results: [], nodes: [] }
 
-    // The result of an on-demand probe replaces the published result for the same target.
+    // The result of an on-demand probe replaces the published result for the same target. A Map keeps the order of
+    // insertion, so the targets that the report does not list come last.
     const fresh = onDemand?.results.get(from) ?? []
-    const byTarget = new Map([...results, ...fresh].map((result) => [getDataPathTargetKey(result), result]))
+    const byTarget = new Map([...published, ...fresh].map((result) => [getDataPathTargetKey(result), result]))
     const merged = [...byTarget.values()]
-    const onlyFresh = merged.slice(results.length)
+    const onlyFresh = merged.slice(published.length)
 
-    const unlisted = subtractListed(nodes, [...results, ...onlyFresh])
+    // The counts of a report include its listed results, which must not be counted twice.
+    const unlisted = subtractListed(counts, [...published, ...onlyFresh])
     return {
-      listed: merged.flatMap((result) => (live.has(result.node) && isCurrent(result) ? { ...result, from } : [])),
-      unlisted: unlisted.filter(({ node }) => live.has(node) && announcing.has(node)),
+      listed: merged.flatMap((result) => (liveNodes.has(result.node) && isCurrent(result) ? { ...result, from } : [])),
+      unlisted: unlisted.filter(({ node }) => liveNodes.has(node) && nodesWithTraffic.has(node)),
     }
   })
 
@@ -97,14 +101,20 @@ export function findUnprobedPaths(
   { listed, unlisted }: CurrentDataPathResults,
 ): Readonly<{ unreported: number; names: readonly string[] }> {
   const byPath = Map.groupBy(listed, ({ service, node }) => `${service} through ${node}`)
+
+  // `missing` gets one entry for each address that should have a listed result through a node, but has none.
   const missing: Readonly<{ name: string; node: string }>[] = []
   for (const row of rows.filter(isAnnounced)) {
-    for (const [node, announcements] of Map.groupBy(listProbedNodes(row), (probed) => probed.node)) {
+    const announcementsByNode = Map.groupBy(listProbedNodes(row), (probed) => probed.node)
+    for (const [node, announcements] of announcementsByNode) {
       const name = `${row.service} through ${node}`
       const probedAddresses = new Set(byPath.get(name)?.map(({ address }) => address))
-      // A node may send routes of only one IP family.
-      const expected = announcements.some(({ protocol }) => protocol === 'layer2') ? row.addresses.length : 1
-      for (let count = probedAddresses.size; count < expected; count++) missing.push({ name, node })
+
+      // With Layer 2, a node announces all addresses. With BGP, it may send routes of only one IP family.
+      const isLayer2 = announcements.some(({ protocol }) => protocol === 'layer2')
+      const expectedCount = isLayer2 ? row.addresses.length : 1
+      const missingCount = expectedCount - probedAddresses.size
+      for (let added = 0; added < missingCount; added++) missing.push({ name, node })
     }
   }
 

@@ -46,10 +46,13 @@ export function mergeDataPathResults(
     const failures = results.filter(({ outcome }) => isDataPathFailure(outcome))
     const others = results.filter(({ outcome }) => !isDataPathFailure(outcome))
     const dataPath = [...failures, ...others].slice(0, MAX_RESULTS_PER_SERVICE)
-    const first = dataPath.find(({ networkPolicy }) => networkPolicy === undefined)
-    if (row.state !== 'Announced' || !first || !isDataPathFailure(first.outcome)) return { ...row, dataPath }
 
-    const path = describeFailedPath(first, first.outcome, first.from)
+    // A result has a `networkPolicy` if that policy blocks the probe on purpose. Failures come first in the list, so
+    // the first result without one is a failure if there is any unintended failure.
+    const worst = dataPath.find(({ networkPolicy }) => networkPolicy === undefined)
+    if (row.state !== 'Announced' || !worst || !isDataPathFailure(worst.outcome)) return { ...row, dataPath }
+
+    const path = describeFailedPath(worst, worst.outcome, worst.from)
     const failed = { ...row, dataPath, state: 'Unreachable', code: DATA_PATH_FAILED_CODE, since: null } as const
     return withSuccess.has(row.service)
       ? { ...failed, isPartlyReachable: true, message: `Only some probes fail. ${path}` }
@@ -117,17 +120,18 @@ export function explainDataPath(
 
   const facts = dataPath.map((result) => buildResultFact(result, Date.parse(at)))
 
+  // Speakers list only some of their successes. If nothing in the cluster is pending or failing, a Service without a
+  // listed result has therefore not been overlooked.
   const command = `doctor --probe=${service}`
-  const missing =
-    summary?.pending === 0 && summary.failed === 0
-      ? `no speaker reports a failure (for a fresh result, run ${command})`
-      : `Not probed yet. ${adviseOnPendingDataPaths(summary, command)}`
+  const isClusterHealthy = summary?.pending === 0 && summary.failed === 0
+  const noResultNote = isClusterHealthy
+    ? `no speaker reports a failure (for a fresh result, run ${command})`
+    : `Not probed yet. ${adviseOnPendingDataPaths(summary, command)}`
 
-  const unprobed = describeUnprobedPorts(ports)
-  const notes = [
-    ...(facts.length === 0 ? [missing] : []),
-    ...(unprobed === null ? [] : [`not checked: ${unprobed} (${UNPROBED_PORTS_REASON})`]),
-  ]
+  const unprobedPorts = describeUnprobedPorts(ports)
+  const notes: string[] = []
+  if (facts.length === 0) notes.push(noResultNote)
+  if (unprobedPorts !== null) notes.push(`not checked: ${unprobedPorts} (${UNPROBED_PORTS_REASON})`)
 
   return [
     { title: 'Data path', facts: [...facts, ...notes.map((text) => buildFact('note', text))] },
