@@ -49,6 +49,7 @@ export async function probeClusterDataPaths(
   const probes = await probeAnnouncers(cluster, service, name ? announcers[0]?.node : '')
   const results = listObserved(probes)
 
+  // A successor is probed by the current owner of the address. Only owners that have just responded are asked again.
   const owners = new Set(announcers.flatMap(({ node, protocol }) => (protocol === 'layer2' ? node : [])))
   const nodes = [...probes.results.keys()].filter((node) => owners.has(node))
   const successors = await probeSuccessors(cluster, { nodes, service, cause: 'failure', known: results })
@@ -87,7 +88,7 @@ export async function checkDrain(cluster: Cluster, node: string): Promise<DrainC
   }
 }
 
-/** Probes `service` through the nodes that announce it. `announcer` is one of them. */
+/** Probes `service` through the nodes that announce it. `announcer` is one of these nodes, if any is known. */
 async function probeAnnouncers(cluster: Cluster, service: string, announcer = ''): Promise<SpeakerProbes> {
   const nodes = await listSpeakerNodes(cluster)
   if (nodes.length === 0) return { results: new Map(), errors: ['no speaker is running'], leftOut: [] }
@@ -186,6 +187,7 @@ export async function probeDataPaths({ nodes, request }: SpeakerProbeClient): Pr
   }
   await Promise.all(Array.from({ length: MAX_CONCURRENT_REQUESTS }, work))
 
+  // In the response to an on-demand probe, `pending` is a failure that the speaker had no time to confirm.
   const unconfirmed = [...results.values()].flat().filter(({ outcome }) => outcome === 'pending')
   const services = [...new Set(unconfirmed.map(({ service }) => service))].toSorted()
   if (services.length > 0) {

@@ -44,7 +44,9 @@ export async function evaluatePolicies(
     return policies ? evaluateNetworkPolicies(policies, { podLabels, targetPort, sources: from }) : undefined
   }
 
-  // Some network plugins enforce a policy by refusing connections, and policies apply per port.
+  // The controller connects to the Pods directly, and takes a refusal to mean that the targetPort is closed. But some
+  // network plugins enforce a policy by refusing connections. If a speaker has recently reached the port, or a policy
+  // may apply to it, the refusal is therefore replaced by a timeout, which proves nothing.
   const discountRefusal = (service: string, probe: TargetPortProbe): TargetPortProbe => {
     if (!isRefused(probe)) return probe
 

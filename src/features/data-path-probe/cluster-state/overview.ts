@@ -42,6 +42,7 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
     return ports.length > 0 && ports.every(({ result }) => result === 'open')
   })
 
+  // Gather what the diagnosis needs to know about each Service: its NetworkPolicies, its Pods and its other probes.
   const { getVerdict, backends } = await evaluatePolicies(
     [...listed, ...(onDemand?.successorFailures ?? [])],
     overview,
@@ -109,7 +110,10 @@ function markIfIntended(result: ObservedDataPathResult, facts: DataPathServiceFa
   return { ...result, outcome, networkPolicy: verdict.policy }
 }
 
-/** Says which results should exist by now but do not. A speaker that has started recently may still have an old report. */
+/**
+ * Says which results should exist by now but do not. There are two cases: the report of a speaker is out of date, or no
+ * speaker has a report although a Service has long been announced. A speaker that has started recently gets more time.
+ */
 function listStalledProbes(
   { staleNodes }: CurrentDataPathResults,
   { view, states, rollout, nowMs }: Sources,

@@ -177,6 +177,8 @@ export class DataPathProber {
     const { schedule } = this.#table
     const nowMs = clock.monotonicMs()
 
+    // The probes of a burst, a quick series for an on-demand request, start at once. Any other probe first waits for a
+    // slot of the rate limit.
     for (const target of schedule.takeDueBursts(nowMs)) this.#startProbe(target)
     if (schedule.dueMs <= nowMs && !this.#isWaitingForSlot) {
       runInBackground('probing the data path', this.#probeInNextSlot())
@@ -189,6 +191,7 @@ export class DataPathProber {
       ? clock.after(Math.ceil(nextMs - nowMs), () => this.#dispatch())
       : null
 
+    // The time of the last progress lets `report` detect stalled probes. A prober with nothing to do is not stalled.
     const isIdle = this.#dispatchTimer === null && !this.#isWaitingForSlot && this.#inFlight.size === 0
     this.#progressMs = isIdle ? null : (this.#progressMs ?? nowMs)
 
@@ -228,6 +231,8 @@ export class DataPathProber {
 
     // In a large cluster, an address can move between two other nodes without a new plan on this node.
     if (outcome !== 'ok') this.#syncService(target.service)
+
+    // With direct server return, the replies of Pods on this node are never seen, so occasional failures are normal.
     if (transport.hasSeenDirectServerReturn) this.#table.flaps.delete(target)
     this.#table.record(target, outcome, { monotonicMs: nowMs, wallMs: clock.wallMs() })
 

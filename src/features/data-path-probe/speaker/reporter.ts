@@ -121,6 +121,7 @@ export class DataPathReporter {
     this.#report = buildReport()
     this.#options.publish(this.#report)
 
+    // Repeat the Event of a persistent failure, because the API server deletes old Events.
     for (const [key, atMs] of this.#lastEventMs) {
       if (this.#publishedAtMs - atMs >= DATA_PATH_EVENT_INTERVAL_MS) this.#lastEventMs.delete(key)
     }
