@@ -31,6 +31,9 @@ type SpeakerProbes = Pick<OnDemandDataPathProbes, 'results' | 'l2Statuses' | 'er
 const MAX_SPEAKERS = 32
 const MAX_CONCURRENT_REQUESTS = 6
 
+/** The value of the parameter `service` that leaves the choice of Services to each speaker. */
+const ANY_SERVICE = ''
+
 /**
  * Probes the Service that `argument` names. With `true`, it probes the Services that most need a probe. The probes go
  * through the announcing nodes, and then through the Layer 2 successors. Throws a KubeError if the speakers cannot be
@@ -42,11 +45,12 @@ export async function probeClusterDataPaths(
   argument: string | true,
 ): Promise<Readonly<{ onDemandProbes: OnDemandDataPathProbes; remark: string | null }>> {
   const name = argument === true ? null : parseNamespacedName(argument, cluster.objectNamespace)
-  const service = name ? `${name.namespace}/${name.name}` : ''
+  const service = name ? `${name.namespace}/${name.name}` : ANY_SERVICE
   const announcersByService = [...(view.listAnnouncers() ?? [])]
   const announcers = announcersByService.flatMap(([key, ofService]) => (!name || key === service ? ofService : []))
 
-  const probes = await probeAnnouncers(cluster, service, name ? announcers[0]?.node : '')
+  const announcerOfNamedService = name ? announcers[0]?.node : undefined
+  const probes = await probeAnnouncers(cluster, service, announcerOfNamedService)
   const results = listObserved(probes)
 
   // A successor is probed by the current owner of the address. Only owners that have just responded are asked again.
@@ -54,8 +58,8 @@ export async function probeClusterDataPaths(
   const nodes = [...probes.results.keys()].filter((node) => owners.has(node))
   const successors = await probeSuccessors(cluster, { nodes, service, cause: 'failure', known: results })
 
-  const isMissing = name && probes.errors.length === 0 && results.length === 0
-  const errors = isMissing
+  const isNamedServiceUnprobed = name && probes.errors.length === 0 && results.length === 0
+  const errors = isNamedServiceUnprobed
     ? [`no speaker has probed ${service}`]
     : [...new Set([...probes.errors, ...successors.errors])]
 
@@ -76,7 +80,7 @@ export async function probeClusterDataPaths(
 export async function checkDrain(cluster: Cluster, node: string): Promise<DrainCheckResult> {
   const { failures, errors, notChecked } = await probeSuccessors(cluster, {
     nodes: [node],
-    service: '',
+    service: ANY_SERVICE,
     cause: 'drain',
   })
 
@@ -126,13 +130,16 @@ async function probeSuccessors(
   })
   const results = known ? omitOwnerFaults(listObserved(probes), known) : listObserved(probes)
 
+  // A failure may be the fault of the Service, so the failing Services are probed again through their owners. If there
+  // are too many, the successors take turns: the tenant of a key is the part before the slash.
   const failed = results.filter(({ outcome }) => isDataPathFailure(outcome))
   const failedByTurns = interleaveByTenant(failed, ({ node }) => `${node}/`)
-  const services = [...new Set(failedByTurns.map((result) => result.service))]
-  const named = services.slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS).join()
-  const series = named === '' ? null : await probeAnnouncers(cluster, named, failed[0]?.from)
+  const failedServices = [...new Set(failedByTurns.map((result) => result.service))]
+  const serviceList = failedServices.slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS).join(',')
+  const firstOwner = failed[0]?.from
+  const ownerProbes = serviceList === '' ? null : await probeAnnouncers(cluster, serviceList, firstOwner)
 
-  const throughOwners = [...(series ? listObserved(series) : []), ...(known ?? [])]
+  const throughOwners = [...(ownerProbes ? listObserved(ownerProbes) : []), ...(known ?? [])]
   const { failures, notChecked } = evaluateSuccessors(results, throughOwners)
 
   const leftOut = probes.leftOut.map(
@@ -142,7 +149,7 @@ async function probeSuccessors(
   return {
     failures,
     passed,
-    errors: [...probes.errors, ...(series?.errors ?? [])],
+    errors: [...probes.errors, ...(ownerProbes?.errors ?? [])],
     notChecked: [...notChecked, ...leftOut],
   }
 }

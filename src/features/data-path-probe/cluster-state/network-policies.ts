@@ -31,15 +31,16 @@ export async function evaluatePolicies(
   sources: StatusSources,
 ): Promise<PolicyEvaluation> {
   const { view, cluster, nowMs } = sources
-  const suspects = [
+  const suspectServices = [
     ...listed.filter(mayBeFiltered).map(({ service }) => service),
     ...[...cluster.backends].flatMap(([service, { ports }]) => (ports.some(isRefused) ? service : [])),
   ]
-  const namespaces = [...new Set(suspects.map(getTenantOfKey))].slice(0, MAX_POLICY_NAMESPACES)
-  const lists = await Promise.all(namespaces.map((namespace) => sources.listNetworkPolicies(namespace)))
+  const namespaces = [...new Set(suspectServices.map(getTenantOfKey))].slice(0, MAX_POLICY_NAMESPACES)
+  const policyLists = await Promise.all(namespaces.map((namespace) => sources.listNetworkPolicies(namespace)))
 
   const evaluate = (service: string, targetPort: number | string, from: readonly Ip[]) => {
-    const policies = lists[namespaces.indexOf(getTenantOfKey(service))]
+    const namespace = getTenantOfKey(service)
+    const policies = policyLists[namespaces.indexOf(namespace)]
     const podLabels = view.services.get(service)?.service.podSelector ?? {}
     return policies ? evaluateNetworkPolicies(policies, { podLabels, targetPort, sources: from }) : undefined
   }
@@ -57,7 +58,8 @@ export async function evaluatePolicies(
       nowMs - result.probedAtMs < MAX_DATA_PATH_REPORT_AGE_MS &&
       findTargetPort(result, view) === target
 
-    const isInconclusive = listed.some(connects) || evaluate(service, target, [])?.policy !== undefined
+    const unknownSources: readonly Ip[] = []
+    const isInconclusive = listed.some(connects) || evaluate(service, target, unknownSources)?.policy !== undefined
     return isInconclusive ? { target, result: 'timeout' } : probe
   }
 

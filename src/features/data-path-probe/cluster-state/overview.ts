@@ -37,10 +37,11 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
   const { overview, mayBgpBeSampled = false } = snapshot
 
   const reported = collectDataPathResults({ ...overview, mayBgpBeSampled }, { states: states ?? [], nowMs, onDemand })
-  const listed = reviseClosedPorts(reported.listed, (service) => {
+  const doPodsListen = (service: string) => {
     const ports = snapshot.backends.get(service)?.ports ?? []
     return ports.length > 0 && ports.every(({ result }) => result === 'open')
-  })
+  }
+  const listed = reviseClosedPorts(reported.listed, doPodsListen)
 
   // Gather what the diagnosis needs to know about each Service: its NetworkPolicies, its Pods and its other probes.
   const { getVerdict, backends } = await evaluatePolicies(
@@ -57,7 +58,10 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
       const pods = backends.get(service)
       return pods !== undefined && explainsFailedConnections(pods)
     },
-    hasSilentPods: (service) => backends.get(service)?.ports.some(({ result }) => result === 'open') === false,
+    hasSilentPods(service) {
+      const pods = backends.get(service)
+      return pods !== undefined && !pods.ports.some(({ result }) => result === 'open')
+    },
     keepsClientAddress: (service) => view.services.get(service)?.service.externalTrafficPolicy === 'Local',
     isBalanced: (key) => overview.services.some((row) => row.balancingTargets && row.service === key),
     getPolicyVerdict: getVerdict,
@@ -67,18 +71,20 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
   const results = { ...reported, listed: listed.map((result) => markIfIntended(result, facts)) }
   const findings = diagnoseDataPath(results, facts)
 
-  const partlyProbed = overview.services.flatMap(({ service, state }) =>
-    state === 'Announced' && describeUnprobedPorts(view.services.get(service)?.service.ports ?? []) ? service : [],
-  )
+  const partlyProbed = overview.services.flatMap(({ service, state }) => {
+    const ports = view.services.get(service)?.service.ports ?? []
+    return state === 'Announced' && describeUnprobedPorts(ports) ? service : []
+  })
   const notChecked = [...listSkippedDataPaths(results)]
   if (partlyProbed.length > 0) {
     notChecked.push(`Some ports of ${formatList(partlyProbed)} are not probed: ${UNPROBED_PORTS_REASON}.`)
   }
   notChecked.push(...(onDemand?.notChecked ?? []))
 
-  const successorFailures = (onDemand?.successorFailures ?? []).filter(
-    ({ node }) => !findings.some(({ concerns }) => concerns?.includes(`Node ${node}`)),
-  )
+  // A successor would take over a Layer 2 address. One that already has a finding does not get a second.
+  const hasFinding = (node: string) => findings.some(({ concerns }) => concerns?.includes(`Node ${node}`))
+  const successorFailures = (onDemand?.successorFailures ?? []).filter(({ node }) => !hasFinding(node))
+
   const unprobed = findUnprobedPaths(overview.services, results)
   const dataPath = {
     ...(onDemand && { unprobed: unprobed.names }),
@@ -119,18 +125,22 @@ function listStalledProbes(
   { view, states, rollout, nowMs }: Sources,
 ): readonly string[] {
   const isOld = (atMs: number) => nowMs - atMs > MAX_DATA_PATH_REPORT_AGE_MS
-  const started = rollout?.pods.filter(({ component, changedMs }) => component === 'speaker' && !isOld(changedMs)) ?? []
-  const stalled = staleNodes.filter((name) => !started.some(({ node }) => node === name))
+  const recentlyStarted =
+    rollout?.pods.filter(({ component, changedMs }) => component === 'speaker' && !isOld(changedMs)) ?? []
+  const stalled = staleNodes.filter((name) => !recentlyStarted.some(({ node }) => node === name))
 
   const advice = `for ${MAX_DATA_PATH_REPORT_AGE_MS / 60_000} minutes (read the speakers' logs)`
   if (stalled.length > 0) return [`no data path probe has been reported from ${formatList(stalled)} ${advice}`]
 
+  // The controller's ConfigurationState is the one without a node.
   const speakerStates = (states ?? []).filter((state) => state.node !== '')
   const isSettledWithoutReport = (state: ConfigurationState) => {
     const writtenMs = readLastWriteMs(state)
-    return writtenMs > 0 && nowMs - writtenMs > REPORT_HANDOVER_MS && parseDataPathReport(state).updatedAtMs === 0
+    const isSettled = writtenMs > 0 && nowMs - writtenMs > REPORT_HANDOVER_MS
+    return isSettled && parseDataPathReport(state).updatedAtMs === 0
   }
-  if (started.length > 0 || speakerStates.length === 0 || !speakerStates.every(isSettledWithoutReport)) return []
+  if (recentlyStarted.length > 0 || speakerStates.length === 0) return []
+  if (!speakerStates.every(isSettledWithoutReport)) return []
 
   const isLongAnnounced = Iterator.from(view.services.values()).some(({ object }) => {
     const { conditions } = v.parse(LoadBalancerStatusFields, object.status)

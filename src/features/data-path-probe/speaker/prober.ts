@@ -52,8 +52,11 @@ export const ON_DEMAND_DATA_PATH_TIMEOUT_MS = 12_000
 export class DataPathProber {
   readonly #options: DataPathProberOptions
   readonly #table = new DataPathTargetTable((previous, current) => this.#notify(previous, current))
-  /** The Services whose targets are outdated. The value is false for those that existed when the speaker started. */
-  readonly #planned = new Map<string, boolean>()
+  /**
+   * The Services whose targets are outdated. The value says whether the Service has changed while the prober was
+   * running, which gives its probes priority. It is false for the Services that existed when the speaker started.
+   */
+  readonly #outdatedServices = new Map<string, boolean>()
   readonly #inFlight = new Set<DataPathTarget>()
   /** The on-demand requests that wait for results, each with the function that ends its wait. */
   readonly #requests = new Map<OnDemandRequest, () => void>()
@@ -95,7 +98,8 @@ export class DataPathProber {
 
   /** Queues a Service whose plan, ports or endpoints may have changed, so that its targets are updated later. */
   onServicePlanned(service: string): void {
-    this.#planned.set(service, this.#planned.get(service) ?? this.#isRunning)
+    const isChange = this.#outdatedServices.get(service) ?? this.#isRunning
+    this.#outdatedServices.set(service, isChange)
     this.#scheduleSync(SYNC_DELAY_MS)
   }
 
@@ -150,20 +154,21 @@ export class DataPathProber {
     return named.flatMap((key) => this.#table.get(key))
   }
 
+  /** Updates the targets of the outdated Services after `delayMs`, in batches so that other work can run in between. */
   #scheduleSync(delayMs: number): void {
     if (!this.#isRunning || this.#syncTimer) return
 
     this.#syncTimer = this.#options.clock.after(delayMs, () => {
       this.#syncTimer = null
-      for (const service of this.#planned.keys().take(SERVICES_PER_BATCH)) this.#syncService(service)
-      if (this.#planned.size > 0) this.#scheduleSync(BATCH_INTERVAL_MS)
+      for (const service of this.#outdatedServices.keys().take(SERVICES_PER_BATCH)) this.#syncService(service)
+      if (this.#outdatedServices.size > 0) this.#scheduleSync(BATCH_INTERVAL_MS)
       this.#dispatch()
     })
   }
 
   #syncService(service: string): void {
-    const isChange = this.#planned.get(service) ?? true
-    this.#planned.delete(service)
+    const isChange = this.#outdatedServices.get(service) ?? true
+    this.#outdatedServices.delete(service)
     this.#table.set(service, this.#options.listTargets(service), isChange)
   }
 
@@ -215,7 +220,7 @@ export class DataPathProber {
 
   #startProbe(target: DataPathTarget): void {
     // The Service may have opted out, or its address may have been released, since its targets were last updated.
-    if (this.#planned.has(target.service)) this.#syncService(target.service)
+    if (this.#outdatedServices.has(target.service)) this.#syncService(target.service)
     if (this.#table.has(target)) runInBackground('probing the data path', this.#probe(target))
   }
 
@@ -227,7 +232,8 @@ export class DataPathProber {
     if (!this.#isRunning) return
 
     const nowMs = clock.monotonicMs()
-    if (outcome !== 'pending') this.#progressMs = nowMs
+    const couldNotSend = outcome === 'pending'
+    if (!couldNotSend) this.#progressMs = nowMs
 
     // In a large cluster, an address can move between two other nodes without a new plan on this node.
     if (outcome !== 'ok') this.#syncService(target.service)
