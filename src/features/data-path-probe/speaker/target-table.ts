@@ -188,6 +188,7 @@ export class DataPathTargetTable {
     }
 
     this.schedule.addPeriodic(target, 'failed')
+    // After this many failures in a row, the failure is no longer intermittent.
     if (count >= ATTEMPTS_TO_CONFIRM_FLAPPING) this.flaps.delete(target)
     this.#setOutcome(target, this.flaps.isFlapping(target) ? 'intermittent' : outcome, wallMs)
   }
