@@ -78,8 +78,9 @@ export function setUpDataPathProbes(context: SpeakerContext, isEnabled: boolean)
   prober.listen((previous, current) => reporter.onChange(previous, current))
   registerDataPathMetrics(metrics, () => reporter.report)
 
-  extensions.liveEndpoints['data-path-probe'] = createDataPathProbeHandler(async (request, cause) => {
-    if (cause) return await probeSuccessors(deps, request, cause)
+  extensions.liveEndpoints['data-path-probe'] = createDataPathProbeHandler(async (request, handoverCause) => {
+    // A request that names the cause of a handover asks for probes through the nodes that would take over.
+    if (handoverCause) return await probeSuccessors(deps, request, handoverCause)
 
     // A SYN goes to a cached MAC address, so it does not show whether clients can resolve the Service's address.
     const [l2Probe, result] = await Promise.all([
@@ -103,14 +104,17 @@ export function createDataPathProber(deps: DataPathProberDeps): DataPathProber {
   const sender = new SynSender({ clock, log })
   const transport = createTransport(deps, { probeQueue, sender })
 
+  const listTargets = createTargetLister(deps, transport, (service, endpoints, context) =>
+    assignDataPathProbes(service, endpoints, {
+      ...context,
+      isTarget: (probed) => deps.extensions?.isBalancingTarget?.(service, endpoints, probed),
+    }),
+  )
+
+  // A full sync updates the targets of all Services. This is its timer while one is pending.
   let fullSync: Timer | null = null
   const prober = new DataPathProber({
-    listTargets: createTargetLister(deps, transport, (service, endpoints, context) =>
-      assignDataPathProbes(service, endpoints, {
-        ...context,
-        isTarget: (probed) => deps.extensions?.isBalancingTarget?.(service, endpoints, probed),
-      }),
-    ),
+    listTargets,
     waitForSlot: () => probeQueue.waitForSlot(),
     transport,
     onStop() {
@@ -191,6 +195,10 @@ function createTransport(
   })
 }
 
+/**
+ * Returns a function that lists the targets of a Service (`namespace/name`). `assign` selects the addresses and nodes.
+ * Each such assignment gets one target for each probed port, or a single target with port 0 that says why it is skipped.
+ */
 function createTargetLister(
   { isEnabled, speaker: { view, services }, membership, probeQueue }: DataPathProberDeps,
   transport: DataPathTransport,
@@ -229,13 +237,15 @@ function createSourceSelector({ speaker: { view, services }, probeSources }: Dat
     // The source port is reserved in the default VRF, which lacks this link's addresses.
     if (link.isVrfMember) return null
 
-    // The sender of NDP probes is link-local, and a node does not forward packets from such an address.
+    // For IPv4, the sender address of ARP probes is used. The sender of NDP probes is link-local, and a node does not
+    // forward packets from such an address. IPv6 therefore needs an address that cannot move to another node.
+    const isPermanent = ({ address, mayFloat }: Link['addresses'][number]) => !mayFloat && !services.hasAddress(address)
     const candidates =
       target.family === 'ipv4'
-        ? [probeSources.select(link, formatIp(target)) ?? '']
-        : link.addresses.flatMap(({ address, mayFloat }) => (mayFloat || services.hasAddress(address) ? [] : address))
+        ? [probeSources.select(link, formatIp(target))]
+        : link.addresses.filter(isPermanent).map(({ address }) => address)
 
-    const sources = candidates.flatMap((address) => parseIp(address) ?? [])
+    const sources = candidates.flatMap((address) => parseIp(address ?? '') ?? [])
     return sources.find((source) => source.family === target.family && view.isOnLink(node, source)) ?? null
   }
 }

@@ -33,7 +33,11 @@ export async function probeSuccessorPaths(
     if ((index + 1) % SERVICES_PER_BATCH === 0) await sleep(options.clock, 1)
   }
 
-  const inTurns = interleaveByTenant(targets, ({ node, address }) => `${node} ${address.includes(':')}/`)
+  // Each successor and IP family acts as a tenant, which is the part of a key before the slash.
+  const inTurns = interleaveByTenant(targets, ({ node, address }) => {
+    const isIpv6 = address.includes(':')
+    return `${node} ${isIpv6}/`
+  })
   const skippedLast = [...inTurns.filter((target) => !isSkipped(target)), ...inTurns.filter(isSkipped)]
   const chosen = skippedLast.slice(0, MAX_ON_DEMAND_DATA_PATH_TARGETS)
 

@@ -142,11 +142,13 @@ export class DataPathTargetTable {
 
   #recordPass(target: DataPathTarget, { monotonicMs, wallMs }: ProbeTime): void {
     const streak = this.#streaks.get(target)
-    const hadFailed = isCompleteFailure(target.outcome)
+    const didLastProbeFail = streak !== undefined
+    const hadConfirmedFailure = isCompleteFailure(target.outcome)
     this.#streaks.delete(target)
 
-    if (streak && target.outcome === 'ok') this.flaps.observe(target)
-    this.flaps.recordPass(target, streak !== undefined)
+    // A failure that ended before it was confirmed may be intermittent, so the target is probed more often for a while.
+    if (didLastProbeFail && target.outcome === 'ok') this.flaps.observe(target)
+    this.flaps.recordPass(target, didLastProbeFail)
 
     if (this.flaps.isObserved(target)) this.schedule.addSuspect(target)
     else this.schedule.addPeriodic(target, 'healthy')
@@ -154,35 +156,45 @@ export class DataPathTargetTable {
 
     const path = formatPathKey(target)
     this.#passedMs.set(path, monotonicMs)
-    if (!hadFailed) return
+    if (!hadConfirmedFailure) return
+
     // The end of a failure suggests that the other failures through the node have ended, too.
     this.schedule.prioritizePath(path, 'failed')
-    if (!streak?.isIsolated) this.#withdrawNodeFailures(path)
+    const mayHaveBeenNodeFault = !streak?.isIsolated
+    if (mayHaveBeenNodeFault) this.#withdrawNodeFailures(path)
   }
 
+  /**
+   * Counts a failed probe. The outcome of the target changes only after several failures in a row, and until then the
+   * probe is retried. A refused port of a Service that may work on other ports is taken to be unused, and is `closed`.
+   */
   #recordFailure(target: DataPathTarget, outcome: DataPathOutcome, { monotonicMs, wallMs }: ProbeTime): void {
     const path = formatPathKey(target)
     const streak = this.#streaks.get(target)
     const count = (streak?.count ?? 0) + 1
-    const hasOtherPassed = (this.#passedMs.get(path) ?? -Infinity) > (streak?.lastMs ?? Infinity)
-    this.#streaks.set(target, { count, lastMs: monotonicMs, isIsolated: streak?.isIsolated === true || hasOtherPassed })
+    const lastPassThroughNodeMs = this.#passedMs.get(path) ?? -Infinity
+    const hasOtherTargetPassed = streak !== undefined && lastPassThroughNodeMs > streak.lastMs
+    const isIsolated = streak?.isIsolated === true || hasOtherTargetPassed
+    this.#streaks.set(target, { count, lastMs: monotonicMs, isIsolated })
 
     // kube-proxy rejects a port without endpoints with an ICMP message, and a Pod that does not listen with a reset.
     const isRefused = outcome === 'reset' || outcome === 'unreachable'
     const otherPorts = isRefused ? this.#listOtherPorts(target) : []
-    const mayWork = target.hasUnprobedPort || otherPorts.some((other) => other.outcome === 'ok')
-    const isIdle = isRefused && mayWork && !this.flaps.isObserved(target)
-    const isKnownIdle = isIdle && target.outcome === 'closed'
-    if (!streak && !isKnownIdle) this.#prioritizeRelated(path, otherPorts, monotonicMs)
+    const mayOtherPortWork = target.hasUnprobedPort || otherPorts.some((other) => other.outcome === 'ok')
+    const isUnusedPort = isRefused && mayOtherPortWork && !this.flaps.isObserved(target)
+    const isKnownUnusedPort = isUnusedPort && target.outcome === 'closed'
+
+    const isNewFailure = !streak && !isKnownUnusedPort
+    if (isNewFailure) this.#prioritizeRelated(path, otherPorts, monotonicMs)
 
     const neededCount = target.outcome === 'ok' ? ATTEMPTS_TO_CONFIRM : ATTEMPTS_TO_CONFIRM_NEW
-    const isConfirmed = count >= neededCount || isKnownIdle || isDataPathFailure(target.outcome)
+    const isConfirmed = count >= neededCount || isKnownUnusedPort || isDataPathFailure(target.outcome)
     if (!isConfirmed) {
       this.schedule.addRetry(target, monotonicMs + RETRY_DELAY_MS)
       return
     }
 
-    if (isIdle) {
+    if (isUnusedPort) {
       this.#recordInconclusive(target, 'closed', wallMs)
       return
     }

@@ -88,13 +88,20 @@ export class DataPathTransport {
     const request = { ...path, mac, port: target.port, bypassesTc: isEbpf() }
     let result = await sender.send(target.isBalanced ? { ...request, ttl: DIRECT_PATH_TTL } : request)
 
-    // A switch floods a frame for a node that it cannot reach, and another node's bridge may pass it to kube-proxy.
-    const isIndirect = result.type === 'synAck' && findNode(result.senderMac) !== target.node
-    if (isIndirect && !(await this.#resolveMac(target, path.link, { mustBeRecent: true }))) return 'noPeerOnLink'
+    // A switch floods a frame for a node that it cannot reach, and another node's bridge may pass it to kube-proxy. A
+    // reply from any other MAC address therefore counts only if the probed node still answers ARP or NDP.
+    const isFromOtherMac = result.type === 'synAck' && findNode(result.senderMac) !== target.node
+    if (isFromOtherMac) {
+      const recentMac = await this.#resolveMac(target, path.link, { mustBeRecent: true })
+      if (!recentMac) return 'noPeerOnLink'
+    }
 
-    // Another node replies with direct server return. It also replies if the probed node has no rules for the Service
-    // and routes the SYN to a router, which passes it to another announcing node. Only the second path is too long.
-    if (result.type === 'synAck' && (findNode(result.senderMac) ?? target.node) !== target.node) {
+    // Another node may reply for two reasons. With direct server return, that is normal. But the probed node may also
+    // lack the rules for the Service, and route the SYN to a router that passes it to another announcing node. That
+    // path is longer, so a second SYN with a small TTL gets a reply only in the first case.
+    const replyingNode = result.type === 'synAck' ? findNode(result.senderMac) : null
+    const isFromOtherNode = replyingNode !== null && replyingNode !== target.node
+    if (isFromOtherNode) {
       await probeQueue.waitForSlot()
       result = await sender.send({ ...request, ttl: DIRECT_PATH_TTL })
       this.hasSeenDirectServerReturn ||= result.type === 'synAck' && findNode(result.senderMac) !== target.node
@@ -110,21 +117,29 @@ export class DataPathTransport {
     this.#macs.clear()
   }
 
+  /**
+   * Returns the MAC address of the probed node on a link, or null if the node does not answer ARP or NDP. A recent
+   * result is always reused, even a negative one. An older MAC address is reused unless `mustBeRecent` is set.
+   */
   async #resolveMac(
     { node, nextHop, nodeAddress }: Destination,
     link: Link,
     { mustBeRecent }: Readonly<{ mustBeRecent: boolean }>,
   ): Promise<string | null> {
     const { probeQueue, findNode, clock } = this.#options
-    // A node that ignores ARP for its Node address on this link still answers for the addresses that it announces.
+
+    // A node that ignores ARP for its Node address on this link still answers for the addresses that it announces, so
+    // the two kinds of lookup have different keys.
     const key = `${node}/${link.index}/${nodeAddress}`
     const cached = this.#macs.get(key)
-    const known = await cached?.mac
+    const cachedMac = await cached?.mac
     const isRecent = cached !== undefined && clock.monotonicMs() - cached.atMs < MAC_RECHECK_MS
-    if (isRecent || (known && !mustBeRecent)) return known ?? null
+    if (isRecent || (cachedMac && !mustBeRecent)) return cachedMac ?? null
 
+    // `nodeAddress` is set for a node that does not announce the Service's address itself, such as a successor.
+    const maxAttempts = nodeAddress ? SUCCESSOR_RESOLVE_ATTEMPTS : 1
     const resolve = async () => {
-      for (let attempts = nodeAddress ? SUCCESSOR_RESOLVE_ATTEMPTS : 1; attempts > 0; attempts--) {
+      for (let attempt = 0; attempt < maxAttempts; attempt++) {
         const replies = await probeQueue.probe(nodeAddress ?? nextHop ?? '', link)
         // Any host can reply, so only a MAC address that is known to be the node's counts.
         const mac = replies.values().find((sender) => findNode(sender) === node)
