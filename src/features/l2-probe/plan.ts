@@ -25,6 +25,7 @@ export function assignProbeTargets(
   endpoints: readonly Endpoint[],
   context: PlanContext,
 ): readonly L2ProbeTarget[] {
+  // The election of the owner is expensive, so two cheap tests first rule out that this node is the prober.
   const mayProbe = ({ ip }: Readonly<{ ip: string }>) => isAmongFirstTwo(ip, context)
   if (!service.ingress.some(mayProbe) && !isOffSubnetOwner(service, endpoints, context)) return []
 
@@ -37,8 +38,9 @@ export function assignProbeTargets(
 }
 
 /**
- * Selects the node that probes an address. Node preferences are ignored, because otherwise the second most preferred
- * node would have to probe every address.
+ * Selects the node that probes an address, by an election among the other speakers in its subnet. If there is none, the
+ * owner probes. The election gets no advertisements, so that node preferences are ignored. Otherwise, the second most
+ * preferred node would have to probe every address.
  */
 function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsOn }: PlanContext): string {
   const isInSubnet = createSubnetPredicate(ip, clusterState)
@@ -49,6 +51,8 @@ function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsO
   )
   const prober = electL2OwnerNode({ candidates, ads: [], ip })
 
+  // The result changes only if the winner changes, or a node that outranks it. Without a winner, any node may become
+  // one.
   if (prober === null) dependsOn?.(DEPENDS_ON_ALL_NODES)
   else dependsOn?.(prober, createOutranksPredicate(prober, { ads: [], ip }))
   return prober ?? owner

@@ -108,6 +108,7 @@ export function summarizeL2Probes(
   const checks = new Map(onLayer2.flatMap(({ addresses, check }) => addresses.map((ip) => [ip, check] as const)))
   if (checks.size === 0) return null
 
+  // The merge leaves `check` unset exactly if a probe of the Service has failed.
   const counts = { ok: 0, failed: 0, unverified: 0, pending: 0 }
   for (const check of checks.values()) counts[check ?? 'failed']++
 
