@@ -63,7 +63,8 @@ export function explainOnDemandL2ProbeResult(
   }
 
   const announcers = users.flatMap((row) => row.announcers ?? [])
-  const owners = new Set([...announcers.flatMap((item) => (item.protocol === 'layer2' ? item.node : [])), ...vipOwners])
+  const layer2Owners = announcers.flatMap((announcer) => (announcer.protocol === 'layer2' ? announcer.node : []))
+  const owners = new Set([...layer2Owners, ...vipOwners])
   const isUnused = users.length === 0 && vipOwners.length === 0
 
   const explainNodeReply = (name: string) => {

@@ -67,12 +67,14 @@ function isAmongFirstTwo(text: string, { clusterState, node, dependsOn }: PlanCo
   const isInSubnet = ip && clusterState.networks?.createContainsPredicate(ip)
   if (!ip || !isInSubnet?.(node)) return false
 
-  const isBefore = createOutranksPredicate(node, { ads: [], ip: formatIp(ip) })
-  const isAhead = (speaker: string) => isInSubnet(speaker) && canProbe(speaker, clusterState) && isBefore(speaker)
-  const ahead = sampleMatchingNodes(clusterState.speakers, { seed: text, count: 2 }, isAhead)
+  const outranksThisNode = createOutranksPredicate(node, { ads: [], ip: formatIp(ip) })
+  const isBetterCandidate = (speaker: string) =>
+    isInSubnet(speaker) && canProbe(speaker, clusterState) && outranksThisNode(speaker)
 
-  dependsOn?.(...ahead)
-  return ahead.length < 2
+  // The search stops at two better candidates. While both remain, no change of another node can alter the result.
+  const betterCandidates = sampleMatchingNodes(clusterState.speakers, { seed: text, count: 2 }, isBetterCandidate)
+  dependsOn?.(...betterCandidates)
+  return betterCandidates.length < 2
 }
 
 /** Reports whether the node announces an address outside its subnets, which no other node probes. */

@@ -39,9 +39,11 @@ export function createProbeResultMerger(
   speakers?: RunningSpeakers | null,
 ): (row: ServiceStatusRow) => ServiceStatusRow {
   const failures = findWorstFailures(reports)
-  const results = new Set<string>()
+
+  // Has keys such as `192.0.2.1 OK node-1`. The node is included because a result applies only while it announces.
+  const resultKeys = new Set<string>()
   for (const { checked } of reports.values()) {
-    for (const [ip, { result, node }] of checked) results.add(`${ip} ${result} ${node}`)
+    for (const [ip, { result, node }] of checked) resultKeys.add(`${ip} ${result} ${node}`)
   }
 
   const hasBacklog = reports.values().some(({ progress }) => progress.pending > 0)
@@ -53,8 +55,8 @@ export function createProbeResultMerger(
   }
 
   const getAddressCheck = (ip: string, owner: string) => {
-    if (results.has(`${ip} OK ${owner}`)) return 'ok'
-    return results.has(`${ip} Unverified ${owner}`) ? 'unverified' : 'pending'
+    if (resultKeys.has(`${ip} OK ${owner}`)) return 'ok'
+    return resultKeys.has(`${ip} Unverified ${owner}`) ? 'unverified' : 'pending'
   }
 
   const getProbeResult = (row: ServiceStatusRow): Pick<ServiceStatusRow, 'check' | 'l2ProbeReason'> => {
@@ -69,15 +71,16 @@ export function createProbeResultMerger(
   }
 
   return (row) => {
-    const ip = row.addresses.find((address) => failures.has(address))
-    const failure = failures.get(ip ?? '')
+    const failedIp = row.addresses.find((address) => failures.has(address))
+    const failure = failures.get(failedIp ?? '')
     if (!failure) return { ...row, ...getProbeResult(row) }
 
-    if (row.code === OTHER_LOAD_BALANCER_REASON) return row
-    if (row.state !== 'Announced' && row.state !== 'Assigned' && row.state !== 'RequestRejected') return row
+    const isExpectedToReply = row.state === 'Announced' || row.state === 'Assigned' || row.state === 'RequestRejected'
+    const hasOtherProblem = row.code === OTHER_LOAD_BALANCER_REASON || !isExpectedToReply
+    if (hasOtherProblem) return row
 
     const state = failure.code === 'addressUnresponsive' ? 'NotAnnounced' : 'Conflict'
-    return { ...row, state, code: failure.code, message: `${ip}: ${failure.message}`, since: null }
+    return { ...row, state, code: failure.code, message: `${failedIp}: ${failure.message}`, since: null }
   }
 }
 

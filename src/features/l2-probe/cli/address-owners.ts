@@ -30,8 +30,11 @@ export async function probeAddressOwners(cluster: Cluster, address: string): Pro
       const response = await requestSpeaker(cluster, { node, endpoint: 'who-has', params: { address } })
       const result = parseOnDemandL2ProbeResult(JSON.stringify(response))
       if (result?.node === node) return result
+
+      // A speaker that has not probed may name a better placed node in the field `instead`.
       referral = v.parse(Referral, response).instead
-      failure = `the speaker on node ${node} ${referral === '' ? 'sent an invalid response' : 'referred to another node'}`
+      const problem = referral === '' ? 'sent an invalid response' : 'referred to another node'
+      failure = `the speaker on node ${node} ${problem}`
     } catch (error) {
       if (!(error instanceof LiveApiError && error.kind.code === 'relayFailed')) throw error
       failure = error.message

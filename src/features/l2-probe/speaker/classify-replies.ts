@@ -58,20 +58,24 @@ const KERNEL_REPLY_HINT = `If kube-proxy runs in IPVS mode, set strictARP: true.
  */
 export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMemberlistView): L2ProbeOutcome {
   const { node, link, owner, nodes, externalHosts } = replies
-  // An owner probes by itself outside the nodes' networks, where a routed floating address is on every node.
-  const isFloating = replies.isHostAddress && owner === node
-  const others = isFloating ? [] : nodes.filter((name) => name !== owner && name !== node)
-  const other = others.find((name) => memberlist.getSpeakerState(name) !== 'changing')
-  const hasOwnerReplied = owner === node || nodes.includes(owner)
+  const isSelfProbe = owner === node
+  const hasOwnerReplied = isSelfProbe || nodes.includes(owner)
 
-  if (other !== undefined) {
+  // An owner probes by itself if the address is outside the nodes' networks. Such an address may be a routed floating
+  // address that every node has on an interface, so the replies of other nodes are expected.
+  const isFloating = replies.isHostAddress && isSelfProbe
+  const otherReplyingNodes = isFloating ? [] : nodes.filter((name) => name !== owner && name !== node)
+
+  // A speaker that is starting or leaving may briefly answer for an address that it does not own.
+  const duplicate = otherReplyingNodes.find((name) => memberlist.getSpeakerState(name) !== 'changing')
+  if (duplicate !== undefined) {
     const who = hasOwnerReplied
-      ? `Both ${owner} and ${other} answer for the address.`
-      : `Node ${other} answers for the address in place of ${owner}.`
-    return { code: 'duplicateResponder', message: `${who} ${explainDuplicateResponder(other, memberlist)}` }
+      ? `Both ${owner} and ${duplicate} answer for the address.`
+      : `Node ${duplicate} answers for the address in place of ${owner}.`
+    return { code: 'duplicateResponder', message: `${who} ${explainDuplicateResponder(duplicate, memberlist)}` }
   }
 
-  if (replies.hasLocalKernelReply && hasOwnerReplied && owner !== node) {
+  if (replies.hasLocalKernelReply && hasOwnerReplied && !isSelfProbe) {
     return {
       code: 'duplicateResponder',
       message: `Both ${owner} and ${node} answer for the address. The kernel of ${node} sends the extra reply. ${KERNEL_REPLY_HINT}`,
@@ -86,8 +90,10 @@ export function classifyProbeReplies(replies: ProbeReplies, memberlist: ProberMe
     }
   }
 
-  if (others.length > 0) return 'pending'
-  if (hasOwnerReplied) return owner === node ? 'unverified' : 'ok'
+  // Any other node that has replied is starting or leaving, so a later probe must decide.
+  if (otherReplyingNodes.length > 0) return 'pending'
+  // A node does not receive its own reply, so it cannot verify it.
+  if (hasOwnerReplied) return isSelfProbe ? 'unverified' : 'ok'
 
   const evidence = replies.isOwnerSilent ? 'Other hosts there reply.' : `Node ${owner} itself is reachable there.`
   const message = `Node ${owner} should answer for the address, but ${node} gets no ARP/NDP reply on interface ${link}. ${evidence}`

@@ -37,14 +37,16 @@ export async function probeAddressOnDemand(
   const isOwner = Iterator.from(decisions('layer2')).some(([, { ips }]) => ips.includes(ip))
   const canProbe = link !== null && macResolver.canProbe(ip, link)
 
-  // The owner of the address delegates the query, unless it is the only speaker on that network.
+  // This node delegates the query to another speaker on the network if it has no link there itself. It also delegates if
+  // it owns the address, because it would not receive its own reply.
   const isOnNetwork = memberlist?.networks.createContainsPredicate(address)
   const sendsProbes = (other: string) => !memberlist?.legacySpeakers.has(other) && !memberlist?.l2Disabled.has(other)
-  const instead = memberlist?.speakers
+  const otherProber = memberlist?.speakers
     .values()
     .find((other) => other !== node && isOnNetwork?.(other) && sendsProbes(other))
-  if (instead !== undefined && (!link || isOwner)) return { instead }
+  if (otherProber !== undefined && (!link || isOwner)) return { instead: otherProber }
 
+  // An empty `link` tells the caller that no speaker is in the network of the address.
   if (!link) return { node, link: '', isOwner, nodes: [], externalHosts: [] }
   if (!canProbe) return { node, link: link.name, isOwner, isSkipped: true, nodes: [], externalHosts: [] }
 
