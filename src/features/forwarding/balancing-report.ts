@@ -82,7 +82,7 @@ export function listBalancedFamilies({ announcers }: ServiceStatusRow, reports: 
   return (['ipv4', 'ipv6'] as const).filter((family) => ofAnnouncers.some((report) => family in report))
 }
 
-/** Sets `balancingTargets` in the rows of the balanced Services. */
+/** Sets `balancingTargets` in the rows of the balanced Services: the nodes that get a share of the new flows. */
 export function addBalancingTargets(
   rows: readonly ServiceStatusRow[],
   states: readonly ConfigurationState[],
