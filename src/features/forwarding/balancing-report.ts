@@ -62,7 +62,8 @@ export function describeForwardingOff(reason: string): string {
 
 /** Returns why a node takes no part in any load balancing, or null if it reports no reason. */
 export function findNodeObstacle(state: ConfigurationState): NodeObstacle | null {
-  if (state.status.forwardedConnections !== undefined) return null
+  const isForwarding = state.status.forwardedConnections !== undefined
+  if (isForwarding) return null
 
   const auto = parseAutoReport(state)
   if (auto?.offReason) return { cause: 'autoOff', message: describeForwardingOff(auto.offReason) }
@@ -70,7 +71,9 @@ export function findNodeObstacle(state: ConfigurationState): NodeObstacle | null
   const finding = parseSpeakerFinding(state, 'forwardingDisabled') ?? parseSpeakerFinding(state, 'nftablesAgentMissing')
   if (finding) return { cause: 'failed', message: finding.message }
 
-  return auto || hasOutdatedCrd(state) ? null : { cause: 'notConfigured', message: FORWARDING_OFF }
+  // A missing count proves nothing in the mode `auto`, or if an outdated CRD has pruned it from the status.
+  const isInconclusive = auto !== null || hasOutdatedCrd(state)
+  return isInconclusive ? null : { cause: 'notConfigured', message: FORWARDING_OFF }
 }
 
 /**
@@ -91,7 +94,10 @@ export function addBalancingTargets(
   return rows.map((row) => {
     const reports = byService.get(row.service) ?? []
     const families = listBalancedFamilies(row, reports)
-    const targets = reports.filter((report) => families.some((family) => report[family]))
+
+    // `report.ipv4` and `report.ipv6` are the numbers of buckets that the reporting node owns.
+    const ownsBuckets = (report: BalancingReport) => families.some((family) => report[family])
+    const targets = reports.filter(ownsBuckets)
     return targets.length > 0 ? { ...row, balancingTargets: targets.map(({ node }) => node) } : row
   })
 }

@@ -51,12 +51,18 @@ export class NextProbeTargetSelector {
    * unless `includeHealthy` is set.
    */
   take(nowMs: number, includeHealthy: boolean): string | null {
-    const mayRepeat = this.#newTargets.size === 0 || this.#consecutiveNew >= MAX_CONSECUTIVE_NEW_TARGETS
-    const repeated = mayRepeat ? this.#takeDue(nowMs, includeHealthy) : null
-    const [firstNew] = this.#newTargets
-    if (repeated !== null || firstNew === undefined) {
+    // New addresses go first, until too many in a row have delayed the periodic probes.
+    const isPeriodicTurn = this.#newTargets.size === 0 || this.#consecutiveNew >= MAX_CONSECUTIVE_NEW_TARGETS
+    const periodic = isPeriodicTurn ? this.#takeDue(nowMs, includeHealthy) : null
+    if (periodic !== null) {
       this.#consecutiveNew = 0
-      return repeated
+      return periodic
+    }
+
+    const [firstNew] = this.#newTargets
+    if (firstNew === undefined) {
+      this.#consecutiveNew = 0
+      return null
     }
 
     this.#consecutiveNew++
@@ -64,6 +70,7 @@ export class NextProbeTargetSelector {
     return firstNew
   }
 
+  /** Takes an address whose periodic probe is due. The two lanes take turns, so that neither can starve the other. */
   #takeDue(nowMs: number, includeHealthy: boolean): string | null {
     const lanes: readonly Lane[] = this.#lastWasFailed ? ['healthy', 'failed'] : ['failed', 'healthy']
     for (const lane of lanes) {

@@ -52,7 +52,10 @@ export class ProbeTargetTable {
       const existing = this.#addresses.get(target.ip)
       const services = existing?.services ?? new Map<string, string>()
       services.set(key, uid)
-      if (existing?.owner === target.owner && String(existing.interfaces) === String(target.interfaces)) continue
+
+      // An address keeps its result while the same node announces it on the same interfaces ('all' or a list of names).
+      const isUnchanged = existing?.owner === target.owner && String(existing.interfaces) === String(target.interfaces)
+      if (isUnchanged) continue
 
       this.#addresses.set(target.ip, {
         ...target,

@@ -177,13 +177,17 @@ export class L2Prober {
   async probeOnDemand(service: string | null, timeoutMs: number): Promise<Readonly<{ isUnconfirmed: boolean }>> {
     const { node, findLink, clock } = this.#options
     if (service !== null) this.#syncService(service)
-    const all = [...this.#targets.values()].filter(
+    const candidates = [...this.#targets.values()].filter(
       ({ owner, services }) => owner !== node && (service === null || services.has(service)),
     )
 
-    const byPath = Map.groupBy(all, (target) => `${target.owner} ${findLink(target)?.name} ${target.ip.includes(':')}`)
-    const paths = [...byPath.values()].slice(0, MAX_ON_DEMAND_TARGETS)
-    const chosen = paths.flatMap((targets) => targets.find(({ result }) => isFailure(result)) ?? targets[0] ?? [])
+    // The addresses of one owner, link and IP family share a path. One of them stands for all, preferably a failed one.
+    const byPath = Map.groupBy(candidates, (target) => {
+      const isIpv6 = target.ip.includes(':')
+      return `${target.owner} ${findLink(target)?.name} ${isIpv6}`
+    })
+    const groups = [...byPath.values()].slice(0, MAX_ON_DEMAND_TARGETS)
+    const chosen = groups.flatMap((targets) => targets.find(({ result }) => isFailure(result)) ?? targets[0] ?? [])
 
     await awaitWithTimeout(clock, timeoutMs, Promise.all(chosen.map((target) => this.#probeIfChanged(target))))
     return { isUnconfirmed: chosen.some(({ isSuspected }) => isSuspected) }
@@ -246,7 +250,8 @@ export class L2Prober {
     this.#timers.delete('probe')
 
     while (this.#isRunning && this.#probesInFlight < MIN_ADDRESSES_TO_ASSUME_PROXY_ARP) {
-      const ip = this.#probeOrder.take(nowMs, !this.#isRoutineProbeRunning)
+      const includeHealthy = !this.#isRoutineProbeRunning
+      const ip = this.#probeOrder.take(nowMs, includeHealthy)
       if (ip === null) {
         const { dueMs } = this.#probeOrder
         // A finishing probe calls this method again, so set a timer only when none is running: a timer costs as much as
@@ -281,6 +286,10 @@ export class L2Prober {
     this.#probeNext()
   }
 
+  /**
+   * Probes an address and classifies the replies. A failure that differs from the last result is confirmed by further
+   * probes, during which the address `isSuspected`. An owner is silent if it does not even reply for its Node's address.
+   */
   async #runProbe(address: ProbeTargetState, isRoutine: boolean): Promise<L2ProbeOutcome> {
     const { node, macResolver, memberlist, findLink, doesKernelReply } = this.#options
     const { ip, owner } = address
@@ -292,6 +301,8 @@ export class L2Prober {
     const context = { node, link: link.name, owner, hasLocalKernelReply, isHostAddress, interfaces: address.interfaces }
     const classify = (replies: ProbeResponders & Pick<ProbeReplies, 'isOwnerSilent'>) =>
       classifyProbeReplies({ ...replies, ...context }, memberlist)
+
+    // This is the failure that would be reported if nobody replied and the owner were silent.
     const silentOwnerFailure = classify({ nodes: [], externalHosts: [], isOwnerSilent: true })
 
     // If the owner was silent the last time, one probe of its Node's address shows whether that has changed.
@@ -301,7 +312,8 @@ export class L2Prober {
     const needsConfirmation = (responders: ProbeResponders) => {
       const outcome = classify(responders)
       const isNewFailure = isFailure(outcome) && !isDeepStrictEqual(outcome, address.result)
-      address.isSuspected = isNewFailure && !(isOwnerSilent && isUnresponsive(outcome))
+      const isExplainedBySilence = isOwnerSilent && isUnresponsive(outcome)
+      address.isSuspected = isNewFailure && !isExplainedBySilence
       return address.isSuspected
     }
     const responders = await macResolver.probeAndConfirm(ip, link, { isRoutine, needsConfirmation })
@@ -330,14 +342,16 @@ export class L2Prober {
   ): Promise<L2ProbeOutcome> {
     const { macResolver, listOtherHosts } = this.#options
     const isOwnerReachable = !isOwnerSilent && (await this.#isOwnerResponding(address, link))
-    if (!isOwnerReachable && !(await macResolver.isAnyResponding(listOtherHosts(address, link), link))) {
-      return 'unverified'
-    }
+    const doesLinkWork = isOwnerReachable || (await macResolver.isAnyResponding(listOtherHosts(address, link), link))
+    if (!doesLinkWork) return 'unverified'
 
-    // This node's own link may have recovered just now. A reply can also be that of a proxy between isolated ports.
+    // This node's own link may have recovered just now, so the address gets one more probe.
     const macs = await macResolver.probe(address.ip, link)
-    if (macs.some((mac) => macResolver.findNode(mac) === address.owner)) return 'pending'
+    const hasOwnerReplied = macs.some((mac) => macResolver.findNode(mac) === address.owner)
+    if (hasOwnerReplied) return 'pending'
     if (isOwnerReachable) return result
+
+    // If the owner is silent but another host replies, that host may be a proxy between isolated switch ports.
     return macs.length === 0 ? silentOwnerFailure : 'unverified'
   }
 
