@@ -42,6 +42,9 @@ export function assignBucketOwners(weights: ReadonlyMap<string, number>): readon
  * Returns the buckets of the node named `self`. `searched` has the nodes that may hold flows, including all nodes in
  * `weights`.
  *
+ * A packet of an unknown flow searches the nodes in the order of their scores for its bucket. `first` is where that
+ * search starts, `next` is the node that follows `self` in it, and `owner` gets the packet if no node knows the flow.
+ *
  * The order of a search ignores the weights, so that nodes which disagree about the weights still find every flow. A
  * node that cannot forward comes last, so that its own connections are found and no other connections depend on it.
  */
