@@ -124,13 +124,17 @@ export function recordEndpointCounts(
  * once. Turning balancing on or off is delayed too, and the result is null while it is off.
  */
 export function getEffectiveCounts(history: EndpointHistory, nowMs: number): EndpointCounts | null {
+  // The oldest entry decides whether balancing is on, which delays the switch until that entry has expired.
   if (!history[0]?.counts) return null
 
-  const enabled = history.flatMap(({ counts, endMs }) => (counts ? { counts, endMs } : []))
-  const effective = new Map(enabled.at(-1)?.counts)
-  for (const { counts, endMs } of enabled) {
+  // Start with the latest counts, and lower each to its minimum over the history. An increase thus takes effect only
+  // when the older entries have expired. A node that an entry of the last SEARCH_DELAY_MS lacks is left out entirely.
+  const entriesWithCounts = history.flatMap(({ counts, endMs }) => (counts ? { counts, endMs } : []))
+  const effective = new Map(entriesWithCounts.at(-1)?.counts)
+  for (const { counts, endMs } of entriesWithCounts) {
+    const isWithinSearchDelay = endMs + SEARCH_DELAY_MS > nowMs
     for (const [node, count] of effective) {
-      if (!counts.has(node) && endMs + SEARCH_DELAY_MS > nowMs) effective.delete(node)
+      if (!counts.has(node) && isWithinSearchDelay) effective.delete(node)
       else effective.set(node, Math.min(count, counts.get(node) ?? 0))
     }
   }

@@ -21,10 +21,12 @@ const MAX_LOAD_RATIO = 1.05
  * positive numbers. If it is empty, no bucket has an owner.
  */
 export function assignBucketOwners(weights: ReadonlyMap<string, number>): readonly (string | undefined)[] {
-  const total = weights.values().reduce((sum, weight) => sum + weight, 0)
+  const totalWeight = weights.values().reduce((sum, weight) => sum + weight, 0)
   const capacity = BUCKET_COUNT * (weights.size > MAX_NODES_PER_FORWARDED_PACKET ? MAX_LOAD_RATIO : 1)
+
+  // Each node bids a score for each bucket. All its bids share `room`, the number of buckets that it may still win.
   const bids = [...weights].flatMap(([name, weight]) => {
-    const bidder = { name, room: Math.ceil((capacity * weight) / total) }
+    const bidder = { name, room: Math.ceil((capacity * weight) / totalWeight) }
     return computeScores(name).map((score, bucket) => ({ bidder, bucket, score: score / weight }))
   })
 
@@ -64,10 +66,13 @@ export function planBuckets(
     const visited = byScore.slice(0, MAX_NODES_PER_FORWARDED_PACKET)
     const order = [...visited.filter(({ node }) => node.canForward), ...visited.filter(({ node }) => !node.canForward)]
 
+    const ownScore = ownScores[bucket] ?? 0
+    const successor = order.find(({ node, score }) => !node.canForward || score > ownScore)
+    const ownerNode = searched.find(({ name }) => name === owner)
     return {
       first: omitSelf(order[0]?.node),
-      next: order.find(({ node, score }) => !node.canForward || score > (ownScores[bucket] ?? 0))?.node,
-      owner: omitSelf(searched.find(({ name }) => name === owner)),
+      next: successor?.node,
+      owner: omitSelf(ownerNode),
     }
   })
 }

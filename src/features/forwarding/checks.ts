@@ -27,19 +27,19 @@ function explainForwardingUnused({ overview, states }: ClusterSnapshot): string 
   return states && !overview.connectionForwarding ? 'no running speaker has connection forwarding on' : null
 }
 
+/** Extends what the speakers report by the speakers that lack forwarding, which cannot report that themselves. */
 function checkConnectionForwarding(snapshot: ClusterSnapshot): CheckOutcome {
   const outcome = SPEAKER_REPORTS.run(snapshot)
 
   // A Pod that cannot start stops the rolling update, which leaves the other speakers without forwarding.
   const causedBy = (['containerFailing', 'speakerNotReady', 'speakerMissing'] as const).map((code) => ({ code }))
-  const unconfigured = findSpeakersWithoutForwarding(snapshot.overview.connectionForwarding).map((finding) =>
-    isRollingOut(snapshot)
-      ? buildTransitionNote(
-          'Connection forwarding is not active yet, because the speakers are being replaced.',
-          finding.concerns,
-        )
-      : { ...finding, causedBy },
-  )
+  const explainUnconfigured = (finding: Finding) => {
+    if (!isRollingOut(snapshot)) return { ...finding, causedBy }
+
+    const note = 'Connection forwarding is not active yet, because the speakers are being replaced.'
+    return buildTransitionNote(note, finding.concerns)
+  }
+  const unconfigured = findSpeakersWithoutForwarding(snapshot.overview.connectionForwarding).map(explainUnconfigured)
   if (unconfigured.length === 0) return outcome
 
   const findings = [...('findings' in outcome ? outcome.findings : []), ...unconfigured]
