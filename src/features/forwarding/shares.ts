@@ -28,10 +28,13 @@ export function simulateShares(service: Service, endpoints: readonly Endpoint[],
   const nodes = [...counts.keys()].toSorted()
   const weighted = [...counts].filter(([node, count]) => count > 0 && targets.has(node))
 
-  // A subnet is identified by the list of its nodes.
+  // Each subnet distributes its buckets separately. A subnet is identified by the list of its nodes, such as `a,b,c`.
   const subnets = Map.groupBy(weighted, ([node]) => {
     const ip = state.model.nodes.get(node)?.addresses[0]
-    return ip && state.networks && nodes.filter(state.networks.createContainsPredicate(ip)).join()
+    if (!ip || !state.networks) return ip && state.networks
+
+    const isInSameSubnet = state.networks.createContainsPredicate(ip)
+    return nodes.filter(isInSameSubnet).join()
   })
   const owners = [...subnets.values()].flatMap((weights) => assignBucketOwners(new Map(weights)))
   if (owners.length === 0) return []
@@ -91,15 +94,19 @@ type BalancedNode = Readonly<{
   report: BalancingReport | undefined
 }>
 
+/**
+ * Describes one node, such as `2 ready Pods, 50%`. If the shares of the IP families differ, each is named, as in
+ * `2 ready Pods, 50% of IPv4, 25% of IPv6`.
+ */
 function explainNode(balanced: BalancedNode, row: ServiceStatusRow, families: readonly IpFamily[]): ExplainFact {
   const { node, pods, report } = balanced
-  const isUniform = row.addresses.length === 1 || (families.length === 2 && report?.ipv4 === report?.ipv6)
+  const hasSingleShare = row.addresses.length === 1 || (families.length === 2 && report?.ipv4 === report?.ipv6)
   const shares = families.flatMap((family) => {
     const buckets = report?.[family]
     if (buckets === undefined) return []
 
     const percent = `${toPercent(buckets)}%`
-    return isUniform ? percent : `${percent} of ${IP_FAMILY_NAMES[family]}`
+    return hasSingleShare ? percent : `${percent} of ${IP_FAMILY_NAMES[family]}`
   })
   const text = [formatPluralizedCount(pods, 'ready Pod'), ...new Set(shares)].join(', ')
 
