@@ -131,7 +131,11 @@ export class Balancer {
     this.#options = options
   }
 
-  /** Returns the tables of a Service by IP family, and whether it is on hold. Returns null if this node takes no part. */
+  /**
+   * Plans the bucket tables of a Service by IP family. Returns null if this node takes no part, which it does while it
+   * has an endpoint and for GRACE_MS afterwards. `isOnHold` means that the nodes may disagree about the search for a
+   * flow, so that a packet that no node claims must be dropped instead of causing a reset.
+   */
   update(cached: CachedService, input: BalancerInput) {
     const { node, clock, onStale } = this.#options
     const { key } = cached.service
@@ -317,7 +321,11 @@ export class Balancer {
   }
 }
 
-/** Without a history, the first counts apply at once: after a restart, the kernel already has their buckets. */
+/**
+ * Creates the state of a Service. If its addresses have been planned before (`isKnown`), the history starts with
+ * balancing off, so that turning it on is delayed. Otherwise, the history is empty and the first counts apply at once:
+ * after a restart of the speaker, the kernel already has their buckets.
+ */
 function createState(isKnown: boolean): ServiceState {
   const history = isKnown ? [{ counts: null, endMs: Infinity }] : []
   return {

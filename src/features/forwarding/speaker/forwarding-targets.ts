@@ -88,7 +88,8 @@ function selectLocalAddress(link: Link, family: IpFamily): Ip | undefined {
 
 /**
  * Chooses the address through which each node is reached for connection forwarding. `nodes` holds the nodes of one IP
- * family with their InternalIPs. `configuredIngress` is the result of `findIngressLinks`.
+ * family with their InternalIPs. `configuredIngress` has the interfaces on which the packets arrive, or is null if the
+ * configuration does not determine them.
  */
 export function chooseForwardingTargets(
   nodes: readonly OnLinkNode[],
@@ -103,14 +104,15 @@ export function chooseForwardingTargets(
   const reachable: OnLinkNode[] = []
   const filtered: string[] = []
   for (const { name, address: internalIp } of nodes) {
+    // Prefer an address in the network on which the packets arrive.
     const address = [internalIp, ...listAddresses(name, internalIp.family, topology)].find(isOnIngress)
     if (address) {
       reachable.push({ name, address })
       continue
     }
 
-    // Fall back to the local setting, because the nodes of a cluster are usually configured alike. Linux has no
-    // rp_filter for IPv6.
+    // Otherwise use the InternalIP, unless a strict rp_filter would drop the packets there. A node that has published
+    // nothing is assumed to be configured like this node. Linux has no rp_filter for IPv6.
     const isStrict = (published.get(name) ?? published.get(node))?.isStrict === true && internalIp.family === 'ipv4'
     const isRouteToClients = topology.hasReturnPath && findLinkName(internalIp) === topology.defaultLink
     if (name === node || !isStrict || isRouteToClients) reachable.push({ name, address: internalIp })
