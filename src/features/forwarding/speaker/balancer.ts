@@ -140,14 +140,20 @@ export class Balancer {
     const { node, clock, onStale } = this.#options
     const { key } = cached.service
     const nowMs = clock.monotonicMs()
+
+    // The counts are null while balancing is off for the Service. An existing state is still needed to wind it down.
     const counts = countBalancedEndpoints(cached.service, cached.endpoints, input.cluster)
     const state = this.#states.get(key) ?? (counts && createState(input.isKnown))
     if (!state) return null
 
+    // Release the timer, the quota and the tables of the last update. The state is stored again below if it is needed.
     this.forget(key)
+
+    // Former announcers count as members with no ready endpoint, so that they are searched but get no new flows.
     if (input.replaced.length > 0) state.former = { nodes: input.replaced, untilMs: nowMs + GRACE_MS }
-    const former = state.former && nowMs < state.former.untilMs ? state.former.nodes : []
-    const members = counts && new Map([...former.map((name) => [name, 0] as const), ...counts])
+    const formerNodes = state.former && nowMs < state.former.untilMs ? state.former.nodes : []
+    const formerCounts = formerNodes.map((name) => [name, 0] as const)
+    const members = counts && new Map([...formerCounts, ...counts])
     state.history = recordEndpointCounts(state.history, members, nowMs)
 
     state.memberUntilMs = members?.has(node) ? Infinity : Math.min(state.memberUntilMs, nowMs + GRACE_MS)
@@ -158,15 +164,17 @@ export class Balancer {
     const tables = this.#planTables(cached, input, { state, nowMs })
     if (tables.size > 0) this.tables.set(key, tables)
 
-    const retryMs = this.obstacles.get(key) === 'Quota' ? [nowMs + GRACE_MS] : []
-    if (!counts?.has(node) || counts.size === 1) this.obstacles.delete(key)
+    const quotaRetryMs = this.obstacles.get(key) === 'Quota' ? [nowMs + GRACE_MS] : []
+    const hasEndpointsHereAndElsewhere = counts?.has(node) && counts.size > 1
+    if (!hasEndpointsHereAndElsewhere) this.obstacles.delete(key)
 
-    const futureDeadlinesMs = [...listDeadlinesMs(state), ...retryMs].filter((atMs) => atMs > nowMs)
+    // The result changes with time, so ask for another update at the next deadline.
+    const futureDeadlinesMs = [...listDeadlinesMs(state), ...quotaRetryMs].filter((atMs) => atMs > nowMs)
     const nextMs = Math.min(...futureDeadlinesMs)
     if (nextMs < Infinity) state.timer = clock.after(nextMs - nowMs, () => onStale(key))
 
-    const isOnHold =
-      isSwitching(state.history, members) || nowMs < Math.max(state.holdUntilMs, state.incompleteUntilMs ?? 0)
+    const holdEndMs = Math.max(state.holdUntilMs, state.incompleteUntilMs ?? 0)
+    const isOnHold = isSwitching(state.history, members) || nowMs < holdEndMs
     return { tables, isOnHold }
   }
 
@@ -192,6 +200,10 @@ export class Balancer {
     this.#quota.charge(getTenantOfKey(key), tables)
   }
 
+  /**
+   * Plans a table for each IP family in which another node can be searched for flows, as far as the quota allows. An
+   * impaired node, such as one without a speaker, gets no new flows, but is still searched until its deadline.
+   */
   #planTables(
     { service, endpoints }: CachedService,
     input: BalancerInput,
@@ -203,6 +215,7 @@ export class Balancer {
     const members = [...counts.keys()].filter((name) => nowMs < (state.searchedUntilMs.get(name) ?? Infinity))
     state.lastNode = this.#chooseLastNode(members, input.cluster, state)
 
+    // `searchedUntilMs` has exactly the impaired nodes.
     const targets = findBalancingTargets(service, endpoints, input.cluster).difference(state.searchedUntilMs)
     const getWeight = (name: string) => (targets.has(name) && !this.#lacksAgent(name) ? (counts.get(name) ?? 0) : 0)
     const hasAgent = !input.cluster.lastResort?.get(node)?.isAgentMissing
@@ -214,22 +227,29 @@ export class Balancer {
       const obstacle = this.#findObstacle(node, network)
       if (obstacle) this.obstacles.set(service.key, obstacle)
 
+      // The last node is marked as unable to forward, which puts it at the end of every search.
       const searched = network.segment
         .resolve(members)
         .filter((member) => this.#isSearchable(member, network, input.cluster))
         .map((member) => (member.name === state.lastNode ? { ...member, canForward: false } : member))
       for (const { name } of searched) included.add(name)
 
-      // Where no node has an agent, nothing is balanced.
-      if (searched.every(({ name }) => name === node || (!hasAgent && this.#lacksAgent(name)))) continue
-      if (this.#tableCount >= MAX_BALANCED_ADDRESSES.perNode || !this.#quota.allows(getTenantOfKey(service.key))) {
+      // Balancing needs a second node, and an agent on at least one of the two.
+      const hasPartner = searched.some(({ name }) => name !== node && (hasAgent || !this.#lacksAgent(name)))
+      if (!hasPartner) continue
+
+      const isNodeFull = this.#tableCount >= MAX_BALANCED_ADDRESSES.perNode
+      if (isNodeFull || !this.#quota.allows(getTenantOfKey(service.key))) {
         this.obstacles.set(service.key, 'Quota')
         continue
       }
 
       this.#charge(service.key, state, 1)
       tables.set(family, this.#getTable(searched, getWeight))
-      searchKey += `${searched.map(({ name, canForward }) => name + canForward).join()} `
+
+      // The key only serves to detect a change of the searched nodes, which puts the Service on hold.
+      const searchedNodeKeys = searched.map(({ name, canForward }) => name + canForward)
+      searchKey += `${searchedNodeKeys.join()} `
     }
 
     recordSearch(state, { searchKey, members, included, counts, speakers: input.cluster.speakers }, nowMs)
@@ -258,8 +278,8 @@ export class Balancer {
   ): string | undefined {
     if (lastNode && this.#lacksAgent(lastNode)) return lastNode
 
-    const stale = members.filter((name) => this.#lacksAgent(name) || !speakers.has(name))
-    return stale.length === 1 ? stale.find((name) => this.#lacksAgent(name)) : undefined
+    const withFrozenRules = members.filter((name) => this.#lacksAgent(name) || !speakers.has(name))
+    return withFrozenRules.length === 1 ? withFrozenRules.find((name) => this.#lacksAgent(name)) : undefined
   }
 
   #isSearchable({ name, canForward }: OnLinkNode, network: IngressNetwork, { noCarrier }: ClusterState): boolean {
@@ -360,10 +380,15 @@ function recordSearch(
   if (searchKey !== state.searchKey) state.holdUntilMs = nowMs + HOLD_MS
   state.searchKey = searchKey
 
-  // A speaker that has just started may not know a node yet, or may not have confirmed its own rules to the others.
+  // Remember every node that has been searched, for as long as it has endpoints.
   state.known = state.known.union(included).intersection(counts)
+
+  // A node is known to have failed only if it has been searched before and has now lost its speaker. Any other omitted
+  // node may have flows: a speaker that has just started may not know it yet, or may not have confirmed its own rules.
   const mayHaveFlows = (name: string) => !state.known.has(name) || speakers.has(name)
   const isIncomplete = members.some((name) => !included.has(name) && mayHaveFlows(name))
+
+  // A deadline that is already running is kept, so that an incomplete search cannot hold the Service forever.
   state.incompleteUntilMs = isIncomplete ? (state.incompleteUntilMs ?? nowMs + GRACE_MS) : null
 }
 
