@@ -73,14 +73,18 @@ export class PreviousAddressOwnerTracker {
     return (this.#services.get(service) ?? []).flatMap((address) => this.#addresses.get(address) ?? [])
   }
 
+  /**
+   * Keeps a copy of the Service's current rules in the agent for RETAIN_MS, under a key of its own. Afterwards, it
+   * removes the copy and gives up the Service's references to the released addresses.
+   */
   #retain(service: string, released: ReadonlySet<string>): void {
-    const copy = `${service} ${this.#releases}`
+    const copyKey = `${service} ${this.#releases}`
     this.#releases++
-    this.#rules.retain(service, copy)
+    this.#rules.retain(service, copyKey)
 
     const timer = this.#clock.after(RETAIN_MS, () => {
       this.#timers.delete(timer)
-      this.#rules.set(copy, { forwards: [], rejects: [] })
+      this.#rules.set(copyKey, { forwards: [], rejects: [] })
 
       for (const address of released) {
         const entry = this.#addresses.get(address)
