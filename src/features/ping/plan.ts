@@ -70,6 +70,7 @@ function isAnnouncedByAnyNode(
   if (!bgp || bgp.reason === 'conflictingAdvertisements') return false
   if (!resolveFleetRoute(service, assigned).announces) return false
 
+  // BGP needs an advertisement that gives some peer a route, and an eligible node that has a session with that peer.
   const ips = [...assigned.ips.values()]
   return ads.bgp.some((ad) => {
     const peers = clusterState.model.peers.filter((peer) => buildPeerRoutes(peer, { ads: [ad], ips }).length > 0)

@@ -74,6 +74,8 @@ export class ForwardingTopologyTracker {
 
     const previousDefaultLink = this.defaultLink
     this.defaultLink = kernel.defaultLink()
+
+    // A strict rp_filter drops the packets of routed clients on every link but that of the default route.
     const filteredAddresses = [...internalIps, ...addresses].filter((ip) => {
       const link = findOnLinkInterface(ip, links)?.link.name
       if (link === undefined || this.defaultLink === null) return false
