@@ -53,19 +53,23 @@ function isAnnouncedByAnyNode(
   endpoints: readonly Endpoint[],
   { l2, bgp, clusterState }: PingPlanInput,
 ): boolean {
-  if (l2.announce || l2.outrankedBy !== undefined || bgp?.announce) return true
+  const hasLostL2Election = !l2.announce && l2.outrankedBy !== undefined
+  if (l2.announce || hasLostL2Election || bgp?.announce) return true
 
   const assigned = resolveAssignedAddresses(service, clusterState.model)
   if (!assigned.ok) return false
 
   const ads = findServiceAdvertisements(service, assigned.pool.name, clusterState)
-  const selectsNode = (nodes: ReadonlySet<string>, predicate: (node: string) => boolean) =>
+
+  // Reports whether one of `nodes` matches the predicate and may announce. With policy Local, it needs a serving endpoint.
+  const hasEligibleNode = (nodes: ReadonlySet<string>, predicate: (node: string) => boolean = () => true) =>
     service.externalTrafficPolicy === 'Cluster'
       ? nodes.values().some(predicate)
       : endpoints.some(({ canServe, nodeName }) => canServe && nodeName && nodes.has(nodeName) && predicate(nodeName))
 
-  // Any other reason means that the local node has run the election, and that no node has won it.
-  if (l2.reason === 'noMatchingAdvertisement' && ads.l2.some(({ nodes }) => selectsNode(nodes, () => true))) return true
+  // A node that no L2Advertisement selects skips the election. With any other reason it has run it, and no node has won.
+  const hasSkippedL2Election = l2.reason === 'noMatchingAdvertisement'
+  if (hasSkippedL2Election && ads.l2.some(({ nodes }) => hasEligibleNode(nodes))) return true
 
   if (!bgp || bgp.reason === 'conflictingAdvertisements') return false
   if (!resolveFleetRoute(service, assigned).announces) return false
@@ -74,7 +78,8 @@ function isAnnouncedByAnyNode(
   const ips = [...assigned.ips.values()]
   return ads.bgp.some((ad) => {
     const peers = clusterState.model.peers.filter((peer) => buildPeerRoutes(peer, { ads: [ad], ips }).length > 0)
-    return peers.length > 0 && selectsNode(ad.nodes, (node) => peers.some(({ nodes }) => nodes.has(node)))
+    const hasPeer = (node: string) => peers.some(({ nodes }) => nodes.has(node))
+    return peers.length > 0 && hasEligibleNode(ad.nodes, hasPeer)
   })
 }
 

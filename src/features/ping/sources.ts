@@ -87,7 +87,10 @@ export class PingSourceIndex {
 function partitionRanges(ranges: readonly Cidr[]): Readonly<Record<'outermost' | 'nested', Cidr[]>> {
   const outermost: Cidr[] = []
   const nested: Cidr[] = []
-  for (const range of ranges.toSorted((a, b) => Number(a.first - b.first) || a.prefixBits - b.prefixBits)) {
+
+  // Sorted by first address, and the wider range first, a nested range follows the outermost range that contains it.
+  const sorted = ranges.toSorted((a, b) => Number(a.first - b.first) || a.prefixBits - b.prefixBits)
+  for (const range of sorted) {
     const outer = outermost.at(-1)
     if (outer && contains(outer, range)) nested.push(range)
     else outermost.push(range)

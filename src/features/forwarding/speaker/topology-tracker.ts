@@ -66,10 +66,13 @@ export class ForwardingTopologyTracker {
       if (name !== node && !nodes.has(name)) this.published.delete(name)
     }
 
+    // Only the addresses of Layer 2 links are published, and their rp_filter does not matter for that.
     const internalIps = nodes.get(node)?.addresses ?? []
     const layer2Links = [...filterExcludedLinks(links, excludeInterfaces).values()]
-    const { addresses } = buildLocalForwardingMetadata(layer2Links, internalIps, () => false)
-    // The InternalIP may be on an interface that is excluded from Layer 2.
+    const ignoreRpFilter = () => false
+    const { addresses } = buildLocalForwardingMetadata(layer2Links, internalIps, ignoreRpFilter)
+
+    // The rp_filter of the InternalIP is looked up among all links, because its link may be excluded from Layer 2.
     const { isStrict } = buildLocalForwardingMetadata(links, internalIps, kernel.isStrict)
 
     const previousDefaultLink = this.defaultLink

@@ -9,8 +9,10 @@ import { isLinkLocal, isLoopback } from '../../../net/prefix.ts'
  * addresses qualify only if they cannot move to another machine.
  */
 export function choosePingTarget(family: IpFamily, links: readonly Link[], preferred: readonly Ip[]): Ip | null {
-  const vrfs = new Set(links.flatMap(({ isVrf, index }) => (isVrf ? index : [])))
-  const usableLinks = links.filter(({ up, index, master }) => up && !vrfs.has(master ?? index))
+  // Leave out the VRF devices, and the links that have one as their master.
+  const vrfIndexes = new Set(links.flatMap(({ isVrf, index }) => (isVrf ? index : [])))
+  const isInVrf = ({ index, master }: Link) => vrfIndexes.has(master ?? index)
+  const usableLinks = links.filter((link) => link.up && !isInVrf(link))
 
   const local = usableLinks
     .flatMap(({ addresses }) => addresses)
