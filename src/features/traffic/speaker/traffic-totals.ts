@@ -116,6 +116,8 @@ export class TrafficTotals {
   }
 
   #release(service: string, keys: readonly TrafficKey[]): void {
+    // The unread traffic of a port belongs to the Service only if it is the port's first Service, and no earlier
+    // release of the port is pending.
     const credited = keys.filter(
       (key) => this.#servicesByKey.get(key)?.[0] === service && !this.#formerServices.has(key),
     )
