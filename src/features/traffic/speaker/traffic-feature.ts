@@ -140,22 +140,22 @@ function explainTooManyPorts(service: string): string {
   return `The traffic metrics of ${service} cover only its first ${MAX_TRAFFIC_METRICS_PORTS} ports. Move the others to Services that share its address.`
 }
 
+/**
+ * Returns at most one finding, which names one affected Service and counts the others. A Service that is not counted at
+ * all is named in preference to one with too many ports. `overQuota` has the owners of entries that the agent left out.
+ */
 function listIncompleteFindings(withTooManyPorts: ReadonlySet<string>, overQuota: ReadonlySet<string>): Finding[] {
   // An owner whose name contains a space is not a Service. It holds the released ports of a Service.
   const uncounted = [...overQuota].filter((owner) => !owner.includes(' '))
-  const [service] = uncounted.length > 0 ? uncounted : withTooManyPorts
+  const hasUncounted = uncounted.length > 0
+  const [service] = hasUncounted ? uncounted : withTooManyPorts
   if (service === undefined) return []
 
-  const message =
-    uncounted.length > 0
-      ? `The traffic of ${service} is not counted. Its namespace has more than ${MAX_ENTRIES_PER_NAMESPACE} ports over all addresses. Delete Services that have many ports, and then change the ports of this one.`
-      : explainTooManyPorts(service)
+  const example = hasUncounted
+    ? `The traffic of ${service} is not counted. Its namespace has more than ${MAX_ENTRIES_PER_NAMESPACE} ports over all addresses. Delete Services that have many ports, and then change the ports of this one.`
+    : explainTooManyPorts(service)
 
   const count = withTooManyPorts.union(new Set(uncounted)).size
-  return [
-    createFinding(
-      'trafficMetricsIncomplete',
-      count > 1 ? `${message} In total, ${count} Services are affected.` : message,
-    ),
-  ]
+  const message = count > 1 ? `${example} In total, ${count} Services are affected.` : example
+  return [createFinding('trafficMetricsIncomplete', message)]
 }

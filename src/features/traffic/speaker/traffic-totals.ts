@@ -81,16 +81,20 @@ export class TrafficTotals {
 
   /** Call this when a read is requested. Returns the function that must receive its result, if it succeeds. */
   beginRead(): (reading: Extract<TrafficReading, { ok: true }>) => Promise<void> {
+    // Only the ports that were released before the read have their final counts in it.
     const releases = [...this.#releases]
+
     return async ({ ports, tableHandles }) => {
       const lastValues = new Map<TrafficKey, readonly number[]>()
       for (const { key, family, values, isNew } of ports) {
         // A table of an earlier speaker, or one restored from a saved ruleset, holds traffic that was already reported.
+        // Its current values become the baseline. A handle identifies a table, and is 0 if there was no table.
         const lastHandle = this.#lastTableHandles?.[family]
         const isSameTable = lastHandle === tableHandles[family] || lastHandle === 0
-        const start = isSameTable ? this.#lastValues.get(key) : values
+        const baseline = isSameTable ? this.#lastValues.get(key) : values
+
         const increases = values.map((value, index) => {
-          const startValue = isNew[index] ? 0 : (start?.[index] ?? 0)
+          const startValue = isNew[index] ? 0 : (baseline?.[index] ?? 0)
           return Math.max(0, value - startValue)
         })
 
@@ -115,6 +119,10 @@ export class TrafficTotals {
     return former !== undefined && current !== undefined && former !== current
   }
 
+  /**
+   * Takes ports away from a Service. Their counters may still hold unread traffic of that Service, so they stay in the
+   * kernel under a temporary owner until the next read.
+   */
   #release(service: string, keys: readonly TrafficKey[]): void {
     // The unread traffic of a port belongs to the Service only if it is the port's first Service, and no earlier
     // release of the port is pending.
