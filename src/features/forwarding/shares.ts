@@ -31,7 +31,7 @@ export function simulateShares(service: Service, endpoints: readonly Endpoint[],
   // Each subnet distributes its buckets separately. A subnet is identified by the list of its nodes, such as `a,b,c`.
   const subnets = Map.groupBy(weighted, ([node]) => {
     const ip = state.model.nodes.get(node)?.addresses[0]
-    if (!ip || !state.networks) return ip && state.networks
+    if (!ip || !state.networks) return undefined
 
     const isInSameSubnet = state.networks.createContainsPredicate(ip)
     return nodes.filter(isInSameSubnet).join()

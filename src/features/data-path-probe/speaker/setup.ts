@@ -233,13 +233,14 @@ function createTargetLister(
 
 /** Selects a permanent address in a network of the announcing node, so that the reply returns on the same link. */
 function createSourceSelector({ speaker: { view, services }, probeSources }: DataPathProberDeps) {
+  const isPermanent = ({ address, mayFloat }: Link['addresses'][number]) => !mayFloat && !services.hasAddress(address)
+
   return (link: Link, target: Ip, node: string): Ip | null => {
     // The source port is reserved in the default VRF, which lacks this link's addresses.
     if (link.isVrfMember) return null
 
     // For IPv4, the sender address of ARP probes is used. The sender of NDP probes is link-local, and a node does not
     // forward packets from such an address. IPv6 therefore needs an address that cannot move to another node.
-    const isPermanent = ({ address, mayFloat }: Link['addresses'][number]) => !mayFloat && !services.hasAddress(address)
     const candidates =
       target.family === 'ipv4'
         ? [probeSources.select(link, formatIp(target))]

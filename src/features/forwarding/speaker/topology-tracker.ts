@@ -66,11 +66,10 @@ export class ForwardingTopologyTracker {
       if (name !== node && !nodes.has(name)) this.published.delete(name)
     }
 
-    // Only the addresses of Layer 2 links are published, and their rp_filter does not matter for that.
+    // Only the addresses of Layer 2 links are published. This call ignores rp_filter, which the next call reads.
     const internalIps = nodes.get(node)?.addresses ?? []
     const layer2Links = [...filterExcludedLinks(links, excludeInterfaces).values()]
-    const ignoreRpFilter = () => false
-    const { addresses } = buildLocalForwardingMetadata(layer2Links, internalIps, ignoreRpFilter)
+    const { addresses } = buildLocalForwardingMetadata(layer2Links, internalIps, () => false)
 
     // The rp_filter of the InternalIP is looked up among all links, because its link may be excluded from Layer 2.
     const { isStrict } = buildLocalForwardingMetadata(links, internalIps, kernel.isStrict)
