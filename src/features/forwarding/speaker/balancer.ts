@@ -132,9 +132,9 @@ export class Balancer {
   }
 
   /**
-   * Plans the bucket tables of a Service by IP family. Returns null if this node takes no part, which it does while it
-   * has an endpoint and for GRACE_MS afterwards. `isOnHold` means that the nodes may disagree about the search for a
-   * flow, so that a packet that no node claims must be dropped instead of causing a reset.
+   * Plans the bucket tables of a Service by IP family. This node takes part while it has an endpoint, and for GRACE_MS
+   * afterwards. Otherwise, the result is null. `isOnHold` means that the nodes may disagree about the search for a flow,
+   * so a packet that no node claims must be dropped instead of causing a reset.
    */
   update(cached: CachedService, input: BalancerInput) {
     const { node, clock, onStale } = this.#options

@@ -88,7 +88,7 @@ export class TrafficTotals {
       const lastValues = new Map<TrafficKey, readonly number[]>()
       for (const { key, family, values, isNew } of ports) {
         // A table of an earlier speaker, or one restored from a saved ruleset, holds traffic that was already reported.
-        // Its current values become the baseline. A handle identifies a table, and is 0 if there was no table.
+        // Its current values become the baseline. A handle identifies a table, and is 0 without entries.
         const lastHandle = this.#lastTableHandles?.[family]
         const isSameTable = lastHandle === tableHandles[family] || lastHandle === 0
         const baseline = isSameTable ? this.#lastValues.get(key) : values
