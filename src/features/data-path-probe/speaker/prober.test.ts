@@ -431,3 +431,39 @@ test('DataPathProber responds to a waiting request when it stops, and leaves no 
   await clock.advance(1000)
   assert.equal(clock.pendingTimerCount, 0)
 })
+
+test('DataPathProber does not probe a port again while its probe is running, even if another port fails', async () => {
+  const clock = new SimClock()
+  let runningProbes = 0
+  let mostRunningProbes = 0
+
+  async function probe({ port }: Readonly<{ port: number }>): Promise<DataPathAttemptOutcome> {
+    if (port === 81) {
+      await sleep(clock, 500)
+      return 'reset'
+    }
+
+    runningProbes++
+    mostRunningProbes = Math.max(mostRunningProbes, runningProbes)
+    await sleep(clock, 1000)
+    runningProbes--
+    return 'timeout'
+  }
+
+  const prober = new DataPathProber({
+    listTargets: () => [SPEC, { ...SPEC, port: 81 }],
+    waitForSlot: () => sleep(clock, 100),
+    transport: { hasSeenDirectServerReturn: false, probe },
+    clock,
+    log: createLog('none'),
+  })
+  prober.start()
+
+  // A request starts the probes of both ports in quick succession.
+  const request = prober.probeOnDemand({ service: 'default/web' })
+  await clock.advance(60_000)
+  await request
+
+  assert.equal(mostRunningProbes, 1)
+  assert.equal([...prober.results()].find(({ port }) => port === 80)?.outcome, 'timeout')
+})
