@@ -219,6 +219,9 @@ export class DataPathProber {
   }
 
   #startProbe(target: DataPathTarget): void {
+    // Two probes at once would count one short fault twice. The running probe puts the target back into the schedule.
+    if (this.#inFlight.has(target)) return
+
     // The Service may have opted out, or its address may have been released, since its targets were last updated.
     if (this.#outdatedServices.has(target.service)) this.#syncService(target.service)
     if (this.#table.has(target)) runInBackground('probing the data path', this.#probe(target))
