@@ -106,8 +106,8 @@ export function decodeNdpFrame(bytes: Uint8Array): NdpFrame | MalformedNdp {
 }
 
 /**
- * Applies the checks of RFC 4861 §7.1, except those for options. Returns the first failure, or undefined. `icmpLength`
- * is the IPv6 payload length.
+ * Checks the headers, and then the length, code, target, hop limit and checksum (RFC 4861 §7.1). Returns the first
+ * failure, or undefined. `icmpLength` is the IPv6 payload length.
  */
 function validateFrame(view: DataView, icmpLength: number): MalformedNdp['malformed'] | undefined {
   if (view.getUint16(ETHER_TYPE_OFFSET) !== ETHER_TYPE) return 'etherType'
