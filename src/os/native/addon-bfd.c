@@ -12,6 +12,7 @@ static bool report(void *context, const struct bfd_event *event) {
   return addon_fast_path_report(context, event, sizeof *event);
 }
 
+// Returns the listener's fourth argument, whose meaning depends on the kind of event.
 static double get_event_value(const struct bfd_event *event) {
   switch (event->kind) {
     case BFD_PACKET: return event->ttl;
@@ -22,7 +23,11 @@ static double get_event_value(const struct bfd_event *event) {
   return 0;
 }
 
-/* listener(kind, session, socket, ttl | generation | pausedMs, from, bytes) */
+/*
+ * Acknowledges an event and converts it to the arguments of the JavaScript listener:
+ * listener(kind, session, socket, ttl | generation | pausedMs, from, bytes). Returns the number of arguments, or 0 if
+ * they could not be created.
+ */
 static size_t read_event(napi_env env, struct addon_fast_path *handle, void *data, napi_value *arguments) {
   struct bfd_event *event = data;
   bfd_ack_event(handle->fast_path, event);
@@ -134,8 +139,9 @@ static bool parse_auth_keys(napi_env env, napi_value value, struct bfd_auth *out
 }
 
 /*
- * bfdOpenSession(handle, socket, to, remotePort, discriminator, minTtl, source, device, keys): number | -errno. A
- * negative remotePort accepts any port, and source may be empty.
+ * bfdOpenSession(handle, socket, to, remotePort, discriminator, minTtl, source, device, keys): session ID | -errno.
+ * A negative remotePort accepts any port. If source is empty, the session sends from `socket` instead of opening a
+ * socket of its own.
  */
 static napi_value open_session(napi_env env, napi_callback_info info) {
   napi_value arguments[9];
@@ -163,8 +169,9 @@ static napi_value open_session(napi_env env, napi_callback_info info) {
 }
 
 /*
- * bfdConfigure(handle, session, numbers, packet, expected): 0 | -errno. `numbers` holds five doubles: generation,
- * intervalUs, detectMult, detectUs and sendNow.
+ * bfdConfigure(handle, session, numbers, packet, expected): 0 | -errno. The session sends `packet` periodically, and a
+ * received packet that equals `expected` restarts its detection timer without being reported. `numbers` holds five
+ * doubles: generation, intervalUs, detectMult, detectUs and sendNow.
  */
 static napi_value configure(napi_env env, napi_callback_info info) {
   napi_value arguments[5];

@@ -14,7 +14,10 @@ bool addon_fast_path_report(struct addon_fast_path *handle, const void *event, s
   return false;
 }
 
-/* Runs on the JavaScript thread. `env` is NULL during teardown of the queue; the handle may then be freed. */
+/*
+ * Delivers one queued event to the listener and frees the event. Runs on the JavaScript thread. While Node tears down
+ * the queue, `env` is NULL and the handle may already have been freed, so the handle must not be read then.
+ */
 static void call_listener(napi_env env, napi_value listener, void *context, void *event) {
   struct addon_fast_path *handle = context;
   napi_value arguments[ADDON_EVENT_ARGUMENTS];
@@ -46,6 +49,8 @@ static void finalize(napi_env env, void *data, void *hint) {
   if (!handle->fast_path) free(handle);
 }
 
+// Creates the event queue, which is a thread-safe function that calls the listener, and starts a fast path of the given
+// kind. Returns the handle as an External, or -errno.
 napi_value addon_fast_path_open(napi_env env, napi_callback_info info, const struct addon_fast_path_kind *kind) {
   napi_value arguments[2];
   if (!addon_arguments(env, info, 2, arguments)) return NULL;

@@ -49,12 +49,16 @@ static napi_value request(napi_env env, napi_callback_info info) {
   return result;
 }
 
+// Empties the netlink socket, and calls the listener if a link, address or route may have changed.
 static void on_readable(uv_poll_t *poll, int status, int events) {
   (void)events;
   struct watch *watch = poll->data;
   int has_changed = netlink_discard(watch->fd);
 
-  /* Lost messages (ENOBUFS) surface as a socket error. They also indicate a change, but libuv has stopped polling. */
+  /*
+   * A negative status is a socket error, which means that messages were lost (ENOBUFS). The listener is then called
+   * regardless, and polling is restarted, because libuv stops it after an error.
+   */
   if (status < 0) {
     uv_poll_start(poll, UV_READABLE, on_readable);
   } else if (!has_changed) {

@@ -14,9 +14,14 @@ static bool report(void *context, const struct fast_path_event *event) {
   return addon_fast_path_report(context, event, sizeof *event);
 }
 
-/* listener(kind, pausedMs, address, ifindex, mac) */
+/*
+ * Converts an event to the arguments of the JavaScript listener: listener(kind, pausedMs, address, ifindex, mac).
+ * Returns the number of arguments, or 0 if they could not be created.
+ */
 static size_t read_event(napi_env env, struct addon_fast_path *handle, void *data, napi_value *arguments) {
   struct fast_path_event *event = data;
+
+  // Remember which pause JavaScript has been told about, so that neighborConfirm confirms only that one.
   if (event->kind == FAST_PATH_SUSPENDED) handle->pause = event->pause;
 
   arguments[0] = addon_number(env, event->kind);
@@ -110,8 +115,9 @@ static napi_value neighbor_filter(napi_env env, napi_callback_info info) {
 }
 
 /*
- * neighborSwap(handle, protocol, keys, firsts, counts, ifindexes): 0 | -errno. `keys` holds addresses in network byte
- * order; the other arrays are the bytes of aligned 32-bit arrays.
+ * neighborSwap(handle, protocol, keys, firsts, counts, ifindexes): 0 | -errno. Replaces the table of the addresses that
+ * are answered. `keys` holds the addresses in network byte order. Address i is answered on the counts[i] interfaces
+ * that start at ifindexes[firsts[i]]. These three are passed as the bytes of aligned 32-bit arrays.
  */
 static napi_value neighbor_swap(napi_env env, napi_callback_info info) {
   napi_value arguments[6];
@@ -123,6 +129,7 @@ static napi_value neighbor_swap(napi_env env, napi_callback_info info) {
 
   uint8_t *arrays[ARRAYS];
   size_t lens[ARRAYS];
+  // The arrays follow the first two arguments, the handle and the protocol.
   for (int i = 0; i < ARRAYS; i++) {
     if (!addon_bytes(env, arguments[i + 2], &arrays[i], &lens[i])) return NULL;
   }
@@ -154,7 +161,10 @@ static napi_value neighbor_send(napi_env env, napi_callback_info info) {
   return addon_number(env, fast_path_send(fast_path, protocol, addon_int32(env, arguments[2]), frame, len));
 }
 
-/* neighborConfirm(handle): no effect if a newer pause has not been delivered to the listener yet */
+/*
+ * neighborConfirm(handle): ends the suspension that a process pause has caused. Has no effect if the fast path has
+ * numbered a newer pause, which the listener has not received yet.
+ */
 static napi_value neighbor_confirm(napi_env env, napi_callback_info info) {
   napi_value arguments[1];
   struct fast_path *fast_path = addon_fast_path_arguments(env, info, 1, arguments);
