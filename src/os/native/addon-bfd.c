@@ -144,26 +144,28 @@ static bool parse_auth_keys(napi_env env, napi_value value, struct bfd_auth *out
  * socket of its own.
  */
 static napi_value open_session(napi_env env, napi_callback_info info) {
-  napi_value arguments[9];
-  struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, 9, arguments);
+  enum { HANDLE, SOCKET, TO, REMOTE_PORT, DISCRIMINATOR, MIN_TTL, SOURCE, DEVICE, KEYS, ARGUMENT_COUNT };
+
+  napi_value arguments[ARGUMENT_COUNT];
+  struct bfd_fast_path *fast_path = addon_fast_path_arguments(env, info, ARGUMENT_COUNT, arguments);
   if (!fast_path) return NULL;
 
   struct bfd_peer peer = {0};
   struct bfd_origin origin = {0};
   uint8_t *source = NULL;
   size_t source_len = 0;
-  if (!parse_address(env, arguments[2], &peer.to)) return NULL;
-  if (!addon_bytes(env, arguments[6], &source, &source_len)) return NULL;
-  if (!parse_device(env, arguments[7], origin.device)) return NULL;
-  if (!parse_auth_keys(env, arguments[8], &peer.auth)) return NULL;
+  if (!parse_address(env, arguments[TO], &peer.to)) return NULL;
+  if (!addon_bytes(env, arguments[SOURCE], &source, &source_len)) return NULL;
+  if (!parse_device(env, arguments[DEVICE], origin.device)) return NULL;
+  if (!parse_auth_keys(env, arguments[KEYS], &peer.auth)) return NULL;
 
   origin.has_source = source_len >= sizeof origin.source;
   if (origin.has_source) memcpy(origin.source, source, sizeof origin.source);
 
-  peer.socket = addon_int32(env, arguments[1]);
-  peer.remote_port = addon_int32(env, arguments[3]);
-  napi_get_value_uint32(env, arguments[4], &peer.discriminator);
-  peer.min_ttl = addon_int32(env, arguments[5]);
+  peer.socket = addon_int32(env, arguments[SOCKET]);
+  peer.remote_port = addon_int32(env, arguments[REMOTE_PORT]);
+  napi_get_value_uint32(env, arguments[DISCRIMINATOR], &peer.discriminator);
+  peer.min_ttl = addon_int32(env, arguments[MIN_TTL]);
 
   return addon_number(env, bfd_open_session(fast_path, &peer, &origin));
 }

@@ -61,8 +61,9 @@ napi_value addon_fast_path_open(napi_env env, napi_callback_info info, const str
   napi_create_string_utf8(env, kind->name, NAPI_AUTO_LENGTH, &name);
 
   struct addon_fast_path *handle = calloc(1, sizeof *handle);
-  if (!handle || napi_create_threadsafe_function(env, arguments[1], NULL, name, kind->events_queued, 1, NULL, NULL,
-                                                 handle, call_listener, &handle->report) != napi_ok) {
+  if (!handle || napi_create_threadsafe_function(env, /* func */ arguments[1], NULL, name, kind->events_queued,
+                                                 /* initial_thread_count */ 1, NULL, NULL, /* context */ handle,
+                                                 call_listener, &handle->report) != napi_ok) {
     free(handle);
     napi_throw_error(env, NULL, "out of memory");
     return NULL;
