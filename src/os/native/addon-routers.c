@@ -115,7 +115,10 @@ static napi_value routers_arm(napi_env env, napi_callback_info info) {
   return NULL;
 }
 
-/* routersRead(handle, out): bytes written to `out` (sender, hop limit, message) | 0 if none is queued | -errno */
+/*
+ * routersRead(handle, out): number of bytes written | 0 if no message is queued | -errno. `out` receives the sender's
+ * address (16 bytes), the hop limit (1 byte) and then the ICMPv6 message.
+ */
 static napi_value routers_read(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   uint8_t *out = NULL;
@@ -146,6 +149,7 @@ static napi_value routers_send(napi_env env, napi_callback_info info) {
 
   uint8_t *bytes[ARRAYS] = {0};
   size_t len[ARRAYS] = {0};
+  // The arrays follow the first argument, the handle.
   for (int i = 0; i < ARRAYS; i++) {
     if (!addon_bytes(env, arguments[i + 1], &bytes[i], &len[i])) return NULL;
   }

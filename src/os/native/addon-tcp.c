@@ -132,7 +132,10 @@ static napi_value set_key(napi_env env, napi_callback_info info) {
   return addon_number(env, result);
 }
 
-/* tcpBind(fd, ip, port, scope): 0 | -errno. `scope` is an interface name or empty. Port 0 is assigned on connect. */
+/*
+ * tcpBind(fd, ip, port, scope): 0 | -errno. `scope` is the name of the interface of a link-local IPv6 address, and
+ * empty otherwise. If `port` is 0, the kernel chooses one when the socket connects.
+ */
 static napi_value bind_socket(napi_env env, napi_callback_info info) {
   napi_value arguments[4];
   uint8_t *ip = NULL;
@@ -148,10 +151,12 @@ static napi_value bind_socket(napi_env env, napi_callback_info info) {
   uint16_t port = htons((uint16_t)addon_int32(env, arguments[2]));
   struct sockaddr_storage address = {0};
   socklen_t len = to_sockaddr(fd, ip, &address);
+
   if (address.ss_family == AF_INET6) {
     char name[IFNAMSIZ] = {0};
     if (scope_len >= sizeof name) return addon_number(env, -ENODEV);
     memcpy(name, scope, scope_len);
+
     struct sockaddr_in6 *v6 = (struct sockaddr_in6 *)&address;
     v6->sin6_port = port;
     v6->sin6_scope_id = scope_len > 0 ? if_nametoindex(name) : 0;
@@ -163,7 +168,11 @@ static napi_value bind_socket(napi_env env, napi_callback_info info) {
   return addon_number(env, bind(fd, (struct sockaddr *)&address, len) == 0 ? 0 : -errno);
 }
 
-/* tcpPrepare(fd, isListening): 0 | -errno. Call before binding: listeners save SYNs, and other sockets share ports. */
+/*
+ * tcpPrepare(fd, isListening): 0 | -errno. Sets the options that must precede bind. A listener saves the SYN of each
+ * connection for `tcpSyn`. A connecting socket gets its port only on connect, so that connections to different
+ * destinations can share a port.
+ */
 static napi_value prepare(napi_env env, napi_callback_info info) {
   napi_value arguments[2];
   bool is_listening = false;
@@ -193,8 +202,8 @@ static napi_value saved_syn(napi_env env, napi_callback_info info) {
 
 /*
  * Opens the sink, a second SO_REUSEPORT listener to which a BPF filter steers unwanted connections. A filter on the
- * listener itself would be simpler, but newer kernels (such as 6.18.44) require CAP_NET_ADMIN for that. The sink never
- * accepts. It only receives packets with TTL 255, which is no kernel's default, and its backlog holds one connection.
+ * listener itself would be simpler, but newer kernels (such as 6.18.44) require CAP_NET_ADMIN for that. Returns the
+ * descriptor or -errno.
  */
 static int open_sink(int listener) {
   struct sockaddr_storage address = {0};
@@ -214,6 +223,8 @@ static int open_sink(int listener) {
     result = set_number(fd, IPPROTO_IPV6, IPV6_V6ONLY, get_number(listener, IPPROTO_IPV6, IPV6_V6ONLY, 0));
   }
 
+  // The sink never accepts a connection. It drops all packets except those with TTL 255, which is no kernel's default,
+  // and its backlog holds only one connection.
   if (result == 0) result = limit_hops(fd, IPDEFTTL, /* min_ttl */ MAXTTL);
   if (result == 0 && (bind(fd, (struct sockaddr *)&address, len) != 0 || listen(fd, 0) != 0)) result = -errno;
 

@@ -41,7 +41,7 @@ static uint32_t read32(const uint8_t *at) {
   return (uint32_t)read16(at) << 16 | read16(at + 2);
 }
 
-/* Computes the Internet checksum (RFC 1071) of an even number of bytes. */
+/* Computes the Internet checksum (RFC 1071) of an even number of bytes. `sum` is that of a pseudo-header, or 0. */
 static uint16_t checksum(uint32_t sum, const uint8_t *bytes, size_t len) {
   for (size_t i = 0; i + 1 < len; i += 2) sum += read16(bytes + i);
   while (sum >> 16) sum = (sum & 0xffff) + (sum >> 16);
@@ -50,6 +50,8 @@ static uint16_t checksum(uint32_t sum, const uint8_t *bytes, size_t len) {
 
 void bfd_write_echo(uint8_t out[BFD_ECHO_BYTES], uint32_t discriminator, uint64_t nonce) {
   memset(out, 0, BFD_ECHO_BYTES);
+
+  // Other implementations start their payload in the same way: the value 1, and then the length.
   out[0] = 1;
   out[1] = BFD_ECHO_BYTES;
   write32(out + AT_DISCRIMINATOR, discriminator);
