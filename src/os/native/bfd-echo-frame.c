@@ -83,9 +83,13 @@ void bfd_write_echo_frame(uint8_t out[BFD_ECHO_FRAME_BYTES], const uint8_t ipv4[
   write16(udp + AT_UDP_LENGTH, UDP_HEADER + BFD_ECHO_BYTES);
   memcpy(udp + UDP_HEADER, echo, BFD_ECHO_BYTES);
 
-  /* The UDP checksum also covers the addresses, the protocol and the length. */
-  uint32_t pseudo = 2u * (read16(ipv4) + read16(ipv4 + 2)) + PROTOCOL_UDP + UDP_HEADER + BFD_ECHO_BYTES;
-  uint16_t sum = checksum(pseudo, udp, UDP_HEADER + BFD_ECHO_BYTES);
+  /*
+   * The UDP checksum also covers a pseudo-header: both addresses, the protocol and the length. The source and the
+   * destination are the same address, so it counts twice.
+   */
+  uint32_t address_sum = (uint32_t)read16(ipv4) + read16(ipv4 + 2);
+  uint32_t pseudo_header_sum = 2 * address_sum + PROTOCOL_UDP + UDP_HEADER + BFD_ECHO_BYTES;
+  uint16_t sum = checksum(pseudo_header_sum, udp, UDP_HEADER + BFD_ECHO_BYTES);
   write16(udp + AT_UDP_CHECKSUM, sum == 0 ? 0xffff : sum); /* 0 would mean "no checksum" (RFC 768) */
 }
 
@@ -95,18 +99,19 @@ bool bfd_read_echo_frame(const uint8_t *frame, size_t len, struct bfd_echo_frame
   bool is_fragment = read16(frame + AT_FRAGMENT) & FRAGMENT;
   if (version != 4 || frame[AT_PROTOCOL] != PROTOCOL_UDP || is_fragment) return false;
 
-  size_t header = (size_t)(frame[0] & 0x0f) * 4; /* in 32-bit words, after the version */
-  size_t total = read16(frame + AT_LENGTH);
-  if (header < IP_HEADER || total > len || total < header + UDP_HEADER) return false;
+  size_t header_len = (size_t)(frame[0] & 0x0f) * 4; /* the IHL field counts 32-bit words */
+  size_t total_len = read16(frame + AT_LENGTH);
+  if (header_len < IP_HEADER || total_len > len || total_len < header_len + UDP_HEADER) return false;
 
-  const uint8_t *udp = frame + header;
+  const uint8_t *udp = frame + header_len;
   size_t udp_len = read16(udp + AT_UDP_LENGTH);
-  if (read16(udp + AT_UDP_TO) != BFD_ECHO_PORT || udp_len < UDP_HEADER || udp_len > total - header) return false;
+  if (read16(udp + AT_UDP_TO) != BFD_ECHO_PORT) return false;
+  if (udp_len < UDP_HEADER || udp_len > total_len - header_len) return false;
 
   memcpy(out->from, frame + AT_FROM, IPV4_BYTES);
   memcpy(out->to, frame + AT_TO, IPV4_BYTES);
   out->ttl = frame[AT_TTL];
-  out->frame_len = total;
+  out->frame_len = total_len;
   out->bytes = udp + UDP_HEADER;
   out->len = udp_len - UDP_HEADER;
   return true;
