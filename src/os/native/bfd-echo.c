@@ -4,6 +4,9 @@
  * packets are addressed to the peer, whose BFD daemon returns them with hop limit 254. IPv4 echo packets are addressed
  * to ourselves and forwarded by the peer's kernel. They return with our own source address, so only a packet socket
  * receives them.
+ *
+ * Such a packet socket is called a tap, and there is at most one per interface. An echo socket is a UDP socket on the
+ * echo port. It serves the sessions of one control socket, which is called its owner.
  */
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -70,16 +73,19 @@ static int add_socket(struct bfd_fast_path *fast_path, const struct bfd_socket *
   return error;
 }
 
+// Opens and registers the packet socket that receives IPv4 echo packets on an interface. Returns 0 or -errno.
 static int open_tap(struct bfd_fast_path *fast_path, uint32_t ifindex) {
-  /* Accept unfragmented UDP datagrams to port 3785. The IP header length is loaded because there may be options. */
+  /* Accept unfragmented UDP datagrams to port 3785. Every test that fails jumps to the last instruction. */
   struct sock_filter program[] = {
       BPF_STMT(BPF_LD | BPF_B | BPF_ABS, ETH_HLEN + offsetof(struct iphdr, protocol)),
       BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, IPPROTO_UDP, 0, 6),
       BPF_STMT(BPF_LD | BPF_H | BPF_ABS, ETH_HLEN + offsetof(struct iphdr, frag_off)),
       BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, IP_MF | IP_OFFMASK, 4, 0),
+      // The IP header may have options, so load its length and read the port relative to it.
       BPF_STMT(BPF_LDX | BPF_B | BPF_MSH, ETH_HLEN),
       BPF_STMT(BPF_LD | BPF_H | BPF_IND, ETH_HLEN + offsetof(struct udphdr, dest)),
       BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, BFD_ECHO_PORT, 0, 1),
+      // Return the number of bytes to keep: the whole packet, or none.
       BPF_STMT(BPF_RET | BPF_K, IP_MAXPACKET),
       BPF_STMT(BPF_RET | BPF_K, 0),
   };
@@ -132,6 +138,8 @@ static bool kernel_forwards(struct bfd_session *session) {
   return session->echo.forwards;
 }
 
+// Returns whether an IPv4 session needs a tap: to receive its own echo packets, or to loop back those of the peer if
+// the kernel does not forward them.
 static bool needs_tap(struct bfd_session *session) {
   if (!may_echo(session) || !bfd_is_ipv4(session->peer.to.ip) || session->ifindex == 0) return false;
 
@@ -139,6 +147,7 @@ static bool needs_tap(struct bfd_session *session) {
   return sends_echo || !kernel_forwards(session);
 }
 
+// Opens the echo socket and the tap if the session needs them and they are missing. Returns 0 or -errno.
 int bfd_prepare_echo(struct bfd_fast_path *fast_path, struct bfd_session *session) {
   const struct bfd_socket *owner = bfd_find_socket(fast_path, session->peer.socket);
   if (!owner || !may_echo(session)) return 0;
@@ -149,7 +158,7 @@ int bfd_prepare_echo(struct bfd_fast_path *fast_path, struct bfd_session *sessio
   int tap_error = 0;
   if (needs_tap(session) && !find_tap(fast_path, session->ifindex)) tap_error = open_tap(fast_path, session->ifindex);
 
-  /* Return the error that affects our own echo packets. */
+  /* Our own echo packets use the tap for IPv4 and the echo socket for IPv6, so only that socket's error counts. */
   return bfd_is_ipv4(session->peer.to.ip) ? tap_error : echo_error;
 }
 
@@ -162,6 +171,7 @@ static bool is_unused_tap(const struct bfd_fast_path *fast_path, const struct bf
   return true;
 }
 
+// Unregisters one tap that no session needs. Returns its descriptor for the caller to close, or -1 if there is none.
 int bfd_take_unused_fd(struct bfd_fast_path *fast_path) {
   pthread_mutex_lock(&fast_path->lock);
   struct bfd_socket **at = &fast_path->sockets;
@@ -247,6 +257,8 @@ static int send_ipv6(const struct bfd_fast_path *fast_path, const struct bfd_ses
   return bfd_send_to(socket->fd, &route, echo, BFD_ECHO_BYTES);
 }
 
+// Schedules the next echo packet, and sends one now. Each packet carries a random nonce, which is remembered so that
+// only a packet that we really sent counts as returned. A nonce is never 0, because 0 marks a free slot.
 void bfd_send_echo(struct bfd_fast_path *fast_path, struct bfd_session *session, uint64_t now_ns) {
   struct bfd_echo *echo = &session->echo;
   echo->send_at_ns =
@@ -266,6 +278,7 @@ void bfd_send_echo(struct bfd_fast_path *fast_path, struct bfd_session *session,
   fast_path->counts[error == 0 ? BFD_SENT : BFD_SEND_ERRORS]++;
   if (error != 0) return;
 
+  // `outstanding` is a ring buffer, in which the new nonce replaces the oldest one.
   echo->outstanding[echo->sent % BFD_MAX_OUTSTANDING_ECHOES] = nonce;
   echo->sent++;
   session->counts[BFD_ECHO_OUT]++;
@@ -325,7 +338,11 @@ static void handle_datagram(struct bfd_fast_path *fast_path, const struct bfd_so
   if (bfd_send_to(socket->fd, &route, arrival->bytes, arrival->len) == 0) session->counts[BFD_LOOPED]++;
 }
 
-/* Handles a packet whose source equals its destination: our own returning echo packet, or one to loop back. */
+/*
+ * Handles an IPv4 echo packet from a tap. Its source and its destination are both the address of the host that created
+ * it, so it is either our own returning packet or one of the peer to loop back. `mac` is the source MAC address,
+ * `bytes` is the IP packet, and `frame` holds the fields that were parsed from `bytes`.
+ */
 static void handle_frame(struct bfd_fast_path *fast_path, const struct bfd_socket *tap, const uint8_t *mac,
                          uint8_t *bytes, const struct bfd_echo_frame *frame) {
   if (memcmp(frame->from, frame->to, IPV4_BYTES) != 0) return;
@@ -342,6 +359,8 @@ static void handle_frame(struct bfd_fast_path *fast_path, const struct bfd_socke
 
     bool is_from_peer = memcmp(session->peer.to.ip + MAPPED_PREFIX_BYTES, frame->from, IPV4_BYTES) == 0;
     if (!is_from_peer) continue;
+
+    // Loop the packet back only if it has crossed no router and the kernel does not already do so.
     if (frame->ttl != SENT_TTL) {
       fast_path->counts[BFD_TTL]++;
     } else if (!kernel_forwards(session) && admit_loop(fast_path, session)) {
@@ -352,6 +371,7 @@ static void handle_frame(struct bfd_fast_path *fast_path, const struct bfd_socke
   }
 }
 
+// Processes up to `limit` frames of a tap. Returns whether the socket is drained.
 static bool serve_tap(struct bfd_fast_path *fast_path, const struct bfd_socket *tap, int limit) {
   for (int i = 0; i < limit; i++) {
     uint8_t bytes[ETH_HLEN + MAX_FRAME_BYTES];
@@ -373,6 +393,7 @@ static bool serve_tap(struct bfd_fast_path *fast_path, const struct bfd_socket *
   return false;
 }
 
+// Processes up to `limit` packets of an echo socket or a tap. Returns whether the socket is drained.
 bool bfd_serve_echo(struct bfd_fast_path *fast_path, const struct bfd_socket *socket, int limit) {
   if (socket->kind == BFD_TAP) return serve_tap(fast_path, socket, limit);
 

@@ -34,7 +34,10 @@ void bfd_restart_timer(struct bfd_detect_timer *detect, uint64_t now_ns) {
   detect->expires_at_ns = detect->detect_ns ? now_ns + detect->detect_ns : BFD_NEVER;
 }
 
-/* Charges a packet to the quota of its session, or to that of unknown peers. Returns false if it is over a limit. */
+/*
+ * Charges a packet to `quota`, or to the limits for unknown peers if `quota` is NULL. Returns false if JavaScript has
+ * too many of these packets pending, or if they arrive too fast.
+ */
 static bool admit_report(struct bfd_fast_path *fast_path, struct bfd_quota *quota, const struct bfd_address *from) {
   uint64_t now = bfd_now_ns();
   if (quota) {
@@ -43,7 +46,7 @@ static bool admit_report(struct bfd_fast_path *fast_path, struct bfd_quota *quot
   return fast_path->unknown_pending < BFD_MAX_PENDING_UNKNOWN && bfd_allow_source(&fast_path->unknown_peers, from, now);
 }
 
-/* Reports a packet to JavaScript, subject to the quota and rate limit of its source. */
+/* Reports a packet to JavaScript, subject to the limits of its source. `session` is NULL for an unknown peer. */
 static void report_packet(struct bfd_fast_path *fast_path, struct bfd_session *session,
                           const struct bfd_arrival *arrival) {
   struct bfd_event event = {.kind = BFD_PACKET, .socket = arrival->socket, .session = session ? session->id : -1};
@@ -52,6 +55,8 @@ static void report_packet(struct bfd_fast_path *fast_path, struct bfd_session *s
   event.len = (uint32_t)arrival->len;
   memcpy(event.bytes, arrival->bytes, arrival->len);
 
+  // A session has one quota for packets with our discriminator and one for those without, which are easy to spoof. A
+  // flood of the second kind therefore cannot starve the first.
   struct bfd_quota *quota = session ? &session->quotas[bfd_has_discriminator(event.bytes)] : NULL;
   bool is_reported = admit_report(fast_path, quota, &arrival->from) && fast_path->report(fast_path->context, &event);
   if (!is_reported) {
@@ -94,6 +99,8 @@ static struct bfd_session *demultiplex(const struct bfd_fast_path *fast_path, st
   return NULL;
 }
 
+// Handles a control packet. In a stable session the peer repeats the same packet, which JavaScript has configured as
+// the expected one. That packet only restarts the detection timer. Any other valid packet is reported to JavaScript.
 static void handle_packet(struct bfd_fast_path *fast_path, struct bfd_arrival *arrival) {
   enum bfd_count drop_reason;
   struct bfd_session *session = demultiplex(fast_path, arrival, &drop_reason);
@@ -153,10 +160,12 @@ void bfd_report_pause(struct bfd_fast_path *fast_path) {
 }
 
 /*
- * Extends a detection deadline after a pause. A long pause restarts the timer, because a peer that declared us down has
- * slowed its transmit rate and its packets may have been lost. A short pause extends the deadline by its length, but by
- * at most one detection time in total: a process with a CPU quota is throttled every 100 ms and would otherwise almost
- * never detect a failure. Queued packets are read before the deadline is checked.
+ * Extends a detection deadline after a process pause of `late_ns`, so that the pause is not blamed on the peer.
+ *
+ * A pause of a detection time or more restarts the timer, because a peer that declared us down has slowed its transmit
+ * rate and its packets may have been lost. A shorter pause extends the deadline by its length, but by at most one
+ * detection time in total: a process with a CPU quota is throttled every 100 ms and would otherwise almost never detect
+ * a failure. Queued packets are read before the deadline is checked.
  */
 static void extend_deadline(struct bfd_detect_timer *detect, uint64_t late_ns, uint64_t now_ns) {
   if (detect->expires_at_ns == BFD_NEVER) return;
@@ -169,6 +178,8 @@ static void extend_deadline(struct bfd_detect_timer *detect, uint64_t late_ns, u
   detect->expires_at_ns = min_u64(detect->expires_at_ns + late_ns, latest_ns);
 }
 
+// Detects that the process has been paused, from how long ago the alarm should have woken the thread. After a pause,
+// extends the deadlines, reads the packets that have queued up, and tells JavaScript.
 void bfd_detect_pause(struct bfd_fast_path *fast_path) {
   uint64_t now = bfd_now_ns();
   uint64_t late = fast_path->alarm_ns < now ? now - fast_path->alarm_ns : 0;
@@ -196,6 +207,7 @@ static uint64_t find_first_expiry(const struct bfd_fast_path *fast_path) {
   return first;
 }
 
+// Reports an expired timer and disarms it. If the event cannot be queued, the timer expires again after RETRY_NS.
 static void report_if_expired(struct bfd_fast_path *fast_path, struct bfd_detect_timer *detect,
                               const struct bfd_event *event) {
   uint64_t now = bfd_now_ns();
@@ -222,9 +234,11 @@ static bool is_due(uint64_t at_ns, uint64_t interval_ns, uint64_t now) {
 }
 
 /*
- * Schedules the next packet relative to now, so that missed packets are not sent in a burst. Packets to routers get
- * random jitter (RFC 5880 §6.8.7). Authenticated sessions run between speakers and use the same quarter of the interval
- * to batch their packets, because a wakeup costs more than a send.
+ * Schedules the next packet relative to now, so that missed packets are not sent in a burst.
+ *
+ * RFC 5880 §6.8.7 shortens each interval by a random amount of up to 25%, and sessions with routers do that. Sessions
+ * between speakers, which are the authenticated ones, use this margin for batching instead, because a wakeup costs more
+ * than a send. From `batch_at_ns`, after 75% of the interval, their packet is sent whenever the thread is awake anyway.
  */
 static void schedule_next(struct bfd_fast_path *fast_path, struct bfd_session *session, uint64_t now) {
   bool is_batched = session->peer.auth.is_enabled;
@@ -243,6 +257,7 @@ static void send_due(struct bfd_fast_path *fast_path, uint64_t now) {
   }
 }
 
+// Arms the timerfd for the earliest time at which a detection timer expires or a packet is due.
 void bfd_set_alarm(struct bfd_fast_path *fast_path) {
   uint64_t first = find_first_expiry(fast_path);
   for (const struct bfd_session *session = fast_path->sessions; session; session = session->next) {
@@ -264,7 +279,7 @@ static void acknowledge(int fd) {
   (void)ignored;
 }
 
-/* Returns whether the event was processed completely. */
+/* Handles one epoll event. Returns false if its socket may still have packets queued. */
 static bool handle(struct bfd_fast_path *fast_path, const struct epoll_event *event) {
   if (event->data.u64 == BFD_WAKE) return true;
   if (event->data.u64 == BFD_TIMER) {
@@ -276,9 +291,12 @@ static bool handle(struct bfd_fast_path *fast_path, const struct epoll_event *ev
   return !socket || serve(fast_path, socket, BATCH);
 }
 
+// Sleeps briefly if the thread wakes up often, so that packets accumulate and the next iteration handles them in one
+// batch. The arguments are the times of this iteration and of the previous one.
 static void delay_next_batch(uint64_t iteration_ns, uint64_t last_iteration_ns) {
-  /* Low packet rate: avoid two wakeups per packet. */
+  /* At a low packet rate, sleeping would only add a second wakeup for each packet. */
   if (iteration_ns - last_iteration_ns >= 2 * BFD_BATCH_DELAY_NS) return;
+
   struct timespec time = {.tv_nsec = BFD_BATCH_DELAY_NS};
   nanosleep(&time, NULL);
 }
@@ -297,6 +315,8 @@ void *bfd_run(void *argument) {
     int ready = epoll_wait(fast_path->epoll, events, MAX_EVENTS, -1);
 
     pthread_mutex_lock(&fast_path->lock);
+
+    // While the JavaScript thread hangs, send nothing, so that the peers declare this node dead.
     heartbeat_await(&fast_path->heartbeat, &fast_path->lock);
     bfd_detect_pause(fast_path);
 
