@@ -39,7 +39,9 @@
 
 /* Echo works only on single-hop sessions, and needs a source address to distinguish our packets from others. */
 static bool may_echo(const struct bfd_session *session) {
-  return session->fd >= 0 && session->peer.min_ttl == SENT_TTL;
+  bool has_source_address = session->fd >= 0; /* only then does the session have a socket of its own */
+  bool is_single_hop = session->peer.min_ttl == SENT_TTL;
+  return has_source_address && is_single_hop;
 }
 
 static struct bfd_socket *find_tap(const struct bfd_fast_path *fast_path, uint32_t ifindex) {
@@ -213,7 +215,9 @@ static int find_mac(const struct bfd_session *session, uint8_t mac[MAC_BYTES]) {
  */
 static int resolve_peer_mac(const struct bfd_session *session, uint64_t now_ns, uint8_t mac[MAC_BYTES]) {
   const struct bfd_echo *echo = &session->echo;
-  if (echo->mac_ns == 0 || now_ns - echo->mac_ns >= 2 * echo->interval_ns) return find_mac(session, mac);
+  bool has_recent_echo = echo->mac_ns != 0 && now_ns - echo->mac_ns < 2 * echo->interval_ns;
+  if (!has_recent_echo) return find_mac(session, mac);
+
   memcpy(mac, echo->mac, sizeof echo->mac);
   return 0;
 }
@@ -385,9 +389,11 @@ static bool serve_tap(struct bfd_fast_path *fast_path, const struct bfd_socket *
     if (is_oversized) fast_path->counts[BFD_OVERSIZED]++;
     if (len < ETH_HLEN || is_oversized || source.sll_pkttype != PACKET_HOST) continue;
 
+    const uint8_t *source_mac = bytes + MAC_BYTES;
+    uint8_t *ip_packet = bytes + ETH_HLEN;
     struct bfd_echo_frame frame;
-    if (bfd_read_echo_frame(bytes + ETH_HLEN, (size_t)len - ETH_HLEN, &frame)) {
-      handle_frame(fast_path, tap, bytes + MAC_BYTES, bytes + ETH_HLEN, &frame);
+    if (bfd_read_echo_frame(ip_packet, (size_t)len - ETH_HLEN, &frame)) {
+      handle_frame(fast_path, tap, source_mac, ip_packet, &frame);
     }
   }
   return false;
@@ -400,9 +406,9 @@ bool bfd_serve_echo(struct bfd_fast_path *fast_path, const struct bfd_socket *so
   for (int i = 0; i < limit; i++) {
     uint8_t bytes[BFD_MAX_BYTES];
     struct bfd_arrival arrival;
-    int got = bfd_receive(fast_path, socket, bytes, &arrival);
-    if (got < 0) return true;
-    if (got > 0) handle_datagram(fast_path, socket, &arrival);
+    enum bfd_receive_result result = bfd_receive(fast_path, socket, bytes, &arrival);
+    if (result == BFD_NONE_QUEUED) return true;
+    if (result == BFD_RECEIVED) handle_datagram(fast_path, socket, &arrival);
   }
   return false;
 }

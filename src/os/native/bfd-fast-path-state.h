@@ -100,7 +100,7 @@ struct bfd_fast_path {
   struct heartbeat heartbeat; /* watchdog of the JavaScript thread */
   bool stopping;
   int32_t last_id;
-  uint64_t late_ns;
+  uint64_t late_ns; /* a wakeup that is later than this counts as a process pause; 0 disables the detection */
   uint64_t alarm_ns; /* expiry of the timer, or BFD_NEVER */
   uint64_t paused_ms; /* pause time that is not reported yet */
   bool pause_pending; /* JavaScript has not processed the last pause */
@@ -134,9 +134,15 @@ int bfd_bind_source(struct bfd_fast_path *fast_path, struct bfd_session *session
 /* Adds an open socket to the thread's epoll set. Returns 0 or -errno. */
 int bfd_add_socket(struct bfd_fast_path *fast_path, struct bfd_socket *socket);
 
-/* Receives a datagram into `bytes` (BFD_MAX_BYTES). Returns 1 on success, 0 to skip it, or -1 if none is queued. */
-int bfd_receive(struct bfd_fast_path *fast_path, const struct bfd_socket *socket, uint8_t *bytes,
-                struct bfd_arrival *arrival);
+enum bfd_receive_result {
+  BFD_NONE_QUEUED = -1,
+  BFD_SKIPPED = 0, /* an oversized datagram or a socket error; more datagrams may be queued */
+  BFD_RECEIVED = 1
+};
+
+/* Receives a datagram into `bytes` (BFD_MAX_BYTES), and describes it in `arrival`. */
+enum bfd_receive_result bfd_receive(struct bfd_fast_path *fast_path, const struct bfd_socket *socket, uint8_t *bytes,
+                                    struct bfd_arrival *arrival);
 
 /* Addressing of an outgoing datagram. `source` applies only if `ifindex` or `ttl` is set. Zero values mean any. */
 struct bfd_route {

@@ -79,6 +79,14 @@ static bool authenticate(struct bfd_auth *auth, struct bfd_arrival *arrival) {
   return true;
 }
 
+/* The drop reason of a packet from an unknown peer, which is reported instead of dropped. It is not a counter. */
+#define NOT_DROPPED BFD_COUNTS
+
+/*
+ * Returns the session that accepts a packet, and strips the packet's authentication trailer. If there is no such
+ * session, returns NULL and sets `drop_reason` to the counter of the drop, or to NOT_DROPPED if the packet is from an
+ * unknown peer.
+ */
 /*
  * Returns the session that accepts a packet, and strips the packet's authentication trailer. If there is no such
  * session, returns NULL and sets `drop_reason` to the counter of the drop, or to BFD_COUNTS if the packet is from an
@@ -86,9 +94,11 @@ static bool authenticate(struct bfd_auth *auth, struct bfd_arrival *arrival) {
  */
 static struct bfd_session *demultiplex(const struct bfd_fast_path *fast_path, struct bfd_arrival *arrival,
                                        enum bfd_count *drop_reason) {
-  *drop_reason = BFD_COUNTS;
+  *drop_reason = NOT_DROPPED;
   for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
+    /* A socket that has authenticated sessions accepts no packets from unknown peers. */
     if (session->peer.auth.is_enabled && session->peer.socket == arrival->socket) *drop_reason = BFD_AUTH_FAILED;
+
     if (!bfd_matches_peer(&session->peer, arrival)) continue;
     if (!bfd_matches_interface(&session->peer, arrival->ifindex)) {
       *drop_reason = BFD_INTERFACE;
@@ -105,7 +115,7 @@ static void handle_packet(struct bfd_fast_path *fast_path, struct bfd_arrival *a
   enum bfd_count drop_reason;
   struct bfd_session *session = demultiplex(fast_path, arrival, &drop_reason);
   if (!session) {
-    bool is_unknown_peer = drop_reason == BFD_COUNTS;
+    bool is_unknown_peer = drop_reason == NOT_DROPPED;
     if (is_unknown_peer) {
       report_packet(fast_path, NULL, arrival);
     } else {
@@ -137,9 +147,9 @@ static bool serve(struct bfd_fast_path *fast_path, const struct bfd_socket *sock
   for (int i = 0; i < limit; i++) {
     uint8_t bytes[BFD_MAX_BYTES];
     struct bfd_arrival arrival;
-    int got = bfd_receive(fast_path, socket, bytes, &arrival);
-    if (got < 0) return true;
-    if (got > 0) handle_packet(fast_path, &arrival);
+    enum bfd_receive_result result = bfd_receive(fast_path, socket, bytes, &arrival);
+    if (result == BFD_NONE_QUEUED) return true;
+    if (result == BFD_RECEIVED) handle_packet(fast_path, &arrival);
   }
   return false;
 }
@@ -182,19 +192,20 @@ static void extend_deadline(struct bfd_detect_timer *detect, uint64_t late_ns, u
 // extends the deadlines, reads the packets that have queued up, and tells JavaScript.
 void bfd_detect_pause(struct bfd_fast_path *fast_path) {
   uint64_t now = bfd_now_ns();
-  uint64_t late = fast_path->alarm_ns < now ? now - fast_path->alarm_ns : 0;
-  if (fast_path->late_ns == 0 || late <= fast_path->late_ns) return;
+  uint64_t overdue_ns = fast_path->alarm_ns < now ? now - fast_path->alarm_ns : 0;
+  uint64_t threshold_ns = fast_path->late_ns; /* 0 disables the detection */
+  if (threshold_ns == 0 || overdue_ns <= threshold_ns) return;
 
   for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     /* Deadlines that passed during the pause must not be detected as a second pause. */
     if (session->send_at_ns < now) session->send_at_ns = now;
     if (session->echo.send_at_ns < now) session->echo.send_at_ns = now;
-    extend_deadline(&session->detect, late, now);
-    extend_deadline(&session->echo.detect, late, now);
+    extend_deadline(&session->detect, overdue_ns, now);
+    extend_deadline(&session->echo.detect, overdue_ns, now);
   }
 
   fast_path->alarm_ns = now;
-  fast_path->paused_ms += late / MILLISECOND_NS;
+  fast_path->paused_ms += overdue_ns / MILLISECOND_NS;
   drain(fast_path);
   bfd_report_pause(fast_path);
 }
@@ -250,7 +261,10 @@ static void schedule_next(struct bfd_fast_path *fast_path, struct bfd_session *s
 static void send_due(struct bfd_fast_path *fast_path, uint64_t now) {
   for (struct bfd_session *session = fast_path->sessions; session; session = session->next) {
     if (is_due(session->echo.send_at_ns, session->echo.interval_ns, now)) bfd_send_echo(fast_path, session, now);
-    if (now < session->batch_at_ns && !is_due(session->send_at_ns, session->interval_ns, now)) continue;
+
+    bool may_join_batch = now >= session->batch_at_ns;
+    bool should_send = may_join_batch || is_due(session->send_at_ns, session->interval_ns, now);
+    if (!should_send) continue;
 
     bfd_transmit(fast_path, session, session->packet, session->packet_len);
     schedule_next(fast_path, session, now);
