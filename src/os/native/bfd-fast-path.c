@@ -77,7 +77,10 @@ static int add_to_epoll(const struct bfd_fast_path *fast_path, int fd, uint64_t 
   return epoll_ctl(fast_path->epoll, EPOLL_CTL_ADD, fd, &event) == 0 ? 0 : -errno;
 }
 
-/* Seeds the PRNG and the hash. Predicting them would only help an attacker to fill one slot or to guess the jitter. */
+/*
+ * Seeds the PRNG, and the hash that assigns unknown peers to rate limit slots. Predicting them would only help an
+ * attacker to guess the jitter or to exhaust one slot.
+ */
 static int seed(struct bfd_fast_path *fast_path) {
   uint64_t numbers[2];
   if (getrandom(numbers, sizeof numbers, 0) != sizeof numbers) return -EIO;
@@ -191,6 +194,7 @@ static int set_origin(struct bfd_fast_path *fast_path, struct bfd_session *sessi
   if (!origin->has_source) return 0;
   if (ipv4 != bfd_is_ipv4(origin->source)) return -EAFNOSUPPORT;
 
+  // A session with a source address sends from a socket of its own.
   struct bfd_local local = {.ttl = socket->local.ttl};
   memcpy(local.at.ip, origin->source, sizeof local.at.ip);
   memcpy(session->source, origin->source, sizeof session->source);
@@ -231,6 +235,7 @@ void bfd_close_session(struct bfd_fast_path *fast_path, int32_t id) {
   pthread_mutex_unlock(&fast_path->lock);
 }
 
+// Applies a configuration to a session, restarts its detection timer and schedules its next periodic packet.
 static void apply(struct bfd_fast_path *fast_path, struct bfd_session *session, const struct bfd_config *config) {
   uint64_t now = bfd_now_ns();
 
@@ -245,6 +250,8 @@ static void apply(struct bfd_fast_path *fast_path, struct bfd_session *session, 
   session->detect.detect_ns = config->detect_ns;
   bfd_restart_timer(&session->detect, now);
 
+  // The next packet is due after the new interval. If one is already scheduled for an earlier time, that time is kept,
+  // unless a packet is sent right now.
   uint64_t next =
       now + bfd_jitter_interval_ns(config->interval_ns, config->detect_mult, bfd_random(&fast_path->random));
   session->batch_at_ns = BFD_NEVER;
@@ -313,6 +320,7 @@ int bfd_send(struct bfd_fast_path *fast_path, int32_t id, const uint8_t *bytes, 
   return error;
 }
 
+// Records that JavaScript has processed an event, which allows another event of the same kind to be reported.
 void bfd_ack_event(struct bfd_fast_path *fast_path, const struct bfd_event *event) {
   pthread_mutex_lock(&fast_path->lock);
   struct bfd_session *session = bfd_find_session(fast_path, event->session);
@@ -320,6 +328,7 @@ void bfd_ack_event(struct bfd_fast_path *fast_path, const struct bfd_event *even
   if (event->kind == BFD_PACKET && session) session->quotas[bfd_has_discriminator(event->bytes)].pending--;
   if (event->kind == BFD_PAUSED) fast_path->pause_pending = false;
 
+  // Report any pause that was held back while the previous one was pending.
   bfd_report_pause(fast_path);
   pthread_mutex_unlock(&fast_path->lock);
 }
