@@ -184,12 +184,19 @@ static int set_origin(struct bfd_fast_path *fast_path, struct bfd_session *sessi
   bool ipv4 = bfd_is_ipv4(session->peer.to.ip);
   if (ipv4 != bfd_is_ipv4(socket->local.at.ip)) return -EAFNOSUPPORT;
 
-  const char *device = origin->device[0] ? origin->device : socket->local.device;
-  session->scope = device[0] ? if_nametoindex(device) : 0;
-  if (device[0] && session->scope == 0) return -ENODEV;
-  if (!device[0] && is_link_local(session->peer.to.ip)) return -EADDRNOTAVAIL;
-  /* The kernel enforces the socket's device. In a VRF, packets carry the member interface, so do not compare that. */
-  if (origin->device[0] && strcmp(origin->device, socket->local.device) != 0) session->peer.ifindex = session->scope;
+  /* The session's own device takes precedence over that of the socket. `scope` is its index, or 0 for any. */
+  bool has_own_device = origin->device[0] != '\0';
+  const char *device = has_own_device ? origin->device : socket->local.device;
+  bool has_device = device[0] != '\0';
+  session->scope = has_device ? if_nametoindex(device) : 0;
+  if (has_device && session->scope == 0) return -ENODEV;
+  if (!has_device && is_link_local(session->peer.to.ip)) return -EADDRNOTAVAIL;
+
+  /*
+   * Setting `peer.ifindex` makes the thread check the interface of received packets. The socket's device is not checked
+   * in this way: the kernel already enforces it, and if it is a VRF, packets carry the index of a member interface.
+   */
+  if (has_own_device && strcmp(origin->device, socket->local.device) != 0) session->peer.ifindex = session->scope;
 
   if (!origin->has_source) return 0;
   if (ipv4 != bfd_is_ipv4(origin->source)) return -EAFNOSUPPORT;
@@ -324,8 +331,12 @@ int bfd_send(struct bfd_fast_path *fast_path, int32_t id, const uint8_t *bytes, 
 void bfd_ack_event(struct bfd_fast_path *fast_path, const struct bfd_event *event) {
   pthread_mutex_lock(&fast_path->lock);
   struct bfd_session *session = bfd_find_session(fast_path, event->session);
-  if (event->kind == BFD_PACKET && event->session < 0) fast_path->unknown_pending--;
-  if (event->kind == BFD_PACKET && session) session->quotas[bfd_has_discriminator(event->bytes)].pending--;
+
+  if (event->kind == BFD_PACKET) {
+    bool is_from_unknown_peer = event->session < 0;
+    if (is_from_unknown_peer) fast_path->unknown_pending--;
+    if (session) session->quotas[bfd_has_discriminator(event->bytes)].pending--;
+  }
   if (event->kind == BFD_PAUSED) fast_path->pause_pending = false;
 
   // Report any pause that was held back while the previous one was pending.

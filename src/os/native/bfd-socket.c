@@ -124,9 +124,10 @@ int bfd_bind_source(struct bfd_fast_path *fast_path, struct bfd_session *session
   /* This socket only sends, so drop all input instead of letting it fill kernel memory. */
   struct sock_filter drop_all = BPF_STMT(BPF_RET | BPF_K, 0);
   struct sock_fprog filter = {.len = 1, .filter = &drop_all};
-  int error = setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) == 0 ? -EADDRINUSE : -errno;
+  bool has_filter = setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) == 0;
 
-  /* Try each port, starting at a random one. `error` stays -EADDRINUSE until a port is free or a call fails. */
+  /* Try each port, starting at a random one. -EADDRINUSE means that no free port has been found yet. */
+  int error = has_filter ? -EADDRINUSE : -errno;
   uint32_t start = (uint32_t)bfd_random(&fast_path->random) % PORTS;
   for (uint32_t i = 0; i < PORTS && error == -EADDRINUSE; i++) {
     candidate.at.port = (uint16_t)(FIRST_PORT + (start + i) % PORTS);
@@ -167,9 +168,10 @@ bool bfd_is_interface_deleted(struct bfd_fast_path *fast_path, int32_t id) {
 
   bool result = false;
   if (socket) {
+    /* Looking up the name of a deleted interface fails with ENODEV. A scope of 0 means that the session has none. */
     struct ifreq name = {.ifr_ifindex = (int)session->scope};
-    bool is_gone = session->scope != 0 && ioctl(socket->fd, SIOCGIFNAME, &name) != 0 && errno == ENODEV;
-    result = is_gone || has_lost_device(socket->fd);
+    bool is_scope_deleted = session->scope != 0 && ioctl(socket->fd, SIOCGIFNAME, &name) != 0 && errno == ENODEV;
+    result = is_scope_deleted || has_lost_device(socket->fd);
   }
 
   pthread_mutex_unlock(&fast_path->lock);
@@ -209,8 +211,8 @@ static void read_control(struct msghdr *message, struct bfd_arrival *arrival) {
   }
 }
 
-int bfd_receive(struct bfd_fast_path *fast_path, const struct bfd_socket *socket, uint8_t *bytes,
-                struct bfd_arrival *arrival) {
+enum bfd_receive_result bfd_receive(struct bfd_fast_path *fast_path, const struct bfd_socket *socket, uint8_t *bytes,
+                                    struct bfd_arrival *arrival) {
   _Alignas(struct cmsghdr) uint8_t control[CMSG_SPACE(sizeof(int)) + CMSG_SPACE(sizeof(struct in6_pktinfo))];
   struct sockaddr_storage source = {0};
   struct iovec part = {bytes, BFD_MAX_BYTES};
@@ -219,16 +221,19 @@ int bfd_receive(struct bfd_fast_path *fast_path, const struct bfd_socket *socket
   message.msg_controllen = sizeof control;
 
   ssize_t len = recvmsg(socket->fd, &message, MSG_DONTWAIT);
-  if (len < 0) return errno == EAGAIN || errno == EWOULDBLOCK ? -1 : 0; /* the read clears a link-down error */
+  if (len < 0) {
+    if (errno == EAGAIN || errno == EWOULDBLOCK) return BFD_NONE_QUEUED;
+    return BFD_SKIPPED; /* the read has cleared the socket's error, such as a link that went down */
+  }
   if (message.msg_flags & MSG_TRUNC) {
     fast_path->counts[BFD_OVERSIZED]++;
-    return 0;
+    return BFD_SKIPPED;
   }
 
   *arrival = (struct bfd_arrival){.socket = socket->id, .ttl = -1, .bytes = bytes, .len = (size_t)len};
   read_control(&message, arrival);
   from_sockaddr(&source, &arrival->from);
-  return 1;
+  return BFD_RECEIVED;
 }
 
 // Appends an item of ancillary data to a message. Returns where the caller must write its `len` bytes.
@@ -289,8 +294,9 @@ static uint64_t next_sequence(struct bfd_fast_path *fast_path) {
 // Sends a control packet, signed if the session is authenticated. The packet leaves through the session's own socket if
 // it has one, and otherwise through the socket on which the session receives. Returns 0 or -errno.
 int bfd_transmit(struct bfd_fast_path *fast_path, struct bfd_session *session, const uint8_t *bytes, size_t len) {
-  const struct bfd_socket *socket = session->fd < 0 ? bfd_find_socket(fast_path, session->peer.socket) : NULL;
-  if (session->fd < 0 && !socket) return -ENOENT;
+  bool has_own_socket = session->fd >= 0;
+  const struct bfd_socket *shared_socket = has_own_socket ? NULL : bfd_find_socket(fast_path, session->peer.socket);
+  if (!has_own_socket && !shared_socket) return -ENOENT;
 
   uint8_t signed_packet[BFD_MAX_BYTES];
   if (session->peer.auth.is_enabled) {
@@ -301,12 +307,12 @@ int bfd_transmit(struct bfd_fast_path *fast_path, struct bfd_session *session, c
   }
 
   struct bfd_route route = {.to = session->peer.to, .scope = session->scope};
-  if (socket) { /* a dedicated socket is already bound to the interface and the source address */
+  if (shared_socket) { /* the session's own socket is already bound to the interface and the source address */
     route.ifindex = session->scope;
-    memcpy(route.source, socket->local.at.ip, sizeof route.source);
+    memcpy(route.source, shared_socket->local.at.ip, sizeof route.source);
   }
 
-  int error = bfd_send_to(socket ? socket->fd : session->fd, &route, bytes, len);
+  int error = bfd_send_to(shared_socket ? shared_socket->fd : session->fd, &route, bytes, len);
   if (error == 0) session->counts[BFD_CONTROL_OUT]++;
   /* Errors (full queue, no route, link down) are transient. */
   fast_path->counts[error == 0 ? BFD_SENT : BFD_SEND_ERRORS]++;
