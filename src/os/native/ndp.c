@@ -58,7 +58,10 @@ static uint16_t sum(const uint8_t *bytes, size_t length) {
   return (uint16_t)total;
 }
 
-/* Finds the first link-layer address option of a type. Terminates because each step advances by at least 8 bytes. */
+/*
+ * Validates the options between `at` and `end`, and sets `mac` to the first link-layer address option of this type, or
+ * to NULL. Returns 0 or -DROP_OPTION. The loop terminates because each step advances by at least 8 bytes.
+ */
 static long read_options(const uint8_t *at, const uint8_t *end, uint8_t type, const uint8_t **mac) {
   *mac = NULL;
   while (at < end) {

@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/* The ARP and NDP thread, which answers requests and detects address conflicts and process pauses. */
+/*
+ * The ARP and NDP thread, which answers requests and detects address conflicts and process pauses.
+ *
+ * During a pause, another node may have taken over our addresses. The fast path is therefore `suspended` from a pause
+ * until JavaScript confirms it: it sends no gratuitous packets, but still answers requests. If there is a sign that
+ * another node did take over, it is also marked as `replaced`, and then answers nothing either.
+ */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <linux/if_ether.h>
@@ -52,6 +58,7 @@ static bool is_local_mac(const struct fast_path *fast_path, const uint8_t *mac) 
   return false;
 }
 
+// Reports a frame in which another host uses one of our addresses, at most CONFLICTS_PER_SECOND times per second.
 static void detect_conflict(struct fast_path *fast_path, const struct interface *interface,
                             const struct neighbor_frame *frame) {
   const struct protocol_ops *ops = &PROTOCOL_OPS[interface->protocol];
@@ -60,6 +67,7 @@ static void detect_conflict(struct fast_path *fast_path, const struct interface 
   long index = ops->find_conflict(table, &interface->id, frame, &mac);
   if (index < 0 || is_local_mac(fast_path, mac)) return;
 
+  // After a pause, the other host is probably the node that took over, so stop answering instead of reporting it.
   if (fast_path->suspended) {
     fast_path->replaced = true;
     return;
@@ -79,7 +87,11 @@ static void detect_conflict(struct fast_path *fast_path, const struct interface 
   fast_path->report(fast_path->context, &event);
 }
 
-/* Records a broadcast or multicast request, and returns whether its sender has just sent another. */
+/*
+ * Records a broadcast or multicast request, and returns whether it is a repetition, which shows that no other node has
+ * answered the sender. A request is a repetition if it comes at least REPEAT_AFTER_NS after the sender's first one, and
+ * at most REPEAT_WITHIN_NS after its previous one. Senders are identified by their MAC address.
+ */
 static bool record_request(struct fast_path *fast_path, const uint8_t *request) {
   /* A reply to a unicast request would keep the client from looking for another node. */
   bool is_unicast = (request[0] & 1) == 0;
@@ -134,6 +146,7 @@ static bool read_frame(struct fast_path *fast_path, struct interface *interface)
   struct reply reply = {.interface = interface};
   reply.index = PROTOCOL_OPS[interface->protocol].build_reply(&claims->table, &interface->id, &frame, reply.bytes);
 
+  // A negative index is the negated reason why the frame gets no reply.
   if (reply.index < 0) {
     claims->drops[-reply.index]++;
   } else if (!queue_reply(fast_path, &reply, bytes)) {
@@ -144,6 +157,7 @@ static bool read_frame(struct fast_path *fast_path, struct interface *interface)
   return true;
 }
 
+// Sends the queued replies and empties the queue. Discards them if another node may have taken over.
 static void send_replies(struct fast_path *fast_path) {
   for (size_t i = 0; i < fast_path->replies_len; i++) {
     const struct reply *reply = &fast_path->replies[i];
@@ -170,14 +184,16 @@ static void drain(struct fast_path *fast_path, struct interface *interface) {
 }
 
 /*
- * Reads all frames that arrived during a pause before it answers any. A late reply would take a client back from a
- * successor, whose gratuitous packets are further back in the queue. If the queue has overflowed, those packets may be
- * lost.
+ * Suspends the fast path after a pause, and reads all frames that arrived during the pause before it answers any. A
+ * late reply would take a client back from the node that took over, whose gratuitous packets are further back in the
+ * queue.
  */
 static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
   bool was_suspended = fast_path->suspended;
   bool was_replaced = fast_path->replaced;
   fast_path->suspended = true;
+
+  // Clear the flag for now, so that after draining it tells whether the frames of this pause showed a takeover.
   fast_path->replaced = false;
 
   for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
@@ -190,6 +206,8 @@ static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
     fast_path->paused_ms = paused_ns / 1000000;
   }
 
+  // An earlier takeover still counts. So does a receive queue that has overflowed, because it may have lost the
+  // gratuitous packets of a takeover.
   fast_path->replaced |= was_replaced;
   for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
     fast_path->replaced |= packet_has_dropped(interface->fd);
@@ -198,6 +216,8 @@ static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
   send_replies(fast_path);
 }
 
+// Treats a gap of more than `pause_ns` since the thread last ran as a pause (0 disables this), and reports the latest
+// pause to JavaScript. Returns whether the fast path is suspended.
 bool fast_path_check_suspended(struct fast_path *fast_path) {
   uint64_t now = fast_path_now_ns();
   uint64_t gap = now - fast_path->last_run_ns;
@@ -222,6 +242,7 @@ static void report_links_down(struct fast_path *fast_path) {
   }
 }
 
+// Answers up to BATCH frames. The process may be paused at any point, so that is checked again before each reply.
 static void serve(struct fast_path *fast_path, struct interface *interface) {
   for (int i = 0; i < BATCH; i++) {
     if (!read_frame(fast_path, interface)) return;
@@ -232,9 +253,9 @@ static void serve(struct fast_path *fast_path, struct interface *interface) {
 }
 
 /*
- * Rebinds sockets once per second. The kernel does not do so if an interface was deleted and recreated with the same
- * index and MAC address, or moved to another network namespace and back, and JavaScript may see no change. The
- * interface has then lost its multicast memberships, and their renewal may have run while it did not exist.
+ * Once per second, rebinds the sockets that have lost their interface. This happens if an interface is deleted and
+ * recreated with the same index and MAC address, or moved to another network namespace and back. The kernel does not
+ * rebind the socket then, and JavaScript may see no change. `last_ns` holds the time of the previous check.
  */
 static void rebind(struct fast_path *fast_path, uint64_t *last_ns) {
   if (fast_path->last_run_ns - *last_ns < SECOND_NS) return;
@@ -243,6 +264,7 @@ static void rebind(struct fast_path *fast_path, uint64_t *last_ns) {
   for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
     if (!packet_is_unbound(interface->fd)) continue;
     if (packet_bind(interface->fd, PROTOCOL_OPS[interface->protocol].ethertype, interface->id.ifindex) == 0) {
+      // Report the link as down, because it has lost its multicast memberships and JavaScript must renew them.
       interface->went_down = true;
     }
   }

@@ -171,7 +171,10 @@ int fast_path_swap(struct fast_path *fast_path, enum fast_path_protocol protocol
   copy.key_bytes = PROTOCOL_OPS[protocol].key_bytes;
   if (!neighbor_table_valid(&copy)) return -EINVAL;
 
-  /* The additional byte and counter keep both allocations non-empty, so that NULL always means failure. */
+  /*
+   * The four arrays of the table are copied into one allocation, which starts with the keys. The additional byte and
+   * counter keep both allocations non-empty, so that NULL always means failure.
+   */
   size_t keys_bytes = copy.len * copy.key_bytes;
   size_t column_bytes = copy.len * sizeof(uint32_t); /* of `firsts`, and of `counts` */
   size_t ifindexes_bytes = copy.ifindexes_len * sizeof(int32_t);
