@@ -51,9 +51,12 @@ static bool is_multicast_mac(const uint8_t *mac) {
  */
 static uint16_t sum(const uint8_t *bytes, size_t length) {
   uint32_t total = (uint32_t)length + ICMPV6;
-  for (size_t at = IP_SRC; at < TYPE; at += 2) total += read16(bytes + at);
-  for (size_t at = 0; at + 1 < length; at += 2) total += read16(bytes + TYPE + at);
-  if (length % 2 == 1) total += (uint32_t)bytes[TYPE + length - 1] << 8;
+  for (size_t at = IP_SRC; at < TYPE; at += 2) total += read16(bytes + at); /* the source and destination addresses */
+
+  const uint8_t *message = bytes + TYPE;
+  for (size_t at = 0; at + 1 < length; at += 2) total += read16(message + at);
+  if (length % 2 == 1) total += (uint32_t)message[length - 1] << 8;
+
   while (total > 0xffff) total = (total >> 16) + (total & 0xffff);
   return (uint16_t)total;
 }
@@ -86,10 +89,13 @@ static long read_options(const uint8_t *at, const uint8_t *end, uint8_t type, co
  */
 static long parse(const struct neighbor_frame *frame, const uint8_t **mac) {
   const uint8_t *bytes = frame->bytes;
-  if (frame->len < OPTIONS || memcmp(bytes + ETH_TYPE, HEADER, 2) != 0) return -DROP_MALFORMED;
-
-  size_t length = read16(bytes + IP_LENGTH);
+  if (frame->len < OPTIONS) return -DROP_MALFORMED;
+  bool has_ipv6_ethertype = memcmp(bytes + ETH_TYPE, HEADER, 2) == 0;
+  if (!has_ipv6_ethertype) return -DROP_MALFORMED;
   if (bytes[IP_VERSION] >> 4 != 6 || bytes[NEXT_HEADER] != ICMPV6) return -DROP_MALFORMED;
+
+  /* The ICMPv6 message starts at the offset TYPE. It must reach up to its options, and must fit in the frame. */
+  size_t length = read16(bytes + IP_LENGTH);
   if (length < OPTIONS - TYPE || length > frame->len - TYPE) return -DROP_MALFORMED;
   if (bytes[TYPE] != SOLICITATION && bytes[TYPE] != ADVERTISEMENT) return -DROP_MALFORMED;
   if (bytes[CODE] != 0 || bytes[TARGET] == MULTICAST) return -DROP_MALFORMED;
@@ -120,14 +126,16 @@ static bool is_to_solicited_node_group(const uint8_t *bytes) {
  * Returns whether the Ethernet and IPv6 headers address us or the target's solicited-node group. Access points may
  * convert multicast to our unicast MAC. Only a sender with an address may solicit the target directly (§7.1.1).
  */
-static bool is_addressed_to_us(const uint8_t *bytes, const uint8_t *mac) {
+static bool is_addressed_to_us(const uint8_t *bytes, const uint8_t *our_mac) {
   bool is_to_group = is_to_solicited_node_group(bytes);
   if (!is_to_group) {
     if (has_unspecified_source(bytes)) return false;
     if (memcmp(bytes + IP_DST, bytes + TARGET, IPV6_BYTES) != 0) return false;
   }
 
-  if (memcmp(bytes + ETH_DST, mac, MAC_BYTES) == 0) return true;
+  if (memcmp(bytes + ETH_DST, our_mac, MAC_BYTES) == 0) return true;
+
+  /* The MAC address of the group is 33:33:ff, followed by the last three bytes of the target. */
   return is_to_group && memcmp(bytes + ETH_DST, GROUP_MAC, sizeof GROUP_MAC) == 0 &&
          memcmp(bytes + ETH_DST + sizeof GROUP_MAC, bytes + TARGET + sizeof GROUP, GROUP_SUFFIX_BYTES) == 0;
 }
@@ -136,23 +144,24 @@ static bool is_addressed_to_us(const uint8_t *bytes, const uint8_t *mac) {
  * Writes an advertisement to the sender, or to all nodes if the sender performs duplicate address detection (§7.2.4).
  * The source is the target address, as in the kernel's advertisements.
  */
-static void write_advertisement(uint8_t *out, const uint8_t *request, const uint8_t *mac, const uint8_t *to) {
-  bool probe = has_unspecified_source(request);
-  memcpy(out + ETH_DST, probe ? ALL_NODES_MAC : to, MAC_BYTES);
-  memcpy(out + ETH_SRC, mac, MAC_BYTES);
+static void write_advertisement(uint8_t *out, const uint8_t *request, const uint8_t *our_mac,
+                                const uint8_t *sender_mac) {
+  bool is_dad_probe = has_unspecified_source(request);
+  memcpy(out + ETH_DST, is_dad_probe ? ALL_NODES_MAC : sender_mac, MAC_BYTES);
+  memcpy(out + ETH_SRC, our_mac, MAC_BYTES);
 
   memcpy(out + ETH_TYPE, HEADER, sizeof HEADER);
   memcpy(out + IP_SRC, request + TARGET, IPV6_BYTES);
-  memcpy(out + IP_DST, probe ? ALL_NODES : request + IP_SRC, IPV6_BYTES);
+  memcpy(out + IP_DST, is_dad_probe ? ALL_NODES : request + IP_SRC, IPV6_BYTES);
 
   memset(out + TYPE, 0, TARGET - TYPE);
   out[TYPE] = ADVERTISEMENT;
-  out[FLAGS] = probe ? FLAG_OVERRIDE : FLAG_SOLICITED | FLAG_OVERRIDE;
+  out[FLAGS] = is_dad_probe ? FLAG_OVERRIDE : FLAG_SOLICITED | FLAG_OVERRIDE;
   memcpy(out + TARGET, request + TARGET, IPV6_BYTES);
 
   out[OPTIONS + OPTION_TYPE] = TARGET_ADDRESS;
-  out[OPTIONS + OPTION_LENGTH] = 1;
-  memcpy(out + OPTIONS + OPTION_VALUE, mac, MAC_BYTES);
+  out[OPTIONS + OPTION_LENGTH] = 1; /* in units of 8 bytes */
+  memcpy(out + OPTIONS + OPTION_VALUE, our_mac, MAC_BYTES);
 
   uint16_t checksum = (uint16_t)~sum(out, NDP_REPLY_BYTES - TYPE);
   out[CHECKSUM] = (uint8_t)(checksum >> 8);
@@ -162,17 +171,18 @@ static void write_advertisement(uint8_t *out, const uint8_t *request, const uint
 long ndp_build_reply(const struct neighbor_table *table, const struct neighbor_interface *interface,
                      const struct neighbor_frame *frame, uint8_t *out) {
   const uint8_t *bytes = frame->bytes;
-  const uint8_t *mac = NULL;
-  long malformed = parse(frame, &mac);
-  if (malformed != 0) return malformed;
+  const uint8_t *option_mac = NULL; /* stays NULL if there is no source link-layer address option */
+  long drop = parse(frame, &option_mac);
+  if (drop != 0) return drop;
 
   if (bytes[TYPE] != SOLICITATION) return -DROP_OPERATION;
-  if (has_invalid_source(bytes, mac)) return -DROP_SOURCE;
+  if (has_invalid_source(bytes, option_mac)) return -DROP_SOURCE;
   if (!is_addressed_to_us(bytes, interface->mac)) return -DROP_DESTINATION;
   if (frame->other_host) return -DROP_MALFORMED; /* our MAC address, but tagged for a VLAN */
 
+  const uint8_t *sender_mac = option_mac ? option_mac : bytes + ETH_SRC;
   long index = neighbor_find_on(table, bytes + TARGET, interface->ifindex);
-  if (index >= 0) write_advertisement(out, bytes, interface->mac, mac ? mac : bytes + ETH_SRC);
+  if (index >= 0) write_advertisement(out, bytes, interface->mac, sender_mac);
   return index;
 }
 
@@ -187,6 +197,11 @@ long ndp_find_conflict(const struct neighbor_table *table, const struct neighbor
   if (!advertised && has_invalid_source(bytes, option)) return -DROP_SOURCE;
 
   *mac = option ? option : bytes + ETH_SRC;
+
+  /*
+   * An advertisement claims its target, and so does a probe of duplicate address detection, whose source is
+   * unspecified. Any other solicitation shows that the sender uses its source address.
+   */
   bool claims_target = advertised || has_unspecified_source(bytes);
   const uint8_t *claimed_address = bytes + (claims_target ? TARGET : IP_SRC);
   return neighbor_find_on(table, claimed_address, interface->ifindex);

@@ -94,11 +94,11 @@ static void detect_conflict(struct fast_path *fast_path, const struct interface 
  */
 static bool record_request(struct fast_path *fast_path, const uint8_t *request) {
   /* A reply to a unicast request would keep the client from looking for another node. */
-  bool is_unicast = (request[0] & 1) == 0;
+  bool is_unicast = (request[0] & 1) == 0; /* the group bit of the destination MAC address */
   if (is_unicast) return false;
 
   /* Find the sender's entry, or else an expired entry to reuse. */
-  const uint8_t *mac = request + ETH_ALEN;
+  const uint8_t *mac = request + ETH_ALEN; /* the source follows the destination */
   uint64_t now = fast_path_now_ns();
   struct requester *entry = NULL;
   bool known = false;
@@ -141,7 +141,8 @@ static bool read_frame(struct fast_path *fast_path, struct interface *interface)
     return errno == EINTR;
   }
 
-  struct neighbor_frame frame = {bytes, (size_t)len, from.sll_pkttype == PACKET_OTHERHOST};
+  struct neighbor_frame frame = {
+      .bytes = bytes, .len = (size_t)len, .other_host = from.sll_pkttype == PACKET_OTHERHOST};
   struct claims *claims = &fast_path->claims[interface->protocol];
   struct reply reply = {.interface = interface};
   reply.index = PROTOCOL_OPS[interface->protocol].build_reply(&claims->table, &interface->id, &frame, reply.bytes);
@@ -200,8 +201,12 @@ static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
     drain(fast_path, interface);
   }
 
-  /* If every pause invalidated the pending confirmation, a process that stalls again and again would never get one. */
-  if (!was_suspended || fast_path->replaced) {
+  /*
+   * A new pause number invalidates the confirmation that JavaScript may be about to give. A process that stalls again
+   * and again would then never be confirmed, so a repeated pause gets a new number only if it showed a takeover.
+   */
+  bool is_replaced_in_this_pause = fast_path->replaced;
+  if (!was_suspended || is_replaced_in_this_pause) {
     fast_path->pauses++;
     fast_path->paused_ms = paused_ns / 1000000;
   }
@@ -226,7 +231,8 @@ bool fast_path_check_suspended(struct fast_path *fast_path) {
     resume(fast_path, gap);
   }
 
-  if (fast_path->reported != fast_path->pauses) {
+  bool has_unreported_pause = fast_path->reported != fast_path->pauses;
+  if (has_unreported_pause) {
     struct fast_path_event event = {
         .kind = FAST_PATH_SUSPENDED, .paused_ms = fast_path->paused_ms, .pause = fast_path->pauses};
     if (fast_path->report(fast_path->context, &event)) fast_path->reported = fast_path->pauses;
