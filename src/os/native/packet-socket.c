@@ -12,13 +12,15 @@
 /* Holds about 500 small frames. The kernel caps it at net.core.rmem_max, so the result is not checked. */
 static const int RECEIVE_BYTES = 1 << 20;
 
+// Attaches a filter, or removes the current one if `filter` is empty. Returns 0 or -errno.
 int packet_set_filter(int fd, const packet_filter *filter) {
   if (filter->len > 0 && setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, filter, sizeof *filter) == 0) return 0;
   int error = errno;
 
   /*
-   * While one filter replaces another, both count towards net.core.optmem_max, so detach the old one first. All frames
-   * pass between the two calls, which only costs CPU time, because the table decides what is answered.
+   * Either the filter is empty or attaching it failed, and in both cases the old one is detached. ENOMEM is worth a
+   * second attempt, because while one filter replaces another, both count towards net.core.optmem_max. All frames pass
+   * until then, which only costs CPU time, because the table of addresses decides what is answered.
    */
   int unused = 0;
   setsockopt(fd, SOL_SOCKET, SO_DETACH_FILTER, &unused, sizeof unused);

@@ -44,7 +44,8 @@ static int join_all_routers(int fd, uint32_t index) {
 }
 
 /*
- * Configures the socket. Until it is bound, it receives from every interface, so it is drained before the filter opens.
+ * Configures the socket. Until it is bound, it receives from every interface. It therefore first blocks all messages,
+ * and discards those that are already queued. Returns 0, or -1 with errno set.
  */
 static int prepare(int fd, uint32_t index, const char *name) {
   uint8_t unused[1];

@@ -14,6 +14,7 @@ static uint64_t rotate(uint64_t word, unsigned bits) {
   return word << bits | word >> (64 - bits);
 }
 
+// Applies SipRound, as the SipHash paper defines it, to the state `rounds` times.
 static void mix(uint64_t v[4], unsigned rounds) {
   for (unsigned i = 0; i < rounds; i++) {
     v[0] += v[1];
@@ -38,7 +39,7 @@ static void compress(uint64_t v[4], uint64_t word) {
 uint64_t siphash(const uint8_t key[SIPHASH_KEY_BYTES], const uint8_t *bytes, size_t len) {
   uint64_t low = read_word(key, WORD_BYTES);
   uint64_t high = read_word(key + WORD_BYTES, WORD_BYTES);
-  /* "somepseudorandomlygeneratedbytes" */
+  /* The initial state is the key XORed with the ASCII text "somepseudorandomlygeneratedbytes". */
   uint64_t v[4] = {low ^ 0x736f6d6570736575, high ^ 0x646f72616e646f6d, low ^ 0x6c7967656e657261,
                    high ^ 0x7465646279746573};
 
@@ -46,6 +47,7 @@ uint64_t siphash(const uint8_t key[SIPHASH_KEY_BYTES], const uint8_t *bytes, siz
   for (size_t at = 0; at < whole; at += WORD_BYTES) compress(v, read_word(bytes + at, WORD_BYTES));
   compress(v, (uint64_t)len << 56 | read_word(bytes + whole, len - whole));
 
+  // Finalization, whose four rounds are the 4 in SipHash-2-4.
   v[2] ^= 0xff;
   mix(v, 4);
   return v[0] ^ v[1] ^ v[2] ^ v[3];
