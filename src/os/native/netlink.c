@@ -160,7 +160,7 @@ static int read_replies(int fd, int protocol, uint8_t **out, size_t *len) {
   if (!datagram) return -ENOMEM;
 
   struct run run = {.protocol = protocol};
-  int state = 0;
+  int state = 0; /* 0 while more datagrams follow, 1 once the reply is complete, or -errno */
   while (state == 0) {
     ssize_t got = recv(fd, datagram, READ_BYTES, 0);
     if (got < 0 && errno == EINTR) continue;
@@ -175,7 +175,7 @@ int netlink_dump_links(uint8_t **out, size_t *len) {
   *out = NULL;
   *len = 0;
 
-  int fd = netlink_open(NETLINK_ROUTE, 0, 0);
+  int fd = netlink_open(NETLINK_ROUTE, /* flags */ 0, /* groups */ 0);
   if (fd < 0) return fd;
 
   int error = request_links(fd);
@@ -194,7 +194,7 @@ int netlink_request(int protocol, const uint8_t *request, size_t request_len, ui
   *out = NULL;
   *len = 0;
 
-  int fd = netlink_open(protocol, 0, 0);
+  int fd = netlink_open(protocol, /* flags */ 0, /* groups */ 0);
   if (fd < 0) return fd;
 
   /* Makes the kernel apply the filter in the header of a dump request. Kernels before 4.20 send everything. */

@@ -64,7 +64,7 @@ int packet_open(uint16_t ethertype, int32_t ifindex, const packet_filter *filter
 }
 
 int packet_open_datagram(uint16_t ethertype, bool bypasses_tc, const packet_filter *filter) {
-  int fd = open_socket(SOCK_DGRAM, bypasses_tc ? ETH_P_ALL : ethertype, 0, filter);
+  int fd = open_socket(SOCK_DGRAM, bypasses_tc ? ETH_P_ALL : ethertype, /* ifindex: all interfaces */ 0, filter);
   if (fd < 0 || !bypasses_tc) return fd;
 
   int on = 1;

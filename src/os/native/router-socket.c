@@ -17,10 +17,11 @@ static int set_number(int fd, int level, int option, int value) {
   return setsockopt(fd, level, option, &value, sizeof value);
 }
 
-static int set_filter(int fd, int passes) {
+/* Blocks all ICMPv6 types, except for router solicitations and advertisements if `passes_router_messages` is set. */
+static int set_filter(int fd, int passes_router_messages) {
   struct icmp6_filter filter;
   ICMP6_FILTER_SETBLOCKALL(&filter);
-  if (passes) {
+  if (passes_router_messages) {
     ICMP6_FILTER_SETPASS(ND_ROUTER_SOLICIT, &filter);
     ICMP6_FILTER_SETPASS(ND_ROUTER_ADVERT, &filter);
   }
@@ -49,7 +50,7 @@ static int join_all_routers(int fd, uint32_t index) {
  */
 static int prepare(int fd, uint32_t index, const char *name) {
   uint8_t unused[1];
-  if (set_filter(fd, 0) != 0 || bind_to(fd, index, name) != 0) return -1;
+  if (set_filter(fd, /* passes_router_messages */ 0) != 0 || bind_to(fd, index, name) != 0) return -1;
   while (recv(fd, unused, sizeof unused, MSG_DONTWAIT) >= 0) continue;
 
   if (set_number(fd, SOL_SOCKET, SO_RCVBUF, RECEIVE_BYTES) != 0) return -1;
@@ -58,7 +59,7 @@ static int prepare(int fd, uint32_t index, const char *name) {
   if (set_number(fd, IPPROTO_IPV6, IPV6_UNICAST_HOPS, HOP_LIMIT) != 0) return -1;
   if (set_number(fd, IPPROTO_IPV6, IPV6_MULTICAST_LOOP, 0) != 0) return -1;
   if (join_all_routers(fd, index) != 0) return -1;
-  return set_filter(fd, 1);
+  return set_filter(fd, /* passes_router_messages */ 1);
 }
 
 int router_socket_open(uint32_t index, const uint8_t *name, size_t name_len) {

@@ -43,9 +43,12 @@ uint64_t siphash(const uint8_t key[SIPHASH_KEY_BYTES], const uint8_t *bytes, siz
   uint64_t v[4] = {low ^ 0x736f6d6570736575, high ^ 0x646f72616e646f6d, low ^ 0x6c7967656e657261,
                    high ^ 0x7465646279746573};
 
-  size_t whole = len - len % WORD_BYTES;
-  for (size_t at = 0; at < whole; at += WORD_BYTES) compress(v, read_word(bytes + at, WORD_BYTES));
-  compress(v, (uint64_t)len << 56 | read_word(bytes + whole, len - whole));
+  size_t whole_words_len = len - len % WORD_BYTES;
+  for (size_t at = 0; at < whole_words_len; at += WORD_BYTES) compress(v, read_word(bytes + at, WORD_BYTES));
+
+  /* The final word holds the remaining bytes, and the length of the message in its top byte. */
+  uint64_t remaining_bytes = read_word(bytes + whole_words_len, len - whole_words_len);
+  compress(v, (uint64_t)len << 56 | remaining_bytes);
 
   // Finalization, whose four rounds are the 4 in SipHash-2-4.
   v[2] ^= 0xff;
