@@ -33,8 +33,10 @@ static void load_segment(const struct family *family) {
   load_meta_at(NFT_META_PRIORITY, client_bytes); /* holds the sequence number; see select_data_segments */
 }
 
+// Sends the first data segment after each pause of a client to the chain `after_pause`. A retransmission follows such a
+// pause. The set `sending` holds the clients that have sent data within the last PAUSE_MS.
 static void select_data_segments(const struct family *family) {
-  /* Many healthy flows of a balanced address are forwarded, and must survive an outage of their replies. */
+  /* Balanced addresses are exempt: many of their healthy flows are forwarded, and must survive an outage of replies. */
   begin_rule("admit");
   if_ttl(family, NFT_CMP_GTE, FIRST_TTL);
   if_conntrack(NFT_CT_STATE, NEW);
@@ -43,13 +45,17 @@ static void select_data_segments(const struct family *family) {
   if_tcp();
   set_verdict(NFT_JUMP, "segment");
 
+  // Skip segments without data, which are short and have no PSH.
   begin_rule("segment");
   if_flags(NFT_CMP_EQ, PSH);
   load_fields(&family->length, 1);
   if_u16(NFT_CMP_LTE, MAX_HEADER_BYTES);
   set_verdict(NFT_RETURN, NULL);
 
-  /* nft before 1.0.4 cannot load a key with a sequence number, so the number is kept in the packet's priority. */
+  /*
+   * The client has paused, so track this segment. nft before 1.0.4 cannot load a key with a sequence number, so the
+   * number is kept in the packet's priority.
+   */
   begin_rule("segment");
   if_tcp();
   load_client(family);
@@ -58,6 +64,7 @@ static void select_data_segments(const struct family *family) {
   store_meta(NFT_META_PRIORITY);
   set_verdict(NFT_JUMP, "after_pause");
 
+  // Clear the priority again, and record that the client is sending.
   begin_rule("segment");
   if_tcp();
   load_bytes((uint8_t[sizeof(uint32_t)]){0}, sizeof(uint32_t));
@@ -66,6 +73,8 @@ static void select_data_segments(const struct family *family) {
   update_set("sending");
 }
 
+// Writes the rules that notice a segment which is still retransmitted after TIMEOUT_MS. A segment stays in `recent` for
+// that time after it first appears, and in `seen` for much longer.
 static void track_segments(const struct family *family, uint8_t returned_ttl) {
   begin_rule("after_pause"); /* in this order, a full set makes no segment time out */
   if_tcp();
@@ -76,6 +85,7 @@ static void track_segments(const struct family *family, uint8_t returned_ttl) {
   load_segment(family);
   update_set("seen");
 
+  // End the search for a segment that has timed out, by giving it the TTL of a packet that has returned.
   begin_rule("after_pause");
   if_tcp();
   load_segment(family);
@@ -86,8 +96,8 @@ static void track_segments(const struct family *family, uint8_t returned_ttl) {
 }
 
 /*
- * No Pod can resume a masqueraded connection. kube-proxy may also have chosen a Pod on a dead node, which sends no
- * reset.
+ * Resets a connection whose search has ended if kube-proxy is about to masquerade it. No Pod can resume a masqueraded
+ * connection. kube-proxy may also have chosen a Pod on a dead node, which sends no reset.
  */
 static void reset_masqueraded(const struct family *family, uint8_t returned_ttl) {
   begin_rule("forward");
