@@ -76,7 +76,8 @@ static void select_data_segments(const struct family *family) {
 // Writes the rules that notice a segment which is still retransmitted after TIMEOUT_MS. A segment stays in `recent` for
 // that time after it first appears, and in `seen` for much longer.
 static void track_segments(const struct family *family, uint8_t returned_ttl) {
-  begin_rule("after_pause"); /* in this order, a full set makes no segment time out */
+  /* Record a new segment. `recent` comes first, so that a full set makes no segment look timed out. */
+  begin_rule("after_pause");
   if_tcp();
   load_segment(family);
   if_not_in("seen");
@@ -101,7 +102,7 @@ static void track_segments(const struct family *family, uint8_t returned_ttl) {
  */
 static void reset_masqueraded(const struct family *family, uint8_t returned_ttl) {
   begin_rule("forward");
-  if_ttl(family, NFT_CMP_EQ, returned_ttl - 1);
+  if_ttl(family, NFT_CMP_EQ, returned_ttl - 1); /* routing has decremented the TTL */
   if_conntrack(NFT_CT_STATE, NEW);
   load_meta(NFT_META_MARK);
   if_bits(NFT_CMP_NEQ, &(uint32_t){MASQUERADE_MARK}, sizeof(uint32_t));
