@@ -40,6 +40,7 @@ static void append(const void *bytes, size_t length) {
   out.length += padded;
 }
 
+// Closes the open nested attributes of the last message, and fills in its length, which is its first field.
 static void end_message(void) {
   while (out.depth > 0) nft_close();
   uint32_t length = (uint32_t)(out.length - out.message);
@@ -141,6 +142,7 @@ void nft_nest(int type) {
   nft_bytes(type | NLA_F_NESTED, "", 0);
 }
 
+// Closes the innermost nested attribute by filling in its length, which is its first field.
 void nft_close(void) {
   assert(out.depth > 0);
   out.depth--;
@@ -153,6 +155,8 @@ bool nft_is_full(void) {
   return out.length >= FULL_BYTES;
 }
 
+// Consumes the first attribute of `attributes` and points `value` to its payload. Returns its type, or -1 if no whole
+// attribute is left.
 int nft_next(struct span *attributes, struct span *value) {
   struct nlattr head;
   if (attributes->length < sizeof head) return -1;
@@ -182,8 +186,8 @@ uint64_t nft_read_u64(struct span value) {
 }
 
 /*
- * Reads replies until NLMSG_ERROR or NLMSG_DONE. The kernel replies synchronously within our system calls, so this
- * never needs to block.
+ * Passes each reply, without its headers, to `on_reply`, until NLMSG_ERROR or NLMSG_DONE arrives. Returns 0 or a
+ * positive errno. The kernel replies synchronously within our system calls, so this never needs to block.
  */
 static int receive(int netlink, void (*on_reply)(struct span, void *), void *context) {
   size_t skipped = out.is_rtnetlink ? sizeof(struct nlmsghdr) : HEAD_BYTES;
@@ -203,6 +207,8 @@ static int receive(int netlink, void (*on_reply)(struct span, void *), void *con
     for (size_t at = 0; at + HEAD_BYTES <= (size_t)length; at += NLMSG_ALIGN(head.nlmsg_len)) {
       memcpy(&head, in + at, sizeof head);
       if (head.nlmsg_len < HEAD_BYTES || head.nlmsg_len > (size_t)length - at) return EBADMSG;
+
+      // Both of these messages start with a negative errno, or with 0 for success.
       if (head.nlmsg_type == NLMSG_ERROR || head.nlmsg_type == NLMSG_DONE) {
         int32_t error;
         memcpy(&error, in + at + sizeof head, sizeof error);
