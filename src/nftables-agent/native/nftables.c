@@ -190,7 +190,7 @@ uint64_t nft_read_u64(struct span value) {
  * positive errno. The kernel replies synchronously within our system calls, so this never needs to block.
  */
 static int receive(int netlink, void (*on_reply)(struct span, void *), void *context) {
-  size_t skipped = out.is_rtnetlink ? sizeof(struct nlmsghdr) : HEAD_BYTES;
+  size_t header_bytes = out.is_rtnetlink ? sizeof(struct nlmsghdr) : HEAD_BYTES;
   for (;;) {
     struct sockaddr_nl from = {0};
     socklen_t from_length = sizeof from;
@@ -214,7 +214,7 @@ static int receive(int netlink, void (*on_reply)(struct span, void *), void *con
         memcpy(&error, in + at + sizeof head, sizeof error);
         return error < 0 ? -error : 0;
       }
-      if (on_reply) on_reply((struct span){in + at + skipped, head.nlmsg_len - skipped}, context);
+      if (on_reply) on_reply((struct span){in + at + header_bytes, head.nlmsg_len - header_bytes}, context);
     }
   }
 }
