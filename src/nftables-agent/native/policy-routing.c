@@ -101,7 +101,10 @@ static bool ensure_rule(struct pass *pass, struct routing_rule rule) {
   return true;
 }
 
-/* The rules 107 are added last, because without the others they would send requests back to the gateway. */
+/*
+ * Adds the rules 105 to 108 of the example at the top of this file for one gateway. Returns whether all exist now. The
+ * rules 107 are added last, because without the others they would send requests back to the gateway.
+ */
 static bool ensure_gateway_rules(struct pass *pass, const struct marks *marks, int slot, const char *interface) {
   uint32_t mark = get_gateway_mark(marks, slot);
   uint32_t table = TABLE_OF_SLOT_0 + (uint32_t)slot;
@@ -154,7 +157,10 @@ static bool ensure_neighbor(struct pass *pass, struct next_hop key, const uint8_
   return record_result(pass, write_neighbor(RTM_NEWNEIGH, pass->family, &neighbor));
 }
 
-/* The change is recorded before it is made, so that a crash in between loses nothing. */
+/*
+ * Turns `src_valid_mark` on for a link, and records that with a rule 109 so that it can be undone. The rule is added
+ * first, so that a crash in between loses nothing.
+ */
 static void ensure_src_valid_mark(struct pass *pass, struct state *state, const struct link *link) {
   struct routing_rule record = {
       .priority = PRIORITY_CHANGED_SYSCTL, .action = FR_ACT_NOP, .mark = link->index, .mask = UINT32_MAX};
@@ -183,8 +189,8 @@ static void restore_src_valid_marks(struct pass *pass, struct state *state) {
 }
 
 /*
- * Prepares everything that the route of a gateway needs. Without a neighbor entry for the gateway, the kernel would
- * send ARP itself.
+ * Adds the neighbor entry, the rules and the sysctl that the route of a gateway needs, and notes the route for
+ * `write_routes`. A gateway whose interface is missing or down gets no route.
  */
 static void prepare_gateway(struct pass *pass, struct state *state, const struct marks *marks, int slot) {
   const struct gateway *gateway = &state->desired.gateways[slot];
@@ -201,10 +207,12 @@ static void prepare_gateway(struct pass *pass, struct state *state, const struct
   pass->routes[slot] = route;
 }
 
+// Makes the default route in each slot's table match the pass. A slot that should have no route is all zeros there.
 static void write_routes(struct pass *pass) {
   for (uint32_t slot = 1; slot <= MAX_GATEWAYS; slot++) {
     struct next_hop found;
     if (!record_result(pass, read_default_route(pass->family, TABLE_OF_SLOT_0 + slot, &found))) continue;
+
     const struct next_hop *route = &pass->routes[slot];
     if (memcmp(&found, route, sizeof found) == 0) continue;
 
@@ -240,6 +248,8 @@ static void delete_unused_neighbors(struct pass *pass) {
   }
 }
 
+// Makes the kernel's routing state for one IP family match `state->desired`: lists what exists, adds what is missing,
+// and deletes what no gateway has asked for in this pass. Returns 0 or the first errno.
 static int reconcile(const struct family *family, struct state *state, uint32_t mark_mask) {
   static struct pass pass;
   pass = (struct pass){.family = family};
@@ -247,6 +257,7 @@ static int reconcile(const struct family *family, struct state *state, uint32_t 
   if (!record_result(&pass, list_routing_rules(family, &pass.found_rules))) return pass.error;
   if (!record_result(&pass, list_neighbors(family, &pass.found_neighbors))) return pass.error;
 
+  // Adopt the records of changed sysctls that are in the kernel, which an earlier agent may have left.
   for (size_t i = 0; i < pass.found_rules.count; i++) {
     if (pass.found_rules.items[i].priority == PRIORITY_CHANGED_SYSCTL) {
       include_rule(&state->changed_sysctls, pass.found_rules.items[i]);
@@ -267,10 +278,13 @@ static int reconcile(const struct family *family, struct state *state, uint32_t 
   return pass.error;
 }
 
+// Collects the gateway of each slot from the speaker's `route` and `neighbor` entries.
 static struct desired read_desired(const struct table *table) {
   struct desired desired = {0};
   for (int slot = 1; slot <= MAX_GATEWAYS; slot++) {
     struct gateway *gateway = &desired.gateways[slot];
+
+    // The key of a slot is the address with that number, such as 0.0.0.1 or ::1.
     struct key key = {.type = RETURN_ROUTE};
     key.address[table->family->destination.length - 1] = (uint8_t)slot;
     const struct list_entry *route = list_find(table->list, &key);
