@@ -164,23 +164,35 @@ static bool ensure_neighbor(struct pass *pass, struct next_hop key, const uint8_
 static void ensure_src_valid_mark(struct pass *pass, struct state *state, const struct link *link) {
   struct routing_rule record = {
       .priority = PRIORITY_CHANGED_SYSCTL, .action = FR_ACT_NOP, .mark = link->index, .mask = UINT32_MAX};
-  if (link->has_src_valid_mark && !has_rule(&state->changed_sysctls, &record)) return;
+
+  bool was_enabled_by_others = link->has_src_valid_mark && !has_rule(&state->changed_sysctls, &record);
+  if (was_enabled_by_others) return;
 
   if (!ensure_rule(pass, record)) return;
   include_rule(&state->changed_sysctls, record);
   if (!link->has_src_valid_mark) record_result(pass, write_src_valid_mark(link, true));
 }
 
+/*
+ * Turns `src_valid_mark` off again on the links where we turned it on and no gateway needs it any longer, and forgets
+ * their records. A record is a rule 109, whose mark is the index of the link.
+ */
 static void restore_src_valid_marks(struct pass *pass, struct state *state) {
   struct routing_rules *records = &state->changed_sysctls;
   size_t kept = 0;
   for (size_t i = 0; i < records->count; i++) {
     struct routing_rule record = records->items[i];
-    if (!has_rule(&pass->rules, &record)) {
-      /* The kernel answers EINVAL to the index 0, which only a rule that another program has added can have. */
-      int error = record.mark ? write_src_valid_mark(&(struct link){.index = record.mark}, false) : ENODEV;
-      if (error == ENODEV || record_result(pass, error)) continue;
-      /* The sysctl could not be restored, so keep its record for the next pass. */
+    bool is_needed = has_rule(&pass->rules, &record);
+    if (!is_needed) {
+      /* Index 0 is treated as a deleted link. Only another program's rule can have it, and the kernel rejects it. */
+      struct link link = {.index = record.mark};
+      int error = link.index != 0 ? write_src_valid_mark(&link, false) : ENODEV;
+      if (error == ENODEV) continue;
+
+      bool is_restored = record_result(pass, error);
+      if (is_restored) continue;
+
+      /* Keep the rule in the kernel, so that the next pass tries again. */
       include_rule(&pass->rules, record);
     }
     records->items[kept++] = record;
@@ -200,7 +212,10 @@ static void prepare_gateway(struct pass *pass, struct state *state, const struct
 
   struct next_hop route = {.interface_index = link.index};
   memcpy(route.address, gateway->address, sizeof route.address);
-  if (!is_zero(gateway->mac, MAC_BYTES) && !ensure_neighbor(pass, route, gateway->mac)) return;
+
+  /* A neighbor entry keeps the kernel from sending ARP itself. The MAC address is all zeros if none is wanted. */
+  bool needs_neighbor = !is_zero(gateway->mac, MAC_BYTES);
+  if (needs_neighbor && !ensure_neighbor(pass, route, gateway->mac)) return;
   if (!ensure_gateway_rules(pass, marks, slot, gateway->interface)) return;
 
   if (pass->family->number == NFPROTO_IPV4) ensure_src_valid_mark(pass, state, &link);
@@ -266,7 +281,8 @@ static int reconcile(const struct family *family, struct state *state, uint32_t 
 
   const struct marks marks = split_mark_mask(mark_mask);
   for (int slot = 1; slot <= MAX_GATEWAYS; slot++) {
-    if (state->desired.gateways[slot].interface[0]) prepare_gateway(&pass, state, &marks, slot);
+    bool is_used = state->desired.gateways[slot].interface[0] != '\0';
+    if (is_used) prepare_gateway(&pass, state, &marks, slot);
   }
 
   write_routes(&pass);
