@@ -33,7 +33,10 @@ struct reset {
   int error;
 };
 
-/* Sends a request and copies the start of its only reply to `reply`. Returns 0 or a positive errno. */
+/*
+ * Sends a request and copies the start of its only reply to `reply`. If `reply` is NULL, asks for an acknowledgment
+ * instead. Returns 0 or a positive errno.
+ */
 static int exchange(int netlink, struct nlmsghdr head, struct span body, struct inet_diag_msg *reply) {
   head.nlmsg_len = (uint32_t)(sizeof head + body.length);
   head.nlmsg_flags = NLM_F_REQUEST | (reply ? 0 : NLM_F_ACK);
@@ -75,6 +78,8 @@ static int destroy_socket(const struct reset *reset, const struct tuple *tuple) 
   return exchange(reset->diag_socket, (struct nlmsghdr){.nlmsg_type = SOCK_DESTROY}, body, NULL);
 }
 
+// Deletes the conntrack entry with this original tuple, which is given as the raw attributes from the dump. Errors are
+// ignored.
 static void delete_conntrack_entry(const struct reset *reset, struct span tuple) {
   struct {
     struct nfgenmsg general;
@@ -105,6 +110,7 @@ static void reset_if_stale(struct span attributes, void *context) {
   struct tuple reply;
   if (!conntrack_has_stale_target(attributes, reset->list, &original, &reply)) return;
 
+  // The source of the reply direction is the server.
   close_socket(reset, &reply);
   /*
    * Also close the client's socket. No reset reaches a client on this node if its server is elsewhere, or if keepalived
