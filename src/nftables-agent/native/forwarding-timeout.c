@@ -47,7 +47,7 @@ static void select_data_segments(const struct family *family) {
 
   // Skip segments without data, which are short and have no PSH.
   begin_rule("segment");
-  if_flags(NFT_CMP_EQ, PSH);
+  if_no_tcp_flag(PSH);
   load_fields(&family->length, 1);
   if_u16(NFT_CMP_LTE, MAX_HEADER_BYTES);
   set_verdict(NFT_RETURN, NULL);
@@ -105,8 +105,8 @@ static void reset_masqueraded(const struct family *family, uint8_t returned_ttl)
   if_ttl(family, NFT_CMP_EQ, returned_ttl - 1); /* routing has decremented the TTL */
   if_conntrack(NFT_CT_STATE, NEW);
   load_meta(NFT_META_MARK);
-  if_bits(NFT_CMP_NEQ, &(uint32_t){MASQUERADE_MARK}, sizeof(uint32_t));
-  if_flags(NFT_CMP_EQ, SYN);
+  if_any_bit(&(uint32_t){MASQUERADE_MARK}, sizeof(uint32_t));
+  if_no_tcp_flag(SYN);
   load_client(family);
   if_in("sending");
   reject(NFT_REJECT_TCP_RST, 0);

@@ -14,7 +14,7 @@ static const struct field FLAGS = {NFT_PAYLOAD_TRANSPORT_HEADER, 13, 1};
 
 void if_conntrack(uint32_t key, uint32_t bits) {
   load_conntrack(key);
-  if_bits(NFT_CMP_NEQ, &bits, sizeof bits);
+  if_any_bit(&bits, sizeof bits);
 }
 
 static void if_protocol(uint8_t protocol) {
@@ -42,10 +42,16 @@ void if_echo_request(const struct family *family) {
   if_byte(NFT_CMP_EQ, family->number == NFPROTO_IPV4 ? ECHO_REQUEST_IPV4 : ECHO_REQUEST_IPV6);
 }
 
-void if_flags(uint32_t comparison, uint8_t flags) {
+void if_any_tcp_flag(uint8_t flags) {
   if_tcp();
   load_fields(&FLAGS, 1);
-  if_bits(comparison, &flags, 1);
+  if_any_bit(&flags, sizeof flags);
+}
+
+void if_no_tcp_flag(uint8_t flags) {
+  if_tcp();
+  load_fields(&FLAGS, 1);
+  if_no_bit(&flags, sizeof flags);
 }
 
 void if_ttl(const struct family *family, uint32_t comparison, uint8_t ttl) {

@@ -17,8 +17,9 @@ void if_destination_in(const struct family *family, const char *set);
 void if_tcp(void);
 void if_icmp(const struct family *family);
 void if_echo_request(const struct family *family);
-/* Compares the given TCP flags with 0, so NFT_CMP_NEQ matches if any of them is set. */
-void if_flags(uint32_t comparison, uint8_t flags);
+/* Match a TCP packet that has any, or none, of these flags. */
+void if_any_tcp_flag(uint8_t flags);
+void if_no_tcp_flag(uint8_t flags);
 void if_ttl(const struct family *family, uint32_t comparison, uint8_t ttl);
 /* Matches until the lifetime of the rules expires. */
 void if_alive(void);
