@@ -62,8 +62,10 @@ bool conntrack_is_open(struct span attributes, const struct list *list) {
   return has_status(attributes, IPS_DST_NAT) && find_entry(attributes, list, ENTRY_PORT);
 }
 
-// Returns whether an open connection to a control-plane port goes somewhere other than that port's current target. The
-// source of the reply direction shows where the connection really goes.
+/*
+ * Returns whether an open connection to a control-plane port goes somewhere other than that port's current target. The
+ * source of the reply direction shows where the connection really goes.
+ */
 bool conntrack_has_stale_target(struct span attributes, const struct list *list, struct tuple *original,
                                 struct tuple *reply) {
   const struct list_entry *entry = find_entry(attributes, list, CONTROL_PLANE_PORT);

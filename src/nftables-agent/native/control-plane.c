@@ -27,8 +27,10 @@
 /* The kernel runs all NAT chains at -100, whatever their own priorities. */
 #define AFTER_NAT_PRIORITY -90
 
-// Declares the sets and maps. PING_TARGETS maps an address to an address. TARGETS maps an address and port to an
-// address and port.
+/*
+ * Declares the sets and maps. PING_TARGETS maps an address to an address. TARGETS maps an address and port to an
+ * address and port.
+ */
 static void add_sets(const struct family *family) {
   uint32_t length = family->destination.length;
   uint32_t type = family->address_type;
@@ -43,7 +45,7 @@ static void add_sets(const struct family *family) {
   nft_u32(NFTA_SET_DATA_LEN, length + PADDED_PORT_BYTES);
 }
 
-// Writes the chain for packets to a VIP. It translates known ports and pings to their targets, and rejects the rest.
+/* Writes the chain for packets to a VIP. It translates known ports and pings to their targets, and rejects the rest. */
 static void translate(const struct family *family) {
   begin_rule(TRANSLATE);
   load_service(family);
@@ -67,7 +69,9 @@ static void translate(const struct family *family) {
   reject(NFT_REJECT_ICMP_UNREACH, family->port_unreachable);
 }
 
-// Adds a NAT base chain that sends packets for a VIP to the TRANSLATE chain, and drops those for the proxy's own port.
+/*
+ * Adds a NAT base chain that sends packets for a VIP to the TRANSLATE chain, and drops those for the proxy's own port.
+ */
 static void add_entry_chain(const struct family *family, const char *chain, uint32_t hook) {
   add_hook(chain, "nat", hook, PRIORITY);
   begin_rule(chain);
@@ -111,7 +115,7 @@ static void write_rules(const struct family *family, const struct settings *sett
   reset_untranslated(family);
 }
 
-// Describes which sets and maps hold each type of list entry. Returns the number of descriptions written to `sets`.
+/* Describes which sets and maps hold each type of list entry. Returns the number of descriptions written to `sets`. */
 static size_t list_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
   (void)family;
   const struct entry_set address = {.type = CONTROL_PLANE_ADDRESS};

@@ -37,8 +37,10 @@ static void add_bucket_map(const struct family *family, const char *name) {
   uint8_t header = is_ipv4 ? 12 : 13;
   uint8_t field = is_ipv4 ? 12 : 9;
 
-  // The attributes spell out the `typeof` above. Their types are positions: the parts of the key, the header and field
-  // of a payload, and the mode, modulus and offset of `numgen`.
+  /*
+   * The attributes spell out the `typeof` above. Their types are positions: the parts of the key, the header and field
+   * of a payload, and the mode, modulus and offset of `numgen`.
+   */
   const uint8_t user_data[] = {
       NUMBER(DATA_BYTE_ORDER, NETWORK_ORDER),
       EXPRESSION(KEY_TYPEOF, KIND_CONCATENATION, EXPRESSION(0, KIND_PAYLOAD, NUMBER(0, header), NUMBER(1, field)),
@@ -64,38 +66,42 @@ void delete_bucket_maps(const struct family *family) {
 }
 
 void add_forwarding_sets(const struct family *family) {
-  // The sets of the Services' ports are keyed by address and port.
+  /* The sets of the Services' ports are keyed by address and port. */
   uint32_t length = family->destination.length;
   uint32_t with_port = CONCAT_TYPE(family->address_type, TYPE_PORT);
   add_set(SERVICES, with_port, length + PADDED_PORT_BYTES, 0);
   add_set(ANY_SOURCE, with_port, length + PADDED_PORT_BYTES, 0);
 
-  // These maps and sets are keyed by the address alone.
+  /* These maps and sets are keyed by the address alone. */
   for (int target = 0; target < MAX_TARGETS; target++) {
     add_address_map(family, ADDRESS_TARGETS[target], family->address_type, length);
   }
   for (size_t i = 0; i < ADDRESS_SET_COUNT; i++) add_set(ADDRESS_SETS[i].name, family->address_type, length, 0);
 
-  // Each kind of interface has a set, keyed by address and interface name.
+  /* Each kind of interface has a set, keyed by address and interface name. */
   for (int type = ENTRY_INGRESS; is_interface_type(type); type++) {
     add_set(INTERFACES[type], CONCAT_TYPE(family->address_type, TYPE_INTERFACE_NAME), length + INTERFACE_NAME_BYTES, 0);
   }
 
-  // Each prefix length of a source range has a set, keyed by address, port and source prefix.
+  /* Each prefix length of a source range has a set, keyed by address, port and source prefix. */
   for (uint32_t bits = PREFIX_STEP_BITS; bits <= 8 * length; bits += PREFIX_STEP_BITS) {
     add_set(format_source_set(bits), CONCAT_TYPE(with_port, family->address_type), 2 * length + PADDED_PORT_BYTES, 0);
   }
 
-  // The rules fill the last two sets: the protocols whose copies have just left the node, and the forwarded connections
-  // that have already been counted.
+  /*
+   * The rules fill the last two sets: the protocols whose copies have just left the node, and the forwarded connections
+   * that have already been counted.
+   */
   add_dynamic_set("leaving", TYPE_PROTOCOL, 1, /* size */ 1024, /* timeout_ms */ 1000);
   uint32_t connection = (with_port << (2 * TYPE_BITS)) | with_port; /* source and destination, each with its port */
   add_dynamic_set("connections", connection, 2 * (length + PADDED_PORT_BYTES),
                   /* size */ 65535, /* timeout_ms */ 900000);
 }
 
-// Describes which type of list entry, and which of its fields, each set or map of the forwarding table holds. Returns
-// the number of descriptions written to `sets`.
+/*
+ * Describes which type of list entry, and which of its fields, each set or map of the forwarding table holds. Returns
+ * the number of descriptions written to `sets`.
+ */
 size_t list_forwarding_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
   const struct entry_set bucket = {.type = ENTRY_BUCKET_ZERO};
   const struct entry_set port = {.type = ENTRY_PORT, .has_port = true};

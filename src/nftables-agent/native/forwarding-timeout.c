@@ -33,8 +33,10 @@ static void load_segment(const struct family *family) {
   load_meta_at(NFT_META_PRIORITY, client_bytes); /* holds the sequence number; see select_data_segments */
 }
 
-// Sends the first data segment after each pause of a client to the chain `after_pause`. A retransmission follows such a
-// pause. The set `sending` holds the clients that have sent data within the last PAUSE_MS.
+/*
+ * Sends the first data segment after each pause of a client to the chain `after_pause`. A retransmission follows such a
+ * pause. The set `sending` holds the clients that have sent data within the last PAUSE_MS.
+ */
 static void select_data_segments(const struct family *family) {
   /* Balanced addresses are exempt: many of their healthy flows are forwarded, and must survive an outage of replies. */
   begin_rule("admit");
@@ -45,7 +47,7 @@ static void select_data_segments(const struct family *family) {
   if_tcp();
   set_verdict(NFT_JUMP, "segment");
 
-  // Skip segments without data, which are short and have no PSH.
+  /* Skip segments without data, which are short and have no PSH. */
   begin_rule("segment");
   if_no_tcp_flag(PSH);
   load_fields(&family->length, 1);
@@ -64,7 +66,7 @@ static void select_data_segments(const struct family *family) {
   store_meta(NFT_META_PRIORITY);
   set_verdict(NFT_JUMP, "after_pause");
 
-  // Clear the priority again, and record that the client is sending.
+  /* Clear the priority again, and record that the client is sending. */
   begin_rule("segment");
   if_tcp();
   load_bytes((uint8_t[sizeof(uint32_t)]){0}, sizeof(uint32_t));
@@ -73,8 +75,10 @@ static void select_data_segments(const struct family *family) {
   update_set("sending");
 }
 
-// Writes the rules that notice a segment which is still retransmitted after TIMEOUT_MS. A segment stays in `recent` for
-// that time after it first appears, and in `seen` for much longer.
+/*
+ * Writes the rules that notice a segment which is still retransmitted after TIMEOUT_MS. A segment stays in `recent` for
+ * that time after it first appears, and in `seen` for much longer.
+ */
 static void track_segments(const struct family *family, uint8_t returned_ttl) {
   /* Record a new segment. `recent` comes first, so that a full set makes no segment look timed out. */
   begin_rule("after_pause");
@@ -86,7 +90,7 @@ static void track_segments(const struct family *family, uint8_t returned_ttl) {
   load_segment(family);
   update_set("seen");
 
-  // End the search for a segment that has timed out, by giving it the TTL of a packet that has returned.
+  /* End the search for a segment that has timed out, by giving it the TTL of a packet that has returned. */
   begin_rule("after_pause");
   if_tcp();
   load_segment(family);

@@ -62,13 +62,13 @@ bool list_has(const struct list *list, const struct key *key) {
   return entry && entry->desired.listed;
 }
 
-// Records that the first dirty entry has been written to the kernel, and frees it if it is no longer desired.
+/* Records that the first dirty entry has been written to the kernel, and frees it if it is no longer desired. */
 void list_mark_first_written(struct list *list) {
   struct list_entry *entry = list->dirty;
   list->dirty = entry->next_dirty;
   entry->dirty = false;
 
-  // Remember the sets to which this write has added the entry, because its counters there start from zero.
+  /* Remember the sets to which this write has added the entry, because its counters there start from zero. */
   entry->created_sets |= list_get_memberships(&entry->desired) & ~list_get_memberships(&entry->written);
   entry->written = entry->desired;
   if (entry->desired.listed) return;

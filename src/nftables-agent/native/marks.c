@@ -8,8 +8,10 @@
 #define KUBERNETES_MARK_BITS 0xc000
 #define MASK_BITS (SLOT_BITS + 2) /* with `option` and `flag` */
 
-// Parses "0x" and up to eight hexadecimal digits. Fails unless the mask has exactly MASK_BITS bits, none of which
-// Kubernetes uses.
+/*
+ * Parses "0x" and up to eight hexadecimal digits. Fails unless the mask has exactly MASK_BITS bits, none of which
+ * Kubernetes uses.
+ */
 bool parse_mark_mask(const char *text, uint32_t *mask) {
   if (!text || strncmp(text, "0x", 2) != 0) return false;
   size_t digits = strspn(text + 2, "0123456789abcdefABCDEF");
@@ -25,7 +27,7 @@ static uint32_t take_lowest_bit(uint32_t *bits) {
   return lowest;
 }
 
-// Assigns the bits of the mask from the lowest to the highest: first those of the slot, then `option`, then `flag`.
+/* Assigns the bits of the mask from the lowest to the highest: first those of the slot, then `option`, then `flag`. */
 struct marks split_mark_mask(uint32_t mask) {
   struct marks marks = {.mask = mask};
   for (int bit = 0; bit < SLOT_BITS; bit++) marks.slot[bit] = take_lowest_bit(&mask);

@@ -40,7 +40,7 @@ static void append(const void *bytes, size_t length) {
   out.length += padded;
 }
 
-// Closes the open nested attributes of the last message, and fills in its length, which is its first field.
+/* Closes the open nested attributes of the last message, and fills in its length, which is its first field. */
 static void end_message(void) {
   while (out.depth > 0) nft_close();
   uint32_t length = (uint32_t)(out.length - out.message);
@@ -142,7 +142,7 @@ void nft_nest(int type) {
   nft_bytes(type | NLA_F_NESTED, "", 0);
 }
 
-// Closes the innermost nested attribute by filling in its length, which is its first field.
+/* Closes the innermost nested attribute by filling in its length, which is its first field. */
 void nft_close(void) {
   assert(out.depth > 0);
   out.depth--;
@@ -155,8 +155,10 @@ bool nft_is_full(void) {
   return out.length >= FULL_BYTES;
 }
 
-// Consumes the first attribute of `attributes` and points `value` to its payload. Returns its type, or -1 if no whole
-// attribute is left.
+/*
+ * Consumes the first attribute of `attributes` and points `value` to its payload. Returns its type, or -1 if no whole
+ * attribute is left.
+ */
 int nft_next(struct span *attributes, struct span *value) {
   struct nlattr head;
   if (attributes->length < sizeof head) return -1;
@@ -208,7 +210,7 @@ static int receive(int netlink, void (*on_reply)(struct span, void *), void *con
       memcpy(&head, in + at, sizeof head);
       if (head.nlmsg_len < HEAD_BYTES || head.nlmsg_len > (size_t)length - at) return EBADMSG;
 
-      // Both of these messages start with a negative errno, or with 0 for success.
+      /* Both of these messages start with a negative errno, or with 0 for success. */
       if (head.nlmsg_type == NLMSG_ERROR || head.nlmsg_type == NLMSG_DONE) {
         int32_t error;
         memcpy(&error, in + at + sizeof head, sizeof error);

@@ -80,7 +80,7 @@ static void limit_rates(const struct family *family, const struct settings *sett
   const struct rate rates[] = {make_rate(NFT_LIMIT_PKTS, packets),
                                make_rate(NFT_LIMIT_PKT_BYTES, packets * BYTES_PER_PACKET)};
 
-  // Each client may use a share of the total, rounded up. Clients are identified by a hash of their source prefix.
+  /* Each client may use a share of the total, rounded up. Clients are identified by a hash of their source prefix. */
   for (size_t i = 0; i < sizeof rates / sizeof *rates; i++) {
     const struct rate client_rate = make_rate(rates[i].unit, (rates[i].per_second + CLIENT_SHARES - 1) / CLIENT_SHARES);
     add_dynamic_set(CLIENT_SETS[i], TYPE_MARK, sizeof(uint32_t), /* size */ 4096, /* timeout_ms */ 60000);
@@ -95,7 +95,7 @@ static void limit_rates(const struct family *family, const struct settings *sett
     set_verdict(NF_DROP, NULL);
   }
 
-  // The total limits come second, so that a client's excess requests do not count towards them.
+  /* The total limits come second, so that a client's excess requests do not count towards them. */
   for (size_t i = 0; i < sizeof rates / sizeof *rates; i++) {
     begin_rule("admit");
     if_over_rate(rates[i]);
@@ -125,8 +125,10 @@ static void translate(const struct family *family) {
   set_verdict(NF_DROP, NULL);
 }
 
-// Writes two base chains for each hook. The filter chain admits echo requests by putting them into our conntrack zone,
-// and the NAT chain translates the requests that are in this zone.
+/*
+ * Writes two base chains for each hook. The filter chain admits echo requests by putting them into our conntrack zone,
+ * and the NAT chain translates the requests that are in this zone.
+ */
 static void write_rules(const struct family *family, const struct settings *settings) {
   add_sets(family);
   add_counters(PING_COUNTER, PING_COUNTERS);
@@ -156,7 +158,7 @@ static void write_rules(const struct family *family, const struct settings *sett
   translate(family);
 }
 
-// Describes which sets and maps hold each type of list entry. Returns the number of descriptions written to `sets`.
+/* Describes which sets and maps hold each type of list entry. Returns the number of descriptions written to `sets`. */
 static size_t list_sets(const struct family *family, struct entry_set sets[MAX_ENTRY_SETS]) {
   const struct entry_set address = {.type = PING_ADDRESS};
   uint8_t length = (uint8_t)family->source.length;

@@ -222,7 +222,7 @@ static void prepare_gateway(struct pass *pass, struct state *state, const struct
   pass->routes[slot] = route;
 }
 
-// Makes the default route in each slot's table match the pass. A slot that should have no route is all zeros there.
+/* Makes the default route in each slot's table match the pass. A slot that should have no route is all zeros there. */
 static void write_routes(struct pass *pass) {
   for (uint32_t slot = 1; slot <= MAX_GATEWAYS; slot++) {
     struct next_hop found;
@@ -263,8 +263,10 @@ static void delete_unused_neighbors(struct pass *pass) {
   }
 }
 
-// Makes the kernel's routing state for one IP family match `state->desired`: lists what exists, adds what is missing,
-// and deletes what no gateway has asked for in this pass. Returns 0 or the first errno.
+/*
+ * Makes the kernel's routing state for one IP family match `state->desired`: lists what exists, adds what is missing,
+ * and deletes what no gateway has asked for in this pass. Returns 0 or the first errno.
+ */
 static int reconcile(const struct family *family, struct state *state, uint32_t mark_mask) {
   static struct pass pass;
   pass = (struct pass){.family = family};
@@ -272,7 +274,7 @@ static int reconcile(const struct family *family, struct state *state, uint32_t 
   if (!record_result(&pass, list_routing_rules(family, &pass.found_rules))) return pass.error;
   if (!record_result(&pass, list_neighbors(family, &pass.found_neighbors))) return pass.error;
 
-  // Adopt the records of changed sysctls that are in the kernel, which an earlier agent may have left.
+  /* Adopt the records of changed sysctls that are in the kernel, which an earlier agent may have left. */
   for (size_t i = 0; i < pass.found_rules.count; i++) {
     if (pass.found_rules.items[i].priority == PRIORITY_CHANGED_SYSCTL) {
       include_rule(&state->changed_sysctls, pass.found_rules.items[i]);
@@ -294,13 +296,13 @@ static int reconcile(const struct family *family, struct state *state, uint32_t 
   return pass.error;
 }
 
-// Collects the gateway of each slot from the speaker's `route` and `neighbor` entries.
+/* Collects the gateway of each slot from the speaker's `route` and `neighbor` entries. */
 static struct desired read_desired(const struct table *table) {
   struct desired desired = {0};
   for (int slot = 1; slot <= MAX_GATEWAYS; slot++) {
     struct gateway *gateway = &desired.gateways[slot];
 
-    // The key of a slot is the address with that number, such as 0.0.0.1 or ::1.
+    /* The key of a slot is the address with that number, such as 0.0.0.1 or ::1. */
     struct key key = {.type = RETURN_ROUTE};
     key.address[table->family->destination.length - 1] = (uint8_t)slot;
     const struct list_entry *route = list_find(table->list, &key);

@@ -78,8 +78,10 @@ static int destroy_socket(const struct reset *reset, const struct tuple *tuple) 
   return exchange(reset->diag_socket, (struct nlmsghdr){.nlmsg_type = SOCK_DESTROY}, body, NULL);
 }
 
-// Deletes the conntrack entry with this original tuple, which is given as the raw attributes from the dump. Errors are
-// ignored.
+/*
+ * Deletes the conntrack entry with this original tuple, which is given as the raw attributes from the dump. Errors are
+ * ignored.
+ */
 static void delete_conntrack_entry(const struct reset *reset, struct span tuple) {
   struct {
     struct nfgenmsg general;
@@ -110,7 +112,7 @@ static void reset_if_stale(struct span attributes, void *context) {
   struct tuple reply;
   if (!conntrack_has_stale_target(attributes, reset->list, &original, &reply)) return;
 
-  // The source of the reply direction is the server.
+  /* The source of the reply direction is the server. */
   close_socket(reset, &reply);
   /*
    * Also close the client's socket. No reset reaches a client on this node if its server is elsewhere, or if keepalived

@@ -58,7 +58,7 @@ static void parse_link(struct span reply, void *context) {
   struct span ipv4 = nft_find(nft_find(attributes, IFLA_AF_SPEC), AF_INET);
   struct span settings = nft_find(ipv4, IFLA_INET_CONF);
 
-  // The link's IPv4 sysctls are an array of 32-bit numbers, and IPV4_DEVCONF_* counts them from 1.
+  /* The link's IPv4 sysctls are an array of 32-bit numbers, and IPV4_DEVCONF_* counts them from 1. */
   uint32_t value = 0;
   size_t at = (IPV4_DEVCONF_SRC_VMARK - 1) * sizeof value;
   if (settings.length >= at + sizeof value) memcpy(&value, settings.bytes + at, sizeof value);
@@ -205,15 +205,17 @@ static void detect_foreign_static_entry(struct span reply, void *is_foreign) {
   *(bool *)is_foreign = is_static && !has_our_protocol(attributes, NDA_PROTOCOL);
 }
 
-// Adds (RTM_NEWNEIGH) or deletes (RTM_DELNEIGH) a neighbor entry. Returns 0 or a positive errno.
+/* Adds (RTM_NEWNEIGH) or deletes (RTM_DELNEIGH) a neighbor entry. Returns 0 or a positive errno. */
 int write_neighbor(int type, const struct family *family, const struct neighbor *neighbor) {
   if (type == RTM_DELNEIGH) {
     begin_neighbor_request(type, 0, family, neighbor);
     return nft_request(ignore_reply, NULL);
   }
 
-  // A static entry that somebody else has added is left alone, which counts as success. ENOENT means that there is no
-  // entry.
+  /*
+   * A static entry that somebody else has added is left alone, which counts as success. ENOENT means that there is no
+   * entry.
+   */
   bool is_foreign = false;
   begin_neighbor_request(RTM_GETNEIGH, 0, family, neighbor);
   int error = nft_request(detect_foreign_static_entry, &is_foreign);

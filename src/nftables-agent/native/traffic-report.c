@@ -41,14 +41,14 @@ void traffic_parse_element(struct span attributes, int set, struct traffic_messa
   struct span element = nft_find(nft_find(attributes, NFTA_SET_ELEM_LIST_ELEMENTS), NFTA_LIST_ELEM);
   struct span counter = nft_find(nft_find(element, NFTA_SET_ELEM_EXPR), NFTA_EXPR_DATA);
 
-  // `values` holds the packets and then the bytes of each set, in the order of the sets. Connections have no bytes.
+  /* `values` holds the packets and then the bytes of each set, in the order of the sets. Connections have no bytes. */
   message->values[2 * set] = htobe64(nft_read_u64(nft_find(counter, NFTA_COUNTER_PACKETS)));
   if (set != TRAFFIC_CONNECTIONS) {
     message->values[2 * set + 1] = htobe64(nft_read_u64(nft_find(counter, NFTA_COUNTER_BYTES)));
   }
 }
 
-// Removes the messages without traffic, or all of them if there is an error, and appends the end message.
+/* Removes the messages without traffic, or all of them if there is an error, and appends the end message. */
 void traffic_finish_report(struct traffic_report *report, int error) {
   size_t kept = 0;
   if (!error) {
@@ -58,7 +58,7 @@ void traffic_finish_report(struct traffic_report *report, int error) {
     }
   }
 
-  // The end message carries the error and the kernel's handles of the two tables.
+  /* The end message carries the error and the kernel's handles of the two tables. */
   struct traffic_message *end = &report->messages[kept];
   *end = (struct traffic_message){.type = MESSAGE_END, .error = htobe16((uint16_t)error)};
   for (int family = 0; family < FAMILIES; family++) end->values[family] = htobe64(report->table_handles[family]);

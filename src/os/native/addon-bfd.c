@@ -12,7 +12,7 @@ static bool report(void *context, const struct bfd_event *event) {
   return addon_fast_path_report(context, event, sizeof *event);
 }
 
-// Returns the listener's fourth argument, whose meaning depends on the kind of event.
+/* Returns the listener's fourth argument, whose meaning depends on the kind of event. */
 static double get_event_value(const struct bfd_event *event) {
   switch (event->kind) {
     case BFD_PACKET: return event->ttl;

@@ -49,8 +49,10 @@ static void finalize(napi_env env, void *data, void *hint) {
   if (!handle->fast_path) free(handle);
 }
 
-// Creates the event queue, which is a thread-safe function that calls the listener, and starts a fast path of the given
-// kind. Returns the handle as an External, or -errno.
+/*
+ * Creates the event queue, which is a thread-safe function that calls the listener, and starts a fast path of the given
+ * kind. Returns the handle as an External, or -errno.
+ */
 napi_value addon_fast_path_open(napi_env env, napi_callback_info info, const struct addon_fast_path_kind *kind) {
   napi_value arguments[2];
   if (!addon_arguments(env, info, 2, arguments)) return NULL;

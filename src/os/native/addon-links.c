@@ -49,7 +49,7 @@ static napi_value request(napi_env env, napi_callback_info info) {
   return result;
 }
 
-// Empties the netlink socket, and calls the listener if a link, address or route may have changed.
+/* Empties the netlink socket, and calls the listener if a link, address or route may have changed. */
 static void on_readable(uv_poll_t *poll, int status, int events) {
   (void)events;
   struct watch *watch = poll->data;

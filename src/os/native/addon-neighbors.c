@@ -21,7 +21,7 @@ static bool report(void *context, const struct fast_path_event *event) {
 static size_t read_event(napi_env env, struct addon_fast_path *handle, void *data, napi_value *arguments) {
   struct fast_path_event *event = data;
 
-  // Remember which pause JavaScript has been told about, so that neighborConfirm confirms only that one.
+  /* Remember which pause JavaScript has been told about, so that neighborConfirm confirms only that one. */
   if (event->kind == FAST_PATH_SUSPENDED) handle->pause = event->pause;
 
   arguments[0] = addon_number(env, event->kind);
@@ -129,7 +129,7 @@ static napi_value neighbor_swap(napi_env env, napi_callback_info info) {
 
   uint8_t *arrays[ARRAYS];
   size_t lens[ARRAYS];
-  // The arrays follow the first two arguments, the handle and the protocol.
+  /* The arrays follow the first two arguments, the handle and the protocol. */
   for (int i = 0; i < ARRAYS; i++) {
     if (!addon_bytes(env, arguments[i + 2], &arrays[i], &lens[i])) return NULL;
   }

@@ -149,7 +149,7 @@ static napi_value routers_send(napi_env env, napi_callback_info info) {
 
   uint8_t *bytes[ARRAYS] = {0};
   size_t len[ARRAYS] = {0};
-  // The arrays follow the first argument, the handle.
+  /* The arrays follow the first argument, the handle. */
   for (int i = 0; i < ARRAYS; i++) {
     if (!addon_bytes(env, arguments[i + 1], &bytes[i], &len[i])) return NULL;
   }

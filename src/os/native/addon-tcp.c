@@ -223,8 +223,10 @@ static int open_sink(int listener) {
     result = set_number(fd, IPPROTO_IPV6, IPV6_V6ONLY, get_number(listener, IPPROTO_IPV6, IPV6_V6ONLY, 0));
   }
 
-  // The sink never accepts a connection. It drops all packets except those with TTL 255, which is no kernel's default,
-  // and its backlog holds only one connection.
+  /*
+   * The sink never accepts a connection. It drops all packets except those with TTL 255, which is no kernel's default,
+   * and its backlog holds only one connection.
+   */
   if (result == 0) result = limit_hops(fd, IPDEFTTL, /* min_ttl */ MAXTTL);
   if (result == 0 && (bind(fd, (struct sockaddr *)&address, len) != 0 || listen(fd, 0) != 0)) result = -errno;
 

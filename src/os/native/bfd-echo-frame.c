@@ -51,7 +51,7 @@ static uint16_t checksum(uint32_t sum, const uint8_t *bytes, size_t len) {
 void bfd_write_echo(uint8_t out[BFD_ECHO_BYTES], uint32_t discriminator, uint64_t nonce) {
   memset(out, 0, BFD_ECHO_BYTES);
 
-  // Other implementations start their payload in the same way: the value 1, and then the length.
+  /* Other implementations start their payload in the same way: the value 1, and then the length. */
   out[0] = 1;
   out[1] = BFD_ECHO_BYTES;
   write32(out + AT_DISCRIMINATOR, discriminator);

@@ -75,7 +75,7 @@ static int add_socket(struct bfd_fast_path *fast_path, const struct bfd_socket *
   return error;
 }
 
-// Opens and registers the packet socket that receives IPv4 echo packets on an interface. Returns 0 or -errno.
+/* Opens and registers the packet socket that receives IPv4 echo packets on an interface. Returns 0 or -errno. */
 static int open_tap(struct bfd_fast_path *fast_path, uint32_t ifindex) {
   /* Accept unfragmented UDP datagrams to port 3785. Every test that fails jumps to the last instruction. */
   struct sock_filter program[] = {
@@ -83,11 +83,11 @@ static int open_tap(struct bfd_fast_path *fast_path, uint32_t ifindex) {
       BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, IPPROTO_UDP, 0, 6),
       BPF_STMT(BPF_LD | BPF_H | BPF_ABS, ETH_HLEN + offsetof(struct iphdr, frag_off)),
       BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, IP_MF | IP_OFFMASK, 4, 0),
-      // The IP header may have options, so load its length and read the port relative to it.
+      /* The IP header may have options, so load its length and read the port relative to it. */
       BPF_STMT(BPF_LDX | BPF_B | BPF_MSH, ETH_HLEN),
       BPF_STMT(BPF_LD | BPF_H | BPF_IND, ETH_HLEN + offsetof(struct udphdr, dest)),
       BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, BFD_ECHO_PORT, 0, 1),
-      // Return the number of bytes to keep: the whole packet, or none.
+      /* Return the number of bytes to keep: the whole packet, or none. */
       BPF_STMT(BPF_RET | BPF_K, IP_MAXPACKET),
       BPF_STMT(BPF_RET | BPF_K, 0),
   };
@@ -140,8 +140,10 @@ static bool kernel_forwards(struct bfd_session *session) {
   return session->echo.forwards;
 }
 
-// Returns whether an IPv4 session needs a tap: to receive its own echo packets, or to loop back those of the peer if
-// the kernel does not forward them.
+/*
+ * Returns whether an IPv4 session needs a tap: to receive its own echo packets, or to loop back those of the peer if
+ * the kernel does not forward them.
+ */
 static bool needs_tap(struct bfd_session *session) {
   if (!may_echo(session) || !bfd_is_ipv4(session->peer.to.ip) || session->ifindex == 0) return false;
 
@@ -149,7 +151,7 @@ static bool needs_tap(struct bfd_session *session) {
   return sends_echo || !kernel_forwards(session);
 }
 
-// Opens the echo socket and the tap if the session needs them and they are missing. Returns 0 or -errno.
+/* Opens the echo socket and the tap if the session needs them and they are missing. Returns 0 or -errno. */
 int bfd_prepare_echo(struct bfd_fast_path *fast_path, struct bfd_session *session) {
   const struct bfd_socket *owner = bfd_find_socket(fast_path, session->peer.socket);
   if (!owner || !may_echo(session)) return 0;
@@ -173,7 +175,7 @@ static bool is_unused_tap(const struct bfd_fast_path *fast_path, const struct bf
   return true;
 }
 
-// Unregisters one tap that no session needs. Returns its descriptor for the caller to close, or -1 if there is none.
+/* Unregisters one tap that no session needs. Returns its descriptor for the caller to close, or -1 if there is none. */
 int bfd_take_unused_fd(struct bfd_fast_path *fast_path) {
   pthread_mutex_lock(&fast_path->lock);
   struct bfd_socket **at = &fast_path->sockets;
@@ -261,8 +263,10 @@ static int send_ipv6(const struct bfd_fast_path *fast_path, const struct bfd_ses
   return bfd_send_to(socket->fd, &route, echo, BFD_ECHO_BYTES);
 }
 
-// Schedules the next echo packet, and sends one now. Each packet carries a random nonce, which is remembered so that
-// only a packet that we really sent counts as returned. A nonce is never 0, because 0 marks a free slot.
+/*
+ * Schedules the next echo packet, and sends one now. Each packet carries a random nonce, which is remembered so that
+ * only a packet that we really sent counts as returned. A nonce is never 0, because 0 marks a free slot.
+ */
 void bfd_send_echo(struct bfd_fast_path *fast_path, struct bfd_session *session, uint64_t now_ns) {
   struct bfd_echo *echo = &session->echo;
   echo->send_at_ns =
@@ -282,7 +286,7 @@ void bfd_send_echo(struct bfd_fast_path *fast_path, struct bfd_session *session,
   fast_path->counts[error == 0 ? BFD_SENT : BFD_SEND_ERRORS]++;
   if (error != 0) return;
 
-  // `outstanding` is a ring buffer, in which the new nonce replaces the oldest one.
+  /* `outstanding` is a ring buffer, in which the new nonce replaces the oldest one. */
   echo->outstanding[echo->sent % BFD_MAX_OUTSTANDING_ECHOES] = nonce;
   echo->sent++;
   session->counts[BFD_ECHO_OUT]++;
@@ -364,7 +368,7 @@ static void handle_frame(struct bfd_fast_path *fast_path, const struct bfd_socke
     bool is_from_peer = memcmp(session->peer.to.ip + MAPPED_PREFIX_BYTES, frame->from, IPV4_BYTES) == 0;
     if (!is_from_peer) continue;
 
-    // Loop the packet back only if it has crossed no router and the kernel does not already do so.
+    /* Loop the packet back only if it has crossed no router and the kernel does not already do so. */
     if (frame->ttl != SENT_TTL) {
       fast_path->counts[BFD_TTL]++;
     } else if (!kernel_forwards(session) && admit_loop(fast_path, session)) {
@@ -375,7 +379,7 @@ static void handle_frame(struct bfd_fast_path *fast_path, const struct bfd_socke
   }
 }
 
-// Processes up to `limit` frames of a tap. Returns whether the socket is drained.
+/* Processes up to `limit` frames of a tap. Returns whether the socket is drained. */
 static bool serve_tap(struct bfd_fast_path *fast_path, const struct bfd_socket *tap, int limit) {
   for (int i = 0; i < limit; i++) {
     uint8_t bytes[ETH_HLEN + MAX_FRAME_BYTES];
@@ -399,7 +403,7 @@ static bool serve_tap(struct bfd_fast_path *fast_path, const struct bfd_socket *
   return false;
 }
 
-// Processes up to `limit` packets of an echo socket or a tap. Returns whether the socket is drained.
+/* Processes up to `limit` packets of an echo socket or a tap. Returns whether the socket is drained. */
 bool bfd_serve_echo(struct bfd_fast_path *fast_path, const struct bfd_socket *socket, int limit) {
   if (socket->kind == BFD_TAP) return serve_tap(fast_path, socket, limit);
 

@@ -55,8 +55,10 @@ static void report_packet(struct bfd_fast_path *fast_path, struct bfd_session *s
   event.len = (uint32_t)arrival->len;
   memcpy(event.bytes, arrival->bytes, arrival->len);
 
-  // A session has one quota for packets with our discriminator and one for those without, which are easy to spoof. A
-  // flood of the second kind therefore cannot starve the first.
+  /*
+   * A session has one quota for packets with our discriminator and one for those without, which are easy to spoof. A
+   * flood of the second kind therefore cannot starve the first.
+   */
   struct bfd_quota *quota = session ? &session->quotas[bfd_has_discriminator(event.bytes)] : NULL;
   bool is_reported = admit_report(fast_path, quota, &arrival->from) && fast_path->report(fast_path->context, &event);
   if (!is_reported) {
@@ -87,11 +89,6 @@ static bool authenticate(struct bfd_auth *auth, struct bfd_arrival *arrival) {
  * session, returns NULL and sets `drop_reason` to the counter of the drop, or to NOT_DROPPED if the packet is from an
  * unknown peer.
  */
-/*
- * Returns the session that accepts a packet, and strips the packet's authentication trailer. If there is no such
- * session, returns NULL and sets `drop_reason` to the counter of the drop, or to BFD_COUNTS if the packet is from an
- * unknown peer. A socket with authenticated sessions accepts no other packets.
- */
 static struct bfd_session *demultiplex(const struct bfd_fast_path *fast_path, struct bfd_arrival *arrival,
                                        enum bfd_count *drop_reason) {
   *drop_reason = NOT_DROPPED;
@@ -109,8 +106,10 @@ static struct bfd_session *demultiplex(const struct bfd_fast_path *fast_path, st
   return NULL;
 }
 
-// Handles a control packet. In a stable session the peer repeats the same packet, which JavaScript has configured as
-// the expected one. That packet only restarts the detection timer. Any other valid packet is reported to JavaScript.
+/*
+ * Handles a control packet. In a stable session the peer repeats the same packet, which JavaScript has configured as
+ * the expected one. That packet only restarts the detection timer. Any other valid packet is reported to JavaScript.
+ */
 static void handle_packet(struct bfd_fast_path *fast_path, struct bfd_arrival *arrival) {
   enum bfd_count drop_reason;
   struct bfd_session *session = demultiplex(fast_path, arrival, &drop_reason);
@@ -188,8 +187,10 @@ static void extend_deadline(struct bfd_detect_timer *detect, uint64_t late_ns, u
   detect->expires_at_ns = min_u64(detect->expires_at_ns + late_ns, latest_ns);
 }
 
-// Detects that the process has been paused, from how long ago the alarm should have woken the thread. After a pause,
-// extends the deadlines, reads the packets that have queued up, and tells JavaScript.
+/*
+ * Detects that the process has been paused, from how long ago the alarm should have woken the thread. After a pause,
+ * extends the deadlines, reads the packets that have queued up, and tells JavaScript.
+ */
 void bfd_detect_pause(struct bfd_fast_path *fast_path) {
   uint64_t now = bfd_now_ns();
   uint64_t overdue_ns = fast_path->alarm_ns < now ? now - fast_path->alarm_ns : 0;
@@ -218,7 +219,7 @@ static uint64_t find_first_expiry(const struct bfd_fast_path *fast_path) {
   return first;
 }
 
-// Reports an expired timer and disarms it. If the event cannot be queued, the timer expires again after RETRY_NS.
+/* Reports an expired timer and disarms it. If the event cannot be queued, the timer expires again after RETRY_NS. */
 static void report_if_expired(struct bfd_fast_path *fast_path, struct bfd_detect_timer *detect,
                               const struct bfd_event *event) {
   uint64_t now = bfd_now_ns();
@@ -271,7 +272,7 @@ static void send_due(struct bfd_fast_path *fast_path, uint64_t now) {
   }
 }
 
-// Arms the timerfd for the earliest time at which a detection timer expires or a packet is due.
+/* Arms the timerfd for the earliest time at which a detection timer expires or a packet is due. */
 void bfd_set_alarm(struct bfd_fast_path *fast_path) {
   uint64_t first = find_first_expiry(fast_path);
   for (const struct bfd_session *session = fast_path->sessions; session; session = session->next) {
@@ -305,8 +306,10 @@ static bool handle(struct bfd_fast_path *fast_path, const struct epoll_event *ev
   return !socket || serve(fast_path, socket, BATCH);
 }
 
-// Sleeps briefly if the thread wakes up often, so that packets accumulate and the next iteration handles them in one
-// batch. The arguments are the times of this iteration and of the previous one.
+/*
+ * Sleeps briefly if the thread wakes up often, so that packets accumulate and the next iteration handles them in one
+ * batch. The arguments are the times of this iteration and of the previous one.
+ */
 static void delay_next_batch(uint64_t iteration_ns, uint64_t last_iteration_ns) {
   /* At a low packet rate, sleeping would only add a second wakeup for each packet. */
   if (iteration_ns - last_iteration_ns >= 2 * BFD_BATCH_DELAY_NS) return;
@@ -330,7 +333,7 @@ void *bfd_run(void *argument) {
 
     pthread_mutex_lock(&fast_path->lock);
 
-    // While the JavaScript thread hangs, send nothing, so that the peers declare this node dead.
+    /* While the JavaScript thread hangs, send nothing, so that the peers declare this node dead. */
     heartbeat_await(&fast_path->heartbeat, &fast_path->lock);
     bfd_detect_pause(fast_path);
 

@@ -201,7 +201,7 @@ static int set_origin(struct bfd_fast_path *fast_path, struct bfd_session *sessi
   if (!origin->has_source) return 0;
   if (ipv4 != bfd_is_ipv4(origin->source)) return -EAFNOSUPPORT;
 
-  // A session with a source address sends from a socket of its own.
+  /* A session with a source address sends from a socket of its own. */
   struct bfd_local local = {.ttl = socket->local.ttl};
   memcpy(local.at.ip, origin->source, sizeof local.at.ip);
   memcpy(session->source, origin->source, sizeof session->source);
@@ -242,7 +242,7 @@ void bfd_close_session(struct bfd_fast_path *fast_path, int32_t id) {
   pthread_mutex_unlock(&fast_path->lock);
 }
 
-// Applies a configuration to a session, restarts its detection timer and schedules its next periodic packet.
+/* Applies a configuration to a session, restarts its detection timer and schedules its next periodic packet. */
 static void apply(struct bfd_fast_path *fast_path, struct bfd_session *session, const struct bfd_config *config) {
   uint64_t now = bfd_now_ns();
 
@@ -257,8 +257,10 @@ static void apply(struct bfd_fast_path *fast_path, struct bfd_session *session, 
   session->detect.detect_ns = config->detect_ns;
   bfd_restart_timer(&session->detect, now);
 
-  // The next packet is due after the new interval. If one is already scheduled for an earlier time, that time is kept,
-  // unless a packet is sent right now.
+  /*
+   * The next packet is due after the new interval. If one is already scheduled for an earlier time, that time is kept,
+   * unless a packet is sent right now.
+   */
   uint64_t next =
       now + bfd_jitter_interval_ns(config->interval_ns, config->detect_mult, bfd_random(&fast_path->random));
   session->batch_at_ns = BFD_NEVER;
@@ -327,7 +329,7 @@ int bfd_send(struct bfd_fast_path *fast_path, int32_t id, const uint8_t *bytes, 
   return error;
 }
 
-// Records that JavaScript has processed an event, which allows another event of the same kind to be reported.
+/* Records that JavaScript has processed an event, which allows another event of the same kind to be reported. */
 void bfd_ack_event(struct bfd_fast_path *fast_path, const struct bfd_event *event) {
   pthread_mutex_lock(&fast_path->lock);
   struct bfd_session *session = bfd_find_session(fast_path, event->session);
@@ -339,7 +341,7 @@ void bfd_ack_event(struct bfd_fast_path *fast_path, const struct bfd_event *even
   }
   if (event->kind == BFD_PAUSED) fast_path->pause_pending = false;
 
-  // Report any pause that was held back while the previous one was pending.
+  /* Report any pause that was held back while the previous one was pending. */
   bfd_report_pause(fast_path);
   pthread_mutex_unlock(&fast_path->lock);
 }

@@ -114,8 +114,10 @@ static bool is_port_in_use(const struct bfd_fast_path *fast_path, uint16_t port)
   return session != NULL;
 }
 
-// Opens the socket from which a session sends, on a source port that no other session uses (RFC 5881 §4). Returns 0 or
-// -errno.
+/*
+ * Opens the socket from which a session sends, on a source port that no other session uses (RFC 5881 §4). Returns 0 or
+ * -errno.
+ */
 int bfd_bind_source(struct bfd_fast_path *fast_path, struct bfd_session *session, const struct bfd_local *local) {
   struct bfd_local candidate = *local;
   int fd = open_udp(&candidate);
@@ -143,14 +145,14 @@ int bfd_bind_source(struct bfd_fast_path *fast_path, struct bfd_session *session
   return 0;
 }
 
-// Returns whether the socket is bound to a device that no longer exists.
+/* Returns whether the socket is bound to a device that no longer exists. */
 static bool has_lost_device(int fd) {
   char name[IFNAMSIZ];
   socklen_t len = sizeof name;
   return getsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, name, &len) != 0 && errno == ENODEV;
 }
 
-// Returns the time since the session's last packet, or the gap before that packet if it is longer.
+/* Returns the time since the session's last packet, or the gap before that packet if it is longer. */
 uint64_t bfd_read_silence_ns(struct bfd_fast_path *fast_path, int32_t id) {
   pthread_mutex_lock(&fast_path->lock);
   const struct bfd_session *session = bfd_find_session(fast_path, id);
@@ -160,7 +162,7 @@ uint64_t bfd_read_silence_ns(struct bfd_fast_path *fast_path, int32_t id) {
   return silence_ns;
 }
 
-// Returns whether the interface of the session, or the device to which its socket is bound, no longer exists.
+/* Returns whether the interface of the session, or the device to which its socket is bound, no longer exists. */
 bool bfd_is_interface_deleted(struct bfd_fast_path *fast_path, int32_t id) {
   pthread_mutex_lock(&fast_path->lock);
   const struct bfd_session *session = bfd_find_session(fast_path, id);
@@ -189,7 +191,7 @@ int bfd_add_socket(struct bfd_fast_path *fast_path, struct bfd_socket *socket) {
   return 0;
 }
 
-// Copies the TTL, the destination address and the interface from the ancillary data of a datagram to `arrival`.
+/* Copies the TTL, the destination address and the interface from the ancillary data of a datagram to `arrival`. */
 static void read_control(struct msghdr *message, struct bfd_arrival *arrival) {
   for (struct cmsghdr *control = CMSG_FIRSTHDR(message); control; control = CMSG_NXTHDR(message, control)) {
     bool ipv4 = control->cmsg_level == IPPROTO_IP;
@@ -236,7 +238,7 @@ enum bfd_receive_result bfd_receive(struct bfd_fast_path *fast_path, const struc
   return BFD_RECEIVED;
 }
 
-// Appends an item of ancillary data to a message. Returns where the caller must write its `len` bytes.
+/* Appends an item of ancillary data to a message. Returns where the caller must write its `len` bytes. */
 static void *add_control(struct msghdr *message, int level, int type, size_t len) {
   struct cmsghdr *control = (void *)((uint8_t *)message->msg_control + message->msg_controllen);
   control->cmsg_level = level;
@@ -246,7 +248,7 @@ static void *add_control(struct msghdr *message, int level, int type, size_t len
   return CMSG_DATA(control);
 }
 
-// Adds the ancillary data that selects the interface, the source address and, unless it is 0, the TTL of a datagram.
+/* Adds the ancillary data that selects the interface, the source address and, unless it is 0, the TTL of a datagram. */
 static void write_control(struct msghdr *message, const struct bfd_route *route) {
   bool ipv4 = bfd_is_ipv4(route->to.ip);
   if (ipv4) {
@@ -291,8 +293,10 @@ static uint64_t next_sequence(struct bfd_fast_path *fast_path) {
   return fast_path->last_sequence;
 }
 
-// Sends a control packet, signed if the session is authenticated. The packet leaves through the session's own socket if
-// it has one, and otherwise through the socket on which the session receives. Returns 0 or -errno.
+/*
+ * Sends a control packet, signed if the session is authenticated. The packet leaves through the session's own socket if
+ * it has one, and otherwise through the socket on which the session receives. Returns 0 or -errno.
+ */
 int bfd_transmit(struct bfd_fast_path *fast_path, struct bfd_session *session, const uint8_t *bytes, size_t len) {
   bool has_own_socket = session->fd >= 0;
   const struct bfd_socket *shared_socket = has_own_socket ? NULL : bfd_find_socket(fast_path, session->peer.socket);

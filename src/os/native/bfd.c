@@ -45,9 +45,11 @@ uint64_t bfd_slack_ns(uint64_t interval_ns) {
   return interval_ns >= MIN_INTERVAL_WITH_SLACK_NS ? BFD_BATCH_DELAY_NS : 0;
 }
 
-// Shortens an interval by a random cut of at most 25%, and of at least 10% if the detect multiplier is 1 (RFC 5880
-// §6.8.7). Batching may send the packet early or late by the slack, so the range of the cut is narrowed by the slack at
-// both ends. For example, 100 ms with a slack of 3 ms is cut by 3 to 22 ms.
+/*
+ * Shortens an interval by a random cut of at most 25%, and of at least 10% if the detect multiplier is 1 (RFC 5880
+ * §6.8.7). Batching may send the packet early or late by the slack, so the range of the cut is narrowed by the slack at
+ * both ends. For example, 100 ms with a slack of 3 ms is cut by 3 to 22 ms.
+ */
 uint64_t bfd_jitter_interval_ns(uint64_t interval_ns, uint32_t detect_mult, uint64_t random) {
   uint64_t slack = bfd_slack_ns(interval_ns);
   uint64_t max_cut = interval_ns / 4 - slack;
@@ -65,8 +67,10 @@ bool bfd_allow(struct bfd_window *window, uint32_t limit, uint64_t now_ns) {
   return true;
 }
 
-// Applies the rate limits for unknown peers. To keep the memory fixed, the source address is hashed (FNV-1a with a
-// secret initial value), and the top bits of the hash select a slot. Sources in the same slot share its limit.
+/*
+ * Applies the rate limits for unknown peers. To keep the memory fixed, the source address is hashed (FNV-1a with a
+ * secret initial value), and the top bits of the hash select a slot. Sources in the same slot share its limit.
+ */
 bool bfd_allow_source(struct bfd_source_limiter *unknown_peers, const struct bfd_address *from, uint64_t now_ns) {
   uint64_t hash = unknown_peers->secret;
   for (size_t i = 0; i < sizeof from->ip; i++) hash = (hash ^ from->ip[i]) * FNV_PRIME;

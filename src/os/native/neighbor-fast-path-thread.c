@@ -58,7 +58,7 @@ static bool is_local_mac(const struct fast_path *fast_path, const uint8_t *mac) 
   return false;
 }
 
-// Reports a frame in which another host uses one of our addresses, at most CONFLICTS_PER_SECOND times per second.
+/* Reports a frame in which another host uses one of our addresses, at most CONFLICTS_PER_SECOND times per second. */
 static void detect_conflict(struct fast_path *fast_path, const struct interface *interface,
                             const struct neighbor_frame *frame) {
   const struct protocol_ops *ops = &PROTOCOL_OPS[interface->protocol];
@@ -67,7 +67,7 @@ static void detect_conflict(struct fast_path *fast_path, const struct interface 
   long index = ops->find_conflict(table, &interface->id, frame, &mac);
   if (index < 0 || is_local_mac(fast_path, mac)) return;
 
-  // After a pause, the other host is probably the node that took over, so stop answering instead of reporting it.
+  /* After a pause, the other host is probably the node that took over, so stop answering instead of reporting it. */
   if (fast_path->suspended) {
     fast_path->replaced = true;
     return;
@@ -147,7 +147,7 @@ static bool read_frame(struct fast_path *fast_path, struct interface *interface)
   struct reply reply = {.interface = interface};
   reply.index = PROTOCOL_OPS[interface->protocol].build_reply(&claims->table, &interface->id, &frame, reply.bytes);
 
-  // A negative index is the negated reason why the frame gets no reply.
+  /* A negative index is the negated reason why the frame gets no reply. */
   if (reply.index < 0) {
     claims->drops[-reply.index]++;
   } else if (!queue_reply(fast_path, &reply, bytes)) {
@@ -158,7 +158,7 @@ static bool read_frame(struct fast_path *fast_path, struct interface *interface)
   return true;
 }
 
-// Sends the queued replies and empties the queue. Discards them if another node may have taken over.
+/* Sends the queued replies and empties the queue. Discards them if another node may have taken over. */
 static void send_replies(struct fast_path *fast_path) {
   for (size_t i = 0; i < fast_path->replies_len; i++) {
     const struct reply *reply = &fast_path->replies[i];
@@ -194,7 +194,7 @@ static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
   bool was_replaced = fast_path->replaced;
   fast_path->suspended = true;
 
-  // Clear the flag for now, so that after draining it tells whether the frames of this pause showed a takeover.
+  /* Clear the flag for now, so that after draining it tells whether the frames of this pause showed a takeover. */
   fast_path->replaced = false;
 
   for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
@@ -211,8 +211,10 @@ static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
     fast_path->paused_ms = paused_ns / 1000000;
   }
 
-  // An earlier takeover still counts. So does a receive queue that has overflowed, because it may have lost the
-  // gratuitous packets of a takeover.
+  /*
+   * An earlier takeover still counts. So does a receive queue that has overflowed, because it may have lost the
+   * gratuitous packets of a takeover.
+   */
   fast_path->replaced |= was_replaced;
   for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
     fast_path->replaced |= packet_has_dropped(interface->fd);
@@ -221,8 +223,10 @@ static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
   send_replies(fast_path);
 }
 
-// Treats a gap of more than `pause_ns` since the thread last ran as a pause (0 disables this), and reports the latest
-// pause to JavaScript. Returns whether the fast path is suspended.
+/*
+ * Treats a gap of more than `pause_ns` since the thread last ran as a pause (0 disables this), and reports the latest
+ * pause to JavaScript. Returns whether the fast path is suspended.
+ */
 bool fast_path_check_suspended(struct fast_path *fast_path) {
   uint64_t now = fast_path_now_ns();
   uint64_t gap = now - fast_path->last_run_ns;
@@ -248,7 +252,7 @@ static void report_links_down(struct fast_path *fast_path) {
   }
 }
 
-// Answers up to BATCH frames. The process may be paused at any point, so that is checked again before each reply.
+/* Answers up to BATCH frames. The process may be paused at any point, so that is checked again before each reply. */
 static void serve(struct fast_path *fast_path, struct interface *interface) {
   for (int i = 0; i < BATCH; i++) {
     if (!read_frame(fast_path, interface)) return;
@@ -270,7 +274,7 @@ static void rebind(struct fast_path *fast_path, uint64_t *last_ns) {
   for (struct interface *interface = fast_path->interfaces; interface; interface = interface->next) {
     if (!packet_is_unbound(interface->fd)) continue;
     if (packet_bind(interface->fd, PROTOCOL_OPS[interface->protocol].ethertype, interface->id.ifindex) == 0) {
-      // Report the link as down, because it has lost its multicast memberships and JavaScript must renew them.
+      /* Report the link as down, because it has lost its multicast memberships and JavaScript must renew them. */
       interface->went_down = true;
     }
   }

@@ -101,7 +101,7 @@ static int admit_address(const struct nlmsghdr *message, struct run *run) {
   int is_host = address->ifa_prefixlen == (address->ifa_family == AF_INET ? 32 : 128);
   if (!is_host || address->ifa_scope == RT_SCOPE_LINK || address->ifa_index == LOOPBACK) return 1;
 
-  // The kernel dumps the addresses of one link and family consecutively, so the count restarts when either changes.
+  /* The kernel dumps the addresses of one link and family consecutively, so the count restarts when either changes. */
   if (address->ifa_index != run->index || address->ifa_family != run->family) {
     *run = (struct run){.protocol = run->protocol, .index = address->ifa_index, .family = address->ifa_family};
   }
@@ -154,7 +154,7 @@ static int copy_messages(const uint8_t *datagram, int left, struct run *run, uin
   return 0;
 }
 
-// Reads datagrams until the reply is complete, and appends the wanted messages to `out`. Returns 0 or -errno.
+/* Reads datagrams until the reply is complete, and appends the wanted messages to `out`. Returns 0 or -errno. */
 static int read_replies(int fd, int protocol, uint8_t **out, size_t *len) {
   uint8_t *datagram = malloc(READ_BYTES);
   if (!datagram) return -ENOMEM;
@@ -214,8 +214,10 @@ int netlink_watch_links(void) {
   return netlink_open(NETLINK_ROUTE, SOCK_NONBLOCK, groups);
 }
 
-// Discards the waiting notifications, and returns whether any of them calls for a new dump. Only a change of a route
-// through a gateway does not. A failed read counts as a change, because it means that notifications were lost.
+/*
+ * Discards the waiting notifications, and returns whether any of them calls for a new dump. Only a change of a route
+ * through a gateway does not. A failed read counts as a change, because it means that notifications were lost.
+ */
 int netlink_discard(int fd) {
   _Alignas(struct nlmsghdr) uint8_t datagram[1024];
   const struct nlmsghdr *message = (const void *)datagram;

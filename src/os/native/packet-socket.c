@@ -12,7 +12,7 @@
 /* Holds about 500 small frames. The kernel caps it at net.core.rmem_max, so the result is not checked. */
 static const int RECEIVE_BYTES = 1 << 20;
 
-// Attaches a filter, or removes the current one if `filter` is empty. Returns 0 or -errno.
+/* Attaches a filter, or removes the current one if `filter` is empty. Returns 0 or -errno. */
 int packet_set_filter(int fd, const packet_filter *filter) {
   if (filter->len > 0 && setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, filter, sizeof *filter) == 0) return 0;
   int error = errno;

@@ -14,7 +14,7 @@ static uint64_t rotate(uint64_t word, unsigned bits) {
   return word << bits | word >> (64 - bits);
 }
 
-// Applies SipRound, as the SipHash paper defines it, to the state `rounds` times.
+/* Applies SipRound, as the SipHash paper defines it, to the state `rounds` times. */
 static void mix(uint64_t v[4], unsigned rounds) {
   for (unsigned i = 0; i < rounds; i++) {
     v[0] += v[1];
@@ -50,7 +50,7 @@ uint64_t siphash(const uint8_t key[SIPHASH_KEY_BYTES], const uint8_t *bytes, siz
   uint64_t remaining_bytes = read_word(bytes + whole_words_len, len - whole_words_len);
   compress(v, (uint64_t)len << 56 | remaining_bytes);
 
-  // Finalization, whose four rounds are the 4 in SipHash-2-4.
+  /* Finalization, whose four rounds are the 4 in SipHash-2-4. */
   v[2] ^= 0xff;
   mix(v, 4);
   return v[0] ^ v[1] ^ v[2] ^ v[3];
