@@ -63,9 +63,10 @@ function listAbsentNamespaces(objects: readonly KubeObject[]): readonly string[]
 }
 
 /**
- * Returns the lists of IP families that the API server may give a Service, depending on the cluster. The first list is
- * the one that `parseService` assumes. `clusterFamilies` are the cluster's families with the primary family first, or
- * empty if they are unknown.
+ * Returns the lists of IP families that the API server may give a Service, depending on the cluster. For example, a
+ * PreferDualStack Service in an unknown cluster may get `[ipv4]`, `[ipv4, ipv6]` or `[ipv6]`. The first list is the one
+ * that `parseService` assumes. `clusterFamilies` are the cluster's families with the primary family first, or empty if
+ * they are unknown.
  */
 export function listPossibleFamilies(
   service: Service,

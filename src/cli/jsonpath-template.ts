@@ -72,7 +72,7 @@ function evaluatePath(path: string, json: unknown): readonly unknown[] {
   if (typeof json !== 'object' || json === null) return []
 
   const separator = /^[.[]/.test(relative) ? '' : '.'
-  // JSONPath has no negative indexes, but kubectl does.
+  // kubectl accepts [-1] for the last item. JSONPath has no negative indexes, but the slice [-1:] means the same.
   const expression = `$${separator}${relative.replaceAll('[-1]', '[-1:]')}`
   try {
     return JSONPath<unknown[]>({ path: expression, json, eval: 'safe' })

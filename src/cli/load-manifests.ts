@@ -77,9 +77,12 @@ function parseManifestContents(
     relevantTextPattern: otherObjects?.textPattern,
   }
 
-  return contents
-    .filter(({ file }) => !patches.has(normalize(file)))
-    .map((content) => runToCompletion(parseManifestFile(content, options)))
+  return (
+    contents
+      .filter(({ file }) => !patches.has(normalize(file)))
+      // The parser is a generator, so that a daemon can pause it. The CLI has no other work to do in between.
+      .map((content) => runToCompletion(parseManifestFile(content, options)))
+  )
 }
 
 const KUSTOMIZE_PATCH_FIELDS = ['patches', 'patchesStrategicMerge', 'patchesJson6902']
