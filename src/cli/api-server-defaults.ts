@@ -77,51 +77,68 @@ export function listPossibleFamilies(
   const { clusterIP, clusterIPs } = v.parse(ServiceSpecFields, spec)
   const hasClusterIp = clusterIP !== '' || clusterIPs.length > 0
   const isDualStack = ipFamilies.length > 1 || ipFamilyPolicy === 'RequireDualStack'
-  if (headless || hasClusterIp || isDualStack) return [service.clusterFamilies]
+  const doesManifestDecide = headless || hasClusterIp || isDualStack
+  // The field `service.clusterFamilies` holds the families of the Service's own cluster IPs.
+  if (doesManifestDecide) return [service.clusterFamilies]
 
   const primary = ipFamilies[0] ?? clusterFamilies[0]
-  const singleStackChoices: readonly Families[] = primary ? [[primary]] : [['ipv4'], ['ipv6']]
-  if (ipFamilyPolicy === 'SingleStack' || clusterFamilies.length === 1) return singleStackChoices
+  const isSingleStackCluster = clusterFamilies.length === 1
+  if (ipFamilyPolicy === 'SingleStack' || isSingleStackCluster) return primary ? [[primary]] : [['ipv4'], ['ipv6']]
 
-  const dualStack: Families = [primary ?? 'ipv4', getOtherFamily(primary ?? 'ipv4')]
-  if (clusterFamilies.length > 1) return [dualStack]
+  // The policy is PreferDualStack, so the Service gets both families if the cluster has both.
+  const assumedPrimary = primary ?? 'ipv4'
+  const dualStack: Families = [assumedPrimary, getOtherFamily(assumedPrimary)]
+  const isDualStackCluster = clusterFamilies.length > 1
+  if (isDualStackCluster) return [dualStack]
 
-  // The cluster's families are unknown, so dual-stack becomes the second choice.
-  return singleStackChoices.toSpliced(1, 0, dualStack)
+  // The cluster's families are unknown, so it may be either a single-stack or a dual-stack cluster.
+  return primary ? [[primary], dualStack] : [['ipv4'], dualStack, ['ipv6']]
 }
 
 /**
- * Returns the Service with the first suitable list of `possible` IP families. If the Service requests or holds
- * addresses, a suitable list has the families of these addresses. Otherwise, a list is suitable if the Service gets an
- * address from `table` with it. Returns the same object if the Service's families do not change.
+ * Guesses which of the `possible` lists of IP families the API server would give the Service, and returns the Service
+ * with that list. The guess is the first list with which the manifest works: the list that has the families of the
+ * addresses that the Service requests or holds, or else a list with which it gets an address from `table`. With a null
+ * `table`, no allocation is tried. Returns the same object if the Service's families do not change.
  */
 export function chooseIpFamilies(
   service: Service,
   possible: readonly Families[],
   table: AllocationTable | null,
 ): Service {
-  const variants = possible.map((clusterFamilies) =>
+  const candidates = possible.map((clusterFamilies) =>
     isDeepStrictEqual(clusterFamilies, service.clusterFamilies) ? service : { ...service, clusterFamilies },
   )
-  const first = variants[0] ?? service
-  if (variants.length === 1) return first
+  const fallback = candidates[0] ?? service
+  if (candidates.length === 1) return fallback
 
-  // A request in another load balancer's annotation is limited to the Service's families, which are not chosen yet.
+  const wantedFamilies = listFamiliesOfAddresses(service, table)
+  if (wantedFamilies.length > 0) {
+    const hasWantedFamilies = ({ clusterFamilies }: Service) =>
+      isDeepStrictEqual(clusterFamilies.toSorted(), wantedFamilies)
+    return candidates.find(hasWantedFamilies) ?? fallback
+  }
+
+  if (!table) return fallback
+  return candidates.find((candidate) => canAllocate(table, candidate)) ?? fallback
+}
+
+/** Returns the sorted families of the addresses that a Service requests, or else of those in its status. */
+function listFamiliesOfAddresses(service: Service, table: AllocationTable | null): Families {
+  // A request in another load balancer's annotation is limited to the Service's families. These are not chosen yet, so
+  // they are cleared to get the whole request.
   const hasForeignRequest = resolveForeignRequest(service)?.type === 'honored'
   const unrestricted = hasForeignRequest ? { ...service, clusterFamilies: [] } : service
   const { requested } = parseAllocationRequest(unrestricted, table ?? undefined)
-  const ips =
-    requested.ok && requested.ips.length > 0 ? requested.ips : service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
-  const wantedFamilies = ips.map(({ family }) => family).toSorted()
 
-  const isSuitable = (variant: Service): boolean => {
-    if (wantedFamilies.length > 0) return isDeepStrictEqual(variant.clusterFamilies.toSorted(), wantedFamilies)
+  const requestsAddresses = requested.ok && requested.ips.length > 0
+  const ips = requestsAddresses ? requested.ips : service.ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
+  return ips.map(({ family }) => family).toSorted()
+}
 
-    // The allocation is only a trial, so it is released at once.
-    const error = table && convergeService(table, variant).error
-    table?.release(service.key)
-    return !error
-  }
-
-  return variants.find(isSuitable) ?? first
+/** Reports whether a Service gets an address. The allocation is only a trial, so it is released at once. */
+function canAllocate(table: AllocationTable, service: Service): boolean {
+  const { error } = convergeService(table, service)
+  table.release(service.key)
+  return !error
 }

@@ -5,6 +5,7 @@ import { getErrorMessage } from '../lib/errors.ts'
 import { tryParseJson } from '../lib/unstructured.ts'
 import { createUsageError } from './exit-codes-and-output.ts'
 
+/** A node is literal `text`, a `path` whose results are printed, or a range, which has both a `path` and a `body`. */
 type TemplateNode = Readonly<{ text: string } | { path: string; body?: readonly TemplateNode[] }>
 
 /** Matches an action in braces, which may contain quoted braces, or the text between two actions. */
@@ -14,22 +15,26 @@ const TOKEN = /\{((?:"(?:[^"\\]|\\.)*"|[^{}"])*)\}|[^{]+|\{/g
  * Renders a template for a JSON-compatible value. As in kubectl, several results are separated by spaces and a missing
  * field prints nothing. Throws a usage error for an invalid template.
  */
-export function renderJsonPathTemplate(template: string, value: unknown): string {
+export function renderJsonPathTemplate(template: string, root: unknown): string {
+  // `current` is the item of the innermost range, or the root outside of any range.
   const renderNodes = (nodes: readonly TemplateNode[], current: unknown): string =>
     nodes.map((node) => renderNode(node, current)).join('')
 
   const renderNode = (node: TemplateNode, current: unknown): string => {
     if ('text' in node) return node.text
 
-    const { path, body } = node
-    const results = evaluatePath(path, path.startsWith('$') ? value : current)
-    if (body) return results.map((item) => renderNodes(body, item)).join('')
+    const { path, body: rangeBody } = node
+    const isAbsolute = path.startsWith('$')
+    const results = evaluatePath(path, isAbsolute ? root : current)
+
+    if (rangeBody) return results.map((item) => renderNodes(rangeBody, item)).join('')
     return results.map(formatResult).join(' ')
   }
 
-  return renderNodes(parseTemplate(template), value)
+  return renderNodes(parseTemplate(template), root)
 }
 
+/** Parses a template into a tree. An action is what stands between braces. Throws a usage error. */
 function parseTemplate(template: string): readonly TemplateNode[] {
   const root: TemplateNode[] = []
   // The stack holds the root and the body of each range whose {end} is still to come.
@@ -40,7 +45,8 @@ function parseTemplate(template: string): readonly TemplateNode[] {
 
     const nodes = stack.at(-1) ?? root
     const action = rawAction?.trim()
-    if (action === undefined) {
+    const isPlainText = action === undefined
+    if (isPlainText) {
       nodes.push({ text: token })
     } else if (action.startsWith('"')) {
       nodes.push({ text: parseLiteral(action) })
@@ -66,6 +72,7 @@ function parseLiteral(action: string): string {
   throw createTemplateError(`${action} is not a quoted string`)
 }
 
+/** Returns the values that a path selects in `json`. As in kubectl, the leading `$` or `@` and the dot are optional. */
 function evaluatePath(path: string, json: unknown): readonly unknown[] {
   const relative = path.replace(/^[$@]/, '')
   if (relative === '' || relative === '.') return [json]

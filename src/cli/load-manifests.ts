@@ -50,11 +50,13 @@ export async function loadManifests(
   const contents: NamedFileContent[] = []
   const unreadableFiles: ManifestFile[] = []
   for (const path of paths) {
-    const files = readManifestsAtPath(path, ({ kind, message }) => {
+    const onUnreadableFile: Parameters<typeof readManifestsAtPath>[1] = ({ kind, message }) => {
       unreadableFiles.push(createUnreadableManifest(kind.path, { severity: 'warning', code: 'unreadable', message }))
-    })
-    for await (const content of files) {
-      contents.push(path === '-' ? { ...content, file: options.stdinName ?? path } : content)
+    }
+
+    const isStdin = path === '-'
+    for await (const content of readManifestsAtPath(path, onUnreadableFile)) {
+      contents.push(isStdin ? { ...content, file: options.stdinName ?? path } : content)
     }
   }
 
@@ -93,8 +95,11 @@ function findKustomizePatches({ file, bytes }: NamedFileContent): readonly strin
 
   const { value } = parseYamlDocument(String(bytes))
   const patches = KUSTOMIZE_PATCH_FIELDS.flatMap((name) => getNestedList(value, name))
-  const names = patches.map((patch) => (isRecord(patch) ? patch['path'] : patch))
-  return names.flatMap((name) => (typeof name === 'string' && !name.includes('\n') ? join(dirname(file), name) : []))
+
+  // An entry is an object with a path, a path by itself, or the text of an inline patch, which has several lines.
+  const entries = patches.map((patch) => (isRecord(patch) ? patch['path'] : patch))
+  const paths = entries.filter((entry) => typeof entry === 'string').filter((entry) => !entry.includes('\n'))
+  return paths.map((path) => join(dirname(file), path))
 }
 
 function runToCompletion<T>(steps: Generator<void, T>): T {
