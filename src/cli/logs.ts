@@ -129,6 +129,8 @@ async function readMatchingEntries(
 
   const entries: LogEntry[] = []
   for await (const line of splitLines(streamPodLog(api, { namespace, name: pod, query }))) {
+    // The substring search avoids parsing most lines. It also matches 192.0.2.10 for 192.0.2.1, so the fields are then
+    // compared exactly.
     const record = line.includes(subject) ? tryParseJson(line) : null
     if (!isRecord(record) || !hasValue(record, subject)) continue
 
@@ -156,7 +158,10 @@ function hasValue(value: unknown, subject: string, depth = MAX_FIELD_DEPTH): boo
   return depth > 0 && Object.values(value).some((item) => hasValue(item, subject, depth - 1))
 }
 
-/** Yields the lines of a UTF-8 stream. A line that spans several chunks is truncated to `MAX_LINE_CHARS` per chunk. */
+/**
+ * Yields the lines of a UTF-8 stream. To bound the memory, only the first `MAX_LINE_CHARS` characters of an unfinished
+ * line are kept until the next chunk arrives, so a very long line loses its middle.
+ */
 export async function* splitLines(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
   const decoder = new TextDecoder()
   let partial = ''

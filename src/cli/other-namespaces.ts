@@ -23,8 +23,9 @@ type MissingService = Readonly<{
 }>
 
 /**
- * Returns the sentences that follow the error about a missing Service, beginning with a full stop. Returns '' if no
- * other namespace has a Service of that name, or if the API server fails.
+ * Returns the sentences that follow the error about a missing Service, beginning with a full stop, for example
+ * `. Did you mean shop/web? Run: …`. Returns '' if no other namespace has a Service of that name, or if the API server
+ * fails.
  */
 export async function suggestServiceNamespaces(
   { formatCommand, flags = [] }: Pick<CommandContext, 'formatCommand' | 'flags'>,

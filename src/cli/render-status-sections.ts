@@ -35,6 +35,7 @@ export function renderSections(
   const problemsFirst = [...sections.filter(hasProblem), ...sections.filter((section) => !hasProblem(section))]
 
   const lines = problemsFirst.flatMap(({ title, summary, items, rest = [] }) => {
+    // The summary is wrapped as a column to the right of the title. On the first line, the title replaces the indent.
     const summaryText = wrapText(summary, { width, indent: TITLE_WIDTH_COLUMNS + 2 })
       .join('\n')
       .trimStart()
