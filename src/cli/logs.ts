@@ -45,10 +45,12 @@ export async function runLogs(context: CommandContext, args: readonly string[], 
   for (const { time, text } of entries) io.print(`${time} ${text}`)
   if (entries.length > 0) return EXIT_CODE.ok
 
-  const searched = formatPluralizedCount(logs.length, 'container')
-  const hint = parseIp(subject)
+  // The user may have meant a Service in another namespace. A hint about it begins with its own full stop.
+  const isAddress = Boolean(parseIp(subject))
+  const hint = isAddress
     ? ''
     : await suggestServiceNamespaces(context, cluster, { key: subject, buildArgs: (service) => ['logs', service] })
+  const searched = formatPluralizedCount(logs.length, 'container')
   io.warn(`No log lines about ${subject} found in ${searched} in namespace ${namespace}${hint || '.'}`)
 
   const hasReadAllLogs = logs.length === containers.length && containers.length > 0
@@ -103,6 +105,7 @@ function parseSubject(args: readonly string[], defaultNamespace: string): string
   return `${namespace}/${name}`
 }
 
+/** Returns the containers whose logs to read. Only a container that has restarted has a log for `--previous`. */
 function listContainers(pod: Json<V1Pod>, { previous }: LogsOptions): readonly Container[] {
   const containers = previous
     ? (pod.status?.containerStatuses ?? []).filter((status) => status.restartCount !== 0)
@@ -115,6 +118,7 @@ function listContainers(pod: Json<V1Pod>, { previous }: LogsOptions): readonly C
   }))
 }
 
+/** Reads a container's log, which has one JSON record per line, and returns the records that mention `subject`. */
 async function readMatchingEntries(
   api: KubeApi,
   { namespace, pod, name }: Container,

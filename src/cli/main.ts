@@ -19,18 +19,22 @@ export async function runCli(argv: readonly string[], daemons: DaemonSummaries =
   snapshotProcessEnv()
   for (const stream of [process.stdout, process.stderr]) stream.on('error', handleOutputError)
 
-  const [, script = '', ...args] = argv
+  // The name by which the user called the program selects its mode. The launcher bin/metallb passes that name in
+  // METALLB_PROGRAM.
+  const [_node, script = '', ...args] = argv
   const executable = getExecutableName(process.env['METALLB_PROGRAM'] || script)
   // A child process, such as a credential plugin, must not inherit the name.
   delete process.env['METALLB_PROGRAM']
 
-  const isPlugin = executable === PLUGIN_EXECUTABLE || executable === COMPLETION_EXECUTABLE
+  const isPluginCompletion = executable === COMPLETION_EXECUTABLE
+  const isPlugin = executable === PLUGIN_EXECUTABLE || isPluginCompletion
   const program = isPlugin ? createProgram(PLUGIN_NAME) : createProgram('metallb', daemons)
 
   try {
-    if (executable === COMPLETION_EXECUTABLE || args[0] === '__complete') {
+    // The shell completion scripts call the hidden command `__complete`.
+    if (isPluginCompletion || args[0] === '__complete') {
       const { printCompletions } = await import('./completion/main.ts')
-      await printCompletions(program, executable === COMPLETION_EXECUTABLE ? args : args.slice(1))
+      await printCompletions(program, isPluginCompletion ? args : args.slice(1))
     } else if (isVersionRequest(args)) {
       writeTerminalSafeOutput(`${VERSION}\n`)
     } else {

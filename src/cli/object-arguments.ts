@@ -14,10 +14,11 @@ export const NODE_KIND_NAMES = ['node', 'nodes', 'no']
  * as the kind, as in kubectl, so a Service in a namespace called `svc` is `svc/svc/NAME`. Throws a usage error.
  */
 export function parseNamespacedName(text: string, defaultNamespace: string): NamespacedName {
-  const parts = splitObjectArgument(text, SERVICE_KIND_NAMES)
-  const name = parts.at(-1) ?? ''
-  const namespace = parts.at(-2) ?? defaultNamespace
-  if (parts.length <= 2 && DNS_SUBDOMAIN.test(name) && DNS_SUBDOMAIN.test(namespace)) return { namespace, name }
+  const partsWithoutKind = splitObjectArgument(text, SERVICE_KIND_NAMES)
+  const name = partsWithoutKind.at(-1) ?? ''
+  const namespace = partsWithoutKind.at(-2) ?? defaultNamespace
+  const isValid = partsWithoutKind.length <= 2 && DNS_SUBDOMAIN.test(name) && DNS_SUBDOMAIN.test(namespace)
+  if (isValid) return { namespace, name }
 
   throw createUsageError(
     `invalid name ${JSON.stringify(text)}: expected NAME, NAMESPACE/NAME or ${SERVICE_KIND_NAMES[0]}/NAME`,
@@ -38,6 +39,7 @@ export function joinKindAndName(args: readonly string[], kindNames: readonly str
   return startsWithKind ? names.map((name) => `${first}/${name}`) : args
 }
 
+/** Splits an argument at its slashes and drops a leading kind, so that `svc/shop/web` becomes `['shop', 'web']`. */
 function splitObjectArgument(text: string, kindNames: readonly string[]): readonly string[] {
   const [first = '', ...rest] = text.split('/')
   const startsWithKind = rest.length > 0 && kindNames.includes(first.toLowerCase())

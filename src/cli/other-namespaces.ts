@@ -32,9 +32,11 @@ export async function suggestServiceNamespaces(
   { api }: Cluster,
   missing: MissingService,
 ): Promise<string> {
-  const [ownNamespace, name = ''] = missing.key.split('/')
-  const formatRerun = (namespace: string) =>
-    formatCommand(...missing.buildArgs(formatServiceArgument(`${namespace}/${name}`), namespace), ...flags)
+  const [requestedNamespace, name = ''] = missing.key.split('/')
+  const formatRerun = (namespace: string) => {
+    const service = formatServiceArgument(`${namespace}/${name}`)
+    return formatCommand(...missing.buildArgs(service, namespace), ...flags)
+  }
 
   const services = await catchApiError(listObjects(api, SERVICES, { fieldSelector: `metadata.name=${name}` }))
   if (services === 'forbidden') {
@@ -45,7 +47,9 @@ export async function suggestServiceNamespaces(
   const loadBalancers = services.filter(({ spec }) => spec?.type === 'LoadBalancer')
   const candidates = loadBalancers.length === 0 && missing.acceptsAnyType ? services : loadBalancers
   const namespaces = candidates.map(({ metadata }) => metadata?.namespace ?? '').toSorted()
-  if (namespaces.length === 0 || namespaces.some((namespace) => namespace === ownNamespace)) return ''
+  // If the requested Service does exist, the error has another cause than a wrong namespace.
+  const existsAsRequested = namespaces.some((namespace) => namespace === requestedNamespace)
+  if (namespaces.length === 0 || existsAsRequested) return ''
 
   const keys = namespaces.map((namespace) => `${namespace}/${name}`)
   const commands = namespaces.slice(0, MAX_COMMANDS).map(formatRerun)

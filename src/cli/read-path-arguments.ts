@@ -17,7 +17,8 @@ type PathErrorHandler = (error: OperationalError<UnreadablePathErrorKind>) => vo
  * without it. Unreadable files inside a directory are passed to `onError` and skipped.
  */
 export async function* readManifestsAtPath(path: string, onError: PathErrorHandler): AsyncGenerator<NamedFileContent> {
-  const stat = path === '-' ? null : statPath(path)
+  const isStdin = path === '-'
+  const stat = isStdin ? null : statPath(path)
   if (stat?.isDirectory()) {
     for (const file of listManifests(path, onError)) {
       const bytes = readFileBytes(file)
@@ -30,7 +31,7 @@ export async function* readManifestsAtPath(path: string, onError: PathErrorHandl
     yield { file: path, bytes }
   } else {
     // The path is stdin or a pipe, as in `metallb check <(helm template …)`.
-    const stream = stat ? createReadStream(path) : process.stdin
+    const stream = isStdin ? process.stdin : createReadStream(path)
     yield { file: path, bytes: await readStream(path, stream) }
   }
 }

@@ -111,11 +111,14 @@ export function wrapShellCommand(
   let line = ' '.repeat(indent)
 
   for (const [word] of singleLine.matchAll(SHELL_WORD)) {
-    if (line.trim() === '') {
+    const isFirstWord = line.trim() === ''
+    if (isFirstWord) {
       line += word
       continue
     }
-    if (line.length + 1 + word.length <= maxLength) {
+
+    const fitsOnLine = `${line} ${word}`.length <= maxLength
+    if (fitsOnLine) {
       line += ` ${word}`
       continue
     }
@@ -123,9 +126,11 @@ export function wrapShellCommand(
     lines.push(`${line} \\`)
     line = margin
 
-    // A line break inside the quotes of a JSON argument needs no backslash.
+    // The word starts the new line. A long JSON argument continues on further lines, which need no backslash, because
+    // the line breaks are inside its quotes.
     for (const fragment of splitJsonArgument(word)) {
-      if (line !== margin && line.length + fragment.length > maxLength) {
+      const hasContent = line !== margin
+      if (hasContent && line.length + fragment.length > maxLength) {
         lines.push(line)
         line = margin
       }
