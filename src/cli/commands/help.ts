@@ -47,7 +47,8 @@ export class CommandHelpFormatter extends Help {
   }
 
   override optionTerm({ flags }: Option): string {
-    // An optional value must be attached with an equals sign (see DocumentedCommand).
+    // An optional value must be attached with an equals sign (see DocumentedCommand), so `--dry-run [mode]` is shown as
+    // `--dry-run[=mode]`. A variadic value, which has an ellipsis, stays as it is.
     return flags.replace(/ \[(?!.*\.\.\.)/, '[=')
   }
 
