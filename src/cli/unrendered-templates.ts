@@ -13,7 +13,8 @@ import type { ConfigProblemCode } from '../model/config/problem-codes.ts'
  */
 export function findUnrenderedTemplateKinds(problems: readonly Problem[]): ReadonlySet<string> {
   const kinds = new Set(problems.filter(({ code }) => code === 'unrendered').map(({ object }) => object.kind))
-  return kinds.has('') ? new Set([...kinds, ...METALLB_KINDS, 'Secret']) : kinds
+  const hasUnknownKind = kinds.has('')
+  return hasUnknownKind ? new Set([...kinds, ...METALLB_KINDS, 'Secret']) : kinds
 }
 
 /** Maps each problem code for a dangling reference to the kind of the missing object. */

@@ -15,15 +15,21 @@ export type VersionOptions = Readonly<{ client?: boolean; output: string }>
 /**
  * Prints the versions and returns the exit status. The client's version is printed even if the cluster is unreadable.
  */
-export async function runVersion(context: CommandContext, { client, output }: VersionOptions): Promise<number> {
+export async function runVersion(context: CommandContext, options: VersionOptions): Promise<number> {
   const { io, clock } = context
+  const { client: isClientOnly, output } = options
+
   let controllerVersion: string | undefined
   try {
-    if (!client) controllerVersion = await readControllerVersion(await context.connect(), clock)
+    if (!isClientOnly) controllerVersion = await readControllerVersion(await context.connect(), clock)
   } finally {
-    const text = await formatStructuredOutput({ clientVersion: VERSION, controllerVersion }, output)
-    io.write(text ?? `Client Version: ${VERSION}\n`)
-    if (text === null && controllerVersion !== undefined) io.print(`Controller Version: ${controllerVersion}`)
+    const structured = await formatStructuredOutput({ clientVersion: VERSION, controllerVersion }, output)
+    if (structured === null) {
+      io.write(`Client Version: ${VERSION}\n`)
+      if (controllerVersion !== undefined) io.print(`Controller Version: ${controllerVersion}`)
+    } else {
+      io.write(structured)
+    }
   }
 
   const skew = controllerVersion && describeVersionSkew(controllerVersion)

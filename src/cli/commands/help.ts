@@ -31,7 +31,10 @@ export class CommandHelpFormatter extends Help {
 
     const isGroup = command.commands.length > 0 && args.length === 0
     const usage = [...getCommandPath(command), ...(isGroup ? ['<command>'] : args), '[flags]'].join(' ')
-    return this.boxWrap(usage, HELP_WIDTH_COLUMNS - 'Usage: '.length).replaceAll('\n', '\n       ')
+    // commander puts "Usage: " before the first line, so the other lines are indented by as much.
+    const prefixColumns = 'Usage: '.length
+    const wrapped = this.boxWrap(usage, HELP_WIDTH_COLUMNS - prefixColumns)
+    return wrapped.replaceAll('\n', `\n${' '.repeat(prefixColumns)}`)
   }
 
   override commandDescription(command: Command): string {
@@ -71,28 +74,36 @@ export class CommandHelpFormatter extends Help {
     return super.visibleGlobalOptions(command).filter(({ long = '' }) => names?.includes(long) ?? true)
   }
 
+  /** Returns the whole help: usage, description and subcommands, and then flags, examples and the exit status. */
   override formatHelp(command: Command, helper: Help): string {
-    // commander would list the flags before the commands, and indent both for the longest flag.
-    const withoutFlags: Help = Object.assign(Object.create(helper), {
-      visibleOptions: () => [],
-      visibleGlobalOptions: () => [],
-    })
+    // commander would list the flags before the commands, and indent both for the longest flag. It therefore formats
+    // only the first part, with a helper that hides all flags.
+    const helperWithoutFlags: Help = Object.create(helper)
+    helperWithoutFlags.visibleOptions = () => []
+    helperWithoutFlags.visibleGlobalOptions = () => []
 
-    const documentation = command instanceof DocumentedCommand ? command.documentation : undefined
-    const [program = ''] = getCommandPath(command)
-    const examples = (documentation?.examples ?? []).map(
-      ({ comment, args }) => `${this.#indent(comment, '  # ')}\n${wrapCommandLine(`${program} ${args}`)}\n`,
-    )
-    const path = getCommandPath(command).join(' ')
-
+    // The flags of the program itself are the global flags.
+    const ownFlagsTitle = command.parent ? 'Flags:' : 'Global flags:'
     const sections = [
-      super.formatHelp(command, withoutFlags),
-      ...this.#formatFlags(command.parent ? 'Flags:' : 'Global flags:', this.visibleOptions(command)),
+      super.formatHelp(command, helperWithoutFlags),
+      ...this.#formatFlags(ownFlagsTitle, this.visibleOptions(command)),
       ...this.#formatFlags('Global flags:', this.visibleGlobalOptions(command)),
     ]
+
+    const documentation = command instanceof DocumentedCommand ? command.documentation : undefined
+    const path = getCommandPath(command)
+    const [program = ''] = path
+    const examples = (documentation?.examples ?? []).map(({ comment, args }) => {
+      const commentLines = this.#indent(comment, '  # ')
+      const commandLines = wrapCommandLine(`${program} ${args}`)
+      return `${commentLines}\n${commandLines}\n`
+    })
     if (examples.length > 0) sections.push(`Examples:\n${examples.join('\n')}`)
-    sections.push(`Exit status:\n${this.#indent(documentation?.exitStatus ?? DEFAULT_EXIT_STATUS, '  ')}\n`)
-    if (command.commands.length > 0) sections.push(`Use "${path} <command> --help" for more information.\n`)
+
+    const exitStatus = this.#indent(documentation?.exitStatus ?? DEFAULT_EXIT_STATUS, '  ')
+    sections.push(`Exit status:\n${exitStatus}\n`)
+
+    if (command.commands.length > 0) sections.push(`Use "${path.join(' ')} <command> --help" for more information.\n`)
     return sections.join('\n')
   }
 
@@ -104,6 +115,7 @@ export class CommandHelpFormatter extends Help {
     return this.formatItemList(title, rows, this)
   }
 
+  /** Wraps text to the width of the help, and puts `prefix` before each line that is not empty. */
   #indent(text: string, prefix: string): string {
     return this.boxWrap(text, HELP_WIDTH_COLUMNS - prefix.length).replaceAll(/^(?=.)/gm, prefix)
   }
@@ -111,11 +123,14 @@ export class CommandHelpFormatter extends Help {
 
 /** Indents a command line and breaks it with backslashes between its arguments. Quoted arguments stay in one piece. */
 function wrapCommandLine(line: string): string {
+  const words = line.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []
+
   const lines: string[] = []
   // Each word is appended after a space, so the first line is indented by two columns and the others by four.
   let current = ' '
-  for (const word of line.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []) {
-    if (`${current} ${word} \\`.length > HELP_WIDTH_COLUMNS) {
+  for (const word of words) {
+    const columnsWithWord = `${current} ${word} \\`.length
+    if (columnsWithWord > HELP_WIDTH_COLUMNS) {
       lines.push(`${current} \\`)
       current = '   '
     }
