@@ -84,7 +84,7 @@ export class SimulateCommand extends DocumentedCommand {
     }
 
     const steps = segments.map((segment) => {
-      // Each step has its own deletions, so the values of the previous step are cleared.
+      // commander collects the values of --delete across calls. They are cleared, so that each step gets only its own.
       this.setOptionValue('delete', [])
       const { operands, unknown } = super.parseOptions(segment)
       return { paths: operands, unknown, deletions: this.opts<{ delete: string[] }>().delete }
