@@ -41,6 +41,10 @@ function hasDefaultSocket(component: string): boolean {
   if (existsSync(`${DEFAULT_RUN_DIRECTORY}/${component}.sock`)) return true
 
   // A daemon falls back to an abstract socket if its run directory is not writable, as with MetalLB's manifests.
+  // KUBECONFIG shows that the user means a cluster, so an abstract socket does not count then.
   if (process.env['KUBECONFIG'] || !existsSync(UNIX_SOCKET_TABLE)) return false
-  return new RegExp(` @metallb-${component}@*$`, 'm').test(readFileSync(UNIX_SOCKET_TABLE, 'utf8'))
+
+  // The table shows each NUL byte of an abstract name as @, including any padding at its end.
+  const abstractName = new RegExp(` @metallb-${component}@*$`, 'm')
+  return abstractName.test(readFileSync(UNIX_SOCKET_TABLE, 'utf8'))
 }

@@ -76,6 +76,11 @@ export class SimulateCommand extends DocumentedCommand {
       )
   }
 
+  /**
+   * Splits the arguments at each `--then`, and has commander parse each segment on its own, because commander does not
+   * keep the order of flags and operands. For example, `a.yaml --then b.yaml --delete Node/n1` has two steps. Keeps the
+   * steps for `getCommandLine`, and gives commander only the paths of the first step as operands.
+   */
   override parseOptions(args: string[]): ParseOptionsResult {
     const segments: string[][] = [[]]
     for (const arg of args) {
