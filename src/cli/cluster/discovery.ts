@@ -71,12 +71,14 @@ export async function findFormerNamespace(api: KubeApi): Promise<string> {
 
 // Yields the namespaces that may hold the installation, the likeliest first. A source that names none yields ''.
 async function* listCandidates(api: KubeApi): AsyncGenerator<string> {
+  // The conversion webhook of the BGPPeer CRD points to a Service in the namespace of the installation.
   const crd = await ignoreForbidden(getObject(api, CUSTOM_RESOURCE_DEFINITIONS, { name: 'bgppeers.metallb.io' }))
   yield crd?.spec?.conversion?.webhook?.clientConfig?.service?.namespace ?? ''
 
   yield DEFAULT_NAMESPACE
 
-  // The CRD may be missing, or may have been installed separately with the default namespace.
+  // The CRD may be missing, or may have been installed separately with the default namespace. The ClusterRoleBinding of
+  // the controller then still names the namespace of the controller's ServiceAccount.
   const bindings = await ignoreForbidden(listObjects(api, CLUSTER_ROLE_BINDINGS, { labelSelector: 'app=metallb' }))
   for (const binding of bindings ?? []) {
     if (binding.metadata?.name?.endsWith(':controller')) yield binding.subjects?.[0]?.namespace ?? ''
