@@ -16,7 +16,8 @@ export function describeError(error: OperationalError<{ code: string }>): string
   if (code === 'timeout') {
     return `the API server is unreachable or slow: ${error.reason}. Check --context and your network, or raise --request-timeout`
   }
-  if (code === 'unavailable' && status === 0) {
+  const hasNoResponse = status === 0
+  if (code === 'unavailable' && hasNoResponse) {
     return `the API server is unreachable: ${error.reason}. Check --context and your network`
   }
 

@@ -39,16 +39,20 @@ const CLUSTER_ROLE_BINDINGS = defineClusterResource<Json<V1ClusterRoleBinding>>(
  * OperationalError with code `notInstalled`, or a KubeError.
  */
 export async function findMetallbNamespace(cluster: Cluster, clock: Clock, override?: string): Promise<string> {
-  const states = new Map<string, NamespaceState>()
-  for await (const namespace of override ? [override] : listCandidates(cluster.api)) {
-    if (namespace === '' || states.has(namespace)) continue
+  const rejected = new Map<string, NamespaceState>()
+  const candidates = override ? [override] : listCandidates(cluster.api)
+  for await (const namespace of candidates) {
+    if (namespace === '' || rejected.has(namespace)) continue
+
     const state = await inspectNamespace(cluster, clock, namespace)
-    // An unreadable namespace is accepted only if no likelier namespace has turned out to lack an installation.
-    if (state === 'installed' || (state === 'unknown' && states.size === 0)) return namespace
-    states.set(namespace, state)
+    const isLikeliest = rejected.size === 0
+    // An unreadable namespace is accepted only if it is the likeliest candidate.
+    if (state === 'installed' || (state === 'unknown' && isLikeliest)) return namespace
+    rejected.set(namespace, state)
   }
 
-  const inspected = [...states]
+  // The error describes one namespace: preferably one that runs MetalLB or is being deleted, or else the likeliest.
+  const inspected = [...rejected]
   const mostInformative = inspected.find(([, state]) => state === 'upstream' || state === 'terminating') ?? inspected[0]
   const [namespace, state] = mostInformative ?? [DEFAULT_NAMESPACE, 'empty']
 
@@ -88,13 +92,15 @@ async function* listCandidates(api: KubeApi): AsyncGenerator<string> {
 /** Finds out what a namespace contains. An expired Lease does not count, because `helm uninstall` leaves it behind. */
 async function inspectNamespace(cluster: Cluster, clock: Clock, namespace: string): Promise<NamespaceState> {
   const { api } = cluster
-  const [object, deployments] = await Promise.all([
+  const [namespaceObject, deployments] = await Promise.all([
     ignoreForbidden(getObject(api, NAMESPACES, { name: namespace })),
     ignoreForbidden(listObjects(api, DEPLOYMENTS, { namespace })),
   ])
 
-  if (object?.status?.phase === 'Terminating') return 'terminating'
-  if (deployments === null) return 'unknown'
+  if (namespaceObject?.status?.phase === 'Terminating') return 'terminating'
+
+  const isListForbidden = deployments === null
+  if (isListForbidden) return 'unknown'
   if (deployments.some(hasOurLabels)) return 'installed'
 
   const leader = await ignoreForbidden(readLeaderIn(cluster, clock, { namespace }))
