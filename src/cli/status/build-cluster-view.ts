@@ -34,7 +34,10 @@ export type ViewInputs = Readonly<{
   readLastGood(): Promise<string | null>
 }>
 
-/** Builds the view. The addresses of Services are those in their status, because nothing is allocated here. */
+/**
+ * Builds the view by replaying the listed objects into the controller's own cache classes, as if a watch had delivered
+ * them. The addresses of Services are those in their status, because nothing is allocated here.
+ */
 export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView> {
   const { namespace, clock, objects, report } = inputs
   const configuration = new ConfigStore(namespace)
@@ -99,9 +102,13 @@ function isHandledService(object: KubeObject): boolean {
 }
 
 /**
- * Returns the BGPPeers, which come from the report if the user may not list them. Adds stand-ins for the objects that
- * the CLI never reads: the password Secrets and the ConfigMap bgpextras. A Secret that the report does not cover is
- * assumed to be valid. Updates `failures` with what remains unknown.
+ * Returns the objects of the BGP configuration, although a viewer may not read all of them:
+ *
+ * - The BGPPeers are the listed ones, or the redacted copies in the controller's report if the list has failed.
+ * - The CLI never reads the password Secrets and the ConfigMap bgpextras. A current report has redacted copies of them.
+ * - A Secret that the report does not cover is assumed to be valid, and gets a placeholder.
+ *
+ * Updates `failures` with what remains unknown.
  */
 function resolveBgpObjects({ namespace, objects, report, hasLeader, failures }: ViewInputs): readonly KubeObject[] {
   const { reasons } = failures

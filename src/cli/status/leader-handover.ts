@@ -24,6 +24,8 @@ export async function isLeaderChanging(
   try {
     const lease = await getObject(cluster.api, LEASES, { namespace, name: CONTROLLER_LEASE })
     const { acquireTime = '', renewTime = '', leaseDurationSeconds = 0 } = lease?.spec ?? {}
+    // The Lease's times come from the holder's clock, which may be wrong. The renewal is therefore read by the API
+    // server's clock, and the acquisition and the expiry are computed relative to the renewal.
     const renewedMs = readServerTimeMs(lease, 'renewTime', renewTime)
     const heldMs = Date.parse(renewTime) - Date.parse(acquireTime)
     const acquiredMs = renewedMs - heldMs
