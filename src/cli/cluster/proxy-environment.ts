@@ -17,18 +17,22 @@ export function findProxyUrl(server: URL, env: NodeJS.ProcessEnv): string | unde
 /** Evaluates one entry of NO_PROXY: `*`, a CIDR, or an IP address or domain with an optional port. */
 function isExcluded(server: URL, entry: string): boolean {
   if (entry === '*') return true
+  // A URL has brackets around an IPv6 address.
   const host = server.hostname.replace(/^\[(.*)\]$/, '$1')
 
   const [, network = '', prefixBits] = /^(.*)\/(\d+)$/.exec(entry) ?? []
-  if (prefixBits !== undefined) return isInNetwork(host, network, Number(prefixBits))
+  const isCidr = prefixBits !== undefined
+  if (isCidr) return isInNetwork(host, network, Number(prefixBits))
 
   const { name, port } = splitHostPort(entry)
   const serverPort = server.port || (server.protocol === 'https:' ? '443' : '80')
   if (name === '') return false
   if (port && port !== serverPort) return false
 
+  // An address is compared as a network of one host, because an IPv6 address has several spellings.
   const ipVersion = isIP(name)
-  if (ipVersion !== 0) return isInNetwork(host, name, getAddressBits(ipVersion))
+  const isAddress = ipVersion !== 0
+  if (isAddress) return isInNetwork(host, name, getAddressBits(ipVersion))
 
   // `.example.com` and `*.example.com` match only subdomains, while `example.com` also matches itself.
   const domain = name.replace(/^\*\./, '.')

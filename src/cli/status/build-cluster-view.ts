@@ -58,8 +58,10 @@ export async function buildClusterView(inputs: ViewInputs): Promise<ClusterView>
     for (const cache of [services, reservationStore, networks]) cache.onEvent(event)
   }
 
+  // While the configuration has an error, the daemons keep using the last known good one, so the view does too.
   configuration.reload()
-  const lastGood = configuration.staleParts.length > 0 ? await inputs.readLastGood() : null
+  const hasConfigError = configuration.staleParts.length > 0
+  const lastGood = hasConfigError ? await inputs.readLastGood() : null
   if (lastGood !== null) configuration.restoreLastGood(lastGood)
   const model = lastGood === null ? configuration.model : configuration.reload()
 
@@ -118,9 +120,12 @@ function resolveBgpObjects({ namespace, objects, report, hasLeader, failures }: 
   revisePeerFailure(failures, { hasCurrentCopies: currentCopies !== null, hasLeader })
 
   const peers = objects.peers ?? reportedPeers
-  const reportedKeys = listPasswordSecretKeys(currentCopies ? reportedPeers : [])
-  const unknownSecrets = [...listPasswordSecretKeys(peers)]
-    .filter(([name, keys]) => !keys.isSubsetOf(reportedKeys.get(name) ?? new Set()))
+
+  // The report covers a Secret if its own BGPPeers refer to all the keys that `peers` need from that Secret.
+  const coveredKeysBySecret = listPasswordSecretKeys(currentCopies ? reportedPeers : [])
+  const neededKeysBySecret = listPasswordSecretKeys(peers)
+  const unknownSecrets = [...neededKeysBySecret]
+    .filter(([name, keys]) => !keys.isSubsetOf(coveredKeysBySecret.get(name) ?? new Set()))
     .map(([name, keys]) => buildPlaceholderSecret({ namespace, name }, keys))
   if (unknownSecrets.length > 0) {
     reasons.Secret =

@@ -22,19 +22,22 @@ export function listAccessReports(
   { pods, accessEvents, serviceAccounts }: Pick<ClusterObjects, 'pods' | 'accessEvents' | 'serviceAccounts'>,
   nowMs: number,
 ): readonly AccessReport[] {
+  // A list that could not be read is null. Nothing is then assumed to be gone.
   const podNames = pods && new Set(pods.map((pod) => pod.metadata?.name ?? ''))
+  const accountNames = serviceAccounts && new Set(serviceAccounts.map((account) => account.metadata?.name ?? ''))
+
   const currentEvents = (accessEvents ?? []).filter(({ involvedObject }) => {
     if (involvedObject?.kind !== 'Pod' || !podNames) return true
     return podNames.has(involvedObject.name ?? '')
   })
 
-  const accounts = serviceAccounts && new Set(serviceAccounts.map((account) => account.metadata?.name ?? ''))
   const withoutAccount = (pods ?? []).filter(isRunning).flatMap((pod): AccessReport[] => {
     const component = parseComponentPod(pod)?.component
-    const subject = pod.spec?.serviceAccountName ?? ''
-    const isMissing = subject !== '' && accounts?.has(subject) === false
-    if (!isMissing || component === undefined) return []
-    return [{ component, node: '', problems: [{ code: 'serviceAccountMissing', subject }] }]
+    const isDaemon = component !== undefined
+    const account = pod.spec?.serviceAccountName ?? ''
+    const isAccountGone = account !== '' && accountNames && !accountNames.has(account)
+    if (!isDaemon || !isAccountGone) return []
+    return [{ component, node: '', problems: [{ code: 'serviceAccountMissing', subject: account }] }]
   })
 
   return [...parseAccessEvents(currentEvents, nowMs), ...withoutAccount]
@@ -51,10 +54,12 @@ export function describeUnreportedSpeakers(
   if (!pods || !configurationStates) return null
 
   const states = new Map(configurationStates.map((state) => [state.metadata?.name ?? '', state]))
+  const isUpstreamSpeaker = (pod: Json<V1Pod>) => listUpstreamSpeakerNodes([pod]).length > 0
   const speakers = pods
     .filter((pod) => isSpeakerPod(pod) && isDaemonSetPod(pod) && isRunning(pod))
-    .filter((pod) => listUpstreamSpeakerNodes([pod]).length === 0)
+    .filter((pod) => !isUpstreamSpeaker(pod))
 
+  // The speakers share one write rate limit, so a larger cluster gets more time. In one round, each speaker writes once.
   const roundMs = (speakers.length * 1000) / MAX_SPEAKER_WRITES_PER_SECOND
   const graceMs = FIRST_REPORT_GRACE_MS + FIRST_REPORT_WRITE_ROUNDS * roundMs
 

@@ -38,7 +38,11 @@ export async function isLeaderChanging(
     const pods = await listObjects(cluster.api, PODS, { namespace, labelSelector: 'app=metallb,component=controller' })
     return pods
       .flatMap((pod) => parseComponentPod(pod) ?? [])
-      .some((pod) => pod.isReady === true || (pod.isReady === false && isPodInTransition(pod, nowMs)))
+      .some((pod) => {
+        // `isReady` is null until the scheduler or the kubelet has reported on a Pod. Such a Pod does not count.
+        if (pod.isReady === null) return false
+        return pod.isReady || isPodInTransition(pod, nowMs)
+      })
   } catch (error) {
     if (error instanceof OperationalError) return false
     throw error

@@ -60,10 +60,12 @@ export class ReadFailures {
       // Kubernetes has ServiceCIDRs only since 1.33.
       if (isAbsent && input === 'ServiceCIDR') return null
 
-      const crd = isAbsent ? findMissingCrd(error) : null
-      if (isAbsent && crd !== null) this.missingCrds.set(crd, error)
+      const missingCrd = isAbsent ? findMissingCrd(error) : null
+      if (isAbsent && missingCrd !== null) this.missingCrds.set(missingCrd, error)
+
       // The controller runs without the CRD of AddressReservations, and then none exist.
-      if (!isAbsent || input !== 'AddressReservation') this.reasons[input] = describeError(error)
+      const isKnownToBeEmpty = isAbsent && input === 'AddressReservation'
+      if (!isKnownToBeEmpty) this.reasons[input] = describeError(error)
       return null
     }
   }
@@ -112,6 +114,7 @@ export async function listClusterObjects(
   const index = new AnnouncementIndex({ onChange: () => {}, onSessionsChanged: () => {} })
   const configResources = CONFIG_RESOURCES.filter((resource) => resource !== BGP_PEERS)
 
+  // All lists run concurrently. A failure of a required list is held back until the optional lists have ended.
   const competingManagers = new Map<string, string>()
   const required = Promise.allSettled([
     lister.listServices(competingManagers),
@@ -120,32 +123,45 @@ export async function listClusterObjects(
       .map((listing) => (toleratesMissingCrds ? failures.tolerateMissingCrd(listing) : listing)),
   ])
 
-  const [accessEvents, serviceAccounts, facts, deployments, daemonSets, pods, peers, layer2, bgp, ...optional] =
-    await Promise.all([
-      failures.tolerate('Event', lister.listRaw(EVENTS, { ...scope, fieldSelector: `reason=${ACCESS_EVENT_REASON}` })),
-      failures.tolerate('ServiceAccount', lister.listRaw(SERVICE_ACCOUNTS, scope)),
-      listFactObjects(lister, namespace, failures),
-      failures.tolerate('Deployment', lister.listRaw(DEPLOYMENTS, scope)),
-      failures.tolerate('DaemonSet', lister.listRaw(DAEMON_SETS, scope)),
-      failures.tolerate('Pod', lister.listRaw(PODS, scope)),
-      failures.tolerate('BGPPeer', lister.listTrimmed(BGP_PEERS, scope)),
-      failures.tolerate('ServiceL2Status', lister.fill(index.createStatusStore('layer2'), SERVICE_L2_STATUSES, scope)),
-      failures.tolerate('ServiceBGPStatus', lister.fill(index.createStatusStore('bgp'), SERVICE_BGP_STATUSES, scope)),
-      failures.tolerate('Node', lister.listTrimmed(NODES)),
-      failures.tolerate('Namespace', lister.listTrimmed(NAMESPACES)),
-      failures.tolerate('AddressReservation', lister.listTrimmed(ADDRESS_RESERVATIONS, scope)),
-    ])
+  const [
+    accessEvents,
+    serviceAccounts,
+    facts,
+    deployments,
+    daemonSets,
+    pods,
+    peers,
+    l2Store,
+    bgpStore,
+    ...optionalLists
+  ] = await Promise.all([
+    failures.tolerate('Event', lister.listRaw(EVENTS, { ...scope, fieldSelector: `reason=${ACCESS_EVENT_REASON}` })),
+    failures.tolerate('ServiceAccount', lister.listRaw(SERVICE_ACCOUNTS, scope)),
+    listFactObjects(lister, namespace, failures),
+    failures.tolerate('Deployment', lister.listRaw(DEPLOYMENTS, scope)),
+    failures.tolerate('DaemonSet', lister.listRaw(DAEMON_SETS, scope)),
+    failures.tolerate('Pod', lister.listRaw(PODS, scope)),
+    failures.tolerate('BGPPeer', lister.listTrimmed(BGP_PEERS, scope)),
+    // The status objects go straight into the index of announcements.
+    failures.tolerate('ServiceL2Status', lister.fill(index.createStatusStore('layer2'), SERVICE_L2_STATUSES, scope)),
+    failures.tolerate('ServiceBGPStatus', lister.fill(index.createStatusStore('bgp'), SERVICE_BGP_STATUSES, scope)),
+    // These lists are the `optionalLists`, which join the required lists in `cached`.
+    failures.tolerate('Node', lister.listTrimmed(NODES)),
+    failures.tolerate('Namespace', lister.listTrimmed(NAMESPACES)),
+    failures.tolerate('AddressReservation', lister.listTrimmed(ADDRESS_RESERVATIONS, scope)),
+  ])
 
   const workloads = [...(deployments ?? []), ...(daemonSets ?? [])]
-  const lists = (await required).map((result) => {
+  const requiredLists = (await required).map((result) => {
     if (result.status === 'rejected') throw result.reason
     return result.value
   })
+  const cached = [...requiredLists, ...optionalLists].flatMap((objects) => objects ?? [])
 
   for (const state of facts.sessionStates ?? []) addToStore(index.sessions, state)
-  const cached = [...lists, ...optional].flatMap((objects) => objects ?? [])
-  // The index is complete only if both kinds of status objects could be listed.
-  const announcements = layer2 && bgp && index
+  const isIndexComplete = l2Store !== null && bgpStore !== null
+  const announcements = isIndexComplete ? index : null
+
   return {
     ...facts,
     cached,
@@ -212,6 +228,7 @@ class Lister {
     })
   }
 
+  /** Lists objects as the API server sends them, without trimming. */
   async listRaw<T>(resource: ApiResource<T>, scope: ListScope): Promise<readonly T[]> {
     const objects: T[] = []
     await this.#list(resource, scope, (object) => {
@@ -221,6 +238,7 @@ class Lister {
     return objects
   }
 
+  /** Adds the listed objects to `store`, and returns that store. */
   async fill(store: ObjectStore, resource: ApiResource, scope: ListScope): Promise<ObjectStore> {
     await this.#list(resource, scope, (object) => {
       addToStore(store, object)
@@ -229,6 +247,7 @@ class Lister {
     return store
   }
 
+  /** Passes each listed object to `transform`, and returns the results. An object for which it returns null is left out. */
   async #list<T>(
     resource: ApiResource<T>,
     { namespace, ...query }: ListScope,
