@@ -39,8 +39,9 @@ export type ClusterReading = Readonly<{
 }>
 
 /**
- * `fresh` asks the leader for a fresh report. `service` is a Service whose endpoints are read as well. A command that
- * sets `reportsMissingCrds` shows missing CRDs as findings, and so gets neither an error nor a warning for them.
+ * `fresh` asks the leader for a fresh report; `{}` does so with the defaults. `service` is a Service whose endpoints
+ * are read as well. A command that sets `reportsMissingCrds` shows missing CRDs as findings, and so gets neither an
+ * error nor a warning for them.
  */
 export type ReadOptions = Readonly<{
   fresh?: FreshReportRequest
@@ -172,6 +173,8 @@ function listWarnings({ missingLeader, report }: ControllerState, failures: Read
 /** Builds the `status` response. Its `version` is that of the controller, if known. */
 export async function buildClusterStatus({ sources, controller }: ClusterReading): Promise<StatusResponse> {
   const status = await buildStatusResponse(sources)
+  // Only the CLI reads these three inputs, so the reasons why they are unreadable are not yet among the unchecked
+  // items.
   const { Lease, GlobalService, LastGoodConfig } = sources.view.unreadable ?? {}
   const unchecked = [Lease, ...status.unchecked, GlobalService, LastGoodConfig].flatMap((reason) => reason ?? [])
 

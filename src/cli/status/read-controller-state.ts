@@ -50,7 +50,11 @@ type ControllerStateOptions = Readonly<{ clock: Clock; failures: ReadFailures; f
 const FRESH_REPORT_TIMEOUT_MS = 2000
 const REFRESHED_REPORT_TIMEOUT_MS = 6000
 
-/** Reads the Lease and the report. It sends only GET requests unless `fresh` is given. */
+/**
+ * Reads the Lease and the report. With `fresh`, the leader is asked for a report first. Otherwise, or if that fails,
+ * the report published in the ConfigMap is used, and `failures` records whether it is missing or stale. Sends only GET
+ * requests unless `fresh` is given.
+ */
 export async function readControllerState(
   cluster: Cluster,
   { clock, failures, fresh }: ControllerStateOptions,
@@ -94,7 +98,10 @@ export function describeVersionSkew(controllerVersion: string): string | null {
   return `version skew: this CLI is ${VERSION}, but the controller is ${controllerVersion}, so results may differ`
 }
 
-/** Returns why a published report cannot be relied on, or null if it can. `leader` is absent if it is unknown. */
+/**
+ * Returns why a published report cannot be relied on, or null if it can. `leader` is null if no controller leads, and
+ * absent if it is unknown who leads.
+ */
 function checkReport(
   report: ControllerReport | null,
   { nowMs, publishedMs, leader }: Readonly<{ nowMs: number; publishedMs: number; leader?: Leader | null }>,

@@ -77,7 +77,8 @@ function buildSections(
     .map(([title, findings]): SectionSummary => ({ title, summary: countFindings(findings) }))
   const summaries = [...others, ...known]
 
-  // A node that drops traffic also makes other checks fail, so its finding comes first.
+  // Problems of the data path come first. The exception is an unresponsive node: it makes the other checks fail, so the
+  // section of the nodes then comes first.
   const firstTitle = response.findings.some(namesUnresponsiveNode) ? 'NODES' : 'DATA PATH'
   const isFirst = ({ title }: SectionSummary) => title === firstTitle && findingsByTitle.has(title)
   const ordered = [...summaries.filter(isFirst), ...summaries.filter((section) => !isFirst(section))]
@@ -150,7 +151,10 @@ function formatServiceState(row: ServiceStatusRow, at: string): string {
   return `Service ${service} (${[...addresses, describeServiceState(row)].join(', ')}${duration})`
 }
 
-/** Names the pending and unannounced Services whose cause is printed in another section, and refers to that section. */
+/**
+ * Names the pending and unannounced Services whose cause is printed in another section, and refers to that section, as
+ * in `Service shop/web (…): see CODE under NODES`.
+ */
 function listServiceCauseReferences({ services: rows, findings, at }: StatusResponse): readonly string[] {
   const down = new Map(
     rows.filter(({ state }) => state === 'Pending' || state === 'NotAnnounced').map((row) => [row.service, row]),
@@ -264,6 +268,7 @@ function listLines(title: string, rest: readonly string[] = []): SectionSummary 
 }
 
 function summarizePools({ pools: rows, configured, unreadable }: StatusResponse): SectionSummary {
+  // Without valid pools, the last known good ones may still be in use. If those cannot be read, the pools are unknown.
   const unknownReason = unreadable?.Configuration ?? (configured ? undefined : unreadable?.LastGoodConfig)
   if (unknownReason) return { title: 'POOLS', summary: 'unknown' }
   if (!configured && rows.length === 0) return { title: 'POOLS', summary: 'none in use' }
