@@ -100,7 +100,8 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
   // Without a shared Service, GlobalServices are listed only to find out whether their CRD is missing.
   if (!hasSharedService(view)) delete failures.reasons.GlobalService
 
-  const currentReport = failures.reasons.ControllerReport === undefined ? report : null
+  const isReportCurrent = failures.reasons.ControllerReport === undefined
+  const currentReport = isReportCurrent ? report : null
   const facts = await collectCliFacts(cluster, {
     objects,
     failures,
@@ -111,8 +112,9 @@ export async function readCluster(cluster: Cluster, clock: Clock, options: ReadO
     endpoints,
   })
 
+  const hasUnreadableInputs = Object.keys(failures.reasons).length > 0
   const sources = {
-    view: { ...view, ...(Object.keys(failures.reasons).length > 0 && { unreadable: failures.reasons }) },
+    view: { ...view, ...(hasUnreadableInputs && { unreadable: failures.reasons }) },
     cluster: facts,
     listNetworkPolicies: (tenant: string) => listNetworkPolicies(cluster, tenant),
     mayHavePluginPolicies: () => mayHavePluginPolicies(cluster),
@@ -145,16 +147,19 @@ export function dropOutdatedPods(
   const { report, isFresh } = controller
   if (!report || isFresh) return controller
 
-  const isServed = endpoints.some(({ canServe }) => canServe)
+  const hasReadyEndpointNow = endpoints.some(({ canServe }) => canServe)
   const backends = report.backends.filter((entry) => {
-    if (entry.service !== `${namespace}/${name}`) return true
+    const isOtherService = entry.service !== `${namespace}/${name}`
+    if (isOtherService) return true
 
     const hadReadyPod = entry.backends.pods.some(({ isReady }) => isReady)
-    return hadReadyPod === isServed
+    const isStillAccurate = hadReadyPod === hasReadyEndpointNow
+    return isStillAccurate
   })
   return { ...controller, report: { ...report, backends } }
 }
 
+/** Returns the warnings that apply. Each entry below is a message if its problem exists, and otherwise no string. */
 function listWarnings({ missingLeader, report }: ControllerState, failures: ReadFailures): readonly string[] {
   const { Lease: leaseProblem, ControllerReport: reportProblem, LastGoodConfig: lastGoodProblem } = failures.reasons
   const reportConsequence = report

@@ -77,14 +77,13 @@ export async function readControllerState(
 
   const isLeaseKnown = failures.reasons.Lease === undefined
   const nowMs = getClusterTimeMs(cluster, clock)
-  // The former leader's report stays valid until its successor has had the time to publish one.
+  const isReportFromLeader = leader?.identity === report?.leader
   const isHandover =
-    isLeaseKnown &&
-    leader?.identity !== report?.leader &&
-    (await isLeaderChanging(cluster, { hasLeader: leader !== null, nowMs }))
+    isLeaseKnown && !isReportFromLeader && (await isLeaderChanging(cluster, { hasLeader: leader !== null, nowMs }))
 
+  // During a handover, the former leader's report stays valid and the lack of a leader is no problem. The report's
+  // author is therefore compared with the leader only once it is settled who leads.
   const isLeaderSettled = isLeaseKnown && !isHandover
-
   const problem = checkReport(report, { nowMs, publishedMs, ...(isLeaderSettled && { leader }) })
   if (problem !== null) failures.reasons.ControllerReport ??= problem
 
@@ -109,7 +108,8 @@ function checkReport(
   if (!report) return `the controller has not published its report (ConfigMap ${CONTROLLER_REPORT_CONFIG_MAP})`
 
   const stale = `the controller's report is stale: it is ${formatApproximateAge(publishedMs, nowMs)} old`
-  if (leader !== undefined && leader?.identity !== report.leader) return `${stale}, and comes from a former leader`
+  const isLeaderKnown = leader !== undefined
+  if (isLeaderKnown && leader?.identity !== report.leader) return `${stale}, and comes from a former leader`
   return Math.abs(nowMs - publishedMs) > MAX_REPORT_AGE_MS ? stale : null
 }
 

@@ -242,25 +242,29 @@ function summarizeNodes({ nodes: rows, findings, configured, unreadable }: Statu
     return { title: 'NODES', summary: 'unknown' }
   }
 
-  // A drain or a NotReady condition that already has a finding is not listed a second time.
-  const optOuts = findings.filter(
+  // Each node that has opted out of announcing gets a line with its reasons. A drain or a NotReady condition that
+  // already has a finding is removed from the node's row first, so that it is not listed a second time.
+  const optOutFindings = findings.filter(
     ({ code }) => code === 'nodeDrained' || code === 'undrainForgotten' || code === 'nodeNotReady',
   )
-  const described = new Set(optOuts.flatMap((finding) => getAffectedObjectNames(finding, 'Node')))
+  const nodesWithFinding = new Set(optOutFindings.flatMap((finding) => getAffectedObjectNames(finding, 'Node')))
   const rest = rows.flatMap((row) => {
-    const undescribed = described.has(row.name) ? { ...row, drained: null, lastResort: undefined } : row
-    const reasons = listNodeOptOutReasons(undescribed)
+    const remainder = nodesWithFinding.has(row.name) ? { ...row, drained: null, lastResort: undefined } : row
+    const reasons = listNodeOptOutReasons(remainder)
     return reasons.length > 0 ? `${row.name} ${reasons.join(', ')}` : []
   })
 
-  const ability =
-    unreadable?.Pod === undefined
-      ? 'can announce'
-      : 'can announce if their speakers are running (the Pods could not be read)'
-  const able = new Set(rows.filter(canNodeAnnounce).map(({ name }) => name))
-  const bgpOnly = able.intersection(listBgpOnlyNodes(findings)).size
-  const suffix = bgpOnly === 0 ? '' : `, ${bgpOnly} more only by BGP`
-  return { title: 'NODES', summary: `${able.size - bgpOnly} of ${rows.length} ${ability}${suffix}`, rest }
+  // An example of the summary is "3 of 5 can announce, 1 more only by BGP".
+  const announcers = new Set(rows.filter(canNodeAnnounce).map(({ name }) => name))
+  const bgpOnlyCount = announcers.intersection(listBgpOnlyNodes(findings)).size
+  const unrestrictedCount = announcers.size - bgpOnlyCount
+
+  const arePodsKnown = unreadable?.Pod === undefined
+  const ability = arePodsKnown
+    ? 'can announce'
+    : 'can announce if their speakers are running (the Pods could not be read)'
+  const suffix = bgpOnlyCount === 0 ? '' : `, ${bgpOnlyCount} more only by BGP`
+  return { title: 'NODES', summary: `${unrestrictedCount} of ${rows.length} ${ability}${suffix}`, rest }
 }
 
 function listLines(title: string, rest: readonly string[] = []): SectionSummary | null {
@@ -293,6 +297,7 @@ function formatFirstRows<Row>(rows: readonly Row[], format: (row: Row) => string
   return omitted > 0 ? [...lines, `and ${omitted} more; use -o json to list all`] : lines
 }
 
+/** Renders one usage line for each IP family of a pool. Only the first has the pool's name, padded to `width`. */
 function renderPoolLines({ name, ipv4, ipv6 }: PoolStatusRow, width: number): readonly string[] {
   const families = [
     ['IPv4', ipv4],
