@@ -69,22 +69,25 @@ function renderFindings(
   return [title, ...renderTerminalFindings(items, layout)]
 }
 
-/** Joins steps with the same title, and replaces each fact that restates a printed problem by a reference to it. */
+/**
+ * Joins steps with the same title, and shortens each fact that restates a problem which is already printed above the
+ * steps: as a finding, or in the summary. `fact.restates` is the code of that problem.
+ */
 function condenseSteps({ steps, findings, code, symptom }: ExplainResponse): readonly ExplainStep[] {
-  const printed = new Set<string>(findings.map((finding) => finding.code))
+  const findingCodes = new Set<string>(findings.map((finding) => finding.code))
+  const summaryCode = symptom ?? code
   const errors = findings.filter(({ severity }) => severity === 'error')
-  // A root cause replaces the finding that has the response's own code.
-  const rootCauses = [...new Set(errors.map((finding) => finding.code))].join(', ')
+  const errorCodes = [...new Set(errors.map((finding) => finding.code))].join(', ')
 
+  const referTo = (codes: string) => `has the problem described above (${codes})`
   const condense = (fact: ExplainFact) => {
     const { restates } = fact
     if (restates === undefined) return fact
+    if (findingCodes.has(restates)) return { ...fact, text: referTo(restates) }
+    if (restates !== summaryCode) return fact
 
-    const isDescribedAbove = restates === (symptom ?? code) || printed.has(restates)
-    if (!isDescribedAbove) return fact
-
-    const codes = printed.has(restates) ? restates : rootCauses
-    return { ...fact, text: codes === '' ? 'see the summary above' : `has the problem described above (${codes})` }
+    // The problem of the summary has no finding of its own. Any errors among the findings are its root causes.
+    return { ...fact, text: errorCodes === '' ? 'see the summary above' : referTo(errorCodes) }
   }
 
   return [...Map.groupBy(steps, ({ title }) => title)].map(([title, group]) => ({

@@ -86,7 +86,8 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
   }
 
   const endpoints = view.endpointSlices && countEndpoints(view.endpointSlices)
-  const needsNoEndpoints =
+  // A Service may ask to be announced without ready endpoints. Their absence is then not a problem.
+  const toleratesNoEndpoints =
     endpoints?.ready === 0 &&
     isAnnouncedWithoutEndpoints({
       annotations: view.service.metadata?.annotations ?? {},
@@ -96,7 +97,7 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
     })
 
   const endpointFacts: ExplainFact[] = []
-  if (endpoints) endpointFacts.push(needsNoEndpoints ? WITHOUT_ENDPOINTS_FACT : describeEndpoints(endpoints))
+  if (endpoints) endpointFacts.push(toleratesNoEndpoints ? WITHOUT_ENDPOINTS_FACT : describeEndpoints(endpoints))
   const steps = [
     { title: 'Address', facts: [describeAddress(view.service)] },
     { title: 'Announcement', facts: describeAnnouncement(view.service) },
@@ -104,19 +105,23 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
     { title: 'Not checked', facts: [LIMITED_VIEW, ...view.missingPermissions].map((text) => buildFact('note', text)) },
   ].filter(({ facts }) => facts.length > 0)
 
-  const verdict = evaluateService(view.service, needsNoEndpoints ? null : endpoints)
+  // The Events of the data path probes are consulted only if the Service itself shows no problem.
+  const verdict = evaluateService(view.service, toleratesNoEndpoints ? null : endpoints)
   const probeFailure = verdict.isUnhealthy ? null : findDataPathFailure(view, nowMs)
   return { ...base, found: true, ...(probeFailure ?? verdict), steps, history: listHistory(view) }
 }
 
 /** Returns the failure of a data path probe, unless a later Event reports a recovery or a new announcing node. */
 function findDataPathFailure({ service, events }: TenantView, nowMs: number): Verdict | null {
-  if (service?.metadata?.annotations?.[DATA_PATH_PROBE_ANNOTATION]?.toLowerCase() === 'false') return null
+  const areProbesDisabled = service?.metadata?.annotations?.[DATA_PATH_PROBE_ANNOTATION]?.toLowerCase() === 'false'
+  if (areProbesDisabled) return null
 
+  // A speaker repeats the Event while a failure persists, so an Event that is overdue for its repetition is ignored.
+  const maxAgeMs = DATA_PATH_EVENT_INTERVAL_MS + DATA_PATH_REPORT_INTERVAL_MS
   const last = (events ?? [])
     .filter((event) => (event.involvedObject?.uid ?? '') === (service?.metadata?.uid ?? ''))
     .filter((event) => ['DataPathFailed', 'DataPathRecovered', 'nodeAssigned'].includes(truncate(event.reason)))
-    .filter((event) => nowMs - getTimeMs(event) <= DATA_PATH_EVENT_INTERVAL_MS + DATA_PATH_REPORT_INTERVAL_MS)
+    .filter((event) => nowMs - getTimeMs(event) <= maxAgeMs)
     .toSorted((a, b) => getTimeMs(a) - getTimeMs(b))
     .at(-1)
   if (last?.reason !== 'DataPathFailed') return null
@@ -129,6 +134,10 @@ function getTimeMs(event: Json<CoreV1Event>): number {
   return readServerTimeMs(event, 'lastTimestamp', event.lastTimestamp ?? event.eventTime)
 }
 
+/**
+ * Returns the first problem of a Service, checking its type, address, announcement and endpoints in turn. `endpoints`
+ * is null if they are unknown or do not matter.
+ */
 function evaluateService(service: Json<V1Service>, endpoints: EndpointCount | null): Verdict {
   const addresses = listAddresses(service).join(', ')
   const assigned = readCondition(service, ADDRESS_ASSIGNED_CONDITION)
