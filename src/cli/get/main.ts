@@ -94,6 +94,7 @@ async function printListing(
 ): Promise<void> {
   const { output, allNamespaces = false } = options
 
+  // As in kubectl, a named object is printed by itself, and any other result as a list.
   const structured = await formatStructuredOutput(query.name ? listing.items[0] : { items: listing.items }, output)
   if (structured !== null) {
     io.write(structured)
