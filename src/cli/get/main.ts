@@ -74,10 +74,16 @@ export async function runGet(context: CommandContext, args: readonly string[], o
   const { listing, warnings, status, isUnapplied } = await readListing(cluster, clock, query)
   for (const warning of warnings) io.warn(`Warning: ${warning}`)
 
-  if (query.name !== '' && listing.items.length === 0) {
-    const problem = isUnapplied
-      ? `exists, but its current spec is not applied. To see why, run: ${context.formatCommand('explain', query.kind, query.name)}`
-      : `not found${formatScope(query)}${await suggestOtherNamespaces(context, cluster, query)}`
+  const isNamedObjectMissing = query.name !== '' && listing.items.length === 0
+  if (isNamedObjectMissing) {
+    let problem: string
+    if (isUnapplied) {
+      const explainCommand = context.formatCommand('explain', query.kind, query.name)
+      problem = `exists, but its current spec is not applied. To see why, run: ${explainCommand}`
+    } else {
+      const hint = await suggestOtherNamespaces(context, cluster, query)
+      problem = `not found${formatScope(query)}${hint}`
+    }
     io.warn(`error: ${getNoun(query)} ${quoteUserString(query.name)} ${problem}`)
     return EXIT_CODE.problemsFound
   }
@@ -105,7 +111,8 @@ async function printListing(
     for (const name of listing.names) io.print(`${RESOURCE_NAMES[query.kind]}/${name}`)
   } else {
     const table = listing.render({ isWide: output === 'wide', hasNamespace: allNamespaces })
-    io.write(options.headers === false ? table.slice(table.indexOf('\n') + 1) : table)
+    const firstRowIndex = table.indexOf('\n') + 1
+    io.write(options.headers === false ? table.slice(firstRowIndex) : table)
   }
 }
 
@@ -135,6 +142,10 @@ function resolveQuery({ kind, name }: Readonly<{ kind: Kind; name: string }>, na
   return { kind, ...parseNamespacedName(`service/${name}`, namespace) }
 }
 
+/**
+ * Reads the cluster and selects the rows for a query. A user who may not read the whole cluster can still list
+ * Services, with fewer details. For any other kind, such a user gets the Forbidden error.
+ */
 async function readListing(cluster: Cluster, clock: Clock, query: Query): Promise<Result> {
   let reading: ClusterReading
   try {
@@ -154,10 +165,10 @@ async function readListing(cluster: Cluster, clock: Clock, query: Query): Promis
   }
 
   const { view } = reading.sources
-  const { rows, cells } = INPUTS[query.kind]
-  const reason = findUnreadableReason(view, ...rows)
+  const { rows: requiredInputs, cells: optionalInputs } = INPUTS[query.kind]
+  const reason = findUnreadableReason(view, ...requiredInputs)
   if (reason !== undefined) throw new OperationalError({ code: 'unread' }, reason)
-  const unreadable = cells.flatMap((input) => view.unreadable?.[input] ?? [])
+  const unreadable = optionalInputs.flatMap((input) => view.unreadable?.[input] ?? [])
 
   return {
     listing: await buildListing(reading, query),
@@ -224,7 +235,8 @@ async function readTenantServiceRows({ api }: Cluster, namespace: string): Promi
 
     const current = parseServiceStatus(object)
     const hasClass = Boolean(raw.spec.loadBalancerClass)
-    if (hasClass && current.condition === null && current.pool === null) return []
+    const isMarkedByController = current.condition !== null || current.pool !== null
+    if (hasClass && !isMarkedByController) return []
 
     const key = `${object.metadata.namespace}/${object.metadata.name}`
     return buildServiceRow({ service: { key }, current, object })

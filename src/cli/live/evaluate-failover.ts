@@ -34,11 +34,15 @@ export function evaluateFailover({
     return { ok: false, reason: 'the Service stayed on the drained node, so there was no failover' }
   }
 
+  // An announcement is `unreported` if the drained speaker does not list it as remaining, and no other node reports it.
   if (handovers.some(({ outcome }) => outcome === 'unreported')) {
-    if (report.remaining > report.listed.length) {
+    const isListTruncated = report.remaining > report.listed.length
+    if (isListTruncated) {
       return { ok: false, reason: 'no other node has reported the Service, so it may have stayed on the drained node' }
     }
-    if (outcomes.some(({ node }) => node !== null)) {
+
+    const isProbedFromNode = outcomes.some(({ node }) => node !== null)
+    if (isProbedFromNode) {
       return {
         ok: false,
         reason:
@@ -47,6 +51,7 @@ export function evaluateFailover({
     }
   }
 
+  // A node that has taken over the address no longer sees it as a client does, so its probe does not count.
   const successors = new Set(handovers.flatMap((handover) => (handover.outcome === 'moved' ? handover.nodes : [])))
   const clients = outcomes.filter(({ node }) => node === null || !successors.has(node))
   if (clients.length === 0) {
@@ -59,9 +64,8 @@ export function evaluateFailover({
   const measured = clients.filter((outcome) => 'result' in outcome)
   if (measured.length === 0) return { ok: false, reason: describeProbeErrors(clients) }
 
-  const [worst] = measured
-    .filter(({ latestStartMs }) => latestStartMs <= drainStartMs)
-    .toSorted((a, b) => b.result.longestOutageMs - a.result.longestOutageMs)
+  const startedBeforeDrain = measured.filter(({ latestStartMs }) => latestStartMs <= drainStartMs)
+  const [worst] = startedBeforeDrain.toSorted((a, b) => b.result.longestOutageMs - a.result.longestOutageMs)
   if (!worst) return { ok: false, reason: 'the probe may have started after the drain and missed the failover' }
   return { ok: true, node: worst.node, result: worst.result }
 }
