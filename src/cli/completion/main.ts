@@ -21,7 +21,8 @@ export async function printCompletions(program: Command, words: readonly string[
   const plan = planCompletion(program, words)
 
   try {
-    // This applies the connection flags that have been typed, such as --context.
+    // This applies the connection flags that have been typed, such as --context. The line is still incomplete, so usage
+    // errors are ignored.
     program.configureOutput({ writeErr: () => {} }).parseOptions(words.slice(0, -1))
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error

@@ -70,6 +70,7 @@ function scanWords(program: Command, words: readonly string[]) {
     }
     if (/^-./.test(word)) {
       const option = findOption(command, word)
+      // In commander, `required` means that the flag takes a value.
       pendingOption = option?.required ? option : undefined
       continue
     }

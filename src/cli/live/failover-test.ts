@@ -185,6 +185,8 @@ async function observeFailover(
 
   try {
     io.showProgress(`starting to probe ${target.address}:${target.port}`)
+    // The probes get a head start. If all of them end during that time, they have failed, and there is no point in
+    // draining.
     const earlyOutcomes = await awaitWithTimeout(clock, PROBE_LEAD_MS, probes)
     if (signal.aborted) throw createInconclusiveError('interrupted; no node was drained')
     if (earlyOutcomes) throw createInconclusiveError(`${describeProbeErrors(earlyOutcomes)}; no node was drained`)
@@ -232,7 +234,8 @@ async function drainTemporarily(
     }
     return drain
   } finally {
-    // If the annotation cannot be read, it is most likely still that of this test.
+    // The annotation of this test begins with its reason. Null means that the annotation is gone or cannot be read. In
+    // the second case, it is most likely still that of this test.
     const annotation = await readDrainAnnotation(cluster, node).catch(() => null)
     const isOwnDrain = annotation === null || annotation.startsWith(`${DRAIN_REASON}, `)
     if (isOwnDrain) await undrainWithRetries(context, cluster, node)

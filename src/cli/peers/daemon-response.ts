@@ -38,6 +38,8 @@ export function filterResponseByPeer(response: unknown, name: string): Unstructu
   const { peers, bfd, routes, suppressedRoutes } = parsePeersResponse(response)
   if (!peers.some((peer) => peer.name === name)) return null
 
+  // The parsed lists have the same order as the raw ones. An item is tested in its parsed form, and the raw item at the
+  // same index is kept.
   const raw = asRecord(response)
   const filterList = (field: keyof PeersResponse, matches: (index: number) => boolean | undefined) => {
     const list = raw[field]
