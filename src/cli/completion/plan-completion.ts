@@ -41,12 +41,18 @@ const FLAG_VALUE_KINDS: ReadonlyMap<string, NameKind> = new Map([
 export function planCompletion(program: Command, words: readonly string[]): CompletionPlan {
   const prefix = words.at(-1) ?? ''
   const { command, positionals, pendingOption } = scanWords(program, words.slice(0, -1))
+
+  // The word is the value of the preceding flag, as in `--context pr`.
   if (pendingOption) return { command, prefix, ...planFlagValue(pendingOption) }
 
+  // The word is a flag with an attached value, as in `--context=pr`.
   const [, flag, value = ''] = /^(-[^=]+)=(.*)$/.exec(prefix) ?? []
   if (flag !== undefined) return { command, prefix: value, ...planFlagValue(findOption(command, flag)) }
+
+  // The word is a subcommand or a positional argument.
   if (!prefix.startsWith('-')) return { command, prefix, ...planArgument(command, positionals) }
 
+  // The word is the name of a flag.
   const help = command.createHelp()
   const options = [...help.visibleOptions(command), ...help.visibleGlobalOptions(command)]
   return {
@@ -99,6 +105,7 @@ function planFlagValue(option: Option | undefined): Pick<CompletionPlan, 'candid
   }
 }
 
+/** Plans the completion of the positional argument that follows `positionals`: fixed words, and names of objects. */
 function planArgument(command: Command, positionals: readonly string[]): Pick<CompletionPlan, 'candidates' | 'names'> {
   const { registeredArguments } = command
   const last = registeredArguments.at(-1)
@@ -112,11 +119,17 @@ function planArgument(command: Command, positionals: readonly string[]): Pick<Co
     ...subcommands.map((subcommand) => ({ value: subcommand.name(), description: subcommand.summary() })),
     ...choices.map((value) => ({ value })),
   ]
-  if (!argument || argument.argChoices) return { candidates }
 
+  const acceptsNames = argument !== undefined && !argument.argChoices
+  if (!acceptsNames) return { candidates }
+
+  // In a command such as `explain KIND NAME`, the first argument selects the names that complete the second.
   if (kindArguments.length > 0) {
+    const isSecond = positionals.length === 1
     const singularKind = positionals[0]?.replace(/s$/, '') ?? ''
-    return { candidates, names: positionals.length === 1 ? KIND_ARGUMENTS.get(singularKind) : undefined }
+    return { candidates, names: isSecond ? KIND_ARGUMENTS.get(singularKind) : undefined }
   }
+
+  // The last entry of `completes` also applies to further arguments.
   return { candidates, names: completes[positionals.length] ?? completes.at(-1) }
 }

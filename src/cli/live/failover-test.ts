@@ -211,7 +211,9 @@ async function runProbe(
 ): Promise<ProbeOutcome> {
   try {
     const result = await client.probe(target, signal)
-    return { node: client.node, result, latestStartMs: clock.monotonicMs() - target.seconds * 1000 }
+    // The probe ran for `target.seconds` and has ended by now, so it cannot have started later than this.
+    const latestStartMs = clock.monotonicMs() - target.seconds * 1000
+    return { node: client.node, result, latestStartMs }
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error
     return { node: client.node, error: describeError(error) }
