@@ -32,6 +32,7 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
   const node = parseNodeName(options.node)
   const cluster = await context.connect()
 
+  // The table needs only some fields, so the speaker is asked to leave out the others, such as the routes.
   const isTable = peer === undefined && !isStructuredFormat(output)
   const params = isTable ? { only: 'node,peers,suppressedRoutes,conflictCheckFailure' } : {}
 
@@ -41,6 +42,7 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
   } catch (error) {
     if (!(error instanceof LiveApiError)) throw error
 
+    // The speaker cannot be queried, so fall back to the BGPSessionStates. A node without any may be a mistyped name.
     const namespace = await cluster.findMetallbNamespace()
     const sessionStates = await listObjects(cluster.api, BGP_SESSION_STATES, { namespace })
     const sessions = sessionStates.flatMap(parseSessionRow)

@@ -62,6 +62,7 @@ function buildSessionRows(peer: PeerEntry, nowMs: number): DetailRow[] {
   const lastDown = formatLastError(peer.lastDown, nowMs)
   const error = formatLastError(peer.lastError, nowMs)
   const dialBlocker = formatDialBlocker(peer)
+  // An unnumbered peer is configured by its interface, and its address is discovered.
   const discoveredAddress = peer.interface ? peer.remote?.address || (peer.address ?? '') : ''
 
   return [

@@ -21,6 +21,9 @@ const SEQUENCE_STEP = 5
 /**
  * Returns the prefix list entries for the routes of one IP family that the BGPAdvertisements produce, sorted by
  * address. Without any BGPAdvertisement, assumes a host route for every pool address.
+ *
+ * For example, the pool 192.0.2.10-192.0.2.20 with aggregation length 28 produces the routes 192.0.2.0/28 and
+ * 192.0.2.16/28. One entry permits both: the prefix 192.0.2.0/27 with `routeBits` 28.
  */
 export function computePrefixListEntries(
   { pools, bgpByPool }: ConfigModel,
@@ -28,6 +31,7 @@ export function computePrefixListEntries(
   hasAdvertisements: boolean,
 ): PrefixListEntry[] {
   const lengthField = family === 'ipv4' ? 'aggregationLength' : 'aggregationLengthV6'
+  // For each address range and aggregation length of a pool, find the range that its routes cover.
   const announced = pools.flatMap(({ name, blocks }) => {
     const lengths = hasAdvertisements
       ? (bgpByPool.get(name) ?? []).map((advertisement) => advertisement[lengthField])
@@ -38,6 +42,7 @@ export function computePrefixListEntries(
     )
   })
 
+  // An entry permits only one route length, so ranges are merged only with those of the same length.
   const byLength = Map.groupBy(announced, ({ routeBits }) => routeBits)
   const permitted = [...byLength].flatMap(([routeBits, group]) => {
     const mergedRanges = mergeRanges(group.map(({ range }) => range))
@@ -104,11 +109,16 @@ export function formatPrefixLists(model: ConfigModel, hasAdvertisements: boolean
   return lists.map(({ family, permitted }) => (permitted.length === 0 ? '' : format(family, permitted))).join('')
 }
 
-/** Formats a prefix list for FRR or Cisco IOS, which share this syntax. */
+/**
+ * Formats a prefix list for FRR or Cisco IOS, which share this syntax. An example of a line is
+ * `ip prefix-list metallb-ipv4 seq 5 permit 192.0.2.0/24 ge 28 le 28`.
+ */
 function formatFrrPrefixList(family: IpFamily, permitted: readonly PrefixListEntry[]): string {
   const command = family === 'ipv4' ? 'ip' : 'ipv6'
   const lines = permitted.map(({ prefix, routeBits }, index) => {
     const sequence = (index + 1) * SEQUENCE_STEP
+    // Without ge and le, an entry matches only the prefix itself. With only ge, it matches all lengths up to a host
+    // route.
     const upperBound = routeBits < ADDRESS_BITS[family] ? ` le ${routeBits}` : ''
     const lengths = prefix.prefixBits === routeBits ? '' : ` ge ${routeBits}${upperBound}`
     return `${command} prefix-list metallb-${family} seq ${sequence} permit ${formatCidr(prefix)}${lengths}\n`
