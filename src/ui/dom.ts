@@ -49,7 +49,7 @@ export function redrawIfChanged(container: HTMLElement, data: unknown, draw: () 
   lastRendered.set(container, text)
 
   const active = document.activeElement
-  const focused = active && container.contains(active) ? active.getAttribute('href') : null
+  const focusedHref = active && container.contains(active) ? active.getAttribute('href') : null
   const wereOpen = Array.from(container.querySelectorAll('details'), ({ open }) => open)
 
   container.replaceChildren(...draw())
@@ -57,7 +57,7 @@ export function redrawIfChanged(container: HTMLElement, data: unknown, draw: () 
   for (const [index, details] of container.querySelectorAll('details').entries()) {
     details.open = wereOpen[index] ?? false
   }
-  if (focused !== null) findAnchorsByHref(focused, container)[0]?.focus({ preventScroll: true })
+  if (focusedHref !== null) findAnchorsByHref(focusedHref, container)[0]?.focus({ preventScroll: true })
 }
 
 /** Returns the hyperlinks inside the web UI element `container` that have the given `href`. */

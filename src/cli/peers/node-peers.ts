@@ -50,7 +50,8 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
 
     io.warn(`Warning: routes and timers are not shown: ${error.message}`)
     const hasSessions = await printSessionStates(context, sessions, { ...options, node })
-    return hasSessions && error.kind.code === 'missingPermission' ? EXIT_CODE.ok : EXIT_CODE.fatal
+    const onlyLacksRole = error.kind.code === 'missingPermission'
+    return hasSessions && onlyLacksRole ? EXIT_CODE.ok : EXIT_CODE.fatal
   }
 
   const selected = peer === undefined ? response : filterResponseByPeer(response, peer)
@@ -73,10 +74,16 @@ async function rejectUnknownNode(
   cluster: Cluster,
   { node, sessions }: Readonly<{ node: string; sessions: readonly BgpSessionStatusRow[] }>,
 ): Promise<void> {
-  const session = sessions.find(({ peer }) => peer === node)
-  if (session && (await ignoreForbidden(getObject(cluster.api, NODES, { name: node }))) === null) {
-    throw createUsageError(`${node} is a BGPPeer, not a node; run: ${formatCommand('peers', session.node, node)}`)
+  const sessionWithThatPeer = sessions.find(({ peer }) => peer === node)
+  if (sessionWithThatPeer) {
+    const nodeObject = await ignoreForbidden(getObject(cluster.api, NODES, { name: node }))
+    if (nodeObject === null) {
+      const command = formatCommand('peers', sessionWithThatPeer.node, node)
+      throw createUsageError(`${node} is a BGPPeer, not a node; run: ${command}`)
+    }
   }
+
+  // A user who may not read Nodes gets the benefit of the doubt.
   await ignoreForbidden(requireNode(cluster, node))
 }
 

@@ -57,6 +57,7 @@ function renderDetailSection(title: string, rows: readonly DetailRow[]): string 
   return `${sanitizeForTerminal(title)}\n${lines.join('')}\n`
 }
 
+/** Returns the rows about a session. A row with the value '' is not shown, which is used to hide repeated information. */
 function buildSessionRows(peer: PeerEntry, nowMs: number): DetailRow[] {
   const { since } = peer
   const lastDown = formatLastError(peer.lastDown, nowMs)
@@ -113,12 +114,15 @@ function formatAttempts({ attempts, flaps }: PeerEntry): string {
 function buildTimerRows(peer: PeerEntry): DetailRow[] {
   const { leftMs, holdMs, keepaliveMs, peerHoldMs, offeredHoldMs } = peer.timers
   const remaining = Object.entries(leftMs)
+
+  // Each side offers a hold time in its OPEN. The peer's offer and the negotiated timers are null until that exchange.
+  const isNegotiated = typeof holdMs === 'number'
   const negotiated = `hold ${formatSeconds(holdMs)}, keepalive ${formatSeconds(keepaliveMs)}`
   const offers = [`local ${formatSeconds(offeredHoldMs)}`]
   if (typeof peerHoldMs === 'number') offers.push(`remote ${formatSeconds(peerHoldMs)}`)
 
   return [
-    ['timers', typeof holdMs === 'number' ? negotiated : ''],
+    ['timers', isNegotiated ? negotiated : ''],
     ['hold time', offers.join(', ')],
     ['keepalive time', peer.keepaliveTimeMs ? formatSeconds(peer.keepaliveTimeMs) : ''],
     ['connect time', peer.connectTimeMs ? formatSeconds(peer.connectTimeMs) : ''],

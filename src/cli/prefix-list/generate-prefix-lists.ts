@@ -82,12 +82,13 @@ export function rangeToCidrs({ family, first, last }: IpRange): Cidr[] {
   const prefixes: Cidr[] = []
   let start = first
   while (start <= last) {
-    // Find the largest CIDR that begins at `start` and ends within the range.
-    const isInside = (bits: number) =>
-      maskIp({ family, bits: start }, bits).bits === start &&
-      convertCidrToRange({ family, first: start, prefixBits: bits }).last <= last
+    // Find the largest CIDR that begins at `start` and ends within the range, by widening a single address bit by bit.
+    const fits = (length: number) => {
+      const isAligned = maskIp({ family, bits: start }, length).bits === start
+      return isAligned && convertCidrToRange({ family, first: start, prefixBits: length }).last <= last
+    }
     let prefixBits: number = ADDRESS_BITS[family]
-    while (prefixBits > 0 && isInside(prefixBits - 1)) prefixBits--
+    while (prefixBits > 0 && fits(prefixBits - 1)) prefixBits--
 
     const prefix = { family, first: start, prefixBits }
     prefixes.push(prefix)
