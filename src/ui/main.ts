@@ -57,7 +57,7 @@ const search = requireElementById('search')
 let status: UiStatusResponse | null = null
 /** Whether the latest request for the status has failed. */
 let isOutdated = false
-/** Undefined until the first response. */
+/** Undefined until the first response, and null if the Events could not be read. */
 let moves: readonly AnnouncerChangeRow[] | null | undefined
 let currentExplanation: ExplainResponse | null = null
 let lastDetailsPollMs = Number.NEGATIVE_INFINITY

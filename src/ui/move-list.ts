@@ -21,6 +21,8 @@ export function renderMoveList(
     return [createMutedParagraph('It is unknown which Services moved between nodes, because Events could not be read.')]
   }
 
+  // The selected name is that of a Service, an address or a node, and is tried as each of them. An address stands for
+  // the Services that use it.
   const isFiltered = ['service', 'address', 'node'].includes(kind)
   const addressUsers = services.filter((row) => row.addresses.includes(name)).map((row) => row.service)
   const serviceNames = new Set([name, ...addressUsers])

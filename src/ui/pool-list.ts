@@ -43,6 +43,7 @@ function renderUsageBar(usage: PoolUtilization | null, family: string): DomChild
   if (!usage) return ''
 
   const { used, total, unavailable = 0 } = usage
+  // The total is null if the pool is too large to count, and the fraction is then 0.
   const fraction = (used + unavailable) / (total ?? Number.POSITIVE_INFINITY)
   const level = createElement('span', { class: fraction >= 1 ? 'full' : null })
   // A few addresses of a large pool must still look different from none.

@@ -44,6 +44,8 @@ const CODE_TITLES = new Map(
 
 /** Formats an error code as a headline: `poolExhausted` becomes `Pool exhausted`, and `bfdDown` becomes `BFD down`. */
 export function formatCodeTitle(code: string): string {
+  // The first pattern finds the boundaries between the words in camel case. The second restores acronyms, including
+  // forms such as IPs and IPv4.
   const words = code.replaceAll(/(?<=[a-z\d])(?=[A-Z])|(?<=IP)(?=[A-Z])/g, ' ').toLowerCase()
   const title = words.replaceAll(/\b(?:arp|asn|bfd|bgp|crd|dns|ebgp|ip|l2|mtu)(?=(?:s|v[46])?\b)/g, (word) =>
     word.toUpperCase(),
