@@ -66,6 +66,7 @@ function getCurrentSelection(): UiSelection {
   return parseSelection(location.hash)
 }
 
+/** Brings all parts of the page up to date. Each part is redrawn only if the data that it shows has changed. */
 function draw(): void {
   if (!status) return
 
@@ -95,19 +96,23 @@ function draw(): void {
 
   drawDetailPanel(currentStatus, selection)
 
+  // Mark the links to the selected object, and no others.
   for (const link of document.querySelectorAll('a[aria-current]')) link.removeAttribute('aria-current')
-  if (selection.kind !== '') {
+  const hasSelection = selection.kind !== ''
+  if (hasSelection) {
     for (const link of findAnchorsByHref(location.hash)) link.setAttribute('aria-current', 'true')
   }
 }
 
+/** Draws the explanation of the selected object, or the overview of the cluster if nothing is selected. */
 function drawDetailPanel(currentStatus: UiStatusResponse, { kind, name }: UiSelection): void {
+  const showsCluster = kind === ''
   const kindLabel = kind === 'peer' ? 'BGPPeer' : capitalize(kind)
-  requireElementById('answer-title').textContent = kind === '' ? 'Cluster' : `${kindLabel} ${name}`
+  requireElementById('answer-title').textContent = showsCluster ? 'Cluster' : `${kindLabel} ${name}`
 
   const redraw = (data: unknown, render: () => readonly DomChild[]) =>
     redrawIfChanged(requireElementById('answer-text'), [kind, name, data], render)
-  if (kind === '') {
+  if (showsCluster) {
     const data = pickClusterPanelData(currentStatus)
     redraw(data, () => renderClusterPanel(data))
   } else {
@@ -242,12 +247,16 @@ function renderEdges(edges: readonly TopologyEdge[], left: Element, right: Eleme
     const ends = measureMiddles(right)
 
     const paths = edges.map(({ from, to, isUp, isHighlighted }) => {
-      const y1 = starts[from]
-      const y2 = ends[to]
+      const startY = starts[from]
+      const endY = ends[to]
+      const middleX = width / 2
+      // This cubic Bézier curve is S-shaped: it leaves the left vertex and reaches the right one horizontally.
+      const curve = `M0 ${startY}C${middleX} ${startY} ${middleX} ${endY} ${width} ${endY}`
+
       const state = isUp ? 'up' : 'down'
       return createSvgElement('path', {
         class: isHighlighted ? `${state} on` : state,
-        d: `M0 ${y1}C${width / 2} ${y1} ${width / 2} ${y2} ${width} ${y2}`,
+        d: curve,
       })
     })
     drawing.replaceChildren(...paths)

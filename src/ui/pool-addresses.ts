@@ -75,7 +75,9 @@ export function listPoolAddresses({
 function describeAddress(address: string, rows: readonly ServiceStatusRow[], hasConflict: boolean): UsedAddress {
   const users = rows.map(({ service }) => service).join(', ')
   const isShared = rows.length > 1
-  const href = isShared || hasConflict ? buildSelectionHref('address', address) : buildSelectionHref('service', users)
+  // With a single Service, `users` is the name of that Service, and the link leads to it.
+  const linksToAddress = isShared || hasConflict
+  const href = linksToAddress ? buildSelectionHref('address', address) : buildSelectionHref('service', users)
 
   if (hasConflict || rows.some(isServiceUnhealthy)) {
     return { address, label: hasConflict ? 'in conflict' : 'unhealthy', isFaulty: true, users, href }

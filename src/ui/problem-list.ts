@@ -31,21 +31,24 @@ export function renderProblemList(
   const shown = findings.toSorted(compareFindings).slice(0, MAX_FINDINGS)
   const lastError = shown.findLast(({ severity }) => severity === 'error')
   // The remediation is shown once: below the last error, or at the top if there is no error.
-  const fix = remediation ? renderFix(remediation) : []
+  const remediationElements = remediation ? renderFix(remediation) : []
 
-  // A code may come from a condition that anyone wrote, and so may be `constructor`.
+  // A Map is needed because a code may come from a condition that anyone wrote. Looking up the code `constructor` in a
+  // plain object would find a function.
   const docsByCode = new Map(Object.entries(codeDocs))
   const items = shown.map((finding) => {
     const docs = docsByCode.get(finding.code) ?? []
-    if (remediation && finding.severity === 'error') {
-      return renderProblem({ ...finding, fix: remediation.fix }, finding === lastError ? fix : [], docs)
-    }
-    return renderProblem(finding, renderCommands(finding), docs)
+    const isCoveredByRemediation = remediation && finding.severity === 'error'
+    if (!isCoveredByRemediation) return renderProblem(finding, renderCommands(finding), docs)
+
+    // The error counts as having a fix, even if the command is displayed below a later error.
+    const commands = finding === lastError ? remediationElements : []
+    return renderProblem({ ...finding, fix: remediation.fix }, commands, docs)
   })
 
   const omitted = findings.length - shown.length
   return [
-    ...(lastError ? [] : fix),
+    ...(lastError ? [] : remediationElements),
     ...items,
     omitted > 0
       ? createMutedParagraph(`${omitted} more are not shown. Run kubectl metallb status -o json to list all.`)

@@ -15,11 +15,14 @@ export function renderServiceList(rows: readonly ServiceStatusRow[]): readonly D
   return rows.map((row) => createElement('li', {}, renderServiceLink(row)))
 }
 
+/** Renders the row of a Service: a mark for its state, its name, its addresses, and its problem or else its nodes. */
 function renderServiceLink(row: ServiceStatusRow): DomChild {
-  const { service, state, addresses, balancingTargets, code, check } = row
-  const isUnverified = state === 'Announced' && check !== undefined && check !== 'ok'
+  const { service, state, addresses, balancingTargets, code, check: probeResult } = row
+
+  // An announced Service whose probe has not confirmed it gets the neutral mark of a waiting Service.
+  const isUnverified = state === 'Announced' && probeResult !== undefined && probeResult !== 'ok'
   const { label, mark, tone } = isUnverified
-    ? { ...SERVICE_STATE_LABELS.Assigned, label: PROBE_RESULT_LABELS[check] }
+    ? { ...SERVICE_STATE_LABELS.Assigned, label: PROBE_RESULT_LABELS[probeResult] }
     : getServiceStateLabel(row)
 
   const nodes = balancingTargets ?? listServiceNodes(row)
