@@ -17,7 +17,7 @@ import {
   parseManifestFile,
 } from '../manifests/parse-manifest.ts'
 import { parseYamlDocument } from '../manifests/parse-yaml.ts'
-import { createUnreadablePathError, readManifestsAtPath } from './read-path-arguments.ts'
+import { createUnreadablePathError, type PathErrorHandler, readManifestsAtPath } from './read-path-arguments.ts'
 
 /** Options for loading manifests. `namespace` is the namespace in which metallb.io objects take effect. */
 type ReadPathsOptions = Readonly<{ namespace: string; stdinName?: string; otherObjects?: OtherObjects }>
@@ -50,7 +50,7 @@ export async function loadManifests(
   const contents: NamedFileContent[] = []
   const unreadableFiles: ManifestFile[] = []
   for (const path of paths) {
-    const onUnreadableFile: Parameters<typeof readManifestsAtPath>[1] = ({ kind, message }) => {
+    const onUnreadableFile: PathErrorHandler = ({ kind, message }) => {
       unreadableFiles.push(createUnreadableManifest(kind.path, { severity: 'warning', code: 'unreadable', message }))
     }
 

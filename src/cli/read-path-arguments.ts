@@ -9,7 +9,7 @@ import { describeFileError } from '../manifests/store/errors.ts'
 export type UnreadablePathErrorKind = { code: 'unreadablePath'; path: string }
 
 /** Callback that receives the error for each unreadable file inside a directory. */
-type PathErrorHandler = (error: OperationalError<UnreadablePathErrorKind>) => void
+export type PathErrorHandler = (error: OperationalError<UnreadablePathErrorKind>) => void
 
 /**
  * Yields the contents of the file that a PATH argument names, or of each manifest under a directory. Throws an
