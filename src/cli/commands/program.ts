@@ -28,7 +28,6 @@ export type DaemonSummaries = readonly Readonly<{ name: string; description: str
  * Creates the command tree. `name` is `metallb` or `kubectl metallb`. Parsing throws a CommanderError after it has
  * printed the help or a usage error, and never exits the process.
  */
-
 export function createProgram(name: string, daemons: DaemonSummaries = []): Command {
   const program = defineRootCommand(name)
   const addGroup = (heading: string, commands: readonly Command[], { hidden = false } = {}): void => {

@@ -79,21 +79,24 @@ function condenseSteps({ steps, findings, code, symptom }: ExplainResponse): rea
   const errors = findings.filter(({ severity }) => severity === 'error')
   const errorCodes = [...new Set(errors.map((finding) => finding.code))].join(', ')
 
-  const referTo = (codes: string) => `has the problem described above (${codes})`
   const condense = (fact: ExplainFact) => {
     const { restates } = fact
     if (restates === undefined) return fact
-    if (findingCodes.has(restates)) return { ...fact, text: referTo(restates) }
+    if (findingCodes.has(restates)) return { ...fact, text: formatProblemReference(restates) }
     if (restates !== summaryCode) return fact
 
     // The problem of the summary has no finding of its own. Any errors among the findings are its root causes.
-    return { ...fact, text: errorCodes === '' ? 'see the summary above' : referTo(errorCodes) }
+    return { ...fact, text: errorCodes === '' ? 'see the summary above' : formatProblemReference(errorCodes) }
   }
 
   return [...Map.groupBy(steps, ({ title }) => title)].map(([title, group]) => ({
     title,
     facts: group.flatMap(({ facts }) => facts).map(condense),
   }))
+}
+
+function formatProblemReference(codes: string): string {
+  return `has the problem described above (${codes})`
 }
 
 /** Renders the section of docs/reference/errors.md for an error code as wrapped terminal text. */

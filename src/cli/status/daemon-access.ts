@@ -54,7 +54,6 @@ export function describeUnreportedSpeakers(
   if (!pods || !configurationStates) return null
 
   const states = new Map(configurationStates.map((state) => [state.metadata?.name ?? '', state]))
-  const isUpstreamSpeaker = (pod: Json<V1Pod>) => listUpstreamSpeakerNodes([pod]).length > 0
   const speakers = pods
     .filter((pod) => isSpeakerPod(pod) && isDaemonSetPod(pod) && isRunning(pod))
     .filter((pod) => !isUpstreamSpeaker(pod))
@@ -75,6 +74,11 @@ export function describeUnreportedSpeakers(
   const listed = nodes.toSorted().slice(0, MAX_LISTED_NODES).join(', ')
   const more = omitted > 0 ? ` and ${omitted} more` : ''
   return `a speaker runs on ${listed}${more} but has not written its ConfigurationState. Read its log.`
+}
+
+/** Reports whether a Pod is a speaker of MetalLB itself. */
+function isUpstreamSpeaker(pod: Json<V1Pod>): boolean {
+  return listUpstreamSpeakerNodes([pod]).length > 0
 }
 
 function isRunning(pod: Json<V1Pod>): boolean {
