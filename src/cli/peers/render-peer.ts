@@ -57,7 +57,7 @@ function renderDetailSection(title: string, rows: readonly DetailRow[]): string 
   return `${sanitizeForTerminal(title)}\n${lines.join('')}\n`
 }
 
-/** Returns the rows about a session. A row with the value '' is not shown, which is used to hide repeated information. */
+/** Returns the rows about a session. A row with the value '' is not shown, which hides repeated information. */
 function buildSessionRows(peer: PeerEntry, nowMs: number): DetailRow[] {
   const { since } = peer
   const lastDown = formatLastError(peer.lastDown, nowMs)

@@ -247,7 +247,7 @@ class Lister {
     return store
   }
 
-  /** Passes each listed object to `transform`, and returns the results. An object for which it returns null is left out. */
+  /** Passes each listed object to `transform`, and returns those results that are not null. */
   async #list<T>(
     resource: ApiResource<T>,
     { namespace, ...query }: ListScope,
