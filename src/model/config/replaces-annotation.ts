@@ -77,7 +77,7 @@ export class ReplacementGraph {
     // Add the indirect replacements: if C replaces B and B replaces A, then C also replaces A.
     for (const name of this.#older.keys()) this.#older.set(name, this.#collectReplaced(name))
 
-    // The original MetalLB's speakers do not support the annotation, so nothing is replaced while any of them runs.
+    // The original MetalLB's speakers do not support the annotation, so the webhook ignores it while they run.
     const hasMetallbSpeakers = admission !== undefined && admission.metallbNodes.length > 0
     if (hasMetallbSpeakers) this.#older.clear()
   }

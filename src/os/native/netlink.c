@@ -214,10 +214,7 @@ int netlink_watch_links(void) {
   return netlink_open(NETLINK_ROUTE, SOCK_NONBLOCK, groups);
 }
 
-/*
- * Discards the waiting notifications, and returns whether any of them calls for a new dump. Only a change of a route
- * through a gateway does not. A failed read counts as a change, because it means that notifications were lost.
- */
+/* A failed read counts as a change, because it means that notifications were lost. */
 int netlink_discard(int fd) {
   _Alignas(struct nlmsghdr) uint8_t datagram[1024];
   const struct nlmsghdr *message = (const void *)datagram;

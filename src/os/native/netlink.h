@@ -24,8 +24,8 @@ int netlink_request(int protocol, const uint8_t *request, size_t request_len, ui
 int netlink_watch_links(void);
 
 /*
- * Discards waiting messages. Returns whether a new dump is needed: after any change except that of a route through a
- * gateway, and after lost messages (ENOBUFS).
+ * Discards waiting messages. Returns whether a new dump is needed: after a change, and after lost messages (ENOBUFS).
+ * A route counts as a change only if it is a direct unicast route or replaces another route.
  */
 int netlink_discard(int fd);
 
