@@ -32,7 +32,8 @@ export const CONTROL_PLANE_CHECK: DoctorCheck = defineCheck({
 function checkControlPlane({ controlPlane, overview }: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
   const { reports = [], serviceFindings = [] } = controlPlane ?? {}
 
-  // The statuses of a stale report have been dropped. Their absence does not mean that the Pods are missing.
+  // If the controller's report is stale, its statuses have been dropped. A VIP without statuses would then be reported
+  // as having no Pods, so the VIPs are not diagnosed.
   const isCurrent = overview.unreadable?.ControllerReport === undefined
   const visible = reports.filter(({ arePodsHidden }) => !arePodsHidden)
   const findings = [...(isCurrent ? visible.flatMap(diagnoseVip) : []), ...serviceFindings]
