@@ -50,6 +50,10 @@ export function buildControlPlaneFinding(
   return createFinding(code, message, { concerns: nodes.map((node) => `Node ${node}` as const) })
 }
 
+/**
+ * Reports a VIP for which several nodes answer, or none. A claimant is an active node that has elected itself. If there
+ * is no claimant, `summary.owners` may still name a node that others have elected and whose status could not be read.
+ */
 function checkOwner(summary: ControlPlaneSummary, active: readonly ControlPlaneStatus[]): readonly Finding[] {
   const { address, owners, nodes } = summary
   const claimants = active.flatMap(({ node, owner }) => (owner === node ? node : []))
@@ -58,9 +62,10 @@ function checkOwner(summary: ControlPlaneSummary, active: readonly ControlPlaneS
     return [buildControlPlaneFinding('controlPlaneSeveralOwners', message, claimants)]
   }
 
-  // During a migration, keepalived or kube-vip still answers for the VIP.
-  const mayHaveOwner = nodes.some(({ phase }) => phase === null || phase === 'Standby')
-  if (owners.length > 0 || nodes.length === 0 || mayHaveOwner) return []
+  // A node without a status may be the owner. During a migration, keepalived or kube-vip still answers for the VIP.
+  const isAnyStatusMissing = nodes.some(({ phase }) => phase === null)
+  const isMigrating = nodes.some(({ phase }) => phase === 'Standby')
+  if (owners.length > 0 || nodes.length === 0 || isAnyStatusMissing || isMigrating) return []
 
   const message = `No control-plane speaker answers for the VIP ${address}. Clients cannot reach the API server through it. Read the logs of the control-plane speakers.`
   return [buildControlPlaneFinding('controlPlaneNoOwner', message)]
@@ -81,6 +86,7 @@ function listNodeProblems({ node, phase, problems }: ControlPlaneStatus): readon
   return [buildControlPlaneFinding('controlPlaneBlocked', message, [node]), ...findings]
 }
 
+/** Reports active nodes that do not see each other, have elected different owners, or have different ports. */
 function checkAgreement(address: string, active: readonly ControlPlaneStatus[]): readonly Finding[] {
   const names = active.map(({ node }) => node)
   const reportDisagreement = (clauses: readonly string[], advice: string) => {
@@ -96,16 +102,15 @@ function checkAgreement(address: string, active: readonly ControlPlaneStatus[]):
   const ownerDifferences = listDifferences(active, ({ owner }) => `the owner is ${owner ?? 'unknown'}`)
   const portDifferences = listDifferences(active, (status) => `--ports is ${status.ports.join(',')}`)
 
-  const membershipFindings = reportDisagreement(
-    unseenMembers.length > 0 ? unseenMembers : ownerDifferences,
-    'If this lasts, check the key and the firewall between the nodes.',
+  // Nodes that do not see each other elect different owners as a result, so only the cause is reported.
+  const membershipClauses = unseenMembers.length > 0 ? unseenMembers : ownerDifferences
+  const membershipAdvice = 'If this lasts, check the key and the firewall between the nodes.'
+  const membershipFindings = reportDisagreement(membershipClauses, membershipAdvice).map(
+    (finding): Finding => ({ ...finding, causedBy: [{ code: 'controlPlaneSeveralOwners' }] }),
   )
-  return [
-    ...membershipFindings.map(
-      (finding): Finding => ({ ...finding, causedBy: [{ code: 'controlPlaneSeveralOwners' }] }),
-    ),
-    ...reportDisagreement(portDifferences, 'Use the same manifest on all nodes.'),
-  ]
+
+  const portFindings = reportDisagreement(portDifferences, 'Use the same manifest on all nodes.')
+  return [...membershipFindings, ...portFindings]
 }
 
 /** Returns a clause for each group of nodes with the same description, or none if they all agree. */
@@ -138,24 +143,33 @@ function checkStandby({ address, owners }: ControlPlaneSummary, statuses: readon
   return [buildControlPlaneFinding('controlPlaneStandby', message + leftover, nodes)]
 }
 
+/**
+ * Reports each API server that some node finds unready, and each ready one whose host runs no control-plane speaker.
+ * Every node probes every API server, so a server has several states if the nodes disagree.
+ */
 function checkBackends({ address, backends, nodes }: ControlPlaneSummary): readonly Finding[] {
-  const isAnyUsable = backends.some(({ states }) => states.some(({ state }) => isBackendReady(state)))
-  const areAllActive = nodes.every(({ phase }) => phase === 'Active')
+  const isAnyServerReady = backends.some(({ states }) => states.some(({ state }) => isBackendReady(state)))
+  const areAllNodesActive = nodes.every(({ phase }) => phase === 'Active')
 
   return backends.flatMap((row) => {
-    const known = row.states.filter(({ state }) => state !== 'Unknown')
-    const isReady = known.some(({ state }) => isBackendReady(state))
+    const knownStates = row.states.filter(({ state }) => state !== 'Unknown')
+    const isReadyForSomeNode = knownStates.some(({ state }) => isBackendReady(state))
+    const isUnreadyForSomeNode = knownStates.some(({ state }) => !isBackendReady(state))
 
-    if (known.some(({ state }) => !isBackendReady(state))) {
-      const advice = isReady
+    if (isUnreadyForSomeNode) {
+      const advice = isReadyForSomeNode
         ? 'Check the network and the firewall between these nodes.'
         : adviseOnUnreadyServer(row.node)
       const message = `API server ${formatBackendName(row)} behind the VIP ${address} is ${formatBackendStates(row)}. ${advice}`
       const finding = buildControlPlaneFinding('controlPlaneBackendUnhealthy', message, row.node ? [row.node] : [])
-      return { ...finding, severity: isAnyUsable ? 'warning' : 'error' }
+      return { ...finding, severity: isAnyServerReady ? 'warning' : 'error' }
     }
 
-    const isMemberMissing = isReady && row.node === null && areAllActive
+    // While a node is not active, the API server without a member may be that node's.
+    const hasMemberOnHost = row.node !== null
+    const isMemberMissing = isReadyForSomeNode && !hasMemberOnHost && areAllNodesActive
+    if (!isMemberMissing) return []
+
     if (!isMemberMissing) return []
     const message = `Host ${row.address} runs an API server, but is not a member of the VIP ${address}. It cannot take the VIP over. Put the manifest and the key on that node.`
     return buildControlPlaneFinding('controlPlaneMemberMissing', message)
@@ -177,6 +191,7 @@ function checkAssumedReadiness(address: string, statuses: readonly ControlPlaneS
   return nodes.length > 0 ? [buildControlPlaneFinding('controlPlaneReadinessAssumed', message, nodes)] : []
 }
 
+/** Reports a node whose status could not be read, or is about another VIP than `address`. */
 function checkAvailability(address: string, observation: ControlPlaneObservation): readonly Finding[] {
   const { endpoint, node } = observation
   if ('status' in observation && observation.status.address === address) return []

@@ -45,6 +45,7 @@ export function summarizeControlPlane(
   }
 }
 
+/** Returns one row for each API server, with the states in which the nodes (its observers) see it. */
 function mergeBackends(statuses: readonly ControlPlaneStatus[]): readonly ControlPlaneBackendRow[] {
   const reports = statuses.flatMap(({ node, backends }) => backends.map((backend) => ({ ...backend, observer: node })))
 
@@ -68,16 +69,19 @@ export function isBackendReady(state: BackendState): boolean {
 
 /** Formats one line, such as `192.0.2.10 is owned by cp-1, 3 of 3 nodes active, 3 of 3 API servers ready`. */
 export function formatControlPlaneHeadline({ address, owners, nodes, backends }: ControlPlaneSummary): string {
-  const noOwner = nodes.length > 0 && nodes.every(({ phase }) => phase !== null) ? 'no owner' : 'no known owner'
+  const hasAllStatuses = nodes.length > 0 && nodes.every(({ phase }) => phase !== null)
+  const noOwner = hasAllStatuses ? 'no owner' : 'no known owner'
 
-  const active = nodes.filter(({ phase }) => phase === 'Active').length
-  const ready = backends.filter(({ states }) => states.some(({ state }) => state === 'Ready')).length
-  const assumed = backends.filter(({ states }) => states.some(({ state }) => isBackendReady(state))).length - ready
+  const activeCount = nodes.filter(({ phase }) => phase === 'Active').length
+  const readyCount = backends.filter(({ states }) => states.some(({ state }) => state === 'Ready')).length
+  const readyOrAssumedCount = backends.filter(({ states }) => states.some(({ state }) => isBackendReady(state))).length
+  const assumedCount = readyOrAssumedCount - readyCount
 
   const clauses = [owners.length > 0 ? `${address} is owned by ${formatList(owners)}` : `${address} has ${noOwner}`]
-  if (nodes.length > 0) clauses.push(`${active} of ${formatPluralizedCount(nodes.length, 'node')} active`)
-  if (backends.length > 0) clauses.push(`${ready} of ${formatPluralizedCount(backends.length, 'API server')} ready`)
-  if (assumed > 0) clauses.push(`${assumed} assumed ready`)
+  if (nodes.length > 0) clauses.push(`${activeCount} of ${formatPluralizedCount(nodes.length, 'node')} active`)
+  if (backends.length > 0)
+    clauses.push(`${readyCount} of ${formatPluralizedCount(backends.length, 'API server')} ready`)
+  if (assumedCount > 0) clauses.push(`${assumedCount} assumed ready`)
   return clauses.join(', ')
 }
 
