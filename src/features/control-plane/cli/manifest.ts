@@ -89,6 +89,7 @@ function requireDistinctPorts(hostPorts: HostPorts, { ports }: ControlPlaneSetti
     { flag: '--memberlist-port', port: hostPorts.memberlist },
     { flag: '--metrics-port', port: hostPorts.metrics },
     { flag: '--health-port', port: hostPorts.health },
+    // There is one proxy for each port of the VIP, and the proxies listen on consecutive ports.
     ...ports.map((_, index) => ({ flag: '--proxy-port', port: hostPorts.proxy + index })),
   ]
 
@@ -100,7 +101,8 @@ function requireDistinctPorts(hostPorts: HostPorts, { ports }: ControlPlaneSetti
 }
 
 /**
- * Replaces a file in one step. The kubelet ignores files whose name starts with a dot, so it never reads half a Pod.
+ * Replaces a file in one step, by renaming a temporary file. The name of the temporary file starts with a dot. The
+ * kubelet ignores such files, so it never reads half a Pod.
  */
 function replaceFile(path: string, text: string): void {
   const temporary = join(dirname(path), `.${basename(path)}.${process.pid}`)

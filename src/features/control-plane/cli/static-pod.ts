@@ -101,6 +101,7 @@ function buildSpeakerContainer(options: StaticPodOptions): object {
 }
 
 function formatSpeakerArguments({ settings, migrate, hostPorts, logLevel }: StaticPodOptions): string[] {
+  // The manifest has a flag only for a port that differs from its default.
   const changedPorts = HOST_PORT_FLAGS.filter(({ name }) => hostPorts[name] !== CONTROL_PLANE_PORTS[name])
 
   return [

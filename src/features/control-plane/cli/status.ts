@@ -71,7 +71,7 @@ async function fetchOtherNodes(status: ControlPlaneStatus, port: number): Promis
   })
 
   const observations = await Promise.all(requests)
-  // A node that has not joined may not know which of the backends is its own.
+  // A node that has not joined may not know which of the backends is its own, so it may just have been asked again.
   return observations.filter(({ node }) => node !== status.node)
 }
 

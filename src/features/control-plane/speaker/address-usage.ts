@@ -98,14 +98,16 @@ export class AddressUsageTracker {
 }
 
 /**
- * Returns up to four addresses in the network of the VIP that no single host has: two other nodes, and addresses spread
- * over the network. They are far apart, because a load balancer often has consecutive addresses.
+ * Returns up to four control addresses, which serve to detect proxy ARP: no single host has all of them, so a host that
+ * answers for all of them answers for any address. They are two other nodes, and addresses spread over the network.
+ * These are far apart, because a load balancer often has consecutive addresses.
  */
 export function chooseControlAddresses(network: Cidr, peers: readonly Ip[], excluded: readonly Ip[]): string[] {
   const { family, first, last } = convertCidrToRange(network)
   const isAllowed = (ip: Ip) => isIpInCidrPrefix(network, ip) && !excluded.some(({ bits }) => bits === ip.bits)
 
-  // The order puts the most distant sevenths of the network first, because only the first few are used.
+  // These addresses lie at 1/7, 6/7, 3/7 and so on of the network, such as .36, .218 and .109 in a /24. Only the first
+  // few are used, so the order starts with those that are farthest apart.
   const spread = [1n, 6n, 3n, 5n, 2n, 4n]
     .map((sevenths) => ({ family, bits: first + ((last - first) * sevenths) / 7n }))
     .filter(({ bits }) => bits !== first)
