@@ -62,9 +62,9 @@ export async function runControlPlaneStatus(io: CommandIo, options: ControlPlane
  * that is blocked or has another key is missing from the members.
  */
 async function fetchOtherNodes(status: ControlPlaneStatus, port: number): Promise<ControlPlaneObservation[]> {
-  const nodes = new Map([...status.backends, ...status.members].map(({ address, node }) => [address, node]))
+  const nodeByAddress = new Map([...status.backends, ...status.members].map(({ address, node }) => [address, node]))
 
-  const requests = [...nodes].flatMap(([address, node]) => {
+  const requests = [...nodeByAddress].flatMap(([address, node]) => {
     const host = parseIp(address)
     if (!host || node === status.node) return []
     return fetchControlPlaneStatus({ host, port, ...(node !== null && { node }) })
@@ -104,11 +104,14 @@ function renderReport(report: Report, layout: TerminalLayout): string {
     'USED BY': ({ selectedBy }) => selectedBy.toSorted().join(', ') || '-',
   })
 
+  const findings = report.findings.toSorted(compareFindings).map(toTerminalFinding)
+  const indentColumns = 0
+
   const sections = [
     [`VIP ${formatControlPlaneHeadline(report)}`],
     [nodes.trimEnd()],
     report.backends.length > 0 ? [backends.trimEnd()] : [],
-    renderTerminalFindings(report.findings.toSorted(compareFindings).map(toTerminalFinding), layout, 0),
+    renderTerminalFindings(findings, layout, indentColumns),
     report.unknown.map((reason) => `Unknown: ${reason}.`),
   ]
   const paragraphs = sections.filter((lines) => lines.length > 0).map((lines) => lines.join('\n'))

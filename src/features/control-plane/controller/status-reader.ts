@@ -21,21 +21,23 @@ const MAX_TOTAL_STATUS_BYTES = 150_000
 export function createControlPlaneReader(
   options: ControlPlaneReaderOptions,
 ): (maxAgeMs?: number) => Promise<readonly ControlPlaneReport[]> {
-  let last: readonly ControlPlaneReport[] = []
-  let cached = { vips: [] as readonly ControlPlaneVip[], atMs: 0, reports: Promise.resolve(last) }
+  let lastReports: readonly ControlPlaneReport[] = []
+  // The cache holds a promise, so that callers share a read that is still in progress.
+  let cached = { vips: [] as readonly ControlPlaneVip[], atMs: 0, reports: Promise.resolve(lastReports) }
 
   const read = async (vips: readonly ControlPlaneVip[]) => {
-    const maxBytes = MAX_TOTAL_STATUS_BYTES / vips.flatMap(({ pods }) => pods).length
+    const podCount = vips.flatMap(({ pods }) => pods).length
+    const maxBytesPerPod = MAX_TOTAL_STATUS_BYTES / podCount
     const reports = await Promise.all(
       vips.map(async ({ pods, ...vip }) => ({
         ...vip,
-        observations: await Promise.all(pods.map((pod) => observePod(pod, maxBytes))),
+        observations: await Promise.all(pods.map((pod) => observePod(pod, maxBytesPerPod))),
         arePodsHidden: pods.length === 0 && options.watchesStaticPods === false,
       })),
     )
 
-    if (!isDeepStrictEqual(reports, last)) last = reports
-    return last
+    if (!isDeepStrictEqual(reports, lastReports)) lastReports = reports
+    return lastReports
   }
 
   return (maxAgeMs = DEFAULT_MAX_AGE_MS) => {

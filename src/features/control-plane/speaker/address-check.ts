@@ -59,6 +59,7 @@ export class AddressCheck {
     this.#prober?.probe.close()
   }
 
+  /** Evaluates the replies to the previous probe, which has had one interval for them, and then sends the next probe. */
   #tick(): void {
     const { settings, timing, links, onChange, clock } = this.#options
     this.#timer = clock.after(timing.intervalMs, () => this.#tick())
@@ -72,17 +73,24 @@ export class AddressCheck {
     onChange()
   }
 
+  /**
+   * Probes the VIP. If another host has answered for it, the control addresses are probed too, every ten seconds. These
+   * are other addresses in the network that no single host has, so a host that answers for all of them does proxy ARP.
+   */
   #sendProbes(): void {
     const nowMs = this.#options.clock.monotonicMs()
     const probe = this.#ensureProbe()
-    if (!probe?.sendProbe(formatIp(this.#options.settings.address))) return
+    if (!probe) return
+
+    const isSent = probe.sendProbe(formatIp(this.#options.settings.address))
+    if (!isSent) return
     this.#lastSentMs = nowMs
 
     const { holder } = this.#tracker
     this.#tracker.recordProbe()
 
-    // Replies for the control addresses reveal whether the holder only does proxy ARP.
-    if (!holder || holder.isLocal || nowMs < this.#nextControlProbeMs) return
+    const isHeldByOtherHost = holder !== null && !holder.isLocal
+    if (!isHeldByOtherHost || nowMs < this.#nextControlProbeMs) return
     this.#nextControlProbeMs = nowMs + CONTROL_PROBE_INTERVAL_MS
     for (const ip of this.#controlAddresses) probe.sendProbe(ip)
   }

@@ -28,6 +28,7 @@ const CONTROL_ADDRESSES = 4
 const MIN_CONTROL_ADDRESSES = 2
 const MAX_HOSTS = 64
 
+/** `lastProbe` is the number of the last probe for the VIP that the host has answered. */
 type Host = { lastProbe: number | null; isLocal: boolean; readonly controlReplies: Set<string> }
 
 /**
