@@ -139,12 +139,14 @@ export function isCutOff(states: ReadonlyMap<string, BackendState>, livePeers: r
 
 /**
  * Returns the addresses of the API servers, best first. Among servers in the same state, this node's own comes first,
- * and then the `current` one. The others follow from the next higher address, so that the nodes spread their load.
+ * and then the `current` one. The others follow in a ring that starts after this node's address, so that the nodes
+ * spread their load: of the addresses A to D, node B prefers C, then D, then A.
  */
 export function rankBackends(
   states: ReadonlyMap<string, BackendState>,
   { local, current }: Readonly<{ local: string; current: string }>,
 ): string[] {
+  // A lower number is better.
   const getPreference = (address: string) => {
     if (address === local) return 0
     if (address === current) return 1

@@ -61,6 +61,7 @@ export class ControlPlaneSpeaker {
     this.#resources = resources
     this.#startedMs = clock.monotonicMs()
 
+    // The ordinary speaker holds the election. It is given the VIP as a Service, and the members as Nodes.
     this.#source = new MemberObjectSource(settings.address)
     this.#speaker = new Speaker({
       planHooks: this.#gate.hooks,
@@ -98,11 +99,13 @@ export class ControlPlaneSpeaker {
       deps,
     })
 
+    // A missing peer may have another key only if gossip has arrived that this node cannot decrypt.
     const listSuspects = () => (membership.speakerList.hasReceivedUndecryptableGossip ? this.#listMissingPeers() : [])
     this.#otherKeys = new OtherKeyDetector({ port: flags['ml-bindport'], listSuspects, clock })
 
     membership.speakerList.onChange(onChange)
     responder.onConflict(({ mac }) => {
+      // A member's announcement is a normal move of the VIP. Only that of an outside host is a conflict.
       if (!membership.speakerList.hasMac(mac)) this.#conflict = { mac, atMs: clock.monotonicMs() }
     })
   }
@@ -234,8 +237,9 @@ export class ControlPlaneSpeaker {
   }
 
   /**
-   * An isolated node may announce the VIP until its API server fails, so the majority announces it again. The trigger
-   * is an unresponsive API server, because gossip misses a node whose speaker was restarting.
+   * Announces the VIP again shortly after another node has been lost, if this node sees a majority. The lost node may
+   * only be isolated, and may then have drawn the clients to itself with its own announcement. A node counts as lost
+   * when its API server becomes unresponsive, because gossip misses a node whose speaker was restarting.
    */
   #reannounceAfterLoss(): void {
     const states = [...this.forwarder.backends.listStates().values()]
@@ -255,8 +259,8 @@ export class ControlPlaneSpeaker {
   }
 
   /**
-   * Makes the responder passive while this node is cut off. A change of the members also calls this method, through
-   * `setBackends`, before the responder can announce a new claim.
+   * Makes the responder passive while this node is cut off, so that it answers for the VIP only if no other node does.
+   * A change of the members also leads here, through `setBackends`, before this node can announce the VIP as a result.
    */
   #updatePassiveMode(): void {
     const { responder, log } = this.#host

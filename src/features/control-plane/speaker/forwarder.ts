@@ -170,6 +170,7 @@ export class Forwarder {
   #resetConnections(address: string): boolean {
     const { proxies, localIp, log } = this.#options
     if (!this.#isEnabled) return false
+    // Connections to this node's own API server bypass the proxies, so the agent has to reset them.
     if (address === formatIp(localIp)) {
       const isReset = this.#agent.resetStaleConnections()
       if (!isReset) return false
