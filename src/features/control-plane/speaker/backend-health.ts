@@ -39,24 +39,35 @@ const ASSUME_READY_AFTER_MS = 30_000
  * for silence of the server.
  */
 export class BackendHealth {
+  /** The last outcome of each probe, or null if there is none yet. */
   readonly #outcomes: Record<ProbeKind, ProbeOutcome | null> = { ready: null, live: null, readyButForShutdown: null }
+  /** The time since the server's node last answered any probe, even by refusing it. */
   #silentMs = 0
+  /** The time since the last outcome of the readiness probe. */
   #readinessAgeMs = 0
+  /** For how long the server has answered without being ready. */
   #notReadyMs = 0
-  /** Starts at the threshold, because the wait for `AssumedReady` applies only to a server that was seen to fail. */
+  /**
+   * For how long /readyz has rejected the probes since the server last failed. It starts at the threshold, because the
+   * wait for `AssumedReady` applies only to a server that was seen to fail.
+   */
   #unauthorizedMs = ASSUME_READY_AFTER_MS
 
+  /** Records the outcome of one probe. */
   record(kind: ProbeKind, outcome: ProbeOutcome): void {
     this.#outcomes[kind] = outcome
     if (outcome !== 'unreachable') this.#silentMs = 0
     if (kind === 'ready') this.#readinessAgeMs = 0
 
+    // A failure to connect concerns the whole server, whichever probe has noticed it.
     if (outcome === 'refused' || outcome === 'unreachable') {
       this.#outcomes.ready = outcome
       this.#outcomes.live = outcome
-      // A lost path to the server says nothing about whether it has restarted, and the silence is counted separately.
-      if (outcome === 'refused') this.#unauthorizedMs = 0
     }
+
+    // A server that refuses connections has exited, so it must wait again before it is assumed to be ready. An
+    // unreachable server may still be running, and `tick` restarts its wait only if the silence lasts.
+    if (outcome === 'refused') this.#unauthorizedMs = 0
   }
 
   /** Advances the time by PROBE_TICK_MS. */
@@ -64,31 +75,53 @@ export class BackendHealth {
     this.#silentMs += PROBE_TICK_MS
     this.#readinessAgeMs += PROBE_TICK_MS
 
-    const { ready } = this.#outcomes
-    const isCurrent = this.#readinessAgeMs < READINESS_EXPIRES_AFTER_MS
-    const mayHaveRestarted = !isCurrent || this.#silentMs >= RESET_UNRESPONSIVE_AFTER_MS
-    if (mayHaveRestarted || ready === 'failed') {
-      this.#unauthorizedMs = 0
-    } else if (ready === 'unauthorized') {
-      this.#unauthorizedMs += PROBE_TICK_MS
-    } else if (ready === 'passed') {
-      // If the token expires, a server that was ready must stay ahead of one that was not.
-      this.#unauthorizedMs = ASSUME_READY_AFTER_MS
-    }
-
-    const isNotReady = ready !== 'unauthorized' && (this.state === 'Alive' || this.state === 'Failing')
-    this.#notReadyMs = isNotReady ? this.#notReadyMs + PROBE_TICK_MS : 0
-    if (!isNotReady) this.#outcomes.readyButForShutdown = null
+    this.#advanceUnauthorizedTime()
+    this.#advanceNotReadyTime()
   }
 
+  /**
+   * A server that rejects the probes with 401 or 403 cannot tell whether it is ready. It is assumed to be ready once it
+   * has answered like that for ASSUME_READY_AFTER_MS without a failure or a possible restart.
+   */
+  #advanceUnauthorizedTime(): void {
+    const { ready } = this.#outcomes
+    const hasReadinessExpired = this.#readinessAgeMs >= READINESS_EXPIRES_AFTER_MS
+    const mayHaveRestarted = hasReadinessExpired || this.#silentMs >= RESET_UNRESPONSIVE_AFTER_MS
+    if (mayHaveRestarted || ready === 'failed') {
+      this.#unauthorizedMs = 0
+      return
+    }
+
+    if (ready === 'unauthorized') this.#unauthorizedMs += PROBE_TICK_MS
+    // A ready server need not wait. If the token expires, it thus stays ahead of a server that was not ready.
+    if (ready === 'passed') this.#unauthorizedMs = ASSUME_READY_AFTER_MS
+  }
+
+  /** Counts the time for which the server answers but is known not to be ready. A rejected probe does not show that. */
+  #advanceNotReadyTime(): void {
+    const isProbeRejected = this.#outcomes.ready === 'unauthorized'
+    const isNotReady = !isProbeRejected && (this.state === 'Alive' || this.state === 'Failing')
+    if (isNotReady) {
+      this.#notReadyMs += PROBE_TICK_MS
+    } else {
+      this.#notReadyMs = 0
+      this.#outcomes.readyButForShutdown = null
+    }
+  }
+
+  /** The state according to the readiness probe. If that probe has not passed, the liveness probe refines the state. */
   get state(): BackendState {
     if (this.#silentMs >= UNRESPONSIVE_AFTER_MS) return 'Unresponsive'
-    const { live } = this.#outcomes
-    const ready = this.#readinessAgeMs < READINESS_EXPIRES_AFTER_MS ? this.#outcomes.ready : 'failed'
 
+    const { live } = this.#outcomes
+    const hasReadinessExpired = this.#readinessAgeMs >= READINESS_EXPIRES_AFTER_MS
+    const ready = hasReadinessExpired ? 'failed' : this.#outcomes.ready
+
+    const isFirstProbePending = ready === null
+    if (isFirstProbePending) return 'Unknown'
     if (ready === 'passed') return 'Ready'
     if (ready === 'unauthorized') return this.#unauthorizedMs >= ASSUME_READY_AFTER_MS ? 'AssumedReady' : 'Alive'
-    if (ready === null) return 'Unknown'
+
     if (live === 'passed' || live === 'unauthorized') return 'Alive'
     if (ready === 'failed' || live === 'failed') return 'Failing'
     return ready === 'refused' ? 'Down' : 'Unresponsive'

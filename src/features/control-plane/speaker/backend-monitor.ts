@@ -129,6 +129,10 @@ export class BackendMonitor {
     for (const [address, backend] of this.#backends) this.#updateBackend(address, backend)
   }
 
+  /**
+   * Logs a change of the backend's state. If it has failed and the selected API server can replace it, its connections
+   * are reset, once for each failure.
+   */
   #updateBackend(address: string, backend: Backend): void {
     const { log, resetConnections } = this.#options
     const { state } = backend.health
@@ -137,13 +141,16 @@ export class BackendMonitor {
     }
     backend.loggedState = state
 
-    const replacement = address === this.#selected ? undefined : this.#backends.get(this.#selected ?? '')
-    if (!replacement || !backend.health.shouldResetConnections(replacement.health.state)) {
+    const selected = this.#selected === null ? undefined : this.#backends.get(this.#selected)
+    const hasReplacement = selected !== undefined && address !== this.#selected
+    const needsReset = hasReplacement && backend.health.shouldResetConnections(selected.health.state)
+    if (!needsReset) {
       backend.wasReset = false
       return
     }
     if (backend.wasReset) return
 
+    // If the reset is not possible yet, the next tick tries again.
     backend.wasReset = resetConnections(address)
     if (backend.wasReset) this.counters.resets++
   }
@@ -152,17 +159,21 @@ export class BackendMonitor {
     return rankBackends(states, { local: this.#options.localAddress, current: this.#selected ?? '' })
   }
 
+  /** Selects the best API server for new connections, and reports it if it is another one than before. */
   #select(): void {
     const { localAddress, log, onSelected, onStates } = this.#options
     onStates()
 
     const states = this.listStates()
     const [best = localAddress] = this.#rank(states)
-    // The first selection waits until this node's API server is ready, or until all API servers have been probed.
-    const isUndecided = states.get(localAddress) !== 'Ready' && states.values().some((state) => state === 'Unknown')
-    if (best === this.#selected || (this.#selected === null && isUndecided)) return
+    if (best === this.#selected) return
 
-    if (this.#selected !== null) this.counters.changes++
+    // The first selection waits until this node's API server is ready, or until all API servers have been probed.
+    const isFirstSelection = this.#selected === null
+    const isUndecided = states.get(localAddress) !== 'Ready' && states.values().some((state) => state === 'Unknown')
+    if (isFirstSelection && isUndecided) return
+
+    if (!isFirstSelection) this.counters.changes++
     this.#selected = best
 
     const whose = best === localAddress ? 'this node’s API server' : 'the API server'

@@ -177,15 +177,18 @@ export class ControlPlaneSpeaker {
     return leader === node ? null : leader
   }
 
+  /** Takes the next steps of the startup that have become possible, and passes on the current members. */
   #reconcile(): void {
     if (this.#isStopping) return
 
+    // Once no other host uses the VIP, the node writes its rules.
     if (this.#check && this.#mayUseAddress(this.#check)) {
       this.#check.close()
       this.#check = null
       this.forwarder.enable()
     }
 
+    // Once the rules are written, the node enters the election.
     if (!this.#gate.isOpen && this.forwarder.isForwarding) {
       this.#gate.open()
       if (!this.#resources.hasJoined) runInBackground('recording the join', this.#recordJoined())
@@ -216,6 +219,7 @@ export class ControlPlaneSpeaker {
     this.#stateError = await recordJoined(this.#host.flags['state-dir'], this.#resources.key)
   }
 
+  /** Passes the members of the memberlist to the election as Nodes, and to the forwarder as backends. */
   #updateMembers(): void {
     const { node, settings } = this.#host
     const { membership, local } = this.#resources
@@ -231,8 +235,10 @@ export class ControlPlaneSpeaker {
     const { backends } = this.forwarder
     backends.setBackends([...settings.peers.map(formatIp), ...others.map(({ address }) => address)])
 
+    // The memberlist notices a failed node sooner than the probes of its API server do.
     const dead = new Set(others.flatMap(({ state, address }) => (state === 'dead' ? [address] : [])))
-    for (const address of dead.difference(this.#deadMembers)) backends.markUnreachable(address)
+    const newlyDead = dead.difference(this.#deadMembers)
+    for (const address of newlyDead) backends.markUnreachable(address)
     this.#deadMembers = dead
   }
 
@@ -276,6 +282,7 @@ export class ControlPlaneSpeaker {
     )
   }
 
+  /** Collects the facts from which `diagnoseNode` derives the phase and the problems of this node. */
   #observe(): NodeObservations {
     const { flags, settings, links, findNetwork, clock } = this.#host
     const { membership, key } = this.#resources
@@ -284,9 +291,12 @@ export class ControlPlaneSpeaker {
     const nowMs = clock.monotonicMs()
     const network = findNetwork()
     const usage = this.#check?.usage ?? null
-    const isAgentDue = this.#gate.isOpen || nowMs - this.#startedMs > AGENT_START_GRACE_MS
+    const shouldAgentBeRunning = this.#gate.isOpen || nowMs - this.#startedMs > AGENT_START_GRACE_MS
+
+    // The host that answers for the VIP may be one of --peers that is not a member. Its MAC address shows that.
     const missingPeers = this.#listMissingPeers()
     const holderPeer = missingPeers.find((ip) => usage?.state === 'used' && lookUpNeighborMac(ip) === usage.holder)
+
     const recentConflict = this.#conflict && nowMs - this.#conflict.atMs < CONFLICT_REPORT_MS ? this.#conflict : null
 
     return {
@@ -302,7 +312,7 @@ export class ControlPlaneSpeaker {
       peersWithOtherKey: this.#otherKeys.listPeers(),
       isAlone: speakerList.isAlone,
       networkError: network.ok ? null : network.message,
-      agentError: isAgentDue ? this.forwarder.agentError : null,
+      agentError: shouldAgentBeRunning ? this.forwarder.agentError : null,
       nameConflict: speakerList.nameConflictReason,
       keyWarning: key.warning,
       stateError: this.#stateError,

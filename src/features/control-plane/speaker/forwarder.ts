@@ -145,14 +145,19 @@ export class Forwarder {
     if (wasHung) this.#options.onChange()
   }
 
+  /**
+   * Writes the rules that translate each port of the VIP to a port of this node: to that of its own API server if that
+   * is the selected one, and otherwise to that of the proxy, which relays to the selected server.
+   */
   #writeEntries(): void {
     const { settings, localIp, proxyPort: firstProxyPort } = this.#options
     const { selected } = this.backends
     if (!this.#isEnabled || selected === null) return
 
+    const isLocalServerSelected = selected === formatIp(localIp)
     const ports = settings.ports.map(({ port, targetPort }, index) => {
       const proxyPort = firstProxyPort + index
-      return { port, proxyPort, targetPort: selected === formatIp(localIp) ? targetPort : proxyPort }
+      return { port, proxyPort, targetPort: isLocalServerSelected ? targetPort : proxyPort }
     })
 
     this.#agent.setEntries('controlPlane', 'vip', listControlPlaneEntries(settings.address, localIp, ports))
@@ -167,6 +172,7 @@ export class Forwarder {
     this.#options.onChange()
   }
 
+  /** Resets the connections to the API server at `address`. Returns false if that is not possible yet. */
   #resetConnections(address: string): boolean {
     const { proxies, localIp, log } = this.#options
     if (!this.#isEnabled) return false
