@@ -159,6 +159,7 @@ function registerObservability(daemon: DaemonContext, host: ControlPlaneHost, pr
   }
   registerControlPlaneMetrics(metrics, { readStatus, readCounters })
 
+  // Every daemon starts with the unmet condition `files`. Here, the check `vip` covers a missing key file instead.
   readiness.markReady('files')
   readiness.setCheck('vip', () => {
     const { phase, problems } = readStatus()
@@ -169,7 +170,10 @@ function registerObservability(daemon: DaemonContext, host: ControlPlaneHost, pr
   logChanges(daemon, readStatus)
 }
 
-/** Logs periodically how the phase and the problems differ from the status `before`. */
+/**
+ * Logs after LOG_INTERVAL_MS how the phase and the problems differ from the status `before`, and then calls itself with
+ * the new status. The first call has no `before`, so it logs everything.
+ */
 function logChanges(daemon: DaemonContext, readStatus: () => ControlPlaneStatus, before?: ControlPlaneStatus): void {
   const { clock, log } = daemon
   clock.after(LOG_INTERVAL_MS, () => {

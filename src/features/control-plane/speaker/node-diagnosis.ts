@@ -88,6 +88,7 @@ function describeHolder(
   if (holderPeer === null) {
     return `Another host (MAC address ${holder}) answers for the VIP ${vip}. ${until} Set --address to an unused address. ${MIGRATE_HINT}`
   }
+
   return `The node ${holderPeer} (MAC address ${holder}) answers for the VIP ${vip}, but is not in this node’s memberlist. ${until} Check that both have the same key, and that port ${memberlistPort}/TCP and UDP is open between them. ${MIGRATE_HINT}`
 }
 

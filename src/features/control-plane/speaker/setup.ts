@@ -65,6 +65,7 @@ export function openHost(
   const { flags, settings, log } = options
   const links = watchLinks(log)
 
+  // `links.list()` returns the same array until an interface changes, so the array serves as the key of the cache.
   let cache: Readonly<{ links: readonly Link[]; result: LocalNetworkResult }> | undefined
   const findNetwork = () => {
     if (cache?.links !== links.list()) cache = { links: links.list(), result: findLocalNetwork(settings, links.list()) }
@@ -75,6 +76,7 @@ export function openHost(
     const network = findNetwork()
     return !network.ok || network.link.name !== name
   }
+  // The responder takes patterns of interface names. An object with a method `test` stands in for a regular expression.
   const excludeInterfaces = [{ test: isOtherInterface }]
 
   const pauseMs = getProcessPauseThresholdMs({ bfd: buildBfdConfig(flags) })
