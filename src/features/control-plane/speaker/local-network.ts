@@ -26,9 +26,9 @@ export function findLocalNetwork(
   allLinks: readonly Link[],
 ): LocalNetworkResult {
   const links = omitVip(vip, allLinks)
-  const listedIp = peers.find((peer) => links.some((link) => hasAddress(link, formatIp(peer))))
+  const ownIpInPeers = peers.find((peer) => links.some((link) => hasAddress(link, formatIp(peer))))
 
-  const ethernet = listEthernetLinks(links, listedIp)
+  const ethernet = listEthernetLinks(links, ownIpInPeers)
   const match = findOnLinkInterface(vip, ethernet)
   const network = match && findLongestPrefix(vip, match.link)
   if (!match || !network) return { ok: false, message: describeMissingNetwork(vip, ethernet) }
@@ -38,8 +38,11 @@ export function findLocalNetwork(
     return { ok: false, message }
   }
 
+  // The other nodes know this node by its address in --peers. A node that is not listed there uses its address in the
+  // network of a peer, or else its address in the network of the VIP.
   const [ipInPeerNetwork] = peers.flatMap((peer) => findOnLinkInterface(peer, ethernet)?.localIp ?? [])
-  return { ok: true, link: match.link, network, localIp: listedIp ?? ipInPeerNetwork ?? match.localIp }
+  const localIp = ownIpInPeers ?? ipInPeerNetwork ?? match.localIp
+  return { ok: true, link: match.link, network, localIp }
 }
 
 /** Returns the links without the VIP, and without kube-proxy's interface. */
@@ -102,13 +105,14 @@ function hasAddress({ addresses }: Link, text: string): boolean {
   return addresses.some(({ address }) => address === text)
 }
 
+/** Explains why none of the links leads to the VIP. If one is in its network all the same, that link is not working. */
 function describeMissingNetwork(vip: Ip, links: readonly Link[]): string {
   const addressedLinks = links.filter((link) => link.addresses.length > 0)
-  const idle = addressedLinks.find((link) =>
+  const linkInVipNetwork = addressedLinks.find((link) =>
     listAttachedNetworks([link]).some((network) => isIpInCidrPrefix(network, vip)),
   )
-  if (idle) {
-    return `The interface ${idle.name} is in the network of the VIP ${formatIp(vip)}, but is down or has no route to it. Check "ip link" and "ip route".`
+  if (linkInVipNetwork) {
+    return `The interface ${linkInVipNetwork.name} is in the network of the VIP ${formatIp(vip)}, but is down or has no route to it. Check "ip link" and "ip route".`
   }
 
   const networks = addressedLinks.flatMap((link) =>

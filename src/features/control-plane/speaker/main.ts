@@ -35,7 +35,10 @@ type Progress = { speaker: ControlPlaneSpeaker | null; problem: ControlPlaneProb
 /** Runs the control-plane speaker until SIGTERM or SIGINT. Throws an OperationalError if a flag is invalid. */
 export async function main(flags: ControlPlaneFlags, warnings: readonly string[]): Promise<void> {
   const settings = parseSettings(flags)
-  const serverFlags = { ...parseFlags(COMMON_FLAGS, [], {}).values, ...flags, 'metrics-secure': false }
+
+  // This daemon has only some of the common flags. Parsing no arguments and no environment yields the others' defaults.
+  const commonDefaults = parseFlags(COMMON_FLAGS, [], {}).values
+  const serverFlags = { ...commonDefaults, ...flags, 'metrics-secure': false }
   const daemon = await initializeDaemon('control-plane-speaker', serverFlags, warnings)
 
   const node = flags['node-name'] || hostname().toLowerCase()
@@ -80,21 +83,24 @@ function parseSettings(flags: ControlPlaneFlags): ControlPlaneSettings {
 }
 
 /**
- * A listener of ours on a target port would keep the API server from starting, and the proxy would connect to itself.
+ * Returns a message if two flags name the same port, or null. The target ports of --ports count too: a listener of this
+ * daemon on one of them would keep the API server from starting, and the proxy would connect to itself.
  */
 function findPortConflict(flags: ControlPlaneFlags, { ports }: ControlPlaneSettings): string | null {
-  const used = new Map(ports.map(({ targetPort }) => [targetPort, 'ports']))
+  const flagByPort = new Map(ports.map(({ targetPort }) => [targetPort, 'ports']))
   const portFlags = ['ml-bindport', 'l2-bfd-port', 'port', 'health-probe-port'] as const
   const listeners = [
     ...portFlags.map((flag) => ({ flag, port: flags[flag] })),
+    // There is one proxy for each port of the VIP, and the proxies listen on consecutive ports.
     ...ports.map((_, index) => ({ flag: 'proxy-port', port: flags['proxy-port'] + index })),
   ]
 
   for (const { flag, port } of listeners) {
-    if (port !== 0 && used.has(port)) {
-      return `--${flag} and --${used.get(port)} both use port ${port}; change one of them`
+    const isDisabled = port === 0
+    if (!isDisabled && flagByPort.has(port)) {
+      return `--${flag} and --${flagByPort.get(port)} both use port ${port}; change one of them`
     }
-    used.set(port, flag)
+    flagByPort.set(port, flag)
   }
   return null
 }
@@ -111,7 +117,9 @@ async function createSpeakerWhenPossible(
   void stopped.then(() => stopping.abort())
 
   while (!stopping.signal.aborted) {
-    const result = await acquireResources(host, () => progress.speaker?.forwarder.listCandidates() ?? [])
+    // The proxies are opened before the speaker exists, and have no backends until it does.
+    const listProxyBackends = () => progress.speaker?.forwarder.listCandidates() ?? []
+    const result = await acquireResources(host, listProxyBackends)
     if (result.ok) {
       progress.problem = null
       progress.speaker = new ControlPlaneSpeaker(host, result)
@@ -163,7 +171,8 @@ function registerObservability(daemon: DaemonContext, host: ControlPlaneHost, pr
   readiness.markReady('files')
   readiness.setCheck('vip', () => {
     const { phase, problems } = readStatus()
-    if (phase === 'Active' || phase === 'Standby') return null
+    const isReady = phase === 'Active' || phase === 'Standby'
+    if (isReady) return null
     return phase === 'Blocked' ? `is Blocked: ${problems[0]?.message}` : `is ${phase}`
   })
 

@@ -35,16 +35,21 @@ export type NodeObservations = Readonly<{
   busyBfdPort: number | null
 }>
 
+/**
+ * Returns the phase and the problems of a node. A blocking problem makes the phase `Blocked`. Another key, or another
+ * host with the VIP, blocks only a node that is still checking the VIP. Later, it is merely reported.
+ */
 export function diagnoseNode(observed: NodeObservations): Pick<ControlPlaneStatus, 'phase' | 'problems'> {
   const { usage, nameConflict, isMigrating } = observed
-  const isChecking = usage !== null
+  const isCheckingVip = usage !== null
   const keyMismatch = describeKeyMismatch(observed)
   // During a key rotation, the first node with the new key is alone, and waits for the owner as in any migration.
   const isWaitingForOwner = isMigrating && usage?.state === 'used'
-  const isExcludedByKey = isChecking && observed.isAlone && !isWaitingForOwner
+  const wouldKeyMismatchBlock = isCheckingVip && observed.isAlone && !isWaitingForOwner
 
+  // In both tables, null means that the node does not have the problem.
   const blocking = toProblems({
-    keyMismatch: isExcludedByKey ? keyMismatch : null,
+    keyMismatch: wouldKeyMismatchBlock ? keyMismatch : null,
     addressInUse: usage?.state === 'used' && !isMigrating ? describeHolder(observed, usage) : null,
     noLocalNetwork: observed.networkError ?? describeStalledProbe(observed),
     agentFailed: observed.agentError,
@@ -52,8 +57,8 @@ export function diagnoseNode(observed: NodeObservations): Pick<ControlPlaneStatu
   })
 
   const nonBlocking = toProblems({
-    keyMismatch: isExcludedByKey ? null : keyMismatch,
-    addressInUse: isChecking ? null : describeLateConflict(observed),
+    keyMismatch: wouldKeyMismatchBlock ? null : keyMismatch,
+    addressInUse: isCheckingVip ? null : describeLateConflict(observed),
     portInUse: describeBusyBfdPort(observed),
     keyExposed: observed.keyWarning,
     stateNotSaved: observed.stateError,
@@ -77,6 +82,7 @@ function toProblems(messages: Partial<Record<ControlPlaneProblemCode, string | n
 
 const MIGRATE_HINT = 'To take it over from keepalived or kube-vip, add --migrate.'
 
+/** Describes who has the VIP: an interface of this node, an unknown host, or a node in --peers that is not a member. */
 function describeHolder(
   { vip, holderPeer, memberlistPort }: NodeObservations,
   { holder, isLocal }: Extract<AddressUsage, { state: 'used' }>,
@@ -85,7 +91,9 @@ function describeHolder(
   if (isLocal) {
     return `The VIP ${vip} is or was on the interface ${holder} of this node. ${until} Remove it from the interface. ${MIGRATE_HINT}`
   }
-  if (holderPeer === null) {
+
+  const isUnknownHost = holderPeer === null
+  if (isUnknownHost) {
     return `Another host (MAC address ${holder}) answers for the VIP ${vip}. ${until} Set --address to an unused address. ${MIGRATE_HINT}`
   }
 
