@@ -64,7 +64,7 @@ export function summarizeGateways(
 /** Parses what an untrusted ConfigurationState says about one gateway. */
 function parseReport(state: ConfigurationState, address: string): GatewayReport {
   const status = state.status.returnPath
-  // An outdated CRD prunes the field, so its absence proves nothing.
+  // A speaker without --return-path omits the field. But an outdated CRD prunes it, and then its absence proves nothing.
   if (!isRecord(status)) return { address, state: hasOutdatedCrd(state) ? 'Unknown' : 'Off' }
 
   const entry = v.parse(ReturnPath, status).gateways.find((item) => item.address === address)
