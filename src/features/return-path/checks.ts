@@ -36,6 +36,10 @@ const GATEWAY_REPORTS = createSpeakerCheck({
  */
 type PoolGateway = Readonly<{ pool: Pool; ip: Ip; nodes: Readonly<Record<GatewayStatusRow['state'], string[]>> }>
 
+/**
+ * Reports the problems of the pools' gateways. A gateway is confirmed if some node reports that it answers. If there is
+ * no problem but an unconfirmed gateway, the outcome says why: its state is unknown, or no Service uses it.
+ */
 function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
   const gateways = listPoolGateways(snapshot)
   if (gateways.length === 0) return { notApplicable: 'no advertised pool has spec.gateways' }
@@ -51,8 +55,10 @@ function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
   ]
 
   const unconfirmed = gateways.filter(({ nodes }) => nodes.Reachable.length === 0)
-  const summary = `${gateways.length - unconfirmed.length} of ${formatPluralizedCount(gateways.length, 'gateway')} known to answer`
+  const confirmedCount = gateways.length - unconfirmed.length
+  const summary = `${confirmedCount} of ${formatPluralizedCount(gateways.length, 'gateway')} known to answer`
   if (findings.length > 0 || unconfirmed.length === 0) return { findings, summary }
+
   if (states.some(hasOutdatedCrd)) return { unknown: 'the outdated ConfigurationState CRD drops the state of gateways' }
 
   // On an interface without an address, a node can probe the gateway only while it announces an address.
@@ -60,7 +66,7 @@ function checkGateways(snapshot: ClusterSnapshot): CheckOutcome {
   if (used.length > 0) return { unknown: `no speaker reports that gateway ${formatAddresses(used)} answers` }
 
   const notChecked = [`Gateway ${formatAddresses(unconfirmed)} is not checked, because no announced Service uses it.`]
-  return unconfirmed.length === gateways.length
+  return confirmedCount === 0
     ? { notApplicable: 'no announced Service uses a gateway', notChecked }
     : { findings, summary, notChecked }
 }
@@ -90,6 +96,7 @@ function formatAddresses(gateways: readonly PoolGateway[]): string {
   return formatList([...new Set(gateways.map(({ ip }) => formatIp(ip)))])
 }
 
+/** Returns each gateway of each advertised pool, with the states that the nodes that may announce the pool report. */
 function listPoolGateways({ lintContext, overview }: ClusterSnapshot): readonly PoolGateway[] {
   const { pools, l2ByPool, bgpByPool } = lintContext.draft.model
   const rows = Map.groupBy(overview.gateways ?? [], ({ address }) => address)
@@ -114,6 +121,7 @@ function listPoolGateways({ lintContext, overview }: ClusterSnapshot): readonly 
   })
 }
 
+/** Reports the nodes that may announce a pool with a gateway, but whose speaker runs without --return-path (`Off`). */
 function findSpeakersWithoutReturnPath(
   gateways: readonly PoolGateway[],
   snapshot: ClusterSnapshot,
@@ -145,8 +153,11 @@ function checkOnLink(gateway: PoolGateway, snapshot: ClusterSnapshot): Finding |
   const mayBeOnLink = nodes.Reachable.length > 0 || nodes.Unreachable.length > 0 || nodes.Unknown.length > 0
   if (mayBeOnLink) return null
 
-  const isReported = nodes.NotOnLink.length > 0 && nodes.Off.length === 0
-  const reason = isReported ? 'is on no link of the nodes that announce the pool' : compareNetworks(gateway, snapshot)
+  // Only speakers with --return-path look for the gateway. Without their verdict, the nodes' networks have to decide.
+  const isConfirmedBySpeakers = nodes.NotOnLink.length > 0 && nodes.Off.length === 0
+  const reason = isConfirmedBySpeakers
+    ? 'is on no link of the nodes that announce the pool'
+    : compareNetworks(gateway, snapshot)
   if (reason === null) return null
 
   const message = `Gateway ${formatIp(ip)} of pool ${pool.name} ${reason}. Replies cannot be sent to it. Correct spec.gateways. If the nodes have no address on the gateway's interface, name it in spec.interfaces of an L2Advertisement.`
@@ -168,7 +179,10 @@ function compareNetworks({ pool, ip }: PoolGateway, snapshot: ClusterSnapshot): 
   const { l2ByPool, bgpByPool } = snapshot.lintContext.draft.model
   const isPoolOnLink = l2ByPool.has(pool.name) && networks.some((network) => doesPoolOverlapNetwork(pool, network))
   const namesInterface = l2ByPool.get(pool.name)?.some(({ interfaces }) => interfaces.length > 0)
-  if (!isPoolOnLink && (namesInterface || bgpByPool.has(pool.name))) return null
+  // A pool outside the reported networks may be reached through a named interface or through BGP. Its gateway may then
+  // be on a link that the reports omit.
+  const mayUseUnreportedLink = !isPoolOnLink && (namesInterface || bgpByPool.has(pool.name))
+  if (mayUseUnreportedLink) return null
 
   if (networks.length === 0 || networks.some((network) => isIpInCidrPrefix(network, ip))) return null
   return `is in none of the networks that the speakers report (${formatList([...new Set(networks.map(formatCidr))])})`

@@ -64,9 +64,10 @@ export function listPoolGateways(pools: readonly Pool[]): ReadonlyMap<string, Po
 export function placeGateway(gateway: PoolGateway, input: GatewayPlacementInput): GatewayPlacement {
   const { links } = input
   const address = formatIp(gateway.ip)
-  const isLocal = (link: Link) =>
+  const hasGatewayAddress = (link: Link) =>
     link.linkLocal === address || link.addresses.some((assigned) => assigned.address === address)
-  if (links.some(isLocal)) return { isOnLink: false, links: [] }
+  const isGatewayThisNode = links.some(hasGatewayAddress)
+  if (isGatewayThisNode) return { isOnLink: false, links: [] }
 
   const onLink = findAttachedLink(gateway, links)
   return onLink ? { isOnLink: true, links: [onLink] } : { isOnLink: false, links: listCandidateLinks(gateway, input) }
@@ -87,23 +88,26 @@ function findAttachedLink({ ip, pools }: PoolGateway, links: readonly Link[]): L
  * addresses on every interface, and a router with proxy ARP answers for every address that it can route.
  */
 function listCandidateLinks({ ip, pools }: PoolGateway, input: GatewayPlacementInput): readonly Link[] {
-  const all = pools.flatMap(({ name }) => input.l2ByPool.get(name) ?? [])
-  const local = all.filter(({ nodes }) => nodes.has(input.node))
-  // A node that is no longer selected still sends the replies of forwarded connections.
-  const ads = local.length > 0 ? local : all
+  const poolAds = pools.flatMap(({ name }) => input.l2ByPool.get(name) ?? [])
+  const adsOfNode = poolAds.filter(({ nodes }) => nodes.has(input.node))
+  // A node that no advertisement selects any longer still sends the replies of forwarded connections.
+  const ads = adsOfNode.length > 0 ? adsOfNode : poolAds
 
   const isAdvertised = (link: Link) =>
-    ads.some(({ interfaces }) =>
-      interfaces.length === 0 ? !hasAddress(link, ip.family) : interfaces.includes(link.name),
-    )
+    ads.some(({ interfaces }) => {
+      const namesInterfaces = interfaces.length > 0
+      return namesInterfaces ? interfaces.includes(link.name) : !hasAddress(link, ip.family)
+    })
 
+  // Interfaces without any address come first, and those in another network of the gateway's family come last. Within
+  // a rank, older interfaces come first, because those of Pods are created last.
   const rank = (link: Link) => {
     if (hasAddress(link, ip.family)) return 2
     return link.addresses.length > 0 ? 1 : 0
   }
   return input.links
     .filter((link) => isAdvertised(link) && input.canAnnounceOn(link))
-    .toSorted((a, b) => rank(a) - rank(b) || a.index - b.index) // Pod interfaces are created last.
+    .toSorted((a, b) => rank(a) - rank(b) || a.index - b.index)
     .slice(0, MAX_CANDIDATE_LINKS)
 }
 
@@ -122,12 +126,15 @@ export function chooseReturnPathMethod(
 ): 'duplicate' | 'policyRouting' | null {
   if (!isOnLink || !defaultRoute) return 'policyRouting'
 
-  const isDefault = defaultRoute.link === link.name && defaultRoute.gateway && isSameIp(defaultRoute.gateway, gateway)
+  const isDefaultGateway =
+    defaultRoute.link === link.name && defaultRoute.gateway && isSameIp(defaultRoute.gateway, gateway)
   // Clients in another network of the node may come through the gateway too, and would get their replies directly.
-  const others = listAttachedNetworks(links.filter(({ name }) => name !== link.name))
-  const isOnlyPath = isDefault && !others.some(({ family }) => family === gateway.family)
+  const otherNetworks = listAttachedNetworks(links.filter(({ name }) => name !== link.name))
+  const isOnlyPath = isDefaultGateway && !otherNetworks.some(({ family }) => family === gateway.family)
   if (isOnlyPath && !hasBgpPool) return null
 
-  const isFiltered = isStrict && gateway.family === 'ipv4' && !isOnlyPath
-  return !hasDup || isLinkLocal(gateway) || isFiltered ? 'policyRouting' : 'duplicate'
+  // A strict reverse-path filter drops a request if the route back to its client leads through another interface.
+  const mayDropRequests = isStrict && gateway.family === 'ipv4' && !isOnlyPath
+  const canDuplicate = hasDup && !isLinkLocal(gateway) && !mayDropRequests
+  return canDuplicate ? 'duplicate' : 'policyRouting'
 }

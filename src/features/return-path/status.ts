@@ -47,9 +47,12 @@ export function summarizeGateways(
   nodes: readonly NodeStatusRow[],
 ): readonly GatewayStatusRow[] {
   const addresses = new Set(pools.flatMap(listGatewayAddresses))
-  const nodesWithSpeaker = new Set(nodes.filter(({ speaker }) => speaker !== false).map(({ name }) => name))
-  const live = nodesWithSpeaker.difference(findNodesWithDeadSpeaker(nodes))
-  const speakers = states.filter((state) => live.has(state.node))
+
+  // A node is left out only if it is known to have no speaker, and not if that is unknown.
+  const mayHaveSpeaker = ({ speaker }: NodeStatusRow) => speaker !== false
+  const nodesWithSpeaker = new Set(nodes.filter(mayHaveSpeaker).map(({ name }) => name))
+  const liveNodes = nodesWithSpeaker.difference(findNodesWithDeadSpeaker(nodes))
+  const speakers = states.filter((state) => liveNodes.has(state.node))
 
   return [...addresses].flatMap((address) => {
     const reports = speakers.map((state) => ({ node: state.node, report: parseReport(state, address) }))
@@ -91,8 +94,10 @@ export function explainServiceReturnPath(row: ServiceStatusRow, status: StatusRe
   if (gateways.length === 0 && !isAsymmetric) return []
 
   const announcers = new Set(row.announcers?.map(({ node }) => node))
-  const isRelevant = (node: string) => announcers.size === 0 || announcers.has(node)
-  const isBgpOnly = announcers.size > 0 && !row.announcers?.some(({ protocol }) => protocol === 'layer2')
+  const isAnnounced = announcers.size > 0
+  // As long as no node announces the Service, the reports of all nodes are shown.
+  const isRelevant = (node: string) => !isAnnounced || announcers.has(node)
+  const isBgpOnly = isAnnounced && !row.announcers?.some(({ protocol }) => protocol === 'layer2')
 
   const facts = row.addresses.flatMap((address): readonly ExplainFact[] => {
     const gateway = gateways.find((candidate) => parseIp(candidate)?.family === parseIp(address)?.family)
@@ -120,6 +125,7 @@ export function explainPoolReturnPath(
   return facts.length === 0 ? [] : [{ title: RETURN_PATH_STEP_TITLE, facts }]
 }
 
+/** Returns a fact for each group of relevant nodes that report the same about the gateway at `address`. */
 function describeGateway(
   address: string,
   { gateways = [] }: StatusResponse,
@@ -142,9 +148,13 @@ function describeReport(
   { address, state, interface: name, method, mayLackRules }: GatewayReport,
   isBgpOnly: boolean,
 ): string {
-  const gateway = `gateway ${address}${name === undefined ? '' : ` on ${name}`}`
-  const exception = isBgpOnly && method ? '' : ', except to clients on that link'
+  const gateway = name === undefined ? `gateway ${address}` : `gateway ${address} on ${name}`
   const unused = 'so replies follow the routing table'
+
+  // Clients on the gateway's link get their replies directly. If only BGP announces the address, they send through the
+  // gateway, and the node's rules (there are none without a `method`) redirect their replies too.
+  const redirectsAllClients = isBgpOnly && method
+  const exception = redirectsAllClients ? '' : ', except to clients on that link'
 
   switch (state) {
     case 'Reachable':

@@ -67,11 +67,13 @@ export class TcpProxy {
     this.#relays.add(relay)
     this.#watch(relay, client)
 
+    // At the limit, a new connection evicts another one. All connections have the same weight and the same trust.
     const source = getClientRateLimitKey(client.remoteAddress ?? '')
     const evictedRelays = this.#limiter.admit(relay, { source, size: 1, trustLevel: 0 })
     for (const evicted of evictedRelays) this.#reset(evicted)
 
-    this.#connect(relay, new Set())
+    const triedBackends = new Set<string>()
+    this.#connect(relay, triedBackends)
   }
 
   /** Connects to the best backend that has not been tried. No data of the client has reached the earlier backends. */
@@ -136,11 +138,16 @@ function copyStream(source: Socket, target: Socket): void {
   source.on('data', (chunk: Buffer) => {
     target.write(chunk, (error) => {
       if (error) return
+
+      // A transfer to length 0 frees the memory at once. A chunk that is only a part of its buffer may share it.
       const { buffer } = chunk
-      // A chunk that is only a part of its buffer may share it with others.
-      if (buffer instanceof ArrayBuffer && buffer.byteLength === chunk.length) buffer.transfer(0)
+      const ownsWholeBuffer = buffer instanceof ArrayBuffer && buffer.byteLength === chunk.length
+      if (ownsWholeBuffer) buffer.transfer(0)
+
       if (target.writableLength === 0) source.resume()
     })
+
+    // Backpressure: the source is not read while the target still has data that the kernel has not taken.
     if (target.writableLength > 0) source.pause()
   })
 
