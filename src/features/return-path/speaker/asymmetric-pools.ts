@@ -180,7 +180,10 @@ function listBgpIngresses(pool: Pool, family: IpFamily, context: Context): reado
   })
 }
 
-/** Returns the message and the command for the first of these pools, or null if there are none. */
+/**
+ * Returns a message about the first MAX_DESCRIBED_POOLS of these pools, the command that sets their gateways, and the
+ * names of all pools. Returns null if there are none.
+ */
 export function describeAsymmetricPools(
   found: readonly AsymmetricPool[],
   namespace: string,
@@ -190,6 +193,7 @@ export function describeAsymmetricPools(
 
   const message = formatAsymmetryMessage(described, found.length - described.length)
   const patches = described.map(({ pool, paths: suggested }) => {
+    // The patch replaces the whole list, so it repeats the gateway that the pool has for the other IP family.
     const kept = Object.values(pool.gateways).map((ip) => ({ family: ip.family, ip }))
     return formatGatewayPatch(namespace, pool.name, [...kept, ...suggested])
   })

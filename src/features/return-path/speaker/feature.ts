@@ -190,6 +190,7 @@ export class ReturnPath implements NftablesFeature {
     this.#unsupportedDataPlane = findUnsupportedDataPlane(links.list())
     const hasNewGateway = this.#updateGateways(this.#model)
 
+    // An announced address may now belong to another gateway, so all of them are assigned to their gateways again.
     if (this.#gateways.size > 0 && (isReconfigured || hasNewGateway)) {
       for (const { claims } of this.#gateways.values()) claims.clear()
       for (const claim of responder.listClaims()) this.#recordClaim(claim.ip, claim)
@@ -292,6 +293,8 @@ export class ReturnPath implements NftablesFeature {
     for (const gateway of this.#readGateways()) {
       const problem = findGatewayProblem(gateway)
       const previousMessage = this.#logged.get(gateway.address) ?? ''
+      // A gateway that has no problem but does not answer right now, such as one that is pending, keeps its last
+      // message.
       const message = problem?.message ?? describeWorkingGateway(gateway) ?? previousMessage
       messages.set(gateway.address, message)
       if (message === previousMessage) continue

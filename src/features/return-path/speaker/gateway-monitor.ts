@@ -165,7 +165,10 @@ export class GatewayMonitor {
     })
   }
 
-  /** Returns the replies in the order of `links`, as soon as there are any. */
+  /**
+   * Polls for replies, and returns them in the order of `links` as soon as there are any. Returns none after the
+   * timeout. Only replies from the MAC address `from` count, or those of any host if it is null.
+   */
   async #collectReplies(links: readonly Link[], from: string | null, timeoutMs: number): Promise<GatewayLocation[]> {
     const { transport, clock } = this.#options
     const read = () =>
@@ -175,9 +178,11 @@ export class GatewayMonitor {
 
     let waitedMs = 0
     while (waitedMs < timeoutMs && !this.#isClosed) {
+      // Each delay is as long as all earlier ones together (5, 5, 10, 20 ms and so on), but ends at the timeout.
       const delayMs = Math.min(Math.max(FIRST_READ_DELAY_MS, waitedMs), timeoutMs - waitedMs)
       await sleep(clock, delayMs)
       waitedMs += delayMs
+
       if (read().length === 0) continue
       if (links.length > 1) await sleep(clock, FIRST_READ_DELAY_MS) // A more likely interface may answer a moment later.
       return read()
