@@ -80,37 +80,51 @@ export function findAsymmetricPools(input: AsymmetryInput): readonly AsymmetricP
 
 type Context = AsymmetryInput & Readonly<{ networks: ReadonlyMap<Link, readonly IpRange[]> }>
 
+/**
+ * Returns the asymmetric path of the addresses in `range`, or null if there is none or it cannot be proven. A path is
+ * asymmetric if the requests arrive only on interfaces (ingresses) other than those of the default route (egresses).
+ */
 function findPath(pool: Pool, range: IpRange, context: Context): AsymmetricPath | null {
   const { model, links, networks, routing } = context
   const { family } = range
-  const routes = routing.defaultRoutes.filter((route) => route.family === family)
-  const egress = listEgressLinks(routes)
+  const defaultRoutes = routing.defaultRoutes.filter((route) => route.family === family)
+  const egressNames = listEgressLinks(defaultRoutes)
+  const [egress] = egressNames
+  if (egress === undefined) return null
+
   const attached = links.filter((link) => networks.get(link)?.some((network) => doRangesOverlap(network, range)))
-  if (egress[0] === undefined || attached.some(({ name }) => egress.includes(name))) return null
+  const isPoolInEgressNetwork = attached.some(({ name }) => egressNames.includes(name))
+  if (isPoolInEgressNetwork) return null
 
   const candidates = [...listL2Ingresses(pool, attached, context), ...listBgpIngresses(pool, family, context)]
   const ingresses = candidates.filter((candidate) => candidate !== null)
   const [ingress] = ingresses
   if (!ingress) return null
+
   // Clients can use any of the paths, so nothing is reported if one path is symmetric or cannot be checked.
-  if (candidates.some((candidate) => !candidate || egress.includes(candidate.link.name))) return null
+  const hasUnknownIngress = candidates.includes(null)
+  const hasSymmetricPath = ingresses.some(({ link }) => egressNames.includes(link.name))
+  if (hasUnknownIngress || hasSymmetricPath) return null
 
-  const ingressRoutes = routes.filter((route) => ingresses.some(({ link }) => link.name === route.link))
-  const sources = ingressRoutes
+  // An `ip rule` may select a default route through an ingress. Replies still have the Pod's address when they are
+  // routed, so such a rule may already solve the problem if it matches the addresses of Pods.
+  const ingressRoutes = defaultRoutes.filter((route) => ingresses.some(({ link }) => link.name === route.link))
+  const ruleSources = ingressRoutes
     .filter((route) => !isAgentRoute(route, model))
-    .flatMap(({ ruleSources }) => ruleSources ?? [])
+    .flatMap((route) => route.ruleSources ?? [])
   const localRanges = [range, ...(networks.get(ingress.link) ?? [])]
-  if (sources.some((source) => mayMatchPods(source, localRanges))) return null
+  if (ruleSources.some((source) => mayMatchPods(source, localRanges))) return null
 
-  const routers = [...ingressRoutes.map(({ gateway }) => gateway), ...ingresses.map(({ peer }) => peer?.onLinkAddress)]
-  const isDirect = ingress.peer
+  // Some clients get their replies through the ingress anyway: those in its network, or those with a specific route.
+  const hasRouteToSomeClients = ingress.peer
     ? ingresses.some(({ link }) => routing.hasSpecificGatewayRoute(link.name, family))
     : ingresses.some(({ link }) => hasAddress(link, family))
-  const hasSourceRule = sources.length > 0
-
   // A source rule does work with a data plane that reverses the NAT before routing, so its failure is not certain.
-  const affectsAllClients = !isDirect && !hasSourceRule
-  return { family, ip: selectRouter(routers, family), ingress, egress: egress[0], affectsAllClients, hasSourceRule }
+  const hasSourceRule = ruleSources.length > 0
+  const affectsAllClients = !hasRouteToSomeClients && !hasSourceRule
+
+  const routers = [...ingressRoutes.map(({ gateway }) => gateway), ...ingresses.map(({ peer }) => peer?.onLinkAddress)]
+  return { family, ip: selectRouter(routers, family), ingress, egress, affectsAllClients, hasSourceRule }
 }
 
 /** Returns the interfaces of the main table's default routes with the lowest metric. */
@@ -200,6 +214,11 @@ export function describeAsymmetricPools(
   return { message, fix: patches.join(' && '), pools: found.map(({ pool }) => pool.name) }
 }
 
+/**
+ * Says where the requests arrive, where the replies leave, and what to set. For example: "Replies leave this node on a
+ * different interface than their requests arrive on. Requests for pool dmz arrive on eth1. Replies leave by the default
+ * route on eth0, where a stateful firewall would drop them. Set the Helm value …"
+ */
 function formatAsymmetryMessage(described: readonly AsymmetricPool[], omittedCount: number): string {
   const paths = described.flatMap((asymmetricPool) => asymmetricPool.paths)
   const listOnce = (select: (path: AsymmetricPath) => string | readonly string[]) =>

@@ -108,6 +108,7 @@ export class ReturnPath implements NftablesFeature {
     return { findings: this.listFindings(), fields: { returnPath: { gateways: this.listGateways() } } }
   }
 
+  /** Returns the problems of the gateways. A general reason for `returnPathDisabled` replaces those of single gateways. */
   listFindings(): readonly Finding[] {
     const findings = listGatewayFindings(this.#readGateways())
     const reason = this.#explainDisabled()
@@ -158,6 +159,10 @@ export class ReturnPath implements NftablesFeature {
     return gateway && this.#gateways.get(formatIp(gateway))
   }
 
+  /**
+   * Records that this node announces `address` on Layer 2, or with a null `claim` that it has stopped. An announced
+   * address can be the sender of the probes for its pool's gateway, so a probe may have become possible.
+   */
   #recordClaim(address: string, claim: AddressClaim | null): void {
     if (this.#gateways.size === 0) return
     const ip = parseIp(address)
@@ -186,7 +191,7 @@ export class ReturnPath implements NftablesFeature {
     const { links, responder, clock } = this.#options
     if (!this.#model || this.#isClosed) return
 
-    const before = this.#describeAddressEntries()
+    const entriesBefore = this.#describeAddressEntries()
     this.#unsupportedDataPlane = findUnsupportedDataPlane(links.list())
     const hasNewGateway = this.#updateGateways(this.#model)
 
@@ -203,7 +208,7 @@ export class ReturnPath implements NftablesFeature {
     if (this.#gateways.size > 0) this.#timer = clock.after(REFRESH_INTERVAL_MS, () => this.#refresh())
 
     // A change of the configuration replans all Services anyway.
-    if (!isReconfigured && !isDeepStrictEqual(before, this.#describeAddressEntries())) {
+    if (!isReconfigured && !isDeepStrictEqual(entriesBefore, this.#describeAddressEntries())) {
       for (const listener of this.#replanListeners) listener()
     }
 
@@ -232,6 +237,10 @@ export class ReturnPath implements NftablesFeature {
     return this.#gateways.size > keptCount
   }
 
+  /**
+   * Creates a gateway in the lowest free slot of its IP family, or returns null if all slots are taken. The slot is the
+   * number that identifies the gateway in the packet mark.
+   */
   #createGateway(config: PoolGateway): Gateway | null {
     const sameFamily = this.#gateways.values().filter(({ ip }) => ip.family === config.ip.family)
     const used = new Set(sameFamily.map(({ slot }) => slot))
@@ -281,6 +290,7 @@ export class ReturnPath implements NftablesFeature {
     })
   }
 
+  /** Logs the state of the feature and of each gateway, if its message differs from the one that was logged last. */
   #logChanges(): void {
     const { log } = this.#options
     const disabled = this.#explainDisabled()

@@ -116,24 +116,34 @@ export class GatewayMonitor {
     if (!isDeepStrictEqual(this.observation, previous)) onChange()
   }
 
+  /**
+   * Probes the gateway until it answers or all attempts have timed out, and returns the new observation. A gateway that
+   * is already silent gets only one attempt. As in the kernel's neighbor discovery, a known gateway is first asked by
+   * unicast. So while its MAC address answers, no other host is asked or believed.
+   */
   async #probe(): Promise<GatewayObservation> {
     const { clock } = this.#options
     const timeoutsMs = this.observation.state === 'silent' ? [SILENT_PROBE_TIMEOUT_MS] : PROBE_TIMEOUTS_MS
+
     for (const [attempt, timeoutMs] of timeoutsMs.entries()) {
       const { state, location, otherLinks } = this.observation
-      const isTrusted = state === 'answering' || state === 'kept'
-      // While the known MAC address answers, no other host is asked or believed.
-      const isUnicast = isTrusted && otherLinks !== null && attempt === 0
-      const to = isUnicast && location ? location.mac : null
-      const links = this.#sendProbes(this.#isClosed ? [] : this.#selectLinks(isTrusted), to)
-      if (links.length === 0) return { ...this.observation, state: isTrusted ? 'kept' : 'skipped' }
+      const isLocationTrusted = state === 'answering' || state === 'kept'
+      const hasSearchedAllLinks = otherLinks !== null
+      const isUnicast = isLocationTrusted && hasSearchedAllLinks && attempt === 0
+      const unicastMac = isUnicast && location ? location.mac : null
+
+      const candidateLinks = this.#isClosed ? [] : this.#selectLinks(isLocationTrusted)
+      const probedLinks = this.#sendProbes(candidateLinks, unicastMac)
+      // Without a probe, an earlier answer stays valid.
+      if (probedLinks.length === 0) return { ...this.observation, state: isLocationTrusted ? 'kept' : 'skipped' }
 
       this.#lastSentMs = clock.monotonicMs()
-      const replies = await this.#collectReplies(links, to, timeoutMs)
+      const replies = await this.#collectReplies(probedLinks, unicastMac, timeoutMs)
       const found = selectReply(replies, location)
       if (!found) continue
 
-      const others = [...(otherLinks ?? []), ...replies.map(({ link }) => link)].filter((link) => link !== found.link)
+      const answeringLinks = [...(otherLinks ?? []), ...replies.map(({ link }) => link)]
+      const others = answeringLinks.filter((link) => link !== found.link)
       return { state: 'answering', location: found, otherLinks: [...new Set(others)] }
     }
 
@@ -151,17 +161,19 @@ export class GatewayMonitor {
   }
 
   /**
-   * Returns the interfaces to probe. An interface that answered in addition to the chosen interface is not probed
-   * again, because its replies would hide a failure of the chosen interface.
+   * Returns the interfaces to probe. The first search covers all of them. Afterwards, only the gateway's interface is
+   * probed while its location is trusted, and otherwise the search resumes. It omits the `otherLinks`, which answered in
+   * addition to the gateway's interface, because their replies would hide a failure of that interface.
    */
-  #selectLinks(isTrusted: boolean): readonly Link[] {
+  #selectLinks(isLocationTrusted: boolean): readonly Link[] {
     const { location, otherLinks } = this.observation
     const links = this.#options.listLinks()
-    if (!otherLinks) return links
+    const isFirstSearch = otherLinks === null
+    if (isFirstSearch) return links
 
     return links.filter(({ name }) => {
       if (name === location?.link) return true
-      return !isTrusted && !otherLinks.includes(name)
+      return !isLocationTrusted && !otherLinks.includes(name)
     })
   }
 

@@ -46,29 +46,40 @@ export class GatewayProbeSender implements GatewayProbeTransport {
     })
   }
 
+  /**
+   * Sends a probe to the MAC address `to`, or to all hosts if it is null. The sender is the node's own address in the
+   * gateway's network, or else a Service address that the node announces on the link. Returns false if no probe is
+   * possible, in which case the lack of a reply says nothing about the gateway.
+   */
   send(link: Link, to: string | null): boolean {
     const { isOnLink, probeSources, responder } = this.#options
     const protocol = getNeighborProtocol(this.#address)
     const isUsable = explainUnusableLink(link, protocol) === null
-    const permanent = isOnLink() && isUsable ? probeSources.select(link, this.#address) : null
-    // --l2-probes applies only on-link. Elsewhere the node has no address, so the kernel cannot resolve the gateway.
+    const nodeAddress = isOnLink() && isUsable ? probeSources.select(link, this.#address) : null
+
+    // --l2-probes=false forbids an announced address only for an on-link gateway, which the kernel can resolve itself.
     const mayUseAnnouncedAddress = !isOnLink() || probeSources.isEnabled
-    const sender = permanent ?? (mayUseAnnouncedAddress ? this.#findAnnouncedAddress(link) : null)
+    const sender = nodeAddress ?? (mayUseAnnouncedAddress ? this.#findAnnouncedAddress(link) : null)
 
+    // Earlier replies must not count for this probe, so they are read from the socket and discarded.
     this.readReplies(link)
-    this.#macs.delete(link.index) // An earlier reply must not count for this probe.
+    this.#macs.delete(link.index)
 
-    if (!link.carrier && (sender !== null || isOnLink())) return true // A probe would be lost.
+    // Without a carrier, the probe counts as sent and lost, so that the gateway becomes silent.
+    if (!link.carrier && (sender !== null || isOnLink())) return true
     if (sender === null) return false
+
     const socket = this.#probe.listen(protocol, link)
     if (!socket) return false
 
     const frame = encodeProbe(link, sender, { ip: this.#address, to })
-    if (permanent === null) return responder.sendAs(sender, link.name, frame)
+    const isSenderAnnouncedAddress = nodeAddress === null
+    if (isSenderAnnouncedAddress) return responder.sendAs(sender, link.name, frame)
     socket.send(frame)
     return true
   }
 
+  /** Returns the MAC addresses of all other hosts that have answered for the gateway on the link since the last probe. */
   readReplies(link: Link): readonly string[] {
     const macs = this.#macs.get(link.index) ?? new Set()
     for (const { ip, mac } of this.#probe.readReplies(link)) {
