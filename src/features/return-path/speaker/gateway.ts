@@ -112,8 +112,9 @@ export class Gateway {
   }
 
   /**
-   * Without an address on the link, a restarted speaker may not probe until it announces again. The neighbor entry that
-   * the agent keeps while the gateway answers has the result of the previous process.
+   * Creates the monitor, and tells it where the previous speaker process found the gateway. That matters if the node
+   * has no address in the gateway's network, because it then cannot probe until it announces a Service again. The
+   * location survives the restart in the permanent neighbor entry that the agent keeps while the gateway answers.
    */
   #createMonitor(): GatewayMonitor {
     const { isOnLink, links } = this.#placement
@@ -127,7 +128,10 @@ export class Gateway {
     return new GatewayMonitor({ ...this.#options, transport: this.#sender, listLinks, previous })
   }
 
-  /** Until the gateway is found, the route uses the most likely interface, so that a takeover changes few entries. */
+  /**
+   * Returns the route to the gateway, or null if it is on no interface or the routing table already leads to it. Until
+   * the gateway is found, the route uses the most likely interface, so that few entries change when it answers.
+   */
   #buildRoute(
     { observation: { state, location } }: GatewayMonitor,
     nodeLinks: readonly Link[],

@@ -23,6 +23,7 @@ export function checkReturnPaths({
 }: SpeakerComponents): readonly Finding[] {
   const local = [...filterExcludedLinks(links.list(), excludeInterfaces).values()]
   const { model } = speaker.view.configuration
+  // With a single interface, replies cannot leave by another one.
   if (!model || local.length < 2) return []
 
   const pools = findAsymmetricPools({ node, model, links: local, routing: readRouting(links) })

@@ -29,6 +29,7 @@ export function buildGatewayStatus(gateway: GatewaySnapshot): GatewayStatus {
   if (observation && links.length === 0) return { address, state: 'NotOnLink' }
 
   const state = getReportedState(observation)
+  // The routing table determines the interface of an on-link gateway. That of any other is known once it has answered.
   const name = gateway.isOnLink ? links[0] : observation?.location?.link
   if (name === undefined) return { address, state }
   if (!route) return { address, interface: name, state }
