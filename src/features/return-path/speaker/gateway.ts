@@ -159,8 +159,13 @@ export class Gateway {
     const hasAnswered = found !== undefined && (state === 'answering' || state === 'kept')
     // If no probe may be sent on an addressed interface, the kernel resolves the gateway as it does for any route.
     const isReachable = hasAnswered || (isOnLink && state === 'skipped')
+
+    // The kernel cannot resolve a gateway in whose network the node has no address, so it is given the MAC address.
     const mac = hasAnswered && !isOnLink ? (location?.mac ?? null) : null
-    const needsTtlCheck = !hasDup && defaultRoute?.link === link.name && defaultRoute.gateway?.bits !== this.ip.bits
+
+    const isOtherRouterOnLinkDefault = defaultRoute?.link === link.name && defaultRoute.gateway?.bits !== this.ip.bits
+    const needsTtlCheck = !hasDup && isOtherRouterOnLinkDefault
+
     return { slot: this.slot, gateway: this.ip, interfaceName: link.name, method, isReachable, mac, needsTtlCheck }
   }
 }

@@ -53,11 +53,12 @@ function usesPolicyRouting({ method, gateway }: GatewayRoute): boolean {
 export function listGatewayEntries(route: GatewayRoute): TableEntry[] {
   if (!route.isReachable || !usesPolicyRouting(route)) return []
 
-  const ip = { family: route.gateway.family, bits: BigInt(route.slot) }
+  const slotAsIp = { family: route.gateway.family, bits: BigInt(route.slot) }
   const mac = route.mac === null ? undefined : parseMac(route.mac)
+  const routeValues = [encodeIpToBytes(route.gateway), Buffer.from(route.interfaceName, 'latin1')]
   return [
-    { type: TYPES.route, ip, values: [encodeIpToBytes(route.gateway), Buffer.from(route.interfaceName, 'latin1')] },
-    ...(mac ? [{ type: TYPES.neighbor, ip, values: [mac] }] : []),
+    { type: TYPES.route, ip: slotAsIp, values: routeValues },
+    ...(mac ? [{ type: TYPES.neighbor, ip: slotAsIp, values: [mac] }] : []),
   ]
 }
 
@@ -68,13 +69,16 @@ export function listGatewayEntries(route: GatewayRoute): TableEntry[] {
 export function listAddressEntries(ip: Ip, route: GatewayRoute, { isBgpOnly = false } = {}): TableEntry[] {
   const entries: TableEntry[] = [{ type: TYPES.interface, ip, match: Buffer.from(route.interfaceName, 'latin1') }]
   if (isBgpOnly || route.needsTtlCheck) entries.push({ type: TYPES.ttlCheck, ip })
-  // The mark has no effect without the gateway's route, so a node that takes addresses over has to add only that route.
+
+  // The `policy` entry is written even for an unreachable gateway. Its mark has no effect without the gateway's `route`
+  // entry, so a node that takes addresses over has to add only that one entry.
   if (usesPolicyRouting(route)) entries.push({ type: TYPES.policy, ip, values: [Uint8Array.of(route.slot)] })
   if (!route.isReachable) return entries
 
-  // Policy routing skips replies that already leave through the gateway's interface. If the node's own routes lead to
-  // the gateway, `dup` redirects the skipped replies that would go to another router.
-  const isGatewayRouted = route.mac === null && !isLinkLocal(route.gateway)
+  // `dup` also complements policy routing, which skips the replies that already leave through the gateway's interface,
+  // although they may go to another router. That works only if the node's own routes lead to the gateway.
+  const needsNeighborEntry = route.mac !== null
+  const isGatewayRouted = !needsNeighborEntry && !isLinkLocal(route.gateway)
   if (!usesPolicyRouting(route) || isGatewayRouted) {
     const gateway = encodeIpToBytes(route.gateway)
     entries.push({ type: TYPES.nextHop, ip, match: gateway }, { type: TYPES.duplicate, ip, values: [gateway] })

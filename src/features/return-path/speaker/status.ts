@@ -26,7 +26,8 @@ export type GatewaySnapshot = Readonly<{
 /** Builds the status of a gateway. A result that this node can no longer confirm is reported as `Unknown`. */
 export function buildGatewayStatus(gateway: GatewaySnapshot): GatewayStatus {
   const { address, links, observation, route } = gateway
-  if (observation && links.length === 0) return { address, state: 'NotOnLink' }
+  const isMonitored = observation !== null
+  if (isMonitored && links.length === 0) return { address, state: 'NotOnLink' }
 
   const state = getReportedState(observation)
   // The routing table determines the interface of an on-link gateway. That of any other is known once it has answered.
@@ -63,7 +64,8 @@ export function findGatewayProblem(gateway: GatewaySnapshot): Finding | null {
   const subject = `Gateway ${address} of pool ${formatList(pools)}`
   const protocol = getNeighborProtocol(address).toUpperCase()
 
-  if (!observation) {
+  const exceedsGatewayLimit = observation === null
+  if (exceedsGatewayLimit) {
     const message = `${subject} is not used, because at most ${MAX_GATEWAYS_PER_FAMILY} gateways of each IP family are supported. Let pools share their gateways.`
     return createFinding('returnPathDisabled', message)
   }
