@@ -152,8 +152,10 @@ export class HelmRelease {
       )
     }
 
-    // MetalLB's charts up to 0.14 set a caBundle that controllers own. Helm refuses the flag with client-side apply.
-    const force = applyMethod === 'ssa' ? ['--force-conflicts'] : []
+    // MetalLB's charts up to 0.14 set a caBundle that the controllers own, which is a conflict for server-side apply.
+    // With client-side apply, Helm refuses --force-conflicts.
+    const usesServerSideApply = applyMethod === 'ssa'
+    const force = usesServerSideApply ? ['--force-conflicts'] : []
     return new HelmRelease(release, runHelm, ['upgrade', release, chart, scope, ...flags, ...force, '--reset-values'])
   }
 
