@@ -97,7 +97,8 @@ export async function readSpeakerDaemonSet({ api, namespace }: Installation): Pr
 }
 
 /**
- * Reads the DaemonSet whose Pods run FRR, which is that of the speakers in frr mode. Returns undefined if none does.
+ * Reads the DaemonSet whose Pods run FRR, or returns undefined if there is none. In frr mode, FRR is a sidecar of the
+ * speaker. In frr-k8s mode, it runs in a DaemonSet without a speaker.
  */
 export async function readFrrDaemonSet(
   { api, namespace }: Installation,
@@ -166,6 +167,7 @@ async function listControllerPods(
   { api, namespace }: Installation,
   speakerDaemonSet: Json<V1DaemonSet>,
 ): Promise<PodSummary[]> {
+  // The two workloads have the same prefix, as in metallb-speaker and metallb-controller.
   const name = (speakerDaemonSet.metadata?.name ?? '').replace(/speaker$/, 'controller')
   const deployment = await getObject(api, DEPLOYMENTS, { namespace, name })
   if (!deployment || !isRolledOut(deployment)) return []

@@ -37,6 +37,7 @@ export async function readLoggedSessions(
       if (peer === '') continue
       peerLines++
       if (event === 'sessionDown') sessions.delete(peer)
+      // The line's number and timestamp identify the session, so one that is established again gets a new ID.
       if (event === 'sessionUp' && sessions.size < MAX_PEERS) sessions.set(peer, { id: `${peerLines} ${ts}`, bgpPeer })
     }
   } catch (thrown) {
@@ -68,6 +69,7 @@ export class SessionAgeTracker {
     const sessions = await readLoggedSessions(this.#installation, pod)
     if ('error' in sessions) return sessions
 
+    // A session keeps the time at which it was first seen, and those that have ended are forgotten.
     this.#firstSeenMs = new Map(sessions.map(({ id }) => [id, this.#firstSeenMs.get(id) ?? this.#clock.monotonicMs()]))
     const stable = [...this.#firstSeenMs.values()].filter((firstSeenMs) => startMs - firstSeenMs >= MIN_SESSION_AGE_MS)
     return { sessions: stable.length }
