@@ -182,11 +182,12 @@ export async function listNodePeers({ api, namespace }: Installation, name: stri
   const labels = node?.metadata?.labels ?? {}
 
   const peers = await listIfServed(api, BGP_PEERS, namespace)
-  return peers
-    .filter(({ spec }) =>
-      matchesAnySelector(parseLabelSelectors(spec?.nodeSelectors, '', NOOP_PROBLEM_REPORTER), labels),
-    )
-    .map(({ metadata }) => metadata?.name ?? '')
+  const selectingPeers = peers.filter(({ spec }) => {
+    // Problems are not reported here, so the selectors need no field path.
+    const selectors = parseLabelSelectors(spec?.nodeSelectors, '', NOOP_PROBLEM_REPORTER)
+    return matchesAnySelector(selectors, labels)
+  })
+  return selectingPeers.map(({ metadata }) => metadata?.name ?? '')
 }
 
 /** Returns the keys of the Services that have an address and that the target handles. */
