@@ -58,6 +58,7 @@ async function requestFromDaemon(daemon: LocalDaemonAddress, adminRequest: Admin
     }
   }
 
+  // The name of an abstract socket starts with NUL, which is conventionally printed as @.
   const message = `cannot reach a ${daemon.component} on this machine: ${reasons.join('; ').replaceAll('\0', '@')}`
   throw new OperationalError<LocalClientErrorDetails>({ code: 'noDaemon' }, message)
 }
