@@ -42,6 +42,7 @@ export async function sendLocalCommand(daemon: LocalDaemonAddress, command: Admi
   return (await requestFromDaemon(daemon, command)).trim()
 }
 
+/** Tries each possible address of the daemon's socket, and returns the body from the first one that responds. */
 async function requestFromDaemon(daemon: LocalDaemonAddress, adminRequest: AdminRequest): Promise<string> {
   const reasons: string[] = []
   for (const socketPath of listAdminSocketPaths(daemon.component, daemon.runDirectory)) {
@@ -69,7 +70,8 @@ async function sendRequest(
 ): Promise<{ status: number; body: string }> {
   // A socket file needs no check, because only the owner of the run directory can create it.
   const onSocket = (socket: Socket) => {
-    if (socketPath.startsWith('\0')) socket.once('connect', () => verifyPeerUser(socket))
+    const isAbstract = socketPath.startsWith('\0')
+    if (isAbstract) socket.once('connect', () => verifyPeerUser(socket))
   }
 
   const { status, text } = await fetchText({

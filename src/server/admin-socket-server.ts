@@ -77,6 +77,7 @@ function rejectUntrustedPeer(socket: Socket, log: Log): void {
   socket.destroy()
 }
 
+/** Listens on a socket file, replacing a stale one, or on an abstract name, which starts with NUL. */
 async function listenOnSocketPath(server: Server, path: string): Promise<ListeningServer> {
   const isFile = !path.startsWith('\0')
   const name = `local socket ${isFile ? path : `@${path.slice(1)}`}`
@@ -84,13 +85,15 @@ async function listenOnSocketPath(server: Server, path: string): Promise<Listeni
   // unlink can fail if another process was faster or the directory forbids it. In that case listen reports the reason.
   if (isFile && (await isStaleSocket(path))) await unlink(path).catch(() => {})
 
-  const mask = process.umask(0o177) // bind(2) applies the umask, so the file gets mode 0600.
+  // bind(2) applies the umask, so the file gets mode 0600. `listen` binds before it returns. The umask is shared by the
+  // whole process, so it is restored at once instead of after the wait. The `finally` covers an exception.
+  const previousMask = process.umask(0o177)
   try {
     const listening = listen(server, { path }, name)
-    process.umask(mask)
+    process.umask(previousMask)
     return await listening
   } finally {
-    process.umask(mask)
+    process.umask(previousMask)
   }
 }
 

@@ -78,15 +78,18 @@ export function parseTarget(daemonSet: unknown, givenVersion?: string): RevertTa
     ignoresExcludeLabel: getContainerFlag(speaker, 'ignore-exclude-lb') === 'true',
     frrK8sNamespace: getContainerFlag(speaker, 'frrk8s-namespace') || getVariable('FRRK8S_NAMESPACE') || null,
     passesSecretsThrough: getContainerFlag(speaker, 'frrk8s-secret-passthrough') === 'true',
+    // The event sessionUp is logged at level info.
     hidesSessions:
       bgpMode === 'native' && ['warn', 'error', 'none'].includes(getContainerFlag(speaker, 'log-level') ?? ''),
     repeatsGratuitousArp: (getContainerFlag(speaker, 'gratuitous-arp-interval') ?? '0') !== '0',
   }
 }
 
+/** Returns the given version, or else the first supported version in the speaker's image tag or the version label. */
 function findVersion(daemonSet: unknown, givenVersion: string | undefined): string {
   const image = findContainer(daemonSet, 'speaker')?.image ?? ''
-  const tag = image.split('@')[0]?.split(':').at(-1) ?? ''
+  const [imageWithoutDigest = ''] = image.split('@')
+  const tag = imageWithoutDigest.split(':').at(-1) ?? ''
   const label = v.parse(WorkloadFields, daemonSet).metadata.labels['app.kubernetes.io/version'] ?? ''
 
   const sources = givenVersion === undefined ? [tag, label] : [givenVersion]
