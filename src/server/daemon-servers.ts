@@ -90,6 +90,7 @@ export async function startDaemonServers(options: DaemonServersOptions): Promise
   const usesHostNetwork = component === 'speaker' || component === 'control-plane-speaker'
   const bind: BindPortFn = usesHostNetwork ? (server, request) => binder.bind(server, request) : bindPortOnce
 
+  // `track` records each server that has started, so that `close` can stop them, also after a later one has failed.
   const started: { close(): Promise<void> }[] = []
   const track = <L extends { close(): Promise<void> }>(listener: L | null): L | null => {
     if (listener) started.push(listener)
@@ -179,6 +180,7 @@ async function startSecureMetricsServer(
     throw new OperationalError<ListenErrorDetails>({ code: 'badFlag' }, message)
   }
 
+  // The server starts before the daemon has an API client, so the authorizer is created on first use.
   let authorizer: DelegatedAuthorizer | null = null
   const getAuthorizer = () => {
     if (authorizer) return authorizer

@@ -50,6 +50,7 @@ export function createHttpsServer(
  * `connection` listeners are Node's own, so that the connection limits also apply to waiting clients.
  */
 function delayHandshakes(server: SecureServer, until: Promise<void>): void {
+  // Node's own listeners start the handshake. They are taken off the server here, and called after the wait.
   const listeners = server.listeners('connection')
   const startHandshake = async (socket: Socket) => {
     socket.on('error', () => {}) // A client may reset the connection while it waits.
