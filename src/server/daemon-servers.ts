@@ -103,10 +103,14 @@ export async function startDaemonServers(options: DaemonServersOptions): Promise
   try {
     // A speaker uses the host network. The kubelet probes it over loopback, and no other host should reach that port.
     const host = usesHostNetwork ? '127.0.0.1' : undefined
-    const healthPort = flags['health-probe-port'] ?? (options.api ? DEFAULT_HEALTH_PORT : 0)
+    const isInCluster = options.api !== null
+
+    // Port 0 disables a server. Outside a cluster, that is the default.
+    const healthPort = flags['health-probe-port'] ?? (isInCluster ? DEFAULT_HEALTH_PORT : 0)
     const health = healthPort === 0 ? null : track(await startHealthServer(readiness, { port: healthPort, host }, bind))
 
-    const metricsPort = flags.port ?? (options.api ? DEFAULT_METRICS_PORT : 0)
+    // If --port and --secure-port name the same port, only the secure server is started.
+    const metricsPort = flags.port ?? (isInCluster ? DEFAULT_METRICS_PORT : 0)
     const securePort = flags['secure-port']
     const hasMetricsServer = metricsPort !== 0 && metricsPort !== securePort
     const metrics = hasMetricsServer ? track(await startMetricsServer(options, metricsPort, bind)) : null
@@ -167,6 +171,10 @@ async function startMetricsServer(
 
 type SecureServerOptions = Readonly<{ port: number; flag: 'port' | 'secure-port'; settings: TlsSettings }>
 
+/**
+ * Starts the HTTPS server for /metrics, the admin API and the live API. Its certificate comes from --metrics-cert-dir,
+ * or else is self-signed and issued when the first client connects.
+ */
 async function startSecureMetricsServer(
   options: DaemonServersOptions,
   { port, flag, settings }: SecureServerOptions,
@@ -193,20 +201,21 @@ async function startSecureMetricsServer(
   const handler: RequestHandler = (request, path) =>
     path.startsWith(LIVE_PATH_PREFIX) ? handleLive(request, path) : handleAdmin(request, path)
 
+  // Handshakes wait for the first attempt to issue a self-signed certificate.
+  const isSelfSigned = directory === ''
   const firstAttempt = Promise.withResolvers<void>()
   const server = createHttpsServer(
     { ...settings, ALPNProtocols: ['http/1.1'] },
     createRequestListener('the secure metrics server', handler),
-    directory === '' ? firstAttempt.promise : undefined,
+    isSelfSigned ? firstAttempt.promise : undefined,
   )
 
   const onChange = (certificate: PemKeyPair) => server.setSecureContext({ ...settings, ...certificate })
   const listener = await bind(server, { port, flag })
   const onState = (notReadyReason: string | null) => readiness.setCheck('certificate', () => notReadyReason)
-  const certificateSource =
-    directory === ''
-      ? issueCertificateOnDemand({ server, clock, log, onChange, onAttempt: firstAttempt.resolve })
-      : watchCertificateDirectory({ directory, clock, log, onChange, onState })
+  const certificateSource = isSelfSigned
+    ? issueCertificateOnDemand({ server, clock, log, onChange, onAttempt: firstAttempt.resolve })
+    : watchCertificateDirectory({ directory, clock, log, onChange, onState })
 
   return {
     port: listener.port,

@@ -105,6 +105,7 @@ export class DelegatedAuthorizer {
     }
   }
 
+  /** Authenticates the token, and checks that its user may get both /metrics and `path`. */
   async #review(token: string, path: string): Promise<AccessDecision> {
     const user = await reviewToken(this.#api, token)
     if (!user) return 'unauthorized'

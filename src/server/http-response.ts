@@ -84,6 +84,10 @@ async function handle(
   response.end()
 }
 
+/**
+ * Writes the body slice by slice, until it ends or the client has gone. Each slice is generated in a turn of the
+ * scheduler, so other work runs in between.
+ */
 async function sendChunks(
   response: ServerResponse,
   chunks: HttpResponse['chunks'],
