@@ -32,6 +32,7 @@ export function registerProcessMetrics(metrics: MetricRegistry, component: strin
 }
 
 function registerStandardMetrics({ standard }: MetricRegistry): void {
+  // The timers of the event loop metrics cannot be turned off, so they get the longest possible delay.
   collectDefaultMetrics({
     register: standard,
     eventLoopMonitoringPrecision: MAX_TIMER_DELAY_MS,

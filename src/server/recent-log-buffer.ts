@@ -116,6 +116,7 @@ export class RecentLogBuffer {
     const path = this.#path
     this.#unwritten = []
 
+    // Each write waits for the previous one, so that the lines stay in order.
     this.#writing = this.#writing.then(() => this.#append(path, text))
     runInBackground('the flight recorder', this.#writing)
   }
