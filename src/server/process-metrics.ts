@@ -31,6 +31,7 @@ export function registerProcessMetrics(metrics: MetricRegistry, component: strin
   registerLoopMetrics(metrics)
 }
 
+/** Registers the library's default metrics, except those that OMITTED_STANDARD_METRICS matches and explains. */
 function registerStandardMetrics({ standard }: MetricRegistry): void {
   // The timers of the event loop metrics cannot be turned off, so they get the longest possible delay.
   collectDefaultMetrics({

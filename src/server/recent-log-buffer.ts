@@ -98,10 +98,14 @@ export class RecentLogBuffer {
 
   #record(line: string): void {
     if (line.length > MAX_LINE_LENGTH) return
+
+    // Trimming only at twice the limit avoids copying the array for every line.
     this.#lines.push(line)
     if (this.#lines.length >= 2 * MAX_ENTRIES) this.#lines = this.#lines.slice(-MAX_ENTRIES)
 
-    if (this.#memoryOnlyReason !== null) return
+    const isMemoryOnly = this.#memoryOnlyReason !== null
+    if (isMemoryOnly) return
+
     this.#unwritten.push(line)
     this.#timer ??= this.#clock.after(FLUSH_INTERVAL_MS, () => {
       this.#timer = null
