@@ -79,8 +79,9 @@ export function formatControlPlaneHeadline({ address, owners, nodes, backends }:
 
   const clauses = [owners.length > 0 ? `${address} is owned by ${formatList(owners)}` : `${address} has ${noOwner}`]
   if (nodes.length > 0) clauses.push(`${activeCount} of ${formatPluralizedCount(nodes.length, 'node')} active`)
-  if (backends.length > 0)
+  if (backends.length > 0) {
     clauses.push(`${readyCount} of ${formatPluralizedCount(backends.length, 'API server')} ready`)
+  }
   if (assumedCount > 0) clauses.push(`${assumedCount} assumed ready`)
   return clauses.join(', ')
 }

@@ -48,8 +48,6 @@ export function summarizeGateways(
 ): readonly GatewayStatusRow[] {
   const addresses = new Set(pools.flatMap(listGatewayAddresses))
 
-  // A node is left out only if it is known to have no speaker, and not if that is unknown.
-  const mayHaveSpeaker = ({ speaker }: NodeStatusRow) => speaker !== false
   const nodesWithSpeaker = new Set(nodes.filter(mayHaveSpeaker).map(({ name }) => name))
   const liveNodes = nodesWithSpeaker.difference(findNodesWithDeadSpeaker(nodes))
   const speakers = states.filter((state) => liveNodes.has(state.node))
@@ -62,6 +60,11 @@ export function summarizeGateways(
       return first ? { ...first.report, nodes: group.map(({ node }) => node).toSorted() } : []
     })
   })
+}
+
+/** Returns false only if the node is known to have no speaker. `speaker` is null if that is unknown. */
+function mayHaveSpeaker({ speaker }: NodeStatusRow): boolean {
+  return speaker !== false
 }
 
 /** Parses what an untrusted ConfigurationState says about one gateway. */
