@@ -70,7 +70,7 @@ function mayHaveSpeaker({ speaker }: NodeStatusRow): boolean {
 /** Parses what an untrusted ConfigurationState says about one gateway. */
 function parseReport(state: ConfigurationState, address: string): GatewayReport {
   const status = state.status.returnPath
-  // A speaker without --return-path omits the field. But an outdated CRD prunes it, and then its absence proves nothing.
+  // A speaker without --return-path omits the field. But an outdated CRD prunes it, so then its absence proves nothing.
   if (!isRecord(status)) return { address, state: hasOutdatedCrd(state) ? 'Unknown' : 'Off' }
 
   const entry = v.parse(ReturnPath, status).gateways.find((item) => item.address === address)

@@ -59,7 +59,7 @@ export class AddressCheck {
     this.#prober?.probe.close()
   }
 
-  /** Evaluates the replies to the previous probe, which has had one interval for them, and then sends the next probe. */
+  /** Evaluates the replies to the previous probe, which has had one interval for them, and sends the next probe. */
   #tick(): void {
     const { settings, timing, links, onChange, clock } = this.#options
     this.#timer = clock.after(timing.intervalMs, () => this.#tick())

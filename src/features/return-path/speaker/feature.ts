@@ -108,7 +108,7 @@ export class ReturnPath implements NftablesFeature {
     return { findings: this.listFindings(), fields: { returnPath: { gateways: this.listGateways() } } }
   }
 
-  /** Returns the problems of the gateways. A general reason for `returnPathDisabled` replaces those of single gateways. */
+  /** Returns the gateways' problems. A general reason for `returnPathDisabled` replaces those of single gateways. */
   listFindings(): readonly Finding[] {
     const findings = listGatewayFindings(this.#readGateways())
     const reason = this.#explainDisabled()

@@ -162,8 +162,8 @@ export class GatewayMonitor {
 
   /**
    * Returns the interfaces to probe. The first search covers all of them. Afterwards, only the gateway's interface is
-   * probed while its location is trusted, and otherwise the search resumes. It omits the `otherLinks`, which answered in
-   * addition to the gateway's interface, because their replies would hide a failure of that interface.
+   * probed while its location is trusted, and otherwise the search resumes. It omits the `otherLinks`, which answered
+   * in addition to the gateway's interface, because their replies would hide a failure of that interface.
    */
   #selectLinks(isLocationTrusted: boolean): readonly Link[] {
     const { location, otherLinks } = this.observation

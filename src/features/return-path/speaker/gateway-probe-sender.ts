@@ -79,7 +79,7 @@ export class GatewayProbeSender implements GatewayProbeTransport {
     return true
   }
 
-  /** Returns the MAC addresses of all other hosts that have answered for the gateway on the link since the last probe. */
+  /** Returns the MAC addresses of other hosts that have answered for the gateway on the link since the last probe. */
   readReplies(link: Link): readonly string[] {
     const macs = this.#macs.get(link.index) ?? new Set()
     for (const { ip, mac } of this.#probe.readReplies(link)) {
