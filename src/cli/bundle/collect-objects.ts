@@ -71,8 +71,9 @@ export async function tolerateFailure<T>(what: string, reading: Promise<T>, omis
 }
 
 /**
- * Returns the copies of the objects, and the originals of the Pods among them. The static Pods of the API server's VIP
- * are requested only if `mayHaveVip`, because a viewer may not list kube-system.
+ * Returns the allowlisted copies of the objects, and the original Pods, from which the caller chooses the logs to read.
+ * The static Pods that announce the API server's virtual IP (VIP) are requested only if `mayHaveVip`, because a user
+ * with a read-only role may not be allowed to list kube-system.
  */
 export async function collectObjects(
   source: BundleSource,
@@ -92,7 +93,7 @@ export async function collectObjects(
     lists.set(request.resource, [...earlierObjects, ...objects])
   }
 
-  // Each stage selects by the results of the earlier ones.
+  // The configuration comes first: the labels that its selectors use are kept in the objects that are copied later.
   await Promise.all(CONFIG_RESOURCES.map((resource) => collect({ resource, namespace })))
   for (const { spec } of [...lists.values()].flat()) selector.allowSelectedLabels(spec)
 
@@ -116,6 +117,7 @@ export async function collectObjects(
     })
   }
 
+  // These kinds come last, because only the objects that belong to the Services and workloads above are wanted.
   const { slices, namespaces, events } = buildDependentRequests(lists, namespace)
   await Promise.all([collect(slices), collect(namespaces), collect(events)])
 
@@ -154,7 +156,7 @@ function getKey({ namespace = '', name = '' }: Readonly<{ namespace?: string; na
   return `${namespace}/${name}`
 }
 
-/** The installation may share its namespace with other programs. */
+/** Returns whether the labels mark an object as part of this installation, whose namespace may hold other programs. */
 function isOurWorkload(object: AnyObject): boolean {
   return (
     hasControlPlaneLabel(object) ||

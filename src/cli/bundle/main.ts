@@ -104,7 +104,11 @@ async function writeBundle(
   io.warn(CONTENT_NOTICE)
 }
 
-/** Reads everything before it scrubs anything, because a secret from any object may occur in any text. */
+/**
+ * Returns the scrubbed files of the bundle by name, and a line for each thing that is missing. If `doctor` is a string,
+ * it says why that command has no result. Everything is read before anything is scrubbed, because a secret from any
+ * object may occur in any text.
+ */
 async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
   const { api } = cluster
   const scrubber = createScrubber(cluster)
@@ -117,6 +121,7 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
   let logs: ReadonlyMap<string, string> = new Map()
   if (namespace !== null) {
     const source = { api, namespace, selector: new FieldSelector(scrubber), omissions }
+    // Only the controller's report can rule out that static Pods announce a virtual IP for the API server.
     const mayHaveVip = !report || (report.controlPlane ?? []).length > 0
     const collected = await collectObjects(source, { mayHaveVip })
     lists = addReportedPeers(collected.lists, source, result)
@@ -169,7 +174,10 @@ function createScrubber({ server }: Cluster): Scrubber {
   return scrubber
 }
 
-/** A viewer may not list BGPPeers, but the controller's report has copies without passwords. */
+/**
+ * Fills in the BGPPeers if they could not be listed, which a read-only role does not allow. They are taken from the
+ * controller's report, which has copies without passwords.
+ */
 function addReportedPeers(
   lists: ObjectLists,
   { selector, omissions }: BundleSource,
@@ -185,7 +193,10 @@ function addReportedPeers(
   return new Map([...lists, [BGP_PEERS, peers]])
 }
 
-/** Lists the names, namespaces and Service addresses that the bundle shows in any case. */
+/**
+ * Lists the names and namespaces of all objects but Events, and the assigned and requested addresses of the Services.
+ * The bundle shows these in any case, so the scrubber must not treat them as secrets.
+ */
 function listPublicNames(lists: ObjectLists): ReadonlySet<string> {
   const objects = [...lists].flatMap(([resource, items]) => (resource === EVENTS ? [] : items))
   const addresses = (lists.get(SERVICES) ?? []).flatMap(({ metadata, status }) => {

@@ -79,6 +79,7 @@ export class Scrubber {
    */
   addPublicName(name: string): void {
     for (let at = 0; at < name.length; at++) {
+      // Several secrets may start at one offset. Deleting the longest one uncovers the next.
       for (let found = this.#findSecret(name, at); found; found = this.#findSecret(name, at)) {
         this.#secrets.get(found.secret.slice(0, PREFIX_CHARS))?.delete(found.secret)
       }
