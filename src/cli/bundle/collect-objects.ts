@@ -164,6 +164,10 @@ function isOurWorkload(object: AnyObject): boolean {
   )
 }
 
+/**
+ * Lists one kind and returns a copy of each wanted object that has only the allowlisted fields. Objects that no longer
+ * fit into `MAX_KIND_CHARS` are dropped, and their number is noted in `omissions`.
+ */
 async function listSelected<T>(
   { api, selector, omissions }: BundleSource,
   request: ListRequest<T>,

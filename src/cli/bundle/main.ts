@@ -113,10 +113,10 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
   const { api } = cluster
   const scrubber = createScrubber(cluster)
   const omissions = typeof doctor === 'string' ? [`doctor.json and status.json: ${doctor}`] : []
-  const result = typeof doctor === 'string' ? null : doctor
+  const doctorResult = typeof doctor === 'string' ? null : doctor
 
   const namespace = await tolerateFailure('objects and logs', cluster.findMetallbNamespace(), omissions)
-  const report = result?.reading.controller.report
+  const report = doctorResult?.reading.controller.report
   let lists: ObjectLists = new Map()
   let logs: ReadonlyMap<string, string> = new Map()
   if (namespace !== null) {
@@ -124,7 +124,7 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
     // Only the controller's report can rule out that static Pods announce a virtual IP for the API server.
     const mayHaveVip = !report || (report.controlPlane ?? []).length > 0
     const collected = await collectObjects(source, { mayHaveVip })
-    lists = addReportedPeers(collected.lists, source, result)
+    lists = addReportedPeers(collected.lists, source, doctorResult)
     logs = await collectLogs(source, collected.pods)
   }
   if (!lists.has(PODS)) omissions.push('logs: the Pods are unknown')
@@ -136,12 +136,15 @@ async function collectFiles(cluster: Cluster, doctor: DoctorResult | string) {
     controller: report?.version ?? null,
     kubernetes: v.parse(ServerVersion, serverVersion).gitVersion || null,
   }
-  const results = result && { doctor: result.response, status: await buildClusterStatus(result.reading) }
+  const commandOutputs = doctorResult && {
+    doctor: doctorResult.response,
+    status: await buildClusterStatus(doctorResult.reading),
+  }
 
   for (const name of listPublicNames(lists)) scrubber.addPublicName(name)
 
   const files = new Map<string, string>()
-  for (const [name, value] of Object.entries({ ...results, versions })) {
+  for (const [name, value] of Object.entries({ ...commandOutputs, versions })) {
     const text = `${JSON.stringify(scrubber.scrubValue(value), null, 1)}\n`
     if (text.length > MAX_RESULT_CHARS) omissions.push(`${name}.json: it exceeds the size limit`)
     else files.set(`${name}.json`, text)

@@ -119,20 +119,21 @@ export class Scrubber {
     return this.#scrubLine(text.replace(PRIVATE_KEY_PATTERN, REDACTED))
   }
 
+  /** Replaces the secrets that are registered or recognizable by their context. It does not look for private keys. */
   #scrubLine(text: string): string {
-    const bounded =
-      text.length > MAX_STRING_CHARS ? `${text.slice(0, text.lastIndexOf(' ', MAX_STRING_CHARS) + 1)}…` : text
+    const truncated = truncateAtSpace(text)
 
-    const marked = bounded.replace(QUOTED_SHARING_KEYS_PATTERN, (keys) =>
+    // For example, `sharing key "a", not "b"` becomes `sharing key "<sharing-key-1>", not "<sharing-key-2>"`.
+    const pseudonymized = truncated.replace(QUOTED_SHARING_KEYS_PATTERN, (keys) =>
       keys.replace(QUOTED_PATTERN, (quoted) => this.#quotePseudonym(quoted)),
     )
 
-    // All rules read the same text. Otherwise a known value such as `password` would erase the context of another
-    // secret.
-    return replaceMatches(marked, [
-      ...this.#findKnownSecrets(marked),
-      ...this.#findSharingAssignments(marked),
-      ...findSecretsByContext(marked),
+    // All matches are found before any is replaced. Otherwise, if a registered secret were the word `password`,
+    // replacing it would hide the context by which the value in `password=…` is recognized.
+    return replaceMatches(pseudonymized, [
+      ...this.#findKnownSecrets(pseudonymized),
+      ...this.#findSharingAssignments(pseudonymized),
+      ...findSecretsByContext(pseudonymized),
     ])
   }
 
@@ -140,13 +141,15 @@ export class Scrubber {
     return JSON.stringify(this.#getPseudonym(unquote(quoted)))
   }
 
+  /** Finds the sharing keys in text such as `allow-shared-ip=key` or `"metallb.io/allow-shared-ip": "key"`. */
   #findSharingAssignments(text: string): readonly SecretMatch[] {
     return Array.from(text.matchAll(SHARING_ASSIGNMENT_PATTERN), (match) => {
-      const [, name = '', value = ''] = match
+      const [, nameAndSeparator = '', value = ''] = match
+      // The match of an unquoted value includes the punctuation that follows it.
       const key = value.replace(/[,;]$/, '')
       const isQuoted = /^\\?["']/.test(key)
 
-      const start = match.index + name.length
+      const start = match.index + nameAndSeparator.length
       const getReplacement = () => (isQuoted ? this.#quotePseudonym(key) : this.#getPseudonym(key))
       return { start, end: start + key.length, getReplacement }
     })
@@ -157,26 +160,32 @@ export class Scrubber {
    * means that the Service does not share, so it stays empty.
    */
   #getPseudonym(key: string): string {
-    if (key === '' || this.#issuedPseudonyms.has(key)) return key
+    const isAlreadyPseudonym = this.#issuedPseudonyms.has(key)
+    if (key === '' || isAlreadyPseudonym) return key
+
     const known = this.#pseudonyms.get(key)
     if (known !== undefined) return known
 
     const pseudonym = `<sharing-key-${this.#issuedPseudonyms.size + 1}>`
     this.#issuedPseudonyms.add(pseudonym)
     this.#pseudonyms.set(key, pseudonym)
+
+    // Messages quote only the beginning of a long key. That shortened form gets the same pseudonym.
     if (key.length > QUOTED_CHARS) this.#pseudonyms.set(`${key.slice(0, QUOTED_CHARS)}…`, pseudonym)
     return pseudonym
   }
 
+  /** Adds a secret to the index that `#findSecret` searches: for each prefix, the secrets and their distinct lengths. */
   #register(secret: string, replacement: string): void {
     // A secret may appear in full or shortened, and either form may be escaped as in a JSON string.
-    const forms = [secret, secret.slice(0, QUOTED_CHARS)].flatMap((form) => [form, JSON.stringify(form).slice(1, -1)])
+    const shortened = secret.slice(0, QUOTED_CHARS)
+    const forms = [secret, escapeForJson(secret), shortened, escapeForJson(shortened)]
 
     for (const form of forms) {
       const prefix = form.slice(0, PREFIX_CHARS)
-      const similar = this.#secrets.get(prefix) ?? new Map<string, string>()
-      similar.set(form, replacement)
-      this.#secrets.set(prefix, similar)
+      const replacementsBySecret = this.#secrets.get(prefix) ?? new Map<string, string>()
+      replacementsBySecret.set(form, replacement)
+      this.#secrets.set(prefix, replacementsBySecret)
 
       const lengths = this.#lengths.get(prefix) ?? []
       if (!lengths.includes(form.length)) {
@@ -186,15 +195,18 @@ export class Scrubber {
     }
   }
 
-  /** Returns the longest secret that starts at an offset. The cost does not grow with the number of secrets. */
+  /**
+   * Returns the longest registered secret that starts at the offset `at`, or null if none does. Instead of comparing
+   * every secret, it looks up the text once for each length that the secrets with this prefix have, longest first.
+   */
   #findSecret(text: string, at: number): Readonly<{ secret: string; replacement: string }> | null {
     const prefix = text.slice(at, at + PREFIX_CHARS)
-    const similar = this.#secrets.get(prefix)
-    if (!similar) return null
+    const replacementsBySecret = this.#secrets.get(prefix)
+    if (!replacementsBySecret) return null
 
     for (const length of this.#lengths.get(prefix) ?? []) {
       const secret = text.slice(at, at + length)
-      const replacement = similar.get(secret)
+      const replacement = replacementsBySecret.get(secret)
       if (replacement !== undefined) return { secret, replacement }
     }
     return null
@@ -210,6 +222,19 @@ export class Scrubber {
     }
     return matches
   }
+}
+
+/** Shortens a text that exceeds `MAX_STRING_CHARS`. It cuts at a space, so that no part of a secret remains. */
+function truncateAtSpace(text: string): string {
+  if (text.length <= MAX_STRING_CHARS) return text
+
+  const lastSpace = text.lastIndexOf(' ', MAX_STRING_CHARS)
+  return `${text.slice(0, lastSpace + 1)}…`
+}
+
+/** Returns a text as it appears between the quotes of a JSON string. */
+function escapeForJson(text: string): string {
+  return JSON.stringify(text).slice(1, -1)
 }
 
 function findSecretsByContext(text: string): readonly SecretMatch[] {
