@@ -81,7 +81,10 @@ export async function requestDrain(
   return value
 }
 
-/** Waits for the speaker's report about the drain `id`, and then briefly for the statuses of the other nodes. */
+/**
+ * Waits for the speaker's report about the drain `id`, and then briefly for the other nodes to report what they have
+ * taken over. `id` is the value of the drain annotation, and `before` is what the node announced before the drain.
+ */
 export async function waitForDrain(
   { io, clock }: CommandContext,
   cluster: Cluster,
@@ -90,6 +93,7 @@ export async function waitForDrain(
   const { node, id, before, service, timeoutMs, signal } = drain
 
   io.showProgress(`waiting for the speaker on ${node} to hand over its announcements`)
+  // A poll goes on while its callback returns undefined, as it does here for a report about an earlier drain.
   const reported = await pollUntil({ clock, timeoutMs, intervalMs: POLL_INTERVAL_MS, signal }, async () => {
     const state = await readSpeakerState(cluster, node)
     const report = parseDrainReport(state)
@@ -103,6 +107,7 @@ export async function waitForDrain(
   const report = reported.value
   if (report === 'crdOutdated') return { outcome: report }
 
+  // The drain is confirmed however this poll ends. After a timeout, some handovers are merely left as `unreported`.
   let handovers: readonly Handover[] = []
   await pollUntil({ clock, signal, ...SUCCESSOR_POLL }, async () => {
     const others = await listAnnouncements(cluster, { exceptNode: node, service })

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Implements `failback`, which ends the hold-down of nodes that have rejoined (`--l2-failback`). */
+/**
+ * Implements `failback`. With `--l2-failback`, a node that has rejoined waits before it takes its Layer 2 addresses
+ * back, and its failback is "pending" during that hold-down. This command ends the hold-down.
+ */
 
 import { hasFinding } from '../../diagnostics/speaker-findings.ts'
 import { CONFIGURATION_STATES } from '../../kube/api-resources.ts'
@@ -38,6 +41,7 @@ export async function runFailback(
   const isPendingByNode = await readFailbackStates(cluster)
   const candidates = all ? [...isPendingByNode.keys()] : named
   const nodes = candidates.filter((node) => isPendingByNode.get(node))
+
   for (const node of named) {
     if (!nodes.includes(node)) io.print(`node ${node} has no pending failback; nothing to do`)
   }
@@ -45,8 +49,10 @@ export async function runFailback(
   if (nodes.length === 0) return EXIT_CODE.ok
 
   const signal = context.trapInterrupts()
+
   // A speaker acts on each new value of the annotation.
   const change = { annotation: FAILBACK_ANNOTATION, value: new Date(clock.wallMs()).toISOString() }
+  // A client-side dry run sends nothing. A server-side dry run has the API server validate the writes.
   if (dryRun !== 'client') {
     for (const [index, node] of nodes.entries()) {
       await annotateNode(cluster, { ...change, node, isDryRun: dryRun === 'server' }).catch((error: unknown) => {
@@ -61,7 +67,7 @@ export async function runFailback(
   return EXIT_CODE.ok
 }
 
-/** Says which nodes have got the request, after the write to the node at `index` has failed. */
+/** Says which nodes have got the request and which may not, after the write to `nodes[index]` has failed. */
 function reportFailedRequest({ io, formatCommand }: CommandContext, nodes: readonly string[], index: number): void {
   if (index > 0) io.warn(`The failback of ${formatList(nodes.slice(0, index))} has been requested.`)
   const remaining = nodes.slice(index)
@@ -69,6 +75,7 @@ function reportFailedRequest({ io, formatCommand }: CommandContext, nodes: reado
   io.warn(`To request it again, run: ${formatCommand('failback', ...remaining)}`)
 }
 
+// Waits until the speaker of each node no longer reports a pending failback, and returns the exit status.
 async function waitForFailback(
   { io, clock, formatCommand }: CommandContext,
   cluster: Cluster,

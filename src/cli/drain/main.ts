@@ -61,7 +61,7 @@ export async function runDrain(
 
   const request = { node, reason, timeoutMs: options.timeout, signal: context.trapInterrupts() }
   const id = await requestDrain(context, cluster, request).catch((error: unknown) => {
-    // Any other error is a response with which the API server has rejected the write.
+    // After a timeout or a lost connection, the write may have succeeded. Other errors mean that it was rejected.
     if (hasKubeErrorCode(error, 'timeout', 'unavailable')) {
       io.warn(`The annotation ${DRAIN_ANNOTATION} may have been set on node ${node}. To drain it, repeat this command.`)
       io.warn(`To make sure that it is not drained, run: ${formatCommand('undrain', node)}`)
@@ -69,6 +69,7 @@ export async function runDrain(
     throw error
   })
 
+  // The status stays `fatal` if an error is thrown, so that the `finally` block prints its hints in that case too.
   let status: number = EXIT_CODE.fatal
   try {
     const result = await waitForDrain(context, cluster, { ...request, id, before })
@@ -130,6 +131,8 @@ async function approveSuccessors(
   return false
 }
 
+// Prints the handovers and the open connections. Returns the exit status, which is 0 only if the node announces
+// nothing.
 async function reportDrain(
   context: CommandContext,
   cluster: Cluster,
@@ -146,6 +149,7 @@ async function reportDrain(
 
   const connectionStatus = await reportOpenConnections(context, cluster, drain)
   const handoverStatus = result.report.remaining === 0 ? EXIT_CODE.ok : EXIT_CODE.problemsFound
+  // The higher exit code is the more severe one.
   return Math.max(connectionStatus, handoverStatus)
 }
 

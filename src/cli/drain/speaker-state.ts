@@ -86,6 +86,7 @@ export async function listAnnouncements(cluster: Cluster, filter: AnnouncementFi
 }
 
 function buildLabelSelector({ node, exceptNode, service }: AnnouncementFilter): string {
+  // A label without a value requires only that the label exists.
   const requirements = [node === undefined ? LABELS.node : `${LABELS.node}=${node}`]
   if (exceptNode !== undefined) requirements.push(`${LABELS.node}!=${exceptNode}`)
 

@@ -21,7 +21,8 @@ export async function cancelMove(client: MoveClient, dryRun: DryRunMode = 'none'
     if (current.stage !== 'requested') return current.stage
     if (dryRun !== 'client') await client.undoRequest(current.reservation, { isDryRun: dryRun === 'server' })
 
-    // The precondition does not cover the Services, which the controller writes before the reservation's status.
+    // The undo succeeds only if the reservation is unchanged. But the controller writes the Services before it updates
+    // the reservation's status, so it may have given the address to the target in the meantime.
     const target = await client.readService(client.move.to)
     return listHeldAddresses(target, current.reservation.addresses).length > 0 ? 'overtaken' : 'cancelled'
   })
