@@ -112,7 +112,10 @@ export async function waitForDrain(
   await pollUntil({ clock, signal, ...SUCCESSOR_POLL }, async () => {
     const others = await listAnnouncements(cluster, { exceptNode: node, service })
     handovers = evaluateHandovers({ report, before, others, service })
-    if (handovers.every(({ outcome }) => outcome !== 'unreported')) return true
+
+    const isEveryHandoverKnown = handovers.every(({ outcome }) => outcome !== 'unreported')
+    if (isEveryHandoverKnown) return true
+
     io.showProgress('waiting for the other nodes to report their new announcements')
     return undefined
   })

@@ -85,8 +85,10 @@ async function waitForFailback(
   const { outcome } = await pollUntil({ ...wait, clock, intervalMs: POLL_INTERVAL_MS }, async () => {
     const isPendingByNode = await readFailbackStates(cluster)
     for (const node of waiting) {
-      // A speaker whose ConfigurationState has disappeared has confirmed nothing.
-      if (isPendingByNode.get(node) !== false) continue
+      // A node is absent from the map if its ConfigurationState has disappeared, which confirms nothing.
+      const hasFailedBack = isPendingByNode.get(node) === false
+      if (!hasFailedBack) continue
+
       waiting.delete(node)
       io.print(`node ${node} has failed back`)
     }

@@ -78,14 +78,18 @@ export function parseDrainReport(state: Readonly<{ status?: unknown }> | null): 
  */
 export function evaluateHandovers({ report, before, others, service }: HandoverInput): Handover[] {
   const listed = report.listed.filter((announcement) => service === undefined || announcement.service === service)
+
+  // These collections are keyed by the formatted announcement, such as `default/web (layer2)`.
   const staying = new Set(listed.map(formatAnnouncement))
   const successors = Map.groupBy(others, formatAnnouncement)
   const announcements = new Map(
     [...before, ...listed].map((announcement) => [formatAnnouncement(announcement), announcement]),
   )
-  const unexplained = [...announcements.keys()].filter((key) => !staying.has(key) && !successors.has(key))
 
-  // If the speaker's lists are truncated, its count can still show that all unexplained announcements stay.
+  // The speaker counts all announcements that stay, but lists only the first ones. If it has left out 20, and exactly
+  // 20 are neither listed nor taken over, those are the ones that stay. The count covers the whole node, so it says
+  // nothing about a single Service.
+  const unexplained = [...announcements.keys()].filter((key) => !staying.has(key) && !successors.has(key))
   const unlistedCount = report.remaining - listed.length
   if (service === undefined && unexplained.length === unlistedCount) {
     for (const key of unexplained) staying.add(key)

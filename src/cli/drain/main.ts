@@ -46,15 +46,16 @@ export async function runDrain(
 
   const cluster = await context.connect()
   const before = await prepareDrain(cluster, { node })
-  const ownsAddress = before.some(({ protocol }) => protocol === 'layer2')
-  if (ownsAddress) {
+  const announcesOverLayer2 = before.some(({ protocol }) => protocol === 'layer2')
+  if (announcesOverLayer2) {
     const isApproved = await approveSuccessors(context, cluster, { ...options, node })
     if (!isApproved) return EXIT_CODE.problemsFound
   }
 
   if (options.dryRun !== 'none') {
     if (options.dryRun === 'server') await requestDrain(context, cluster, { node, reason, isDryRun: true })
-    io.print(`node ${node} would be drained (dry run); it announces${before.length === 0 ? ' nothing' : ':'}`)
+    const announced = before.length === 0 ? 'it announces nothing' : 'it announces:'
+    io.print(`node ${node} would be drained (dry run); ${announced}`)
     for (const announcement of before.map(formatAnnouncement).toSorted()) io.print(announcement)
     return EXIT_CODE.ok
   }
