@@ -51,7 +51,10 @@ function listUsedFamilies({ source, addresses }: TargetCheckInput): readonly str
   return [...new Set(families)]
 }
 
-/** The controller's --lb-class is unknown here, so a class counts as handled if the objects suggest that it is. */
+/**
+ * Returns a problem if the target may belong to another load balancer. The controller's --lb-class is unknown here, so
+ * the target counts as ours if it has an address from a pool, the same class as the source, or a `metallb.io/` class.
+ */
 function checkClass({ to, source, target }: TargetCheckInput): readonly string[] {
   const name = target?.spec?.loadBalancerClass ?? ''
   const poolAnnotation = `${ANNOTATION_PREFIX}${ALLOCATED_FROM_POOL_ANNOTATION_NAME}`
@@ -63,6 +66,7 @@ function checkClass({ to, source, target }: TargetCheckInput): readonly string[]
   return [`${to} has ${described} and no address from a pool, so it may belong to another load balancer`]
 }
 
+// Returns a problem if the target has no ready endpoint of the IP family, or none for one of the `ports`.
 function checkEndpoints(
   { to, target, slices }: TargetCheckInput,
   family: string,

@@ -70,7 +70,10 @@ export async function runMove(
   }
 }
 
-/** Plans, checks and writes the request. Returns the exit status if there is nothing to wait for. */
+/**
+ * Plans, checks and writes the request. Returns the exit status if there is nothing to wait for. An earlier run may
+ * have requested the same move already. If this run then gives up, it warns that the earlier request is still pending.
+ */
 async function submitMove(run: MoveRun): Promise<number | Readonly<{ request: MoveRequest; signal: AbortSignal }>> {
   const { context, cluster, client, options, moveId } = run
   const state = await client.readState()
@@ -170,6 +173,7 @@ async function approveTarget(
   return false
 }
 
+// Prints the AddressReservation as it would be after the write, in YAML.
 async function printDryRun({ context, client, options, moveId }: MoveRun, request: MoveRequest): Promise<number> {
   const object =
     options.dryRun === 'server'
@@ -182,6 +186,7 @@ async function printDryRun({ context, client, options, moveId }: MoveRun, reques
   return EXIT_CODE.ok
 }
 
+// Polls the reservation until the controller has answered the request, reports the answer, and returns the exit status.
 async function waitForMove(run: MoveRun, request: MoveRequest, signal: AbortSignal): Promise<number> {
   const { context, client, options, moveId } = run
   const { io, clock } = context
@@ -208,6 +213,7 @@ async function waitForMove(run: MoveRun, request: MoveRequest, signal: AbortSign
   if (result.value.state === 'rejected') return await withdrawRejectedMove(run, result.value.message)
   if (result.value.state === 'completed') return await reportCompleted(run, request)
 
+  // The only remaining state is `superseded`.
   const explainCommand = context.formatCommand('explain', 'address', request.addresses[0] ?? '')
   io.warn(`error: someone else has changed or deleted AddressReservation ${name}, so the result of the move is unknown`)
   io.warn(`To see which Service has the address, run: ${explainCommand}`)

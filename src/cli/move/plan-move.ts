@@ -56,6 +56,7 @@ export function findMoveStage({ from, to, source, target, reservations }: MoveSt
 
   const hasAddress = (service: Json<V1Service> | null) => listHeldAddresses(service, reservation.addresses).length > 0
   if (hasAddress(target) && !hasAddress(source)) return { stage: 'completed', reservation }
+  // The reservation records the move as completed, yet the target is not the only holder: it was reverted later.
   if (!hasPendingMove(reservation)) return { stage: 'none' }
 
   const hasSourceLostAddress = source !== null && !hasAddress(source) && readUndoRecord(reservation).sourceHadAddress
