@@ -56,13 +56,13 @@ function listUsedFamilies({ source, addresses }: TargetCheckInput): readonly str
  * the target counts as ours if it has an address from a pool, the same class as the source, or a `metallb.io/` class.
  */
 function checkClass({ to, source, target }: TargetCheckInput): readonly string[] {
-  const name = target?.spec?.loadBalancerClass ?? ''
+  const className = target?.spec?.loadBalancerClass ?? ''
   const poolAnnotation = `${ANNOTATION_PREFIX}${ALLOCATED_FROM_POOL_ANNOTATION_NAME}`
   const hasPoolAddress = Boolean(target?.metadata?.annotations?.[poolAnnotation])
-  const hasClassOfSource = name === (source?.spec?.loadBalancerClass ?? '')
-  if (hasPoolAddress || hasClassOfSource || name.startsWith(ANNOTATION_PREFIX)) return []
+  const hasClassOfSource = className === (source?.spec?.loadBalancerClass ?? '')
+  if (hasPoolAddress || hasClassOfSource || className.startsWith(ANNOTATION_PREFIX)) return []
 
-  const described = name === '' ? 'no loadBalancerClass' : `the loadBalancerClass ${quoteUserString(name)}`
+  const described = className === '' ? 'no loadBalancerClass' : `the loadBalancerClass ${quoteUserString(className)}`
   return [`${to} has ${described} and no address from a pool, so it may belong to another load balancer`]
 }
 

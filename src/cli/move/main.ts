@@ -65,7 +65,7 @@ export async function runMove(
   try {
     return await waitForMove(run, submitted.request, submitted.signal)
   } catch (thrown) {
-    reportPending(run, submitted.request, 'may request')
+    reportPending(run, submitted.request, { isCertain: false })
     throw thrown
   }
 }
@@ -86,25 +86,27 @@ async function submitMove(run: MoveRun): Promise<number | Readonly<{ request: Mo
   if (plan.type !== 'write') return await reportNothingToWrite(run, plan, state)
 
   const { request, stage } = plan
-  // Once the source may have lost the address, refusing would only prolong the outage.
+  const wasRequestedEarlier = stage !== 'none'
+
+  // Once the move has started, the source may have lost the address, and refusing would only prolong the outage.
   if (stage !== 'started') {
     const isApproved = await approveTarget(run, state, request)
     if (!isApproved) {
-      if (stage === 'requested') reportPending(run, request)
+      if (wasRequestedEarlier) reportPending(run, request)
       return EXIT_CODE.problemsFound
     }
   }
 
   if (options.dryRun !== 'none') return await printDryRun(run, request)
   await requireLeader(cluster, context.clock).catch((thrown: unknown) => {
-    if (stage !== 'none') reportPending(run, request)
+    if (wasRequestedEarlier) reportPending(run, request)
     throw thrown
   })
 
   const signal = context.trapInterrupts()
   await client.writeRequest(request, { moveId, isDryRun: false }).catch((thrown: unknown) => {
     // The API server may have stored the request although its response was lost.
-    if (hasKubeErrorCode(thrown, 'timeout', 'unavailable')) reportPending(run, request, 'may request')
+    if (hasKubeErrorCode(thrown, 'timeout', 'unavailable')) reportPending(run, request, { isCertain: false })
     throw thrown
   })
   return { request, signal }
@@ -116,6 +118,7 @@ async function submitMove(run: MoveRun): Promise<number | Readonly<{ request: Mo
  */
 async function suggestOtherNamespaces({ context, cluster }: MoveRun, state: MoveState, key: string): Promise<string> {
   const buildArgs = (_service: string, namespace: string) => {
+    // Only a Service that was not found, and whose object is therefore null, gets the other namespace.
     const relocate = (service: string, object: unknown) =>
       formatServiceArgument(object === null ? service.replace(/^[^/]+/, namespace) : service)
     return ['move', relocate(state.from, state.source), relocate(state.to, state.target)]
@@ -123,6 +126,10 @@ async function suggestOtherNamespaces({ context, cluster }: MoveRun, state: Move
   return await suggestServiceNamespaces(context, cluster, { key, buildArgs })
 }
 
+/**
+ * Explains why no request is written, and returns the exit status: the move is already completed, or the reservation
+ * requests another move. Throws an OperationalError with code `noAddress` if the source has nothing to move.
+ */
 async function reportNothingToWrite(
   run: MoveRun,
   plan: Exclude<MovePlan, { type: 'write' }>,
@@ -132,9 +139,12 @@ async function reportNothingToWrite(
   const { from, to, source, target } = state
 
   if (plan.type === 'noAddress') {
-    const problem = source === null ? 'does not exist, and no address is' : 'has no address, and none is'
-    const hint = source === null ? await suggestOtherNamespaces(run, state, from) : ''
-    throw new OperationalError({ code: 'noAddress' }, `Service ${from} ${problem} retained or reserved for it${hint}`)
+    const isSourceMissing = source === null
+    const problem = isSourceMissing
+      ? 'does not exist, and no address is retained or reserved for it'
+      : 'has no address, and none is retained or reserved for it'
+    const hint = isSourceMissing ? await suggestOtherNamespaces(run, state, from) : ''
+    throw new OperationalError({ code: 'noAddress' }, `Service ${from} ${problem}${hint}`)
   }
 
   const { name, addresses, takeFrom, service } = plan.reservation
@@ -245,9 +255,11 @@ async function withdrawRejectedMove({ context, client }: MoveRun, message: strin
   return EXIT_CODE.fatal
 }
 
-function reportPending({ context, options }: MoveRun, request: MoveRequest, verb = 'still requests'): void {
+/** Says how to finish or cancel a request that was left behind. `isCertain` is false if an error hides its state. */
+function reportPending({ context, options }: MoveRun, request: MoveRequest, { isCertain = true } = {}): void {
   const { io } = context
   const name = getReservationName(request)
+  const verb = isCertain ? 'still requests' : 'may request'
   const forceFlag = options.force ? ['--force'] : []
 
   io.warn(`AddressReservation ${name} ${verb} the move, so a controller can carry it out at any time.`)

@@ -94,7 +94,10 @@ export function snapshotReservation(object: unknown): UnstructuredObject {
  */
 export function readUndoRecord({ object, takeFrom: from, service: to }: StoredReservation): UndoRecord {
   const record = v.parse(UndoAnnotation, tryParseJson(object.metadata?.annotations?.[UNDO_ANNOTATION] ?? ''))
-  if (record.from !== from || record.to !== to) {
+
+  // The annotation of a reservation that was written by hand is absent, or is left over from another move.
+  const isRecordOfThisMove = record.from === from && record.to === to
+  if (!isRecordOfThisMove) {
     const spec = { addresses: object.spec?.addresses, service: from }
     return { from, to, sourceHadAddress: true, previous: snapshotReservation({ spec }) }
   }
@@ -150,13 +153,14 @@ export function evaluateProgress(
   reservation: StoredReservation | null,
   { from, to, moveId }: Move & Readonly<{ moveId: string }>,
 ): MoveProgress {
-  if (reservation?.moveId !== moveId || reservation.takeFrom !== from || reservation.service !== to) {
-    return { state: 'superseded' }
-  }
+  const stillHasThisRequest =
+    reservation?.moveId === moveId && reservation.takeFrom === from && reservation.service === to
+  if (!stillHasThisRequest) return { state: 'superseded' }
   if (!hasPendingMove(reservation)) return { state: 'completed' }
 
   const { status } = reservation.object
   if (!isStatusOfMove(status, moveId)) return { state: 'pending', message: '' }
-  const state = FINAL_REASONS.includes(status?.reason ?? '') ? 'rejected' : 'pending'
-  return { state, message: status?.message ?? '' }
+
+  const isRejected = FINAL_REASONS.includes(status?.reason ?? '')
+  return { state: isRejected ? 'rejected' : 'pending', message: status?.message ?? '' }
 }

@@ -80,15 +80,20 @@ export function planMove(state: MoveState): MovePlan {
   return { type: 'write', stage, request }
 }
 
+/**
+ * Plans a move that has not been requested yet. The source's addresses are those that it has, or else those that are
+ * retained or reserved for it. If a reservation already covers them, the request goes into it instead of a new one.
+ */
 function planNewMove({ from, to, source, reservations }: MoveState): MovePlan {
   const inUse = listServiceAddresses(source)
   const keptForSource = reservations.find((reservation) => getHolder(reservation) === from)?.addresses ?? []
-  const held = inUse.length > 0 ? inUse : keptForSource
-  if (held.length === 0) return { type: 'noAddress' }
+  const sourceAddresses = inUse.length > 0 ? inUse : keptForSource
+  if (sourceAddresses.length === 0) return { type: 'noAddress' }
 
-  const reservesHeldAddress = ({ name, addresses }: StoredReservation) =>
-    !isAddressRetentionRecord({ kind: RESERVATION_KIND, name }) && addresses.some((address) => held.includes(address))
-  const existing = reservations.find(reservesHeldAddress) ?? null
+  const reservesSourceAddress = ({ name, addresses }: StoredReservation) =>
+    !isAddressRetentionRecord({ kind: RESERVATION_KIND, name }) &&
+    addresses.some((address) => sourceAddresses.includes(address))
+  const existing = reservations.find(reservesSourceAddress) ?? null
   if (existing && hasPendingMove(existing)) {
     // If the source is the target of the reservation's move, that move has given it the address and is over.
     const isOver = existing.service === from && inUse.length > 0
@@ -96,8 +101,10 @@ function planNewMove({ from, to, source, reservations }: MoveState): MovePlan {
   }
 
   // Both IP families move, even if only the Service or only its reservation has both.
-  const addresses = held.length > 1 || !existing ? held : existing.addresses
-  const previous = existing && snapshotReservation(existing.object)
+  const isSourceDualStack = sourceAddresses.length > 1
+  const addresses = existing && !isSourceDualStack ? existing.addresses : sourceAddresses
+
+  const previous = existing ? snapshotReservation(existing.object) : null
   const undo = { from, to, sourceHadAddress: inUse.length > 0, previous }
   return { type: 'write', stage: 'none', request: { from, to, addresses, existing, undo } }
 }
