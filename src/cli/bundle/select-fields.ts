@@ -87,7 +87,7 @@ export class FieldSelector {
     }
   }
 
-  /** The value may also be printed without its scheme, as in `Bearer VALUE`. */
+  /** Registers a credential such as `Bearer VALUE`, and also `VALUE` alone, because a message may omit the scheme. */
   #registerCredential(value: string): void {
     const withoutScheme = value.slice(value.lastIndexOf(' ') + 1)
     this.#scrubber.addSecret(value)
@@ -107,6 +107,7 @@ export class FieldSelector {
     return Object.fromEntries(entries)
   }
 
+  // Filters or redacts the value of an allowed field that may hold secrets, and returns any other value as it is.
   #reduce(key: string, value: unknown): unknown {
     switch (key) {
       case 'password':
@@ -126,7 +127,11 @@ export class FieldSelector {
     }
   }
 
-  /** Returns a command-line argument, or a redacted form of it. `previous` is the argument before it. */
+  /**
+   * Returns a command-line argument as the bundle may show it. `previous` is the argument before it. Our subcommands
+   * and flags are kept with their values. Of any other flag only the name is kept, as in `--token=<redacted>`. If that
+   * name suggests a secret, the value is also registered with the scrubber.
+   */
   #selectArgument(argument: string, previous: string): string {
     // For `--name=value`, `flag` is `--name`. It is empty if the argument does not look like a flag.
     const [, flag = '', name = '', value] = /^(--?([a-z][a-z0-9-]{0,63}))(?:=(.*))?$/s.exec(argument) ?? []
@@ -152,13 +157,17 @@ export class FieldSelector {
     return isLongFlag ? flag : REDACTED
   }
 
-  /** `valueFrom` contains only the names of other objects and fields. */
+  /**
+   * Returns an environment variable as the bundle may show it: only our own variables keep their values. `valueFrom` is
+   * safe, because it contains only the names of other objects and fields.
+   */
   #selectVariable(variable: unknown): object {
     const { name, value, valueFrom } = v.parse(NamedValue, variable)
     if (value === '') return { name, valueFrom }
 
     if (ALLOWED_VARIABLES.has(name)) return { name, value }
 
+    // A value that looks like a credential may also appear in logs, so the scrubber must know it.
     if (SECRET_WORD_PATTERN.test(name)) this.#registerCredential(value)
     const urlPassword = /:\/\/[^:/@]*:([^/]+)@/.exec(value)?.[1]
     if (urlPassword !== undefined) this.#scrubber.addSecret(urlPassword)

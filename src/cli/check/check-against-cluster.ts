@@ -62,6 +62,7 @@ function getProblemKey({ object, field, code }: Problem): string {
   return `${getObjectRefKey(object)} ${field} ${code}`
 }
 
+// Returns a warning for each update of a live object that would affect the Services that now rely on that object.
 function checkAddressLoss(
   files: ManifestObjects,
   live: readonly KubeObject[],

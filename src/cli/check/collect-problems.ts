@@ -134,7 +134,8 @@ function listTakenAddresses({ model }: LintContext['draft'], services: readonly 
   const assigned = services.map((service) => withKnownAddresses(service, allocations))
 
   return listInfrastructureAddresses(buildExcludedAddresses(model), assigned).filter(({ isShareable, isDedicated }) => {
-    // A Service gets the address of a single server from a dedicated pool without requesting it.
+    // On a single server, the node's own address may be offered in a pool that is dedicated to it, and that no other
+    // node announces. A Service then gets that address on purpose, without having to request it.
     const isMeantForService = isShareable && isDedicated && services.length > 0
     return !isMeantForService
   })
@@ -155,6 +156,7 @@ function markAcknowledged(problems: readonly Problem[], context: LintContext, na
   })
 }
 
+// Returns the kinds of which at least one manifest is invalid or is an unrendered template.
 function findUnusableKinds({ entries, problems }: ManifestObjects): ReadonlySet<string> {
   const kinds = entries.filter(({ object }) => object === null).map(({ ref }) => ref.kind)
   return new Set([...kinds, ...findUnrenderedTemplateKinds(problems)])

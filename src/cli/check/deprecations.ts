@@ -49,7 +49,7 @@ function isLegacyConfigMap(object: KubeObject): boolean {
   return LEGACY_CONFIG_PATTERN.test(data['config'] ?? '')
 }
 
-/** A Service without ports is a patch, such as one for Kustomize, whose base may set the type. */
+/** Returns a warning if a Service that is not a LoadBalancer requests an address, which has no effect. */
 function checkServiceType(
   object: KubeObject,
   { type, externalIPs, ports }: v.InferOutput<typeof ServiceSpecFields>,
