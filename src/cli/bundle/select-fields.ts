@@ -94,8 +94,10 @@ export class FieldSelector {
     this.#scrubber.addSecret(withoutScheme)
   }
 
+  /** Copies the parts of a JSON value that `tree` allows. The same tree applies to each item of a list. */
   #copy(value: unknown, tree: FieldTree): unknown {
-    if (tree.size === 0) return value
+    const allowsEverythingBelow = tree.size === 0
+    if (allowsEverythingBelow) return value
     if (Array.isArray(value)) return value.map((item) => this.#copy(item, tree))
     if (!isRecord(value)) return undefined
 
@@ -142,7 +144,8 @@ export class FieldSelector {
     const isValueOfAllowedFlag = previousFlag?.isBoolean === false
     if (ALLOWED_FLAGS.has(name) || isSubcommand || isValueOfAllowedFlag) return argument
 
-    if (flag !== '' && value !== undefined) {
+    const hasInlineValue = flag !== '' && value !== undefined
+    if (hasInlineValue) {
       if (SECRET_WORD_PATTERN.test(name)) this.#registerCredential(value)
       return `${flag}=${REDACTED}`
     }
@@ -184,6 +187,10 @@ function isSharingAnnotation(key: string): boolean {
   )
 }
 
+/**
+ * Filters labels or annotations. An allowed entry is kept. Any other key that looks like one of ours is kept without its
+ * value, so that a misspelling can be seen. The remaining entries are dropped.
+ */
 function selectEntries(map: unknown, isAllowed: (key: string) => boolean): object {
   const entries = Object.entries(toStringMap(map)).flatMap(([key, value]) => {
     if (isAllowed(key)) return [[key, value]]

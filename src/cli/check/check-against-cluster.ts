@@ -38,6 +38,10 @@ export function checkAgainstCluster(
   return certain
 }
 
+/**
+ * Validates the cluster twice, as it is and as it would be with the manifests applied. A problem of a live object is
+ * returned only if it is new, whereas a problem of an object in the manifests is always returned.
+ */
 function findCausedProblems(
   files: ManifestObjects,
   live: readonly KubeObject[],
@@ -78,13 +82,13 @@ function checkAddressLoss(
   const liveByKey = new Map(live.map((object) => [getObjectKey(object), object]))
   const appliedByKey = new Map(liveByKey)
   for (const object of manifestObjects) appliedByKey.set(getObjectKey(object), object)
-  const objects = [...appliedByKey.values()]
+  const objectsAfterApply = [...appliedByKey.values()]
 
   return manifestObjects.flatMap((updated) => {
     const old = liveByKey.get(getObjectKey(updated))
     if (!old) return []
 
-    const losses = buildImpactWarnings({ old, updated }, { objects, namespace, services })
+    const losses = buildImpactWarnings({ old, updated }, { objects: objectsAfterApply, namespace, services })
     return losses.map((message) => files.locate(buildLintWarning(updated, { field: 'spec', code: 'inUse', message })))
   })
 }

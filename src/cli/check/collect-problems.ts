@@ -74,7 +74,7 @@ export function collectProblems(
   liveObjects: readonly KubeObject[] = [],
 ): readonly Problem[] {
   const objects = [...liveObjects, ...files.entries.flatMap(({ object }) => object ?? [])]
-  const unusable = new Set([...findUnusableKinds(files), ...(options.unreadKinds ?? [])])
+  const unusableKinds = new Set([...findUnusableKinds(files), ...(options.unreadKinds ?? [])])
   const parsed = parseServices(objects, options)
   const features = evaluateFeatureManifests(CLI_FEATURES, objects)
 
@@ -82,31 +82,33 @@ export function collectProblems(
     service.type === 'LoadBalancer' && isHandledLoadBalancerClass(options.classes, service)
   const services = parsed.services.filter(isHandled).map(features.mutateService).toSorted(compareAssignedFirst)
   const draft = loadConfig(addNamespaceDefaults(objects), { namespace: options.namespace })
-  const given: LintContext = {
+  const initialContext: LintContext = {
     draft,
     objects,
     services,
     others: parsed.services.filter((service) => !isHandled(service)),
     networks: [...options.networks, ...findClusterNetworks(objects)],
     taken: listTakenAddresses(draft, services),
-    invalidKinds: unusable,
+    invalidKinds: unusableKinds,
   }
 
-  const resolved = resolveIpFamilies(given, options.networks)
-  const subject = { ...given, services: resolved.services }
-  for (const fact of listMissingFacts(subject, resolved.guessed)) options.onMissingFact?.(fact)
+  // A manifest may leave the IP families of a Service to the API server. The rules need them to be filled in.
+  const resolved = resolveIpFamilies(initialContext, options.networks)
+  const context = { ...initialContext, services: resolved.services }
+  for (const fact of listMissingFacts(context, resolved.guessed)) options.onMissingFact?.(fact)
 
-  const warnings = [...RULES.flatMap((rule) => [...rule(subject)]), ...checkEmbeddedAnnotations(files, subject)]
+  const warnings = [...RULES.flatMap((rule) => [...rule(context)]), ...checkEmbeddedAnnotations(files, context)]
   const configProblems = draft.problems.filter(
-    (problem) => !mayReferToUnrenderedTemplate(problem, subject.invalidKinds),
+    (problem) => !mayReferToUnrenderedTemplate(problem, context.invalidKinds),
   )
   const reservationProblems = objects
     .filter(({ kind }) => kind === RESERVATION_KIND)
     .flatMap((reservation) => validateReservationObject(reservation, options.namespace))
   const found = [...configProblems, ...reservationProblems, ...parsed.problems, ...features.problems, ...warnings]
 
-  const marked = markAcknowledged(found, subject, options.namespace)
-  const objectProblems = locateProblems(truncateSimilar(marked.map(downgradeTransient)), files)
+  const marked = markAcknowledged(found, context, options.namespace)
+  const listed = truncateSimilar(marked.map(downgradeTransient))
+  const objectProblems = locateProblems(listed, files)
   const fileProblems = truncateSimilar(files.problems.map(escalateUnknownField))
   return deduplicate([...fileProblems, ...objectProblems]).toSorted(compareByPosition)
 }
@@ -141,11 +143,15 @@ function listTakenAddresses({ model }: LintContext['draft'], services: readonly 
   })
 }
 
+/**
+ * Sets `acknowledgedBy` on each warning that the user has acknowledged with an annotation. A pool can acknowledge the
+ * warnings of its Services. Offline, the pool of a Service is known only if the Service requests it by name.
+ */
 function markAcknowledged(problems: readonly Problem[], context: LintContext, namespace: string): readonly Problem[] {
-  const pools = new Map(
+  const poolByService = new Map(
     context.services.map((service) => [service.key, getAnnotation(service, 'address-pool') || null]),
   )
-  const acknowledgements = new Acknowledgements(context.objects, namespace, (key) => pools.get(key) ?? null)
+  const acknowledgements = new Acknowledgements(context.objects, namespace, (key) => poolByService.get(key) ?? null)
 
   return problems.map((problem) => {
     const { object } = problem
@@ -162,6 +168,10 @@ function findUnusableKinds({ entries, problems }: ManifestObjects): ReadonlySet<
   return new Set([...kinds, ...findUnrenderedTemplateKinds(problems)])
 }
 
+/**
+ * Parses the Services that can use a pool's addresses: LoadBalancers, and those with externalIPs. Only the parse errors
+ * of LoadBalancers are reported.
+ */
 function parseServices(
   objects: LintContext['objects'],
   { compatibility }: CollectProblemsOptions,

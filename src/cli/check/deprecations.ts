@@ -59,7 +59,9 @@ function checkServiceType(
     type: type || 'ClusterIP',
     externalIps: externalIPs,
   })
-  if (message === null || ports.length === 0) return []
+  // A Service without ports is a patch, such as one for Kustomize, whose base may set the type.
+  const isPatch = ports.length === 0
+  if (message === null || isPatch) return []
   return [buildLintWarning(object, { field: 'spec.type', code: 'notLoadBalancer', message })]
 }
 

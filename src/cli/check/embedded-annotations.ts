@@ -33,14 +33,17 @@ const ANNOTATIONS_FIELD = 'metadata.annotations'
 export function checkEmbeddedAnnotations({ embeddedAnnotations }: ManifestObjects, context: LintContext): Problem[] {
   const table = embeddedAnnotations.length === 0 ? null : buildOtherClassAllocationTable(context)
   return embeddedAnnotations.flatMap(({ ref, path, annotations, locate }) => {
-    // The map may be meant for a Node or a pool, which have other annotations than a Service.
+    // The map may be meant for a Node or a pool, so only the keys that are or resemble Service annotations are kept.
     const entries = Object.entries(annotations).filter(([key]) => suggestAnnotation(key) !== undefined)
     const literal = entries.filter(([, value]) => !PLACEHOLDER_PATTERN.test(value))
+
+    // The checks run on a stand-in Service. Keys can always be checked, but values only if they have no placeholder.
     const found = [...checkServiceAnnotations(buildService(entries)), ...checkRequest(buildService(literal), table)]
 
+    // The field of a warning points into the stand-in, so `metadata.annotations` is replaced with the path of the map.
     return found.map(({ field, code, message }): Problem => {
-      const key = field.startsWith(ANNOTATIONS_FIELD) ? field.slice(ANNOTATIONS_FIELD.length) : ''
-      const ownField = formatFieldPath(path) + key
+      const keySuffix = field.startsWith(ANNOTATIONS_FIELD) ? field.slice(ANNOTATIONS_FIELD.length) : ''
+      const ownField = formatFieldPath(path) + keySuffix
       return { severity: 'warning', object: ref, field: ownField, code, message, transient: false, ...locate(ownField) }
     })
   })
@@ -56,6 +59,10 @@ function buildService(annotations: readonly (readonly [string, string])[]): Kube
   }
 }
 
+/**
+ * Tries to allocate an address for a stand-in Service, and returns the error if the real Service is certain to get it
+ * too. `table` is null if the pools are unknown.
+ */
 function checkRequest(
   object: KubeObject,
   table: AllocationTable | null,
