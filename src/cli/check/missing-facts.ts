@@ -24,6 +24,7 @@ export function resolveIpFamilies(
   const objects = new Map(context.objects.map((object) => [getObjectKey(object), object]))
   const clusterFamilies = findClusterFamilies(context, flagNetworks)
   const table = buildOtherClassAllocationTable(context)
+  // The table needs the AddressReservations. Their warnings are discarded here, because a lint rule reports them.
   if (table) loadAndLintReservations(table, context.objects)
 
   const services = context.services.map((service) => {
@@ -32,6 +33,7 @@ export function resolveIpFamilies(
     return chooseIpFamilies(service, listPossibleFamilies(service, object, clusterFamilies), table)
   })
 
+  // `chooseIpFamilies` returns the same object if the Service keeps its default families.
   const changed = services.filter((service, index) => service !== context.services[index])
   return { services, guessed: clusterFamilies.length > 0 ? [] : changed.map(({ key }) => key) }
 }

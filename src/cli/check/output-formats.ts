@@ -66,6 +66,7 @@ function formatExcerpt(
 
 /** Redacts passwords in a source line, because the output is retained in CI logs. */
 function redactPasswords(line: string): string {
+  // This matches the value of `password`, and that of `passwordSecret` unless it is a map, which only names a Secret.
   const secret = /(\bpassword(?:["']?\s*:\s*|Secret["']?\s*:\s*(?=[^\s{])))(.+)/i
   return line.replace(secret, (_, key: string, rest: string) => key + '*'.repeat(rest.length))
 }

@@ -58,6 +58,7 @@ export async function readLiveObjects(cluster: Cluster, clock: Clock): Promise<L
 
   const failures = new ReadFailures()
   const { report } = await readControllerState(cluster, { clock, failures })
+  // If the user may not list BGPPeers, the copies in the controller's report stand in for them.
   const reportedPeers = unreadKinds.has(BGP_PEERS.kind) ? getReportedPeers(report, failures) : null
   if (reportedPeers) unreadKinds.delete(BGP_PEERS.kind)
 

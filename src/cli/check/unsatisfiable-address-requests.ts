@@ -67,6 +67,7 @@ export function* checkAddressRequests(subject: LintContext): Generator<Problem> 
       yield buildLintWarning(object, { field: formatFieldPath(['metadata', 'annotations', key]), code, message })
     }
 
+    // A Service whose request fails claims no address, unless it only waits for its AddressReservation to get one.
     const request = parseAllocationRequest(service, allocations ?? undefined)
     const requestedIps = error ? listUnallocatedReservation(request, error) : listRequestedIps(request, allocations)
     yield* checkDuplicateRequests({ ...request, requestedIps }, object, usages)
@@ -106,6 +107,7 @@ export function findAllocationError(service: Service, allocations: AllocationTab
     return requested.ok ? null : requested.error
   }
 
+  // The allocation is only a trial. It is released at once, so that it does not affect the next Service.
   const { error } = convergeService(allocations, service)
   allocations.release(service.key)
   return error
@@ -150,6 +152,7 @@ export function findErrorField(service: Service, code: AllocationError['code']):
   }
 }
 
+// Returns the path of the field with which the Service requests a specific address, or undefined if it requests none.
 function findAddressField(service: Service): string | undefined {
   if (Object.hasOwn(service.annotations, RESERVATION_ANNOTATION)) {
     return formatFieldPath(['metadata', 'annotations', RESERVATION_ANNOTATION])
@@ -191,6 +194,7 @@ function listRequestedIps(
 
 /**
  * Returns a placeholder for the address of the Service's AddressReservation if the controller has not allocated it yet.
+ * Two Services that name the same reservation get the same placeholder, so their conflict is still found.
  */
 function listUnallocatedReservation({ reservation }: AllocationRequest, { code }: AllocationError): readonly string[] {
   const isUnallocated = code === 'invalidReservation' && reservation?.addresses.length === 0
@@ -221,6 +225,7 @@ function* checkDuplicateRequests(
   }
 }
 
+// Returns the rest of a message that starts with the address, such as `is also requested by default/web …`.
 function describeSharingConflict(conflict: SharingConflict, sharing: SharingParams): string {
   const effect = 'One of the Services will not get the address.'
   if (conflict.type === 'port') {
