@@ -51,8 +51,10 @@ function formatExcerpt(
   const sourceLine = getSourceLine(file, line)
   if (sourceLine === undefined) return ''
 
+  // A long line is cut to a window that begins shortly before the problem. `column` counts from 1.
   const text = redactPasswords(sourceLine)
-  const start = text.length <= MAX_EXCERPT_COLUMNS ? 0 : Math.max(0, column - 1 - EXCERPT_LEADING_COLUMNS)
+  const problemOffset = column - 1
+  const start = text.length <= MAX_EXCERPT_COLUMNS ? 0 : Math.max(0, problemOffset - EXCERPT_LEADING_COLUMNS)
   const end = start + MAX_EXCERPT_COLUMNS
   const leadingEllipsis = start > 0 ? '…' : ''
   const trailingEllipsis = end < text.length ? '…' : ''
@@ -60,7 +62,7 @@ function formatExcerpt(
 
   const margin = String(line)
   const blankMargin = ' '.repeat(margin.length)
-  const caretIndent = ' '.repeat(leadingEllipsis.length + column - 1 - start)
+  const caretIndent = ' '.repeat(leadingEllipsis.length + problemOffset - start)
   return `  ${margin} | ${shown}\n  ${blankMargin} | ${caretIndent}^\n`
 }
 

@@ -50,6 +50,7 @@ export function* checkAddressRequests(subject: LintContext): Generator<Problem> 
 
   const isUncertain = createUncertaintyCheck(subject)
   const findPool = allocations ? (ip: Ip) => allocations.findPool(ip) : undefined
+  // The Services that have claimed each address so far.
   const usages = new Map<string, ServicesSharingAddress>()
 
   for (const service of subject.services) {
