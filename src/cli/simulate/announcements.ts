@@ -151,8 +151,9 @@ export class AnnouncementSimulator {
   }
 
   /**
-   * Returns why no node announces a Service, as a cluster would report it, or the kind of object without which that is
-   * unknown. Returns null if there is no configuration, or if only the fleet controller's decision is missing.
+   * Returns why no node announces a Service, as a cluster would report it. If the manifests lack the objects that are
+   * needed to tell, it returns their kind: `Nodes` or `EndpointSlices`. Returns null if there is no configuration, or
+   * if only the fleet controller's decision is missing.
    */
   explainNotAnnounced(assigned: SimulatedService): NotAnnouncedStatus | 'Nodes' | 'EndpointSlices' | null {
     const clusterState = this.#state
@@ -244,6 +245,7 @@ export class AnnouncementSimulator {
     return sharedPrefixes
   }
 
+  // Merges a node's routes for the `shared` prefixes into `#mergedRoutes`.
   #mergeRoutes(node: string, plan: BgpPlan, shared: ReadonlySet<string>): void {
     if (!plan.announce) return
 

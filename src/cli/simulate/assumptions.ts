@@ -139,6 +139,7 @@ function findServicesWithOpenFamilies({ cluster, model, services }: AssumptionIn
   })
 }
 
+// Lists the objects that refer to a missing object. An error is transient if creating another object can resolve it.
 function findDanglingReferences({ problems, services }: AssumptionInput): readonly string[] {
   const transientErrors = problems.filter(({ transient, severity }) => transient && severity === 'error')
   const missingObjectCodes = new Set<AllocationErrorCode>(['noPools', 'unknownPool', 'unknownReservation'])
