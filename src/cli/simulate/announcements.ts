@@ -160,15 +160,21 @@ export class AnnouncementSimulator {
     if (!clusterState) return null
 
     const service = assigned.announced ?? assigned.service
-    const isKnown = this.hasEndpointFacts(assigned)
-    // A reason that remains with an endpoint on every node does not depend on the absent EndpointSlices.
-    const endpoints = isKnown ? this.#getEndpoints(assigned) : assumeEndpointsOn(clusterState.model.nodes.keys())
+    const areEndpointsKnown = this.hasEndpointFacts(assigned)
+
+    // Without EndpointSlices, the best case is assumed: an endpoint on every node. A reason that applies even then is
+    // certain. If none applies, the answer depends on the missing EndpointSlices.
+    const endpoints = areEndpointsKnown
+      ? this.#getEndpoints(assigned)
+      : assumeEndpointsOn(clusterState.model.nodes.keys())
     const status =
       checkServiceHasAdvertisement(service, clusterState) ?? checkAnyNodeAnnounces(service, endpoints, clusterState)
-    if (!status) return isKnown ? null : 'EndpointSlices'
+    if (!status) return areEndpointsKnown ? null : 'EndpointSlices'
 
+    // With an advertisement and endpoints, the reason lies with the nodes, and without Nodes those are made up.
     const isServed = endpoints.some(({ canServe }) => canServe) || isAnnouncedWithoutEndpoints(service)
     if (!this.#hasNodes && this.hasAdvertisement(assigned) && isServed) return 'Nodes'
+
     if (status.reason === 'announceFailed') return status
 
     // A speaker's report also says whether a node without a running speaker would announce the Service.
@@ -185,13 +191,15 @@ export class AnnouncementSimulator {
     const endpoints = this.#getEndpoints(assigned)
     const nodesWithEndpoints = new Set(endpoints.flatMap(({ nodeName }) => nodeName ?? []))
     const isLocal = assigned.service.externalTrafficPolicy === 'Local'
-    const isShared = this.sharers.get(assigned.service.key) !== undefined
+    const sharesAddress = this.sharers.get(assigned.service.key) !== undefined
     const planOn = (node: string) => planBgp(assigned.announced ?? assigned.service, endpoints, { clusterState, node })
 
     for (const group of this.#groups) {
       let groupPlan: BgpPlan | undefined
       for (const node of group) {
-        const hasOwnPlan = isShared || (isLocal && nodesWithEndpoints.has(node))
+        // Otherwise equivalent nodes may differ in their endpoints. That matters under the Local traffic policy, and if
+        // other Services share the address.
+        const hasOwnPlan = sharesAddress || (isLocal && nodesWithEndpoints.has(node))
         if (hasOwnPlan) {
           plans.set(node, planOn(node))
         } else {

@@ -160,8 +160,10 @@ function listLayer2Candidates(input: AssumptionInput): readonly { nodes: string[
   return [...poolsInUse].map((pool) => {
     const advertisements = model?.l2ByPool.get(pool) ?? []
     const selected = new Set(advertisements.flatMap(({ nodes }) => [...nodes]))
+    // Without --speakers, every node has a running speaker.
+    const hasSpeaker = (node: string) => settings.speakers?.includes(node) ?? true
     return {
-      nodes: [...selected].filter((node) => settings.speakers?.includes(node) ?? true),
+      nodes: [...selected].filter(hasSpeaker),
       namesInterfaces: advertisements.some(({ interfaces }) => interfaces.length > 0),
     }
   })
