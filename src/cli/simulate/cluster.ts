@@ -64,12 +64,14 @@ export function applyManifests(
   for (const [key, found] of problemsByKey) addProblems(key, found)
 
   for (const { key, object } of from.entries) {
+    // An invalid manifest has no object, so the earlier version stays in place.
     if (!object) continue
 
     const parsed = object.kind === 'Service' ? parseService(object, { fillDefaults: true, compatibility }) : null
     if (parsed?.ok === false) {
       const located = parsed.problems.map((problem) => from.locate(problem))
       addProblems(key, located)
+      // A Service that already exists keeps its earlier version. Only a new one is recorded as unreadable.
       if (!objects.has(key)) unreadable.set(key, object)
       continue
     }

@@ -132,6 +132,7 @@ function describeGlobalAddress({ service, ips }: SimulatedService): readonly str
   return [`GlobalService ${service.key} shares ${address} with other clusters`]
 }
 
+// Returns the lines that say how a Service is announced, or why it is not.
 function describeAnnouncements(assigned: SimulatedService, announcements: AnnouncementSimulator): string[] {
   const { l2, bgp } = announcements.getAnnouncements(assigned)
 
@@ -144,6 +145,7 @@ function describeAnnouncements(assigned: SimulatedService, announcements: Announ
   lines.push(...describeShares(assigned, announcements))
   if (lines.length === 0) return describeWhyNotAnnounced(assigned, announcements)
 
+  // If only BGP announces the Service, an address of a dual-stack Service may lack a peer that carries its IP family.
   const hasRouteOfSameFamily = (ip: string) => bgp.some(({ prefix }) => prefix.includes(':') === ip.includes(':'))
   const uncarriedIps = assigned.ips.filter((ip) => l2.length === 0 && !hasRouteOfSameFamily(ip))
   for (const ip of uncarriedIps) lines.push(...formatCause('not announced', 'noPeer', describeUncarriedAddress(ip)))

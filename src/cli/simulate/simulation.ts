@@ -59,7 +59,9 @@ export type StepSnapshot = Readonly<{
 
 export type SimulationResult = Readonly<{
   problems: readonly Problem[]
+  // True if the configuration of the last step has no errors.
   configured: boolean
+  // The parts of the configuration that were not applied because of errors.
   held: readonly StaleConfigPart[]
   /** State after the last step. */
   snapshot: StepSnapshot
@@ -92,12 +94,14 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     cluster = applyDeletions(cluster, deletions)
     for (const node of listNodeNames(cluster)) nodes.add(node)
 
+    // As in a cluster, a part of the configuration that has errors keeps its last good version from an earlier step.
     configErrors = listConfigErrors(cluster)
     const configInput = { objects: listClusterObjects(cluster), unparsable: listInvalidObjects(cluster, configErrors) }
     activeConfig = mergeWithLastGoodConfig(configInput, activeConfig.lastGood, settings)
     const { model } = activeConfig
     const blockingError = formatStaleConfigCause('pools', [...configErrors, ...activeConfig.problems])
 
+    // Features may change a Service before the allocator sees it.
     const features = evaluateFeatureManifests(settings.features, listClusterObjects(cluster))
     featureProblems = features.problems
     const mutated = mutateServices(cluster, features.mutateService)
@@ -105,6 +109,7 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
     snapshots.push(buildSnapshot(mutated, { model, assignment, settings }))
   }
 
+  // The flags may name any node that existed in some step. The rest of the result describes the last step.
   validateNodeNames(settings, nodes)
   const snapshot = snapshots.at(-1)
   if (!snapshot) throw createUsageError('no simulation steps were given')
@@ -248,12 +253,14 @@ export function compareNamespacedNames(a: Named, b: Named): number {
 function collectProblems(cluster: SimulatedCluster, modelProblems: readonly Problem[]): readonly Problem[] {
   const documentProblems = [...cluster.documentProblems.values()].flat()
   const locatedModelProblems = modelProblems.map((problem) => {
+    // In a cluster, the CRD's CEL rules would reject such an object first, so the problem counts as a schema error.
     const reported = CEL_VALIDATED_CODES.has(problem.code) ? { ...problem, code: 'schema' } : problem
     return addProblemSourcePosition(cluster, reported)
   })
 
   const keyed = [...documentProblems, ...locatedModelProblems].map((problem) => ({ problem, key: getSortKey(problem) }))
   keyed.sort((a, b) => compareStrings(a.key, b.key))
+  // After sorting, duplicates are adjacent.
   const distinct = keyed.filter(({ key }, index) => key !== keyed[index - 1]?.key)
   return distinct.map(({ problem }) => problem)
 }
