@@ -54,9 +54,10 @@ export function applyManifests(
     problems.set(key, [...earlier, ...found])
   }
 
-  for (const { key, rest } of from.entries) {
+  // A new manifest replaces the problems of the object's earlier one. If it is invalid, its valid parts are kept.
+  for (const { key, rest: validParts } of from.entries) {
     problems.delete(key)
-    if (rest) partialObjects.set(key, rest)
+    if (validParts) partialObjects.set(key, validParts)
     else partialObjects.delete(key)
   }
 

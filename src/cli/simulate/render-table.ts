@@ -23,7 +23,7 @@ const MAX_INT64 = 2n ** 63n - 1n
 
 /** Yields the simulation result as human-readable tables, one section at a time. */
 export function* renderSimulationTable(result: SimulationResult): Generator<string> {
-  const { problems, held, snapshot, before, pools, ignored, assumptions } = result
+  const { problems, held: unappliedConfigParts, snapshot, before, pools, ignored, assumptions } = result
 
   if (before) {
     const changeRows = buildChangeRows([...diffSnapshots(before, snapshot)])
@@ -31,7 +31,9 @@ export function* renderSimulationTable(result: SimulationResult): Generator<stri
   }
 
   if (problems.length > 0) yield `PROBLEMS\n${problems.map(formatProblem).join('')}\n`
-  if (held.length > 0) yield formatMessageSection('NOT APPLIED', buildStaleConfigWarnings(held))
+  if (unappliedConfigParts.length > 0) {
+    yield formatMessageSection('NOT APPLIED', buildStaleConfigWarnings(unappliedConfigParts))
+  }
 
   const serviceRows = [...snapshot.services.values()].flatMap((assigned) =>
     buildServiceRows(assigned, snapshot.announcements),

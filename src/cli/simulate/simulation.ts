@@ -150,8 +150,11 @@ function omitInapplicableProblems(
   { ignoreExcludeLabel }: SimulationSettings,
 ): readonly Problem[] {
   const skippedKinds = findUnrenderedTemplateKinds([...documentProblems.values()].flat())
+  const hasIgnoreExcludeFlag = ignoreExcludeLabel !== null
+
   return problems.filter((problem) => {
-    if (ignoreExcludeLabel !== null && adoptFindingCode(problem.code) === 'allNodesExcluded') return false
+    // This warning concerns the label that excludes nodes, and --ignore-exclude-lb has settled how to treat it.
+    if (hasIgnoreExcludeFlag && adoptFindingCode(problem.code) === 'allNodesExcluded') return false
     return problem.severity === 'error' || !mayReferToUnrenderedTemplate(problem, skippedKinds)
   })
 }
