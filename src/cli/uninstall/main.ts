@@ -128,7 +128,11 @@ function formatDeletion({ resource, namespace, name }: Deletion): string {
   return `${resource.kind} ${qualifiedName}`
 }
 
-/** The Services come first and the CRDs last, so that a run that is interrupted finds the rest when it is repeated. */
+/**
+ * Carries out the plan and waits until the deleted objects are gone. Throws an OperationalError with code
+ * `deletionPending` after `timeoutMs`. The Services come first and the CRDs last, so that a run that is interrupted
+ * finds the rest when it is repeated.
+ */
 async function execute(
   { io, clock, formatCommand }: CommandContext,
   api: KubeApi,
@@ -149,7 +153,7 @@ async function execute(
     const found = await Promise.all(remaining.map((deletion) => getObject(api, deletion.resource, deletion)))
     for (const object of found) await requeueFailedCrdDeletion(api, object)
 
-    // An object with another UID has replaced the one that was deleted.
+    // An object is gone if it no longer exists, or if one with another UID has replaced it.
     remaining = remaining.filter(({ uid }, index) => {
       const object = found[index]
       return object !== null && (object?.metadata?.uid ?? '') === uid
@@ -164,7 +168,10 @@ async function execute(
   throw new OperationalError({ code: 'deletionPending' }, message)
 }
 
-/** Writes only to the version that was examined, because another load balancer may be taking the Service over. */
+/**
+ * Applies the cleanup of a Service. The patch has a resourceVersion precondition, because another load balancer may be
+ * taking the Service over. After a conflict, the cleanup is planned again from the current Service.
+ */
 async function cleanService(api: KubeApi, planned: ServiceCleanup, hasReplacedMetallb: boolean): Promise<void> {
   const { namespace, name } = planned
   let cleanup: ServiceCleanup | null = planned
@@ -175,6 +182,7 @@ async function cleanService(api: KubeApi, planned: ServiceCleanup, hasReplacedMe
     } catch (error) {
       if (!hasKubeErrorCode(error, 'conflict') || attempt === MAX_SERVICE_WRITE_ATTEMPTS) throw error
       const service = await getObject(api, SERVICES, { namespace, name })
+      // The result is null, which ends the loop, if the Service is gone or has nothing of ours left.
       cleanup = service && planServiceCleanup(service, hasReplacedMetallb)
     }
   }

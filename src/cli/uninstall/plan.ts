@@ -156,7 +156,10 @@ async function findConfiguration(
   return { configuration, unlistedKinds }
 }
 
-/** Returns our CRDs, and the namespace that their conversion webhook names. */
+/**
+ * Returns the CRDs to delete, and the namespace that their conversion webhook names. The CRDs that only metallb-ts has
+ * are always among them. Those that MetalLB has too are included unless MetalLB installed them (`hasMetallbCrds`).
+ */
 async function findCrds(api: KubeApi) {
   const fetchCrds = async (resources: readonly ApiResource[]) => {
     const names = resources.map(getCrdName)
@@ -175,7 +178,7 @@ async function findCrds(api: KubeApi) {
   }
 }
 
-/** The CRDs in our manifests have no labels, but only our IPAddressPool has `retainFor`. */
+/** Returns whether a CRD is MetalLB's IPAddressPool CRD. Ours has no labels to tell by, but only ours has `retainFor`. */
 function isMetallbCrd(crd: Json<V1CustomResourceDefinition>): boolean {
   if (crd.metadata?.name !== getCrdName(IP_ADDRESS_POOLS)) return false
   return (crd.spec?.versions ?? []).every(

@@ -43,6 +43,7 @@ export async function requireDaemonsStopped(
     if (pods.length > 0) {
       remaining = `the Pods ${formatList(pods)}`
     } else {
+      // No Pod with our labels is left, but a controller may still hold the leader Lease.
       const leader = await readLeaderIn(cluster, clock, { namespace })
       if (!leader?.isActive) return true
       remaining = `the controller ${leader.pod}`
@@ -59,6 +60,7 @@ export async function requireDaemonsStopped(
   }
 }
 
+// Throws an OperationalError that says what to do if a Deployment or DaemonSet of MetalLB or metallb-ts exists.
 async function requireNoWorkloads(api: KubeApi, namespace: string): Promise<void> {
   const lists = await Promise.all([
     listLabeled(api, DEPLOYMENTS, WORKLOAD_SELECTORS),

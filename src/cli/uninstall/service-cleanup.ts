@@ -35,6 +35,7 @@ export function planServiceCleanup(service: Json<V1Service>, hasReplacedMetallb:
   const ourAnnotations = [...FLEET_ANNOTATIONS, ...poolAnnotations].filter((key) => key in annotations)
   if (ingress.length === 0 && ourAnnotations.length === 0 && !hasOurConditions) return null
 
+  // In a merge patch, null removes a field. The resourceVersion makes the write fail if the Service has changed.
   const patch = {
     metadata: {
       resourceVersion,
