@@ -66,8 +66,9 @@ export async function runUninstall(context: CommandContext, options: UninstallOp
 
   // The prompt may have been open while somebody, or a GitOps tool, installed the release again.
   await requireDaemonsStopped(context, cluster, { ...options, namespace })
-  const confirmed = options.isConfirmed ? plan : await keepNamespaceIfUsed(context, cluster.api, plan)
-  await execute(context, cluster.api, { plan: confirmed, timeoutMs: options.timeoutMs })
+  const wasPrompted = !options.isConfirmed
+  const finalPlan = wasPrompted ? await keepNamespaceIfUsed(context, cluster.api, plan) : plan
+  await execute(context, cluster.api, { plan: finalPlan, timeoutMs: options.timeoutMs })
   io.print('metallb-ts has been removed.')
   return EXIT_CODE.ok
 }
@@ -76,10 +77,11 @@ export async function runUninstall(context: CommandContext, options: UninstallOp
 async function keepNamespaceIfUsed({ io }: CommandContext, api: KubeApi, plan: UninstallPlan): Promise<UninstallPlan> {
   if (!plan.namespace) return plan
 
-  const { namespace, kept } = await planUninstall(api, { namespace: plan.namespace.name, keepsNamespace: false })
-  if (namespace) return plan
+  const freshPlan = await planUninstall(api, { namespace: plan.namespace.name, keepsNamespace: false })
+  const isStillDeletable = freshPlan.namespace !== null
+  if (isStillDeletable) return plan
 
-  const newlyKept = kept.filter((line) => !plan.kept.includes(line))
+  const newlyKept = freshPlan.kept.filter((line) => !plan.kept.includes(line))
   for (const line of newlyKept) io.print(line)
   return { ...plan, namespace: null }
 }
@@ -188,9 +190,11 @@ async function cleanService(api: KubeApi, planned: ServiceCleanup, hasReplacedMe
   }
 }
 
+/** Deletes an object, unless one with another UID has replaced it since the plan was made. */
 async function deleteIfUnchanged(api: KubeApi, { resource, namespace, name, uid }: Deletion): Promise<void> {
   // The API server cannot delete BGPPeers that are stored as v1beta1 without the conversion webhook, which is gone.
-  if (name === `${BGP_PEERS.plural}.${BGP_PEERS.group}`) {
+  const isBgpPeerCrd = name === `${BGP_PEERS.plural}.${BGP_PEERS.group}`
+  if (isBgpPeerCrd) {
     const patch = { spec: { conversion: { strategy: 'None', webhook: null } } }
     await ignoreNotFound(patchObject(api, resource, { name, patch }))
   }

@@ -84,8 +84,10 @@ export async function planUninstall(
   api: KubeApi,
   { namespace, keepsNamespace }: Readonly<{ namespace: string; keepsNamespace: boolean }>,
 ): Promise<UninstallPlan> {
-  const { crds, hasMetallbCrds, namedNamespace } = await findCrds(api)
+  const { crds, hasMetallbCrds, webhookNamespace } = await findCrds(api)
   const crdNames = new Set(crds.map(({ name }) => name))
+
+  // If the CRDs are MetalLB's, metallb-ts may never have run here. Only our controller's report proves that it has.
   const report = await getObject(api, CONFIG_MAPS, { namespace, name: CONTROLLER_REPORT_CONFIG_MAP })
   const hasReplacedMetallb = !hasMetallbCrds || report !== null
 
@@ -100,7 +102,8 @@ export async function planUninstall(
   const { ours, others } =
     namespaceObject === null ? { ours: [], others: [] } : await readNamespaceContents(api, namespace, crdNames)
   // An empty namespace is deleted only if something shows that it was ours, because its name may be a typo.
-  const wasOurs = namespaceObject !== null && (ours.length > 0 || namedNamespace === namespace)
+
+  const wasOurs = namespaceObject !== null && (ours.length > 0 || webhookNamespace === namespace)
   const reasonToKeep = keepsNamespace ? 'as requested' : explainWhyNamespaceStays(namespace, others)
   const deletesNamespace = wasOurs && hasReplacedMetallb && reasonToKeep === null
 
@@ -109,7 +112,7 @@ export async function planUninstall(
 
   const kept: string[] = []
   if (wasOurs && reasonToKeep !== null) kept.push(`The namespace ${namespace} stays, ${reasonToKeep}.`)
-  if (!wasOurs && crds.length > 0 && namedNamespace !== namespace) {
+  if (!wasOurs && crds.length > 0 && webhookNamespace !== namespace) {
     kept.push(
       `The namespace ${namespace} contains nothing of metallb-ts. If it was installed in another one, name that with --metallb-namespace.`,
     )
@@ -174,7 +177,7 @@ async function findCrds(api: KubeApi) {
   return {
     crds: ours.map((crd) => toDeletion(CUSTOM_RESOURCE_DEFINITIONS, crd)),
     hasMetallbCrds,
-    namedNamespace: ours.map((crd) => crd.spec?.conversion?.webhook?.clientConfig?.service?.namespace).find(Boolean),
+    webhookNamespace: ours.map((crd) => crd.spec?.conversion?.webhook?.clientConfig?.service?.namespace).find(Boolean),
   }
 }
 

@@ -49,6 +49,10 @@ export function planServiceCleanup(service: Json<V1Service>, hasReplacedMetallb:
   return { namespace, name, addresses: ingress.map((entry) => entry.ip ?? ''), patch }
 }
 
+/**
+ * Returns whether the addresses in a Service's status are ours to remove. The field managers that wrote them decide
+ * (`metadata.managedFields`), and a single one of another program rules it out.
+ */
 function areAddressesOurs(service: Json<V1Service>, hasReplacedMetallb: boolean): boolean {
   const writers = listAddressWriters(service)
   const isOurWriter = (manager: string) =>

@@ -47,11 +47,11 @@ async function runCommand(text: string, runDirectory: string): Promise<string> {
     return `${await sendLocalCommand({ component: 'speaker', runDirectory }, adminRequest)}\n`
   }
 
-  // The JSON output includes the number of routes per address family.
-  const needsRoutes = request.what === 'routes' || request.what === 'advertised' || request.json
+  // Every BGP command with JSON output needs the routes, because it includes their number for each address family.
   const isBfdCommand = request.what.startsWith('bfd')
-  // An empty list requests all fields.
-  const fields = needsRoutes && !isBfdCommand ? [] : ['node', 'planned', 'peers', 'bfd']
+  const needsRoutes = !isBfdCommand && (request.what === 'routes' || request.what === 'advertised' || request.json)
+  // An empty list requests all fields of the response, including the routes.
+  const fields = needsRoutes ? [] : ['node', 'planned', 'peers', 'bfd']
 
   const response = await queryLocalPeers(runDirectory, fields)
   return renderShowCommand(request, response, Date.now())
@@ -67,7 +67,9 @@ export function renderShowCommand(
   nowMs: number,
 ): string {
   const response = parsePeersResponse(body)
-  if (response.planned && request.what !== 'routes') {
+  // The controller has only planned routes, whereas a speaker reports real sessions.
+  const isFromController = response.planned
+  if (isFromController && request.what !== 'routes') {
     throw createCommandError(
       'the controller has no BGP sessions and supports only "show ip bgp"; run vtysh in a speaker container',
     )
@@ -125,10 +127,12 @@ function findPeers({ peers }: PeersResponse, neighbor: string | null): readonly 
 async function queryLocalPeers(runDirectory: string, only: readonly string[]): Promise<unknown> {
   try {
     return await queryPeers({ component: 'speaker', runDirectory }, only)
-  } catch (thrown) {
-    if (!isNoDaemonError(thrown)) throw thrown
-    return await queryPeers({ component: 'controller', runDirectory }, only).catch((other: unknown) => {
-      throw isNoDaemonError(other) ? thrown : other
+  } catch (speakerError) {
+    if (!isNoDaemonError(speakerError)) throw speakerError
+
+    return await queryPeers({ component: 'controller', runDirectory }, only).catch((controllerError: unknown) => {
+      // If neither daemon runs, the error about the speaker is reported.
+      throw isNoDaemonError(controllerError) ? speakerError : controllerError
     })
   }
 }
