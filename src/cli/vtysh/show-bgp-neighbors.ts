@@ -112,6 +112,7 @@ export function buildNeighborsJson(response: PeersResponse, peers: readonly Peer
 function buildNeighborJson(peer: PeerEntry, nowMs: number): object {
   const isInternal = peer.peerAsn === peer.localAsn || peer.expectedAsn === 'internal'
   const linkField = isInternal ? 'nbrInternalLink' : 'nbrExternalLink'
+  // This is undefined while the session is down, which leaves out the three `bgpTimerUp` fields.
   const sinceMs = isEstablished(peer) ? Date.parse(peer.since) : undefined
 
   return {
@@ -172,8 +173,8 @@ function buildCommonFields(peer: PeerEntry): object {
 }
 
 /**
- * Returns the peers whose session negotiated the address family. For a session that is down, the family of the peer's
- * address is used instead.
+ * Returns the peers whose session negotiated the address family, or all peers if `family` is null. For a session that is
+ * down, the family of the peer's address is used instead, and a peer whose address is unknown is in both families.
  */
 function filterPeersByFamily({ peers }: PeersResponse, family: AddressFamilyName | null): readonly PeerEntry[] {
   if (family === null) return peers

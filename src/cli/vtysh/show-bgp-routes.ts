@@ -40,6 +40,7 @@ export function renderRoutes(response: PeersResponse, family: AddressFamilyName 
   }
   const groups = Map.groupBy(listRoutes(response, family), getRowKey)
 
+  // The first route of each group stands for the group, and its row names all the peers that got the route.
   const peersByRoute = new Map<RouteEntry, string>()
   for (const identicalRoutes of groups.values()) {
     const [first] = identicalRoutes

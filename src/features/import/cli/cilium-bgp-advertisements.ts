@@ -26,11 +26,13 @@ export type AdvertisementDraft = AdvertisedServices &
 export function addBgpAdvertisements(translation: Translation, drafts: readonly AdvertisementDraft[]): void {
   for (const draft of drafts) {
     const { name, source, labels, peers, pools: _pools, localPref: _localPref, ...attributes } = draft
+    // First find the localPref for each peer and pool. A part is one peer with the pools that get the same localPref.
     const parts = peers.flatMap((peer) => {
       const draftsOfPeer = drafts.filter((other) => other.peers.includes(peer))
       return splitByLocalPref(translation, draft, draftsOfPeer).map((part) => ({ ...part, peer }))
     })
 
+    // Then the peers whose parts agree in localPref and pools share one BGPAdvertisement.
     const groups = Map.groupBy(parts, (part) => JSON.stringify([part.localPref, part.ipAddressPools]))
     for (const group of groups.values()) {
       translation.add('BGPAdvertisement', name, source, {
@@ -46,6 +48,7 @@ export function addBgpAdvertisements(translation: Translation, drafts: readonly 
 
 /** Groups the pools of a draft by the localPref that they get among the `drafts` of one peer. */
 function splitByLocalPref(translation: Translation, draft: AdvertisementDraft, drafts: readonly AdvertisementDraft[]) {
+  // A draft without pools yields an advertisement without `ipAddressPools`, so every draft of the peer is a candidate.
   if (draft.pools.length === 0) {
     return [{ localPref: resolveLocalPref(translation, draft, drafts), ipAddressPools: undefined }]
   }
@@ -57,7 +60,11 @@ function splitByLocalPref(translation: Translation, draft: AdvertisementDraft, d
   return Array.from(groups, ([localPref, pools]) => ({ localPref, ipAddressPools: listPoolNames(pools) }))
 }
 
-/** Returns the highest localPref of the candidates that overlap a draft, and reports if that changes its routes. */
+/**
+ * Returns the highest localPref among a draft and the candidates that overlap it, or undefined if none has one. Two
+ * drafts overlap if their selectors can match the same Service. If A overlaps B and B overlaps C, all three get the same
+ * value. Reports the draft if this raises the localPref of its routes.
+ */
 function resolveLocalPref(
   translation: Translation,
   draft: AdvertisementDraft,
