@@ -79,6 +79,9 @@ function resolveLocalPref(
   }
 
   const highest = Math.max(...Array.from(connected, ({ localPref = 0 }) => localPref))
+
+  // Nothing changes for the draft's Services if an advertisement with the highest value already selects all of them.
+  // That is certain if its selector is empty, which matches everything, or equals that of the draft.
   const coversDraft = ({ localPref = 0, labels }: AdvertisementDraft): boolean =>
     localPref === highest && (labels.requirements.length === 0 || isDeepStrictEqual(labels, draft.labels))
   if (!connected.values().some(coversDraft)) {
@@ -93,18 +96,22 @@ function areDisjoint(a: Selector, b: Selector): boolean {
   return hasContradiction(a, b) || hasContradiction(b, a)
 }
 
+/**
+ * Returns whether `second` rules out a requirement of `first`. It recognizes two cases: `first` forbids a label that
+ * `second` requires, or `first` allows only values of a label that `second` rejects.
+ */
 function hasContradiction(first: Selector, second: Selector): boolean {
   return first.requirements.some(({ key, operator, values }) => {
-    const others = second.requirements.filter((other) => other.key === key)
+    const requirementsOfSecond = second.requirements.filter((other) => other.key === key)
     if (operator === 'DoesNotExist') {
-      return others.some((other) => other.operator === 'In' || other.operator === 'Exists')
+      return requirementsOfSecond.some((other) => other.operator === 'In' || other.operator === 'Exists')
     }
 
-    const isRejected = (value: string): boolean =>
-      others.some((other) => {
-        const isListed = other.values.includes(value)
-        return isListed ? other.operator === 'NotIn' : other.operator === 'In'
+    const isRejectedBySecond = (value: string): boolean =>
+      requirementsOfSecond.some((other) => {
+        if (other.operator === 'In') return !other.values.includes(value)
+        return other.operator === 'NotIn' && other.values.includes(value)
       })
-    return operator === 'In' && values.every(isRejected)
+    return operator === 'In' && values.every(isRejectedBySecond)
   })
 }
