@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Translates both generations of Cilium's BGP resources: CiliumBGPPeeringPolicy, and CiliumBGPClusterConfig. */
+/**
+ * Translates both generations of Cilium's BGP resources: CiliumBGPPeeringPolicy, and CiliumBGPClusterConfig. Reading a
+ * field marks it as read. `translation.drop` reports a setting that is lost, `dropUnread` does so for each field that
+ * was never read, and `review` reports a setting that is translated with a difference.
+ */
 import { matchesSelector, type Selector } from '../../../model/label-selector.ts'
 import { formatIp, getOtherFamily, type Ip } from '../../../net/ip.ts'
 import { findWidestPrefixLength } from '../../../net/prefix.ts'
@@ -228,6 +232,7 @@ type TranslatedPeer = Readonly<{
   families: readonly SourceField[]
 }>
 
+// Adds the BGPPeer for one peer of a CiliumBGPClusterConfig. Returns null if the peer cannot be translated.
 function translateInstancePeer(
   translation: Translation,
   { router, peer, nodes }: Pick<Session, 'router' | 'peer' | 'nodes'>,
@@ -244,7 +249,8 @@ function translateInstancePeer(
   reference.skip()
   const root = configs.find(({ object }) => object.metadata.name === configName)
   if (!root) translation.review(reference, 'names no CiliumBGPPeerConfig of the input, so the peer gets no routes')
-  // A peer has no field `spec`, so every setting has its default without a CiliumBGPPeerConfig.
+  // Without a CiliumBGPPeerConfig, every setting has its default. That takes an absent field to read the settings from,
+  // and `spec` of the peer is one, because a peer never has it.
   const config = (root ?? peer).get('spec')
 
   const address = peer.get('peerAddress').getIp()
@@ -320,6 +326,8 @@ function addPeer(translation: Translation, session: Session): string {
   })
 }
 
+// Reads the timers of a session. The keepalive time must not exceed the hold time, so setting it also sets the hold
+// time.
 function readTimers(timers: SourceField) {
   const hold = timers.get('holdTimeSeconds')
   const keepalive = timers.get('keepAliveTimeSeconds')
@@ -336,6 +344,7 @@ function readSeconds(field: SourceField, max: number): string | undefined {
   return field.isSet ? `${field.getInteger(1, max)}s` : undefined
 }
 
+// Adds a BFDProfile and returns its name, or undefined if BFD is off. The fields are read first to mark them as read.
 function addBfdProfile(translation: Translation, bfd: SourceField): string | undefined {
   const spec = {
     transmitInterval: bfd.get('transmitIntervalMilliseconds').getInteger(1, MAX_UINT32, DEFAULT_BFD.intervalMs),
@@ -389,6 +398,8 @@ function selectServices(
   })
 }
 
+// Reads one entry of a CiliumBGPAdvertisement for the `peers` that select it. Returns null if it needs no
+// BGPAdvertisement.
 function readAdvertisement(
   translation: Translation,
   entry: SourceField,
@@ -417,6 +428,7 @@ function readAdvertisement(
     return null
   }
 
+  // Returns the prefix length of an aggregate, or undefined if none is set or it cannot be translated.
   const readAggregation = (key: string, family: string, maxBits: number): number | undefined => {
     const field = entry.get('service', key)
     if (!field.isSet) return undefined

@@ -142,13 +142,15 @@ function translateInterfaces(translation: Translation, field: SourceField): read
 
 /** Returns the names in a regular expression such as `eth0`, `^eth0\.10$` or `^(eth0|eth1)$`, or null for any other. */
 function parseInterfaceNames(pattern: string): readonly string[] | null {
+  // `^(a|b)$` yields `a` and `b`. Any other pattern is taken as one name, without its anchors.
   const group = /^\^\((.*)\)\$$/.exec(pattern)?.[1]
   const alternatives = group === undefined ? [pattern.replaceAll(/^\^|\$$/g, '')] : group.split('|')
   const names = alternatives.map((text) => text.replaceAll('\\.', '.'))
   // A dot is a wildcard unless a VLAN ID follows it.
   if (names.some((name) => !isInterfaceName(name) || /\.(?!\d)/.test(name))) return null
 
-  // Without anchors, `enp` and `enp1` are prefixes. Treating them as whole names would stop all announcements.
+  // Without anchors, a name that does not end in a digit, such as `enp`, is meant as a prefix. So is `enp1`, which
+  // begins names such as `enp1s0`. Treating a prefix as a whole name would stop all announcements.
   const hasPrefix = names.some((name) => !/\d$/.test(name) || /^enp\d+$/.test(name))
   return hasPrefix && !isAnchored(pattern) ? null : names
 }

@@ -106,7 +106,10 @@ function translatePoolSelector(
   }
 }
 
-/** Returns whether Cilium reserves the first and last address of the pool's CIDRs. */
+/**
+ * Returns whether Cilium reserves the first and last address of the pool's CIDRs. Unless allowFirstLastIPs says so, that
+ * depends on the version: Cilium reserved them by default before 1.16. If the version is unknown, it is guessed.
+ */
 function shouldSkipEnds(translation: Translation, spec: SourceField, blocks: readonly SourceField[]): boolean {
   const field = spec.get('allowFirstLastIPs')
   if (field.isSet) {
@@ -115,6 +118,7 @@ function shouldSkipEnds(translation: Translation, spec: SourceField, blocks: rea
   }
 
   const cidrs = blocks.map((block) => block.get('cidr')).filter(({ isSet }) => isSet)
+  // A Cilium that serves the API version v2 has the newer default.
   if (spec.object.apiVersion === 'cilium.io/v2' || cidrs.length === 0) return false
   const minor = findCiliumMinorVersion(translation)
   if (minor !== null) return minor < FIRST_MINOR_WITH_ENDS
@@ -127,6 +131,7 @@ function shouldSkipEnds(translation: Translation, spec: SourceField, blocks: rea
   const addresses = translation.services.flatMap((service) => service.addresses)
   if (ends.length === 0 || addresses.some((ip) => containsIp({ ranges: ends }, ip))) return false
 
+  // `spec.cidrs` is the older name of `spec.blocks`, so it suggests an old version.
   const assumesOldVersion = spec.get('cidrs').isSet
   translation.review(
     field,
@@ -142,7 +147,10 @@ function findCiliumMinorVersion({ input }: Translation): number | null {
   return minor === undefined ? null : Number(minor)
 }
 
-/** Cilium takes each family from any pool, while our dual-stack Services have both addresses from one pool. */
+/**
+ * Joins the IPv4 and the IPv6 pool from which a dual-stack Service has its addresses, if their settings agree. Cilium
+ * takes each family from any pool, whereas our dual-stack Services have both addresses from one pool.
+ */
 function joinDualStackPools(translation: Translation): void {
   for (const { addresses, service } of translation.services) {
     const families = new Set(addresses.map(({ family }) => family))

@@ -30,6 +30,7 @@ export function compareAnnouncements(
 
   const nodes = [...model.nodes.values()]
   const excluded = new Set(nodes.filter((node) => isNodeExcluded(node, ignoreExcludeLabel)).map(({ name }) => name))
+  // A use is one address of one Service, with the scopes in which the old load balancer announces it.
   const uses = services.flatMap(({ service, root, addresses }) =>
     addresses.map((ip) => ({ service, root, ip, before: listOldScopes(translation, { service, ip, model }) })),
   )
@@ -53,6 +54,7 @@ export function compareAnnouncements(
       const removed = describeDifference(translation, remaining, after)
       if (removed) translation.review(root, `${address} would no longer be announced ${removed}`)
 
+      // The address is announced more widely only where none of the Services that share it was announced before.
       const added = describeDifference(translation, after, scopesOfAllSharers)
       if (added) widened.push({ service: service.key, addresses: [address], reason: `newly announced ${added}` })
     }
@@ -88,7 +90,10 @@ function listNewScopes(pool: string, { service, ip, model }: ScopeInput): readon
   return [...links, ...sessions]
 }
 
-/** Describes the part of `scopes` that `others` do not cover, or returns ''. */
+/**
+ * Describes the part of `scopes` that `others` do not cover, such as `on eth1 by node-2; to peer 192.0.2.1 by node-3`.
+ * Returns '' if everything is covered.
+ */
 function describeDifference(translation: Translation, scopes: readonly Scope[], others: readonly Scope[]): string {
   const clauses = scopes.flatMap(({ protocol, target, nodes }) => {
     const covering = others.filter(
