@@ -18,6 +18,9 @@ const POD_ROUTES_MESSAGE =
 const PER_NODE_MESSAGE = 'set routerID and sourceAddress in a BGPPeer that selects only this node'
 
 const BGP_PORT = 179
+/** With this peerASN, which is the default, Cilium accepts a peer in any AS. */
+const ANY_ASN = 0
+const SINGLE_HOP_TTL = 1
 /** Cilium's defaults. */
 const DEFAULT_HOLD_SECONDS = 90
 const DEFAULT_BFD = { intervalMs: 100, multiplier: 3 }
@@ -81,6 +84,10 @@ export function translateCiliumBgp(translation: Translation): void {
   }
 }
 
+/**
+ * Translates one virtual router of a CiliumBGPPeeringPolicy. Each neighbor becomes a BGPPeer. The router's Services are
+ * advertised to all neighbors, and each entry of a neighbor's advertisedPathAttributes adds an advertisement for it.
+ */
 function translateVirtualRouter(translation: Translation, router: SourceField, nodes: Selector): void {
   const policy = router.object.metadata.name
   if (router.get('exportPodCIDR').getBoolean()) translation.drop(router.get('exportPodCIDR'), POD_ROUTES_MESSAGE)
@@ -158,6 +165,10 @@ function buildAnnouncer(
   }
 }
 
+/**
+ * Translates the newer generation, which has three kinds. A CiliumBGPClusterConfig lists the peers, each peer refers to
+ * a CiliumBGPPeerConfig by name, and that selects CiliumBGPAdvertisements by label.
+ */
 function translateClusterConfigs(translation: Translation): void {
   const configs = translation.list('CiliumBGPPeerConfig')
   const peers = translation
@@ -292,15 +303,17 @@ function isUnicastFamily(family: SourceField): boolean {
   return (afi === 'ipv4' || afi === 'ipv6') && safi === 'unicast'
 }
 
+/** Adds the BGPPeer for a session, with a BFDProfile if it needs one, and returns the name of the BGPPeer. */
 function addPeer(translation: Translation, session: Session): string {
   const { router, peer, address, config, timers, port, multihopTtl } = session
   const myASN = router.get('localASN').getInteger(1, MAX_UINT32)
-  const peerASN = peer.get('peerASN').getInteger(0, MAX_UINT32, 0)
-  if (peerASN === 0) {
+  const peerASN = peer.get('peerASN').getInteger(0, MAX_UINT32, ANY_ASN)
+  if (peerASN === ANY_ASN) {
     translation.review(peer.get('peerASN'), 'accepts any AS, and became dynamicASN: external; use internal for iBGP')
   }
 
-  const isMultihop = multihopTtl.getInteger(1, MAX_UINT8, 1) > 1 && peerASN !== myASN
+  const ttl = multihopTtl.getInteger(1, MAX_UINT8, SINGLE_HOP_TTL)
+  const isMultihop = ttl > SINGLE_HOP_TTL && peerASN !== myASN
   if (isMultihop) translation.review(multihopTtl, 'became ebgpMultiHop: true, which does not limit the number of hops')
 
   const restart = config.get('gracefulRestart')
@@ -313,7 +326,7 @@ function addPeer(translation: Translation, session: Session): string {
   const isDefaultPort = port.getInteger(1, MAX_UINT16, BGP_PORT) === BGP_PORT
   return translation.add('BGPPeer', session.name, peer, {
     myASN,
-    ...(peerASN === 0 ? { dynamicASN: 'external' } : { peerASN }),
+    ...(peerASN === ANY_ASN ? { dynamicASN: 'external' } : { peerASN }),
     peerAddress: formatIp(address),
     peerPort: isDefaultPort ? undefined : port.value,
     ebgpMultiHop: isMultihop || undefined,
@@ -368,11 +381,18 @@ function needsOtherFamily(translation: Translation, { address, config }: Session
     translation.review(config.get('families'), `the session now also carries ${address.family} routes`)
   }
 
+  // Without pools in the input, only the session's own list can tell. Otherwise the other family is needed only if a
+  // pool has such addresses, and an empty list means that Cilium carries both families.
   if (translation.pools.length === 0) return names.has(other)
-  const hasAddresses = translation.pools.some(({ ranges }) => ranges.some(({ family }) => family === other))
-  return hasAddresses && (families.length === 0 || names.has(other))
+
+  const hasPoolOfOtherFamily = translation.pools.some(({ ranges }) => ranges.some(({ family }) => family === other))
+  return hasPoolOfOtherFamily && (families.length === 0 || names.has(other))
 }
 
+/**
+ * Returns the pools and Services that a Service selector advertises, or null if it needs no BGPAdvertisement. `types`
+ * lists which addresses of a Service Cilium advertises: LoadBalancerIP (the default), ExternalIP or ClusterIP.
+ */
 function selectServices(
   translation: Translation,
   selector: SourceField,

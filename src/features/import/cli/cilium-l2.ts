@@ -40,6 +40,8 @@ export function translateServiceSelector(
   { protocol, announcers, announcesLoadBalancerIps, announcesExternalIps }: Announcement,
 ): AdvertisedServices | null {
   const { matches, allowsNamespace, selectsName, namespace, labels } = readServiceSelector(field)
+
+  // Cilium announces a Service that matches the selector only if it has no class, or Cilium's class for this protocol.
   const selects: typeof matches = (service) => {
     const ciliumClass = CLASSES[protocol]
     return (service.loadBalancerClass ?? ciliumClass) === ciliumClass && matches(service)
@@ -64,8 +66,10 @@ export function translateServiceSelector(
     return null
   }
 
-  const isExact = pools.length > 0 && pools.every(({ namespaces }) => namespaces?.every(allowsNamespace))
-  if (selectsName || (namespace.length > 0 && !isExact)) {
+  // An advertisement cannot select namespaces. Nothing is lost if its pools serve only the selected namespaces anyway.
+  const selectsNamespace = namespace.length > 0
+  const doPoolsLimitNamespaces = pools.length > 0 && pools.every(({ namespaces }) => namespaces?.every(allowsNamespace))
+  if (selectsName || (selectsNamespace && !doPoolsLimitNamespaces)) {
     translation.drop(
       field,
       'an advertisement cannot select Services by namespace or name, so it also announces the others in its pools; select them by a label',
@@ -91,6 +95,8 @@ export function translateCiliumL2Policies(translation: Translation): void {
     const patterns = readStrings(spec.get('interfaces'))
     const isUnlimited = patterns.length === 0 || patterns.some((pattern) => MATCH_ALL_PATTERN.test(pattern))
     const interfaces = isUnlimited ? undefined : translateInterfaces(translation, spec.get('interfaces'))
+
+    // These are the interfaces on which Cilium announces. Patterns that are not plain names stand for themselves.
     const listTargets = () => (isUnlimited ? [ALL_INTERFACES] : (interfaces ?? patterns))
     const announcers = [{ nodes, listTargets }]
 

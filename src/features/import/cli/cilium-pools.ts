@@ -82,8 +82,11 @@ function translatePoolSelector(
   field: SourceField,
 ): Pick<PoolDraft, 'autoAssign' | 'namespaces' | 'selectors'> {
   const selector = readServiceSelector(field)
-  const listed = selector.namespace.find(({ operator }) => operator === 'In')
-  const namespaces = listed?.values.filter((name) => selector.allowsNamespace(name))
+
+  // An `In` requirement lists the candidates, so the pool can name its namespaces. Other requirements on the namespace
+  // become a namespaceSelector instead.
+  const inRequirement = selector.namespace.find(({ operator }) => operator === 'In')
+  const namespaces = inRequirement?.values.filter((name) => selector.allowsNamespace(name))
   const selectsNothing =
     namespaces?.length === 0 || selector.namespace.some(({ operator }) => operator === 'DoesNotExist')
   if (selectsNothing) translation.review(field, 'selects no namespace, so the pool has autoAssign: false')
@@ -100,7 +103,7 @@ function translatePoolSelector(
     autoAssign: !selectsNothing && !selector.selectsName,
     namespaces: selectsNothing ? undefined : namespaces,
     selectors: {
-      namespaceSelectors: listed || selectsNothing ? undefined : formatSelectors({ requirements: byName }),
+      namespaceSelectors: inRequirement || selectsNothing ? undefined : formatSelectors({ requirements: byName }),
       serviceSelectors: formatSelectors(selector.labels),
     },
   }
