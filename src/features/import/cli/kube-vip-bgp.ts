@@ -120,11 +120,15 @@ function parseNumber(field: SourceField, text: string, max: number): number | un
   return isValid ? Number(text) : field.fail(`expected a whole number from 1 to ${max}`)
 }
 
-/** Returns the BGP peers of a workload. Throws a usage error for a malformed one. */
+/**
+ * Returns the BGP peers of a workload: those in the list bgp_peers, and the single one that bgp_peeraddress and its
+ * related variables describe. Throws a usage error for a malformed one.
+ */
 export function readPeers(translation: Translation, workload: KubeVipWorkload): readonly Peer[] {
   const list = workload.get('bgp_peers')
   const peers = list ? parsePeerList(translation, list) : []
 
+  // All these variables are read even without bgp_peeraddress, so that they are not reported as untranslated.
   const source = workload.get('bgp_peeraddress')
   const asn = readNumber(workload.get('bgp_peeras'), MAX_UINT32) ?? DEFAULT_ASN
   const hasPassword = workload.has('bgp_peerpass')

@@ -102,7 +102,10 @@ function readRanges(
   return normalizeRanges(ranges)
 }
 
-/** The cloud provider allows pools to overlap, and we do not. */
+/**
+ * Adds a pool without the addresses that earlier pools have, because the cloud provider allows pools to overlap and we
+ * do not. If an earlier pool of the same ConfigMap has exactly the same addresses, that pool serves both instead.
+ */
 function addWithoutOverlap(translation: Translation, pool: PoolDraft): void {
   for (const other of translation.pools) {
     const isTwin = other.autoAssign === pool.autoAssign && isDeepStrictEqual(other.ranges, pool.ranges)
@@ -139,6 +142,7 @@ export function deriveStaticPools(
   ])
 
   const providerPools = translation.pools.filter(({ source }) => source.object.kind === 'ConfigMap')
+  // Pools named `kube-vip-…` look like the output of an earlier import, and do not count as other pools.
   const existing = objects.filter(
     ({ kind, metadata }) => kind === 'IPAddressPool' && !metadata.name.startsWith('kube-vip-'),
   )
@@ -147,6 +151,7 @@ export function deriveStaticPools(
     ...existing.map(readPoolRanges),
   ]
 
+  // A Service can get a derived pool unless its address is reserved, comes from DHCP, or is in another tool's pool.
   const candidates: SourceService[] = []
   for (const candidate of services) {
     const { service, addresses, usesDhcp } = candidate

@@ -205,6 +205,7 @@ export function formatWorkloadNodes({ nodes }: Translation, workloads: readonly 
   const formatted = formatSelectors(...selectors)
   if (!formatted || workloads.some(({ container }) => container.object.kind !== 'Pod')) return formatted
 
+  // A role fits if the nodes that have its label are exactly those that the selectors match.
   const role = CONTROL_PLANE_LABELS.find((key) =>
     nodes.every(({ metadata: { labels } }) => Object.hasOwn(labels, key) === matchesAnySelector(selectors, labels)),
   )
