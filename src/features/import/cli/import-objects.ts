@@ -157,7 +157,8 @@ function dropServiceSettings(translation: Translation): void {
   }
 }
 
-function noteMissingInput(translation: Translation, services: number): void {
+/** Notes what could not be compared, because the input lacks it. `serviceCount` counts the LoadBalancer Services. */
+function noteMissingInput(translation: Translation, serviceCount: number): void {
   const { tools, pools, nodes, input } = translation
   if (tools.size === 0) return
 
@@ -183,7 +184,7 @@ function noteMissingInput(translation: Translation, services: number): void {
     )
   }
 
-  if (services === 0) {
+  if (serviceCount === 0) {
     translation.reviewInput('the input has no LoadBalancer Service, so no address was compared')
   } else if (nodes.length === 0) {
     translation.reviewInput('the input has no Nodes, so each node selector is assumed to match one that may announce')

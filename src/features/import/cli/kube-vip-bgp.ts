@@ -8,6 +8,8 @@ import { isInterfaceName, listPoolNames, type Translation } from './translation.
 
 /** The AS that kube-vip uses for itself and for bgp_peeraddress unless another is set. */
 const DEFAULT_ASN = 65_000
+/** Stands for the AS of a peer that names none, which only an unnumbered peer may do. */
+const UNKNOWN_ASN = 0
 
 type Peer = Readonly<{
   source: SourceField
@@ -95,7 +97,7 @@ function readSessions(translation: Translation, workload: KubeVipWorkload, famil
 
     const spec = {
       myASN,
-      ...(asn === 0 ? { dynamicASN: 'external' } : { peerASN: asn }),
+      ...(asn === UNKNOWN_ASN ? { dynamicASN: 'external' } : { peerASN: asn }),
       ...endpoint,
       peerPort: port,
       ebgpMultiHop: (isMultihop && asn !== myASN) || undefined,
@@ -150,8 +152,11 @@ function parsePeerList(translation: Translation, source: SourceField): readonly 
 
 /** Parses `ADDRESS:AS[:PASSWORD[:MULTIHOP[:PORT]]]`, where ADDRESS may be `[IPv6]` or `unnumbered:INTERFACE`. */
 function parsePeer(translation: Translation, source: SourceField, text: string): Peer {
+  // The address has three forms, and only one of `device`, `bracketed` and `plain` is set.
   const [, device, bracketed, plain, rest = ''] =
     /^(?:unnumbered:([^:]*)|\[(.*?)\]|([^:]*))(?::(.*))?$/.exec(text) ?? []
+
+  // Further options may follow the port after a colon, or follow MULTIHOP or PORT after a slash. None is translated.
   const [asnText = '', password = '', multihopText = '', portText = '', ...options] = rest.split(':')
   const [multihop = '', ...legacyOptions] = multihopText.split('/')
 
@@ -170,7 +175,7 @@ function parsePeer(translation: Translation, source: SourceField, text: string):
   return {
     source,
     endpoint: address ? { peerAddress: formatIp(address) } : { interface: device ?? '' },
-    asn: parseNumber(source, asnText, MAX_UINT32) ?? 0,
+    asn: parseNumber(source, asnText, MAX_UINT32) ?? UNKNOWN_ASN,
     hasPassword: password !== '',
     isMultihop,
     port: parseNumber(source, port, MAX_UINT16),

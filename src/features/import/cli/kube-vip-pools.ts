@@ -68,18 +68,21 @@ function readPool(
 ): PoolDraft {
   const field = data.get(`${type}-${scope}`)
   const isCidr = type === 'cidr'
-  const preferred = isCidr ? undefined : [`cidr-${scope}`, 'cidr-global'].find((key) => data.get(key).isSet)
-  if (preferred) {
-    translation.review(field, `the cloud provider prefers ${preferred}, so this pool has autoAssign: false`)
+
+  // The cloud provider uses a range only if there is no CIDR, neither for the same scope nor a global one.
+  const overridingKey = isCidr ? undefined : [`cidr-${scope}`, 'cidr-global'].find((key) => data.get(key).isSet)
+  if (overridingKey) {
+    translation.review(field, `the cloud provider prefers ${overridingKey}, so this pool has autoAssign: false`)
   }
 
   const ranges = readRanges(field, { isCidr, skipsEnds })
-  const suffix = preferred === `cidr-${scope}` ? '-range' : ''
+  // If the same scope has a CIDR too, that pool takes the name without a suffix.
+  const suffix = overridingKey === `cidr-${scope}` ? '-range' : ''
   return {
     name: `kube-vip-${scope}${suffix}`,
     source: field,
     ranges,
-    autoAssign: preferred === undefined,
+    autoAssign: overridingKey === undefined,
     // The cloud provider never chooses an address that ends in .0 or .255.
     avoidBuggyIPs: ranges.some(hasAvoidedAddress),
     namespaces: scope === GLOBAL_SCOPE ? undefined : [scope],

@@ -165,15 +165,17 @@ export class KubeVipWorkload {
   /** Names the variables that no translator has read. Their values are never shown. */
   dropUnreadVariables(): void {
     const hasServices = this.#translation.services.length > 0
-    // Each Service that uses DHCP or egress gets a note of its own.
-    const isUnused = (name: string): boolean =>
+
+    // These variables need no note. Each Service that uses DHCP or egress gets a note of its own, and the BGP variables
+    // have no effect while BGP is off.
+    const needsNoNote = (name: string): boolean =>
       name.startsWith('dhcp_') ||
       (name.startsWith('egress_') && hasServices) ||
       (name.startsWith('bgp_') && !this.isEnabled('bgp_enable'))
     const unread = [...this.#variables].filter(([name, variable]) => {
       if (this.#readNames.has(name)) return false
       const isInEffect = this.has(name) && variable.get('value').value !== 'false'
-      return isInEffect && !isUnused(name)
+      return isInEffect && !needsNoNote(name)
     })
 
     const internal = unread.map(([name]) => name).filter((name) => INTERNAL_VARIABLE_PATTERN.test(name))
