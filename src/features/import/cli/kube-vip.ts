@@ -55,6 +55,7 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
     }
   }
 
+  // `classes` is the union over all workloads, so a workload with fewer classes differs from another one.
   const isPerClass = serving.some((workload) => workload.readClasses().length < classes.size)
   deriveStaticPools(translation, services, { vips, isPerClass })
   return { workloads, interfaces, services, isPerClass }
@@ -202,6 +203,7 @@ function recordAnnouncements(translation: Translation, setup: KubeVipSetup, work
     const peers = readPeers(translation, workload).flatMap(({ endpoint }) => Object.values(endpoint))
     record({ protocol: 'bgp', listTargets: () => peers })
   } else if (!isArp) {
+    // The workload uses neither ARP nor BGP. A null protocol stands for a mode that has no equivalent.
     record({ protocol: null, listTargets: () => [] })
   }
 }
@@ -225,7 +227,8 @@ function addL2Advertisements(
   setup: KubeVipSetup,
   { pools, source, device, nodeSelectors }: L2Settings,
 ): void {
-  // The result is a comma-separated list of interfaces, or '' for all interfaces.
+  // Returns the interfaces that a pool needs as a comma-separated list, or '' for all interfaces. They are those of its
+  // current Services, and those that a future Service without annotations would get in each namespace that it serves.
   const listInterfaces = (pool: PoolDraft): string => {
     const current = listUsers(pool, setup.services).map(({ service }) => service)
     const scopes = pool.autoAssign ? (pool.namespaces ?? [GLOBAL_SCOPE]) : []
@@ -236,6 +239,7 @@ function addL2Advertisements(
       translation.reviewInput(`the Services of pool ${pool.name} use different interfaces, and now each uses all`)
     }
 
+    // An empty name means that kube-vip chooses the interface, so any one may be needed.
     if (names.has('')) return ''
     return [...names].toSorted().join() || device
   }
@@ -246,6 +250,7 @@ function addL2Advertisements(
     }
   }
 
+  // If the input has no pools, there is a single advertisement for all pools, on the workload's interface.
   const groups = pools.length > 0 ? Map.groupBy(pools, listInterfaces) : new Map([[device, []]])
   for (const [names, group] of groups) {
     const preferredName = groups.size > 1 ? `kube-vip-${names}` : 'kube-vip'
