@@ -39,7 +39,9 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
 
   for (const { object } of [...configMaps, ...workloads.map(({ container }) => container)]) {
     const { uid, namespace, name } = object.metadata
-    if (uid === undefined || namespace === 'kube-system') continue
+    const isFromCluster = uid !== undefined
+    if (!isFromCluster || namespace === 'kube-system') continue
+
     translation.reviewInput(
       `${object.kind} ${namespace}/${name} is outside of kube-system; check that no tenant wrote it`,
     )
@@ -72,6 +74,9 @@ function listKubeVipServices(translation: Translation, classes: ReadonlySet<stri
     if (type !== 'LoadBalancer' || annotations[KUBE_VIP_IGNORE_ANNOTATION] === 'true') return false
     if (!classes.has(loadBalancerClass ?? NO_LB_CLASS)) return false
     if (candidate.tool !== null) return candidate.tool === 'kube-vip'
+
+    // The Service has no mark of any tool. It is kube-vip's if nothing else can have served it, if its address is in one
+    // of kube-vip's pools, or if it has a class, which is one of kube-vip's at this point.
     return isOnlyTool || inPools.has(candidate) || loadBalancerClass !== null
   })
 }
@@ -85,10 +90,13 @@ function readClasses(translation: Translation, workloads: readonly KubeVipWorklo
     workloads.length === 0 ? [NO_LB_CLASS, DEFAULT_CLASS] : workloads.flatMap((workload) => workload.readClasses()),
   )
 
+  // metallb-ts must also handle the Services without a class if it replaces another tool as well.
   const hasOtherTool = translation.tools.size > 1
-  const ours = hasOtherTool ? new Set([...classes, NO_LB_CLASS]) : classes
-  const hasCustomClass = [...ours].some((name) => name !== NO_LB_CLASS && name !== DEFAULT_CLASS)
-  if (!ours.has(NO_LB_CLASS) || hasCustomClass) translation.classes = [...ours].toSorted()
+  const neededClasses = hasOtherTool ? new Set([...classes, NO_LB_CLASS]) : classes
+
+  // With the compatibility mode alone, it handles the Services without a class and those of kube-vip's default class.
+  const hasCustomClass = [...neededClasses].some((name) => name !== NO_LB_CLASS && name !== DEFAULT_CLASS)
+  if (!neededClasses.has(NO_LB_CLASS) || hasCustomClass) translation.classes = [...neededClasses].toSorted()
 
   return classes
 }
@@ -113,8 +121,9 @@ export function translateKubeVipAnnouncements(translation: Translation, setup: K
     recordAnnouncements(translation, { ...setup, services: listServed(workload, setup.services) }, workload)
   }
 
-  const alike = Map.groupBy(arp, (workload) => `${readDevice(workload)} ${workload.readClasses().join()}`)
-  for (const group of alike.values()) {
+  // Workloads with the same interface and classes, such as the static Pods of several nodes, share advertisements.
+  const arpGroups = Map.groupBy(arp, (workload) => `${readDevice(workload)} ${workload.readClasses().join()}`)
+  for (const group of arpGroups.values()) {
     const [first] = group
     if (!first || isIdle(first)) continue
 
@@ -134,6 +143,10 @@ export function translateKubeVipAnnouncements(translation: Translation, setup: K
   }
 }
 
+/**
+ * Determines which of the `pools` each workload announces. If the workloads handle different classes, each announces the
+ * pools that its own Services use. Otherwise each announces all of them.
+ */
 function matchPoolsToWorkloads(
   translation: Translation,
   { services, isPerClass }: KubeVipSetup,
