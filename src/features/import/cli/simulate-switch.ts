@@ -54,6 +54,7 @@ export function simulateSwitch(translation: Translation, settings: SwitchSetting
 
   const changes = services.flatMap((before) => compareAddresses(translation, before, snapshot) ?? [])
   const changed = new Set(changes.map(({ service }) => service))
+  // The remaining comparisons concern only the Services that we handle and that keep their addresses.
   const kept = services.filter(({ service, addresses }) => {
     return addresses.length > 0 && !changed.has(service.key) && snapshot.services.get(service.key)?.handled
   })
@@ -74,6 +75,7 @@ function simulateRecreation(
   const requesting = kept.filter(({ hasRequest }) => hasRequest)
   if (requesting.length === 0) return []
 
+  // A recreated Service has an empty status, so it must get its address through its request.
   const services = kept.map(({ root: { object }, hasRequest }) => (hasRequest ? { ...object, status: {} } : object))
   const others = objects.filter(({ kind }) => kind !== 'Service' && kind !== 'EndpointSlice')
   const snapshot = runSimulation(translation, [...others, ...services], settings)
@@ -230,6 +232,7 @@ function buildStandInNodes(config: readonly KubeObject[]): readonly KubeObject[]
 function buildStandInEndpoints({ service }: SourceService, nodes: readonly KubeObject[]): KubeObject {
   const { name, namespace, externalTrafficPolicy } = service
   const hosts = externalTrafficPolicy === 'Local' ? nodes : nodes.slice(0, 1)
+  // The addresses only need to be distinct: 10.0.0.0, 10.0.0.1 and so on.
   const endpoints = hosts.map(({ metadata }, index) => ({
     addresses: [`10.0.${index >> 8}.${index & 255}`],
     nodeName: metadata.name,
@@ -286,6 +289,8 @@ function findLostAnnouncements(
   return lost
 }
 
+// Says why a protocol is lost. A null `protocol` has no equivalent, and `status` is the result of
+// `explainNotAnnounced`.
 function explainLostProtocol(protocol: Protocol | null, status: Readonly<{ message: string }> | string | null): string {
   if (protocol === null) return 'only ARP, NDP and BGP exist'
   if (status && typeof status === 'object') return status.message

@@ -56,6 +56,8 @@ export function readSourceServices(input: ImportInput): readonly SourceService[]
     const isFromCluster = object.metadata.uid !== undefined || object.metadata.resourceVersion !== undefined
     const addresses = held.length > 0 || isFromCluster ? held : requested.filter(({ bits }) => bits !== 0n)
 
+    // k3s ServiceLB need not mark its Services. It is recognized by its use of the nodes' own addresses, or by the
+    // DaemonSet that it runs for each Service.
     const isOnNodes = held.length > 0 && held.every((ip) => nodeAddresses.has(formatIp(ip)))
     const markedTool = detectTool(service, object)
     const looksLikeServiceLb = isOnNodes && markedTool === null && requested.length === 0
@@ -91,7 +93,9 @@ function readRequestedAddresses(service: Service, root: SourceField, input: Impo
   const ips = texts.flatMap((text) => parseIp(text.trim()) ?? [])
   if (metallbRequest || ips.length === texts.length) return ips
 
-  // In a cluster, one tenant's mistake must not block the import. The simulation reports it for that Service.
+  // Some address is invalid. In a file, that is an error, which `getIp` throws. In a cluster, one tenant's mistake must
+  // not block the import, and the simulation reports it for that Service. Only an object from a file has a position, so
+  // locating a dummy problem tells the two cases apart.
   const problem = { object: toObjectRef(root.object), field: '', code: '', message: '', transient: false }
   const isFromFile = input.locate({ ...problem, severity: 'error' }).file !== undefined
   return isFromFile ? texts.map((text) => field.getIp(text)) : ips

@@ -76,6 +76,7 @@ export class Translation {
 
   /** Adds an object and returns its name, which is `wanted` made valid and unique. Undefined fields are omitted. */
   add(kind: string, wanted: string, source: SourceField, spec: object): string {
+    // For example, `kube-vip-192.0.2.1` becomes `kube-vip-192-0-2-1`, and a second object gets the suffix `-2`.
     const words = wanted.toLowerCase().match(/[a-z0-9]+/g) ?? []
     const base = words.join('-').slice(0, MAX_BASE_NAME_LENGTH).replace(/-$/, '')
 
@@ -84,6 +85,7 @@ export class Translation {
 
     const apiVersion = `metallb.io/${kind === 'BGPPeer' ? 'v1beta2' : 'v1beta1'}`
     const metadata = { name, namespace: this.input.namespace }
+    // The round trip through JSON removes the undefined fields at every depth.
     const definedFields = JSON.parse(JSON.stringify(spec))
     const manifest = { apiVersion, kind, metadata, spec: definedFields }
     this.#generated.set(`${kind}/${name}`, { manifest, source })
