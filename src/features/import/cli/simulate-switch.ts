@@ -46,11 +46,12 @@ export function simulateSwitch(translation: Translation, settings: SwitchSetting
   }
 
   // The speakers need --ignore-exclude-lb only if fewer announcements are lost with that flag.
-  const plain = run()
+  const withoutFlag = run()
   const hasExcludedNode = translation.nodes.some(({ metadata }) => EXCLUDE_FROM_LB_LABEL in metadata.labels)
-  const relaxed = hasExcludedNode && plain.unannounced.length > 0 ? run({ ignoreExcludeLabel: true }) : plain
-  const needsExcludedNodes = relaxed.unannounced.length < plain.unannounced.length
-  const { snapshot, unannounced } = needsExcludedNodes ? relaxed : plain
+  const mayFlagHelp = hasExcludedNode && withoutFlag.unannounced.length > 0
+  const withFlag = mayFlagHelp ? run({ ignoreExcludeLabel: true }) : withoutFlag
+  const needsExcludedNodes = withFlag.unannounced.length < withoutFlag.unannounced.length
+  const { snapshot, unannounced } = needsExcludedNodes ? withFlag : withoutFlag
 
   const changes = services.flatMap((before) => compareAddresses(translation, before, snapshot) ?? [])
   const changed = new Set(changes.map(({ service }) => service))
@@ -62,7 +63,9 @@ export function simulateSwitch(translation: Translation, settings: SwitchSetting
   changes.push(...simulateRecreation(translation, kept, { objects, settings }))
 
   const { model } = loadConfig(objects, { namespace: translation.input.namespace })
-  const widened = compareAnnouncements(translation, kept, { model, ignoreExcludeLabel: needsExcludedNodes || null })
+  // Null means that --ignore-exclude-lb is not given.
+  const ignoreExcludeLabel = needsExcludedNodes ? true : null
+  const widened = compareAnnouncements(translation, kept, { model, ignoreExcludeLabel })
   return { changes, unannounced, widened, needsExcludedNodes }
 }
 
@@ -106,6 +109,10 @@ function noteSplitAddresses(translation: Translation, kept: readonly SourceServi
   }
 }
 
+/**
+ * Simulates a cluster that has `objects`, in one step. Throws a usage error if the configuration has an error. A warning
+ * about a generated object becomes a note on the field from which that object was translated.
+ */
 function runSimulation(
   translation: Translation,
   objects: readonly KubeObject[],
@@ -159,6 +166,8 @@ function listSimulatedObjects(translation: Translation): readonly KubeObject[] {
   const secrets = buildStandInSecrets(config, namespace)
 
   const nodes = translation.nodes.length > 0 ? translation.nodes : buildStandInNodes(config)
+
+  // A Service without an endpoint that can serve is idle, and gets stand-in endpoints instead of its own slices.
   const slices = objects.filter((object) => {
     return object.kind === 'EndpointSlice' && parseEndpointSlice(object)?.endpoints.some(({ canServe }) => canServe)
   })
@@ -260,6 +269,10 @@ function listProtocols(after: SimulatedService, { announcements }: StepSnapshot)
   return protocols
 }
 
+/**
+ * Returns the announcements of a Service that the switch would end: those of its externalIPs, and each protocol that no
+ * longer announces the addresses that it keeps. A change of its addresses is reported by `compareAddresses` instead.
+ */
 function findLostAnnouncements(
   translation: Translation,
   before: SourceService,

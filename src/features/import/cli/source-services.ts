@@ -52,9 +52,12 @@ export function readSourceServices(input: ImportInput): readonly SourceService[]
 
     const requested = readRequestedAddresses(service, root, input)
     const held = readStatusAddresses(root)
-    const usesDhcp = requested.some(({ bits }) => bits === 0n)
+    const isUnspecified = ({ bits }: Ip) => bits === 0n
+    const usesDhcp = requested.some(isUnspecified)
+
+    // A manifest that was never in a cluster has no status, so its Service is assumed to have what it requests.
     const isFromCluster = object.metadata.uid !== undefined || object.metadata.resourceVersion !== undefined
-    const addresses = held.length > 0 || isFromCluster ? held : requested.filter(({ bits }) => bits !== 0n)
+    const addresses = held.length > 0 || isFromCluster ? held : requested.filter((ip) => !isUnspecified(ip))
 
     // k3s ServiceLB need not mark its Services. It is recognized by its use of the nodes' own addresses, or by the
     // DaemonSet that it runs for each Service.
@@ -84,6 +87,10 @@ function readStatusAddresses(root: SourceField): readonly Ip[] {
   })
 }
 
+/**
+ * Returns the addresses that a Service requests through MetalLB's annotation, or else through one of Cilium or kube-vip,
+ * or else through spec.loadBalancerIP.
+ */
 function readRequestedAddresses(service: Service, root: SourceField, input: ImportInput): readonly Ip[] {
   const key = REQUEST_ANNOTATIONS.find((name) => service.annotations[name])
   const field = key === undefined ? root.get('spec', 'loadBalancerIP') : root.get('metadata', 'annotations', key)
