@@ -64,7 +64,7 @@ function isOwnPod(pod: Json<V1Pod>): boolean {
   return isMetallbTsPod(pod) || hasControlPlaneLabel(pod)
 }
 
-// Lists the logs of a Pod's daemon containers: the current run, and also the previous one after a restart.
+/** Lists the logs of a Pod's daemon containers: the current run, and also the previous one after a restart. */
 function listLogSources(object: Json<V1Pod>): readonly LogSource[] {
   const namespace = object.metadata?.namespace ?? ''
   const pod = object.metadata?.name ?? ''

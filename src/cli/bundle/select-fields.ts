@@ -109,7 +109,7 @@ export class FieldSelector {
     return Object.fromEntries(entries)
   }
 
-  // Filters or redacts the value of an allowed field that may hold secrets, and returns any other value as it is.
+  /** Filters or redacts the value of an allowed field that may hold secrets, and returns any other value as it is. */
   #reduce(key: string, value: unknown): unknown {
     switch (key) {
       case 'password':

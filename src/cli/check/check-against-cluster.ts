@@ -66,7 +66,10 @@ function getProblemKey({ object, field, code }: Problem): string {
   return `${getObjectRefKey(object)} ${field} ${code}`
 }
 
-// Returns a warning for each update of a live object that would cost Services their address or their last advertisement.
+/**
+ * Returns a warning for each update of a live object that would cost Services their address or their last
+ * advertisement.
+ */
 function checkAddressLoss(
   files: ManifestObjects,
   live: readonly KubeObject[],

@@ -162,7 +162,7 @@ function markAcknowledged(problems: readonly Problem[], context: LintContext, na
   })
 }
 
-// Returns the kinds of which at least one manifest is invalid or is an unrendered template.
+/** Returns the kinds of which at least one manifest is invalid or is an unrendered template. */
 function findUnusableKinds({ entries, problems }: ManifestObjects): ReadonlySet<string> {
   const kinds = entries.filter(({ object }) => object === null).map(({ ref }) => ref.kind)
   return new Set([...kinds, ...findUnrenderedTemplateKinds(problems)])

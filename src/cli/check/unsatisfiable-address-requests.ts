@@ -153,7 +153,9 @@ export function findErrorField(service: Service, code: AllocationError['code']):
   }
 }
 
-// Returns the path of the field with which the Service requests a specific address, or undefined if it requests none.
+/**
+ * Returns the path of the field with which the Service requests a specific address, or undefined if it requests none.
+ */
 function findAddressField(service: Service): string | undefined {
   if (Object.hasOwn(service.annotations, RESERVATION_ANNOTATION)) {
     return formatFieldPath(['metadata', 'annotations', RESERVATION_ANNOTATION])
@@ -226,7 +228,7 @@ function* checkDuplicateRequests(
   }
 }
 
-// Returns the rest of a message that starts with the address, such as `is also requested by default/web …`.
+/** Returns the rest of a message that starts with the address, such as `is also requested by default/web …`. */
 function describeSharingConflict(conflict: SharingConflict, sharing: SharingParams): string {
   const effect = 'One of the Services will not get the address.'
   if (conflict.type === 'port') {

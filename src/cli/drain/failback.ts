@@ -75,7 +75,7 @@ function reportFailedRequest({ io, formatCommand }: CommandContext, nodes: reado
   io.warn(`To request it again, run: ${formatCommand('failback', ...remaining)}`)
 }
 
-// Waits until the speaker of each node no longer reports a pending failback, and returns the exit status.
+/** Waits until the speaker of each node no longer reports a pending failback, and returns the exit status. */
 async function waitForFailback(
   { io, clock, formatCommand }: CommandContext,
   cluster: Cluster,

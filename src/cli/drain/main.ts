@@ -132,8 +132,10 @@ async function approveSuccessors(
   return false
 }
 
-// Prints the handovers and the open connections. Returns the exit status, which is 0 only if the node announces
-// nothing.
+/**
+ * Prints the handovers and the open connections. Returns the exit status, which is 0 only if the node announces
+ * nothing.
+ */
 async function reportDrain(
   context: CommandContext,
   cluster: Cluster,

@@ -66,7 +66,7 @@ function checkClass({ to, source, target }: TargetCheckInput): readonly string[]
   return [`${to} has ${described} and no address from a pool, so it may belong to another load balancer`]
 }
 
-// Returns a problem if the target has no ready endpoint of the IP family, or none for one of the `ports`.
+/** Returns a problem if the target has no ready endpoint of the IP family, or none for one of the `ports`. */
 function checkEndpoints(
   { to, target, slices }: TargetCheckInput,
   family: string,

@@ -183,7 +183,7 @@ async function approveTarget(
   return false
 }
 
-// Prints the AddressReservation as it would be after the write, in YAML.
+/** Prints the AddressReservation as it would be after the write, in YAML. */
 async function printDryRun({ context, client, options, moveId }: MoveRun, request: MoveRequest): Promise<number> {
   const object =
     options.dryRun === 'server'
@@ -196,7 +196,9 @@ async function printDryRun({ context, client, options, moveId }: MoveRun, reques
   return EXIT_CODE.ok
 }
 
-// Polls the reservation until the controller has answered the request, reports the answer, and returns the exit status.
+/**
+ * Polls the reservation until the controller has answered the request, reports the answer, and returns the exit status.
+ */
 async function waitForMove(run: MoveRun, request: MoveRequest, signal: AbortSignal): Promise<number> {
   const { context, client, options, moveId } = run
   const { io, clock } = context

@@ -253,7 +253,7 @@ export class AnnouncementSimulator {
     return sharedPrefixes
   }
 
-  // Merges a node's routes for the `shared` prefixes into `#mergedRoutes`.
+  /** Merges a node's routes for the `shared` prefixes into `#mergedRoutes`. */
   #mergeRoutes(node: string, plan: BgpPlan, shared: ReadonlySet<string>): void {
     if (!plan.announce) return
 

@@ -139,7 +139,9 @@ function findServicesWithOpenFamilies({ cluster, model, services }: AssumptionIn
   })
 }
 
-// Lists the objects that refer to a missing object. An error is transient if creating another object can resolve it.
+/**
+ * Lists the objects that refer to a missing object. An error is transient if creating another object can resolve it.
+ */
 function findDanglingReferences({ problems, services }: AssumptionInput): readonly string[] {
   const transientErrors = problems.filter(({ transient, severity }) => transient && severity === 'error')
   const missingObjectCodes = new Set<AllocationErrorCode>(['noPools', 'unknownPool', 'unknownReservation'])
@@ -157,11 +159,12 @@ function listLayer2Candidates(input: AssumptionInput): readonly { nodes: string[
   const served = listAdvertised(input).filter((assigned) => announcements.hasEndpointFacts(assigned))
   const poolsInUse = new Set(served.map(({ pool }) => pool ?? ''))
 
+  // Without --speakers, every node has a running speaker.
+  const hasSpeaker = (node: string) => settings.speakers?.includes(node) ?? true
+
   return [...poolsInUse].map((pool) => {
     const advertisements = model?.l2ByPool.get(pool) ?? []
     const selected = new Set(advertisements.flatMap(({ nodes }) => [...nodes]))
-    // Without --speakers, every node has a running speaker.
-    const hasSpeaker = (node: string) => settings.speakers?.includes(node) ?? true
     return {
       nodes: [...selected].filter(hasSpeaker),
       namesInterfaces: advertisements.some(({ interfaces }) => interfaces.length > 0),

@@ -134,7 +134,7 @@ function describeGlobalAddress({ service, ips }: SimulatedService): readonly str
   return [`GlobalService ${service.key} shares ${address} with other clusters`]
 }
 
-// Returns the lines that say how a Service is announced, or why it is not.
+/** Returns the lines that say how a Service is announced, or why it is not. */
 function describeAnnouncements(assigned: SimulatedService, announcements: AnnouncementSimulator): string[] {
   const { l2, bgp } = announcements.getAnnouncements(assigned)
 

@@ -59,9 +59,9 @@ export type StepSnapshot = Readonly<{
 
 export type SimulationResult = Readonly<{
   problems: readonly Problem[]
-  // True if the configuration of the last step has no errors.
+  /** True if the configuration of the last step has no errors. */
   configured: boolean
-  // The parts of the configuration that were not applied because of errors.
+  /** The parts of the configuration that were not applied because of errors. */
   held: readonly StaleConfigPart[]
   /** State after the last step. */
   snapshot: StepSnapshot

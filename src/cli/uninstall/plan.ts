@@ -101,8 +101,8 @@ export async function planUninstall(
 
   const { ours, others } =
     namespaceObject === null ? { ours: [], others: [] } : await readNamespaceContents(api, namespace, crdNames)
-  // An empty namespace is deleted only if something shows that it was ours, because its name may be a typo.
 
+  // An empty namespace is deleted only if something shows that it was ours, because its name may be a typo.
   const wasOurs = namespaceObject !== null && (ours.length > 0 || webhookNamespace === namespace)
   const reasonToKeep = keepsNamespace ? 'as requested' : explainWhyNamespaceStays(namespace, others)
   const deletesNamespace = wasOurs && hasReplacedMetallb && reasonToKeep === null

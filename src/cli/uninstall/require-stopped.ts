@@ -60,7 +60,7 @@ export async function requireDaemonsStopped(
   }
 }
 
-// Throws an OperationalError that says what to do if a Deployment or DaemonSet of MetalLB or metallb-ts exists.
+/** Throws an OperationalError that says what to do if a Deployment or DaemonSet of MetalLB or metallb-ts exists. */
 async function requireNoWorkloads(api: KubeApi, namespace: string): Promise<void> {
   const lists = await Promise.all([
     listLabeled(api, DEPLOYMENTS, WORKLOAD_SELECTORS),

@@ -243,7 +243,7 @@ type TranslatedPeer = Readonly<{
   families: readonly SourceField[]
 }>
 
-// Adds the BGPPeer for one peer of a CiliumBGPClusterConfig. Returns null if the peer cannot be translated.
+/** Adds the BGPPeer for one peer of a CiliumBGPClusterConfig. Returns null if the peer cannot be translated. */
 function translateInstancePeer(
   translation: Translation,
   { router, peer, nodes }: Pick<Session, 'router' | 'peer' | 'nodes'>,
@@ -339,8 +339,10 @@ function addPeer(translation: Translation, session: Session): string {
   })
 }
 
-// Reads the timers of a session. The keepalive time must not exceed the hold time, so setting it also sets the hold
-// time.
+/**
+ * Reads the timers of a session. The keepalive time must not exceed the hold time, so setting it also sets the hold
+ * time.
+ */
 function readTimers(timers: SourceField) {
   const hold = timers.get('holdTimeSeconds')
   const keepalive = timers.get('keepAliveTimeSeconds')
@@ -357,7 +359,9 @@ function readSeconds(field: SourceField, max: number): string | undefined {
   return field.isSet ? `${field.getInteger(1, max)}s` : undefined
 }
 
-// Adds a BFDProfile and returns its name, or undefined if BFD is off. The fields are read first to mark them as read.
+/**
+ * Adds a BFDProfile and returns its name, or undefined if BFD is off. The fields are read first to mark them as read.
+ */
 function addBfdProfile(translation: Translation, bfd: SourceField): string | undefined {
   const spec = {
     transmitInterval: bfd.get('transmitIntervalMilliseconds').getInteger(1, MAX_UINT32, DEFAULT_BFD.intervalMs),
@@ -418,8 +422,10 @@ function selectServices(
   })
 }
 
-// Reads one entry of a CiliumBGPAdvertisement for the `peers` that select it. Returns null if it needs no
-// BGPAdvertisement.
+/**
+ * Reads one entry of a CiliumBGPAdvertisement for the `peers` that select it. Returns null if it needs no
+ * BGPAdvertisement.
+ */
 function readAdvertisement(
   translation: Translation,
   entry: SourceField,

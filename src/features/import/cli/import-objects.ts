@@ -129,7 +129,7 @@ function noteSpeakerDifferences(translation: Translation, { workloads }: KubeVip
   }
 }
 
-// Reports the DHCP requests, annotations and labels of Services that will no longer have an effect.
+/** Reports the DHCP requests, annotations and labels of Services that will no longer have an effect. */
 function dropServiceSettings(translation: Translation): void {
   for (const { root, service, usesDhcp } of translation.services) {
     if (usesDhcp) translation.drop(root.get('spec'), 'requests a DHCP lease; addresses come only from pools')

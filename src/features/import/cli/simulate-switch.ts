@@ -302,8 +302,10 @@ function findLostAnnouncements(
   return lost
 }
 
-// Says why a protocol is lost. A null `protocol` has no equivalent, and `status` is the result of
-// `explainNotAnnounced`.
+/**
+ * Says why a protocol is lost. A null `protocol` has no equivalent, and `status` is the result of
+ * `explainNotAnnounced`.
+ */
 function explainLostProtocol(protocol: Protocol | null, status: Readonly<{ message: string }> | string | null): string {
   if (protocol === null) return 'only ARP, NDP and BGP exist'
   if (status && typeof status === 'object') return status.message

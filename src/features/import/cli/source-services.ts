@@ -52,7 +52,6 @@ export function readSourceServices(input: ImportInput): readonly SourceService[]
 
     const requested = readRequestedAddresses(service, root, input)
     const held = readStatusAddresses(root)
-    const isUnspecified = ({ bits }: Ip) => bits === 0n
     const usesDhcp = requested.some(isUnspecified)
 
     // A manifest that was never in a cluster has no status, so its Service is assumed to have what it requests.
@@ -70,6 +69,11 @@ export function readSourceServices(input: ImportInput): readonly SourceService[]
     const hasRequest = requested.length > 0 || REQUEST_ANNOTATIONS.some((key) => service.annotations[key])
     return { service, root, addresses, tool: isServiceLb ? 'k3s' : markedTool, usesDhcp, hasRequest }
   })
+}
+
+/** Returns whether an address is 0.0.0.0 or `::`, with which a Service asks kube-vip for a DHCP lease. */
+function isUnspecified({ bits }: Ip): boolean {
+  return bits === 0n
 }
 
 /** Reports whether an object is a Service of type LoadBalancer or with `externalIPs`. */
