@@ -175,7 +175,9 @@ export class Scrubber {
     return pseudonym
   }
 
-  /** Adds a secret to the index that `#findSecret` searches: for each prefix, the secrets and their distinct lengths. */
+  /**
+   * Adds a secret to the index that `#findSecret` searches: for each prefix, the secrets and their distinct lengths.
+   */
   #register(secret: string, replacement: string): void {
     // A secret may appear in full or shortened, and either form may be escaped as in a JSON string.
     const shortened = secret.slice(0, QUOTED_CHARS)

@@ -188,8 +188,8 @@ function isSharingAnnotation(key: string): boolean {
 }
 
 /**
- * Filters labels or annotations. An allowed entry is kept. Any other key that looks like one of ours is kept without its
- * value, so that a misspelling can be seen. The remaining entries are dropped.
+ * Filters labels or annotations. An allowed entry is kept. Any other key that looks like one of ours is kept without
+ * its value, so that a misspelling can be seen. The remaining entries are dropped.
  */
 function selectEntries(map: unknown, isAllowed: (key: string) => boolean): object {
   const entries = Object.entries(toStringMap(map)).flatMap(([key, value]) => {

@@ -181,7 +181,9 @@ async function findCrds(api: KubeApi) {
   }
 }
 
-/** Returns whether a CRD is MetalLB's IPAddressPool CRD. Ours has no labels to tell by, but only ours has `retainFor`. */
+/**
+ * Returns whether a CRD is MetalLB's IPAddressPool CRD. Ours has no labels to tell by, but only ours has `retainFor`.
+ */
 function isMetallbCrd(crd: Json<V1CustomResourceDefinition>): boolean {
   if (crd.metadata?.name !== getCrdName(IP_ADDRESS_POOLS)) return false
   return (crd.spec?.versions ?? []).every(

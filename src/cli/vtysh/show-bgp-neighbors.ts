@@ -173,8 +173,8 @@ function buildCommonFields(peer: PeerEntry): object {
 }
 
 /**
- * Returns the peers whose session negotiated the address family, or all peers if `family` is null. For a session that is
- * down, the family of the peer's address is used instead, and a peer whose address is unknown is in both families.
+ * Returns the peers whose session negotiated the address family, or all peers if `family` is null. For a session that
+ * is down, the family of the peer's address is used instead, and a peer whose address is unknown is in both families.
  */
 function filterPeersByFamily({ peers }: PeersResponse, family: AddressFamilyName | null): readonly PeerEntry[] {
   if (family === null) return peers

@@ -62,8 +62,8 @@ function splitByLocalPref(translation: Translation, draft: AdvertisementDraft, d
 
 /**
  * Returns the highest localPref among a draft and the candidates that overlap it, or undefined if none has one. Two
- * drafts overlap if their selectors can match the same Service. If A overlaps B and B overlaps C, all three get the same
- * value. Reports the draft if this raises the localPref of its routes.
+ * drafts overlap if their selectors can match the same Service. If A overlaps B and B overlaps C, all three get the
+ * same value. Reports the draft if this raises the localPref of its routes.
  */
 function resolveLocalPref(
   translation: Translation,

@@ -110,8 +110,8 @@ function translatePoolSelector(
 }
 
 /**
- * Returns whether Cilium reserves the first and last address of the pool's CIDRs. Unless allowFirstLastIPs says so, that
- * depends on the version: Cilium reserved them by default before 1.16. If the version is unknown, it is guessed.
+ * Returns whether Cilium reserves the first and last address of the pool's CIDRs. Unless allowFirstLastIPs says so,
+ * that depends on the version: Cilium reserved them by default before 1.16. If the version is unknown, it is guessed.
  */
 function shouldSkipEnds(translation: Translation, spec: SourceField, blocks: readonly SourceField[]): boolean {
   const field = spec.get('allowFirstLastIPs')

@@ -75,8 +75,8 @@ function listKubeVipServices(translation: Translation, classes: ReadonlySet<stri
     if (!classes.has(loadBalancerClass ?? NO_LB_CLASS)) return false
     if (candidate.tool !== null) return candidate.tool === 'kube-vip'
 
-    // The Service has no mark of any tool. It is kube-vip's if nothing else can have served it, if its address is in one
-    // of kube-vip's pools, or if it has a class, which is one of kube-vip's at this point.
+    // The Service has no mark of any tool. It is kube-vip's if nothing else can have served it, if its address is in
+    // one of kube-vip's pools, or if it has a class, which is one of kube-vip's at this point.
     return isOnlyTool || inPools.has(candidate) || loadBalancerClass !== null
   })
 }
@@ -144,8 +144,8 @@ export function translateKubeVipAnnouncements(translation: Translation, setup: K
 }
 
 /**
- * Determines which of the `pools` each workload announces. If the workloads handle different classes, each announces the
- * pools that its own Services use. Otherwise each announces all of them.
+ * Determines which of the `pools` each workload announces. If the workloads handle different classes, each announces
+ * the pools that its own Services use. Otherwise each announces all of them.
  */
 function matchPoolsToWorkloads(
   translation: Translation,

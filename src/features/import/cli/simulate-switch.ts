@@ -110,8 +110,8 @@ function noteSplitAddresses(translation: Translation, kept: readonly SourceServi
 }
 
 /**
- * Simulates a cluster that has `objects`, in one step. Throws a usage error if the configuration has an error. A warning
- * about a generated object becomes a note on the field from which that object was translated.
+ * Simulates a cluster that has `objects`, in one step. Throws a usage error if the configuration has an error. A
+ * warning about a generated object becomes a note on the field from which that object was translated.
  */
 function runSimulation(
   translation: Translation,

@@ -92,8 +92,8 @@ function readStatusAddresses(root: SourceField): readonly Ip[] {
 }
 
 /**
- * Returns the addresses that a Service requests through MetalLB's annotation, or else through one of Cilium or kube-vip,
- * or else through spec.loadBalancerIP.
+ * Returns the addresses that a Service requests through MetalLB's annotation, or else through one of Cilium or
+ * kube-vip, or else through spec.loadBalancerIP.
  */
 function readRequestedAddresses(service: Service, root: SourceField, input: ImportInput): readonly Ip[] {
   const key = REQUEST_ANNOTATIONS.find((name) => service.annotations[name])
