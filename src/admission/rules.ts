@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Defines, for each kind of object, the other kinds against which the admission webhook validates it. */
+/** Defines which other kinds the admission webhook consults when it validates an object of a given kind. */
 import {
   type ApiResource,
   BFD_PROFILES,

@@ -45,8 +45,8 @@ class SimSpeaker {
   constructor(env: SimEnv, address: string, overrides: Overrides = {}) {
     this.clock = new SuspendableClock(env.clock)
     const random = createRandom(++seeds)
-    const start = `start ${seeds}`
-    instanceIds.set(address, start)
+    const instanceId = `start ${seeds}`
+    instanceIds.set(address, instanceId)
     this.fastPath = new SimBfdFastPath({
       clock: this.clock,
       network: this.#tapNetwork(env.network.addHost(address)),
@@ -55,7 +55,7 @@ class SimSpeaker {
     this.mesh = new BfdMeshSessions({
       fastPath: this.fastPath,
       local: { address, port: PORT },
-      instanceId: start,
+      instanceId,
       intervalMs: 100,
       multiplier: 4,
       key: KEY,
@@ -73,7 +73,7 @@ class SimSpeaker {
       name: address,
       address,
       port: PORT,
-      start: instanceIds.get(address) ?? '',
+      instanceId: instanceIds.get(address) ?? '',
     }))
     this.mesh.set(meshPeers)
   }
@@ -297,7 +297,7 @@ test('BFD mesh keeps sessions with unchanged peers and replaces a session whose 
   await clock.advance(1)
   assert.equal(b.sentDatagrams.length - sent, 1, 'expected exactly one packet, to the new peer')
   assert.equal(b.isUp(A), true)
-  a.mesh.set([{ name: B, address: B, port: PORT + 1, start: instanceIds.get(B) ?? '' }])
+  a.mesh.set([{ name: B, address: B, port: PORT + 1, instanceId: instanceIds.get(B) ?? '' }])
   assert.equal(a.isUp(B), false)
   assert.deepEqual(a.reports, [`up ${B}`])
 })

@@ -2,7 +2,7 @@
 /**
  * Implements the BFD mesh between speakers (RFC 5880 asynchronous mode on a dedicated port), a failure detector that
  * notices a dead speaker in a fraction of a second. A session that never came Up does not indicate a failure, because
- * the other speaker may not run one.
+ * the other speaker might not run one.
  *
  * fsm.ts implements each session, and the fast path sends and receives packets and checks detection deadlines. The fast
  * path also authenticates packets and rejects replays, so this file trusts every packet that it receives.
@@ -19,10 +19,10 @@ import { allocateDiscriminator, BfdSessionRunner } from './session-runner.ts'
 import { computeDetectionTimeUs, computeTxIntervalUs } from './timing.ts'
 
 /**
- * Another speaker with which this one runs a BFD mesh session. `start` is the random instance ID of its process; a new
+ * Another speaker with which this one runs a BFD mesh session. `instanceId` is the random ID of its process; a new
  * ID, as after a restart, creates a new session.
  */
-export type MeshPeer = Readonly<{ name: string; address: string; port: number; start: string }>
+export type MeshPeer = Readonly<{ name: string; address: string; port: number; instanceId: string }>
 
 export type MeshSessionsOptions = Readonly<{
   /** BFD fast path. The mesh subscribes to its events and is responsible for closing it. */
@@ -107,7 +107,7 @@ export class BfdMeshSessions {
     for (const [name, { peer }] of this.#peers) {
       const updated = desired.get(name)
       const hasSameEndpoint = updated?.address === peer.address && updated.port === peer.port
-      const isSameProcess = updated?.start === peer.start // `start` is the random ID of the speaker's process.
+      const isSameProcess = updated?.instanceId === peer.instanceId
       if (!hasSameEndpoint || !isSameProcess) this.#closeSession(name)
     }
 
@@ -174,7 +174,7 @@ export class BfdMeshSessions {
   }
 
   /** Opens the BFD session with another speaker. Logs a warning and returns null if that fails. */
-  #openSession({ name, address, port, start: remoteInstanceId }: MeshPeer): BfdSessionRunner | null {
+  #openSession({ name, address, port, instanceId: remoteInstanceId }: MeshPeer): BfdSessionRunner | null {
     const { fastPath, intervalMs, multiplier, log, key, random } = this.#options
     const intervalUs = Math.round(intervalMs * 1000)
     const timers = { desiredMinTxUs: intervalUs, requiredMinRxUs: intervalUs, detectMult: multiplier }

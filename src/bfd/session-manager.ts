@@ -452,7 +452,7 @@ export class BfdSessionManager {
 
   /**
    * Returns whether the ID belongs to a removed session that is still sending AdminDown. Packets for such a session are
-   * expected, because its peer may not have received the AdminDown yet, or may be sending AdminDown too.
+   * expected, because its peer might not have received the AdminDown yet, or might be sending AdminDown too.
    */
   #isClosing(id: FastPathId | null): boolean {
     return this.#closing.keys().some((peer) => id !== null && peer.id === id)

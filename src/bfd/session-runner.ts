@@ -124,7 +124,7 @@ export class BfdSessionRunner {
   shutdown(): void {
     this.dispatch({ type: 'admin', enabled: false })
 
-    // The dispatch has sent the first copy. `#lastSent` is empty if the session may not transmit.
+    // The dispatch has sent the first copy. `#lastSent` is empty if the session must not transmit.
     if (this.#lastSent.length > 0) {
       for (let sent = 1; sent < ADMIN_DOWN_REPEATS; sent++) this.#options.fastPath.send(this.#id, this.#lastSent)
     }

@@ -102,7 +102,8 @@ export function handleBfdDown(
   if (!isPeerRestarting) return closeOnBfdDown(session, reason)
 
   const hasBfdRecovered = session.state === 'Established' && session.bfd === 'recovered'
-  if (!independent && !hasBfdRecovered) return onBfdDownDuringRestart(session, reason)
+  const hasForwardingFailed = independent || hasBfdRecovered
+  if (!hasForwardingFailed) return onBfdDownDuringRestart(session, reason)
 
   // The forwarding path has really failed, so the restart is aborted and the stale routes are dropped.
   const [lost, actions] = closeOnBfdDown({ ...session, stale: [] }, reason)

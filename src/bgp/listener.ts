@@ -19,7 +19,7 @@ type ListenerOptions = Readonly<{
   onError(error: Error): void
 }>
 
-/** Interval between attempts to listen on a device, which may not exist yet. */
+/** Interval between attempts to listen on a device, which might not exist yet. */
 const RETRY_MS = 5000
 
 /** Maximum length of a TCP MD5 password (RFC 2385) on Linux, in UTF-8 bytes. */

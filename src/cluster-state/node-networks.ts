@@ -44,11 +44,14 @@ const SPEAKER_PREFIX = 'speaker-'
 /** The report of the speaker that is elected to report a network. */
 type NetworkReport = Omit<NodeNetworkInfo, 'interfaceAddresses'>
 
-/**
- * The networks in which the speaker of `node` probes the addresses of new pools with ARP or NDP, and the pools that it
- * has probed.
- */
-export type NewPoolProbeProgress = Pick<NodeNetworkInfo, 'probedNetworks' | 'probedPools'> & Readonly<{ node: string }>
+/** How far the speaker of `node` has got with probing the addresses of new pools with ARP or NDP. */
+export type NewPoolProbeProgress = Readonly<{
+  node: string
+  /** The networks in which this speaker probes new pools, whether or not it has begun (status.probedNetworks). */
+  coveredNetworks: NodeNetworkInfo['probedNetworks']
+  /** The IDs of the pools that this speaker has finished probing (status.probedPools). */
+  finishedPools: NodeNetworkInfo['probedPools']
+}>
 
 type Options = Readonly<{ namespace: string; clock: Clock; onChange(): void }>
 
@@ -129,9 +132,10 @@ export class NodeNetworkIndex {
 
   /** Returns the probe progress of each speaker that probes new pools. */
   listProbeProgress(): readonly NewPoolProbeProgress[] {
-    return [...this.#reports].flatMap(([name, { probedNetworks, probedPools }]) =>
-      probedNetworks.length === 0 ? [] : { node: name.slice(SPEAKER_PREFIX.length), probedNetworks, probedPools },
-    )
+    return [...this.#reports].flatMap(([name, { probedNetworks, probedPools }]) => {
+      if (probedNetworks.length === 0) return []
+      return { node: name.slice(SPEAKER_PREFIX.length), coveredNetworks: probedNetworks, finishedPools: probedPools }
+    })
   }
 
   close(): void {

@@ -10,7 +10,7 @@ import type { ConfigurationStateStatus } from '../model/resources.generated.ts'
 
 const SPEAKER = 'speaker'
 const RUNNING = 'Running'
-const METALLB_ENDPOINT_RULE = '--prefer-ready-endpoints=false'
+const PREFER_READY_ENDPOINTS_OFF = '--prefer-ready-endpoints=false'
 const DRAIN_ON_CORDON = '--drain-on-cordon'
 const IGNORE_EXCLUDE_LB = '--ignore-exclude-lb'
 
@@ -79,19 +79,27 @@ function getPodState(pod: Json<V1Pod>): string {
   return candidates.find((candidate) => candidate !== RUNNING && /^[A-Za-z]{1,40}$/.test(candidate)) ?? 'Pending'
 }
 
+/**
+ * Returns the settings of a speaker Pod that affect which node announces. `drainsOnCordon` is the only required field
+ * of `SpeakerFlags`; the others are absent unless they apply. For `ignoreExcludeLabel`, absent differs from false,
+ * because an unset --ignore-exclude-lb has an effect of its own (see `getExcludeLabelEffect`).
+ */
 function parseSpeakerFlags(pod: Json<V1Pod>): SpeakerFlags {
   const speaker = pod.spec?.containers?.find(({ name }) => name === SPEAKER)
   const args = speaker?.args ?? []
   const isOn = (flag: string) => args.includes(flag) || args.includes(`${flag}=true`)
   const delaysFailback = args.some((arg) => /^--l2-failback=(?!immediate)/.test(arg))
-  const isLegacy = listUpstreamSpeakerNodes([pod]).length > 0
-  const hasMetallbRule = args.includes(METALLB_ENDPOINT_RULE) || isLegacy
+  const hasExcludeLabelFlag = args.some((arg) => arg.startsWith(IGNORE_EXCLUDE_LB))
+
+  // An upstream MetalLB speaker always treats terminating endpoints as ready. Ours does so only if a flag asks for it.
+  const isUpstream = listUpstreamSpeakerNodes([pod]).length > 0
+  const treatsTerminatingAsReady = isUpstream || args.includes(PREFER_READY_ENDPOINTS_OFF)
 
   return {
     drainsOnCordon: isOn(DRAIN_ON_CORDON),
     ...(delaysFailback && { failbackFlag: '--l2-failback' }),
-    ...(hasMetallbRule && { treatsTerminatingAsReady: true }),
-    ...(isLegacy && { isLegacy }),
-    ...(args.some((arg) => arg.startsWith(IGNORE_EXCLUDE_LB)) && { ignoreExcludeLabel: isOn(IGNORE_EXCLUDE_LB) }),
+    ...(treatsTerminatingAsReady && { treatsTerminatingAsReady }),
+    ...(isUpstream && { isUpstream }),
+    ...(hasExcludeLabelFlag && { ignoreExcludeLabel: isOn(IGNORE_EXCLUDE_LB) }),
   }
 }

@@ -17,8 +17,8 @@ import { MAX_NEW_POOL_PROBE_WAIT_MS, NewPoolProbeWaiter } from './new-pool-probe
 const LAN = buildPoolObject('lan', ['192.0.2.100-192.0.2.110'])
 const LARGER = buildPoolObject('lan', ['192.0.2.100-192.0.2.120'])
 const LAN_ID = formatPoolNameWithRangeHash(loadTestConfig(LAN).model?.pools[0] ?? assert.fail())
-const SPEAKER: NewPoolProbeProgress = { node: 'a', probedNetworks: ['192.0.2.0/24'], probedPools: [] }
-const DONE = { ...SPEAKER, probedPools: [LAN_ID] }
+const SPEAKER: NewPoolProbeProgress = { node: 'a', coveredNetworks: ['192.0.2.0/24'], finishedPools: [] }
+const DONE = { ...SPEAKER, finishedPools: [LAN_ID] }
 
 function createWaiter(speakers: readonly NewPoolProbeProgress[], initial: readonly KubeObject[]) {
   const clock = new SimClock()

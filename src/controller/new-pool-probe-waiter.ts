@@ -25,7 +25,7 @@ export type NewPoolProbeWaiterOptions = Readonly<{
   onTimeout(): void
 }>
 
-/** A pool that may have to be probed. Speakers report a probed pool by its `id`, which changes with its ranges. */
+/** A pool that may have to be probed. Speakers report a finished pool by its `id`, which changes with its ranges. */
 type Candidate = Readonly<{ pool: Pool; id: string; isAdvertised: boolean }>
 
 /**
@@ -53,9 +53,8 @@ export class NewPoolProbeWaiter {
     if (model !== this.#model) this.#configure(model)
     if (this.#timers.size === 0) return new Set()
 
-    const speakers = this.#options
-      .listProbeProgress()
-      .filter(({ node }) => model?.nodes.get(node)?.isUnreachable === false)
+    const existsAndIsReachable = (node: string) => model?.nodes.get(node)?.isUnreachable === false
+    const speakers = this.#options.listProbeProgress().filter(({ node }) => existsAndIsReachable(node))
     return new Set(this.#timers.keys().filter((name) => isProbeExpected(this.#candidates.get(name), speakers)))
   }
 
@@ -101,15 +100,18 @@ function listCandidates({ pools, l2ByPool, bgpByPool }: ConfigModel): readonly C
   })
 }
 
-/** Returns whether the pool is in a probed network in which no speaker has finished probing it yet. */
+/**
+ * Returns whether a probe result for the pool is still to come. That is so if the pool overlaps a network that some
+ * speakers cover, and none of those speakers has finished the pool.
+ */
 function isProbeExpected(candidate: Candidate | undefined, speakers: readonly NewPoolProbeProgress[]): boolean {
   if (!candidate) return false
 
   // One speaker's probes are enough for a network, even if several speakers are attached to it.
-  const finishedSpeakers = speakers.filter(({ probedPools }) => probedPools.includes(candidate.id))
-  const finishedNetworks = new Set(finishedSpeakers.flatMap(({ probedNetworks }) => probedNetworks))
-  const allNetworks = new Set(speakers.flatMap(({ probedNetworks }) => probedNetworks))
-  const unfinishedNetworks = allNetworks.difference(finishedNetworks)
+  const finishedSpeakers = speakers.filter(({ finishedPools }) => finishedPools.includes(candidate.id))
+  const finishedNetworks = new Set(finishedSpeakers.flatMap(({ coveredNetworks }) => coveredNetworks))
+  const allCoveredNetworks = new Set(speakers.flatMap(({ coveredNetworks }) => coveredNetworks))
+  const unfinishedNetworks = allCoveredNetworks.difference(finishedNetworks)
 
   return unfinishedNetworks.values().some((prefix) => {
     const network = parseCidr(prefix)

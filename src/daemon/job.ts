@@ -107,6 +107,7 @@ export class Job {
     const startMs = clock.monotonicMs()
 
     try {
+      // A run that returns no value counts as having had work.
       const hadWork = (await run()) !== false
       if (hadWork) {
         this.#errorLog?.reset()

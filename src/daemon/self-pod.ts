@@ -53,7 +53,8 @@ export async function fetchOwnPodOwnerReference(
 ): Promise<OwnerReference | null> {
   const { podName, search, clock, log } = options
   const isNameKnown = podName !== ''
-  if (!isNameKnown && !search) return null
+  const canFindPod = isNameKnown || search
+  if (!canFindPod) return null
 
   for (let failures = 1; !signal.aborted; failures++) {
     try {

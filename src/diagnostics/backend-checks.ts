@@ -242,8 +242,8 @@ function isProblem(fact: ExplainFact): boolean {
 
 /** A port that no Pod serves is idle if the Service may work without it, as with an HTTPS port while TLS is off. */
 function isIdlePort(port: TargetPortProbe, { ports, udpPorts = [] }: ServiceBackends): boolean {
-  const isUnserved = port.result === 'refused' || port.result === 'undeclared'
-  if (!isUnserved) return false
+  const mightBeServed = port.result !== 'refused' && port.result !== 'undeclared'
+  if (mightBeServed) return false
 
   // A port whose probe has timed out may or may not work. It gets the benefit of the doubt only if `port` would
   // otherwise be reported as a problem.

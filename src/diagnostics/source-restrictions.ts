@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Says for each address of a Service which clients spec.loadBalancerSourceRanges admits. */
+/** Says which clients spec.loadBalancerSourceRanges admits to each address of a Service. */
 
 import { formatList } from '../model/message-format.ts'
 import type { Service } from '../model/service/service.ts'

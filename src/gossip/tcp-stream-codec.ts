@@ -18,7 +18,7 @@ import { encodeLabelHeader, type GossipWireConfig, unwrapCompressed, wrapCompres
 export const MAX_GOSSIP_STREAM_BYTES = 20 * 1024 * 1024
 /**
  * Lower bound of the stream size limit in bytes. It fits the state of a thousand typical members, because a new member
- * may not know the cluster size yet.
+ * might not know the cluster size yet.
  */
 const MIN_STREAM_LIMIT_BYTES = 256 * 1024
 /**

@@ -147,7 +147,7 @@ export class ServicesSharingAddress {
   }
 
   /**
-   * Returns why `service` may not share this address with its current users, or null if it may. A Service never
+   * Returns why `service` must not share this address with its current users, or null if it may. A Service never
    * conflicts with itself or with the Service `leaving`.
    */
   findConflict(service: string, sharing: SharingParams, leaving = ''): SharingConflict | null {

@@ -134,7 +134,8 @@ function validatePreviousAddress(table: AllocationTable, request: AllocationRequ
   const pool = table.findPool(ip)
   const isAutoAssignable = pool && listAutoAssignPoolGroups([pool], service).flat().length > 0
   const requestsPool = request.pool !== ''
-  if (!isRetained && !requestsPool && !isAutoAssignable) {
+  const mayUsePool = isRetained || requestsPool || isAutoAssignable
+  if (!mayUsePool) {
     return createAllocateFailure(createAutoAssignOffError(pool ? [pool.name] : []))
   }
 

@@ -253,7 +253,7 @@ export function validateReservation(table: AllocationTable, reservation: Reserva
 }
 
 /**
- * Returns why the Service may not use the reservation, as a phrase that follows the reservation's name, or null if it
+ * Returns why the Service must not use the reservation, as a phrase that follows the reservation's name, or null if it
  * may.
  */
 export function checkReservationAccess(
@@ -277,7 +277,7 @@ export function checkReservationAccess(
 }
 
 /**
- * Returns why the Service may not use a reserved address that the reservation's owner (spec.service) leaves unused, or
+ * Returns why the Service must not use a reserved address that the reservation's owner (spec.service) leaves unused, or
  * null if it may. An example is the IPv6 address of a reservation whose owner has only IPv4. That address has no user
  * to conflict with, so the Service must instead be able to share the addresses that the owner does have.
  */

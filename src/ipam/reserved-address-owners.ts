@@ -7,7 +7,7 @@ import { mayUseReservedAddress } from './reservation-policy.ts'
 import { ServiceAddressIndex } from './service-address-index.ts'
 
 /**
- * Tracks for which Services addresses are reserved or retained, so that they are not announced for another tenant's
+ * Tracks which Service owns each reserved or retained address, so that it is not announced for another tenant's
  * Gateway. An address that will be retained is already treated as retained while its Service exists. Otherwise it would
  * be unprotected from the deletion of the Service until a controller has recorded the deletion.
  */

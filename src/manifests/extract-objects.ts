@@ -90,7 +90,8 @@ function extractItem(
 
   // An unrelated document that is no Kubernetes object, such as Helm values, may still ask for a Service. Only that
   // request is kept. Its annotations are left out, because a problem with one can only be reported for an object.
-  if (!parsed.ok && !isRelevant && !matchesObjectText(item, relevantTextPattern)) {
+  const isObjectOrRelevant = parsed.ok || isRelevant || matchesObjectText(item, relevantTextPattern)
+  if (!isObjectOrRelevant) {
     return {
       foreign: NON_KUBERNETES_DOCUMENTS_LABEL,
       embeddedAnnotations: findEmbeddedAnnotations(item).map((embedded) => ({ ...embedded, annotations: {} })),

@@ -94,7 +94,7 @@ export function formatRange({ family, first, last }: IpRange): string {
 /** Returns the prefix length of the largest CIDR that fits within an IP range. */
 export function findWidestPrefixLength({ family, first, last }: IpRange): number {
   // Take the largest power of two that does not exceed the size of the range. A CIDR must start at a multiple of its
-  // size, so one of that size may not fit, but one of half that size always does.
+  // size, so one of that size might not fit, but one of half that size always does.
   const hostBits = (last - first + 1n).toString(2).length - 1
   const size = 1n << BigInt(hostBits)
 

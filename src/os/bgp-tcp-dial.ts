@@ -141,8 +141,8 @@ function setOptions(
  */
 function toDialError(error: Error, action: string): OperationalError<TcpError> {
   const networkError = toNetworkError(error, action)
-  const hasNoSource = networkError.kind.code === 'noAddress' || Reflect.get(error, 'code') === 'EINVAL'
-  if (!hasNoSource) return networkError
+  const isSourceAddressError = networkError.kind.code === 'noAddress' || Reflect.get(error, 'code') === 'EINVAL'
+  if (!isSourceAddressError) return networkError
 
   return new OperationalError(
     { code: 'unreachable' },

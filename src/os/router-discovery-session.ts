@@ -80,7 +80,7 @@ export class RouterDiscoverySession {
       this.#scheduleReply(nowMs)
     } else {
       const isNewRouter = this.#recordRouter(from, nowMs)
-      // A newly discovered router may not have received an advertisement from this node yet.
+      // A newly discovered router might not have received an advertisement from this node yet.
       if (isNewRouter) this.#scheduleReply(nowMs)
     }
 

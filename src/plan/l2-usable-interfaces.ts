@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Determines from a speaker's reported interfaces whether its node can answer ARP/NDP for an L2Advertisement. */
+/** Determines whether a node can answer ARP/NDP for an L2Advertisement, given the interfaces that it reports. */
 
 import type { UnusableInterface } from '../lib/unusable-interface.ts'
 import type { L2Advertisement } from '../model/advertisement/advertisement.ts'

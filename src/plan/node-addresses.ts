@@ -7,7 +7,7 @@ import { formatIp } from '../net/ip.ts'
 const INDEX_CACHE = new WeakMap<ConfigModel['nodes'], ReadonlyMap<string, readonly string[]>>()
 
 /**
- * Returns why a node may not announce these addresses (in canonical form), as a phrase that follows its name. Returns
+ * Returns why a node must not announce these addresses (in canonical form), as a phrase that follows its name. Returns
  * null if none of them is the InternalIP of only other Nodes.
  */
 export function checkNodeAddresses(node: string, ips: Iterable<string>, { nodes }: ConfigModel): string | null {

@@ -152,7 +152,8 @@ const REPORTER_CACHE = new WeakMap<ClusterState, readonly string[]>()
  */
 function listReporters({ speakers, legacySpeakers, model }: ClusterState): readonly string[] {
   const nativeSpeakers = [...speakers].filter((name) => !legacySpeakers?.has(name)).toSorted()
-  const reachable = nativeSpeakers.filter((name) => model.nodes.get(name)?.isUnreachable === false)
+  const existsAndIsReachable = (name: string) => model.nodes.get(name)?.isUnreachable === false
+  const reachable = nativeSpeakers.filter(existsAndIsReachable)
   return reachable.length > 0 ? reachable : nativeSpeakers
 }
 
@@ -190,8 +191,8 @@ export function getNotAnnouncedReport(
 }
 
 /**
- * Returns the cluster state by which the reporter judges a Service. Without a memberlist, the elected node may be
- * unreachable or may not have the interfaces. If only Layer 2 announces the Service, the returned state therefore has
+ * Returns the cluster state by which the reporter judges a Service. Without a memberlist, the elected node might be
+ * unreachable or might not have the interfaces. If only Layer 2 announces the Service, the returned state therefore has
  * no speaker other than that of the elected node, and only the interfaces of the local node.
  */
 function restrictToLocalKnowledge(

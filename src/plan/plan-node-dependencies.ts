@@ -23,7 +23,11 @@ export const MAX_SPEAKERS_FOR_FULL_ELECTION = 16
  * support draining, because a third node then decides which of two other nodes ranks first.
  */
 export function canTrackDependencies({ speakers, drained, legacySpeakers }: ClusterState): boolean {
-  return speakers.size > MAX_SPEAKERS_FOR_FULL_ELECTION && !(drained?.size && legacySpeakers?.size)
+  const isSmallCluster = speakers.size <= MAX_SPEAKERS_FOR_FULL_ELECTION
+  if (isSmallCluster) return false
+
+  const isDrainingAmongLegacySpeakers = Boolean(drained?.size && legacySpeakers?.size)
+  return !isDrainingAmongLegacySpeakers
 }
 
 const nodeArrayCache = new WeakMap<ReadonlySet<string>, readonly string[]>()

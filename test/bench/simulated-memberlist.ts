@@ -123,7 +123,7 @@ export class SimulatedMemberlist {
       const deps = { fastPath: startBfdFastPath(), random: Math.random, log: createLog('none') }
       const hooks = { onUp() {}, onLost() {}, onPaused() {} }
       const sessions = new BfdMeshSessions({ ...endpoint, ...deps, ...hooks, intervalMs: 100, multiplier: 4 })
-      sessions.set([{ ...real, port, start: instanceId }])
+      sessions.set([{ ...real, port, instanceId }])
       this.#meshSessions.push(sessions)
     }
     setInterval(() => {

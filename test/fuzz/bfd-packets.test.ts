@@ -60,7 +60,7 @@ test(`a BFD mesh session keeps its invariants through ${FUZZ_RUNS} mutated packe
     onPaused: () => undefined,
   })
   const from = { address: '192.0.2.2', port: 7947 }
-  meshSessions.set([{ name: 'b', start: 'b', ...from }])
+  meshSessions.set([{ name: 'b', instanceId: 'b', ...from }])
   const random = createSeededRandom(826)
   const packets = [...buildBfdCorpus(fastPath.discriminator), ...buildBfdCorpus(0)].map(encodeControlPacket)
   for (let run = 0; run < FUZZ_RUNS; run++) {

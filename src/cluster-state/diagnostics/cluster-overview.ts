@@ -55,7 +55,7 @@ export function buildOverview({ view, cluster, leader, nowMs }: StatusSources): 
   const nodesWithMaintenance = addNodeMaintenance(nodeRows, { rollout, states, nowMs })
   const nodes = markUnresponsiveNodes(nodesWithMaintenance, states)
 
-  // A Service that is reported as announced may not be: its speakers may be dead, or no BGP session may carry it.
+  // A report that a Service is announced can be wrong: its speakers might be dead, or its BGP sessions down.
   const rows = markDeadSpeakerServicesNotAnnounced(buildServiceRows(view, announcers), nodes)
   const bgp = {
     view,

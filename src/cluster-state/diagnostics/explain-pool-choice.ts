@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Explains for each pool why a Service has or does not have an address from it. */
+/** Explains why a Service has or does not have an address from each pool. */
 import { buildFact, type ExplainFact, type ExplainStep } from '../../diagnostics/explain-response.ts'
 import { findAllocation } from '../../ipam/allocate.ts'
 import { parseAllocationRequest } from '../../ipam/allocation-request.ts'

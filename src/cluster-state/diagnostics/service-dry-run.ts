@@ -221,7 +221,7 @@ export function buildAnnouncementPlannerInput(
     interfaces: new Map(),
     ignoreExcludeLabel,
     lastResort: new Map(ignoringNotReady.map(([node]) => [node, getReadyState(node)])),
-    hasLegacySpeaker: running.some(([, { isLegacy }]) => isLegacy),
+    hasLegacySpeaker: running.some(([, { isUpstream }]) => isUpstream),
     treatsTerminatingAsReady: running.some(([, { treatsTerminatingAsReady }]) => treatsTerminatingAsReady),
     drained: new Set(drained.map(({ name }) => name)),
   }

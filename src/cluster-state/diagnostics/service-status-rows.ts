@@ -43,7 +43,10 @@ export function buildServiceRows(view: ClusterView, announcers: AnnouncersByServ
   const areClassesKnown = view.unreadable?.LoadBalancerClasses === undefined
   return [...view.services.values()].flatMap((entry) => {
     // A Service that the controller has not written to may belong to another load balancer.
-    if (!areClassesKnown && !entry.current.condition && !entry.current.pool) return []
+    const isWrittenByController = entry.current.condition || entry.current.pool
+    const isOwnerKnown = areClassesKnown || isWrittenByController
+    if (!isOwnerKnown) return []
+
     return entry.service.type === 'LoadBalancer' ? buildCheckedServiceRow(entry, view, announcers) : []
   })
 }

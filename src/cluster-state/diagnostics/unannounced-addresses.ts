@@ -59,7 +59,8 @@ function checkAddress(address: string, row: ServiceStatusRow, { view, sessions, 
       const session = sessions.get(node)?.find((reported) => reported.peer === peer.name)
       const isDown = session && session.state !== 'Established'
       const lacksFamily = session?.addressFamilies?.includes(family) === false
-      if (!isDown && !lacksFamily) return null
+      const isRouteBlocked = isDown || lacksFamily
+      if (!isRouteBlocked) return null
 
       const cause = isDown
         ? 'has no session.'

@@ -231,7 +231,7 @@ function contains({ range }: AddressBlock, { ip }: AddressInUse): boolean {
   return doRangesOverlap(range, convertIpToRange(ip))
 }
 
-/** Returns spec.addresses of a pool that may not exist. */
+/** Returns spec.addresses of a pool that might not exist. */
 export function readAddresses(pool: KubeObject | undefined): readonly string[] {
   return v.parse(PoolSpecFields, pool?.spec).addresses.filter((entry) => typeof entry === 'string')
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks with a dry-run request whether the chart's admission policy against stolen tokens applies to this controller.
+ * Sends a dry-run request to check whether the chart's admission policy against stolen tokens applies to this
+ * controller.
  */
 import { type KubeApi, KubeError } from '../../kube/api.ts'
 import { COMMUNITIES } from '../../kube/api-resources.ts'

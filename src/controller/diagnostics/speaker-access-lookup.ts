@@ -11,8 +11,8 @@ import { createObject, listPage } from '../../kube/objects.ts'
 import { formatRequiredPermission } from '../../kube/self-access-review.ts'
 
 /**
- * Returns a problem if the ServiceAccount of a speaker Pod may not patch the status of ConfigurationStates. Throws
- * KubeError.
+ * Returns a problem if the ServiceAccount of a speaker Pod is not allowed to patch the status of ConfigurationStates.
+ * Throws KubeError.
  */
 export async function fetchSpeakerAccessProblems(api: KubeApi, namespace: string): Promise<readonly AccessProblem[]> {
   const query = { labelSelector: OWN_SPEAKER_LABEL_SELECTOR, limit: '1' }

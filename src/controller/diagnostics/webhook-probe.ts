@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Checks with a dry-run request whether the API server can call the admission webhooks. */
+/** Sends a dry-run request to check whether the API server can call the admission webhooks. */
 import type { KubeApiWithNamespace } from '../../daemon/last-good-configmap.ts'
 import { KubeError, MIN_WRITE_TIMEOUT_MS } from '../../kube/api.ts'
 import { COMMUNITIES } from '../../kube/api-resources.ts'
@@ -44,7 +44,7 @@ export async function checkWebhookReachability({ api, namespace }: KubeApiWithNa
 }
 
 /**
- * Extracts from the error of the dry run why the API server could not call the webhook. Returns null if the webhook
+ * Returns why the API server could not call the webhook, given the dry run's error. Returns null if the webhook
  * denied the object, which proves that it is reachable. Throws KubeError if the dry run failed for an unrelated reason.
  */
 function parseFailureReason(error: KubeError): string | null {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Grace period for Services whose pool may not have arrived yet: when a leadership term begins, while there is no pool,
- * and shortly after the first ones arrive. The pool may have been deleted together with its CRD, or a restore may
+ * Grace period for Services whose pool might not have arrived yet: when a leadership term begins, while there is no
+ * pool, and shortly after the first ones arrive. The pool may have been deleted together with its CRD, or a restore may
  * create the Services before their pools. Such Services keep their addresses until pools exist and have been stable for
  * a while.
  */
@@ -34,7 +34,7 @@ export type MissingPoolGracePeriodOptions = Readonly<{
   requeue(keys: Iterable<string>): void
 }>
 
-/** Defers the release of addresses whose pool may not have arrived yet. */
+/** Defers the release of addresses whose pool might not have arrived yet. */
 export class MissingPoolGracePeriod {
   readonly #options: MissingPoolGracePeriodOptions
   /** The Services that keep their addresses for now, by `namespace/name`. */

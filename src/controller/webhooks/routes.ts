@@ -125,7 +125,10 @@ function listLintWarnings({ object, oldObject }: AdmissionRequest, context: Webh
 function listImpactWarnings({ object, oldObject }: AdmissionRequest, context: WebhookRouteDeps): readonly string[] {
   const old = oldObject && validateAgainstCrdSchema(oldObject)
   const updated = object && validateAgainstCrdSchema(object)
-  if (!old?.ok || updated?.ok === false) return []
+
+  // A creation has no old object, and a deletion has no updated one. The impact of an invalid object is not computed.
+  if (!old?.ok) return []
+  if (updated && !updated.ok) return []
   if (isDeepStrictEqual(object?.spec, oldObject?.spec ?? {})) return []
 
   return context.getImpactWarnings({ old: old.object, updated: updated?.object ?? null })

@@ -7,6 +7,12 @@ import { NodeSpecFields } from '../../model/object-schemas.ts'
 import type { FixedSeverityCode } from '../catalogue.ts'
 import { readUncordonTime } from '../drain-report.ts'
 import { createFinding, type Finding } from '../finding.ts'
+import {
+  isSpeakerKnownToRun,
+  isSpeakerPodBroken,
+  isSpeakerPodMissing,
+  isSpeakerStateUnknown,
+} from '../node-speaker-state.ts'
 import { checkNodeStatus } from '../status-findings.ts'
 import type { NodeStatusRow } from '../status-response.ts'
 import {
@@ -74,10 +80,10 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
   const { nodes } = overview
 
   const ads = [...draft.l2, ...draft.bgp].map(({ advertisement }) => advertisement)
-  // A node that no advertisement selects does not need a speaker Pod.
-  const expectedNodes = nodes.filter(({ name, speaker, pod }) => {
-    const isKnownToHaveNoPod = speaker === false && pod === undefined
-    return !isKnownToHaveNoPod || ads.some((ad) => ad.nodes.has(name))
+  // A speaker is expected on every node, except that its Pod may be missing where no advertisement selects the node.
+  const expectedNodes = nodes.filter((node) => {
+    if (isSpeakerPodMissing(node)) return ads.some((ad) => ad.nodes.has(node.name))
+    return true
   })
 
   const nodeObjects = new Map(
@@ -90,7 +96,7 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
     return reminder ?? finding ?? []
   })
 
-  const areSpeakersUnknown = nodes.some(({ speaker }) => speaker === null)
+  const areSpeakersUnknown = nodes.some(isSpeakerStateUnknown)
   if (findings.length === 0 && areSpeakersUnknown) return reportUnreadable(overview, 'Pod')
   if (expectedNodes.length === 0) return { notApplicable: 'no node is known to need a speaker' }
 
@@ -105,9 +111,8 @@ function checkNodes(snapshot: ClusterSnapshot): CheckOutcome {
 
 function isReadyWithRunningSpeaker(node: NodeStatusRow): boolean {
   const isNodeReady = node.ready && node.lastResort !== 'notReady' && node.maintenance !== 'down'
-  const hasBrokenPod = node.pod !== undefined
-  const isSpeakerRunning = node.speaker === true && !hasBrokenPod && !node.unresponsive
-  return isNodeReady && isSpeakerRunning
+  const isSpeakerRunning = isSpeakerKnownToRun(node) && !isSpeakerPodBroken(node)
+  return isNodeReady && isSpeakerRunning && !node.unresponsive
 }
 
 /** Speakers find each other by the first InternalIP. A speaker mistakes a peer with the same address for itself. */

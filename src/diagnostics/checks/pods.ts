@@ -99,7 +99,8 @@ export function checkControllerPods(
 ): CheckOutcome {
   const title = DAEMON_TITLES[component]
   const pods = listPods(snapshot, component).filter(({ isTerminating }) => !isTerminating)
-  if (!workload && !pods.some(isReadinessKnown)) {
+  const hasKubernetesReported = Boolean(workload) || pods.some(isReadinessKnown)
+  if (!hasKubernetesReported) {
     return { notApplicable: `Kubernetes has not reported on a ${title} Pod` }
   }
 

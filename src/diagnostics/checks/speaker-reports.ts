@@ -5,6 +5,7 @@ import { formatPluralizedCount } from '../../lib/plural.ts'
 import { type ConfigurationState, isConditionTrue } from '../../model/configuration-state.ts'
 import { CONDITION_TYPE_PREFIX, describeCode, type FixedSeverityCode } from '../catalogue.ts'
 import type { Finding } from '../finding.ts'
+import { isSpeakerAbsent } from '../node-speaker-state.ts'
 import { L2_PROBES_SKIPPED_CODE, MAX_OBJECT_NAMES_PER_FINDING, parseSpeakerFinding } from '../speaker-findings.ts'
 import { findNodesWithDeadSpeaker, findUnresponsiveSpeakers } from '../speaker-liveness.ts'
 import { type CheckOutcome, type ClusterSnapshot, type DoctorCheck, reportUnreadable } from './check.ts'
@@ -72,7 +73,8 @@ export function reportNoSpeakerStates(snapshot: ClusterSnapshot): CheckOutcome {
 export function areAllSpeakersRestarting({ overview: { nodes } }: ClusterSnapshot): boolean {
   const dead = findNodesWithDeadSpeaker(nodes)
   const settled = nodes.filter(({ maintenance }) => maintenance !== 'restarting')
-  return settled.length < nodes.length && settled.every(({ name, speaker }) => dead.has(name) || speaker === false)
+  const isAnyRestarting = settled.length < nodes.length
+  return isAnyRestarting && settled.every((node) => dead.has(node.name) || isSpeakerAbsent(node))
 }
 
 /** Returns a "not checked" entry if some speakers send no ARP/NDP probes, and so cannot find anything. */

@@ -71,10 +71,10 @@ test('merged ARP/NDP probe results mark an address as verified only if the node 
   assert.deepEqual(summarizeL2Probes(reports, rows), { ok: 1, failed: 1, unverified: 1, pending: 2, warnings: [] })
 })
 
-for (const { name, ip = '::5', pending = 0, isLegacy = false, expected } of [
+for (const { name, ip = '::5', pending = 0, isUpstream = false, expected } of [
   { name: 'only its owner can probe it', ip: '::3', expected: /no other speaker can probe/ },
   { name: 'thousands of probes are queued', pending: 3000, expected: /the first probe is queued/ },
-  { name: "only MetalLB's speaker is on its link", isLegacy: true, expected: /MetalLB's speaker announces it/ },
+  { name: "only MetalLB's speaker is on its link", isUpstream: true, expected: /MetalLB's speaker announces it/ },
   { name: 'its prober is silent', expected: /no probe has run yet.*logs/ },
 ]) {
   test(`createProbeResultMerger says why an address is not verified if ${name}`, () => {
@@ -84,7 +84,7 @@ for (const { name, ip = '::5', pending = 0, isLegacy = false, expected } of [
         { ...one, progress: { ...one.progress, pending } },
       ]),
     )
-    const speakers = new Map([['a', { drainsOnCordon: false, ...(isLegacy && { isLegacy }) }]])
+    const speakers = new Map([['a', { drainsOnCordon: false, ...(isUpstream && { isUpstream }) }]])
     assert.match(createProbeResultMerger(reports, speakers)(buildServiceRow(ip)).l2ProbeReason ?? '', expected)
   })
 }

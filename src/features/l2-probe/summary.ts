@@ -49,7 +49,7 @@ export function createProbeResultMerger(
   const hasBacklog = reports.values().some(({ progress }) => progress.pending > 0)
   const explainPending = (owner: string) => {
     if (hasBacklog) return 'the first probe is queued'
-    return speakers?.get(owner)?.isLegacy
+    return speakers?.get(owner)?.isUpstream
       ? "MetalLB's speaker announces it, and no probe has run yet"
       : "no probe has run yet. If this lasts two minutes, read the speakers' logs."
   }

@@ -11,7 +11,7 @@ import type { ConfigProblemCode } from './problem-codes.ts'
  */
 export type ProblemReporter = Readonly<{
   error(code: ConfigProblemCode, field: string, message: string): void
-  /** Reports an error that would be resolved by another object that may not have been created yet. */
+  /** Reports an error that would be resolved by another object that might not have been created yet. */
   transient(code: ConfigProblemCode, field: string, message: string): void
   warning(code: ConfigProblemCode, field: string, message: string): void
 }>

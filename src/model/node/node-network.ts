@@ -16,7 +16,7 @@ import { Address, boundedList, type EntriesOf, orElse, parsedBy, RawList, RawTex
  */
 export type ReportedNetwork = Readonly<{
   prefix: string
-  /** Addresses of the speaker's node, which the Node object may not list. */
+  /** Addresses of the speaker's node, which the Node object might not list. */
   nodeAddresses?: readonly string[]
   gateways?: readonly string[]
   nameServers?: readonly string[]

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The ConfigMap in which the leading controller lists the addresses that speakers may announce for Services of other
- * classes (spec.announceClasses). Speakers may not read AddressReservations, which contain the sharing keys of tenants.
+ * classes (spec.announceClasses). Speakers are not allowed to read AddressReservations, which contain the sharing keys
+ * of tenants.
  *
  * The list is an allowlist, so an address is not announced if the controller has not checked it, or if it does not fit
  * into the list. Each line of `data.addresses` is one approval: `namespace/name address`.

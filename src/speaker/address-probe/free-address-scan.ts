@@ -322,7 +322,7 @@ export class FreeAddressScanner {
 
   /**
    * Probes one address and records the result. Two results need confirmation: no reply for an address that replied
-   * before, because a reply can be lost; and a reply only from cluster nodes, whose speaker or kube-proxy may not yet
+   * before, because a reply can be lost; and a reply only from cluster nodes, whose speaker or kube-proxy might not yet
    * have noticed a Service's deletion.
    */
   async #probe(address: string): Promise<void> {

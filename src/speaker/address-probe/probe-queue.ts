@@ -150,12 +150,12 @@ export class ProbeQueue {
 
   /** Takes the current rate-limit slot if it is unused, or else waits for the next one and resolves to true. */
   async #takeSlot(): Promise<boolean> {
-    const hasUnusedSlot = this.#options.clock.monotonicMs() - this.#unusedSlotMs <= SLOT_REUSE_MS
+    const canReuseSlot = this.#options.clock.monotonicMs() - this.#unusedSlotMs <= SLOT_REUSE_MS
     this.#unusedSlotMs = Number.NEGATIVE_INFINITY
-    if (!hasUnusedSlot) await this.#rateLimiter.waitForSlot()
+    if (!canReuseSlot) await this.#rateLimiter.waitForSlot()
     // After `close`, the promise never resolves, which stops the caller.
     if (this.#isClosed) return await new Promise(() => {})
-    return !hasUnusedSlot
+    return !canReuseSlot
   }
 
   #transmit(ip: string, link: Link): PendingProbe | null {

@@ -41,7 +41,7 @@ export function buildLinkMetadata(
   const usableLinks = links.filter(isUsableWithCarrier).map((link) => omitUnanswerableNetworks(link, responder))
   const networks = listAttachedNetworks(usableLinks)
 
-  // The end of each list may not fit into the metadata, so the important entries come first: the networks that have a
+  // The end of each list might not fit into the metadata, so the important entries come first: the networks that have a
   // pool, and the MACs of links with an address, which send most replies. A Set keeps the first of two equal entries.
   const hasPool = (network: Cidr) => pools.some((pool) => doesPoolOverlapNetwork(pool, network))
   const networksByPriority = new Set([...networks.filter(hasPool), ...networks])

@@ -100,7 +100,7 @@ export class NameConflictDetector {
   }
 
   /**
-   * Joins the conflicting nodes, which may not know this node, and resyncs. Members that still confuse the two nodes
+   * Joins the conflicting nodes, which might not know this node, and resyncs. Members that still confuse the two nodes
    * report the conflict again.
    */
   async #republish(conflictingNodes: readonly SocketAddress[]): Promise<void> {

@@ -13,7 +13,7 @@ const buildMember = (number: number, state: MemberView['state']): MemberView => 
 
 /** Builds the BFD endpoint of a member. Port 0 returns null, for a member without BFD. */
 const buildMeshPeer = ({ name, address }: MemberView, port = 7947): MeshPeer | null =>
-  port === 0 ? null : { name, address, port, start: `start of ${name}` }
+  port === 0 ? null : { name, address, port, instanceId: `start of ${name}` }
 
 const updateMember = (lost: PossiblyPartitionedMemberTracker, view: MemberView, port?: number): void =>
   lost.update(view, buildMeshPeer(view, port))

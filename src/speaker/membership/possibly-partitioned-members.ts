@@ -79,5 +79,5 @@ export class PossiblyPartitionedMemberTracker {
 /** Returns a member's BFD endpoint and instance ID from its metadata, or null if it does not run BFD. */
 export function toBfdMeshPeer({ name, address, meta }: MemberView): MeshPeer | null {
   const { bfdPort: port = 0, instanceId = '' } = decodeSpeakerMetadata(meta) ?? {}
-  return port > 0 ? { name, address, port, start: instanceId } : null
+  return port > 0 ? { name, address, port, instanceId } : null
 }

@@ -119,11 +119,12 @@ function checkSpeakersReachable({ memberlist, model }: NodeCheckInput): NodeChec
   return checkMissingSpeakers(memberlist, model) ?? checkUdpReachability(memberlist)
 }
 
-/** Checks for speakers that are missing from the memberlist although their Node is not known to be unreachable. */
+/** Checks for speakers that are missing from the memberlist although their Node is not known to be down. */
 function checkMissingSpeakers(memberlist: MemberlistState, model: ConfigModel | null): NodeCheckFailure | null {
   const nodes = [...(model?.nodes.values() ?? [])]
   const findNode = (text: string) => nodes.find(({ addresses }) => addresses.some((ip) => formatIp(ip) === text))
-  const missing = memberlist.unreachable.filter((address) => findNode(address)?.isUnreachable !== true)
+  const isNodeKnownToBeDown = (address: string) => findNode(address)?.isUnreachable ?? false
+  const missing = memberlist.unreachable.filter((address) => !isNodeKnownToBeDown(address))
   if (missing.length === 0) return null
 
   const nodeNames = missing.map((address) => findNode(address)?.name ?? address)

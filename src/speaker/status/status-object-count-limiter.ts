@@ -37,7 +37,7 @@ export type StatusObjectCountLimiterOptions<Content> = Readonly<{
   publish(service: string, content: Content | null): void
 }>
 
-/** Decides for which Services this node writes a per-node status object. */
+/** Selects the Services for which this node writes a per-node status object. */
 export class StatusObjectCountLimiter<Answer> {
   readonly #options: StatusObjectCountLimiterOptions<Answer>
   readonly #interner: LastValueInterner<Answer>

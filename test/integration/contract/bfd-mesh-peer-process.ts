@@ -29,7 +29,7 @@ const mesh = new BfdMeshSessions({
   onLost: () => printLine('lost'),
   onPaused: () => printLine('paused'),
 })
-mesh.set([{ name: 'other', address: peerAddress, port: 7947, start: peerAddress }])
+mesh.set([{ name: 'other', address: peerAddress, port: 7947, instanceId: peerAddress }])
 printLine('ready')
 
 function blockEventLoop(ms: number): void {

@@ -32,8 +32,8 @@ class PeerProcess {
   readonly lines: string[] = []
   readonly process: ChildProcess
 
-  constructor(address: string, other: string, key = KEY, start = address) {
-    this.process = spawn(process.execPath, [PEER_SCRIPT, address, other, key, start], {
+  constructor(address: string, other: string, key = KEY, instanceId = address) {
+    this.process = spawn(process.execPath, [PEER_SCRIPT, address, other, key, instanceId], {
       stdio: ['pipe', 'pipe', 'inherit'],
     })
     assert.ok(this.process.stdout)
@@ -87,7 +87,7 @@ function defineTest(title: string, body: (fixture: MeshFixture) => Promise<void>
     })
     const other = new PeerProcess(peerAddress, localAddress, otherKey)
     try {
-      mesh.set([{ name: 'other', address: peerAddress, port: 7947, start: peerAddress }])
+      mesh.set([{ name: 'other', address: peerAddress, port: 7947, instanceId: peerAddress }])
       await body({ mesh, reports, other, localAddress, peerAddress })
     } finally {
       mesh.close()
@@ -188,15 +188,15 @@ defineTest('BFD mesh accepts a restarted peer once its new instance ID is known'
   await waitForBothUp(fixture)
   fixture.other.kill('SIGKILL')
   await once(fixture.other.process, 'exit')
-  const start = 'again'
-  const restarted = new PeerProcess(fixture.peerAddress, fixture.localAddress, KEY, start)
+  const instanceId = 'again'
+  const restarted = new PeerProcess(fixture.peerAddress, fixture.localAddress, KEY, instanceId)
   try {
     await waitUntil(
       () => fixture.mesh.counters().authFailed > 0 && !fixture.mesh.isUp('other'),
       "the restarted peer's packets are rejected",
       TIMEOUT_MS,
     )
-    fixture.mesh.set([{ name: 'other', address: fixture.peerAddress, port: 7947, start }])
+    fixture.mesh.set([{ name: 'other', address: fixture.peerAddress, port: 7947, instanceId }])
     await waitUntil(
       () => fixture.mesh.isUp('other') && restarted.lines.includes('up'),
       'the session is Up again',

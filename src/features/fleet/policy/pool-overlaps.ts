@@ -75,8 +75,9 @@ function parsePoolRanges(pools: readonly KubeObject[], cluster: number) {
 }
 
 function isConflict(entry: PoolRange, earlier: PoolRange): boolean {
-  const isDisjoint = earlier.range.family !== entry.range.family || earlier.range.last < entry.range.first
-  return !isDisjoint && earlier.cluster !== entry.cluster && !(earlier.shared && entry.shared)
+  const overlaps = earlier.range.family === entry.range.family && earlier.range.last >= entry.range.first
+  const areBothShared = earlier.shared && entry.shared
+  return overlaps && earlier.cluster !== entry.cluster && !areBothShared
 }
 
 function compareByRange({ range: a }: PoolRange, { range: b }: PoolRange): number {

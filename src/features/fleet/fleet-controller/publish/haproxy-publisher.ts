@@ -70,7 +70,7 @@ export class HaproxyPublisher implements TrafficTargetPublisher {
   }
 
   #warnOrphanedBackends(backends: readonly HaproxyBackend[]): void {
-    if (this.#desired.size === 0) return // The first reconcile may not have run yet.
+    if (this.#desired.size === 0) return // The first reconcile might not have run yet.
 
     const orphaned = backends.filter(({ service }) => !this.#desired.has(service))
     for (const { name, service } of orphaned) {

@@ -32,8 +32,10 @@ export class ClusterConnectivityTracker {
     for (const name of names) {
       const problem = remotes.getProblem(name)
       const isReachable = remotes.get(name)?.isAlive ?? false
-      if (!problem && !isReachable) continue // The cluster's state is not known yet.
-      this.#set(name, { isReachable, problem: problem?.message ?? '', code: problem?.code ?? '' })
+
+      // Until the first attempt to connect has succeeded or failed, the cluster's state is unknown.
+      const isStateKnown = isReachable || problem
+      if (isStateKnown) this.#set(name, { isReachable, problem: problem?.message ?? '', code: problem?.code ?? '' })
     }
   }
 

@@ -106,7 +106,10 @@ function readRemoteMember({ remotes, allowlist }: RemoteSources, query: MemberQu
   return { cluster: name, status, isConfirmed, problem, probeAddresses, addresses }
 }
 
-/** Returns the most important problem of a remote member. `violation` names an address that the allowlist rejects. */
+/**
+ * Returns the most important problem of a remote member, or null if none is known. A problem with access to the cluster
+ * comes first, then `violation` (an address that the allowlist rejects), and then what `checkRemoteMember` finds.
+ */
 function findMemberProblem(
   name: string,
   { key, fingerprints, violation }: MemberQuery & Readonly<{ violation: MemberProblem | null }>,
@@ -118,11 +121,15 @@ function findMemberProblem(
   // A cluster that has not written a status yet is assumed to have the expected name.
   const reportedName = copy?.status?.report.cluster ?? name
   const accessProblem = remotes.getProblem(name) ?? checkClusterName(name, reportedName)
-  if (!accessProblem && !cluster?.isAlive) return null // The connection has only just been created.
-  if (!accessProblem && violation) return violation
+  if (accessProblem) return accessProblem
+
+  // A failed connection is an access problem, so a cluster that is not alive here is still being connected to.
+  const isStillConnecting = !cluster?.isAlive
+  if (isStillConnecting) return null
+  if (violation) return violation
 
   return checkRemoteMember(name, {
-    accessProblem,
+    accessProblem: null,
     reportedProblem: copy?.status?.problems.get(name) ?? null,
     differences: copy ? diffSpecFingerprints(fingerprints, copy.fingerprints) : null,
     clockSkewMs: cluster?.clockSkewMs ?? 0,
