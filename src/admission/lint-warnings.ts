@@ -31,7 +31,8 @@ export function buildLintWarnings(object: KubeObject, input: AdmissionLintInput)
   const objects = [...input.objects.filter((other) => getObjectKey(other) !== key), object]
   const after = lint({ ...input, objects })
 
-  // A warning about another object is shown only if it is new. Without such warnings, skip the comparison.
+  // A warning about another object is shown only if it is new. If all warnings are about the applied object, the
+  // previous configuration does not need to be linted.
   const isOwn = (problem: Problem) => getObjectRefKey(problem.object) === key
   const previousProblems = after.every(isOwn) ? [] : lint(input)
   const before = new Set(previousProblems.map(formatAdmissionProblem))
@@ -61,8 +62,8 @@ function lint({ objects, namespace, nodeNetworks }: AdmissionLintInput): readonl
     const object = objects.find(({ kind, metadata }) => kind === 'IPAddressPool' && metadata.name === pool.name)
     if (!object || !l2ByPool.has(pool.name) || networks.length === 0) return []
 
-    // An advertisement may name an interface that is on the pool's network without having an address there. Only the
-    // speaker of that node can tell.
+    // An advertisement may name an interface that is attached to the pool's network but has no address in that network.
+    // Only the node's speaker can detect this case, so the pool gets no warning.
     if (l2ByPool.get(pool.name)?.some(({ interfaces }) => interfaces.length > 0)) return []
     if (networks.some((network) => doesPoolOverlapNetwork(pool, network))) return []
 

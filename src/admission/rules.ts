@@ -14,7 +14,10 @@ export type AdmissionRule = Readonly<{
   resource: ApiResource
   /** The other resources against which an object is validated. */
   related?: readonly ApiResource[]
-  /** Codes of conflicts that require a shared node. Nodes are listed before denying an object for one of them. */
+  /**
+   * Problem codes of conflicts that occur only if two objects select the same node. The webhook lists the Nodes before
+   * it denies an object for such a conflict.
+   */
   perNodeCodes?: readonly string[]
   /** Whether log messages refer to the object as a `bgp object`. */
   isBgp?: true

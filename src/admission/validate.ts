@@ -281,14 +281,15 @@ type ObjectValidation = Readonly<{
 }>
 
 /**
- * Validates an object together with the existing ones, using the same configuration model as the controller and the
- * speakers.
+ * Validates an object (the candidate) together with the existing objects, using the same configuration model as the
+ * controller and the speakers. `existing` holds the objects of the namespace, including the candidate's previous
+ * version, if any.
  *
- * `existing` holds the objects of the namespace, including the candidate's previous version, if any. The candidate is
- * denied for errors in itself and for errors that it causes in other objects, because the model reports a conflict on
- * the object whose name sorts later, whichever is new. Pre-existing errors are ignored, so that an invalid
- * configuration can be repaired one object at a time. References to missing objects are admitted, because those may be
- * created later.
+ * The candidate is denied for its own errors and for errors that it causes in other objects. The other objects matter
+ * because the model reports a conflict on the object whose name sorts later, and that object need not be the candidate.
+ *
+ * Pre-existing errors are ignored, so that an invalid configuration can be repaired one object at a time. References to
+ * missing objects are admitted, because the missing objects may be created later.
  */
 export function validateWithExistingObjects(
   candidate: KubeObject,

@@ -70,8 +70,10 @@ export function stepBfdSession(session: BfdStateVariables, event: BfdEvent): [Bf
 }
 
 /**
- * Returns false for a BFD control packet that may be spoofed and must be dropped. RFC 5880 §6.8.6 also accepts packets
- * without the local discriminator. Because any host can forge such a packet, it may start a session but never end one.
+ * Returns false for a BFD control packet that may be spoofed and must be dropped.
+ *
+ * This check is stricter than RFC 5880 §6.8.6, which also accepts packets without the local discriminator. Any host can
+ * forge such a packet. Here, such a packet may therefore start a session but never end one.
  */
 export function passesBfdSpoofingCheck(
   { state, remoteId }: BfdStateVariables,
@@ -139,7 +141,8 @@ function pollIfTimersChanged(before: BfdStateVariables, next: BfdStateVariables)
     oldTimers.desiredMinTxUs !== newTimers.desiredMinTxUs || oldTimers.requiredMinRxUs !== newTimers.requiredMinRxUs
   if (!hasChanged) return next
 
-  // If an earlier poll sequence is still running, the peer has acknowledged only the timers from before that one.
+  // If an earlier poll sequence is still running, the peer has acknowledged only the timers that were advertised before
+  // that sequence began.
   const acknowledgedTimers = next.previousTimers ?? oldTimers
   return { ...next, polling: true, previousTimers: acknowledgedTimers }
 }

@@ -238,7 +238,8 @@ export class BfdSessionManager {
       if (!peer.isOpen) this.#open(peer)
     }
 
-    // Check again while any session is not Up: it may have failed to open, lose its interface, or use the wrong port.
+    // Check again later while any session is not Up. Such a session may have failed to open, its interface may
+    // disappear, or its peer may be sending to the other BFD port.
     if (!peers.every(({ isUp }) => isUp)) this.#scheduleRetry()
   }
 
@@ -334,8 +335,9 @@ export class BfdSessionManager {
 
     const peer = this.#resolveSession(matched, packet)
     if (!passesBfdSpoofingCheck(peer.session, packet)) {
-      // A peer that has restarted BFD sends such packets, because its new session does not know our discriminator. The
-      // packet is still dropped, but if the session then goes down, that is treated as a restart of the peer.
+      // A peer that has restarted BFD sends packets that fail this check, because its new session does not know our
+      // discriminator. The packet is dropped, but it is recorded as a hint that the peer is alive. If our session then
+      // goes down, the hint makes the loss count as a restart of the peer.
       const mayBeFromNewSession = packet.state !== 'AdminDown' && packet.diag === 'none'
       if (mayBeFromNewSession) peer.onLivenessHint()
       this.#drop('authFailed')
@@ -346,9 +348,11 @@ export class BfdSessionManager {
   }
 
   /**
-   * Returns the session to which a received packet belongs. With two sessions to one peer from different local
-   * addresses, a packet without our discriminator is ambiguous, and the fast path matches it to either. Prefers the
-   * session that knows the sender's discriminator, then one that has no remote discriminator yet.
+   * Returns the session to which a received packet belongs.
+   *
+   * There may be two sessions to one peer from different local addresses. A packet without our discriminator is then
+   * ambiguous, and the fast path may have matched it to either session. The first choice is the session that knows the
+   * sender's discriminator. The second choice is a session that has no remote discriminator yet.
    */
   #resolveSession(matched: SharedBfdSession, packet: BfdControlPacket): SharedBfdSession {
     const hasOurDiscriminator = packet.yourId !== 0

@@ -190,8 +190,9 @@ export class BfdSessionRunner {
   }
 
   /**
-   * Returns the received packet that the fast path may absorb without reporting it. A repeated packet has no effect
-   * only while both sides are Up. Every Poll needs a response, so the expected packet has the Poll bit cleared.
+   * Returns the packet that the fast path may receive from the peer without reporting it: a repetition of the last
+   * received packet. A repetition can be ignored only while both sides are Up, so the result is empty in other states.
+   * The Poll bit is cleared in the result, because every Poll must be reported and answered.
    */
   #getExpectedPacket(): Uint8Array {
     const { state, remoteState, remote } = this.#session

@@ -242,8 +242,9 @@ export class SharedBfdSession {
     // session.
     const isUnsolicitedDown = isSignaled && after.remoteState === 'Down' && after.remote?.diag === 'neighborDown'
 
-    // The peer has also replaced its session if it has shown signs of life, such as BGP coming up, but this
-    // session has received no packet since then. A packet that signaled the Down itself does not count.
+    // A second indication of a replaced session is silence after a liveness hint. The peer has shown that it is alive,
+    // for example by bringing BGP up, but this session has received no packet since then. The packet that signaled Down
+    // does not count.
     const { controlIn } = this.counters
     const packetsBeforeDown = isSignaled ? controlIn - 1 : controlIn
     const isSilentSinceLivenessHint = this.#packetsAtLivenessHint === packetsBeforeDown

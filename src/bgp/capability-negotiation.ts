@@ -132,7 +132,7 @@ export function listMissingCapabilityNames(
     .filter((family) => !codecOptions.families.has(family))
     .map((family): CapabilityName => (family === 'ipv4' ? 'IPv4' : 'IPv6'))
 
-  // If any one family is enough, a family that the peer lacks is no loss, but a family that our own OPEN omitted is.
+  // With `isAnyFamilyEnough`, a family counts as missing only if our own OPEN omitted it, and not if the peer lacks it.
   const missing = missingFamilies.filter((family) => !config.isAnyFamilyEnough || omitted.includes(family))
 
   // Extended next hop counts only if our own OPEN omitted it, and not if the peer lacks it.

@@ -242,7 +242,8 @@ export function replaceConnectionAfterPeerRestart(
  * Handles the loss of the primary BGP connection and continues with the colliding connection or pending dial, if any.
  *
  * `hasOtherSession` means that the peer has a session with another process on this node, such as the previous speaker.
- * That session may end at any moment, so this one waits in Active, where it accepts connections, and not in Idle.
+ * The other session may end at any moment. This session therefore waits in Active instead of Idle, because Active
+ * accepts connections.
  */
 export function handlePrimaryConnectionLost(
   session: BgpFsmState,
@@ -351,8 +352,8 @@ export function handleReceivedNotification(session: BgpFsmState, message: Notifi
     return handlePrimaryConnectionLost(session, reason, { hasOtherSession: true })
   }
 
-  // The peer is in Idle, so this session skips Idle. If the two sides took turns in Idle and rejected each other, they
-  // would never connect.
+  // This NOTIFICATION means that the peer is in Idle, where it rejects connections. This session does not enter Idle in
+  // response. Otherwise the two sides could take turns in Idle, reject each other, and never connect.
   if (session.state === 'OpenSent' && code === CEASE.code && subcode === CEASE.rejected) {
     return handlePrimaryConnectionLost(session, reason)
   }

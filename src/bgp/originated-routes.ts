@@ -95,9 +95,11 @@ export class OriginatedRouteTable {
 type RouteGroup = Readonly<{ index: number; route: BgpRoute; prefixKey: string; pathKey: string; peers: string[] }>
 
 /**
- * Groups equal routes across peers. A Service usually sends the same routes to every peer in the same order, such as
- * A, B, A, B for two peers. Each route is therefore first compared with the group that follows the previous route's
- * group, wrapping around at the end. String keys are built only if that guess is wrong.
+ * Groups equal routes across peers.
+ *
+ * A Service usually sends the same routes to every peer in the same order, such as A, B, A, B for two peers. The
+ * function therefore guesses that each route belongs to the group after the previous route's group. After the last
+ * group, it guesses the first group again. String keys for a lookup are built only if the guess is wrong.
  */
 function groupEqualRoutes(routes: readonly PeerRoute[]): readonly RouteGroup[] {
   const groups: RouteGroup[] = []

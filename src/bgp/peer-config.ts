@@ -20,7 +20,10 @@ export type BgpNotDialingReason = Readonly<{
   message: string
 }>
 
-/** Dial blockers that persist until an administrator changes the node. The others may clear at any moment. */
+/**
+ * Reasons for not dialing a peer that persist until an administrator changes the node. All other reasons may clear at
+ * any moment.
+ */
 const PERSISTENT_BLOCKERS: ReadonlySet<BgpNotDialingReason['reason']> = new Set([
   'notListening',
   'sourceAddressMissing',

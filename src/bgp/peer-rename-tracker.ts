@@ -45,7 +45,10 @@ export class BgpPeerRenameTracker {
     this.#renamed.delete(from)
   }
 
-  /** Removes the entries of BGPPeers that have none of the given sessions, and entries whose key equals the name. */
+  /**
+   * Removes the entry of each BGPPeer to which none of the given sessions belongs. Also removes each entry whose RIB
+   * key equals the BGPPeer's name.
+   */
   retainOnly(sessions: Iterable<string>): void {
     const names = new Set(Array.from(sessions, getBgpPeerNameOfSession))
     for (const [name, key] of this.#renamed) {

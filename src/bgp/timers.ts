@@ -23,8 +23,8 @@ export const MAX_OPEN_TIMEOUT_MS = 60_000
 /** Time after which an unanswered BGP connection attempt is repeated. */
 export const DIAL_RETRY_MS = 10_000
 /**
- * Timeout of one TCP connection attempt to a BGP peer. It expires before DIAL_RETRY_MS even with jitter, so that the
- * attempt can report its cause, such as a wrong password.
+ * Timeout of one TCP connection attempt to a BGP peer. The timeout is shorter than DIAL_RETRY_MS, even after jitter.
+ * The attempt can therefore report why it failed, such as a wrong password, before the next attempt replaces it.
  */
 export const DIAL_TIMEOUT_MS = 7000
 /**

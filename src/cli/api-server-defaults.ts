@@ -44,7 +44,10 @@ export function addNamespaceDefaults(objects: readonly KubeObject[]): readonly K
   })
 }
 
-/** Returns the namespaces of Services whose labels a pool's namespaceSelectors need, but which are not in `objects`. */
+/**
+ * Returns the namespaces that contain a LoadBalancer Service but have no Namespace object in `objects`. The result is
+ * empty if no pool has namespaceSelectors, because only those selectors need the labels.
+ */
 export function listNamespacesWithUnknownLabels(objects: readonly KubeObject[]): ReadonlySet<string> {
   const hasSelectors = objects.some(
     ({ kind, spec }) =>
@@ -97,9 +100,11 @@ export function listPossibleFamilies(
 
 /**
  * Guesses which of the `possible` lists of IP families the API server would give the Service, and returns the Service
- * with that list. The guess is the first list with which the manifest works: the list that has the families of the
- * addresses that the Service requests or holds, or else a list with which it gets an address from `table`. With a null
- * `table`, no allocation is tried. Returns the same object if the Service's families do not change.
+ * with that list. Returns the same object if the Service's families do not change.
+ *
+ * If the Service requests or holds addresses, the guess is the list with the families of these addresses. Otherwise,
+ * the guess is the first list with which the Service gets an address from `table`. No allocation is tried if `table` is
+ * null. If no list qualifies, the first list is used.
  */
 export function chooseIpFamilies(
   service: Service,
@@ -125,8 +130,8 @@ export function chooseIpFamilies(
 
 /** Returns the sorted families of the addresses that a Service requests, or else of those in its status. */
 function listFamiliesOfAddresses(service: Service, table: AllocationTable | null): Families {
-  // A request in another load balancer's annotation is limited to the Service's families. These are not chosen yet, so
-  // they are cleared to get the whole request.
+  // If the Service requests addresses through another load balancer's annotation, the parser keeps only the addresses
+  // of the Service's IP families. The families are not chosen yet, so they are cleared to get all requested addresses.
   const hasForeignRequest = resolveForeignRequest(service)?.type === 'honored'
   const unrestricted = hasForeignRequest ? { ...service, clusterFamilies: [] } : service
   const { requested } = parseAllocationRequest(unrestricted, table ?? undefined)

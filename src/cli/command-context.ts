@@ -35,8 +35,8 @@ export type CommandContext = Readonly<{
    * calls this before its first write, so that it can clean up or report the state that it leaves behind. The signal
    * does not cancel API requests.
    *
-   * A second Ctrl-C exits at once. With `ignoreRepeats`, it exits only after 30 s, which is for commands whose rerun
-   * would not clean up.
+   * A second Ctrl-C exits at once. With `ignoreRepeats`, a second Ctrl-C exits only after 30 s. A command sets that
+   * option if running the command again would not clean up after the interrupted run.
    */
   trapInterrupts(options?: Readonly<{ ignoreRepeats?: boolean }>): AbortSignal
   /**

@@ -51,7 +51,10 @@ export type CliFeature = Readonly<{
   simulateShares?(service: Service, endpoints: readonly Endpoint[], state: ClusterState): readonly NodeShare[]
   /** An additional rule of `check`. */
   lintRule?: LintRule
-  /** Implements `doctor --probe`. `service` is the argument of that option. The remark says what succeeded. */
+  /**
+   * Implements `doctor --probe`. `service` is the argument of that option. `remark` in the result tells the user what
+   * succeeded.
+   */
   probeServices?: (
     cluster: Cluster,
     view: ClusterView,

@@ -27,8 +27,8 @@ const MISSING_KIND_BY_CODE: Readonly<Record<string, string>> = {
 } satisfies Partial<Record<ConfigProblemCode, string>>
 
 /**
- * Returns true if the problem reports a missing object whose kind is in `skippedKinds`. The object may then exist but
- * have been skipped or be invalid.
+ * Returns true if the problem reports a missing object whose kind is in `skippedKinds`. The object may then exist in a
+ * manifest that was skipped or is invalid.
  */
 export function mayReferToUnrenderedTemplate({ code }: Problem, skippedKinds: ReadonlySet<string>): boolean {
   const kind = MISSING_KIND_BY_CODE[code]

@@ -12,7 +12,10 @@ import type { ServiceBGPStatusStatus, ServiceL2StatusStatus } from '../model/res
 /** A ServiceL2Status or a ServiceBGPStatus. */
 export type L2BgpStatusObject = CustomResource<object, ServiceL2StatusStatus & ServiceBGPStatusStatus>
 
-/** What the index keeps of a status object. `peers` are joined, and `service` is '' if the object announces nothing. */
+/**
+ * What the index keeps of a status object. `peers` holds the BGPPeer names, joined by PEER_SEPARATOR. `service` is ''
+ * if the object announces nothing.
+ */
 type TrimmedStatus = KubeObject & Readonly<{ node: string; peers: string; service: string }>
 
 /**

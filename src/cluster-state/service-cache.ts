@@ -38,7 +38,8 @@ export type CachedService = AllocatorServiceEntry & {
   /** The pending write. Allocation already treats its desired status as the Service's status. */
   pending: PendingStatusWrite | null
   /**
-   * The status of the write that the pending write replaced. The watch may deliver it even after `pending` is dropped.
+   * The desired status of the previous write, which the pending write has replaced. The previous write may have been in
+   * flight, so the watch may deliver its status even after `pending` is dropped.
    */
   previousPending: ServiceStatusFields | null
   /** The new metallb.io/Announced condition to write, or null to leave it unchanged. */

@@ -70,7 +70,8 @@ export class ControlPlaneIndex {
 
     this.#vipsComputedFrom = model
 
-    // A compromised worker can create mirror Pods. Such Pods must neither displace the real ones nor evict a Service.
+    // A mirror Pod is trusted only on a control plane node, because a compromised worker can create mirror Pods. A
+    // forged Pod must neither displace the real VIPs from the list nor take an address from a Service.
     const isTrusted = ({ isMirror, node }: ControlPlanePod) => !isMirror || isControlPlaneNode(model?.nodes.get(node))
     const podsByNodeName = [...this.#pods.values()].toSorted((a, b) => compareStrings(a.node, b.node))
     const pods = [...podsByNodeName.filter(isTrusted), ...podsByNodeName.filter((pod) => !isTrusted(pod))]

@@ -165,9 +165,9 @@ export class OtherClassAddressApprover {
         const vip = this.#vips.find((candidate) => candidate.address === address)
         if (vip && isDeniedAsVip({ ...vip, kind: 'controlPlane' }, isPublished)) continue
 
-        // An address may be in no pool that this controller knows while the speakers still have its pool, for example
-        // during a restore of the CRDs. Speakers check the pool themselves, so a published approval is then kept, but
-        // none is added.
+        // If the address is in no known pool, a published approval is kept, but no new approval is added. The speakers
+        // may still have the pool, for example during a restore of the CRDs. Keeping the approval is safe, because the
+        // speakers check the pool themselves.
         const poolClasses = this.#findClasses(address)
         const isClassAllowed = poolClasses ? poolClasses.includes(className) : isPublished
         if (isClassAllowed && this.#reservations.isAllowed(service, address)) valid.push(approval)

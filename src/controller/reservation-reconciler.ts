@@ -117,8 +117,9 @@ export class ReservationReconciler {
       }
     }
 
-    // A new record usually echoes a write of this leader. One that is older than this term does not: it was unreadable
-    // when the term began, or was restored from a backup. The allocator adopts it unless it has a record of its own.
+    // A new record is usually the watch event of this leader's own write. A record that is older than this term was
+    // either unreadable when the term began, or restored from a backup. The allocator adopts such a record, unless it
+    // already has a record for the Service.
     const isOlderThanTerm = record && record.sinceMs < this.#termStartMs
     if (type === 'created' && isOlderThanTerm && !table.reservations.getRecord(service)) {
       this.#loadRetentionRecords([record])

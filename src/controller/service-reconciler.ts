@@ -296,8 +296,8 @@ export class ServiceReconciler {
     const desired = buildDesiredStatus(result, entry.pendingAnnounced ?? entry.current.announced)
     const isChanged = this.#statusWriter.sync(entry, desired)
 
-    // If the first result of this term matches the status, the previous leader has recorded its events. Warnings are
-    // still logged below, because this replica has a separate log.
+    // If the Service's first result in this term matches its status, the previous leader has already recorded the
+    // Events. Warnings are still logged below, because this replica has a separate log.
     const isAlreadyRecorded = isFirst && !isChanged
 
     // A ClearAssignment event is logged with the released addresses, so they need no log entry of their own.

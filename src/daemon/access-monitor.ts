@@ -52,8 +52,9 @@ const MIN_CHECK_GAP_MS = 5000
  */
 const MAX_CLUSTER_REQUESTS_PER_SECOND = 10
 /**
- * A daemon that cannot start does not know how many other daemons there are. The time between its checks is therefore
- * multiplied by the minutes that it has waited. At this maximum factor, the daemon still renews its Event in time.
+ * Maximum factor by which the time between checks grows while a daemon cannot start. Such a daemon does not know how
+ * many daemons share the request budget. It therefore multiplies the time between its checks by the number of minutes
+ * that it has waited. At this factor, the daemon still renews its Event in time.
  */
 const MAX_STARTUP_SLOWDOWN = 6
 /** A monotonic time that is always in the past. */
@@ -139,8 +140,9 @@ export class AccessMonitor {
       if (signal.aborted) return
       await hooks.report(this.#problems)
 
-      // The check that confirms a new problem does not wait for the request budget. The pause after it pays for the
-      // requests of both checks, so two checks in a row never get this exemption.
+      // Normally, the pause after a check is long enough to keep its requests within the request budget. That longer
+      // pause is skipped before a check that confirms a new problem. The pause after the confirming check then covers
+      // the requests of both checks, so it is never skipped.
       const hasUnconfirmedProblem = this.#suspected.size !== this.#problems.length
       const wasConfirming: boolean = isNextCheckConfirming
       isNextCheckConfirming = hasUnconfirmedProblem && !wasConfirming
@@ -149,7 +151,8 @@ export class AccessMonitor {
       await sleep(clock, pauseMs, signal)
 
       const restOfPeriodMs = applyJitter(this.#computePeriodMs(hooks, startMs), random()) - pauseMs
-      // If the budget takes up the whole period, a random extra wait spreads the speakers that started together.
+      // The pause for the request budget may take up the whole period, which leaves no jitter. A random extra wait then
+      // keeps the speakers that started together from checking at the same time.
       const spreadMs = (random() * budgetMs) / 2
       if (!hasUnconfirmedProblem) await sleep(clock, Math.max(restOfPeriodMs, spreadMs), this.#wake.signal)
     }
@@ -212,9 +215,11 @@ export class AccessMonitor {
   /**
    * Returns the missing permissions, or an empty list if no review is due.
    *
-   * Returns null if the API server does not respond. The last result then stands, and nothing could be reported anyway.
-   * If the API server responds with an error, the permissions that are already reported as missing are returned, so
-   * that the informers are still checked.
+   * Returns null if the API server does not respond. The result of the last check then stays in effect. A new problem
+   * could not be reported without the API server anyway.
+   *
+   * If the API server responds with an error, returns the permissions that are already reported as missing. This lets
+   * the caller go on to check the informers.
    */
   async #reviewPermissions(): Promise<readonly RequiredPermission[] | null> {
     const { api, permissions, intervalMs, clock, random, log } = this.#options
@@ -222,8 +227,8 @@ export class AccessMonitor {
     const isReviewDue = nowMs >= this.#reviewDueMs || this.#suspected.size > 0
     if (!isReviewDue) return []
 
-    // A review happens only at the first check after it is due, so it is due one gap between checks before the interval
-    // ends. A jitter of up to 20 % spreads the reviews of daemons that started together.
+    // The next review is due MAX_CHECK_GAP_MS before the interval ends. A due review has to wait for the next check,
+    // which may be that much later. A jitter of up to 20 % spreads the reviews of daemons that started together.
     const jitterFactor = 1 - random() / 5
     this.#reviewDueMs = nowMs + (intervalMs - MAX_CHECK_GAP_MS) * jitterFactor
 

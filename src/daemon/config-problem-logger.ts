@@ -9,8 +9,10 @@ export const STALE_CONFIG_CODE = 'staleConfig'
 
 /**
  * Logs each configuration problem once when it appears and once when it is resolved, however often the same list is
- * reported. A problem whose message has changed is not logged as resolved, because the hint in a message depends on
- * other objects.
+ * reported.
+ *
+ * A problem is not logged as resolved if only its message has changed. A message may contain a hint that depends on
+ * other objects, so the message can change while the problem persists.
  */
 export class ConfigProblemLogger {
   readonly #log: Log

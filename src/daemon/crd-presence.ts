@@ -58,8 +58,8 @@ const CRDS_BY_KIND: ReadonlyMap<string, Dependency> = new Map(
 const MAX_TRANSIENT_DENIALS = 5
 const DENIAL_RETRY_MS = 1000
 /**
- * Tolerated clock skew between API servers in milliseconds. Objects that were created under a previous CRD are usually
- * older than that.
+ * Tolerated clock skew between API servers, in milliseconds. A CRD or namespace counts as recreated if it is newer than
+ * the deleted object by more than this time. Objects that were created under a previous CRD usually exceed this margin.
  */
 const MAX_CLOCK_SKEW_MS = 60_000
 
@@ -106,8 +106,10 @@ export class CrdPresenceChecker {
     const readEntry = async (dependency: Dependency) => [dependency, await this.#read(dependency)] as const
     const states = new Map(await Promise.all(dependencies.map(readEntry)))
 
-    // A denial suggests an uninstallation only if the daemon once had the permission. If it never had it, the state is
-    // dropped, and so explains no deletion. One RBAC rule covers all CRDs, so the CRD of the pools stands for them all.
+    // A denied read suggests an uninstallation only if the daemon once had the permission. If the daemon never had the
+    // permission, the state of that CRD or namespace is dropped. It then cannot count as the cause of a deletion.
+    //
+    // One RBAC rule covers all CRDs, so the permission is tracked only for the CRD of the pools.
     for (const [dependency, { isDenied }] of states) {
       const representative = dependency === this.#namespaceDependency ? dependency : POOLS_CRD
       if (!isDenied) forbidden.delete(representative)

@@ -33,7 +33,8 @@ export function deriveAccessProblems(observations: AccessObservations): readonly
   const permitted = informers.filter(
     (informer) => !missingPermissions.some((permission) => isDeniedFor(informer, permission)),
   )
-  // Several informers may watch one resource. The last problem with a subject is kept, so awaited informers come last.
+  // Several informers may watch one resource, and only the last problem about a resource is kept. The informers that
+  // the daemon's startup waits for come last, so that their problems are kept.
   const awaitedLast = [
     ...permitted.filter(({ isAwaited }) => !isAwaited),
     ...permitted.filter(({ isAwaited }) => isAwaited),

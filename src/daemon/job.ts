@@ -11,7 +11,10 @@ type RetryOptions = Readonly<{
   log: Log
   failureMessage: string
   failureFields?: LogFields
-  /** Pause after a failure. A trigger waits for its end. Default: the backoff of WorkQueue, which a trigger skips. */
+  /**
+   * Pause after a failure. A trigger does not end this pause early. By default, the backoff of WorkQueue applies
+   * instead, and a trigger does end that backoff.
+   */
   retryMs?: number
 }>
 

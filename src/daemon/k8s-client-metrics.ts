@@ -11,8 +11,8 @@ export type K8sClientMetricsSource = Readonly<{
   getErrorCount(): number
   configuration: Pick<ConfigStore, 'model' | 'problems' | 'listReportedProblems' | 'updates'>
   /**
-   * The node name, for a speaker, which reports only the errors of its ConfigurationState. The controller omits it and
-   * reports all errors, so that the alert covers them.
+   * The name of a speaker's node. A speaker's metrics cover only the errors in its ConfigurationState. The controller
+   * omits this field. Its metrics cover all errors, so that the alert fires for each of them.
    */
   node?: string
 }>

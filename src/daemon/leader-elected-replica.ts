@@ -19,8 +19,8 @@ import { RetryErrorLogger } from './retry-error-logger.ts'
 import { buildElectionCandidate, fetchOwnPodOwnerReference, getLeaderPodName } from './self-pod.ts'
 
 /**
- * Timeout in milliseconds for in-flight writes at shutdown. Letting the Lease expire instead would delay the next
- * leader even longer.
+ * Time in milliseconds for which a replica waits for in-flight writes at shutdown before it releases the Lease. The
+ * wait delays the next leader, but less than letting the Lease expire would.
  */
 const IN_FLIGHT_WRITES_TIMEOUT_MS = 5000
 

@@ -34,9 +34,9 @@ export const DEFAULT_NAMESPACE = 'metallb-system'
 export const SHUTDOWN_TIMEOUT_MS = 8000
 
 /**
- * Time in milliseconds from the end of a daemon's start until low-memory mode is enabled. By then the daemon has
- * reconciled thousands of Services. The fleet controller has also run probes for a while, because optimized probe code
- * uses a third less CPU time. With 0, low-memory mode is enabled from the start.
+ * Time in milliseconds from the end of a daemon's start until low-memory mode disables V8's optimizing compilers. This
+ * leaves time to reconcile thousands of Services with optimized code. The fleet controller waits longer, so that its
+ * probe code gets optimized and uses a third less CPU time. With 0, low-memory mode is enabled from the start.
  */
 const WARM_UP_MS: Readonly<Record<ProgramName, number>> = {
   controller: 5000,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Looks up the Pod in which the daemon runs. That Pod is the owner of the objects that the daemon writes. After a
- * container restart, the daemon keeps what it held before in the same Pod.
+ * Looks up the Pod in which the daemon runs. That Pod is the owner of the objects that the daemon writes. The Pod is
+ * also part of the leader election identity, so that a restarted container recognizes the Lease that it held before.
  */
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'

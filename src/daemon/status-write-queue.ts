@@ -86,8 +86,8 @@ export class StatusWriteQueue {
    * sent.
    *
    * If this write acquires an address that another pending write releases, the other write is expedited. Namespaces are
-   * served round-robin, so two Services would otherwise show the address until the backlog of the previous holder's
-   * namespace is written.
+   * served round-robin, so the releasing write could otherwise wait behind the backlog of its namespace. Both Services
+   * would show the address during that time.
    */
   enqueueStatus(write: StatusWrite, onOutcome: OnOutcome = () => {}, addresses?: AddressChange): void {
     const key = getObjectRefKey(write.object)

@@ -20,7 +20,7 @@ export const MAX_SPEAKER_WRITES_PER_SECOND = 80
 export const MAX_CONDITION_WRITES_PER_SECOND = 10
 /**
  * Limit on the number of ServiceBGPStatus objects in the cluster. Up to this limit, every node writes one object for
- * each Service that it announces. Above the limit, only one object per Service is written, until writing per node would
- * again need at most half of the limit.
+ * each Service that it announces. Above the limit, only one object per Service is written. All nodes resume writing
+ * when their objects would amount to at most half of the limit.
  */
 export const MAX_PER_NODE_BGP_STATUSES = 5000

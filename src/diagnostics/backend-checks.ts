@@ -240,12 +240,15 @@ function isProblem(fact: ExplainFact): boolean {
   return fact.ok === false
 }
 
-/** A port that no Pod serves is idle if the Service may work without it, as with an HTTPS port while TLS is off. */
+/**
+ * Returns whether a port is idle: no Pod serves the port, but the Service may work through its other ports. An example
+ * is an HTTPS port while TLS is off.
+ */
 function isIdlePort(port: TargetPortProbe, { ports, udpPorts = [] }: ServiceBackends): boolean {
   const mightBeServed = port.result !== 'refused' && port.result !== 'undeclared'
   if (mightBeServed) return false
 
-  // A port whose probe has timed out may or may not work. It gets the benefit of the doubt only if `port` would
+  // Another port whose probe has timed out may or may not work. That other port counts as open only if `port` would
   // otherwise be reported as a problem.
   const countsTimeoutAsOpen = isProblem(buildPortFact(port))
   const mayTcpWork = ports.some(({ result }) => result === 'open' || (result === 'timeout' && countsTimeoutAsOpen))

@@ -26,7 +26,10 @@ export type CodeDescription<Code extends string = string> = Readonly<{
   mergeBy?: 'cause' | 'peer'
   /** How many different messages a merged finding shows. The default is 1. */
   maxMessages?: number
-  /** The message continues with a diagnosis of the Service's own Pods, if those were read, and is then not merged. */
+  /**
+   * If the Service's Pods were read, a diagnosis of them is appended to the message. A finding with such a diagnosis is
+   * not merged with other findings.
+   */
   hasPodDiagnosis?: true
   /** The text may come from the controller's published report, and can thus outlast its fix by minutes. */
   mayBeStale?: true

@@ -53,9 +53,10 @@ export function listAdvertisementCauses(pool: string, context: LintContext): rea
 }
 
 /**
- * Maps each pool to the findings that would explain why it is not advertised. It corrects the typos of each
- * advertisement in memory, to learn which pools the advertisement was meant for. Such a pool stays unadvertised if the
- * advertisement as written does not select the pool, or selects no Node.
+ * Maps each pool to the findings that would explain why it is not advertised.
+ *
+ * The typos of each advertisement are corrected in memory, to learn which pools the advertisement was meant for. The
+ * uncorrected advertisement can miss such a pool in two ways: it does not select the pool, or it selects no Node.
  */
 function indexAdvertisementCauses(context: LintContext): ReadonlyMap<string, readonly CauseReference[]> {
   const { l2, bgp, model } = context.draft

@@ -35,9 +35,11 @@ export const DATA_PATH_SKIP_REASONS = [
 export type DataPathSkipReason = (typeof DATA_PATH_SKIP_REASONS)[number]
 
 /**
- * `ok` means that a SYN-ACK arrived, and `pending` that there is no result yet. A `DataPathFailure` is always
- * confirmed. `closed` is not a failure: the port refuses connections, but another port of the Service either works
- * through the same node or is not probed.
+ * The outcome of the probes of a data path. `ok` means that a SYN-ACK arrived. `pending` means that there is no result
+ * yet. A `DataPathFailure` is always confirmed.
+ *
+ * `closed` means that the port refuses connections, but that the Service may work on another port. That other port
+ * either connects through the same node or is not probed. `closed` is not a failure.
  */
 export type DataPathOutcome = 'ok' | 'pending' | 'closed' | DataPathFailure | DataPathSkipReason
 
@@ -73,7 +75,10 @@ export type OnDemandL2Probes = Readonly<{
 export type OnDemandDataPathProbes = Readonly<{
   /** The fresh results, keyed by the node that sent the probes. */
   results: ReadonlyMap<string, readonly DataPathResult[]>
-  /** The confirmed failures through Layer 2 successors. `from` is the owner, through which the port connects. */
+  /**
+   * The confirmed failures through Layer 2 successors, the nodes that would take over an address. `from` is the current
+   * owner of the address. The same port connects through that owner.
+   */
   successorFailures?: readonly (DataPathResult & Readonly<{ outcome: DataPathFailure; from: string }>)[]
   /** The fresh `status.l2Probe`, keyed by node. It is untrusted. */
   l2Statuses?: ReadonlyMap<string, unknown>

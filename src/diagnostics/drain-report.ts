@@ -7,8 +7,8 @@ import { Count, type EntriesOf, parseWithFallbacks } from '../model/schema.ts'
 import { hasFinding } from './speaker-findings.ts'
 
 /**
- * Type of the condition that exists from the first cordon of a drained node until the drain ends. Its status says
- * whether the node is still cordoned. A Node does not record that it was uncordoned, so its speaker has to.
+ * Type of a condition that says whether a drained node is still cordoned. The condition exists from the first cordon
+ * until the drain ends. The speaker writes it because the Node object does not record that it was uncordoned.
  */
 export const CORDONED_DURING_DRAIN_CONDITION = 'metallb.io/cordonedDuringDrain'
 

@@ -120,7 +120,10 @@ export function needsAttention({ severity, acknowledgedBy }: Pick<Finding, 'seve
   return severity === 'error' || (severity === 'warning' && acknowledgedBy === undefined)
 }
 
-/** Reports whether a finding names an unresponsive node. It is shown first, because it makes other checks fail. */
+/**
+ * Reports whether a finding names an unresponsive node. Such a finding is shown first, because an unresponsive node
+ * makes other checks fail.
+ */
 export function namesUnresponsiveNode({ code, group }: Finding): boolean {
   return code === 'speakerUnreachable' && group === 'nodes'
 }

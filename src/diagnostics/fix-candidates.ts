@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Generates candidate fixes for a Service that has no address or is not announced. Corrections of typos come first,
- * then changes to the Service, then changes to the cluster. fix-policy.ts decides whether a candidate may be suggested,
- * and a dry run whether it helps.
+ * then changes to the Service, then changes to the cluster. fix-policy.ts decides whether a candidate may be suggested.
+ * A dry run then shows whether the candidate helps.
  */
 
 import * as v from 'valibot'

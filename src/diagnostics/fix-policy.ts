@@ -102,8 +102,8 @@ function hasOnlyFields(section: unknown, fields: readonly string[]): boolean {
 }
 
 /**
- * Returns whether a Service stays in the pool that it has requested by name or by address. Another pool may be
- * reachable from other networks.
+ * Returns whether a fix leaves a Service in the pool that the Service has requested by name or by address. A move to
+ * another pool could make the Service reachable from other networks.
  */
 export function staysInRequestedPool({ service, model }: ServiceState, after: ServiceState): boolean {
   const findPool = model.poolIndex.find.bind(model.poolIndex)
@@ -115,7 +115,10 @@ export function staysInRequestedPool({ service, model }: ServiceState, after: Se
   return wanted.length === 0 || wanted.some(({ name }) => name === findAssignedPool(after))
 }
 
-/** Returns a caution for each finding about the pool that the Service has after a fix, unless the fix resolves it. */
+/**
+ * Returns cautions about the pool that the Service uses after a fix, one for each code among the findings about that
+ * pool. `unadvertisedPool` is left out if the pool is advertised after the fix.
+ */
 export function listPoolCautions(after: ServiceState, findings: readonly Finding[]): readonly string[] {
   const pool = findAssignedPool(after) ?? ''
   const concernsPool = (finding: Finding) =>

@@ -39,11 +39,16 @@ export class CauseLinker {
     this.#unresponsive = referTo(['speakerUnreachable'], nodes)
   }
 
-  /** Returns the finding with its cause fields. Fields that a check has set are kept, unless a node is unresponsive. */
+  /**
+   * Returns the finding with the fields that link it to its causes. Fields that the check has set are kept, with one
+   * exception. If an unresponsive node can explain the finding, that node replaces `causedBy`, and the Nodes are
+   * removed from `concerns`.
+   */
   link(finding: Finding): Finding {
     const { code, concerns = [] } = finding
     if (this.#unresponsive.length > 0 && UNRESPONSIVE_NODE_SYMPTOMS.has(code)) {
-      // The cause takes over the objects of its symptoms, and should not list the nodes that merely saw a symptom.
+      // The finding about the unresponsive node will list the objects of all its symptoms. The Nodes are removed here,
+      // so that it does not list the nodes that merely saw a symptom.
       const concernsWithoutNodes = concerns.filter((label) => !label.startsWith('Node '))
       return { ...finding, causedBy: this.#unresponsive, concerns: concernsWithoutNodes }
     }
@@ -84,7 +89,8 @@ export class CauseLinker {
     const causedBy = this.#causes.get(cacheKey) ?? this.#listCauses(code, row.pool ?? '', entry)
     this.#causes.set(cacheKey, causedBy)
 
-    // Without an entry there is no wording that fits several Services, so the findings are merged by pool.
+    // Only a speaker's `status.notAnnounced` entry has a message that fits several Services. Without an entry, the
+    // findings are merged by pool.
     if (!entry) return hasPodDiagnosis ? { causedBy } : { causedBy, mergeKey: row.pool ?? '' }
 
     const message = fillPlaceholders(entry, { key: 'the Service', ip: 'its address' })
@@ -102,8 +108,8 @@ export class CauseLinker {
       case 'speakersForbidden':
         return [{ code: reason }]
       case 'noSpeakerOnEligibleNodes': {
-        // A reported entry names the node that lacks a speaker, if any. Without an entry, it may be any node that
-        // advertises the pool.
+        // If a speaker has reported an entry, only the node that the entry names can be the cause. Without an entry,
+        // any node that advertises the pool may lack a speaker.
         const reported = entry?.node === undefined ? [] : [`Node ${entry.node}` as const]
         const nodes = entry ? reported : listNodes([...l2, ...bgp])
         return referTo(['speakerMissing', 'nodeLost'], nodes)

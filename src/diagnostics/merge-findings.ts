@@ -30,7 +30,8 @@ export function mergeFindings(findings: readonly Finding[]): readonly MergedFind
   const roots = new Set(findings.filter(({ causedBy }) => findAny(causedBy).length === 0))
   const findRoots = createCauseFinder([...roots])
 
-  // To acknowledge a warning is not to accept an outage, so an error that such a warning causes keeps its own message.
+  // An acknowledged warning does not absorb the errors that it causes. The user has accepted the warning but not an
+  // outage, so each such error keeps its own message.
   const findUnacknowledged = createCauseFinder([...roots].filter(({ acknowledgedBy }) => acknowledgedBy === undefined))
   const isExplained = ({ severity, causedBy }: Finding) => {
     const causes = severity === 'error' ? findUnacknowledged(causedBy) : findRoots(causedBy)
@@ -97,7 +98,10 @@ function createCauseFinder(findings: readonly Finding[]): (causes?: readonly Cau
   }
 }
 
-/** Builds the finding of a group. It is as severe as its worst symptom, and lists all affected objects. */
+/**
+ * Combines a group into one finding. That finding lists all affected objects, and has the worst severity among the
+ * group's members and symptoms.
+ */
 function combine({ members, symptoms }: Group): Finding {
   const all = [...members, ...symptoms]
   const worst = all.reduce((a, b) => (compareFindings(b, a) < 0 ? b : a))
@@ -142,8 +146,9 @@ function describeMembers(members: Group['members']): string {
 }
 
 /**
- * Gives an object the code of the finding that has replaced its own, so that one fault is shown with one code.
- * `findings` are the merged findings that concern the object.
+ * Returns the object with the code of its root cause, so that one fault is shown with one code. `findings` are the
+ * merged findings that concern the object. If none of them has the object's code, the first error among them supplies
+ * the new code, and the old code moves to `symptom`.
  */
 export function adoptRootCause<T extends Readonly<{ code: string | null }>>(
   object: T,

@@ -35,7 +35,10 @@ const Entry = v.pipe(
  */
 export type NotAnnouncedEntry = Readonly<{ reason: NotAnnouncedStatus['reason']; message: string; node?: string }>
 
-/** If a Service has these as its `placeholders`, its plans write their messages in the form of an entry. */
+/**
+ * The placeholders in the message of a `status.notAnnounced` entry. If a Service has them in its field `placeholders`,
+ * the messages in its plans contain them instead of the Service's name and address.
+ */
 export const ENTRY_PLACEHOLDERS = { key: '<service>', ip: '<address>' } as const
 
 /** Converts the reason why a Service with `ENTRY_PLACEHOLDERS` is not announced to a `status.notAnnounced` entry. */

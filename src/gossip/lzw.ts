@@ -147,7 +147,7 @@ class BoundedBuffer {
   }
 }
 
-/** Stands in for the start of the previous code's output where the next code must not define a table entry. */
+/** Marks that there is no previous code, so the next code must not define a table entry. */
 const NO_PREVIOUS_CODE = -1
 
 /**

@@ -46,8 +46,9 @@ export class GossipTimers {
       const previousFiringMs = this.#lastMs
       this.#lastMs = nowMs
 
-      // Several timers are late after one pause. Only the first reports it, because lateness counts from the previous
-      // firing of any timer at the earliest. That firing is also the last time the process is known to have run.
+      // Several timers are late after one pause, but only the first should report the pause. So if any timer has fired
+      // since this one was due, lateness is measured from that firing. The previous firing is also the last time at
+      // which the process is known to have run.
       const lateByMs = nowMs - Math.max(dueMs, previousFiringMs)
       if (lateByMs > this.#lateMs) this.#onPause(nowMs - previousFiringMs, nowMs)
       fire(nowMs)

@@ -109,9 +109,10 @@ export class SwimProbeRunner {
       return
     }
 
-    // The sender is alive but recorded here as dead or left. It is no longer probed, so without this dead message it
-    // would learn of its state only at the next push/pull. It may also refute a leave, because an attacker may have
-    // replayed the leave of a previous process.
+    // The sender is alive but recorded here as dead or left. Add a dead message to the ack, so that the sender can
+    // refute it. The sender is no longer probed, so it would otherwise learn of its state only at the next push/pull. A
+    // sender that is recorded as left gets the message too, because an attacker may have replayed the leave of a
+    // previous process.
     const { name: node, incarnation } = member
     const death = { type: 'dead', incarnation, node, from: this.#deps.members.self.name } as const
     this.#deps.sender.sendToMember(member, ack, death)

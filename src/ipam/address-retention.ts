@@ -117,8 +117,8 @@ export class AddressRetentionTracker {
 
   /**
    * Returns the time on the monotonic clock at which a retention expires. Part of the retainFor period may have passed
-   * under a previous leader. That part is known only from a stored timestamp, so it counts only if the monotonic clock
-   * and the wall clock both say that the period is over.
+   * under a previous leader. That part is known only from a stored timestamp. A retention that relies on that part
+   * therefore expires only when both the monotonic clock and the wall clock say that the period is over.
    */
   #computeExpiryMs({ service, sinceMs, retainMs }: RetentionRecord): number {
     const retention = this.#retained.get(service)
@@ -399,13 +399,14 @@ function getSharingFields(service: Service): Pick<RetentionRecord, 'sharingKey' 
   const { sharingKey, ports } = sharing
   const backendKey = formatRecordedBackends(sharing)
 
-  // The namespaces of Cilium's cross-namespace annotation have a limit of their own, and do not count here. Otherwise
-  // a Service could list more namespaces until its record became unshared and superseded the records of its sharers.
+  // The namespaces in Cilium's cross-namespace annotation have a limit of their own, and do not count here. Otherwise,
+  // a Service could make its record unshared by listing many namespaces. That record would then supersede the records
+  // of the other Services that share the address.
   const chars = JSON.stringify([sharingKey, sharing.backendKey]).length
   if (!isSharing(sharing) || chars > MAX_SHARING_CHARS) return UNSHARED
 
-  // Record the sharing key regardless of the number of ports. Otherwise a Service could add ports until its record
-  // superseded the records of its sharers.
+  // Record the sharing key regardless of the number of ports. Otherwise, a Service could make its record unshared by
+  // adding many ports. That record would then supersede the records of the other Services that share the address.
   const maxPorts = Math.floor((MAX_SHARING_CHARS - chars) / 'SCTP/65535,'.length)
   return { sharingKey, backendKey, ports: ports.slice(0, Math.max(maxPorts, 1)) }
 }

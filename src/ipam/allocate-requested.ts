@@ -89,9 +89,9 @@ export function validateAgainstPools(
  * Checks that the addresses proposed for a Service do not conflict with other Services that use them, with reservations
  * or with retained addresses.
  *
- * An address that another controller wrote into a Service status is never shared. It is not revoked from a Service that
- * already has it, because a tenant's Gateway could otherwise evict other Services. It also does not block the owner of
- * a reserved or retained address.
+ * An address that another controller wrote into a Service status is never offered for sharing. A Service that already
+ * has the address keeps it, because a tenant's Gateway could otherwise evict other Services. If the address is reserved
+ * or retained, the other controller's write does not block the owner of the address either.
  */
 export function checkAddressConflicts(
   table: AllocationTable,

@@ -56,12 +56,12 @@ export function findAllocation(table: AllocationTable, request: AllocationReques
 type PartialAllocation = Readonly<{ kept: CandidateAllocation; family: IpFamily }>
 
 /**
- * Returns the allocation `kept`, completed with an address of `family` from the same pool, or the error that prevents
- * that.
+ * Adds an address of `family` from the same pool to the allocation `kept`. Returns the completed candidate allocation,
+ * or the allocation error.
  *
- * The first address of a Service elects its Layer 2 owner, so Services that share addresses need the same order. IPv4
- * therefore comes first, as for a new Service. As in MetalLB, the exception is a PreferDualStack Service that has only
- * one address in its status: that address stays first.
+ * The Layer 2 election uses the first address of a Service, so Services that share addresses must list them in the same
+ * order. IPv4 therefore comes first, as for a new Service. As in MetalLB, the exception is a PreferDualStack Service
+ * that has only one address in its status: that address stays first.
  */
 export function findSecondAddress(
   table: AllocationTable,
@@ -101,7 +101,8 @@ function chooseSecondAddress(
   request: AllocationRequest,
   { kept, family }: PartialAllocation,
 ): Ip | null {
-  // `checkAddressConflicts` lets a request override a retention in its namespace, but nobody requested this address.
+  // `checkAddressConflicts` lets a Service request an address that is retained for another Service in its namespace.
+  // The paired address is not requested, so it needs this stricter check.
   const isRetainedForOther = (ip: Ip) =>
     table.reservations
       .listRetainedRecords(formatIp(ip))
@@ -244,8 +245,8 @@ function chooseFromPools(
 }
 
 /**
- * Chooses between the retained addresses of two exhausted pools, by the reassignment order that applies within one
- * pool. `earlier` wins a tie.
+ * Chooses between two candidates that take retained addresses from different exhausted pools. The order of preference
+ * is the same as for the retained addresses within one pool. `earlier` wins a tie.
  */
 function pickLeastDisruptive(
   table: AllocationTable,

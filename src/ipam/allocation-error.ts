@@ -338,8 +338,9 @@ export function createSharingConflictError(
 }
 
 /**
- * Returns the advice for two Services that request one address without a common sharing key. It states the conditions
- * instead of testing them, because the result would tell a tenant about the ports and the selector of another.
+ * Returns the advice for two Services that request one address without a common sharing key. The advice lists the
+ * conditions for sharing, but does not say whether the Services meet them. That would reveal the ports and the selector
+ * of one tenant's Service to another tenant.
  */
 export function describeHowToShare(a: SharingParams, b: SharingParams): string {
   const sentences = [

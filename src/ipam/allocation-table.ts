@@ -55,8 +55,9 @@ export class AllocationTable {
    */
   readonly #unmanaged = new ServiceAddressIndex()
   /**
-   * Addresses that another controller wrote into a Service status: all addresses of foreign-class Services, and those
-   * that appeared while this table was authoritative. They give no right to a reserved or retained address.
+   * Addresses that another controller wrote into a Service status. These are all addresses of foreign-class Services,
+   * and the addresses that appeared in a status after startup without being allocated by this table. Having such an
+   * address gives a Service no right to it if the address is reserved or retained.
    */
   readonly externallyWritten = new ServiceAddressIndex()
   #excluded: ExcludedAddresses = new Map()
@@ -135,8 +136,8 @@ export class AllocationTable {
     const excluded = this.#excluded.get(address)
     const reserved = this.reservations.getAddressState(address)
     if (excluded && isWithheld(excluded)) {
-      // `isReported` lets Services share the address, because a speaker's report is not proof. A reserved or retained
-      // address must not have that exemption.
+      // `isReported` marks an address that only a speaker's report attributes to another host. A report is not proof,
+      // so Services may still share such an address. That exemption must not apply to a reserved or retained address.
       usage.setState(bits, reserved ? { ...excluded, isReported: false } : excluded)
     } else if (reserved) {
       usage.setState(bits, { ...reserved, ip: { family: usage.family, bits } })
@@ -384,8 +385,9 @@ function isSameAllocation({ allocation, ips, sharing }: AllocationEntry, candida
 }
 
 /**
- * Returns the pools in which replacing an allocation frees capacity. Releasing an address frees capacity, and so does
- * changing the sharing key or namespaces or dropping a port on a shareable address.
+ * Returns the pools in which replacing an allocation frees capacity. Releasing an address frees capacity. On a
+ * shareable address, capacity is also freed if the Service drops a port or changes its other sharing parameters, such
+ * as the sharing key or the namespaces.
  */
 function computeFreedPools(
   { allocation, ips, sharing }: AllocationEntry,

@@ -131,8 +131,9 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
       const addresses = getStatusAddresses(service)
       this.table.observeStatus(key, addresses)
 
-      // Other Services may have the same address in their status without an allocation, such as a frozen Service that
-      // could not share it with this one. After this change they may be able to share it, so check them again.
+      // Another Service may have one of these addresses in its status without an allocation. An example is a frozen
+      // Service that could not share the address with this Service. This change may make sharing possible, so check
+      // those Services again.
       for (const address of addresses) {
         for (const user of this.table.listUnmanagedUsers(address)) this.#dirty.add(user)
       }
@@ -338,8 +339,9 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
   }
 
   /**
-   * Wakes pending Services for the capacity that this pass will free, so that it goes to the first Service in order
-   * even if that Service is pending and unchanged.
+   * Predicts which capacity this pass will free, and wakes the pending Services that wait for that capacity. They then
+   * take part in this pass. The capacity thus goes to the first Service in allocation order, even if that Service has
+   * not changed.
    */
   *#wakeEarly(): Generator<null> {
     for (const key of this.#dirty) {
@@ -416,7 +418,7 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
     this.#pending.onFreed(this.table.setUnmanagedAddresses(service.key, []))
     this.#conflictDirty.add(service.key)
 
-    // The trackers read which addresses another controller wrote, so that record is cleared only afterwards.
+    // Both trackers read `externallyWritten`, so the Service's entry there is cleared only after they have run.
     const retentionEvents = this.retention.onServiceConverged(service, allocation)
     this.reservations.onServiceConverged(service, allocation)
     this.table.externallyWritten.set(service.key, [])
@@ -437,8 +439,8 @@ export class Allocator<Entry extends AllocatorServiceEntry> {
   }
 
   /**
-   * Returns whether freed capacity could serve this Service even if it serves no other Service with an identical
-   * request.
+   * Returns whether the Service needs a pending queue of its own. A Service with a reservation or a shared previous
+   * address may get an address that other Services with an identical request cannot get.
    */
   #needsDedicatedQueue(service: Service): boolean {
     const record = this.table.reservations.getRecord(service.key)

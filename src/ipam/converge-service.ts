@@ -14,15 +14,18 @@
  *    8 An address is no longer allowed: release it. Of two addresses in different pools, the first stays.
  *    9 Another pool is requested: clear.
  *   10 The request is invalid: report it, and keep the addresses.
- *   11 Other addresses are requested: release those that are not.
+ *   11 Other addresses are requested: release the current addresses that are not requested.
  *   12 A dual-stack Service has one address: add one of the other family from the same pool. If there is none, keep the
  *      one address, and report the cause in the condition unless the Service has PreferDualStack and requests none.
  *   13 No address is left: allocate, preferring the previous addresses.
  *
- * Unlike in MetalLB, rules 7, 8 and 11 judge each address by itself, and rule 12 requires cluster IPs of both families;
- * otherwise the next reconcile would remove the second address again. If the cluster IPs have no valid family (rule 7),
- * the Service keeps only addresses that rule 8 allows. Rule 10 also covers a request for only one of the Service's two
- * addresses, and an address of a GlobalService, a reservation or another load balancer's annotation that it cannot get.
+ * Unlike in MetalLB, rules 7, 8 and 11 judge each address by itself. Also unlike in MetalLB, rule 12 requires cluster
+ * IPs of both families, because the next reconcile would otherwise remove the second address again. If the cluster IPs
+ * have no valid family (rule 7), the Service keeps only addresses that rule 8 allows.
+ *
+ * Rule 10 also applies to two kinds of request if the Service cannot get the requested addresses. The first kind names
+ * only one of the Service's two addresses. The second kind comes from a GlobalService, a reservation or another load
+ * balancer's annotation.
  */
 
 import { joinClauses } from '../model/message-format.ts'
@@ -225,8 +228,8 @@ function buildExcludedAddressWarnings(
 ): readonly ServiceEvent[] {
   const isAutomatic = isAutomaticRequest(requested)
   const deservesWarning = (item: ExcludedAddress) => {
-    // A dedicated pool has only addresses of infrastructure hosts. Its use is reported until the Service confirms it by
-    // requesting the address.
+    // A dedicated pool has only addresses of infrastructure hosts. A Service that gets such an address automatically is
+    // warned until it confirms the choice by requesting the address.
     if (isAutomatic) return item.isDedicated || !isIntendedUse(item, service)
 
     // A weak hint may come from proxy ARP, which replies for any address. It is no reason to request another address.

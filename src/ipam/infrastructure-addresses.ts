@@ -63,8 +63,9 @@ export type ExcludedAddress = Readonly<{
 }>
 
 /**
- * A VIP of the API server, in canonical form. `isServing` is true while one of its control-plane speakers is ready.
- * Until then, the VIP may be a typo that its speakers refuse to take, so a Service that has the address keeps it.
+ * A VIP of the API server, in canonical form. `isServing` is true while one of the VIP's control-plane speakers is
+ * ready. Until then, a Service that has the address keeps it, because the VIP may be a typo that the speakers refuse to
+ * take.
  */
 export type ControlPlaneAddress = Readonly<{ address: string; isServing: boolean }>
 
@@ -130,8 +131,9 @@ export function buildExcludedAddresses(
     if (isOutsideCluster || NEVER_DEDICATED_KINDS.has(use.kind)) neverDedicated.add(address)
   }
 
-  // A pool that consists only of such addresses was made for them (it is dedicated), so Services may get them after
-  // all. The exceptions are hosts that are certainly not part of the cluster, and the VIP.
+  // A pool that consists only of withheld addresses was made for them (it is dedicated), so Services may get these
+  // addresses after all. The exceptions are the VIP and the addresses of hosts that are certainly not part of the
+  // cluster.
   for (const item of listAddressesOfDedicatedPools(excluded, configured?.poolIndex)) {
     if (!neverDedicated.has(formatIp(item.ip))) excluded.set(formatIp(item.ip), { ...item, isDedicated: true })
   }
@@ -159,8 +161,8 @@ function* listConfiguredUses(configured: NodesAndBgpPeers): Generator<AddressUse
     yield { ip: address ?? undefined, kind: 'bgpPeer', description: `the address of BGPPeer ${name}`, port }
   }
 
-  // A valid gateway is in no pool. However, the last known good pools may contain the gateway of a pool that is not in
-  // effect yet.
+  // In a valid configuration, no pool contains a gateway address. While a configuration error blocks pool changes,
+  // however, an active pool may contain the gateway of a pool that is not in effect yet.
   for (const { name, gateways } of configured.pendingPools ?? []) {
     for (const ip of Object.values(gateways)) {
       yield { ip, kind: 'gateway', description: `the gateway of IPAddressPool ${name}` }
@@ -191,7 +193,8 @@ function* listNetworkUses(
       yield { ip: parseIp(text), kind: 'gateway', description: 'a gateway of the nodes', isReported }
     }
 
-    // Any other prefix is only an on-link route, such as one for the pool itself, and all of its addresses are usable.
+    // Only a whole subnet has a network and a broadcast address. Any other prefix is just an on-link route, such as a
+    // route for the pool itself, and all of its addresses are usable.
     const isWholeSubnet = isSubnet || nodeAddresses.length > 0 || gateways.length > 0
     if (isWholeSubnet) {
       const [first, last] = getNetworkAndBroadcast(prefix)
@@ -289,9 +292,12 @@ export function isServiceThePeerOrNameServer(excluded: ExcludedAddress, { ports 
 }
 
 /**
- * Returns whether the Service uses the address of an infrastructure host on purpose and without harm. That is so if the
- * Service is that host. It is also so if the address belongs to the only node that may announce it, and the Service has
- * it by request or from a dedicated pool, as on a rented server with one public address.
+ * Returns whether the Service uses the address of an infrastructure host on purpose and without harm. There are two
+ * such cases.
+ *
+ * In the first case, the Service is itself that host. In the second case, the address belongs to a node, and no other
+ * node may announce it, as on a rented server with one public address. The Service must then request the address or get
+ * it from a dedicated pool.
  */
 export function isIntendedUse(excluded: ExcludedAddress, service: Service): boolean {
   const belongsToOnlyAnnouncer = excluded.isShareable

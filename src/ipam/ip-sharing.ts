@@ -164,8 +164,8 @@ export class ServicesSharingAddress {
   }
 
   /**
-   * Returns the first few other users, sorted by key. In arrival order, the same error would have a different message
-   * after a restart.
+   * Returns the first few other users, sorted by key. Sorting keeps error messages stable, because the users may be
+   * added in another order after a restart.
    */
   #listOtherUsers(ignored: readonly string[]): string[] {
     // An address may have thousands of users. Instead of sorting them all, keep a short sorted list of the lowest keys.

@@ -22,8 +22,8 @@ const NO_ADDRESS_IS_PROTECTED = () => false
 
 /**
  * A problem of a Service with another loadBalancerClass. `annotation` is the MetalLB annotation that has no effect on
- * the Service. It is null if the problem is in the status, which has an unannounced address or no address.
- * `wasAllocatedHere` is set if this load balancer allocated the unannounced address.
+ * the Service. `annotation` is null if the problem is that the status has no address, or an address that is not
+ * announced. `wasAllocatedHere` is set if this load balancer allocated the unannounced address.
  */
 export type OtherClassServiceProblem = Readonly<{ annotation: string | null; message: string; wasAllocatedHere?: true }>
 
@@ -112,8 +112,9 @@ export function explainOtherClassServicePending(service: Service): string {
 }
 
 /**
- * Returns a Warning event for a Service whose class is just the product's name. A longer class name gets no event,
- * because a second installation may handle that class, and each of its Services starts without an address.
+ * Returns a Warning event for a Service without an address whose class is just `metallb` or a variant spelling of it. A
+ * longer class name gets no event, because a second installation may handle that class. Every new Service of that
+ * installation would otherwise get a false warning before its address is assigned.
  */
 export function listOtherClassEvents(service: Service, pools: ConfigModel['pools']): readonly ServiceEvent[] {
   const isProductName = /^metal+-?lb$/i.test(service.loadBalancerClass ?? '')

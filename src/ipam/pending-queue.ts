@@ -4,8 +4,9 @@
  * can use it.
  *
  * Services with identical requests and sharing parameters form one queue, in the order in which all Services are
- * converged. One release serves at most two Services of a queue (one address of each family), so only that many are
- * woken: if the first Service in a queue cannot use the capacity, the others cannot either.
+ * converged. Each release of capacity wakes only the first two Services of a queue, because a release frees at most one
+ * address of each family. If the first Service in a queue cannot use the capacity, the other Services in that queue
+ * cannot use it either.
  */
 
 import { compareStrings } from '../lib/compare.ts'
@@ -22,7 +23,10 @@ const WAKEUPS_PER_RELEASE = 2
 type Waiter = Readonly<{ key: string; createdMs: number }>
 type QueueEntry = Readonly<{ waiter: Waiter; queue: string; pools: readonly string[] }>
 
-/** Queues Services whose allocation failed by the pools that they wait for, and wakes them when capacity is freed. */
+/**
+ * Queues each Service whose allocation failed under the pools that the Service waits for. Wakes the Service when
+ * capacity is freed in one of those pools.
+ */
 export class PendingServiceQueue {
   readonly #entries = new Map<string, QueueEntry>()
   /** Pending Services in order, by pool and then by queue key. */

@@ -34,9 +34,9 @@ export type AddressUnavailableReason = ExcludedAddress | (ReservedAddressState &
 const POSITION_BITS = 130n
 
 /**
- * Maximum number of addresses of one index that are tried for a Service with a sharing key. More than one is needed
- * only if the users of an address exclude the Service's namespace or backends. The limit keeps the cost independent of
- * the number of such addresses.
+ * Maximum number of addresses of one `SharedAddressIndex` that are tried for a Service with a sharing key. The first
+ * address fits unless its users exclude the Service's namespace or backends. The limit keeps the cost of the search
+ * independent of the number of addresses that do not fit.
  */
 const MAX_SHARED_CANDIDATES = 32
 
@@ -98,8 +98,8 @@ export class PoolAddressUsageTracker {
 
   /**
    * Returns the first address in pool order that is free or that the Service can share. If there is none, falls back to
-   * the first address that another host appears to use, and only then to a retained address
-   * (retained-address-queue.ts), because a forged hint must not cause one to be reassigned.
+   * the first address that another host appears to use. A retained address (retained-address-queue.ts) is the last
+   * resort, because a forged in-use hint must not cause a retained address to be reassigned.
    */
   findFirstUsable(sharing: SharingParams): Ip | null {
     const free = this.#free.findFirstFree()
@@ -147,9 +147,11 @@ export class PoolAddressUsageTracker {
   }
 
   /**
-   * Returns the relative cost of giving an address to a Service of this namespace: 0 if the address is not retained, 1
-   * if only this namespace retains it, and 2 if it does so together with others. Otherwise the cost is between 2 and 3,
-   * and is lowest for the namespace that retains most addresses in this pool.
+   * Returns the relative cost of giving an address to a Service of this namespace. The cost is 0 if the address is not
+   * retained, 1 if only this namespace retains it, and 2 if this namespace retains it together with others.
+   *
+   * If only other namespaces retain the address, the cost is between 2 and 3. The more addresses of this pool those
+   * namespaces retain, the lower the cost.
    */
   getReassignmentCost(bits: bigint, namespace: string): number {
     const state = this.#states.get(bits)
@@ -165,8 +167,9 @@ export class PoolAddressUsageTracker {
   }
 
   /**
-   * Returns whether another Service may join an address that is in use. Unauthenticated hints and reports never
-   * separate Services that share an address, such as the TCP and UDP Services of a name server.
+   * Returns whether another Service may join an address that is in use. In-use hints and speakers' reports do not
+   * prevent this, because they are unauthenticated. They must not separate Services that share an address, such as the
+   * TCP and UDP Services of a name server.
    */
   #isShareable(bits: bigint): boolean {
     if (this.#unmanaged.has(bits)) return false
@@ -181,8 +184,8 @@ export class PoolAddressUsageTracker {
    * the address keeps it.
    */
   setState(bits: bigint, state: AddressUnavailableReason | undefined): void {
-    // An unused address is filed under its state. Marking it as assigned takes it out, and marking it as unassigned
-    // files it under the new state.
+    // The state of an unused address determines which collection holds the address. `#markAssigned` removes the address
+    // from the collection for its old state, and `#markUnassigned` adds it to the collection for its new state.
     const isUnused = !this.#users.has(bits) && !this.#unmanaged.has(bits)
     if (isUnused) this.#markAssigned(bits)
     if (state) this.#states.set(bits, state)
@@ -336,9 +339,10 @@ function toNamespacedKey({ key, namespace }: SharingParams): string {
 }
 
 /**
- * Returns the keys under which Services that want to share find the address of this Service. Many namespaces may use
- * the same Cilium sharing key without sharing, so each namespace has its own index. A Service with such a key is also
- * in the common index only if it allows other namespaces.
+ * Returns the keys of the indexes in which other Services look up the address of this Service in order to share it.
+ *
+ * Many namespaces may use the same Cilium sharing key without sharing addresses, so each namespace has its own index. A
+ * Service with a Cilium sharing key is also in the index for all namespaces only if it allows other namespaces.
  */
 function listIndexKeys(sharing: SharingParams): readonly string[] {
   const { key, otherNamespaces } = sharing

@@ -28,9 +28,11 @@ export function findReusableAddresses(table: AllocationTable, request: Allocatio
 }
 
 /**
- * Returns an allocation of the Service's previous addresses, completed with a new address for any missing IP family, or
- * null if that does not satisfy the Service. A previous address that another host appears to use is replaced from the
- * same pool, so that such an unverified hint does not decide which pool the Service gets.
+ * Returns an allocation of the Service's previous addresses, completed with a new address for any missing IP family.
+ * Returns null if there are no previous addresses to reuse, or if a required family stays missing.
+ *
+ * If another host appears to use a previous address, that address is replaced with one from the same pool. An
+ * unverified hint therefore does not decide which pool the Service gets.
  */
 export function reusePreviousAddresses(table: AllocationTable, request: AllocationRequest): CandidateAllocation | null {
   const { service, familySet, sharing } = request
@@ -92,8 +94,8 @@ export function buildRetainedAddressLostEvents(
   const lost = listPreviousIps(table, request).find((ip) => !ips.map(formatIp).includes(formatIp(ip)))
   if (!lost) return []
 
-  // If the retained address is valid by itself, the Service can have passed it over only because it needs both IP
-  // families.
+  // If the retained address passes validation, only one reason remains why the Service did not get it: the Service
+  // needs both IP families, and the pool could not provide the other family.
   const found = validatePreviousAddress(table, request, lost)
   const error = found.ok ? { message: 'Its pool has no address of the other family.' } : found.error
   const describe = (cause: string) => `${formatIp(lost)} was retained for this Service, but cannot be reused: ${cause}`
@@ -124,8 +126,9 @@ function validatePreviousAddress(table: AllocationTable, request: AllocationRequ
     }
   }
 
-  // Unless the address is retained for the Service, the Service has no more right to it than any other Service.
-  // The exception is a Service with a sharing key. `allocateRequested` decides whether it may share the address.
+  // A Service does not get its previous address back if the address is reserved, or is retained only for other
+  // Services. A Service with a sharing key is exempt from this check, because `allocateRequested` decides whether it
+  // may share the address.
   const reserved = isRetained ? undefined : table.reservations.getAddressState(formatIp(ip))
   if (reserved && sharing.key === '') {
     return createAllocateFailure({ code: 'addressRetained', message: `${formatIp(ip)} is ${reserved.description}.` })

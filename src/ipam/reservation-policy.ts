@@ -144,7 +144,8 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
   const { service, familySet, requested: explicit } = request
   const { name, addresses, takeFrom } = reservation
 
-  // The Service from which the addresses are being moved needs no access for as long as it still has them.
+  // While the addresses are being moved, the source Service is exempt from the access check for as long as it still has
+  // them.
   const isHolder = addresses.some((address) => hasAddressFromThisController(table, service, address))
   const accessError = isHolder && service.key === takeFrom ? null : checkReservationAccess(table, request, reservation)
   if (accessError !== null) return createRequestError('addressReserved', `AddressReservation ${name} ${accessError}`)
@@ -158,8 +159,9 @@ function getReservedIps(table: AllocationTable, request: AllocationRequest, rese
   const families = familySet === null ? [] : listFamilies(familySet)
   const ips = parseReservationIps(reservation).filter(({ family }) => families.includes(family))
 
-  // A reserved address of a family that the Service lacks is normally just left out. It is an error if no other address
-  // remains, or if the address is being moved to this Service, because its current Service would lose it for nothing.
+  // A reserved address of a family that the Service lacks is normally just left out. Leaving it out is an error if no
+  // other address remains. It is also an error if the address is being moved to this Service, because the source
+  // Service would lose the address and nobody would get it.
   const addressesOfMoveSource = table.getAllocation(findPendingMoveSourceService(reservation))?.ips ?? []
   const unusableIp = parseReservationIps(reservation)
     .filter(({ family }) => !families.includes(family))
@@ -278,8 +280,10 @@ export function checkReservationAccess(
 
 /**
  * Returns why the Service must not use a reserved address that the reservation's owner (spec.service) leaves unused, or
- * null if it may. An example is the IPv6 address of a reservation whose owner has only IPv4. That address has no user
- * to conflict with, so the Service must instead be able to share the addresses that the owner does have.
+ * null if the Service may use it. An example is the IPv6 address of a reservation whose owner has only IPv4.
+ *
+ * An unused address never causes a sharing conflict. The check therefore tests whether the Service could share the
+ * addresses that the owner does have.
  */
 function checkSharedOwner(
   table: AllocationTable,
@@ -365,9 +369,11 @@ export function checkReservedOrRetained(
     findPendingMoveSourceService(reservation) === service.key &&
     isReservationBoundToOwner(table, reservation)
   if (hasAddressFromThisController(table, service, address) && !hasBeenMovedAway) {
-    // The Service must stay compatible with the deleted Services with which it shared the address, so that they can
-    // return. Its own record shows which those are. Any other retention record is stale: the Service was never
-    // compatible with it, so it got the address by other means.
+    // The Service must stay compatible with the deleted Services that shared the address with it, so that they can get
+    // the address back. The sharing parameters in the Service's own retention record identify those Services.
+    //
+    // A retention record that is incompatible with these parameters is stale and is ignored. This Service cannot have
+    // shared the address with that record's Service, so it got the address by other means.
     const ownRecord = table.reservations.getRecord(service.key)
     const formerSharers = ownRecord?.addresses.includes(address)
       ? retained.filter((record) => canShareWithRetainedService(record, ownRecord))
@@ -426,8 +432,8 @@ export function canShareWithRetainedService(
 
 /**
  * Returns the `backendKey` of a Service's retention record: `SELECTOR[;different][;implicit][;namespaces=A,B]`. The
- * limits that --compatibility puts on sharing are part of this field. A version that does not know these limits
- * therefore shares the address with no Service.
+ * limits that --compatibility puts on sharing are part of this field. A version of the controller that does not know
+ * these limits finds no Service with an equal `backendKey`, and therefore lets no Service share the address.
  */
 export function formatRecordedBackends({
   backendKey,

@@ -120,7 +120,8 @@ export class ReservationStore {
     const { name, uid, resourceVersion } = object.metadata
     const isFromManifest = resourceVersion === undefined
 
-    // A manifest is not where its status is stored, so it keeps the status that the store has or has read ahead of it.
+    // The status of a reservation from a manifest is stored separately from the manifest. Keep the status that this
+    // store already has, which may have been read before the manifest.
     const storedStatus = isFromManifest ? this.reservations.get(name)?.status : undefined
     const status = asRecord(storedStatus ?? this.#statuses.get(name) ?? object['status'])
     this.#statuses.delete(name)

@@ -205,8 +205,8 @@ export class ReservationTracker {
 
   /**
    * Returns the move and binding history to record in a reservation's status. `readStored` returns the addresses that
-   * the API server reports for a Service. Decisions that are not written yet are ignored, because the next leader would
-   * have to complete them.
+   * the API server reports for a Service. Allocations that are not yet written to a Service's status do not count.
+   * After a change of leader, the next leader would still have to complete such a move or binding.
    */
   buildHistory(name: string, readStored: (key: string) => readonly string[]): ReservationMoveAndBindStatus | null {
     const reservation = this.#table.reservations.getReservation(name)
@@ -215,8 +215,9 @@ export class ReservationTracker {
     const { addresses, service, takeFrom } = reservation
     const hasAddress = (key: string) => readStored(key).some((address) => addresses.includes(address))
 
-    // A Service is bound from when it gets a reserved address for as long as it uses this reservation and has any
-    // address. That record later reveals if another controller has moved the Service to a different address.
+    // A Service becomes bound when it gets a reserved address. It stays bound for as long as it uses this reservation
+    // and has any address. If a bound Service later has only other addresses, that shows that another controller has
+    // moved the Service.
     const isBound = (key: string) => {
       const binder = this.#hooks.getService(key)
       if (!binder || findReservation(this.#table, binder)?.name !== name) return false
@@ -281,8 +282,9 @@ export class ReservationTracker {
   }
 
   /**
-   * Returns the addresses that a Service bound to the reservation already has in its pool, so that the reservation
-   * adopts them. The previous leader may have chosen them and crashed before storing them.
+   * Returns the addresses that the reservation's owner or one of its binders already has in the reservation's pool, so
+   * that the reservation adopts them. The previous leader may have chosen these addresses and crashed before storing
+   * them in the reservation's status.
    */
   #listBinderAddresses({ name, pool, namespaces, service }: Reservation): readonly string[] {
     const permitted = this.#binders

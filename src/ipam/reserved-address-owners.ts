@@ -7,9 +7,10 @@ import { mayUseReservedAddress } from './reservation-policy.ts'
 import { ServiceAddressIndex } from './service-address-index.ts'
 
 /**
- * Tracks which Service owns each reserved or retained address, so that it is not announced for another tenant's
- * Gateway. An address that will be retained is already treated as retained while its Service exists. Otherwise it would
- * be unprotected from the deletion of the Service until a controller has recorded the deletion.
+ * Tracks which Service owns each reserved or retained address, so that the address is not announced for another
+ * tenant's Gateway. An address that will be retained is already treated as retained while its Service exists. Otherwise
+ * the address would be unprotected in the time between the deletion of the Service and the moment when a controller
+ * records that deletion.
  */
 export class ReservedAddressOwnerCache {
   readonly #reservations = new ReservationIndex(() => [])

@@ -46,9 +46,12 @@ export class RetainedAddressQueue {
 
   /**
    * Returns the rank of the address that an exhausted pool reassigns to a Service of this namespace, or undefined if no
-   * address is retained. The order is: the oldest address of that namespace, the oldest that it retains together with
-   * other namespaces, and the oldest of the namespace that retains most. Without the second step, a tenant with two
-   * namespaces could take all retained addresses one by one.
+   * address is retained.
+   *
+   * The first choice is the oldest address that only this namespace retains. The second choice is the oldest address
+   * that this namespace retains together with other namespaces. The last choice is the oldest address of the namespace
+   * that retains the most addresses. Without the second choice, a tenant with two namespaces could take all retained
+   * addresses one by one.
    */
   findNext(namespace: string): bigint | undefined {
     const ranks = this.#ranksByNamespace.get(namespace) ?? this.#sharedRanks.get(namespace) ?? null

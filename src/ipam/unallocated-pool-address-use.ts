@@ -51,8 +51,8 @@ export class AddressConflictChecker {
   }
 
   /**
-   * Records the latest version of a Service. Returns the addresses that it is the first Service to list only in
-   * spec.externalIPs.
+   * Records the addresses that a Service has in spec.externalIPs but not in its status. Returns those addresses that no
+   * Service had listed in this way before.
    */
   observe(service: Service): readonly string[] {
     return this.#external.set(service.key, listUnassignedExternalIps(service)).added
@@ -118,12 +118,13 @@ export class AddressConflictChecker {
   }
 
   /**
-   * Returns a warning if another Service also has this pool address from the Service's status, either in its own status
-   * or in spec.externalIPs. Returns null otherwise.
+   * Checks one address in the Service's status. Returns a warning if the address is in a pool and another Service also
+   * has it, either in its status or in spec.externalIPs. Returns null otherwise.
    */
   #checkDuplicateAddress(address: string, { service: { key }, isForeign }: ServiceUnderConflictCheck): string | null {
-    // Services that were all allocated the address share it legitimately. A foreign Service therefore conflicts with
-    // one that was allocated the address, and any other Service with one that has it without an allocation.
+    // Services that were all allocated the address share it legitimately, so a conflict needs a Service without an
+    // allocation. A foreign-class Service conflicts with a Service that was allocated the address. Any other Service
+    // conflicts with a Service that has the address in its status without an allocation.
     const [otherByStatus] = isForeign ? this.#table.listHolders(address) : [this.#table.findUnmanagedUser(address, key)]
     const other = otherByStatus ?? this.#external.findFirstService(address, key)
     const pool = this.#findPool(address)

@@ -35,12 +35,15 @@ export type ServiceEvent = Readonly<{ type: 'Normal' | 'Warning'; reason: string
 
 /** Result of validating the addresses in a Service's status. */
 export type ExistingAddressValidationResult = Readonly<{
-  /** Addresses that the Service keeps, which may be one of two, or null if all its addresses are cleared. */
+  /**
+   * Addresses that the Service keeps, or null if all its addresses are cleared. A Service with two addresses may keep
+   * only one.
+   */
   kept: CandidateAllocation | null
   events: readonly ServiceEvent[]
   /**
-   * True if no missing address may be allocated. `error` then gives the reason, or is null if the Service needs no
-   * address.
+   * True if the Service must not be allocated any further address. `error` then gives the reason, or is null if the
+   * Service needs no address.
    */
   isFinal: boolean
   error: AllocationError | null
@@ -113,9 +116,9 @@ type KeptAndRequested = Readonly<{ kept: CandidateAllocation; requested: readonl
  * Returns why a Service cannot get the address that a GlobalService, an AddressReservation or the annotation of another
  * load balancer requests for it. Returns null if the Service can get the address, or if there is no such request.
  *
- * Clients use the current address, so the Service moves only once the new address is available. A Service that requests
- * an address in MetalLB's way releases the old address immediately, as in MetalLB, unless the request merely omits one
- * of its two addresses.
+ * Clients use the current address, so the Service moves only once the new address is available. A request in MetalLB's
+ * way is not checked here: as in MetalLB, the Service releases the old address immediately. The exception is a request
+ * that merely omits one of the Service's two addresses.
  */
 function checkUnmetRequest(
   table: AllocationTable,
@@ -134,9 +137,9 @@ function checkUnmetRequest(
 }
 
 /**
- * Returns an error if applying the reservation would move the Service back to an address that it left without this
- * controller, for example while MetalLB was running. Clients use its current address. Returns null if the reservation
- * is up to date, or the Service itself requests the reserved address.
+ * Returns an error if the reservation is out of date, because another controller, such as MetalLB, has since moved the
+ * Service to a different address. Clients now use that address, so the reservation must not move the Service back.
+ * Returns null if the reservation is up to date, or if the Service itself requests the reserved address.
  */
 function checkOutdated(
   table: AllocationTable,

@@ -46,8 +46,8 @@ const CLOSE_BRACKET = 0x5d
 const OPEN_BRACE = 0x7b
 const CLOSE_BRACE = 0x7d
 /**
- * Maximum length of the `items` key, enough for `"items":` with every letter escaped. A list with a longer spelling is
- * rejected at its end.
+ * Maximum length of the text of the `items` key, enough for `"items":` with every letter escaped. A longer key is not
+ * recognized, and the list is then rejected once it has been read completely.
  */
 const MAX_KEY_LENGTH = 64
 /** Matches a key such as `"items" :` at the end of the envelope. Escapes in the key are unusual but valid. */

@@ -114,8 +114,8 @@ export class LeaderElection {
   }
 
   /**
-   * Reports whether another replica is known to hold an unexpired Lease. It becomes false while the API server is
-   * unavailable.
+   * Reports whether another replica is known to hold an unexpired Lease. While the API server is unavailable, no
+   * renewal is observed, so the result eventually becomes false.
    */
   isHeldByAnother(): boolean {
     return this.#isFollowing && this.#options.bootMs() < this.#state.heldUntilMs

@@ -20,7 +20,8 @@ export interface ObjectStore {
    */
   delete(object: KubeObject): ObjectWatchEvent | null
   /**
-   * Resets the recorded resourceVersions after an etcd restore, which makes the server's versions restart below them.
+   * Resets the recorded resourceVersions after an etcd restore. The server's resourceVersions then continue from a
+   * value below the recorded ones.
    */
   resetVersions(): void
 }

@@ -19,8 +19,8 @@ export type RequiredPermission = Readonly<{
 }>
 
 /**
- * Stands for one object whose name depends on the Helm release. A rule with `resourceNames` grants the permission,
- * whichever names the rule lists.
+ * Placeholder for the name of one object whose real name depends on the Helm release. A rule with `resourceNames`
+ * counts as granting such a permission, whichever names the rule lists.
  */
 export const ANY_NAME = '*'
 

@@ -294,8 +294,8 @@ export class KubeStatusWriter implements StatusAndEventSink {
   }
 
   /**
-   * Throttles all requests for a kind after a Retry-After, not only the one that received it. Other kinds are not
-   * affected, because a single CRD whose storage is not ready also causes a 429.
+   * Throttles all requests for a kind after one of them has received a Retry-After. Other kinds are not throttled,
+   * because a 429 may concern only one CRD whose storage is not ready.
    */
   #recordRetryAfter(kind: string, retryAfterMs: number): void {
     const untilMs = this.#options.clock.monotonicMs() + Math.min(retryAfterMs, MAX_RETRY_AFTER_MS)

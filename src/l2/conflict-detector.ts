@@ -3,9 +3,9 @@
  * Address conflict detection (RFC 5227 §2.4): detects that another host uses an address that this node announces. The
  * detector never causes any frames to be sent, because two hosts that both defend an address flood the network.
  *
- * A conflict must persist for more than 2 s while this node owns the address, because the previous owner may briefly
- * keep sending after a failover. Frames from memberlist members, which are such previous owners, are always ignored.
- * All other hosts are treated as one, because an attacker can use a different MAC address in each frame.
+ * The previous owner of an address may briefly keep sending after a failover. A conflict must therefore persist for
+ * more than 2 s while this node owns the address. For the same reason, frames from memberlist members are always
+ * ignored. All other hosts are treated as one, because an attacker can use a different MAC address in each frame.
  */
 import type { L2AddressConflict } from './responder.ts'
 

@@ -39,10 +39,10 @@ type SourceGroup<Key> = { readonly trustLevel: number; readonly keys: Set<Key>; 
  * Limits the total cost of the connections to an unauthenticated server. A new connection is always admitted, and
  * others are evicted if the budget is exceeded.
  *
- * Connections with the lowest trust level are evicted first. Among those, the limiter picks the source address that
- * uses the most, and evicts its longest-idle connection. A client with many connections therefore evicts its own, and a
- * prompt client is served before it would be evicted. The running time grows with the number of sources, not of
- * connections.
+ * Connections with the lowest trust level are evicted first. Among those connections, the limiter picks the source
+ * address that uses most of the budget, and evicts the longest-idle connection of that source. A client with many
+ * connections therefore evicts its own connections. A client that sends its request promptly is served before its
+ * connection would be evicted. The running time grows with the number of sources, not of connections.
  */
 export class ConnectionLimiter<Key> {
   /** Total budget for all connections. */

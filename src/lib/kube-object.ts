@@ -208,5 +208,8 @@ export const MAX_EXTERNAL_IPS = 16
  */
 export const SOURCE_RANGES_ANNOTATION = 'service.beta.kubernetes.io/load-balancer-source-ranges'
 
-/** The kubelet sets this annotation on the mirror Pod of a static Pod, and may create no Pod without it. */
+/**
+ * The kubelet sets this annotation on the mirror Pod of a static Pod. The kubelet is not allowed to create a Pod that
+ * lacks the annotation.
+ */
 export const MIRROR_POD_ANNOTATION = 'kubernetes.io/config.mirror'

@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Lays out messages that consist of sentences. Nothing but the layout may depend on where a sentence ends. */
+/**
+ * Splits and joins the sentences of messages. Sentence boundaries may be used only for layout, never for other
+ * decisions.
+ */
 
 /**
- * Matches text up to a full stop or question mark that is followed by a space, and is neither in quotes nor part of an
- * abbreviation or a DNS record. The next sentence may begin with a lower-case name. An escaped quote does not end a
- * quotation, so that a tenant's quoted text cannot get a line of its own and pass for advice.
+ * Matches one sentence, which ends at a full stop or question mark that is followed by a space. Punctuation in quotes,
+ * in an abbreviation or in a DNS record does not end a sentence. The next sentence may begin with a lower-case name.
+ *
+ * An escaped quote does not end a quotation. Otherwise, quoted text from a tenant could get a line of its own and look
+ * like our advice.
  */
 const SENTENCE = /(?=\S)(?:"(?:[^"\\]|\\.)*"|.)+?(?:$|(?<=[.?])(?<!\be\.g\.|\bi\.e\.)(?= )(?! \d+ IN ))/gs
 

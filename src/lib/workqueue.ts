@@ -84,8 +84,8 @@ export class WorkQueue {
   }
 
   /**
-   * Moves a queued key to the front, for when another tenant's work depends on it. Keys that are not queued are
-   * ignored.
+   * Moves a queued key to the front of the queue. Use it when another tenant's work depends on that key. Keys that are
+   * not queued are ignored.
    */
   expedite(key: string): void {
     if (this.#requeued.has(key)) {

@@ -23,8 +23,9 @@ const REQUEST_PATTERN =
   /^ *(?:(?:service)?type: ["']?LoadBalancer["']?$|(?:[\w./-]{0,40}loadBalancerIPs?|lbipam\.cilium\.io\/ips|io\.cilium\/lb-ipam-ips|gatewayClassName): ["']?[\w$])/im
 
 /**
- * Searches an object of another kind. Returns each annotation map that has a key like ours, and an empty map for each
- * other field that asks for a LoadBalancer Service. The recursion is bounded, because the parser limits the depth.
+ * Searches an object of another kind, such as a Gateway, for settings that are meant for a Service. Returns each
+ * annotation map that has a key resembling a MetalLB annotation. Also returns an entry with an empty map for each other
+ * field that asks for a LoadBalancer Service. The recursion is bounded, because the parser limits the depth.
  */
 export function findEmbeddedAnnotations(object: unknown): readonly EmbeddedAnnotations[] {
   const { kind, namespace, name } = getUnvalidatedRef(object)

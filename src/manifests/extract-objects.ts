@@ -88,8 +88,9 @@ function extractItem(
   const parsed = parseKubeObject(item, namespace)
   if (unrenderedReason !== null) return { problems: [createUnrenderedProblem(item, parsed, unrenderedReason)] }
 
-  // An unrelated document that is no Kubernetes object, such as Helm values, may still ask for a Service. Only that
-  // request is kept. Its annotations are left out, because a problem with one can only be reported for an object.
+  // An unrelated document that is not a Kubernetes object, such as Helm values, may still ask for a LoadBalancer
+  // Service. Only the location of that request is kept. The annotations are left out, because a problem with an
+  // annotation can only be reported on a Kubernetes object.
   const isObjectOrRelevant = parsed.ok || isRelevant || matchesObjectText(item, relevantTextPattern)
   if (!isObjectOrRelevant) {
     return {

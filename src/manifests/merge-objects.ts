@@ -33,8 +33,9 @@ export type ManifestObjects = Readonly<{
 type SelectRelevantFn = (object: KubeObject) => unknown
 
 /**
- * Merges the objects and problems of several manifest files, and reports duplicate definitions. With `selectRelevant`,
- * duplicates are reported only if that function returns different values for them.
+ * Merges the objects and problems of several manifest files, and reports objects that are defined more than once.
+ * `selectRelevant` extracts the parts of an object that matter to the caller. If it is given, an object is reported
+ * only if its definitions differ in those parts.
  */
 export function mergeManifestFiles(files: readonly ManifestFile[], selectRelevant?: SelectRelevantFn): ManifestObjects {
   const texts = new Map(files.map(({ file, text }) => [file, text]))
@@ -97,8 +98,8 @@ function selectEffective(occurrences: readonly Occurrence[]): Occurrence {
 }
 
 /**
- * Reports whether repeated definitions of an object are an error. By default, a shared object such as a Namespace may
- * be repeated unchanged, but not a Service or MetalLB object.
+ * Reports whether repeated definitions of an object are an error. Without `selectRelevant`, a Service or MetalLB object
+ * must never be repeated. Any other object, such as a Namespace, may be repeated if its definitions are equal.
  */
 function isInvalidDuplicate(occurrences: readonly Occurrence[], selectRelevant?: SelectRelevantFn): boolean {
   const [first, ...others] = occurrences

@@ -67,7 +67,8 @@ export class ManifestPositionIndex {
 
     const isCached = this.#lastDocument?.start === start
     if (!isCached) {
-      // Only the first MAX_REPARSED_DOCUMENTS documents that are asked for may be parsed again, as often as needed.
+      // Reparsing is limited to the first MAX_REPARSED_DOCUMENTS documents in which a position is looked up. Each of
+      // these documents may be reparsed any number of times.
       if (this.#reparsedStarts.size < MAX_REPARSED_DOCUMENTS) this.#reparsedStarts.add(start)
       const isAffordable = this.#reparsedStarts.has(start) && isCheapToReparse(document)
       this.cacheDocument(start, isAffordable ? parseYamlDocument(document).contents : null)

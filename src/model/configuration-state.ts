@@ -27,8 +27,11 @@ type RejectExcess<T, Shape> = T extends readonly (infer Item)[]
     : T
 
 /**
- * `T`, provided that the CRD has all its fields at every depth. TypeScript's own excess property check skips spreads and
- * the results of callbacks. A builder must leave its return type to inference, because an annotation hides such fields.
+ * `T`, provided that every field of `T` exists in the CRD, at every depth. TypeScript's own excess property check is
+ * not enough, because it skips spreads and the results of callbacks.
+ *
+ * A function that builds a status must not declare its return type, because a declared type would hide the excess
+ * fields from this check.
  */
 export type ExactStatus<T> = T & NoInfer<RejectExcess<T, ConfigurationStateStatus>>
 

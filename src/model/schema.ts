@@ -11,8 +11,8 @@ import { formatIp, parseIp } from '../net/ip.ts'
 export type Schema<T> = v.GenericSchema<unknown, T>
 
 /**
- * Returns a schema whose output is the result of `parse`. For a missing field, `parse` is called with null. It returns
- * undefined to reject a value.
+ * Returns a schema whose output is the result of `parse`. For a missing field, `parse` is called with null. To reject a
+ * value, `parse` returns undefined.
  */
 export function parsedBy<T>(parse: (value: unknown) => T | undefined) {
   return v.pipe(

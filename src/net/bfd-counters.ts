@@ -2,9 +2,9 @@
 /** Packet counters of the native thread that sends and receives BFD packets. */
 
 /**
- * Packet counters of one BFD session. `controlIn` counts control packets that carry the local discriminator, which
- * off-path hosts do not know, including those reported to JavaScript. `echoIn` counts local echo packets that returned,
- * and `looped` counts the peer's echo packets that were sent back.
+ * Packet counters of one BFD session. `controlIn` counts the received control packets that carry the local
+ * discriminator, which off-path hosts do not know. That count includes the packets that are reported to JavaScript.
+ * `echoIn` counts local echo packets that returned, and `looped` counts the peer's echo packets that were sent back.
  */
 export type BfdSessionCounters = Readonly<{
   controlIn: number

@@ -138,8 +138,8 @@ export interface BfdFastPath {
   /** Returns the packet counters of one session. */
   sessionCounters(session: FastPathId): BfdSessionCounters
   /**
-   * Returns the time since a session's detection timer was last restarted, or the gap before that restart if it is
-   * longer. It returns 0 for a closed session.
+   * Returns the longer of two durations: the time since the session's detection timer was last restarted, and the gap
+   * that preceded that restart. Returns 0 for a closed session.
    */
   readSilenceMs(session: FastPathId): number
   /**

@@ -35,7 +35,8 @@ export function findOnLinkInterface(ip: Ip, links: readonly Link[]): OnLinkMatch
       best = { link, localIp, prefixBits: prefix.prefixBits }
     }
 
-    // An address of this interface is on-link even without a prefix. The length 0 lets a later prefix match win.
+    // An address of this interface is on-link even if no prefix contains it. The match gets prefix length 0, so that a
+    // matching prefix on a later interface takes precedence.
     if (!best && localIps.some(({ bits }) => bits === ip.bits)) best = { link, localIp: ip, prefixBits: 0 }
   }
   return best && { link: best.link, localIp: best.localIp }

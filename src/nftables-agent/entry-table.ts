@@ -85,11 +85,12 @@ export class EntryTable {
     if (records.length === 0) this.#lists.delete(service)
     else this.#lists.set(service, records)
 
-    // Each entry has a list with one record from every Service that needs it, and the last record is in effect. The
-    // Service's old records are removed from these lists, and then its new ones are appended.
+    // Each entry has a list with one record from every Service that needs the entry. The last record of the list is in
+    // effect. Remove the Service's old records from these lists, and then append its new records.
     //
-    // Equal records look the same, whoever owns them. Retained copies are at the front of a list and must stay there, so
-    // a copy removes the first equal record, and a Service the last.
+    // A record does not name its owner, so a list may hold several equal records. The records of retained copies (see
+    // `retain`) are at the front of a list and must stay there. A retained copy therefore removes the first equal
+    // record, and a Service removes the last.
     const isRetainedCopy = this.#copies.has(service)
     for (const record of before) {
       this.#updateEntry(record, (entryRecords) => {
@@ -142,8 +143,11 @@ export class EntryTable {
 
   /**
    * Returns whether every Service that forwards for an address allows the loose reverse-path check on an interface. The
-   * check is safe only if every copy stays in the network in which the packet arrived, and the kernel applies it to all
-   * ports of the address. Each list with forwarding targets has exactly one bucket 0, so the counts can be compared.
+   * loose check is safe only if every forwarded packet stays in the network in which it arrived. All Services must
+   * agree, because the kernel applies the check to all ports of the address.
+   *
+   * Each Service with forwarding targets has exactly one record for bucket 0. All of these Services therefore agree if
+   * there are as many loose records as records for bucket 0.
    */
   #isUnanimous(loosePut: Buffer): boolean {
     const count = this.#records.get(getEntryKey(loosePut))?.length
@@ -207,8 +211,9 @@ function encodeList({ forwards, rejects }: ServiceForwardingRules): readonly Buf
     const { ip, targets, buckets, links = [] } = entry
     puts.push(...encodeAddressRecords(entry))
 
-    // A Service without targets does not constrain where forwarded packets go. It must therefore not count as allowing
-    // the loose reverse-path check, which would also apply to the other Services of the address.
+    // Omit the loose reverse-path records of a Service without targets. Such a Service does not constrain where
+    // forwarded packets go, so it must not count as allowing the loose check. That check would also apply to the other
+    // Services of the address.
     const hasTargets = targets.length > 0 || buckets !== undefined
     const interfacePuts = links.map((link) => encodeAllowedInterfaceRecord(ip, link))
     puts.push(...interfacePuts.filter((put) => hasTargets || !isLooseReversePathRecord(put)))

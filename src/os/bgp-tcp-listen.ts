@@ -194,7 +194,8 @@ export class BgpTcpListener implements BgpListenSocket {
     const needsPassword = key !== null
     if (!needsPassword) return true
 
-    // The kernel saves no SYN during a SYN flood. It has still verified the signature if the peer's key is installed.
+    // During a SYN flood, the kernel does not save the SYN. If the peer's key is installed, the kernel has still
+    // verified the signature.
     const isAuthenticated = syn === null ? this.#keys.has(formatCidr(cidr)) : syn.isSigned
     if (!isAuthenticated) return false
 

@@ -114,7 +114,10 @@ class LinuxLinkMonitor implements LinkMonitor {
     for (const listener of this.#listeners) listener()
   }
 
-  /** Reads the links. After a failure, schedules a retry and returns null. Only the first of a series is reported. */
+  /**
+   * Reads the links. After a failure, schedules a retry and returns null. Of several consecutive failures, only the
+   * first is reported.
+   */
   #readOrRetry(): Link[] | null {
     try {
       const links = this.#read()

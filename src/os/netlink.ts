@@ -122,7 +122,8 @@ function applyUplinkCarriers(links: readonly DecodedLink[]): Link[] {
   }
 
   return links.map(({ kind, parent, ...link }) => {
-    // A VLAN or macvlan depends on the uplinks of its parent, and a bridge on its own. Other links find no uplinks.
+    // A VLAN or macvlan depends on the uplinks of its parent. A bridge depends on its own uplinks. For any other link,
+    // the lookup finds no uplinks.
     const bridgeIndex = kind.endsWith('vlan') ? parent : link.index
     const uplinks = uplinksByBridge.get(bridgeIndex)
     if (!uplinks) return link

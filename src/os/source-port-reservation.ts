@@ -9,10 +9,11 @@ import { openTcpDescriptor } from './tcp-options.ts'
 const NO_SCOPE = new Uint8Array(0)
 
 /**
- * Binds a local address and port, so that no connection of this host uses them, and returns the function that releases
- * them. The socket discards packets with a TTL below 255. The kernel therefore does not respond to a SYN-ACK with its
- * own RST, which it would route to any node. Throws an OperationalError if the port is in use or the address is
- * not local.
+ * Binds a local address and port, so that no connection of this host uses them. Returns the function that releases
+ * them. Throws an OperationalError if the port is in use or the address is not local.
+ *
+ * The socket discards packets with a TTL below 255. The kernel therefore does not answer a SYN-ACK with an RST of its
+ * own. Such an RST would follow the kernel's routes and could reach any node.
  */
 export function reserveSourcePort(ip: Ip, port: number): () => void {
   const addon = loadNativeAddon()

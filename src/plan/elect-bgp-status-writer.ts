@@ -31,7 +31,8 @@ export function isBgpStatusReporter(
   const candidates = findCandidates(service, endpoints, clusterState)
   const [preceding] = sampleMatchingNodes(candidates, { seed: service.key, count: 1 }, isPrecedingAnnouncer)
 
-  // The answer can change only if that node changes or, if there is none, if any node with a lower hash does.
+  // If such an announcer was found, the answer can change only when that node changes. Otherwise a change of any node
+  // with a lower hash can change the answer.
   dependsOn?.(preceding ?? hasLowerHash)
   return preceding === undefined
 }
@@ -44,8 +45,8 @@ function createPrecedesPredicate(node: string, key: string): (other: string) => 
 
 /**
  * Returns another node that definitely sends the Service's BGP routes to a router, or null if none is known. Nodes
- * gossip only whether they have any BGP session, so a node qualifies only if it announces the Service to all of its
- * peers.
+ * gossip whether they have a BGP session, but not with which peer. A node therefore qualifies only if it announces the
+ * Service to all of its peers.
  */
 export function findOtherBgpAnnouncer(
   service: SpeakerCachedService,

@@ -33,8 +33,9 @@ export function findHigherRankedNode(node: string, input: EligibilityInput & Rea
   // Applies the criteria of the full election in order: penalty, draining, failback, and then score and hash. It
   // returns false whenever the outcome depends on third nodes.
   const ranksHigher = (other: string) => {
-    // The lower penalty wins. However, a drained node may hand over to a control-plane node with the exclude label, so
-    // it wins for certain only if its lead exceeds the penalty for that label.
+    // The lower penalty wins. However, a drained node may hand over to a control-plane node with the exclude label. A
+    // drained node therefore wins for certain only if it would still have the lower penalty after adding the penalty
+    // for that label.
     const otherPenalty = getPenalty(other)
     const margin = drained?.has(other) ? LAST_RESORT_PENALTIES.controlPlane : 0
     if (otherPenalty !== localPenalty) return otherPenalty + margin < localPenalty

@@ -7,8 +7,9 @@ import { formatIp } from '../net/ip.ts'
 const INDEX_CACHE = new WeakMap<ConfigModel['nodes'], ReadonlyMap<string, readonly string[]>>()
 
 /**
- * Returns why a node must not announce these addresses (in canonical form), as a phrase that follows its name. Returns
- * null if none of them is the InternalIP of only other Nodes.
+ * Returns why a node must not announce these addresses (in canonical form), as a phrase that follows the node's name.
+ * An address is forbidden if it is the InternalIP of another Node, unless this node has the same InternalIP. Returns
+ * null if no address is forbidden.
  */
 export function checkNodeAddresses(node: string, ips: Iterable<string>, { nodes }: ConfigModel): string | null {
   const index = INDEX_CACHE.get(nodes) ?? indexByAddress(nodes)

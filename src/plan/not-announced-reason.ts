@@ -147,8 +147,8 @@ export function isNotAnnouncedReporter(key: string, { clusterState, node }: Plan
 const REPORTER_CACHE = new WeakMap<ClusterState, readonly string[]>()
 
 /**
- * Returns the speakers that may report. The leading controller ignores speakers on unreachable nodes, unless all nodes
- * appear unreachable.
+ * Returns the speakers that may report why a Service is not announced. Speakers on unreachable nodes are left out,
+ * because the leading controller ignores their reports. If all nodes appear unreachable, that rule does not apply.
  */
 function listReporters({ speakers, legacySpeakers, model }: ClusterState): readonly string[] {
   const nativeSpeakers = [...speakers].filter((name) => !legacySpeakers?.has(name)).toSorted()
@@ -191,9 +191,12 @@ export function getNotAnnouncedReport(
 }
 
 /**
- * Returns the cluster state by which the reporter judges a Service. Without a memberlist, the elected node might be
- * unreachable or might not have the interfaces. If only Layer 2 announces the Service, the returned state therefore has
- * no speaker other than that of the elected node, and only the interfaces of the local node.
+ * Returns the cluster state by which the reporter judges a Service. The state is restricted only if there is no
+ * memberlist and only Layer 2 announces the Service.
+ *
+ * Without a memberlist, a node can be elected although it is unreachable or lacks the interfaces. The restricted state
+ * therefore has the elected node as its only speaker, or no speaker if that node is unreachable. It lists only the
+ * interfaces of the local node.
  */
 function restrictToLocalKnowledge(
   service: SpeakerCachedService,
@@ -340,9 +343,9 @@ function selectSkippedPlan(
 }
 
 /**
- * Returns a not-announced status for a Service if all nodes that could announce it have the label that excludes them
- * from load balancers. With externalTrafficPolicy Local, only nodes with an endpoint could. Returns null if one of them
- * may announce, or if there is none.
+ * Returns a not-announced status if every candidate node of a Service has the label that excludes it from load
+ * balancers. The candidates are the nodes that the pool's advertisements select. With externalTrafficPolicy Local, a
+ * candidate must also have an endpoint. Returns null if a candidate is not excluded, or if there is no candidate.
  */
 function checkAllNodesExcluded(
   service: SpeakerCachedService,

@@ -18,9 +18,9 @@ export const DEPENDS_ON_ALL_NODES: PlanDependencyPredicate = () => true
 export const MAX_SPEAKERS_FOR_FULL_ELECTION = 16
 
 /**
- * Reports whether the speaker can tell from each plan's recorded dependencies which Services a memberlist change
- * affects. The speaker cannot tell in small clusters. Nor can it while a node is drained and some speakers do not
- * support draining, because a third node then decides which of two other nodes ranks first.
+ * Reports whether the recorded dependencies of the plans show which Services a memberlist change affects. They do not
+ * in small clusters. They also do not while a node is drained and some speakers do not support draining. In that case,
+ * the order of two nodes can depend on a third node.
  */
 export function canTrackDependencies({ speakers, drained, legacySpeakers }: ClusterState): boolean {
   const isSmallCluster = speakers.size <= MAX_SPEAKERS_FOR_FULL_ELECTION

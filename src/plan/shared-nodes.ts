@@ -52,9 +52,11 @@ export class SharedNodeSelector {
   }
 
   /**
-   * Lets each sharer, oldest first, keep those of the remaining nodes that have its lowest penalty. If a sharer kept
-   * all eligible nodes, a newer sharer could move it to a node where its Pod is terminating, or that clients cannot
-   * reach.
+   * Narrows the live nodes down for one sharer after another, oldest first. Each step keeps the nodes that have the
+   * lowest penalty for that sharer.
+   *
+   * Keeping all eligible nodes would not be enough. A newer sharer could then move an older one to a node where the
+   * older sharer's Pod is terminating, or to a node that clients cannot reach.
    */
   #narrow(sharers: readonly ServiceWithEndpoints[], clusterState: ClusterState): Selection {
     const live = [...clusterState.speakers]

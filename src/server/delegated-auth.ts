@@ -87,8 +87,8 @@ export class DelegatedAuthorizer {
     if (inFlight >= MAX_CONCURRENT_REVIEWS) return 'busy'
     this.#inFlightReviews.set(source, inFlight + 1)
 
-    // The promise is cached at once, so that concurrent requests share one review. `isAllowed` only protects the entry
-    // from eviction.
+    // The promise is cached at once, so that concurrent requests share one review. `isAllowed` is used only to choose
+    // an entry to evict: denials are evicted first.
     const expiresAtMs = this.#clock.monotonicMs() + CACHE_TTL_MS
     const entry: CacheEntry = { decision: review(), expiresAtMs, isAllowed: false }
     this.#addToCache(key, entry)

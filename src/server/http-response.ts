@@ -8,7 +8,10 @@ import { FairScheduler, type ScheduleTaskFn } from '../lib/fair-scheduler.ts'
 export type HttpResponse = Readonly<{
   status: number
   type: string
-  /** The body. A promise stands for a large part, after which the event loop runs before the next one is requested. */
+  /**
+   * The body. A chunk that is a promise stands for a large part of the body. After such a chunk, the event loop runs
+   * before the next chunk is requested.
+   */
   chunks: Iterable<string | Promise<string>>
   /** Response headers other than Content-Type. */
   headers?: Readonly<Record<string, string>>

@@ -46,8 +46,10 @@ export function createHttpsServer(
 }
 
 /**
- * Accepts connections but starts their TLS handshakes only after `until`. It must be called on a new server, whose only
- * `connection` listeners are Node's own, so that the connection limits also apply to waiting clients.
+ * Makes a server accept connections but start their TLS handshakes only after `until` resolves.
+ *
+ * Call this on a new server, before the connection limits are attached. Every `connection` listener that exists at this
+ * point is delayed, and the limits must also apply to waiting clients.
  */
 function delayHandshakes(server: SecureServer, until: Promise<void>): void {
   // Node's own listeners start the handshake. They are taken off the server here, and called after the wait.

@@ -65,7 +65,10 @@ export class RetryingPortBinder {
   readonly #hasChartValues: boolean
   readonly #conflicts = new Map<TcpListenAddress, string>()
 
-  /** Without `hasChartValues`, messages name only the flag, because the Helm values belong to the ordinary speaker. */
+  /**
+   * If `hasChartValues` is false, messages name only the flag and no Helm value. The control-plane speaker needs this,
+   * because those Helm values configure only the ordinary speaker.
+   */
   constructor(clock: Clock, log: Log, { hasChartValues = true } = {}) {
     this.#hasChartValues = hasChartValues
     this.#clock = clock

@@ -29,9 +29,9 @@ export interface AnnounceDecisionObserver {
   /** Called when speakers join, leave or change their metadata. Only the affected Services are replanned. */
   onMembersChanged(): void
   /**
-   * Called whenever the cluster state is rebuilt without a change of the configuration, which replans all Services. An
-   * observer that derives state from the plans of other nodes must refresh that state here, because `onPlanned` covers
-   * only this node's inputs.
+   * Called whenever the cluster state is rebuilt while the configuration stays the same. (A change of the configuration
+   * replans all Services instead.) An observer that derives state from the plans of other nodes must refresh that state
+   * here, because `onPlanned` is called only when the inputs of this node's plans change.
    */
   onClusterStateChanged?(): void
   /** Called with this speaker's Node when the configuration changes, before `onConfigProblems`. */

@@ -76,9 +76,11 @@ export function advanceLifecycle(state: LifecycleState, event: LifecycleEvent): 
 }
 
 /**
- * Handles the end of a complete plan. It ends a recovery that was waiting for this plan, and starts the pending
- * protocols that are ready. A protocol without a valid configuration must not start: peer speakers that still run an
- * earlier valid one would hand addresses to a node that cannot announce them.
+ * Handles the end of a complete plan. Ends a recovery that was waiting for this plan, and starts the pending protocols
+ * that are ready.
+ *
+ * A protocol without a valid configuration must not start. Peer speakers may still run an earlier, valid configuration.
+ * They would hand addresses to this node, which cannot announce them.
  */
 function completePlan(state: LifecycleState, event: PlannedEvent): LifecycleTransition {
   const isResuming = state.recovery === 'replanning'

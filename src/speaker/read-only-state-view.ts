@@ -53,8 +53,8 @@ export type SpeakerStateView = Readonly<{
   /** Returns whether an address lies in one of the networks that a node has published in the memberlist. */
   isOnLink(node: string, ip: Ip): boolean
   /**
-   * Returns the entry for the leading controller that explains why no node announces the Service. Returns null if the
-   * Service is announced or another speaker reports it.
+   * Returns an entry that explains to the leading controller why no node announces the Service. Returns null if the
+   * Service is announced or another speaker reports the reason.
    */
   findNotAnnouncedReason(
     service: string,

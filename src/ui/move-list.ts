@@ -9,8 +9,9 @@ const MAX_RECENT_MOVES = 3
 const RECENT_MOVE_AGE_MS = 600_000
 
 /**
- * Renders which node began to announce which Service, newest first, and only for the selected Service, address or node.
- * Events can be lost and report no withdrawals, so the list names neither a previous node nor a duration.
+ * Renders which node began to announce which Service, newest first. If a Service, an address or a node is selected,
+ * only its moves are listed. The list is built from Events, which can be lost and do not report withdrawals. It
+ * therefore names neither a previous node nor a duration.
  */
 export function renderMoveList(
   moves: readonly AnnouncerChangeRow[] | null,

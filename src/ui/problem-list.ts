@@ -22,7 +22,10 @@ const SELECTION_KINDS = new Map(
   Object.entries({ Service: 'service', Node: 'node', BGPPeer: 'peer', IPAddressPool: 'pool' }),
 )
 
-/** Renders findings, errors first. As in `explain`, a `remediation` from a dry run replaces the errors' commands. */
+/**
+ * Renders findings, errors first. If a dry run has produced a `remediation`, it is shown instead of the commands of the
+ * errors, as in `explain`.
+ */
 export function renderProblemList(
   findings: readonly Finding[],
   codeDocs: CodeDocs,

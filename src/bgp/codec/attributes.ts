@@ -62,8 +62,9 @@ export function decodePathAttributes(
 }
 
 /**
- * Yields the raw attributes of the field. A truncated attribute ends the iteration, but the field length still locates
- * the NLRI (RFC 7606 §4).
+ * Yields the raw attributes of the path attributes field. A truncated attribute ends the iteration and adds a
+ * treat-as-withdraw error to `errors`. The session need not be reset, because the length of the field still shows where
+ * the NLRI begins (RFC 7606 §4).
  */
 function* splitAttributes(bytes: Uint8Array, errors: UpdateErrorCollector): Generator<RawAttribute> {
   for (let at = 0; at < bytes.length; ) {

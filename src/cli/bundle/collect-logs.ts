@@ -20,8 +20,8 @@ const MAX_CONCURRENT_LOGS = 16
 type LogSource = Readonly<{ namespace: string; pod: string; container: string; previous: boolean; rank: number }>
 
 /**
- * Returns the logs by their path in the archive, not yet scrubbed. If there are too many, those of controllers and of
- * containers that are not ready or have restarted are preferred.
+ * Returns the logs by their path in the archive, not yet scrubbed. If there are too many logs, the logs of controllers
+ * are preferred, as are the logs of containers that are not ready or have restarted.
  */
 export async function collectLogs(
   source: BundleSource,

@@ -10,7 +10,10 @@ export const REDACTED = '<redacted>'
 
 /** Longer strings are cut at a space, so that no part of a secret remains. */
 const MAX_STRING_CHARS = 8192
-/** A message quotes at most this many characters of a value, so that prefix alone must be recognized as the value. */
+/**
+ * A message quotes at most this many characters of a value. The scrubber must therefore also recognize a secret that is
+ * cut off at this length.
+ */
 const QUOTED_CHARS = 60
 /** Secrets are indexed by this many characters, so shorter ones are not searched for. */
 const PREFIX_CHARS = 4
@@ -75,7 +78,8 @@ export class Scrubber {
 
   /**
    * Stops searching for the secrets that occur in `name`, which the bundle shows anyway. Many sharing keys equal the
-   * name or the address of their Service, and replacing that would both reveal the key and garble the bundle.
+   * name or the address of their Service. Replacing that name or address everywhere would garble the bundle, and would
+   * also reveal what the key is.
    */
   addPublicName(name: string): void {
     for (let at = 0; at < name.length; at++) {
@@ -263,7 +267,8 @@ function replaceMatches(text: string, matches: readonly SecretMatch[]): string {
 
 /**
  * Returns whether a value is unlikely to occur in text by chance. A short word, such as the sharing key `shared`, is
- * replaced only where the context marks it, because a gap in a known message would give it away.
+ * replaced only where the context marks it as a secret. If the word were also replaced in a well-known message, a
+ * reader could infer the secret from the missing word.
  */
 function isDistinctive(value: string): boolean {
   const occursInReplacements = /^<?(?:sharing-?|redacted)(?:-?key)?(?:-\d*)?>?$/.test(value)

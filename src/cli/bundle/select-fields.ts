@@ -25,7 +25,10 @@ type FieldTree = Map<string, FieldTree>
 const FIELD_TREES = new Map(
   Object.entries(ALLOWED_FIELDS).map(([kind, paths]) => [kind, buildFieldTree([...METADATA_FIELDS, ...paths])]),
 )
-/** Matches keys that are meant for us, also if they are misspelled. Such a key is shown without its value. */
+/**
+ * Matches label and annotation keys with a MetalLB prefix such as `metallb.io/`, even if the prefix is misspelled. A
+ * matching key that is not on the allowlist is shown without its value.
+ */
 const OWN_KEY_PATTERN = /^(?:[a-z]+\.)?met[a-z]{0,3}l-?b[a-z.]{0,16}\//
 const SECRET_WORD_PATTERN = /pass|token|secret|key|auth|credential/i
 

@@ -10,7 +10,10 @@ import { createUsageError } from '../exit-codes-and-output.ts'
 
 const FILE_MODE = 0o600
 
-/** Throws a usage error if no archive can be written to `file`. Renaming onto a device or a link would replace it. */
+/**
+ * Throws a usage error if no archive can be written to `file`. An existing `file` must be a regular file. The archive
+ * is renamed into place, which would replace a device or a symbolic link.
+ */
 export function validateArchivePath(file: string): void {
   if (file === '' || file === '-') throw createUsageError('--bundle must name a file, such as metallb-support.tar.gz')
 

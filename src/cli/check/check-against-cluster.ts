@@ -22,8 +22,8 @@ export function checkAgainstCluster(
 ): readonly Problem[] {
   if (options.compatibility) return findCausedProblems(files, live, options)
 
-  // The controller's setting is unknown, so a problem is certain only if it exists with and without compatibility
-  // modes.
+  // The controller's --compatibility setting is unknown. A problem is therefore certain only if it occurs both with and
+  // without compatibility modes.
   const withoutModes = findCausedProblems(files, live, options)
   const withModes = findCausedProblems(files, live, { ...options, compatibility: COMPATIBILITY_MODES })
   const keysWithModes = new Set(withModes.map(getProblemKey))

@@ -113,7 +113,10 @@ export function collectProblems(
   return deduplicate([...fileProblems, ...objectProblems]).toSorted(compareByPosition)
 }
 
-/** Sorts the Services that have an address first, so that a conflict is reported on the Service that requests it. */
+/**
+ * Sorts the Services that already have an address first. A conflict is then reported on the Service that only requests
+ * the address, and not on the Service that holds it.
+ */
 function compareAssignedFirst(a: Service, b: Service): number {
   const isAAssigned = a.ingress.length > 0
   const isBAssigned = b.ingress.length > 0
@@ -136,8 +139,8 @@ function listTakenAddresses({ model }: LintContext['draft'], services: readonly 
   const assigned = services.map((service) => withKnownAddresses(service, allocations))
 
   return listInfrastructureAddresses(buildExcludedAddresses(model), assigned).filter(({ isShareable, isDedicated }) => {
-    // On a single server, the node's own address may be offered in a pool that is dedicated to it, and that no other
-    // node announces. A Service then gets that address on purpose, without having to request it.
+    // On a single server, a dedicated pool may offer the node's own address, provided that no other node announces the
+    // pool. A Service is then meant to get that address, even if the Service does not request it.
     const isMeantForService = isShareable && isDedicated && services.length > 0
     return !isMeantForService
   })

@@ -15,7 +15,8 @@ import { buildOtherClassAllocationTable } from './unsatisfiable-address-requests
 
 /**
  * Returns the Services with the IP families that the cluster gives them. If the cluster's families are unknown, each
- * Service gets the families that it needs. `guessed` then has the keys of the Services that need more than the default.
+ * Service gets the families that it needs. `guessed` then has the keys of the Services whose families differ from the
+ * default.
  */
 export function resolveIpFamilies(
   context: LintContext,

@@ -68,7 +68,8 @@ export function* checkAddressRequests(subject: LintContext): Generator<Problem> 
       yield buildLintWarning(object, { field: formatFieldPath(['metadata', 'annotations', key]), code, message })
     }
 
-    // A Service whose request fails claims no address, unless it only waits for its AddressReservation to get one.
+    // A Service whose request fails claims no address. The exception is a Service whose AddressReservation has no
+    // address yet: that Service claims the reservation's future address.
     const request = parseAllocationRequest(service, allocations ?? undefined)
     const requestedIps = error ? listUnallocatedReservation(request, error) : listRequestedIps(request, allocations)
     yield* checkDuplicateRequests({ ...request, requestedIps }, object, usages)
@@ -179,8 +180,8 @@ function findAnnotationField({ annotations }: Service, name: ServiceAnnotationNa
 }
 
 /**
- * Returns the addresses that the Service requests or holds, excluding those that are being moved from it to another
- * Service.
+ * Returns the addresses that the Service requests or holds. Omits any address that is being moved from this Service to
+ * another Service.
  */
 function listRequestedIps(
   { service, requested }: AllocationRequest,

@@ -34,9 +34,12 @@ const CLUSTER_ROLE_BINDINGS = defineClusterResource<Json<V1ClusterRoleBinding>>(
 )
 
 /**
- * Returns the namespace of the installation. `override` is the value of `--metallb-namespace`. A namespace into which
- * the user may not look is accepted, so that the command's own requests name the missing permission. Throws an
- * OperationalError with code `notInstalled`, or a KubeError.
+ * Returns the namespace of the installation. `override` is the value of `--metallb-namespace`.
+ *
+ * The likeliest candidate is accepted even if the user may not read that namespace. The command's own requests then
+ * fail with an error that names the missing permission.
+ *
+ * Throws an OperationalError with code `notInstalled`, or a KubeError.
  */
 export async function findMetallbNamespace(cluster: Cluster, clock: Clock, override?: string): Promise<string> {
   const rejected = new Map<string, NamespaceState>()

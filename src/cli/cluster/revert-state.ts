@@ -16,8 +16,8 @@ export function hasOnDeleteStrategy(daemonSet: Json<V1DaemonSet>): boolean {
 }
 
 /**
- * Returns whether a revert has changed the speaker DaemonSet and has not finished. The annotation alone does not show
- * that, because it outlasts a failed Helm upgrade and a return to metallb-ts.
+ * Returns whether a revert to MetalLB has changed the speaker DaemonSet and has not finished. The revert annotation
+ * alone is not enough evidence, because it remains after a failed Helm upgrade and after a return to metallb-ts.
  */
 export function isRevertInProgress(daemonSet: Json<V1DaemonSet>): boolean {
   return hasOnDeleteStrategy(daemonSet) && Boolean(daemonSet.metadata?.annotations?.[REVERT_ANNOTATION])

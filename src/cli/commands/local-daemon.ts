@@ -40,8 +40,8 @@ export function findLocalRunDirectory(command: Command, component: string): stri
 function hasDefaultSocket(component: string): boolean {
   if (existsSync(`${DEFAULT_RUN_DIRECTORY}/${component}.sock`)) return true
 
-  // A daemon falls back to an abstract socket if its run directory is not writable, as with MetalLB's manifests.
-  // KUBECONFIG shows that the user means a cluster, so an abstract socket does not count then.
+  // A daemon falls back to an abstract socket if its run directory is not writable, as with MetalLB's manifests. The
+  // abstract socket is ignored if KUBECONFIG is set, because the user then intends to query a cluster.
   if (process.env['KUBECONFIG'] || !existsSync(UNIX_SOCKET_TABLE)) return false
 
   // The table shows each NUL byte of an abstract name as @, including any padding at its end.

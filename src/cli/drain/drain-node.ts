@@ -27,7 +27,10 @@ export type DrainRequest = Readonly<{
   signal: AbortSignal
 }>
 
-/** A drain that the speaker has not confirmed. With `crdOutdated`, the API server drops the speaker's report. */
+/**
+ * A drain that the speaker has not confirmed. `crdOutdated` means that the installed CRD is too old, so the API server
+ * drops the speaker's drain report.
+ */
 export type UnconfirmedDrain = Readonly<{ outcome: 'timeout' | 'interrupted' | 'crdOutdated' }>
 export type DrainResult =
   | Readonly<{ outcome: 'drained'; report: DrainReport; handovers: readonly Handover[] }>

@@ -86,9 +86,11 @@ export function evaluateHandovers({ report, before, others, service }: HandoverI
     [...before, ...listed].map((announcement) => [formatAnnouncement(announcement), announcement]),
   )
 
-  // The speaker counts all announcements that stay, but lists only the first ones. If it has left out 20, and exactly
-  // 20 are neither listed nor taken over, those are the ones that stay. The count covers the whole node, so it says
-  // nothing about a single Service.
+  // The speaker's report counts all announcements that stay on the node, but lists only the first ones. The unlisted
+  // ones can sometimes be inferred. Suppose that the list leaves out 20, and that exactly 20 announcements are neither
+  // listed nor taken over by another node. These 20 must then be the ones that stay.
+  //
+  // The count covers the whole node, so this inference is not made for a single Service.
   const unexplained = [...announcements.keys()].filter((key) => !staying.has(key) && !successors.has(key))
   const unlistedCount = report.remaining - listed.length
   if (service === undefined && unexplained.length === unlistedCount) {

@@ -40,7 +40,8 @@ export function renderExplanation(
 function renderHeadline(response: ExplainResponse, { width, paint }: TerminalLayout): readonly string[] {
   const { kind, name, summary, isUnhealthy, code, since, at } = response
 
-  // For a healthy Service, `since` is the age of its address, which would read as the duration of the last clause.
+  // The duration is omitted for a healthy Service. `since` then gives the age of its address, but a reader would take
+  // it for the duration of the state in the headline.
   const isHealthy = code === null && !isUnhealthy
   const duration = since === null || isHealthy ? '' : ` (for ${formatApproximateAge(since, Date.parse(at))})`
 
@@ -85,7 +86,8 @@ function condenseSteps({ steps, findings, code, symptom }: ExplainResponse): rea
     if (findingCodes.has(restates)) return { ...fact, text: formatProblemReference(restates) }
     if (restates !== summaryCode) return fact
 
-    // The problem of the summary has no finding of its own. Any errors among the findings are its root causes.
+    // The fact restates the problem in the summary, and that problem has no finding of its own. If the findings include
+    // errors, these errors are the root causes, so the fact refers to them.
     return { ...fact, text: errorCodes === '' ? 'see the summary above' : formatProblemReference(errorCodes) }
   }
 

@@ -92,7 +92,8 @@ export function buildTenantExplanation(name: string, view: TenantView, nowMs: nu
     isAnnouncedWithoutEndpoints({
       annotations: view.service.metadata?.annotations ?? {},
       externalTrafficPolicy: view.service.spec?.externalTrafficPolicy === 'Local' ? 'Local' : 'Cluster',
-      // A tenant cannot read --compatibility. If it is off, the Service's condition reports the missing endpoints.
+      // A tenant cannot read the --compatibility flag, so the kube-vip mode is assumed to be on. If the mode is in fact
+      // off, the Service's condition still reports the missing endpoints.
       compatibility: ['kube-vip'],
     })
 

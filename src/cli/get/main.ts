@@ -39,8 +39,8 @@ type Query = Readonly<{ kind: Kind; namespace: string; name: string }>
 /** The selected rows, with the name of each, and a function that renders them. */
 type Listing = Readonly<{ items: readonly unknown[]; names: readonly string[]; render(options: TableOptions): string }>
 /**
- * `isUnapplied` says that the named pool or peer exists. It matters only if the listing has no row for that object,
- * which means that an error keeps the object out of the configuration.
+ * `isUnapplied` is true if the named pool or peer exists in the cluster. The field is used only if the listing has no
+ * row for that object. An object that exists but has no row is left out of the configuration because of an error.
  */
 type Result = Readonly<{ listing: Listing; warnings: readonly string[]; status: number; isUnapplied?: boolean }>
 
@@ -55,7 +55,8 @@ const CONFIG_KINDS: Partial<Record<Kind, string>> = { pool: 'IPAddressPool', pee
 /** What a viewer lists for each kind. A viewer gets the BGPPeers themselves from the controller's report. */
 const PRIMARY_RESOURCES = { pool: IP_ADDRESS_POOLS, node: NODES, peer: BGP_SESSION_STATES }
 /**
- * The inputs of each kind. Without the `rows` inputs there is no table. Without `cells`, some cells are less precise.
+ * The inputs from which the table of each kind is built. If an input in `rows` is unreadable, no table can be shown. If
+ * an input in `cells` is unreadable, some cells are less precise.
  */
 const INPUTS: Readonly<Record<Kind, Readonly<Record<'rows' | 'cells', readonly DiagnosticInput[]>>>> = {
   service: { rows: [], cells: ['ServiceL2Status', 'ServiceBGPStatus', 'Node', 'ConfigurationState'] },
@@ -153,7 +154,8 @@ async function readListing(cluster: Cluster, clock: Clock, query: Query): Promis
   } catch (error) {
     if (!isForbidden(error)) throw error
     if (query.kind !== 'service') {
-      // If the requested objects are forbidden too, this request throws, so that the error names their permission.
+      // Try to list the kind that the user asked for. If that kind is forbidden too, this request throws, and its error
+      // names the more relevant permission.
       const namespace = query.kind === 'node' ? {} : { namespace: await cluster.findMetallbNamespace() }
       await listObjects<unknown>(cluster.api, PRIMARY_RESOURCES[query.kind], namespace)
       throw error

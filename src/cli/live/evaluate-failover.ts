@@ -4,8 +4,9 @@ import type { TcpProbeResult } from '../../diagnostics/tcp-probe-result.ts'
 import type { DrainReport, Handover } from '../drain/handover.ts'
 
 /**
- * The outcome of one client's probe. `node` is null for the command of `--client`. `latestStartMs` is the time, on the
- * CLI's monotonic clock, by which the probe must have started, given the arrival time of its result.
+ * The outcome of one client's probe. `node` is null for the command of `--client`. `latestStartMs` is the latest time
+ * at which the probe can have started, on the CLI's monotonic clock. It is derived from the time at which the result
+ * arrived.
  */
 export type ProbeOutcome = Readonly<
   { node: string | null } & ({ result: TcpProbeResult; latestStartMs: number } | { error: string })

@@ -41,7 +41,10 @@ export type FailoverTestOptions = Readonly<{ limit: number; client?: string; dry
 /** `node` is the node to drain. */
 type TestPlan = Readonly<{ target: ProbeTarget; node: string; clients: readonly ProbeClient[]; signal: AbortSignal }>
 
-/** Time for the probes to start before the drain does. The probes outlast this time and the drain's timeout. */
+/**
+ * Delay between the start of the probes and the start of the drain. The probes run for longer than this delay plus the
+ * drain's timeout.
+ */
 const PROBE_LEAD_MS = 5000
 const DRAIN_TIMEOUT_MS = 15_000
 const PROBE_SECONDS = 25
@@ -236,8 +239,8 @@ async function drainTemporarily(
     }
     return drain
   } finally {
-    // The annotation of this test begins with its reason. Null means that the annotation is gone or cannot be read. In
-    // the second case, it is most likely still that of this test.
+    // The drain annotation that this test sets begins with DRAIN_REASON. Null means that the annotation is gone or
+    // cannot be read. An unreadable annotation is most likely still the one that this test set.
     const annotation = await readDrainAnnotation(cluster, node).catch(() => null)
     const isOwnDrain = annotation === null || annotation.startsWith(`${DRAIN_REASON}, `)
     if (isOwnDrain) await undrainWithRetries(context, cluster, node)

@@ -9,8 +9,9 @@ import type { Move } from './move-request.ts'
 import { findMoveStage, listHeldAddresses, type MoveStage } from './plan-move.ts'
 
 /**
- * `cancelled` means that the reservation is as it was before the request. `overtaken` means the same, but the
- * controller had already given the address to the target. In the other cases nothing was written.
+ * `cancelled` means that the reservation was restored to its state before the request. `overtaken` means that the
+ * reservation was restored too late: the controller had already given the address to the target. With any other
+ * outcome, nothing was written.
  */
 export type CancelOutcome = 'cancelled' | 'overtaken' | Exclude<MoveStage['stage'], 'requested'>
 

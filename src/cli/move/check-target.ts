@@ -43,7 +43,10 @@ export function checkTarget(input: TargetCheckInput): TargetCheckResult {
   return { problems, warnings: listWarnings(input) }
 }
 
-/** Returns the IP families that clients use. If the source has no address, the addresses kept for it decide. */
+/**
+ * Returns the IP families that clients use, which are the families of the source's addresses. If the source has no
+ * address, the addresses that are retained or reserved for it are used instead.
+ */
 function listUsedFamilies({ source, addresses }: TargetCheckInput): readonly string[] {
   const inUse = listServiceAddresses(source)
   const clientFacing = inUse.length > 0 ? inUse : addresses

@@ -88,7 +88,8 @@ async function submitMove(run: MoveRun): Promise<number | Readonly<{ request: Mo
   const { request, stage } = plan
   const wasRequestedEarlier = stage !== 'none'
 
-  // Once the move has started, the source may have lost the address, and refusing would only prolong the outage.
+  // The target is not checked once the move has started. The source may have lost the address by then, so refusing the
+  // move would only prolong the outage.
   if (stage !== 'started') {
     const isApproved = await approveTarget(run, state, request)
     if (!isApproved) {

@@ -56,7 +56,8 @@ export function findMoveStage({ from, to, source, target, reservations }: MoveSt
 
   const hasAddress = (service: Json<V1Service> | null) => listHeldAddresses(service, reservation.addresses).length > 0
   if (hasAddress(target) && !hasAddress(source)) return { stage: 'completed', reservation }
-  // The reservation records the move as completed, yet the target is not the only holder: it was reverted later.
+  // The reservation records the move as completed, but the target is not the only holder of the address. The move must
+  // have been reverted afterwards.
   if (!hasPendingMove(reservation)) return { stage: 'none' }
 
   const hasSourceLostAddress = source !== null && !hasAddress(source) && readUndoRecord(reservation).sourceHadAddress
@@ -81,8 +82,9 @@ export function planMove(state: MoveState): MovePlan {
 }
 
 /**
- * Plans a move that has not been requested yet. The source's addresses are those that it has, or else those that are
- * retained or reserved for it. If a reservation already covers them, the request goes into it instead of a new one.
+ * Plans a move that has not been requested yet. The move covers the addresses that the source has. If the source has
+ * none, the move covers the addresses that are retained or reserved for the source. If a reservation for these
+ * addresses exists, the request is written to that reservation instead of a new one.
  */
 function planNewMove({ from, to, source, reservations }: MoveState): MovePlan {
   const inUse = listServiceAddresses(source)
@@ -95,7 +97,8 @@ function planNewMove({ from, to, source, reservations }: MoveState): MovePlan {
     addresses.some((address) => sourceAddresses.includes(address))
   const existing = reservations.find(reservesSourceAddress) ?? null
   if (existing && hasPendingMove(existing)) {
-    // If the source is the target of the reservation's move, that move has given it the address and is over.
+    // The reservation still requests an earlier move. That move is over if its target is the source of the new move and
+    // already has an address.
     const isOver = existing.service === from && inUse.length > 0
     if (!isOver) return { type: 'otherMovePending', reservation: existing }
   }
@@ -109,7 +112,10 @@ function planNewMove({ from, to, source, reservations }: MoveState): MovePlan {
   return { type: 'write', stage: 'none', request: { from, to, addresses, existing, undo } }
 }
 
-/** Returns the Service that has a reservation's addresses, or else the one for which they are retained or reserved. */
+/**
+ * Returns the Service that holds a reservation's addresses. If no Service holds them, returns the Service for which
+ * they are retained or reserved.
+ */
 function getHolder({ object, service }: StoredReservation): string {
   return (object.status?.service ?? '') || service
 }

@@ -42,7 +42,8 @@ export async function runNodePeers(context: CommandContext, options: NodePeersOp
   } catch (error) {
     if (!(error instanceof LiveApiError)) throw error
 
-    // The speaker cannot be queried, so fall back to the BGPSessionStates. A node without any may be a mistyped name.
+    // The speaker cannot be queried, so fall back to the BGPSessionStates. If the node has no BGPSessionState, the user
+    // may have mistyped its name.
     const namespace = await cluster.findMetallbNamespace()
     const sessionStates = await listObjects(cluster.api, BGP_SESSION_STATES, { namespace })
     const sessions = sessionStates.flatMap(parseSessionRow)

@@ -151,8 +151,8 @@ export class AnnouncementSimulator {
   }
 
   /**
-   * Returns why no node announces a Service, as a cluster would report it. If the manifests lack the objects that are
-   * needed to tell, it returns their kind: `Nodes` or `EndpointSlices`. Returns null if there is no configuration, or
+   * Returns why no node announces a Service, as a cluster would report it. Returns `Nodes` or `EndpointSlices` if the
+   * answer depends on objects of that kind and the manifests lack them. Returns null if there is no configuration, or
    * if only the fleet controller's decision is missing.
    */
   explainNotAnnounced(assigned: SimulatedService): NotAnnouncedStatus | 'Nodes' | 'EndpointSlices' | null {
@@ -171,7 +171,8 @@ export class AnnouncementSimulator {
       checkServiceHasAdvertisement(service, clusterState) ?? checkAnyNodeAnnounces(service, endpoints, clusterState)
     if (!status) return areEndpointsKnown ? null : 'EndpointSlices'
 
-    // With an advertisement and endpoints, the reason lies with the nodes, and without Nodes those are made up.
+    // If the Service has an advertisement and endpoints, the reason must lie with the nodes. If the manifests contain
+    // no Nodes, the simulated nodes are made up, so the reason cannot be trusted.
     const isServed = endpoints.some(({ canServe }) => canServe) || isAnnouncedWithoutEndpoints(service)
     if (!this.#hasNodes && this.hasAdvertisement(assigned) && isServed) return 'Nodes'
 
@@ -197,8 +198,8 @@ export class AnnouncementSimulator {
     for (const group of this.#groups) {
       let groupPlan: BgpPlan | undefined
       for (const node of group) {
-        // Otherwise equivalent nodes may differ in their endpoints. That matters under the Local traffic policy, and if
-        // other Services share the address.
+        // The nodes of a group are equivalent, except that they may host different endpoints. The endpoints affect a
+        // node's plan if the traffic policy is Local, or if other Services share the address.
         const hasOwnPlan = sharesAddress || (isLocal && nodesWithEndpoints.has(node))
         if (hasOwnPlan) {
           plans.set(node, planOn(node))

@@ -128,7 +128,10 @@ function listAdvertised({ services, announcements }: AssumptionInput): readonly 
   return services.filter((assigned) => announcements.hasAdvertisement(assigned))
 }
 
-/** Without an IPv6 pool, IPv4 is the only family with which a Service can get an address, so it is no guess. */
+/**
+ * Lists the Services whose IP family is a guess. Returns none if there is no IPv6 pool, because a Service can then get
+ * only an IPv4 address.
+ */
 function findServicesWithOpenFamilies({ cluster, model, services }: AssumptionInput): readonly string[] {
   if (!hasIpv6Pool(model?.pools ?? [])) return []
 
@@ -140,7 +143,8 @@ function findServicesWithOpenFamilies({ cluster, model, services }: AssumptionIn
 }
 
 /**
- * Lists the objects that refer to a missing object. An error is transient if creating another object can resolve it.
+ * Lists the objects that refer to a missing object. A configuration error counts if it is marked `transient`, which
+ * means that creating another object can resolve it.
  */
 function findDanglingReferences({ problems, services }: AssumptionInput): readonly string[] {
   const transientErrors = problems.filter(({ transient, severity }) => transient && severity === 'error')

@@ -54,7 +54,8 @@ export function applyManifests(
     problems.set(key, [...earlier, ...found])
   }
 
-  // A new manifest replaces the problems of the object's earlier one. If it is invalid, its valid parts are kept.
+  // A new manifest discards the problems of the object's earlier manifest. If the new manifest is invalid, its valid
+  // parts are kept.
   for (const { key, rest: validParts } of from.entries) {
     problems.delete(key)
     if (validParts) partialObjects.set(key, validParts)

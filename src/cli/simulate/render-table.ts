@@ -69,8 +69,8 @@ function formatCause(label: string, code: string, message: string): string[] {
 }
 
 /**
- * Formats a pool's usage as `N of M`. A capacity of the maximum int64 stands for an IPv6 pool that is at least that
- * large.
+ * Formats a pool's usage as `N of M`. The capacity is capped at the maximum int64, so that value stands for any IPv6
+ * pool of this size or larger.
  */
 function formatPoolUsage(assigned: bigint, available: bigint): string {
   const capacity = assigned + available

@@ -143,7 +143,10 @@ export function simulate(steps: readonly SimulationStep[], settings: SimulationS
   }
 }
 
-/** Omits the problems of the configuration that a flag settles, or that an unrendered template may have caused. */
+/**
+ * Omits the configuration problems that do not apply to the simulation. These are the warning that --ignore-exclude-lb
+ * makes obsolete, and the warnings that an unrendered template may have caused.
+ */
 function omitInapplicableProblems(
   problems: readonly Problem[],
   { documentProblems }: SimulatedCluster,

@@ -121,7 +121,7 @@ function resolveBgpObjects({ namespace, objects, report, hasLeader, failures }: 
 
   const peers = objects.peers ?? reportedPeers
 
-  // The report covers a Secret if its own BGPPeers refer to all the keys that `peers` need from that Secret.
+  // The report covers a Secret if the BGPPeers in the report refer to every key that `peers` need from that Secret.
   const coveredKeysBySecret = listPasswordSecretKeys(currentCopies ? reportedPeers : [])
   const neededKeysBySecret = listPasswordSecretKeys(peers)
   const unknownSecrets = [...neededKeysBySecret]
@@ -141,7 +141,8 @@ function revisePeerFailure(
   { reasons, missingCrds }: ReadFailures,
   { hasCurrentCopies, hasLeader }: Readonly<{ hasCurrentCopies: boolean; hasLeader: boolean }>,
 ): void {
-  // The controller keeps the last BGPPeers while their CRD is missing, so its report does not make up for the CRD.
+  // A missing BGPPeer CRD remains a failure even if the report has copies of the BGPPeers. The controller keeps its
+  // last BGPPeers while the CRD is missing, so the copies do not prove that the BGPPeers still exist.
   if (missingCrds.has(`${BGP_PEERS.plural}.${BGP_PEERS.group}`)) return
 
   if (hasCurrentCopies) {

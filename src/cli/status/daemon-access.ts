@@ -58,7 +58,8 @@ export function describeUnreportedSpeakers(
     .filter((pod) => isSpeakerPod(pod) && isDaemonSetPod(pod) && isRunning(pod))
     .filter((pod) => !isUpstreamSpeaker(pod))
 
-  // The speakers share one write rate limit, so a larger cluster gets more time. In a round, each one writes once.
+  // A larger cluster gets more time, because the speakers share one write rate limit. A round is the time in which each
+  // speaker can write once.
   const roundMs = (speakers.length * 1000) / MAX_SPEAKER_WRITES_PER_SECOND
   const graceMs = FIRST_REPORT_GRACE_MS + FIRST_REPORT_WRITE_ROUNDS * roundMs
 

@@ -8,7 +8,10 @@ import { readServerTimeMs } from '../../lib/kube-json.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { CONTROLLER_LEASE } from '../cluster/installation.ts'
 
-/** Time for a controller to start and acquire the Lease, and then again for publishing its first report. */
+/**
+ * Time that a controller gets to start and acquire the Lease. The new leader then gets the same time again to publish
+ * its first report.
+ */
 const HANDOVER_GRACE_MS = 20_000
 
 /**

@@ -39,9 +39,11 @@ export type ClusterReading = Readonly<{
 }>
 
 /**
- * `fresh` asks the leader for a fresh report; `{}` does so with the defaults. `service` is a Service whose endpoints
- * are read as well. A command that sets `reportsMissingCrds` shows missing CRDs as findings, and so gets neither an
- * error nor a warning for them.
+ * The options for reading a cluster. If `fresh` is set, the leader is asked for a fresh report; pass `{}` for the
+ * defaults. If `service` is set, the endpoints of that Service are read as well.
+ *
+ * A command sets `reportsMissingCrds` if it shows missing CRDs as findings. A missing CRD then causes neither an error
+ * nor a warning.
  */
 export type ReadOptions = Readonly<{
   fresh?: FreshReportRequest
@@ -159,7 +161,7 @@ export function dropOutdatedPods(
   return { ...controller, report: { ...report, backends } }
 }
 
-/** Returns the warnings that apply. Each entry below is a message if its problem exists, and otherwise no string. */
+/** Returns the warnings about the leader, its report, its version and the last valid configuration. */
 function listWarnings({ missingLeader, report }: ControllerState, failures: ReadFailures): readonly string[] {
   const { Lease: leaseProblem, ControllerReport: reportProblem, LastGoodConfig: lastGoodProblem } = failures.reasons
   const reportConsequence = report
@@ -178,8 +180,8 @@ function listWarnings({ missingLeader, report }: ControllerState, failures: Read
 /** Builds the `status` response. Its `version` is that of the controller, if known. */
 export async function buildClusterStatus({ sources, controller }: ClusterReading): Promise<StatusResponse> {
   const status = await buildStatusResponse(sources)
-  // Only the CLI reads these three inputs, so the reasons why they are unreadable are not yet among the unchecked
-  // items.
+  // The reasons why these three inputs are unreadable must be added to `unchecked` here. Only the CLI reads these
+  // inputs, so `buildStatusResponse` does not list them.
   const { Lease, GlobalService, LastGoodConfig } = sources.view.unreadable ?? {}
   const unchecked = [Lease, ...status.unchecked, GlobalService, LastGoodConfig].flatMap((reason) => reason ?? [])
 

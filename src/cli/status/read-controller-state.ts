@@ -81,8 +81,8 @@ export async function readControllerState(
   const isHandover =
     isLeaseKnown && !isReportFromLeader && (await isLeaderChanging(cluster, { hasLeader: leader !== null, nowMs }))
 
-  // During a handover, the former leader's report stays valid and the lack of a leader is no problem. The report's
-  // author is therefore compared with the leader only once it is settled who leads.
+  // The author of the report is compared with the leader only once it is settled who leads. During a handover, the
+  // former leader's report stays valid, and a missing leader is not a problem.
   const isLeaderSettled = isLeaseKnown && !isHandover
   const problem = checkReport(report, { nowMs, publishedMs, ...(isLeaderSettled && { leader }) })
   if (problem !== null) failures.reasons.ControllerReport ??= problem

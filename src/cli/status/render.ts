@@ -36,7 +36,10 @@ import { renderSections, type StatusSection } from '../render-status-sections.ts
 import { type TerminalLayout, wrapText } from '../terminal.ts'
 
 const BAR_WIDTH_COLUMNS = 20
-/** Maximum number of GlobalServices, of reserved or retained addresses, and of references to other sections. */
+/**
+ * Maximum number of rows shown in each of these lists: GlobalServices, reserved or retained addresses, and references
+ * to other sections.
+ */
 const MAX_LISTED_ROWS = 8
 
 /** A section without its items, which are filled in from the findings whose group matches the title. */
@@ -44,7 +47,7 @@ type SectionSummary = Omit<StatusSection, 'items'>
 
 /**
  * Renders the output of `metallb status`, and returns it with the exit status. Control characters in text from the
- * cluster are escaped. `verbose` adds the limits of the checks. `warnings` follow the verdict.
+ * cluster are escaped. `verbose` adds the section NEVER CHECKED. `warnings` are printed after the verdict.
  */
 export function renderClusterStatus(
   response: StatusResponse,

@@ -132,8 +132,10 @@ function formatDeletion({ resource, namespace, name }: Deletion): string {
 
 /**
  * Carries out the plan and waits until the deleted objects are gone. Throws an OperationalError with code
- * `deletionPending` after `timeoutMs`. The Services come first and the CRDs last, so that a run that is interrupted
- * finds the rest when it is repeated.
+ * `deletionPending` after `timeoutMs`.
+ *
+ * The Services are cleaned first and the CRDs are deleted last. With this order, a second run can find what an
+ * interrupted run has left.
  */
 async function execute(
   { io, clock, formatCommand }: CommandContext,

@@ -54,8 +54,8 @@ export const NODE_ANNOTATIONS = [DRAIN_ANNOTATION, FAILBACK_ANNOTATION, ACKNOWLE
 
 const OWN_RESOURCES = [ADDRESS_RESERVATIONS, GLOBAL_SERVICES, BGP_SESSION_STATES]
 /**
- * MetalLB has these resources too. The pools come last, because a repeated run needs their CRD to tell whether the
- * shared CRDs are ours or MetalLB's.
+ * The resources that both metallb-ts and MetalLB define. The CRD of the pools is deleted last. If a run is interrupted,
+ * the next run needs that CRD to tell whether the shared CRDs are ours or MetalLB's.
  */
 const SHARED_RESOURCES = [
   SERVICE_L2_STATUSES,
@@ -182,7 +182,8 @@ async function findCrds(api: KubeApi) {
 }
 
 /**
- * Returns whether a CRD is MetalLB's IPAddressPool CRD. Ours has no labels to tell by, but only ours has `retainFor`.
+ * Returns whether a CRD is MetalLB's IPAddressPool CRD. Our CRD has no identifying labels, but only our CRD has the
+ * field `retainFor`.
  */
 function isMetallbCrd(crd: Json<V1CustomResourceDefinition>): boolean {
   if (crd.metadata?.name !== getCrdName(IP_ADDRESS_POOLS)) return false

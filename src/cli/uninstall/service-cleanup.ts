@@ -50,8 +50,9 @@ export function planServiceCleanup(service: Json<V1Service>, hasReplacedMetallb:
 }
 
 /**
- * Returns whether the addresses in a Service's status are ours to remove. The field managers that wrote them decide
- * (`metadata.managedFields`), and a single one of another program rules it out.
+ * Returns whether the addresses in a Service's status are ours to remove. This depends on the field managers that wrote
+ * the addresses (`metadata.managedFields`). The addresses are not ours if any of these field managers belongs to
+ * another program.
  */
 function areAddressesOurs(service: Json<V1Service>, hasReplacedMetallb: boolean): boolean {
   const writers = listAddressWriters(service)
@@ -60,8 +61,9 @@ function areAddressesOurs(service: Json<V1Service>, hasReplacedMetallb: boolean)
   if (!writers.every(isOurWriter)) return false
   if (writers.includes(OUR_MANAGER)) return true
 
-  // What remains is weak evidence: the name of MetalLB's field manager is common, and managedFields may be missing. So
-  // the Service must also have a pool annotation.
+  // Either only MetalLB's field manager wrote the addresses, or managedFields are missing. Both are weak evidence,
+  // because other programs may use the same field manager name as MetalLB. The Service must therefore also have a pool
+  // annotation.
   const annotations = service.metadata?.annotations ?? {}
   const hasPoolAnnotation = POOL_ANNOTATIONS.some((key) => key in annotations)
   return hasPoolAnnotation && (writers.length > 0 || hasReplacedMetallb)

@@ -137,8 +137,8 @@ function listStaleConfigParts(
   return staleParts.flatMap((stale) => {
     const { part, nodes, hasFallback } = stale
 
-    // Without a peer's password, the last valid configuration cannot be rebuilt here, but running speakers still have
-    // it.
+    // A speaker may have sessions although no fallback configuration is known here. The last valid BGP configuration
+    // cannot be rebuilt without a peer's password, but running speakers still have that configuration.
     const isStaleOn = (node: string) => nodes?.includes(node) ?? true
     const hasSessions = sessions.some(({ node, state }) => state === 'Established' && isStaleOn(node))
     const message =
@@ -232,7 +232,10 @@ function toPoolUsage(assigned: bigint, available: bigint, capacity: bigint): Poo
   return { used, total: total >= MAX_COUNT ? null : total, ...(unavailable > 0 && { unavailable }) }
 }
 
-/** Reports whether the cluster is so large that only one of the nodes that announce a Service by BGP may report it. */
+/**
+ * Reports whether the ServiceBGPStatus objects may be only a sample. In a large cluster, several nodes may announce a
+ * Service by BGP while only one of them writes a status object.
+ */
 export function mayBgpStatusesBeSampled({ services, nodes }: Pick<ClusterOverview, 'services' | 'nodes'>): boolean {
   // A speaker that samples keeps doing so until the number of objects is down to half of the limit.
   return services.length * nodes.length > MAX_PER_NODE_BGP_STATUSES / 2

@@ -28,7 +28,8 @@ export function findSilentNodes({ status, cluster }: ExplainContext): ReadonlyMa
         parseSpeakerFinding(state, 'speakerUnreachable')?.peerNodes?.includes(node),
       )
 
-      // A single reporter may itself be at fault. It is believed only if no other speaker could confirm its report.
+      // If only one speaker reports the node, that speaker may itself be at fault. Its report is believed only if there
+      // is no other live speaker that could confirm it.
       const hasSingleReporter = reports.length === 1
       const isConfirmed = !hasSingleReporter || liveNodes.size === 1
       const observation = isConfirmed
@@ -42,7 +43,10 @@ export function findSilentNodes({ status, cluster }: ExplainContext): ReadonlyMa
   return silentNodes
 }
 
-/** Builds the fact about a silent node. `consequence` completes the phrase "so …", and is claimed only if confirmed. */
+/**
+ * Builds the fact about a silent node. `consequence` is appended as ", so …", but only if the node's silence is
+ * confirmed.
+ */
 export function buildSilentNodeFact({ node, observation, isConfirmed }: SilentNode, consequence = ''): ExplainFact {
   if (!isConfirmed) return buildFact('note', observation, node)
   return buildFact('problem', consequence === '' ? observation : `${observation}, so ${consequence}`, node)

@@ -29,8 +29,8 @@ export function collectNonServiceAddresses(
   const services = Iterator.from(view.services.values()).map(({ service }) => service)
   return {
     taken: listInfrastructureAddresses(view.getExcludedAddresses(), services),
-    // A weak hint is left out, because it may come from a router with proxy ARP, which also replies for unused
-    // addresses.
+    // A weak hint comes from a host that replies for many addresses. Such a hint is left out, because a router with
+    // proxy ARP also replies for unused addresses.
     answered: [...view.getExcludedAddresses().values()].filter(
       ({ kind, isWeak }) => kind === 'controlPlane' || (kind === 'hint' && !isWeak),
     ),

@@ -26,9 +26,11 @@ import { type ClusterView, findLostNodes } from '../cluster-view.ts'
 import { buildAnnouncementPlannerInput } from './service-dry-run.ts'
 
 /**
- * Returns, by Service, the report from which the leader has built the Announced condition. As in the leader's
- * `findNotAnnouncedReason`, the configuration comes first, and only running speakers on reachable nodes count. If these
- * speakers disagree, the Service has no entry, because it is unknown which speaker the leader has believed.
+ * Returns, by Service, the report from which the leader has built the Announced condition. The selection follows the
+ * leader's `findNotAnnouncedReason`. A reason from the configuration takes precedence over the speakers' reports. Only
+ * running speakers on reachable nodes count.
+ *
+ * If these speakers disagree, the Service has no entry, because it is unknown which speaker the leader has believed.
  */
 export function selectNotAnnouncedEntries(
   view: ClusterView,

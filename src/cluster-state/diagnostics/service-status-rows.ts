@@ -31,7 +31,8 @@ const WHOLE_SERVICE_REASONS: ReadonlySet<FindingCode> = new Set([
 ])
 
 /**
- * The intended states, by reason of the Announced condition. They are no problem, so they must not hide a rejection.
+ * The states of Services that are unannounced on purpose, keyed by the reason of the Announced condition. These states
+ * are not problems. If the controller has rejected the Service's request, that rejection is shown instead.
  */
 const INTENDED_STATES = new Map<FindingCode, ServiceStatusRow['state']>([
   ['scaledToZero', 'ScaledToZero'],
@@ -52,8 +53,9 @@ export function buildServiceRows(view: ClusterView, announcers: AnnouncersByServ
 }
 
 /**
- * Builds the status row of a Service with its most severe problem. An address that another host uses is the most
- * severe, because the Service harms that host. This does not apply if another load balancer has written the address.
+ * Builds the status row of a Service with its most severe problem. The most severe problem is an address that another
+ * host uses, because the Service harms that host. This problem is not reported if another load balancer has written the
+ * address.
  */
 function buildCheckedServiceRow(
   entry: CachedService,
@@ -155,7 +157,10 @@ export function buildServiceRow(
   }
 }
 
-/** Returns the state of a Service that no node announces, or null if the rejection of its request matters more. */
+/**
+ * Returns the state of a Service that no node announces. Returns null if the controller has rejected the Service's
+ * request and that rejection should be shown instead.
+ */
 function getUnannouncedState(
   reason: FindingCode,
   rejection: FindingCode | undefined,

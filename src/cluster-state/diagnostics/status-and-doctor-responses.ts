@@ -40,8 +40,9 @@ export async function buildStatusResponse(sources: StatusSources): Promise<Statu
 }
 
 /**
- * Builds the status on which `metallb explain` is based. Each Service still has the code of its own condition.
- * `backends` are the checks of the Pods as the features have revised them.
+ * Builds the status on which `metallb explain` is based. Unlike in `buildStatusResponse`, each Service keeps the code
+ * of its own condition, even if a finding names a root cause. `backends` holds the results of the Pod checks, after the
+ * optional features have revised them.
  */
 export async function buildStatusWithSymptoms(
   sources: StatusSources,

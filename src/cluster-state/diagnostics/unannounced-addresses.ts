@@ -48,7 +48,8 @@ function checkAddress(address: string, row: ServiceStatusRow, { view, sessions, 
   // If the status objects are only a sample, any node may be announcing the Service.
   const nodes = isSampled ? model.nodes.keys() : (row.announcers ?? []).map(({ node }) => node)
 
-  // One working session is enough. Otherwise the last faulty session is reported, or this fault if there is no session.
+  // One working session is enough. If none works, the last faulty session is reported. The initial value below is
+  // reported if no session applies to the address.
   let fault: AddressFault = { address, code: 'noPeer', message: describeUncarriedAddress(address) }
   for (const node of nodes) {
     for (const peer of peers) {

@@ -27,7 +27,10 @@ export type DefaultPoolInput = Readonly<{
   /** The entries of `--addresses`, not yet validated. */
   addresses: readonly string[]
   configuration: Pick<ClusterView['configuration'], 'objects' | 'namespace' | 'model' | 'problems' | 'previewMerge'>
-  /** The pool's entries before its latest update. An allocation from them may have coincided with that update. */
+  /**
+   * The pool's address ranges before its latest update. The allocator may still have allocated from these ranges while
+   * the update was under way.
+   */
   previousAddresses: readonly string[]
   /** Called only if a range is to be removed or there is no pool, because it visits every Service. */
   listAddressesInUse(): readonly AddressInUse[]
@@ -135,8 +138,9 @@ function planAdvertisement({ configuration }: DefaultPoolInput, warnings: readon
 }
 
 /**
- * Finds an address that a Service would lose if the pool were created now. After all pools were lost with their CRD,
- * Services keep their addresses only until some pool exists again (guards/missing-pool-grace-period.ts).
+ * Finds an address that a Service would lose if the default pool were created now. This can happen after all pools were
+ * deleted with their CRD. Services then keep their addresses only until any pool exists again
+ * (guards/missing-pool-grace-period.ts).
  */
 function findAddressOfLostPool(input: DefaultPoolInput, desired: readonly AddressBlock[]): AddressInUse | undefined {
   if (input.configuration.objects.some(({ kind }) => kind === IP_ADDRESS_POOLS.kind)) return undefined
@@ -191,8 +195,9 @@ function describeKeptRange({ text, uses }: KeptRange): KeyedWarning {
  * Returns an error that the write would add to the configuration, such as an overlap with another pool. The webhooks
  * cannot be relied on for this, because they fail open and are not ready yet during the installation.
  *
- * An existing error in the pools blocks only the removal of a range. The allocator would go on using that range from the
- * last known good configuration, and Services would lose those addresses when the error is corrected.
+ * An existing error in the pools blocks the write only if the write removes a range. While the error lasts, the
+ * allocator uses the last known good configuration, and would go on allocating from the removed range. Services would
+ * lose those addresses when the error is corrected.
  */
 function findBlockingError(
   { configuration }: DefaultPoolInput,

@@ -48,7 +48,10 @@ const CHECK_INTERVAL_MS = 1000
  * older cache fails with a conflict.
  */
 const AFTER_WRITE_DELAY_MS = 100
-/** Time for which the pool's entries before an update are remembered, in case an allocation from them was under way. */
+/**
+ * Time for which the pool's former address ranges are remembered after an update. An allocation from those ranges may
+ * have been under way during the update.
+ */
 const PREVIOUS_ADDRESSES_TTL_MS = 3000
 /** Time for which writes may fail unreported, because the webhooks may still be starting during the installation. */
 const FAILURE_GRACE_MS = 15_000

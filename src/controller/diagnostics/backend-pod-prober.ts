@@ -38,7 +38,10 @@ const MAX_PODS = 10
 const MAX_PORTS = 4
 /** Many images listen on this port without declaring it. */
 const HTTP_PORT = 80
-/** A Pod without a readiness probe is ready before it listens, which must not make every rollout a finding. */
+/**
+ * Time that a ready Pod gets to start listening before it is named for refusing connections. A Pod without a readiness
+ * probe is ready before it listens, so every rollout would otherwise cause a finding.
+ */
 const LISTEN_GRACE_MS = 20_000
 /** Maximum number of concurrent Pod lists. Very many or very large Pods make a list slow. */
 const MAX_LISTS = 4
@@ -233,8 +236,9 @@ export async function probePodTargetPorts(
 }
 
 /**
- * Connects to the target port on one Pod after the other. The result is `open` if any Pod accepts, `timeout` if a Pod
- * does not answer before that, `refused` if all refuse, and `undeclared` if no Pod has a port of the target's name.
+ * Connects to the target port on one Pod after the other. The result is `open` if any Pod accepts, and `refused` if all
+ * Pods refuse. It is `timeout` if a Pod does not answer before any Pod has accepted. It is `undeclared` if the target
+ * is a name and no Pod has a port with that name.
  */
 async function probePort(
   servicePort: v.InferOutput<typeof ServicePortFields>,
@@ -269,8 +273,9 @@ async function probePort(
   const refusing = refusingPods.at(-1)
   if (!refusing) return { target, result: 'undeclared' }
 
-  // Some CNI plugins refuse connections to enforce a NetworkPolicy. Another open port on the same Pod makes a
-  // wrong targetPort the likelier cause. Policies apply per port, so the diagnostics still compare other evidence.
+  // Other ports of the refusing Pod are probed too, because some CNI plugins enforce a NetworkPolicy by refusing
+  // connections. If another port is open, a wrong targetPort is the more likely cause. This is no proof, because
+  // policies apply per port, so the diagnostics also consider other evidence.
   const { address, ports } = refusing
   const declaredPorts = ports.slice(0, MAX_PORTS).map(({ port }) => port)
   const otherPorts = [...new Set([...declaredPorts, servicePort.port, HTTP_PORT])]

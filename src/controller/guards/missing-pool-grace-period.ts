@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Grace period for Services whose pool might not have arrived yet: when a leadership term begins, while there is no
- * pool, and shortly after the first ones arrive. The pool may have been deleted together with its CRD, or a restore may
- * create the Services before their pools. Such Services keep their addresses until pools exist and have been stable for
- * a while.
+ * Grace period for Services whose pool might not have arrived yet. It applies when a leadership term begins, while
+ * there is no pool, and shortly after the first pools arrive.
+ *
+ * A Service's pool may have been deleted together with its CRD, or a restore may create the Services before their
+ * pools. Such Services keep their addresses until pools exist and have been stable for a while.
  */
 
 import type { CrdPresenceChecker } from '../../daemon/crd-presence.ts'
@@ -64,8 +65,9 @@ export class MissingPoolGracePeriod {
     const isGracePeriodActive = wasDeferred || arePoolsExpected || this.#isFirstPass
     if (type !== 'LoadBalancer' || !isGracePeriodActive) return false
 
-    // A deferral begins if an address is in no pool. It ends only when the Service may keep all its addresses: even if
-    // some pool contains them, the pool that the Service requests or that admits it may still be missing.
+    // A deferral begins if an address is in no pool. The deferral ends only when the Service may keep all its
+    // addresses. It is not enough that some pool contains the addresses. The pool that the Service requests, or a pool
+    // that admits the Service, may still be missing.
     const ips = ingress.flatMap(({ ip }) => parseIp(ip) ?? [])
     const isDeferred = wasDeferred
       ? countValidAddresses(service, table) < ips.length

@@ -66,7 +66,8 @@ export function planFrrRemovalStep({
   const legacyNode = [...speakers].find(([, { isMetallbTs }]) => !isMetallbTs)?.[0]
   if (legacyNode !== undefined) return wait(`the speaker of ${legacyNode} is still MetalLB's`)
 
-  // The nodes that still run FRR have no speaker. Once all speakers are ready, the rollout is over and none will come.
+  // The nodes that still run FRR have no speaker. Once all speakers are ready, the rollout is over, so these nodes will
+  // not get a speaker.
   const [nodeWithoutSpeaker = ''] = [...running].toSorted()
   const isRolledOut = [...speakers.values()].every((speaker) => speaker.isReady)
   return isRolledOut ? { type: 'exclude', node: nodeWithoutSpeaker } : wait(`${nodeWithoutSpeaker} has no speaker yet`)

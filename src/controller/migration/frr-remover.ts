@@ -55,9 +55,9 @@ const SESSION_SETUP_MS = 10_000
  */
 const FRR_WEBHOOK_CONFIGURATION = 'frr-k8s-validating-webhook-configuration'
 /**
- * MetalLB's speakers write one FRRConfiguration per node, named `metallb-NODE`. If it remained, FRR would start before
- * the node's speaker is replaced after a rollback to MetalLB. The router would refuse the session, and FRR only retries
- * after two minutes.
+ * MetalLB's speakers write one FRRConfiguration per node, named `metallb-NODE`. These objects are deleted, because they
+ * would delay a rollback to MetalLB. FRR would connect to the router while the node's metallb-ts speaker still has the
+ * session. The router would refuse FRR, and FRR retries only after two minutes.
  */
 const FRR_CONFIGURATIONS = defineResource('frrk8s.metallb.io/v1beta1', 'frrconfigurations', 'FRRConfiguration')
 

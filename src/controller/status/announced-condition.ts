@@ -36,7 +36,10 @@ export const NOT_ANNOUNCED_REASON_REFRESH_MS = 30_000
  * failed scale-up is reported within 30 s.
  */
 const SCALED_TO_ZERO_REFRESH_MS = 15_000
-/** Time after the grace period in which a status object or a reason is expected, if the speakers have no backlog. */
+/**
+ * Time after the grace period within which a speaker should write a status object or report a reason. This value
+ * assumes that the speakers have no backlog of writes.
+ */
 const CONFIRMATION_TIMEOUT_MS = 10_000
 /**
  * Time added to CONFIRMATION_TIMEOUT_MS for each Service. The speakers may each have to write a few objects for a
@@ -79,7 +82,8 @@ type UnannouncedService = {
   /** Set once the grace period has been restarted because the workload has left 0 replicas. */
   isScalingUp?: boolean
   /**
-   * The time since which the lookups have found no reason. A reason that is still in the condition is then outdated.
+   * The time since which the lookups have found no reason why the Service is not announced. If this is set, any reason
+   * that the condition still shows is outdated.
    */
   unexplainedSinceMs?: number | undefined
 }
@@ -195,7 +199,8 @@ export class AnnouncedConditionReconciler {
 
     const unconfirmed: string[] = []
     for (const [key, { graceEndMs, unexplainedSinceMs }] of this.#unannounced) {
-      // A reason in the condition counts as known until a lookup no longer finds any, which sets `unexplainedSinceMs`.
+      // If the condition states a reason, the Service's state is known until a lookup finds no reason any more. That
+      // lookup sets `unexplainedSinceMs`.
       const hasWrittenReason = this.#services.get(key)?.lastWritten?.status === 'False'
       const unknownSinceMs = hasWrittenReason ? unexplainedSinceMs : graceEndMs
       if (unknownSinceMs !== undefined && unknownSinceMs < cutoffMs) unconfirmed.push(key)

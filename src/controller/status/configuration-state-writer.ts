@@ -50,7 +50,8 @@ export function createStartupStateWriter({
   const object = { kind: 'ConfigurationState', namespace, name: 'controller' }
   let currentStatus: UnstructuredObject | null = null
   return async (problems: readonly AccessProblem[]): Promise<void> => {
-    // Without problems, nothing is written. The reconciler may replace the status, so the last write is forgotten.
+    // Nothing is written if there are no problems. The last written status is forgotten, because the reconciler may now
+    // overwrite it.
     if (problems.length === 0) {
       currentStatus = null
       return

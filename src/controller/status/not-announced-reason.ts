@@ -55,8 +55,8 @@ export async function findNotAnnouncedReason(
   service: Service,
   deps: DiagnosisDeps,
 ): Promise<NotAnnouncedStatus | null> {
-  // A Service that is advertised externally needs no speaker. For any other, speaker Pods that cannot be created are
-  // reported ahead of a missing advertisement.
+  // A Service that is advertised externally needs no speaker. Any other Service needs one, so a failure to create
+  // speaker Pods takes precedence over a missing advertisement.
   const noAdvertisement = checkServiceHasAdvertisement(service, deps.clusterState)
   if (noAdvertisement?.reason === 'advertisedExternally') return noAdvertisement
   if (noAdvertisement) return (await checkSpeakerPodCreation(deps)) ?? appendRemediation(noAdvertisement)
@@ -99,8 +99,8 @@ async function checkLiveSpeakers(service: Service, deps: DiagnosisDeps): Promise
   const nodesWithSession = sessions.all.map(({ node }) => node)
   const running = new Set([...nodesWithPod, ...nodesWithSession])
 
-  // It is live if its node is reachable too. If no node appears reachable, the problem is in the control plane, so
-  // reachability is ignored.
+  // A running speaker counts as live if its node is reachable. If no node appears reachable, the problem is in the
+  // control plane, so reachability is ignored.
   const reachable = clusterState.speakers
   const live = reachable.size === 0 ? running : reachable.intersection(running)
   if (live.size === 0) return buildNoSpeakerStatus(service, [...clusterState.model.nodes.keys()])
@@ -122,8 +122,9 @@ async function checkBgpSessions(
   const reasonInBestCase = checkSessionsEstablished(service, assumeEndpointsOn(clusterState.speakers), state)
   if (reasonInBestCase) return reasonInBestCase
 
-  // With policy Local, the sessions may be down on just the nodes that have endpoints. The real endpoints are fetched
-  // only if the speakers' statuses suggest that, because the API server scans all EndpointSlices for them.
+  // With policy Local, the sessions may be down on exactly the nodes that have endpoints. Only the real endpoints can
+  // show this. Fetching them makes the API server scan all EndpointSlices, so they are fetched only if all status
+  // objects of the Service are inactive.
   if (service.externalTrafficPolicy !== 'Local' || !sessions.hasOnlyInactiveStatuses) return null
   return checkSessionsEstablished(service, await fetchServiceEndpoints(api, service), state)
 }

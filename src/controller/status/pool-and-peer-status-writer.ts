@@ -89,8 +89,11 @@ export class PoolAndPeerStatusWriter {
 }
 
 /**
- * Returns the status fields with each bigint passed through `convert`. With Number, the result matches what JSON.parse
- * returns for a stored status. A change that is lost to double precision still shows in the pool's assigned count.
+ * Returns the status fields with each bigint passed through `convert`. If `convert` is Number, the result matches what
+ * JSON.parse returns for a stored status.
+ *
+ * Number rounds a very large count of available addresses, which can hide a change. The change is still detected,
+ * because the pool's count of assigned addresses changes too.
  */
 function mapIntegers(
   fields: DesiredPoolOrPeerStatus['fields'],

@@ -48,8 +48,8 @@ export class ServiceStatusWriter {
     }
     if (!pending) return false
 
-    // The pending write already has the desired content. If the Service has changed since the write was built, the
-    // write cannot succeed, so it is built again unless the Service now has that content anyway.
+    // The pending write already has the desired content. However, the write cannot succeed if the Service has changed
+    // since the write was built. The write is then built again, unless the Service already has the desired content.
     const needsRewrite = isStale(pending, entry.object) && needsStatusUpdate(current, desired)
     if (needsRewrite) {
       this.write(entry, desired)
@@ -73,8 +73,9 @@ export class ServiceStatusWriter {
     const queued: QueuedStatusWrite = { phase: 'queued', desired, base: entry.object }
     entry.pending = queued
 
-    // The queue uses these lists to hurry a write that releases an address which another Service acquires. The write
-    // that this one replaces may be in flight, so its addresses may have to be released too.
+    // If this write releases an address that another Service acquires, the queue sends this write sooner. The queue
+    // needs these lists for that. The addresses of the replaced write count as former addresses too, because that write
+    // may be in flight.
     const formerIps = [...entry.current.ips, ...(entry.previousPending?.ips ?? [])]
     const released = formerIps.filter((ip) => !desired.ips.includes(ip))
     const acquired = desired.ips.filter((ip) => !entry.current.ips.includes(ip))
@@ -96,8 +97,9 @@ export class ServiceStatusWriter {
   #onConflict(entry: CachedService, { key, queued }: SubmittedWrite): void {
     if (entry.pending === queued) entry.pending = { phase: 'conflicted', desired: queued.desired }
 
-    // The newer Service triggers a reconcile when it arrives. If it has already arrived, that reconcile relied on this
-    // write and must be repeated.
+    // The conflict means that a newer version of the Service exists. That version triggers a reconcile when the watch
+    // delivers it. If it has already arrived, its reconcile assumed that this write would succeed, and must be
+    // repeated.
     const hasNewerServiceArrived = entry.object !== queued.base
     if (hasNewerServiceArrived) this.#options.requeue(key)
   }

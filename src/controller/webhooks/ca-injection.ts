@@ -61,7 +61,8 @@ export function buildCaInjectionPatch(object: KubeObject, bundle: string): objec
   const changes = listWebhooks(object).flatMap((webhook) => {
     const { name } = webhook
     const needsBundle = !isManagedExternally && webhook.clientConfig.caBundle !== caBundle
-    // Only one webhook has the secret path. It gets a new one along with each new bundle, and if it has no valid one.
+    // Only one webhook has the secret path. That webhook gets a new path whenever it gets a new bundle, and also if it
+    // has no valid path.
     const needsPath = name === COMPARISON_WEBHOOK_NAME && (needsBundle || parseWebhookAuthUrlPath(object) === null)
     if (!needsBundle && !needsPath) return []
 

@@ -123,7 +123,8 @@ export class SynSender {
     const { family } = source
     const { first, count } = this.#options.sourcePorts ?? DEFAULT_SOURCE_PORTS
     for (let attempt = 0; attempt < MAX_PORT_ATTEMPTS; attempt++) {
-      // Each probe needs a new port: conntrack on the announcing node would repeat its NAT decision for a known one.
+      // Each probe needs a new source port. For a port that it already knows, conntrack on the announcing node would
+      // repeat its earlier NAT decision.
       const sourcePort = first + (this.#portCounter % count)
       this.#portCounter++
 

@@ -69,8 +69,8 @@ function createAccessCheck(
       if (mayMissSpeakerReports) return outcome
     }
 
-    // Any finding that remains belongs to another check, and is about a CRD or a permission. Without those, an informer
-    // cannot be in sync, so the check of the informers must not pass.
+    // Any remaining finding belongs to another check, and is about a missing CRD or permission. An informer cannot be
+    // in sync while its CRD or permission is missing, so the check of the informers must not pass.
     if (allAccessFindings.length > 0 && codes.includes('informerNotSynced')) {
       return { unknown: 'a CRD or a permission is missing, so the daemons cannot watch all resources' }
     }

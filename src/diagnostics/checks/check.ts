@@ -46,7 +46,9 @@ export type FullSnapshot = ClusterFacts &
     serviceObjects?: readonly KubeObject[]
     /** The Services for which the leader has long seen neither an announcement nor a reason for its absence. */
     unconfirmedServices?: readonly string[]
-    /** Why Services are not announced, by `namespace/name`, in a form that is the same for all that share the cause. */
+    /**
+     * Why each Service is not announced, keyed by `namespace/name`. Services with the same cause have equal entries.
+     */
     notAnnounced?: ReadonlyMap<string, NotAnnouncedEntry>
     /** The findings that the leading controller has published. */
     controllerFindings?: readonly TopicFindings[]

@@ -32,7 +32,8 @@ export function findLeftovers(snapshot: ClusterSnapshot): readonly Finding[] {
   const keys = new Set(rows.map(({ service }) => service))
   const ours = serviceObjects.filter((object) => keys.has(formatKey(object)))
 
-  // A Service keeps its finalizer when its type changes, but no longer says which load balancer it belonged to.
+  // Services of other types are included if their deletion is stuck. A former LoadBalancer Service keeps its finalizer,
+  // but nothing shows any more which load balancer it belonged to.
   const stuck = serviceObjects.filter(({ spec, metadata }) => {
     const deletingForMs = nowMs - Date.parse(metadata.deletionTimestamp ?? '')
     return deletingForMs > CLEANUP_TIMEOUT_MS && v.parse(ServiceSpecFields, spec).type !== 'LoadBalancer'

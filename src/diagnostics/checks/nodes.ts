@@ -130,7 +130,10 @@ function findDuplicateAddresses(nodes: readonly NodeStatusRow[]): readonly Findi
   })
 }
 
-/** Lists a Node's taints, except those about its conditions, which every DaemonSet tolerates or outlasts. */
+/**
+ * Lists the keys of a Node's taints, except the taints for node conditions. Such a taint is either temporary or
+ * tolerated by every DaemonSet.
+ */
 function listTaints(node: KubeObject | undefined): readonly string[] {
   const keys = v.parse(NodeSpecFields, node?.['spec']).taints.map(({ key }) => key)
   return keys.filter((key) => !key.startsWith('node.kubernetes.io/'))

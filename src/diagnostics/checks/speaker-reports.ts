@@ -123,8 +123,10 @@ function readFindings(
 }
 
 /**
- * Reports whether a finding names only other speakers that are down or restarting, so that no firewall is to blame.
- * If a restarting speaker itself reports unreachable speakers, it is running and its network is partitioned.
+ * Reports whether all speakers that a finding names are down or restarting. No firewall is then to blame.
+ *
+ * Except in a BFD finding, a restarting speaker counts only if it is also unresponsive. If a restarting speaker itself
+ * reports unreachable speakers, it is running and its network is partitioned.
  */
 function isAboutAbsentSpeakers({ code, cause, peerNodes = [] }: Finding, nodes: NodeClasses): boolean {
   const mayBeTruncated = peerNodes.length >= MAX_OBJECT_NAMES_PER_FINDING

@@ -94,7 +94,7 @@ function findCoverageWarning(narrow: Advertisement, wide: Advertisement): Proble
   const pools = narrow.pools.intersection(wide.pools)
   if (pools.size === 0) return null
 
-  // It is intentional if `narrow` is the default for all pools, and `wide` lifts the restriction for some of them.
+  // One overlap is intentional: `narrow` is the default for all pools, and `wide` lifts the restriction for some pools.
   const namesPools = spec.ipAddressPools.length > 0 || spec.ipAddressPoolSelectors.length > 0
   const isDefaultWithException = !namesPools && pools.size < narrow.pools.size
   if (isDefaultWithException || addsAttributes(narrow, wide)) return null

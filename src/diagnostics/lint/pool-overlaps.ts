@@ -27,7 +27,10 @@ import { buildLintWarning, type ClusterNetwork } from './lint-context.ts'
 export type InfrastructureAddresses = Readonly<{
   taken: readonly ExcludedAddress[]
   networks: readonly ClusterNetwork[]
-  /** Addresses for which other hosts have answered probes. They cause no warning, but are never proposed. */
+  /**
+   * Addresses for which other hosts have answered probes. They cause no warning, but the suggested ranges leave them
+   * out.
+   */
   answered?: readonly ExcludedAddress[]
 }>
 
@@ -136,8 +139,8 @@ function formatOverlapMessage(
   const details = formatList([...machines, ...networks].map(describeExcludedAddress))
   const problem = `${quoteUserString(text)} contains addresses that are already in use: ${details}.`
 
-  // If no address remains, the message must not say that Services get these addresses only on request. Such a pool
-  // may assign them automatically (ipam/infrastructure-addresses.ts).
+  // The usual message says that a Service gets a used address only on request. That sentence is omitted if all
+  // addresses are in use, because such a pool may assign them automatically (ipam/infrastructure-addresses.ts).
   const ranges = splitRangeAround(range, addressesToAvoid)
   if (ranges.length === 0) return `${problem} Choose other addresses.`
 

@@ -46,7 +46,10 @@ export function lintSharedAddresses(services: readonly Service[], model: ConfigM
   return messages
 }
 
-/** Returns the selected nodes in the order of the election. If no Node is known, the selectors stand in for nodes. */
+/**
+ * Returns the nodes that the advertisements select, in the order of the election. If no Node is known, each distinct
+ * node selector is treated as if it were one node.
+ */
 function listCandidates(ads: readonly L2Advertisement[], ip: string, model: ConfigModel): readonly string[] {
   if (model.nodes.size === 0 && ads.some((ad) => !ad.unresolvedSelectors)) return ['all']
   const selected = ads.flatMap((ad) => ad.unresolvedSelectors?.map(getSelectorKey) ?? [...ad.nodes])

@@ -32,8 +32,8 @@ export const CONTROL_PLANE_CHECK: DoctorCheck = defineCheck({
 function checkControlPlane({ controlPlane, overview }: ClusterSnapshot<'ControllerReport'>): CheckOutcome {
   const { reports = [], serviceFindings = [] } = controlPlane ?? {}
 
-  // If the controller's report is stale, its statuses have been dropped. A VIP without statuses would then be reported
-  // as having no Pods, so the VIPs are not diagnosed.
+  // The statuses of the control-plane speakers are dropped from a stale controller report. The VIPs are then not
+  // diagnosed, because a VIP without statuses would wrongly be reported as having no Pods.
   const isCurrent = overview.unreadable?.ControllerReport === undefined
   const visible = reports.filter(({ arePodsHidden }) => !arePodsHidden)
   const findings = [...(isCurrent ? visible.flatMap(diagnoseVip) : []), ...serviceFindings]

@@ -89,7 +89,10 @@ export function diagnoseDataPath(
   ]
 }
 
-/** Turns a closed port back into a failure if something listens on the port: then the path must be what refuses. */
+/**
+ * Changes the outcome `closed` to the failure `reset` if the Pods listen on the port, or if another probe of the port
+ * succeeds. The refusal must then come from the path and not from the Pods.
+ */
 export function reviseClosedPorts(
   results: readonly ObservedDataPathResult[],
   doPodsListen: (service: string) => boolean,
@@ -161,8 +164,9 @@ function buildNodeFinding(
   const serviceNames = new Set(failures.map(({ service }) => `Service ${service}` as const))
   const concerns = [`Node ${node}` as const, ...serviceNames]
 
-  // If other probes get through the node, a host firewall may admit only the clients of these Services. That is
-  // unlikely if a port works through another node, or if the Pods do not accept the controller's connections either.
+  // If other probes get through the node, the cause may be a host firewall that admits the clients of these Services
+  // but not the probes. Two observations make that unlikely: a failing port works through another node, or the Pods do
+  // not accept the controller's connections either.
   const speaksAgainstFirewall = (failure: Failure) =>
     successes.ports.has(getPortKey(failure)) || facts.hasSilentPods(failure.service)
   const mayBeFirewall = successes.nodes.has(node) && !failures.some(speaksAgainstFirewall)

@@ -53,8 +53,9 @@ export const UNPROBED_PORTS_REASON = 'probes cover only the first four TCP ports
 export const DATA_PATH_OPT_OUT_HINT = `If it admits only outside clients on purpose, annotate the Service with ${DATA_PATH_PROBE_ANNOTATION}=false.`
 
 /**
- * The remedy for a Service with the policy `Cluster`. It would not help to admit the addresses of the nodes, because an
- * overlay masquerades to the address of its tunnel.
+ * The remedy for a NetworkPolicy that admits clients by address, if the Service has `externalTrafficPolicy: Cluster`.
+ * Admitting the addresses of the nodes would not help, because an overlay network masquerades to the address of its
+ * tunnel.
  */
 export const MASQUERADING_HINT =
   "With externalTrafficPolicy: Cluster, Pods may see the address of a node or its tunnel instead of the client's. To admit clients by address, set externalTrafficPolicy: Local."

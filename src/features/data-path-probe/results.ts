@@ -127,7 +127,8 @@ export function findUnprobedPaths(
     const unfinished = counts.reduce((sum, { pending }) => sum + pending, 0)
     unreported += Math.max(0, paths.length - finished - unfinished)
 
-    // The counts do not say to which paths they belong, so paths can be named only if no counted probe has finished.
+    // The counts of the unlisted results do not say which paths they cover. A path without a listed result is therefore
+    // certain to be unprobed only if none of the counted probes has finished.
     if (finished === 0) {
       for (const { name } of paths) names.add(name)
     }
@@ -143,7 +144,8 @@ export function findServicesWithSuccess(
 ): ReadonlySet<string> {
   const passed = listed.filter(({ outcome }) => outcome === 'ok' || outcome === 'intermittent')
 
-  // A speaker lists only some of its successes. If it has nothing else to report about a node, every Service passes there.
+  // A speaker lists only some of its successes, and counts the rest. If a node has counted successes and no failed or
+  // pending probes, every Service on that node is taken to pass.
   const failingNodes = new Set(listed.flatMap(({ node, outcome }) => (isDataPathFailure(outcome) ? node : [])))
   const passingNodes = new Set(
     unlisted.flatMap(({ node, ok, failed, pending }) => (ok > 0 && failed + pending === 0 ? node : [])),
@@ -159,7 +161,10 @@ export function getCountField(outcome: Exclude<DataPathOutcome, 'closed'>): Coun
   return isDataPathSkipReason(outcome) ? 'skipped' : outcome
 }
 
-/** In any other state, the Service has a problem that is reported already and that also explains a failed probe. */
+/**
+ * Reports whether at least one address of a Service is announced. Otherwise, any problem of the Service is reported
+ * already, and would also explain a failed probe.
+ */
 function isAnnounced({ state, unannouncedAddress }: ServiceStatusRow): boolean {
   return state === 'Announced' || state === 'RequestRejected' || unannouncedAddress !== undefined
 }
@@ -183,8 +188,8 @@ function createAnnouncerFilter({ services, mayBgpBeSampled }: Cluster): (result:
 }
 
 /**
- * Returns the counts without the given results. A result that only an on-demand probe lists may still be counted as
- * pending, and is then subtracted from that count.
+ * Subtracts the given results from the counts. A result of an on-demand probe is newer than the counts, which may still
+ * include its target as pending. Such a result is subtracted from the pending count.
  */
 function subtractListed(
   nodes: readonly DataPathNodeCounts[],

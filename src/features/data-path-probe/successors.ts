@@ -30,8 +30,9 @@ export function omitOwnerFaults(results: Results, throughOwners: Results): Resul
 }
 
 /**
- * Returns the failures through a successor of those ports that connect through their owner. `notChecked` has one line
- * for each reason why a path has no verdict. If `throughOwners` has several results for a port, the first one counts.
+ * Returns the probes that fail through a successor although the same port connects through its owner. `notChecked` has
+ * one line for each reason why a path has no verdict. If `throughOwners` has several results for a port, the first one
+ * counts.
  */
 export function evaluateSuccessors(
   results: Results,

@@ -47,8 +47,8 @@ export function mergeDataPathResults(
     const others = results.filter(({ outcome }) => !isDataPathFailure(outcome))
     const dataPath = [...failures, ...others].slice(0, MAX_RESULTS_PER_SERVICE)
 
-    // A result has a `networkPolicy` if that policy blocks the probe on purpose. Failures come first in the list, so
-    // the first result without one is a failure if there is any unintended failure.
+    // Look for an unintended failure. Results with a `networkPolicy` are skipped, because that policy blocks the probe
+    // on purpose. Failures come first in the list, so only the first remaining result needs to be checked.
     const worst = dataPath.find(({ networkPolicy }) => networkPolicy === undefined)
     if (row.state !== 'Announced' || !worst || !isDataPathFailure(worst.outcome)) return { ...row, dataPath }
 
@@ -120,8 +120,8 @@ export function explainDataPath(
 
   const facts = dataPath.map((result) => buildResultFact(result, Date.parse(at)))
 
-  // Speakers list only some of their successes. If nothing in the cluster is pending or failing, a Service without a
-  // listed result has therefore not been overlooked.
+  // Speakers list only some of their successes, so a Service without a listed result may have passed. That is assumed
+  // if no probe in the cluster is pending or failing.
   const command = `doctor --probe=${service}`
   const isClusterHealthy = summary?.pending === 0 && summary.failed === 0
   const noResultNote = isClusterHealthy

@@ -71,7 +71,8 @@ export function findNodeObstacle(state: ConfigurationState): NodeObstacle | null
   const finding = parseSpeakerFinding(state, 'forwardingDisabled') ?? parseSpeakerFinding(state, 'nftablesAgentMissing')
   if (finding) return { cause: 'failed', message: finding.message }
 
-  // A missing count proves nothing in the mode `auto`, or if an outdated CRD has pruned it from the status.
+  // The speaker reports no count of forwarded connections. That normally means that forwarding is not configured. But
+  // the count may also be missing in the mode `auto`, or because an outdated CRD has pruned it from the status.
   const isInconclusive = auto !== null || hasOutdatedCrd(state)
   return isInconclusive ? null : { cause: 'notConfigured', message: FORWARDING_OFF }
 }

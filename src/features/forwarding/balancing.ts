@@ -127,8 +127,9 @@ export function getEffectiveCounts(history: EndpointHistory, nowMs: number): End
   // The oldest entry decides whether balancing is on, which delays the switch until that entry has expired.
   if (!history[0]?.counts) return null
 
-  // Start with the latest counts, and lower each to its minimum over the history. An increase thus takes effect only
-  // when the older entries have expired. A node that an entry of the last SEARCH_DELAY_MS lacks is left out entirely.
+  // Start with the latest counts, and lower each count to its minimum over the history. An increase thus takes effect
+  // only when the older entries have expired. A node is left out entirely if it was missing from the counts at any time
+  // within the last SEARCH_DELAY_MS.
   const entriesWithCounts = history.flatMap(({ counts, endMs }) => (counts ? { counts, endMs } : []))
   const effective = new Map(entriesWithCounts.at(-1)?.counts)
   for (const { counts, endMs } of entriesWithCounts) {

@@ -11,8 +11,8 @@ import { type Bucket, MAX_NODES_PER_FORWARDED_PACKET } from './plan.ts'
 export const BUCKET_COUNT = 256
 
 /**
- * How far a node may exceed its share if the search cannot visit all nodes. This slack keeps the owner of a bucket among
- * the nodes that the search visits.
+ * Factor by which a node may exceed its share of the buckets, if there are more nodes than a forwarded packet can
+ * visit. This slack keeps the owner of a bucket among the nodes that the packet visits.
  */
 const MAX_LOAD_RATIO = 1.05
 

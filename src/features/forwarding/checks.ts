@@ -27,7 +27,10 @@ function explainForwardingUnused({ overview, states }: ClusterSnapshot): string 
   return states && !overview.connectionForwarding ? 'no running speaker has connection forwarding on' : null
 }
 
-/** Extends what the speakers report by the speakers that lack forwarding, which cannot report that themselves. */
+/**
+ * Returns the forwarding problems that the speakers report. Adds a finding for each speaker that runs without
+ * forwarding, because such a speaker cannot report that itself.
+ */
 function checkConnectionForwarding(snapshot: ClusterSnapshot): CheckOutcome {
   const outcome = SPEAKER_REPORTS.run(snapshot)
 

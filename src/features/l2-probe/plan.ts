@@ -17,8 +17,9 @@ export type L2ProbeTarget = AddressClaim & Readonly<{ owner: string }>
 
 /**
  * Returns the addresses of a Service that the given node must verify with ARP/NDP probes. The announcing node cannot
- * receive its own reply, so the next metallb-ts speaker in the address's subnet probes, even if it is not eligible to
- * announce. If there is none, the announcing node probes for external hosts.
+ * receive its own reply. The next metallb-ts speaker in the address's subnet therefore probes, even if that speaker is
+ * not eligible to announce. If there is no such speaker, the announcing node probes, to detect external hosts that
+ * reply for the address.
  */
 export function assignProbeTargets(
   service: SpeakerCachedService,
@@ -51,8 +52,8 @@ function selectProberNode({ ip, owner }: L2ProbeTarget, { clusterState, dependsO
   )
   const prober = electL2OwnerNode({ candidates, ads: [], ip })
 
-  // The result changes only if the winner changes, or a node that outranks it. Without a winner, any node may become
-  // one.
+  // The result depends only on the elected prober and on the nodes that outrank it. If no prober was elected, any node
+  // may become the prober.
   if (prober === null) dependsOn?.(DEPENDS_ON_ALL_NODES)
   else dependsOn?.(prober, createOutranksPredicate(prober, { ads: [], ip }))
   return prober ?? owner

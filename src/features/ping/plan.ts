@@ -67,7 +67,8 @@ function isAnnouncedByAnyNode(
       ? nodes.values().some(predicate)
       : endpoints.some(({ canServe, nodeName }) => canServe && nodeName && nodes.has(nodeName) && predicate(nodeName))
 
-  // A node that no L2Advertisement selects skips the election. With any other reason it has run it, and no node has won.
+  // The local node skips the Layer 2 election if no L2Advertisement selects it, so another node may be the announcer.
+  // Any other `l2.reason` means that the local node has run the election and that no node has won.
   const hasSkippedL2Election = l2.reason === 'noMatchingAdvertisement'
   if (hasSkippedL2Election && ads.l2.some(({ nodes }) => hasEligibleNode(nodes))) return true
 

@@ -78,7 +78,8 @@ export class PingSourceIndex {
       return partitionRanges(ranges).outermost
     })
 
-    // A union has no overlaps. If two unions are put together, a nested range is therefore in their intersection.
+    // Intersect the namespaces' lists of ranges, two at a time. The ranges within one list do not overlap. So if a
+    // range is nested after two lists are concatenated, both lists cover it.
     return unions.reduce((common, union) => partitionRanges([...common, ...union]).nested)
   }
 }
@@ -88,7 +89,8 @@ function partitionRanges(ranges: readonly Cidr[]): Readonly<Record<'outermost' |
   const outermost: Cidr[] = []
   const nested: Cidr[] = []
 
-  // Sorted by first address, and the wider range first, a nested range follows the outermost range that contains it.
+  // Sort by first address, with the wider range first on a tie. Each nested range then follows the outermost range that
+  // contains it.
   const sorted = ranges.toSorted((a, b) => Number(a.first - b.first) || a.prefixBits - b.prefixBits)
   for (const range of sorted) {
     const outer = outermost.at(-1)

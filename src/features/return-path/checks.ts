@@ -79,8 +79,9 @@ function isUsedByAnnouncedService({ pool, ip }: PoolGateway, { overview }: Clust
 }
 
 /**
- * Marks a `returnPathDisabled` finding as caused by `gatewayNotOnLink`. A speaker that announces a pool reports its
- * missing gateway too, which is the same problem if the gateway is on no link of any node.
+ * Marks a `returnPathDisabled` finding as caused by `gatewayNotOnLink`. A speaker that announces a pool reports
+ * `returnPathDisabled` if it cannot find the pool's gateway. If the gateway is on no link of any node, both findings
+ * describe the same problem.
  */
 function addNotOnLinkCause(finding: Finding, gateways: readonly PoolGateway[]): Finding {
   if (finding.code !== 'returnPathDisabled') return finding
@@ -153,7 +154,8 @@ function checkOnLink(gateway: PoolGateway, snapshot: ClusterSnapshot): Finding |
   const mayBeOnLink = nodes.Reachable.length > 0 || nodes.Unreachable.length > 0 || nodes.Unknown.length > 0
   if (mayBeOnLink) return null
 
-  // Only speakers with --return-path look for the gateway. Without their verdict, the nodes' networks have to decide.
+  // Only speakers with --return-path look for the gateway. If the speakers have not confirmed that the gateway is
+  // missing, compare its address with the nodes' networks instead.
   const isConfirmedBySpeakers = nodes.NotOnLink.length > 0 && nodes.Off.length === 0
   const reason = isConfirmedBySpeakers
     ? 'is on no link of the nodes that announce the pool'

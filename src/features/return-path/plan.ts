@@ -116,9 +116,11 @@ function hasAddress({ addresses }: Link, family: IpFamily): boolean {
 }
 
 /**
- * Returns how replies are sent to the gateway, or null if the routing table sends them there already. The method
- * `duplicate` is preferred because it changes nothing outside nftables. That method acts after routing, so the node
- * must accept the request and have some route for the reply, and the routing table must lead to the gateway.
+ * Returns how replies are sent to the gateway, or null if the routing table sends them there already.
+ *
+ * The method `duplicate` is preferred because it changes nothing outside nftables. But `duplicate` acts after routing,
+ * so it has three requirements. The node must accept the request, the node must have some route for the reply, and the
+ * routing table must lead to the gateway.
  */
 export function chooseReturnPathMethod(
   gateway: Ip,

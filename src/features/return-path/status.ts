@@ -154,8 +154,9 @@ function describeReport(
   const gateway = name === undefined ? `gateway ${address}` : `gateway ${address} on ${name}`
   const unused = 'so replies follow the routing table'
 
-  // Clients on the gateway's link get their replies directly. If only BGP announces the address, they send through the
-  // gateway, and the node's rules (there are none without a `method`) redirect their replies too.
+  // Clients on the gateway's link normally get their replies directly. But if only BGP announces the address, these
+  // clients send their requests through the gateway, and the node's rules redirect their replies too. A node without a
+  // `method` has no such rules.
   const redirectsAllClients = isBgpOnly && method
   const exception = redirectsAllClients ? '' : ', except to clients on that link'
 

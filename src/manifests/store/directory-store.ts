@@ -249,7 +249,8 @@ class DirectoryStore implements ObjectSource, StatusAndEventSink {
     const isController = this.#options.role === 'controller'
     if (isController) this.#removeStaleStatuses(changes)
 
-    // The controller does not watch the AddressReservation statuses, so it gets those of its predecessor once, at startup.
+    // The controller does not watch the AddressReservation statuses. It reads the statuses that the previous controller
+    // wrote only once, at startup.
     const storedReservations = isController && this.#isFirstSync ? this.#statuses.readStoredReservations() : []
     const reservationEvents = storedReservations.map((object): ObjectWatchEvent => ({ type: 'applied', object }))
     const events = [...reservationEvents, ...changes]

@@ -131,8 +131,8 @@ export class StatusOverlay {
       manifest?.apiVersion ?? (kind === RESERVATION_KIND ? RESERVATION_API_VERSION : 'metallb.io/v1beta1')
     this.#files.write(path, { apiVersion, kind, metadata: { name, namespace, annotations }, status })
 
-    // Caching the write keeps the next refresh from reporting it as a change. The empty ID matches no file, so that
-    // refresh still reads the file once.
+    // Cache the written status, so that the next `refresh` does not report it as a change. The empty ID matches no
+    // file, so the next `refresh` still reads the file once.
     if (kind === 'Service') this.#cache.set(path, { id: '', written })
     return true
   }

@@ -88,7 +88,10 @@ function checkEcho(pools: readonly Pool[], echoPeers: readonly Peer[], reporter:
 
 const AGGREGATION_FIELDS = { ipv4: 'aggregationLength', ipv6: 'aggregationLengthV6' } as const
 
-/** Maximum number of pools reported for one aggregation length. A thousand pools may be too narrow for it. */
+/**
+ * Maximum number of pools that are reported as too small for one aggregation length. Without a limit, one mistake could
+ * cause a thousand errors.
+ */
 const MAX_REPORTED_POOLS = 4
 
 /**
@@ -118,9 +121,11 @@ export function reportOversizedAggregates(
 }
 
 /**
- * Returns the pool without the blocks that another pool covers. A block is covered if it lies inside a block that is
- * wide enough for a prefix of `length` bits, and the two pools overlap through metallb.io/replaces. Thus, addresses
- * that are split off a /24 may stay in the route for that /24.
+ * Returns the pool without the address blocks that another pool covers. Only a pool that overlaps this pool through
+ * metallb.io/replaces can cover a block. The block must lie inside a block of that other pool that is wide enough for a
+ * prefix of `length` bits.
+ *
+ * For example, addresses that are split off a /24 into a new pool may stay in the route for that /24.
  */
 function removeCoveredBlocks(pool: Pool, pools: readonly Pool[], length: number): Pool {
   const { overlapsWith, blocks } = pool

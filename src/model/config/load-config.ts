@@ -95,8 +95,8 @@ export function loadConfig(
     poolReplacements,
   )
 
-  // The admission webhook first validates without Nodes, and lists them only if it finds an error. Without the Nodes,
-  // any two objects must therefore be assumed to share a node, so that every possible conflict counts as an error.
+  // The admission webhook first validates without Nodes, and lists the Nodes only if that pass finds an error. The
+  // first pass therefore assumes that any two objects share a node, so that every possible conflict counts as an error.
   const assumeAllNodesInWebhook = <T extends NodeSelection>(object: T): T =>
     admission ? assumeAllNodes(object) : object
 
@@ -177,8 +177,8 @@ const MAX_REPORTED_OVERLAPS = 4
  * range has not ended yet. Keeping just the few that end last takes O(n log n), and still detects any overlap.
  */
 function reportOverlaps(pools: readonly ParsedPool[], replacements: ReplacementGraph, report: ProblemCollector): void {
-  // A pool may overlap a pool that it replaces. There is room for one more entry per replacing pool, so that these
-  // permitted overlaps do not displace the others.
+  // A pool may overlap a pool that it replaces. `openEntries` keeps one extra entry for each replacing pool, so that
+  // these permitted overlaps do not push out the entries that must be reported.
   const maxOpenEntries = MAX_REPORTED_OVERLAPS + replacements.size
   const earlierEntriesByLater = new Map<Entry, Entry[]>()
   let openEntries: readonly Entry[] = []

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Merges the current BGP configuration with the last known good one while objects have errors. An error makes the BGP
- * configuration stale only on the nodes that its object selects: each node uses the newest snapshot that has no error
- * for it.
+ * configuration stale only on the nodes that the invalid object selects. Each node uses the newest snapshot of the BGP
+ * objects that has no error for that node.
  *
- * An older snapshot is evaluated against the current pools and Nodes. If that causes an error (its prefixes are wider
- * than a new pool, or two peers conflict on a relabeled Node), it is evaluated against the pools and Nodes with which
- * it was valid.
+ * An older snapshot is evaluated against the current pools and Nodes. That can cause an error: the snapshot's prefixes
+ * may be wider than a new pool, or two peers may conflict on a relabeled Node. The snapshot is then evaluated against
+ * the pools and Nodes with which it was valid.
  */
 import type { KubeObject } from '../../lib/kube-object.ts'
 import type { BgpAdvertisement } from '../advertisement/advertisement.ts'
@@ -33,8 +33,8 @@ export type BgpConfigHistory = Readonly<{
 }>
 
 /**
- * Maximum number of partially valid snapshots to keep. Every change evaluates all of them again, and errors may reach
- * the nodes one after another.
+ * Maximum number of partially valid snapshots to keep. Several are needed, because successive errors may affect
+ * different nodes. The limit is low, because every change evaluates all snapshots again.
  */
 const MAX_PARTIAL_SNAPSHOTS = 3
 

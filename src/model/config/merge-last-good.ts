@@ -105,9 +105,11 @@ export function mergeWithLastGoodConfig(
   const { model } = loadConfig([...clusterObjects, ...(layer2 ?? [])], options)
   const context = { nodes: model.nodes, scope: options }
 
-  // Speakers read BGP passwords from the controller's copy, which outlives a deleted Secret. So they go on applying
-  // edits while the controller reports that Secret as an error. A new speaker falls back to the history, which is
-  // therefore first updated with the objects as speakers see them.
+  // Speakers read BGP passwords from the controller's copy, which keeps a password after its Secret is deleted. Running
+  // speakers therefore go on applying edits, while the controller reports the missing Secret as an error.
+  //
+  // A new speaker falls back to the history of valid snapshots. So that this history includes those edits, first update
+  // it with the objects as speakers see them.
   const speakerObjects = replaceSecretsWithCopies(snapshot.objects)
   const hasPasswordCopies = speakerObjects !== snapshot.objects
   const history = hasPasswordCopies

@@ -241,7 +241,8 @@ export function validateReservationObject(object: KubeObject, namespace: string)
     return specError ? toProblems('invalidReservation', specError.field, specError.message) : []
   }
 
-  // The name is that of a record that the controller keeps. Such a record has no spec, so a user has written any spec.
+  // The object has a name that is reserved for the controller's retention records. The controller writes those without
+  // a spec, so an object with a spec must come from a user.
   if (object['spec'] === undefined) return []
   return toProblems(
     'invalidReservation',

@@ -115,8 +115,10 @@ export function findCiliumSharing(service: Service): CiliumSharing | null {
 
 /**
  * Returns whether kube-vip's sharing rule applies to the Service. By that rule, Services of one namespace that request
- * the same address share it without a key. Every way to write the request counts, so that a Service is not separated
- * from the others when its kube-vip annotation is replaced.
+ * the same address share it without a sharing key.
+ *
+ * The request may be in kube-vip's annotation, in the loadBalancerIPs annotation or in spec.loadBalancerIP. A Service
+ * therefore keeps sharing its address when a user replaces the kube-vip annotation.
  */
 export function sharesImplicitly(service: Service): boolean {
   if (!service.compatibility?.includes('kube-vip') || isIgnoredByKubeVip(service)) return false
@@ -186,8 +188,9 @@ export type ForeignRequest = Readonly<{
 export type PoolFinder = (ip: Ip) => Pick<Pool, 'name' | 'overlapsWith'> | undefined
 
 /**
- * Resolves the address request in the annotation of a tool whose mode is on, or returns null if there is none. Without
- * `findPool`, the annotation address-pool does not override the request.
+ * Resolves the address request in the Service's Cilium or kube-vip annotation. Only tools whose compatibility mode is
+ * on are considered. Returns null if there is no such annotation. MetalLB's address-pool annotation can override the
+ * request only if `findPool` is given.
  */
 export function resolveForeignRequest(service: Service, findPool?: PoolFinder): ForeignRequest | null {
   if (!service.compatibility) return null

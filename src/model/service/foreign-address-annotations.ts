@@ -41,7 +41,10 @@ export type ForeignAnnotationWarning = Readonly<{
   key: string
   code: 'foreignAddressAnnotation' | 'annotationNotHonored'
   message: string
-  /** The mode that would honor the annotation. Such a warning is wrong unless that mode is known to be off. */
+  /**
+   * The compatibility mode that would honor the annotation. If this field is set, the warning is valid only when that
+   * mode is known to be off.
+   */
   mode?: CompatibilityMode
 }>
 
@@ -89,8 +92,9 @@ function findIgnoredRequests(service: Service, findPool?: PoolFinder): readonly 
     getAnnotation(service, 'loadBalancerIPs')
   if (hasMetallbRequest || resolveForeignRequest(service)) return []
 
-  // Cilium's and kube-vip's annotations would work if their mode were on. They get a warning even if spec.loadBalancerIP
-  // is set, because kube-vip's cloud provider has written that field, so a recreated Service would lack it.
+  // Cilium's and kube-vip's annotations would work if their compatibility mode were on. They get a warning even if
+  // spec.loadBalancerIP is set. kube-vip's cloud provider writes that field itself, so the field would be missing if
+  // the Service were recreated.
   const modeOffWarnings = COMPATIBILITY_MODES.flatMap((mode) => {
     const found = compatibility?.includes(mode) ? null : readAddressAnnotation(service, mode)
     if (!found) return []

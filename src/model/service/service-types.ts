@@ -18,7 +18,10 @@ export type ServicePort = Readonly<{ protocol: string; port: number }>
 export type SpeakerCachedService = Readonly<{
   /** `namespace/name`, as in MetalLB. Also used as a tie-breaker. */
   key: string
-  /** Texts that replace the key and the first address in a plan's messages, so that these can serve as templates. */
+  /**
+   * Texts that stand in for the Service's key and first address in the messages of an announcement plan. The messages
+   * can then be used as templates.
+   */
   placeholders?: Readonly<{ key: string; ip: string }>
   namespace: string
   name: string

@@ -145,7 +145,8 @@ function selectPortFields(spec: unknown, { keepsPorts, keepsAllProtocols }: Serv
   const allPorts: readonly RawPort[] = getRawList(spec, 'ports').map(asRecord)
   const needed = new Set(keepsPorts ? selectConnectionForwardingPorts(allPorts) : selectDataPathProbePorts(allPorts))
 
-  // One other port is kept, because the meaning of a refused probe depends on whether the Service has another port.
+  // Keep one port beyond the needed ones, if there is any. The meaning of a refused data path probe depends on whether
+  // the Service has other ports.
   const otherPort = allPorts.find((port) => !needed.has(port))
   if (otherPort) needed.add(otherPort)
 
@@ -214,11 +215,12 @@ export function isHandledLoadBalancerClass(
 }
 
 /**
- * Reduces a Service of another loadBalancerClass to the addresses that speakers announce: those in the first pool that
- * lists its class in announceClasses. Returns null if there are none.
+ * Returns a Service of another loadBalancerClass with only the addresses that speakers announce, or null if there are
+ * none. All announced addresses come from one pool: the first of the addresses' pools that lists the Service's class in
+ * announceClasses.
  *
- * Addresses for which `isProtected` (called with the canonical form) returns true are omitted. Otherwise a tenant's
- * Gateway could make a second node announce another Service's address, or take a reserved or retained one.
+ * `isProtected` is called with each address in canonical form, and protected addresses are omitted. Otherwise a
+ * tenant's Gateway could make a second node announce another Service's address, or take a reserved or retained address.
  */
 export function selectOtherClassAddressesToAnnounce<T extends SpeakerCachedService>(
   service: T,

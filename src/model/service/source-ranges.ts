@@ -24,9 +24,9 @@ export function listSourceRanges({ sourceRanges, annotations }: SpeakerCachedSer
 }
 
 /**
- * Returns the source ranges to which the clients of one IP family are restricted, or undefined if all of them get in.
- * As in kube-proxy, a list without a range of that family admits all. If a part of the list is unknown or malformed,
- * the result may admit fewer clients than kube-proxy, never more.
+ * Returns the source ranges to which the clients of one IP family are restricted, or undefined if all clients are
+ * admitted. As in kube-proxy, a list without a range of that family admits all clients. If a part of the list is
+ * unknown or malformed, the result may admit fewer clients than kube-proxy, but never more.
  */
 export function findSourceRestriction(
   service: WithSourceRanges,

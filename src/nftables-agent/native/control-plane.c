@@ -89,11 +89,14 @@ static void add_entry_chain(const struct family *family, const char *chain, uint
 }
 
 /*
- * NAT applies only to new connections. A connection that this node opened before it had these rules, as its kubelet
- * always does, still goes to the owner of the VIP. That connection would hang once this node became the owner, because
- * a node does not answer its own ARP requests. reset.c closes such connections at once if it can, and this rule ends
- * the others when they next send. A packet that conntrack finds invalid is not translated either, but must not end its
- * connection.
+ * Writes the rule that resets this node's own connections to the VIP if they were not translated.
+ *
+ * NAT applies only to new connections. A connection that this node opened before it had these rules therefore still
+ * goes to the owner of the VIP. The kubelet always opens such a connection. It would hang once this node became the
+ * owner, because a node does not answer its own ARP requests.
+ *
+ * reset.c closes such connections at once if it can. This rule resets the remaining ones when they next send. The rule
+ * skips packets that conntrack finds invalid: they are not translated either, but must not end their connection.
  */
 static void reset_untranslated(const struct family *family) {
   add_hook(UNTRANSLATED, "filter", NF_INET_LOCAL_OUT, AFTER_NAT_PRIORITY);

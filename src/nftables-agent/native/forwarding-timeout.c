@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /*
- * A switch may filter the forwarded packets, or stale rules may send them to a dead node. Replies bypass this node, so
- * the only sign is that the client retransmits. A segment has timed out if it is in `seen`, but no longer in `recent`.
+ * Ends the search for a connection whose forwarded packets get lost. A switch may filter these packets, or stale rules
+ * may send them to a dead node. Replies bypass this node, so the only sign of the loss is that the client retransmits.
+ * A segment has timed out if it is in the set `seen`, but no longer in the set `recent`.
  */
 #include "forwarding-timeout.h"
 
@@ -17,9 +18,15 @@
 #define PAUSE_MS 900
 /* The kernel sizes a new hash table by the low 16 bits of this limit, so these sets start small. */
 #define MAX_ELEMENTS 65536
-/* Longer packets carry data, whatever their options. Keepalives and window probes are shorter, and have no PSH. */
+/*
+ * A packet that is longer than this carries data, however many options its headers have. Keepalives and window probes
+ * are shorter, and have no PSH flag.
+ */
 #define MAX_HEADER_BYTES 120
-/* kube-proxy's default. With another mark, the reset comes one retransmission later, from the chain `unclaimed`. */
+/*
+ * kube-proxy's default masquerade mark. If kube-proxy uses another mark, the chain `unclaimed` resets the connection
+ * instead, one retransmission later.
+ */
 #define MASQUERADE_MARK 0x4000
 
 static const struct field SEQUENCE_NUMBER = {NFT_PAYLOAD_TRANSPORT_HEADER, 4, 4};
@@ -38,7 +45,10 @@ static void load_segment(const struct family *family) {
  * pause. The set `sending` holds the clients that have sent data within the last PAUSE_MS.
  */
 static void select_data_segments(const struct family *family) {
-  /* Balanced addresses are exempt: many of their healthy flows are forwarded, and must survive an outage of replies. */
+  /*
+   * Balanced addresses are exempt from the timeout. Many of their healthy flows are forwarded, and those flows must
+   * survive a period in which replies are lost.
+   */
   begin_rule("admit");
   if_ttl(family, NFT_CMP_GTE, FIRST_TTL);
   if_conntrack(NFT_CT_STATE, NEW);
@@ -101,8 +111,8 @@ static void track_segments(const struct family *family, uint8_t returned_ttl) {
 }
 
 /*
- * Resets a connection whose search has ended if kube-proxy is about to masquerade it. No Pod can resume a masqueraded
- * connection. kube-proxy may also have chosen a Pod on a dead node, which sends no reset.
+ * Resets a connection if its search has ended and kube-proxy is about to masquerade it. No Pod can resume a masqueraded
+ * connection. The reset cannot be left to the Pod, because kube-proxy may have chosen a Pod on a dead node.
  */
 static void reset_masqueraded(const struct family *family, uint8_t returned_ttl) {
   begin_rule("forward");

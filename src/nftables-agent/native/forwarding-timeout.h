@@ -6,8 +6,8 @@
 #include "ruleset.h"
 
 /*
- * Appends rules to `admit` that give such a segment `returned_ttl`, and a rule to `forward` that may then reset the
- * segment's connection.
+ * Appends rules to the chain `admit` that set the TTL of a timed-out segment to `returned_ttl`, which ends its search.
+ * Also appends a rule to the chain `forward` that may then reset the segment's connection.
  */
 void write_timeout_rules(const struct family *family, uint8_t returned_ttl);
 

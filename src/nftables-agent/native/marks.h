@@ -15,8 +15,9 @@ struct marks {
   uint32_t mask; /* all of the following bits */
   uint32_t flag; /* the highest bit, which is set in each of our packet and conntrack marks */
   /*
-   * Marks a request that must follow the node's own routes, a copy whose Don't Fragment flag must be cleared, or a
-   * connection whose replies may follow the node's route to the gateway's link.
+   * A bit with three uses. On a request, it makes the packet follow the node's own routes. On a copy of a packet, it
+   * means that the Don't Fragment flag must be cleared. In a conntrack mark, it lets replies follow the node's route to
+   * the gateway's link.
    */
   uint32_t option;
   uint32_t slot[SLOT_BITS]; /* the number of the gateway, with the least significant bit first */

@@ -62,7 +62,10 @@ static struct state {
   int64_t next_check_ms;
   bool is_clean; /* nothing is desired, and the kernel has nothing of ours */
   int error;
-  /* The rules with PRIORITY_CHANGED_SYSCTL, which are remembered because other programs delete foreign rules. */
+  /*
+   * The rules with PRIORITY_CHANGED_SYSCTL. They are also kept in memory, because other programs delete routing rules
+   * that they do not own.
+   */
   struct routing_rules changed_sysctls;
 } states[FAMILIES];
 
@@ -184,7 +187,10 @@ static void restore_src_valid_marks(struct pass *pass, struct state *state) {
     struct routing_rule record = records->items[i];
     bool is_needed = has_rule(&pass->rules, &record);
     if (!is_needed) {
-      /* Index 0 is treated as a deleted link. Only another program's rule can have it, and the kernel rejects it. */
+      /*
+       * Treat index 0 as a deleted link, because the kernel rejects that index. Only a rule of another program can have
+       * the mark 0.
+       */
       struct link link = {.index = record.mark};
       int error = link.index != 0 ? write_src_valid_mark(&link, false) : ENODEV;
       if (error == ENODEV) continue;
@@ -222,7 +228,10 @@ static void prepare_gateway(struct pass *pass, struct state *state, const struct
   pass->routes[slot] = route;
 }
 
-/* Makes the default route in each slot's table match the pass. A slot that should have no route is all zeros there. */
+/*
+ * Makes the default route in each slot's table match `pass->routes`. An entry of all zeros in `pass->routes` means that
+ * the slot should have no route.
+ */
 static void write_routes(struct pass *pass) {
   for (uint32_t slot = 1; slot <= MAX_GATEWAYS; slot++) {
     struct next_hop found;

@@ -115,8 +115,8 @@ static void reset_if_stale(struct span attributes, void *context) {
   /* The source of the reply direction is the server. */
   close_socket(reset, &reply);
   /*
-   * Also close the client's socket. No reset reaches a client on this node if its server is elsewhere, or if keepalived
-   * had given the client the VIP as its source.
+   * Also close the client's socket, in case the client runs on this node. Such a client receives no reset if its server
+   * is on another host, or if keepalived had given the client the VIP as its source address.
    */
   close_socket(reset, &original);
   delete_conntrack_entry(reset, nft_find(attributes, CTA_TUPLE_ORIG));

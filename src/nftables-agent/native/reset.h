@@ -9,9 +9,9 @@
 #include "family.h"
 
 /*
- * Resets each TCP connection to a port of the VIP in `list` that was not translated to the target that the port has
- * now. Returns 0 or a positive errno. EOPNOTSUPP means that the kernel cannot close sockets (CONFIG_INET_DIAG_DESTROY),
- * so that each client gets its reset only when it next sends.
+ * Resets the stale TCP connections to the ports of the VIP in `list`. A connection is stale unless it was translated to
+ * the current target of its port. Returns 0 or a positive errno. EOPNOTSUPP means that the kernel cannot close sockets
+ * (CONFIG_INET_DIAG_DESTROY). Each client then gets its reset only when it next sends a packet.
  */
 int reset_stale_connections(const struct family *family, const struct list *list);
 

@@ -31,7 +31,10 @@ napi_value addon_fast_path_open(napi_env env, napi_callback_info info, const str
 /* Queues a copy of the event for JavaScript. May be called from any thread. Returns false if the queue is full. */
 bool addon_fast_path_report(struct addon_fast_path *handle, const void *event, size_t len);
 
-/* Reads the arguments and returns the fast path of the first one, a handle. Returns NULL with an exception pending. */
+/*
+ * Reads the arguments of a call. The first argument must be a handle, whose fast path is returned. On failure, returns
+ * NULL with an exception pending.
+ */
 void *addon_fast_path_arguments(napi_env env, napi_callback_info info, size_t count, napi_value *arguments);
 
 /* heartbeat(handle, withinMs): resets the watchdog; no effect after close */

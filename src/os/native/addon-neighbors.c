@@ -163,7 +163,7 @@ static napi_value neighbor_send(napi_env env, napi_callback_info info) {
 
 /*
  * neighborConfirm(handle): ends the suspension that a process pause has caused. Has no effect if the fast path has
- * numbered a newer pause, which the listener has not received yet.
+ * since assigned a new pause number that has not reached the listener yet.
  */
 static napi_value neighbor_confirm(napi_env env, napi_callback_info info) {
   napi_value arguments[1];

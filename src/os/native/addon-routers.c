@@ -22,7 +22,10 @@ struct routers {
   napi_async_cleanup_hook_handle cleanup;
 };
 
-/* Runs once per routersArm call. TypeScript decides when to read again, and the kernel drops a flood meanwhile. */
+/*
+ * Stops polling and calls the listener, so the listener runs once per routersArm call. TypeScript thereby decides when
+ * to read again. Until then, the kernel drops the messages that overflow the socket's buffer.
+ */
 static void on_readable(uv_poll_t *poll, int status, int events) {
   (void)status; /* the next read reports socket errors */
   (void)events;

@@ -81,7 +81,10 @@ static bool authenticate(struct bfd_auth *auth, struct bfd_arrival *arrival) {
   return true;
 }
 
-/* The drop reason of a packet from an unknown peer, which is reported instead of dropped. It is not a counter. */
+/*
+ * The value of `drop_reason` for a packet from an unknown peer. Such a packet is reported instead of dropped, so this
+ * value is not the index of a counter.
+ */
 #define NOT_DROPPED BFD_COUNTS
 
 /*
@@ -169,12 +172,15 @@ void bfd_report_pause(struct bfd_fast_path *fast_path) {
 }
 
 /*
- * Extends a detection deadline after a process pause of `late_ns`, so that the pause is not blamed on the peer.
+ * Extends a detection deadline after a process pause of `late_ns`, so that the pause is not blamed on the peer. Queued
+ * packets are read before the deadline is checked.
  *
- * A pause of a detection time or more restarts the timer, because a peer that declared us down has slowed its transmit
- * rate and its packets may have been lost. A shorter pause extends the deadline by its length, but by at most one
- * detection time in total: a process with a CPU quota is throttled every 100 ms and would otherwise almost never detect
- * a failure. Queued packets are read before the deadline is checked.
+ * A pause of a detection time or more restarts the timer. A peer that has declared us down has slowed its transmit
+ * rate, and its packets may have been lost.
+ *
+ * A shorter pause extends the deadline by the length of the pause. These extensions add up to at most one detection
+ * time. A process with a CPU quota is throttled every 100 ms, and without this limit it would almost never detect a
+ * failure.
  */
 static void extend_deadline(struct bfd_detect_timer *detect, uint64_t late_ns, uint64_t now_ns) {
   if (detect->expires_at_ns == BFD_NEVER) return;

@@ -123,8 +123,9 @@ static bool is_to_solicited_node_group(const uint8_t *bytes) {
 }
 
 /*
- * Returns whether the Ethernet and IPv6 headers address us or the target's solicited-node group. Access points may
- * convert multicast to our unicast MAC. Only a sender with an address may solicit the target directly (§7.1.1).
+ * Returns whether the Ethernet and IPv6 headers address us or the target's solicited-node group. A frame for the group
+ * may have our unicast MAC address, because access points may convert multicast to unicast. A solicitation with an
+ * unspecified source must be sent to the group (§7.1.1).
  */
 static bool is_addressed_to_us(const uint8_t *bytes, const uint8_t *our_mac) {
   bool is_to_group = is_to_solicited_node_group(bytes);

@@ -185,9 +185,10 @@ static void drain(struct fast_path *fast_path, struct interface *interface) {
 }
 
 /*
- * Suspends the fast path after a pause, and reads all frames that arrived during the pause before it answers any. A
- * late reply would take a client back from the node that took over, whose gratuitous packets are further back in the
- * queue.
+ * Suspends the fast path after a pause, and reads all frames that arrived during the pause before it answers any.
+ *
+ * Another node may have taken over during the pause, and its gratuitous packets may be queued behind a client's
+ * request. A late reply to that request would take the client back from the other node.
  */
 static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
   bool was_suspended = fast_path->suspended;
@@ -202,8 +203,9 @@ static void resume(struct fast_path *fast_path, uint64_t paused_ns) {
   }
 
   /*
-   * A new pause number invalidates the confirmation that JavaScript may be about to give. A process that stalls again
-   * and again would then never be confirmed, so a repeated pause gets a new number only if it showed a takeover.
+   * A pause during a suspension gets a new number only if its frames showed a takeover. A new number invalidates the
+   * confirmation that JavaScript may be about to give. If every pause got a new number, a process that stalls
+   * repeatedly would stay suspended forever.
    */
   bool is_replaced_in_this_pause = fast_path->replaced;
   if (!was_suspended || is_replaced_in_this_pause) {

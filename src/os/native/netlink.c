@@ -91,7 +91,7 @@ static int is_permanent_or_unresolved_neighbor(const struct nlmsghdr *message) {
 
 /*
  * Counts an address and returns whether to keep it. Only the first ADDRESS_LIMIT host addresses (/32, /128) of each
- * link and family are kept, except on lo or with link scope.
+ * link and family are kept. The limit does not apply to addresses on lo or to addresses with link scope.
  */
 static int admit_address(const struct nlmsghdr *message, struct run *run) {
   if (message->nlmsg_len < NLMSG_LENGTH(sizeof(struct ifaddrmsg))) return 0;

@@ -18,9 +18,11 @@ int packet_set_filter(int fd, const packet_filter *filter) {
   int error = errno;
 
   /*
-   * Either the filter is empty or attaching it failed, and in both cases the old one is detached. ENOMEM is worth a
-   * second attempt, because while one filter replaces another, both count towards net.core.optmem_max. All frames pass
-   * until then, which only costs CPU time, because the table of addresses decides what is answered.
+   * The new filter is empty or could not be attached. In both cases, detach the old filter.
+   *
+   * After ENOMEM, try to attach the new filter again. The first attempt needed room for both filters in
+   * net.core.optmem_max. All frames pass while there is no filter. That only costs CPU time, because the table of
+   * addresses decides what is answered.
    */
   int unused = 0;
   setsockopt(fd, SOL_SOCKET, SO_DETACH_FILTER, &unused, sizeof unused);

@@ -19,8 +19,8 @@ int packet_open(uint16_t ethertype, int32_t ifindex, const packet_filter *filter
 
 /*
  * Opens a non-blocking packet socket for one EtherType on all interfaces. Its filter and its packets start at the
- * network header. With `bypasses_tc`, it sends after tc's egress hook and receives every EtherType before its ingress
- * hook. Returns the descriptor or -errno.
+ * network header. With `bypasses_tc`, sent packets skip tc's egress hook, and the socket receives packets of every
+ * EtherType before they reach tc's ingress hook. Returns the descriptor or -errno.
  */
 int packet_open_datagram(uint16_t ethertype, bool bypasses_tc, const packet_filter *filter);
 

@@ -9,8 +9,9 @@
 #include "address.h"
 
 /*
- * Opens a non-blocking socket that receives both message types from this interface only, excluding its own, and sends
- * with hop limit 255. `name` need not be NUL-terminated. Returns the descriptor or -errno.
+ * Opens a non-blocking socket that receives router solicitations and advertisements from this interface only. The
+ * socket sends with hop limit 255, and does not receive the messages that it sends. `name` need not be NUL-terminated.
+ * Returns the descriptor or -errno.
  */
 int router_socket_open(uint32_t index, const uint8_t *name, size_t name_len);
 

@@ -195,8 +195,8 @@ export class FreeAddressScanner {
   #canBurst(network: Cidr, model: ConfigModel): boolean {
     if (!this.#options.mayBurst(network, model)) return false
 
-    // The first address represents the network because it is never a probe's source address, which must differ from the
-    // target.
+    // Test whether the network can be probed, with its first address as a sample target. A probe's source address must
+    // differ from its target, and the first address is never used as a source.
     const firstAddress = formatIp({ family: network.family, bits: network.first })
     return this.#findProbeLink(firstAddress) !== null
   }
@@ -321,9 +321,10 @@ export class FreeAddressScanner {
   }
 
   /**
-   * Probes one address and records the result. Two results need confirmation: no reply for an address that replied
-   * before, because a reply can be lost; and a reply only from cluster nodes, whose speaker or kube-proxy might not yet
-   * have noticed a Service's deletion.
+   * Probes one address and records the result. The probe is repeated to confirm two kinds of results.
+   *
+   * The first is no reply for an address that replied before, because a reply can be lost. The second is a reply only
+   * from cluster nodes, because their speaker or kube-proxy might not yet have noticed the deletion of a Service.
    */
   async #probe(address: string): Promise<void> {
     const { macResolver, clock } = this.#options
@@ -364,8 +365,10 @@ export class FreeAddressScanner {
 
   /**
    * Records a probe result. A reply that does not fit into the report is treated as no reply, which ends the scan of
-   * the pool. Results for allocated addresses are discarded: the speakers reply for them, and the Service could
-   * otherwise not get its address back after a change of its pool.
+   * the pool.
+   *
+   * The result for an allocated address is discarded, because the speakers themselves reply for that address. If it
+   * were reported as in use, its Service could not get the address back after a change of the pool.
    */
   #record(address: string, { macs, atMs }: ScanResult): void {
     if (this.#isAllocated(address)) return

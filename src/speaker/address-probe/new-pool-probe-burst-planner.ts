@@ -49,9 +49,9 @@ export class ProbeBurstPlanner {
   }
 
   /**
-   * Returns the probe burst for the new pools, or null if there are none or the rate limit is exceeded. In either case
-   * the pools are no longer new: the controller does not wait for a later burst, and the rate-limited scan covers every
-   * pool.
+   * Returns the probe burst for the new pools, or null if there are none or the rate limit is exceeded. Afterwards no
+   * pool counts as new, even if it got no burst. A later burst is not needed: the controller does not wait for one, and
+   * the rate-limited scan covers every pool.
    */
   plan(nowMs: number, listCandidates: FreePoolAddressLister): ProbeBurst | null {
     // Each pool needs at least one probe, so a burst covers at most as many pools as it has probes.

@@ -38,9 +38,10 @@ const REPLY_TIMEOUT_MS = 900
  */
 const BURST_REPLY_TIMEOUT_MS = 200
 /**
- * Minimum time to wait for the replies to a routine probe in a small cluster. Waking the process costs more than a
- * probe, so the replies are read at the start of the next slot. With fewer than three speakers, slots are skipped,
- * which keeps CPU usage near 0.1 % of a core. A routine probe can miss a slow reply, which a later round detects.
+ * Minimum time to wait for the replies to a routine probe in a small cluster. The replies are read at the start of the
+ * first rate limit slot after this time, because waking the process costs more than a probe. With fewer than three
+ * speakers, the wait skips slots, which keeps CPU usage near 0.1 % of a core. A routine probe can miss a slow reply,
+ * which a later round detects.
  */
 const ROUTINE_REPLY_WAIT_MS = 550
 const SMALL_CLUSTER_SIZE = 5
@@ -110,8 +111,8 @@ export class ProbeQueue {
     const endsAtNextSlot = isRoutine && this.#options.liveSpeakers().size <= SMALL_CLUSTER_SIZE
     const replies = sent.then((probe) => (probe ? this.#collect(probe, endsAtNextSlot) : new Set<string>()))
 
-    // The following probe must wait for those replies if it is to reuse that slot. Otherwise it waits only for the
-    // send.
+    // With `endsAtNextSlot`, the following probe waits until these replies have been read, so that it can use the same
+    // slot. Otherwise it waits only until this probe has been sent.
     this.#queue = endsAtNextSlot ? replies : sent
     return replies
   }
@@ -148,7 +149,10 @@ export class ProbeQueue {
     return this.#transmit(ip, link)
   }
 
-  /** Takes the current rate-limit slot if it is unused, or else waits for the next one and resolves to true. */
+  /**
+   * Takes the current rate limit slot if it is unused, or else waits for the next slot. Resolves to whether it had to
+   * wait. Never resolves after `close`.
+   */
   async #takeSlot(): Promise<boolean> {
     const canReuseSlot = this.#options.clock.monotonicMs() - this.#unusedSlotMs <= SLOT_REUSE_MS
     this.#unusedSlotMs = Number.NEGATIVE_INFINITY

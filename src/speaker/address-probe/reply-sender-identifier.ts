@@ -62,8 +62,8 @@ type ObservedHost = {
 /** Number of addresses for which an external host must reply to be treated as a proxy ARP router or an attacker. */
 export const MIN_ADDRESSES_TO_ASSUME_PROXY_ARP = 4
 /**
- * Total number of probes that confirm a failure. With the retry delay they are over a second apart, which is longer
- * than a failover.
+ * Total number of probes that confirm a failure. The wait for replies and the retry delay put the probes over a second
+ * apart. A failover takes less time than that.
  */
 const MAX_PROBE_ATTEMPTS = 3
 const RETRY_DELAY_MS = 200
@@ -76,8 +76,8 @@ const MAC_CACHE_TTL_MS = 300_000
 const PROXY_ARP_WINDOW_MS = 900_000
 const MAX_OBSERVED_HOSTS = 1024
 /**
- * Maximum number of concurrent probes of Node addresses. It fills every slot while replies are pending without starving
- * other probes.
+ * Maximum number of concurrent probes of Node addresses. This many probes keep every send slot of the probe queue in
+ * use while replies are pending. The limit keeps them from starving other probes.
  */
 const MAX_CONCURRENT_NODE_PROBES = 4
 
@@ -97,8 +97,8 @@ export class ProbeReplySenderIdentifier {
   }
 
   /**
-   * Whether an external host may really be a Node with MetalLB's speaker. The replies of such a host are then no
-   * evidence of proxy ARP.
+   * Whether a migration from MetalLB is in progress. A host that seems external may then be a Node that runs MetalLB's
+   * speaker, so the host's replies are no evidence of proxy ARP.
    */
   get isMigrating(): boolean {
     return this.#options.isMigrating?.() ?? false
@@ -203,9 +203,12 @@ export class ProbeReplySenderIdentifier {
 
   /**
    * Probes four other addresses of the same /29 to find out whether the host is an ARP proxy. A speaker may have too
-   * few addresses of its own to recognize a proxy, but the proxy's route also covers the adjacent addresses. A firewall
-   * or another cluster may really have the adjacent addresses, so they count only if a reply is late (Linux's
-   * `proxy_delay`).
+   * few addresses of its own to recognize a proxy. However, a proxy also replies for the adjacent addresses, because
+   * its route covers them.
+   *
+   * A firewall or another cluster may really own the adjacent addresses. An owner replies promptly, whereas a proxy
+   * delays its replies (Linux's `proxy_delay`). The adjacent addresses therefore count as evidence only if a reply is
+   * late.
    */
   async #probeAdjacent({ family, bits }: Ip, mac: string, link: Link): Promise<void> {
     const { probeQueue, clock } = this.#options
@@ -287,8 +290,9 @@ export class ProbeReplySenderIdentifier {
   }
 
   /**
-   * Returns whether a host is an ARP proxy. A speaker may probe fewer than MIN_ADDRESSES_TO_ASSUME_PROXY_ARP addresses,
-   * so impersonating a Node is also sufficient evidence.
+   * Returns whether a host is an ARP proxy. A proxy normally reveals itself by replying for
+   * MIN_ADDRESSES_TO_ASSUME_PROXY_ARP addresses, but a speaker may probe fewer addresses than that. If the host also
+   * impersonates a Node, one recent reply is therefore enough.
    */
   #isProxy({ nodes, ips, isImpersonating }: ObservedHost): boolean {
     const nowMs = this.#options.clock.monotonicMs()
@@ -358,9 +362,11 @@ export class ProbeReplySenderIdentifier {
   }
 
   /**
-   * Returns the Nodes whose speakers publish no MAC addresses. One Node with known MAC addresses is added as a control,
-   * because an ARP proxy replies for it too. Nodes on other networks are skipped because a router may reply for them,
-   * unless this node has no on-link network either.
+   * Returns the Nodes to probe, which are the Nodes whose speakers publish no MAC addresses. One Node with known MAC
+   * addresses is added as a control: an ARP proxy reveals itself by replying for that Node too.
+   *
+   * Nodes without an on-link address are skipped, because a router may reply for them. If this node's own Node has no
+   * on-link address either, they are not skipped.
    */
   #listNodesToProbe(): Readonly<{ name: string; address: Ip }>[] {
     const { node, nodes, getPublishedMacs, probeQueue } = this.#options
@@ -384,8 +390,8 @@ export class ProbeReplySenderIdentifier {
     const replies = await this.#options.probeQueue.probe(formatIp(address), link)
     const macs = [...replies]
 
-    // Drop outdated records. If other hosts have replied, a silent host no longer has this Node's address; if none has
-    // replied, nothing is known. Nodes that have been deleted are dropped from all hosts.
+    // Drop outdated records. If any host has replied, the hosts that stayed silent no longer have this Node's address.
+    // If no host has replied, the probe proves nothing. Deleted Nodes are dropped from all hosts.
     const existingNodes = this.#options.nodes()
     for (const [mac, { nodes }] of this.#hosts) {
       if (macs.length > 0 && !macs.includes(mac)) nodes.delete(node)
@@ -404,8 +410,8 @@ export class ProbeReplySenderIdentifier {
   }
 
   /**
-   * Returns whether the MAC address can belong to the Node. If the Node's speaker publishes no MAC addresses, only a
-   * gateway with a different IP address can be ruled out.
+   * Returns whether the MAC address can belong to the Node. If the Node's speaker publishes no MAC addresses, almost
+   * any MAC address can. The exception is the MAC address of a gateway whose IP address is not one of the Node's.
    */
   #mayBelongTo(node: string, mac: string): boolean {
     const { getPublishedMacs, nodes, findGateway } = this.#options

@@ -9,9 +9,9 @@ import { describePeerEndpoint } from '../../model/peer/peer-conflicts.ts'
 import { formatIp } from '../../net/ip.ts'
 
 /**
- * Pairs each removed BGPPeer of a node with an added one that leads to the same router, and returns their names. Such a
- * pair arises when a BGPPeer is replaced by one with another name. It also arises when the replacement is deleted
- * while the replaced BGPPeer still exists, which then comes back into use.
+ * Pairs each removed BGPPeer of a node with an added BGPPeer that leads to the same router, and returns their names.
+ * Such a pair arises when BGPPeer A is replaced by a BGPPeer B with another name. A pair also arises when B is deleted
+ * while A still exists, because A then comes back into use.
  */
 export function findRenamedPeers(
   before: readonly Peer[],

@@ -125,8 +125,8 @@ const BFD_COUNTERS: readonly MetricDefinition<BfdSessionStatus>[] = [
 
 /**
  * Returns whether this node exports metrics for the peer. A peer with a sourceAddress applies only to the node that has
- * that address, even if it selects all nodes, so the other nodes must not report a down session. A node that had the
- * session and then lost the address must report it.
+ * that address, even if the BGPPeer selects all nodes. The other nodes must not report the session as down. The
+ * exception is a node that had the session and then lost the address: that node must report the session.
  */
 function appliesToThisNode({ dialBlocker, session }: BgpPeerStatus): boolean {
   return dialBlocker?.reason !== 'sourceAddressMissing' || isEstablished({ session }) || session.counters.ups > 0

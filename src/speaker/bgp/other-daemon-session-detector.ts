@@ -173,8 +173,9 @@ export class OtherDaemonBgpSessionDetector {
       const endpoints = this.#findEndpoints(dial, localAddress)
       if (!this.#hasConflict(endpoints, connections)) continue
 
-      // For an active session, `#refresh` checks and logs only the address from which the speaker dials. A conflict on
-      // another address is logged here, and that address is stored so that the router's retries are not logged again.
+      // For a session that is not passive, `#refresh` checks only the local address from which the speaker dials. A
+      // conflict on another local address is therefore logged here. That address is stored so that the router's retries
+      // are not logged again.
       const isLogged = this.conflicts.has(name) || this.#acceptedAddresses.get(name) === localAddress
       if (!isLogged) this.#warn(name, describeBgpSessionConflict(endpoints))
       if (localAddress) this.#acceptedAddresses.set(name, localAddress)
@@ -187,8 +188,9 @@ export class OtherDaemonBgpSessionDetector {
   }
 
   /**
-   * Runs the job. A change that a refresh finds schedules the job again at once, and that next run reports it. Only the
-   * job calls `onChange`, because other refreshes may run while the sessions are being configured.
+   * Refreshes the conflicts as the body of `#job`, and calls `onChange` if an earlier refresh has found a change. Any
+   * refresh that finds a change schedules the job to run at once. Only the job calls `onChange`, because the other
+   * refreshes may run while the sessions are being configured.
    */
   #refreshAndReport(): void {
     const hadUnreportedChange = this.#hasUnreportedChange
@@ -280,8 +282,8 @@ export class OtherDaemonBgpSessionDetector {
       const endpoints = this.#findEndpoints(dial, localAddress)
       if (!this.#hasConflict(endpoints, connections)) continue
 
-      // The conflict of an established session must be seen twice. A port probe, or a connection that the router
-      // rejects, is gone by the next check and should not cause a warning.
+      // If the session is established, a conflict counts only when two checks in a row see it. A port probe, or a
+      // connection that the router rejects, is gone by the second check and should not cause a warning.
       const isSessionUp = established.has(name)
       const wasSeenBefore = this.#conflicts.confirmed.has(name) || this.#conflicts.unconfirmed.has(name)
       if (isSessionUp && !wasSeenBefore) unconfirmed.add(name)

@@ -72,8 +72,8 @@ export class BgpPasswordSource implements ObjectSource {
       if (!isDeferred) forwarded.push(event)
     }
 
-    // Release the BGPPeers whose passwords have arrived. The first batch is a complete list, so no password is about to
-    // arrive, and its BGPPeers are released in any case.
+    // Release the BGPPeers whose passwords have arrived. The BGPPeers of the first batch are released even without a
+    // password. That batch lists all existing objects, so no missing password is about to arrive.
     for (const [name, { event }] of this.#deferred) {
       if (this.#isFirstBatch || this.#isCopied(event.object)) forwarded.push(...this.#release(name))
     }

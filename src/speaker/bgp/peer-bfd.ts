@@ -105,8 +105,8 @@ export class BgpPeerBfdManager {
       const index = getIndex(device)
       if (index === null || index === storedIndex) continue
 
-      // A live session stays on the old device, so that BFD itself detects the failure. The old index is kept until
-      // then, so that a later call still sees the device as recreated.
+      // A live session stays on the old device, so that BFD itself detects the failure. The old index stays stored
+      // while the session is live, so that a later call still sees the device as recreated.
       const isRecreated = storedIndex !== undefined
       if (isRecreated && devicesWithLiveSession.has(device)) continue
 

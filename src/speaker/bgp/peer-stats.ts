@@ -30,7 +30,10 @@ export function isEstablished({ session }: Readonly<{ session: Pick<BgpPeerStatu
   return session.state === 'Established'
 }
 
-/** Returns what the state of a session does not tell: missing capabilities and an unchecked uplink. May be ''. */
+/**
+ * Describes the limitations that a session's state does not show: missing capabilities, and a peer on the node itself
+ * whose own sessions with the routers are not checked. Returns '' if there are none.
+ */
 export function describeSessionLimits(view: BgpPeerStatus, { isLocal }: Pick<BgpPeerStats, 'isLocal'>): string {
   const limits = [describeMissingCapabilities(view.session)]
   if (isEstablished(view) && isLocal?.(view.name)) {

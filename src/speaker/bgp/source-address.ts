@@ -5,8 +5,9 @@ import { formatIp, parseIp } from '../../net/ip.ts'
 import { isLinkLocal } from '../../net/prefix.ts'
 
 /**
- * Returns a clause for the failure message if the source address is not the Node's, and '' otherwise. The Node's own
- * address is left out, so that nodes with the same failure report the same message.
+ * Returns text to append to a connection failure message if the source address is not an address of the Node, and ''
+ * otherwise. A source address that belongs to the Node is not mentioned, so that nodes with the same failure report the
+ * same message.
  */
 export function describeUnexpectedSource(address: string, node: Pick<Node, 'name' | 'addresses'> | undefined): string {
   const ip = parseIp(address)

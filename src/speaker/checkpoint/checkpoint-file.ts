@@ -112,8 +112,8 @@ export class CheckpointFile {
   }
 
   /**
-   * Marks the file as stale. Never throws: if marking fails, the file is deleted but kept open, so that all later
-   * writes fail too.
+   * Marks the file as stale and rolls back any open transaction. Never throws. If either step fails, the file is
+   * deleted but the database stays open, so that all later writes fail too.
    */
   #markStale(): void {
     this.#isStale = true

@@ -22,8 +22,8 @@ const TENANT_KINDS: readonly string[] = ['Service', 'EndpointSlice']
  */
 const KEY_PREFIX_SQL = "key > ?1 AND key < ?1 || '~'"
 /**
- * Estimates the space of the rows and of their keys in the index. Only whole rows share a page, and a longer row may
- * leave one nearly empty. SQLite adds about 12 bytes to each row.
+ * Estimates the space that the rows and their keys in the index take. A page holds only a whole number of short rows. A
+ * row that is longer than a page may leave its last page nearly empty. SQLite adds about 12 bytes to each row.
  */
 const MEASURE_SQL = `SELECT total(length(key) + iif(bytes < ${PAGE_BYTES}, ${PAGE_BYTES} / (${PAGE_BYTES} / bytes), bytes + ${PAGE_BYTES})) AS total
   FROM (SELECT key, 12 + length(key) + octet_length(json) AS bytes FROM objects WHERE ${KEY_PREFIX_SQL})`

@@ -136,8 +136,9 @@ export class CheckpointingObjectSource implements ObjectSource {
 
   /** Passes events from the API server on to the listener, and queues them for the checkpoint. */
   #onEvents(events: readonly ObjectWatchEvent[], listener: ObjectWatchListener): void {
-    // Write deletions immediately: a speaker killed before storing one would announce the deleted Service again. The
-    // first list after a restore may imply deletions too.
+    // The deletion of a Service is written immediately. If the speaker were killed before the write, its successor
+    // would announce the deleted Service again. The first list after a restore is urgent too, because it may imply
+    // deletions.
     const isReplacingRestoredObjects = this.#tombstones.size > 0
     const isUrgent = isReplacingRestoredObjects || events.some(isServiceDeletion)
 

@@ -64,16 +64,17 @@ export class HealthCheckRunner {
   /** The requested health check, by Service key. */
   readonly #requests = new Map<string, CheckRequest>()
   /**
-   * Health checks that this node is not allowed to probe, by Service key. Other nodes may probe them during a rollout
-   * of the flag, and their results affect plans.
+   * Health checks that --health-check-annotation does not allow this node to probe, by Service key. While a change of
+   * that flag rolls out, other nodes may probe these checks, and their results affect this node's plans.
    */
   readonly #unprobed = new Map<string, HealthCheckKey>()
   readonly #quota = new HealthCheckNamespaceQuota()
   /** The health checks that are probed and published to the memberlist. */
   #selected: readonly HealthCheckKey[] = []
   /**
-   * Health checks that peers passed before this node started announcing. They are published as failing until the first
-   * local result is available, unless one is inherited.
+   * Health checks that peers passed before this node started announcing, and that have no local result yet. Such a
+   * check is published as failing. If this node's previous speaker left a result (`getInherited`), that result is
+   * published instead.
    */
   readonly #awaited = new Set<HealthCheckKey>()
   /** Health checks that have passed on some node since this speaker learned of them. */

@@ -116,8 +116,8 @@ export class AddressConflictReporter implements AddressConflictStats {
    * once a minute per address, after the host has been identified (see `suppressReports`).
    */
   recordConflict(conflict: L2AddressConflict): void {
-    // During a migration from MetalLB, the sender may be one of its speakers. The frame is then kept from the detector,
-    // whose conflict counts would fire an alert.
+    // During a migration from MetalLB, the sender may be one of MetalLB's speakers. The frame is then not passed to the
+    // conflict detector, because the detector's counts would fire an alert.
     if (this.#options.isMigrating?.()) {
       this.noteClaim(conflict)
       return
@@ -154,7 +154,10 @@ export class AddressConflictReporter implements AddressConflictStats {
     this.#onNote?.()
   }
 
-  /** Returns the last noted claim. The note is discarded once its sender is identified or the migration has ended. */
+  /**
+   * Returns the finding for the last claim that `noteClaim` has recorded, if any. First discards that record if its
+   * sender has been identified or the migration has ended.
+   */
   refreshNotes(): readonly Finding[] {
     this.#discardObsoleteNote()
     return this.#note ? [createFinding('unidentifiedResponder', this.#note.message)] : []

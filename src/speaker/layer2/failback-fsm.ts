@@ -68,13 +68,15 @@ export function advanceHoldDown(
       const latestEpoch = Math.max(state.latestEpoch, ...peerEpochs)
       const next = { ...state, latestEpoch, isAlone: peerEpochs.length === 0 }
 
-      // A starting node continues where its crashed predecessor stopped, or else keeps its epoch above all peers'.
+      // A starting node takes over the state that its crashed predecessor has published. If there is no such state, the
+      // node keeps its epoch above the epochs of all peers.
       if (state.phase === 'starting') {
         return event.inherited ? { ...next, published: event.inherited } : beginHoldDown(next)
       }
 
-      // A node that has lost all peers may be the partitioned one, so it begins a hold-down for when they reappear. If
-      // the peers really were dead, they return with a later epoch, and the hold-down has no effect.
+      // A node that has lost all peers may itself be cut off. It therefore begins a hold-down, which takes effect when
+      // the peers reappear. If the peers really were dead, they return with a later epoch, and the hold-down has no
+      // effect.
       const hasLostAllPeers = next.isAlone && !state.isAlone
       return withUpdatedPhase(hasLostAllPeers ? beginHoldDown(next) : next)
     }

@@ -58,8 +58,8 @@ export class FailbackController {
     this.#pendingResyncs++
     try {
       await this.#speakerList.resync()
-      // The peers may have declared this node dead during the pause, and that message may still be unread after the
-      // resync. It must be processed while `#pendingResyncs` is set (see `onRefuted`).
+      // The peers may have declared this node dead during the pause, and their `dead` message may still be unread after
+      // the resync. The message must be processed while `#pendingResyncs` is above zero (see `onRefuted`).
       await this.#speakerList.drainBacklog()
     } finally {
       this.#pendingResyncs--
@@ -67,8 +67,8 @@ export class FailbackController {
   }
 
   /**
-   * Handles a refuted `dead` message about this node. Hold-down begins only after a process pause, because otherwise
-   * the peers may have been the partitioned side.
+   * Handles a refuted `dead` message about this node. Hold-down begins only if this node is resyncing after a process
+   * pause. In any other case, the peers may have been cut off rather than this node.
    */
   onRefuted(): void {
     if (this.#pendingResyncs > 0) this.returnAfterOutage()

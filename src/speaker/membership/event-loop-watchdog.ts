@@ -9,7 +9,10 @@ import type { SpeakerList } from './speaker-list.ts'
 
 const HEARTBEAT_INTERVAL_MS = 500
 const MIN_TIMEOUT_MS = 2500
-/** CPU time that the timeout must allow. Long work yields every 20 ms, but garbage collections add up to 250 ms. */
+/**
+ * CPU time that the event loop must get before the watchdog may time out. Long tasks yield every 20 ms, but garbage
+ * collections can take 250 ms.
+ */
 const MIN_CPU_TIME_MS = 500
 
 /**

@@ -32,7 +32,8 @@ export class HealthCheckAggregator {
     }
     for (const [name, states] of members) this.#updateMember(name, states)
 
-    // BGP sessions decide who can take over from a failing member, so they affect only the checks that a member fails.
+    // The BGP sessions decide which members can take over from a member that fails a check. A change of the sessions
+    // therefore affects only the checks that some member fails.
     const haveBgpSessionsChanged = this.#noBgpSession.symmetricDifference(noBgpSession).size > 0
     this.#noBgpSession = noBgpSession
     if (haveBgpSessionsChanged) {

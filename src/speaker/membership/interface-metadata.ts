@@ -27,8 +27,10 @@ export function buildL2AdvertisementScope({ l2ByPool, pools }: ConfigModel): L2A
 
 /**
  * Builds the interface fields of this node's memberlist metadata. `local` holds the links that Layer 2 may use, by
- * name. Carrier state is published only for interfaces that an advertisement lists. Networks are published even before
- * they have a pool; otherwise every speaker would consider itself the only one in the network of a new pool.
+ * name. Carrier state is published only for interfaces that an advertisement lists.
+ *
+ * Networks are published even before they have a pool. Otherwise, when a pool is created, each speaker would at first
+ * believe that no other speaker is in the pool's network.
  */
 export function buildLinkMetadata(
   local: ReadonlyMap<string, Link>,
@@ -41,8 +43,9 @@ export function buildLinkMetadata(
   const usableLinks = links.filter(isUsableWithCarrier).map((link) => omitUnanswerableNetworks(link, responder))
   const networks = listAttachedNetworks(usableLinks)
 
-  // The end of each list might not fit into the metadata, so the important entries come first: the networks that have a
-  // pool, and the MACs of links with an address, which send most replies. A Set keeps the first of two equal entries.
+  // The end of each list might not fit into the metadata, so the important entries come first. These are the networks
+  // that have a pool, and the MACs of the links that have an address, because such links send most replies. A Set keeps
+  // the first of two equal entries.
   const hasPool = (network: Cidr) => pools.some((pool) => doesPoolOverlapNetwork(pool, network))
   const networksByPriority = new Set([...networks.filter(hasPool), ...networks])
   const linksWithAddress = links.filter(({ addresses }) => addresses.length > 0)
@@ -57,8 +60,8 @@ export function buildLinkMetadata(
 }
 
 /**
- * Returns the link without the addresses and prefixes for whose protocol (ARP or NDP) the node cannot reply on it.
- * Clients in these networks cannot reach the node.
+ * Returns the link without its IPv4 addresses and prefixes if the node cannot reply to ARP on it, and without the IPv6
+ * ones if the node cannot reply to NDP. Clients in the omitted networks cannot reach the node.
  */
 function omitUnanswerableNetworks(link: Link, responder: Pick<L2Responder, 'findUnusable'>): Link {
   const canReply = (address: string) => responder.findUnusable(getNeighborProtocol(address), [link.name]).length === 0

@@ -119,9 +119,9 @@ export class MemberlistJoinLoop {
   }
 
   /**
-   * Returns whether the rate limit allows an unreadable message to trigger a join round now, and if so records the
-   * round. A speaker with a different key gets no response, so it learns about this memberlist only from this node's
-   * join attempts.
+   * Returns whether the rate limit allows an unreadable gossip message to trigger a join round now, and if so records
+   * the round. Such a message may come from a speaker with a different encryption key. That speaker gets no response,
+   * so only this node's join attempts tell it that this memberlist exists.
    */
   allowTriggeredRound(): boolean {
     const nowMs = this.#options.clock.monotonicMs()

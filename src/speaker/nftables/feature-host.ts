@@ -33,8 +33,9 @@ export class NftablesFeatureHost {
     this.#agent = new NftablesAgentClient({ ...options, onChange: (state) => this.#onAgentChange(state) })
     this.hooks = new FeaturePlanHooks(this.#agent, clock)
 
-    // The agent is down if it can write no table at all, or fails on a table that is not optional. A kernel that only
-    // lacks support for the table of a default feature is no fault of the agent.
+    // The agent is down if it can write no table at all, or fails on a table that is not optional. An optional table
+    // belongs to a feature that is on by default. If the kernel only lacks support for such a table, the agent is not
+    // at fault.
     const isUnwritten = (table: (typeof options.tables)[number]) => 'reason' in this.#agent.getTableState(table)
     const getError = () => (options.tables.every(isUnwritten) ? this.#agentError : this.#findReportedError())
     registerNftablesAgentMetrics(metrics, getError)

@@ -74,8 +74,8 @@ export class FeaturePlanHooks implements PlanHooks {
   async #writeFirstRules(): Promise<void> {
     await Promise.all(this.#features.flatMap((feature) => feature.waitUntilReady?.() ?? []))
 
-    // A feature that has just become ready may have requested a replan, without which its entries are incomplete. In
-    // that case, wait for the next call of `onAllPlanned`.
+    // A feature that has just become ready may have requested a replan. Its entries are incomplete until that replan
+    // has run, so wait for the next call of `onAllPlanned`.
     if (this.#isReplanPending) {
       await new Promise<void>((resolve) => {
         this.#onPlanned = resolve

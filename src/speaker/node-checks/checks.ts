@@ -190,9 +190,9 @@ function checkReversePathFilter(input: NodeCheckInput): NodeCheckFailure | null 
 }
 
 /**
- * Returns whether the replies from a link's IPv4 pools are routed back out of that link (--return-path), in which case
- * its reverse-path filter accepts the requests. At least one pool must have its gateway on the link, and so must every
- * pool inside the link's networks.
+ * Returns whether the replies from a link's IPv4 pools are routed back out of that link (--return-path). If so, the
+ * link's reverse-path filter accepts the requests. Two conditions must hold: at least one pool has its gateway on the
+ * link, and every pool inside the link's networks has its gateway on the link.
  */
 function hasReturnPath(link: Link, { model, gateways = [] }: NodeCheckInput): boolean {
   const networks = listIpv4Networks(link)

@@ -92,9 +92,11 @@ export function buildNetworksStatus(
 const MAX_BURSTING_NODES = 3
 
 /**
- * Returns whether the node is among the first three Nodes by name in the network. Without a memberlist every speaker
- * reports its networks, and only these nodes probe a new pool in a burst, so that the number of probes does not grow
- * with the cluster. For a network that no Node lists, the first Nodes of the cluster are used.
+ * Returns whether the node is among the first three reachable Nodes by name in the network. If no such Node has an
+ * address in the network, all reachable Nodes of the cluster are considered.
+ *
+ * Without a memberlist, every speaker reports its networks. Only these first nodes probe a new pool in a burst, so that
+ * the number of probes does not grow with the cluster.
  */
 export function isAmongFirstNodesByName(node: string, network: Cidr, { nodes }: Pick<ConfigModel, 'nodes'>): boolean {
   const live = [...nodes.values()].filter(({ isUnreachable }) => !isUnreachable)

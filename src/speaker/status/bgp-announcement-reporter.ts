@@ -3,8 +3,8 @@
  * Reports the Services that this node announces with BGP, through ServiceBGPStatus and Events.
  *
  * A BGP announcement starts when its routes are sent on the first session, and the Event names the BGPPeers. Whether
- * the routers use the routes is unknown. Many nodes start at once, so one of them emits the Event, even if only other
- * nodes have a session.
+ * the routers use the routes is unknown. Many nodes start announcing a Service at once, so only one of them emits the
+ * Event. That node emits the Event even if it has no session itself, as long as another node has one.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock, Timer } from '../../lib/clock.ts'
@@ -61,14 +61,16 @@ export class BgpAnnouncementReporter {
     } else {
       this.#services.delete(key)
 
-      // A Service that still exists keeps waiting for its Event. Its status object may survive until it has routes
-      // again, and without a new status object nothing would signal the start of that announcement.
+      // A Service that still exists stays in `#unsent`, so that it gets its Event when it has routes again. Its status
+      // object may survive until then. In that case no new status object is created, and nothing else would trigger the
+      // Event.
       const isServiceGone = !bgp
       if (isServiceGone) this.#unsent.delete(key)
     }
     this.#options.setStatus(key, status)
 
-    // A new announcement gets its Event when its status object is created. Only a continued one is handled here.
+    // A new announcement gets its Event when its status object is created. The code below handles only a Service that
+    // this node was already announcing.
     const now = this.#services.get(key)
     if (!before || !now) return
 
@@ -101,9 +103,10 @@ export class BgpAnnouncementReporter {
   }
 
   /**
-   * Must be called when another node may have established its first BGP session. That node is named in the Event if
-   * this node still has no session a few seconds later. By then the other nodes have also loaded their BGPPeers and
-   * published whether they have a session.
+   * Schedules the Events for Services whose routes only other nodes send. Must be called when another node may have
+   * established its first BGP session. If this node still has no session a few seconds later, the Event names that
+   * other node. The delay also gives the other nodes time to load their BGPPeers and publish whether they have a
+   * session.
    */
   onRemoteSessionsChange(): void {
     if (this.#unsent.size > 0) {

@@ -181,7 +181,7 @@ const REASON_DEBOUNCE_MS = 60_000
 const MINUTE_MS = 60_000
 /**
  * Maximum number of BGPSessionState writes per minute for a flapping BGP session. Each write carries the latest state.
- * A write that ends a problem is exempt, because the problem would be reported for as long as the write waits.
+ * A write that ends a problem is exempt, because the object would keep showing the problem while the write waits.
  */
 export const MAX_SESSION_STATE_WRITES_PER_MINUTE = 4
 

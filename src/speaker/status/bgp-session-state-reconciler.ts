@@ -170,7 +170,7 @@ export class SessionStateReconciler {
         // A name that is too long for a label stays invalid, so the write is not repeated.
         entry.written = desired
       } else if (code === 'notFound') {
-        // The missing CRD may still be installed. Using up the rate limit delays the next attempt by a minute.
+        // The CRD is missing, but may be installed later. Using up the rate limit delays the next attempt by a minute.
         entry.written = null
         chargedWrites = MAX_SESSION_STATE_WRITES_PER_MINUTE
       } else {

@@ -15,7 +15,10 @@ export type ClusterRateLimiterOptions = Readonly<{
   waitUntilIdle?(): Promise<void>
 }>
 
-/** Maximum time to yield to more urgent work, which may never end and would then suppress the reports about it. */
+/**
+ * Maximum time to yield to more urgent work. Such work may never end, and without this limit no report about it would
+ * be written.
+ */
 const MAX_IDLE_WAIT_MS = 5000
 
 /**

@@ -78,7 +78,10 @@ export class ConfigurationStateReporter {
     this.#sync()
   }
 
-  /** Replaces the access problems. They are written even before `start`, because they may be why it is never called. */
+  /**
+   * Replaces the access problems. They are written even before `start`, because an access problem may keep `start` from
+   * ever being called.
+   */
   setAccessProblems(problems: readonly AccessProblem[]): void {
     if (problems === this.#accessProblems) return
 

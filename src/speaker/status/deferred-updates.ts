@@ -34,8 +34,8 @@ export class DeferredStatusUpdates<Value> {
   }
 
   /**
-   * Starts deferring. Before this call updates are applied immediately, because a starting speaker deletes the status
-   * objects that it has not set.
+   * Starts deferring updates. Before this call, updates are applied immediately. A starting speaker deletes the status
+   * objects of all Services that have no status yet, which would include the Services with a deferred update.
    */
   start(): void {
     this.#isDeferring = true

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reports the Services that this node announces on Layer 2, through ServiceL2Status and Events. `announceFailed` means
- * that this node would announce the Service if it, or any other node, had the interfaces that the advertisements name.
+ * Reports the Services that this node announces on Layer 2, through ServiceL2Status and Events.
+ *
+ * The `announceFailed` Event reports that interfaces which the advertisements name are missing. If no node has these
+ * interfaces, the node that would otherwise win the election emits the Event. A node also emits the Event if it has won
+ * an address but has none of the interfaces for it.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { AddressClaim } from '../../l2/claimed-address-table.ts'
@@ -88,7 +91,8 @@ export class L2AnnouncementReporter {
     this.#services.set(key, { uid, claims, unanswerableIps })
     this.#options.setStatus(key, this.#buildL2Status(claims))
 
-    // The status object stays the same when only the addresses change, so its creation cannot trigger this Event.
+    // `nodeAssigned` is normally emitted when the status object is created. A change of only the addresses creates no
+    // new object, so the Event is emitted here.
     const haveAddressesChanged = before && !isDeepStrictEqual(listIps(before.claims), listIps(claims))
     if (haveAddressesChanged) this.onAnnouncementStart(key)
 

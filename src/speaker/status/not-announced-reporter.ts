@@ -46,8 +46,8 @@ export class NotAnnouncedReporter {
   readonly #options: NotAnnouncedReporterOptions
   readonly #interner = new LastValueInterner<NotAnnouncedEntry>({ same: isDeepStrictEqual })
   /**
-   * Due time of each Service's check. A reason's age is measured from that time, so that a bulk change still results in
-   * one write.
+   * The time at which each Service's check is due. A reason's age is measured from this time rather than from when the
+   * check runs. The reasons from one bulk change thus come of age together and need only one write.
    */
   readonly #planned = new Map<string, number>()
   /** Reasons that have not persisted long enough yet, oldest first. */

@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Reconciles the ServiceL2Status or ServiceBGPStatus objects of this node's Services under a rate limit. Announcements
- * never wait for it, and only the latest state is written.
+ * never wait for these writes, and only the latest state is written.
  *
  * A node watches only its own objects, because with a thousand nodes and ten thousand Services no speaker should cache
- * all of them. For a kind with only one object per Service, the node lists other nodes' objects when it starts
- * announcing: with one request for all Services taken over at that time, or one per Service if there are few.
+ * all objects. For a kind with only one object per Service, the node lists the objects of other nodes when it starts
+ * announcing. One request covers all Services that the node takes over at that time. If there are only a few Services,
+ * each gets its own request.
  *
- * The node lists them again when it stops announcing, and deletes the objects that are older than its own object was.
- * The node of such an object may have announced all along. That node then writes its object and its Event again, so
- * that the newest object and the newest Event name the real owner.
+ * When the node stops announcing, it lists the objects of other nodes again, and deletes those that were written before
+ * its own last write. The node that wrote a deleted object may have been announcing all along. That node then writes
+ * its object and its Event again, so that the newest object and the newest Event name the real owner.
  */
 import type { Clock } from '../../lib/clock.ts'
 import { OperationalError } from '../../lib/errors.ts'
@@ -59,8 +60,9 @@ const ERROR_LOG_INTERVAL_MS = 60_000
 /** Debounce delay for listing other nodes' objects, so that Services taken over together share one lookup. */
 const LOOKUP_DEBOUNCE_MS = 2000
 /**
- * Time for which a new owner leaves other nodes' objects alone. The previous owner still announces during a drain's
- * handover, so it would write its object again, with an Event that looks like a move back.
+ * Time for which a new owner does not delete the objects of other nodes. During a drain's handover, the previous owner
+ * still announces. If its object were deleted, it would write the object again and emit an Event that looks as if the
+ * Service had moved back.
  */
 const PREVIOUS_OWNER_GRACE_MS = HANDOVER_MS + 500
 /** Maximum number of Services that are looked up individually. Above it, all objects are listed at once. */
@@ -205,8 +207,9 @@ export class ServiceStatusReconciler<Answer> {
   }
 
   /**
-   * Gets another node's object deleted if this node announces the Service, or if this node has stopped announcing it
-   * and was the last to write.
+   * Deletes another node's status object in two cases. If this node announces the Service, the deletion is left to the
+   * Service's next sync. If this node has stopped announcing the Service, the object is deleted here, but only if it is
+   * older than this node's last write.
    */
   async #handleRemoteObject(object: KubeObject): Promise<void> {
     const { statusKind, node, api, rateLimiter } = this.#options
@@ -254,7 +257,8 @@ export class ServiceStatusReconciler<Answer> {
       }
     }
 
-    // After this node has stopped announcing, it looks for objects of other nodes that are older than its own was.
+    // After this node has stopped announcing, it looks for objects that other nodes wrote before this node's last
+    // write.
     const hasStoppedAnnouncing = !this.#desired.has(service) && this.#writtenVersions.has(service)
     if (hasStoppedAnnouncing) this.#scheduleLookup(service)
   }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Limits the number of per-node status objects in the cluster. While the total is small, every node writes one for each
- * Service that it announces. Above the limit, only one node writes for each Service: its reporter. That mode is called
- * *sampling*.
+ * Limits the number of per-node status objects in the cluster. While the total is small, every node writes one object
+ * for each Service that it announces. Above the limit, each Service gets an object from only one node, the Service's
+ * reporter. That mode is called *sampling*.
  *
- * Nodes need not agree. Each node compares its number of Services with its share of `MAX_PER_NODE_BGP_STATUSES`, so
- * that the nodes that write for all their Services together stay below the limit.
+ * The nodes need not agree on the mode. Each node compares its number of Services with its own share of
+ * `MAX_PER_NODE_BGP_STATUSES`, and samples if it exceeds that share. The objects of all nodes that do not sample
+ * therefore stay within the limit.
  */
 
 import { MAX_PER_NODE_BGP_STATUSES } from '../../daemon/write-rate-limits.ts'
@@ -24,9 +25,9 @@ export type StatusObjectCountLimiterOptions<Content> = Readonly<{
   /** Returns the nodes with a live speaker. */
   liveSpeakers(): ReadonlySet<string>
   /**
-   * Returns the number of Services that this node announces, including those not yet passed to `set`. Without it, the
-   * limit is reached midway through a bulk change, and all earlier Services are re-evaluated in a single event loop
-   * iteration.
+   * Returns the number of Services that this node announces, including those not yet passed to `set`. Counting only the
+   * calls of `set` would reach the limit midway through a bulk change. All earlier Services would then be re-evaluated
+   * in a single event loop iteration.
    */
   countServices?(): number
   /** Returns whether this node is the Service's designated reporter when sampling is active. */

@@ -202,7 +202,10 @@ export class SpeakerStatusReporter {
     this.state.start()
   }
 
-  /** Replaces the access problems in the ConfigurationState. It may be called before `start`, and so needs `owner`. */
+  /**
+   * Replaces the access problems in the ConfigurationState. It may be called before `start`, when the owner of the
+   * object is not known yet, so it also stores `owner`.
+   */
   setAccessProblems(problems: readonly AccessProblem[], owner: OwnerReference | null): void {
     this.#owner ??= owner
     this.state.setAccessProblems(problems)

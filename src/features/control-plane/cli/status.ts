@@ -71,7 +71,8 @@ async function fetchOtherNodes(status: ControlPlaneStatus, port: number): Promis
   })
 
   const observations = await Promise.all(requests)
-  // A node that has not joined may not know which of the backends is its own, so it may just have been asked again.
+  // Drop a second status of the node that was asked first. Before that node has joined, it may not know which backend
+  // is its own, so one of the requests may have gone to it again.
   return observations.filter(({ node }) => node !== status.node)
 }
 

@@ -99,9 +99,11 @@ export class AddressUsageTracker {
 }
 
 /**
- * Returns up to four control addresses, which serve to detect proxy ARP: no single host has all of them, so a host that
- * answers for all of them answers for any address. They are two other nodes, and addresses spread over the network.
- * These are far apart, because a load balancer often has consecutive addresses.
+ * Returns up to four control addresses, which serve to detect proxy ARP. No single host has all of them, so a host that
+ * answers for all of them answers for any address.
+ *
+ * Up to two control addresses belong to other nodes. The rest are spread far apart over the network, because one load
+ * balancer often has several consecutive addresses.
  */
 export function chooseControlAddresses(network: Cidr, peers: readonly Ip[], excluded: readonly Ip[]): string[] {
   const { family, first, last } = convertCidrToRange(network)

@@ -4,8 +4,9 @@ import { BACKEND_STATES, type BackendState } from '../../../model/node/control-p
 import { isBackendReady } from '../summary.ts'
 
 /**
- * The health endpoints of kube-apiserver. `live` excludes etcd, because no other server would do better without it.
- * `readyButForShutdown` tells a server that shuts down gracefully from one that has failed.
+ * The health endpoints of kube-apiserver. `live` excludes the etcd check, because an etcd outage affects the other API
+ * servers just as much. `readyButForShutdown` distinguishes a server that shuts down gracefully from one that has
+ * failed.
  */
 export const PROBE_PATHS = {
   ready: '/readyz',
@@ -48,8 +49,9 @@ export class BackendHealth {
   /** For how long the server has answered without being ready. */
   #notReadyMs = 0
   /**
-   * For how long /readyz has rejected the probes since the server last failed. It starts at the threshold, because the
-   * wait for `AssumedReady` applies only to a server that was seen to fail.
+   * For how long /readyz has answered with 401 or 403 since the server last failed. At ASSUME_READY_AFTER_MS, the
+   * server becomes `AssumedReady`. The value starts at that threshold, because only a server that was seen to fail has
+   * to wait.
    */
   #unauthorizedMs = ASSUME_READY_AFTER_MS
 
@@ -93,11 +95,15 @@ export class BackendHealth {
     }
 
     if (ready === 'unauthorized') this.#unauthorizedMs += PROBE_TICK_MS
-    // A ready server need not wait. If the token expires, it thus stays ahead of a server that was not ready.
+    // A server that has passed /readyz skips the wait for `AssumedReady`. If the token then expires and all probes are
+    // rejected, this server still ranks above a server that was not ready.
     if (ready === 'passed') this.#unauthorizedMs = ASSUME_READY_AFTER_MS
   }
 
-  /** Counts the time for which the server answers but is known not to be ready. A rejected probe does not show that. */
+  /**
+   * Counts the time for which the server answers but is known not to be ready. A probe that is rejected with 401 or 403
+   * says nothing about readiness, so it resets the count.
+   */
   #advanceNotReadyTime(): void {
     const isProbeRejected = this.#outcomes.ready === 'unauthorized'
     const isNotReady = !isProbeRejected && (this.state === 'Alive' || this.state === 'Failing')
@@ -133,8 +139,9 @@ export class BackendHealth {
   }
 
   /**
-   * Returns whether the connections to this server should be reset, if new ones go to another server that is in the
-   * state `replacement`. A server that has exited or is shutting down closes its connections itself.
+   * Returns whether the existing connections to this server should be reset. `replacement` is the state of the server
+   * that gets the new connections. A server that has exited or is shutting down needs no reset, because it closes its
+   * connections itself.
    */
   shouldResetConnections(replacement: BackendState): boolean {
     if (this.#silentMs >= RESET_UNRESPONSIVE_AFTER_MS) return getRank(replacement) <= getRank('Alive')

@@ -199,8 +199,8 @@ export class ControlPlaneSpeaker {
 
   #mayUseAddress({ usage }: AddressCheck): boolean {
     const peers = this.#resources.membership.speakerList.listLivePeers()
-    // Only a peer with the key can say that it announces. That peer has checked the address, or has joined a node that
-    // did.
+    // The VIP is safe to use if a live peer already announces. Only a peer with the gossip key can make that claim.
+    // Such a peer has checked that no other host uses the VIP, or has joined a node that did.
     if (peers.some(({ meta }) => decodeSpeakerMetadata(meta)?.announces)) return true
     return usage.state === 'free' && !this.#isExcludedByKey
   }
@@ -209,7 +209,10 @@ export class ControlPlaneSpeaker {
     return this.#resources.membership.speakerList.isAlone && this.#otherKeys.listPeers().length > 0
   }
 
-  /** Unlike `SpeakerList.listMissing`, this method does not wait for the first join, which an absent peer delays. */
+  /**
+   * Returns the addresses in --peers that are not live members. Unlike `SpeakerList.listMissing`, this method does not
+   * wait for the first join, because an absent peer delays that join.
+   */
   #listMissingPeers(): readonly string[] {
     const present = new Set([formatIp(this.localIp), ...this.#livePeers])
     return [...new Set(this.#host.settings.peers.map(formatIp)).difference(present)]
@@ -244,8 +247,10 @@ export class ControlPlaneSpeaker {
 
   /**
    * Announces the VIP again shortly after another node has been lost, if this node sees a majority. The lost node may
-   * only be isolated, and may then have drawn the clients to itself with its own announcement. A node counts as lost
-   * when its API server becomes unresponsive, because gossip misses a node whose speaker was restarting.
+   * only be isolated, and may have announced the VIP itself. The new announcement brings the clients back.
+   *
+   * A node counts as lost when its API server becomes unresponsive. Gossip is not used for this, because it misses the
+   * loss of a node whose speaker was restarting.
    */
   #reannounceAfterLoss(): void {
     const states = [...this.forwarder.backends.listStates().values()]
@@ -265,8 +270,11 @@ export class ControlPlaneSpeaker {
   }
 
   /**
-   * Makes the responder passive while this node is cut off, so that it answers for the VIP only if no other node does.
-   * A change of the members also leads here, through `setBackends`, before this node can announce the VIP as a result.
+   * Makes the responder passive while this node is cut off. A passive responder answers for the VIP only if no other
+   * node does.
+   *
+   * This method also runs, through `setBackends`, whenever the members change. The mode is thus up to date before such
+   * a change can make this node announce the VIP.
    */
   #updatePassiveMode(): void {
     const { responder, log } = this.#host
@@ -293,7 +301,8 @@ export class ControlPlaneSpeaker {
     const usage = this.#check?.usage ?? null
     const shouldAgentBeRunning = this.#gate.isOpen || nowMs - this.#startedMs > AGENT_START_GRACE_MS
 
-    // The host that answers for the VIP may be one of --peers that is not a member. Its MAC address shows that.
+    // The host that answers for the VIP may be a node in --peers that is not a member. Such a node is recognized by its
+    // MAC address.
     const missingPeers = this.#listMissingPeers()
     const holderPeer = missingPeers.find((ip) => usage?.state === 'used' && lookUpNeighborMac(ip) === usage.holder)
 

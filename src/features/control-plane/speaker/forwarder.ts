@@ -146,8 +146,9 @@ export class Forwarder {
   }
 
   /**
-   * Writes the rules that translate each port of the VIP to a port of this node: to that of its own API server if that
-   * is the selected one, and otherwise to that of the proxy, which relays to the selected server.
+   * Writes the rules that translate each port of the VIP to a port of this node. If this node's own API server is
+   * selected, the target is the port of that server. Otherwise the target is the port of the proxy, which relays to the
+   * selected server.
    */
   #writeEntries(): void {
     const { settings, localIp, proxyPort: firstProxyPort } = this.#options
@@ -166,7 +167,8 @@ export class Forwarder {
 
   async #awaitFirstWrite(): Promise<void> {
     await this.#agent.waitUntilWritten()
-    // The node's earlier connections bypass the rules, and would hang when the VIP moves here or leaves its interface.
+    // Connections that this node opened before the rules existed bypass the rules. They are reset, because they would
+    // hang when the VIP moves to this node or is removed from the interface that has it.
     this.#agent.resetStaleConnections()
     this.#hasWrittenEntries = true
     this.#options.onChange()

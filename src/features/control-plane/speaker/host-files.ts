@@ -11,7 +11,8 @@ import { formatIp, type Ip } from '../../../net/ip.ts'
 import { DISK_FILE_READER, SECRET_KEY_FILE } from '../../../speaker/membership/config.ts'
 
 /**
- * `warning` says that other users can read the file. That does not justify an outage of the API, so the key is used.
+ * The key that the members gossip with. `warning` is set if other users can read the key file. The key is used anyway,
+ * because that problem does not justify an outage of the API.
  */
 export type GossipKey = Readonly<{ bytes: Uint8Array; warning: string | null }>
 

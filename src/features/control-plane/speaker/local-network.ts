@@ -105,7 +105,10 @@ function hasAddress({ addresses }: Link, text: string): boolean {
   return addresses.some(({ address }) => address === text)
 }
 
-/** Explains why none of the links leads to the VIP. If one is in its network all the same, that link is not working. */
+/**
+ * Explains why none of the links leads to the VIP. Either no link is in the VIP's network, or a link is in that network
+ * but does not work.
+ */
 function describeMissingNetwork(vip: Ip, links: readonly Link[]): string {
   const addressedLinks = links.filter((link) => link.addresses.length > 0)
   const linkInVipNetwork = addressedLinks.find((link) =>

@@ -43,7 +43,8 @@ export function diagnoseNode(observed: NodeObservations): Pick<ControlPlaneStatu
   const { usage, nameConflict, isMigrating } = observed
   const isCheckingVip = usage !== null
   const keyMismatch = describeKeyMismatch(observed)
-  // During a key rotation, the first node with the new key is alone, and waits for the owner as in any migration.
+  // During a key rotation, the first node with the new key is alone. The key mismatch must not block that node. As in
+  // any migration, the node waits until the current owner gives up the VIP.
   const isWaitingForOwner = isMigrating && usage?.state === 'used'
   const wouldKeyMismatchBlock = isCheckingVip && observed.isAlone && !isWaitingForOwner
 

@@ -18,7 +18,10 @@ export type TcpProxyOptions = Readonly<{
 
 /** Allows for three connections from each of the 5,000 nodes of the largest supported cluster. */
 const MAX_CONNECTIONS = 16_384
-/** A backend on the same LAN that needs longer has lost the SYN, which the kernel repeats only after a second. */
+/**
+ * If a backend on the same LAN needs longer to accept a connection, the SYN was probably lost. The kernel would
+ * retransmit the SYN only after a second.
+ */
 const CONNECT_TIMEOUT_MS = 500
 /** Keepalives end the connections of clients that have moved to another node together with the VIP. */
 const SOCKET_OPTIONS = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 } as const
@@ -139,7 +142,8 @@ function copyStream(source: Socket, target: Socket): void {
     target.write(chunk, (error) => {
       if (error) return
 
-      // A transfer to length 0 frees the memory at once. A chunk that is only a part of its buffer may share it.
+      // A transfer to length 0 frees the buffer at once. This is safe only if the chunk fills the whole buffer, because
+      // other chunks may share the buffer otherwise.
       const { buffer } = chunk
       const ownsWholeBuffer = buffer instanceof ArrayBuffer && buffer.byteLength === chunk.length
       if (ownsWholeBuffer) buffer.transfer(0)

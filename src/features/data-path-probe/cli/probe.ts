@@ -23,7 +23,10 @@ import { diagnoseSuccessors, evaluateSuccessors, omitOwnerFaults } from '../succ
 /** Queries the speakers. `request` returns the untrusted response, and throws an OperationalError if there is none. */
 export type SpeakerProbeClient = Readonly<{ nodes: readonly string[]; request(node: string): Promise<unknown> }>
 
-/** `errors` names the failed speakers and the unconfirmed failures. `leftOut` names what exceeded the limits. */
+/**
+ * `errors` names the speakers that did not respond properly, and the probe failures that are not confirmed. `leftOut`
+ * names what was not probed because of the limits.
+ */
 type SpeakerProbes = Pick<OnDemandDataPathProbes, 'results' | 'l2Statuses' | 'errors'> &
   Readonly<{ leftOut: readonly string[] }>
 
@@ -107,11 +110,11 @@ async function probeAnnouncers(cluster: Cluster, service: string, announcer = ''
 }
 
 /**
- * Has the owners in `nodes` probe through their successors. A failure counts only if the port then passes a series of
- * probes through its owner.
+ * Asks the Layer 2 owners in `nodes` to probe through their successors. A failure through a successor counts only if
+ * the same port then passes a series of probes through its owner.
  *
- * `known` has fresh results through the owners. The caller reports the faults among these results. A known result is
- * also used for a port of which the series gives no result.
+ * `known` has fresh results of probes through the owners. The caller reports the faults in `known`, so they are not
+ * repeated here. If the series gives no result for a port, the result in `known` is used instead.
  */
 async function probeSuccessors(
   cluster: Cluster,
@@ -130,8 +133,9 @@ async function probeSuccessors(
   })
   const results = known ? omitOwnerFaults(listObserved(probes), known) : listObserved(probes)
 
-  // A failure may be the fault of the Service, so the failing Services are probed again through their owners. If there
-  // are too many, the successors take turns: the tenant of a key is the part before the slash.
+  // A failure may be the fault of the Service, so the failing Services are probed again through their owners. The
+  // number of these Services is limited, so each successor gets a fair share. `interleaveByTenant` takes the part of a
+  // key before the slash as the tenant, which here is the successor's name.
   const failed = results.filter(({ outcome }) => isDataPathFailure(outcome))
   const failedByTurns = interleaveByTenant(failed, ({ node }) => `${node}/`)
   const failedServices = [...new Set(failedByTurns.map((result) => result.service))]

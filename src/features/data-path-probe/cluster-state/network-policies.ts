@@ -90,7 +90,10 @@ function findTargetPort({ service, port }: ObservedDataPathResult, view: StatusS
   return servicePort?.targetPort ?? port
 }
 
-/** Returns the addresses that a probe may have had as its source: those in the network of the target, or the Node's. */
+/**
+ * Returns the possible source addresses of a probe. These are the probing node's addresses in the network of the
+ * target. If it has none there, they are the addresses in its Node object.
+ */
 function listProbeSources(
   { address, from }: ObservedDataPathResult,
   { nodes }: ClusterOverview,

@@ -81,7 +81,8 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
   }
   notChecked.push(...(onDemand?.notChecked ?? []))
 
-  // A successor would take over a Layer 2 address. One that already has a finding does not get a second.
+  // A successor is a node that would take over a Layer 2 address. Failures through a successor are not reported if that
+  // node already has a finding.
   const hasFinding = (node: string) => findings.some(({ concerns }) => concerns?.includes(`Node ${node}`))
   const successorFailures = (onDemand?.successorFailures ?? []).filter(({ node }) => !hasFinding(node))
 
@@ -105,8 +106,11 @@ export async function addDataPathResults(snapshot: FullSnapshot, statusSources: 
 }
 
 /**
- * Marks a failure whose NetworkPolicy admits only outside clients. If the Pods see the clients' addresses, the failure
- * is intended. Otherwise, whether a client gets through depends on the data plane and on the Pod's node.
+ * Sets `networkPolicy` on a failure if a NetworkPolicy admits only outside clients and so blocks the probe.
+ *
+ * If the Pods see the clients' addresses, the failure is intended, and its outcome becomes `sourceRanges`. Otherwise
+ * the result remains a failure, because clients may be blocked too. That depends on the data plane and on the Pod's
+ * node.
  */
 function markIfIntended(result: ObservedDataPathResult, facts: DataPathServiceFacts): ObservedDataPathResult {
   const verdict = mayBeFiltered(result) ? facts.getPolicyVerdict(result) : undefined

@@ -4,9 +4,15 @@
  * reached. The retries that confirm a complete failure would hide that.
  */
 
-/** One outage, however long, is a single recovery. Random packet loss of 1% rarely causes this many in a short series. */
+/**
+ * Number of recoveries that confirm an intermittent failure. A recovery is a success directly after a failure, so one
+ * outage of any length counts once. Random packet loss of 1% rarely causes this many recoveries in a short series.
+ */
 const RECOVERIES_TO_CONFIRM = 4
-/** Consecutive successes that end the observation. A confirmed failure needs more, so that its report does not flap. */
+/**
+ * Number of consecutive successes that end the observation of a target. A confirmed failure needs the higher number
+ * PASSES_TO_CLEAR, so that its report does not flap.
+ */
 const PASSES_TO_DISMISS = 12
 const PASSES_TO_CLEAR = 24
 /** Bounds the additional probes, and the time that it takes to clear all reports after a repair. */

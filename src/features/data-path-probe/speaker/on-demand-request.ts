@@ -13,8 +13,8 @@ export const BURST_PAUSE_MS = 100
 
 type StateHandling = Readonly<{
   /**
-   * When the target is probed next: when it would be without the request, in the next slot of the rate limit, or in a
-   * burst outside that limit.
+   * When the target is probed next. `asUsual` keeps its normal schedule. `nextSlot` uses the next slot of the rate
+   * limit. `burst` probes it in a quick series that bypasses the rate limit.
    */
   nextProbe: 'asUsual' | 'nextSlot' | 'burst'
   /** Whether the target has a failure that is not confirmed. If the request ends in this state, it returns `pending`. */

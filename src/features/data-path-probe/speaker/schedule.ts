@@ -16,7 +16,10 @@ const MAX_CHANGED_TARGETS = 32
 export const MAX_SUSPECT_TARGETS = 64
 /** Time in which each target of a periodic queue is probed once, if it has at most MAX_TARGETS_PER_ROUND. */
 const ROUND_MS = { failed: 8000, healthy: 15_000 } as const
-/** Interval between periodic probes with more targets. It bounds the CPU usage, and still finds a fault of a node. */
+/**
+ * Interval between periodic probes if a queue has more than MAX_TARGETS_PER_ROUND targets. The interval bounds the CPU
+ * usage, but is short enough to detect the fault of a node.
+ */
 const LARGE_CLUSTER_GAP_MS = 2000
 /** Even a single target is probed this often, so that a fault of its node is reported within 20 s. */
 const MAX_GAP_MS = 4000

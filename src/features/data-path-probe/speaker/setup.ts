@@ -58,7 +58,10 @@ export type DataPathProberDeps = Readonly<{
   log: Log
 }>
 
-/** The update of all targets is delayed by this time for each Service, which bounds the CPU usage if a member flaps. */
+/**
+ * The delay before an update of all targets is this time multiplied by the number of Services. The delay bounds the CPU
+ * usage if a member flaps.
+ */
 const FULL_SYNC_DELAY_MS_PER_SERVICE = 6
 
 /** Adds the data path probes to the speaker, with their status, Events, metrics and live API endpoint. */

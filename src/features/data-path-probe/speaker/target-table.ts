@@ -29,7 +29,10 @@ export type DataPathTargetSpec = DataPathAssignment &
 export type DataPathTarget = Omit<DataPathTargetSpec, 'outcome'> &
   Pick<DataPathResult, 'service'> & { outcome: DataPathOutcome; probedAtMs: number }
 
-/** How far the probes of a target are from a confirmed result. A series of probes looks for intermittent failures. */
+/**
+ * How far the probes of a target are from a confirmed result. A "series" is a run of additional probes that looks for
+ * intermittent failures.
+ */
 export type DataPathTargetState =
   /** The outcome needs no confirmation, whether it is good or bad. */
   | 'settled'
@@ -51,11 +54,17 @@ export type ProbeTime = Readonly<{ monotonicMs: number; wallMs: number }>
 type FailureStreak = Readonly<{ count: number; lastMs: number; isIsolated: boolean }>
 
 export const RETRY_DELAY_MS = 2000
-/** The probes of a failure span several seconds, in which Kubernetes can remove the endpoint of a Pod that has exited. */
+/**
+ * Number of consecutive failed probes that confirm a failure. These probes span several seconds, which gives Kubernetes
+ * time to remove the endpoint of a Pod that has exited.
+ */
 export const ATTEMPTS_TO_CONFIRM = 3
 /** A target that has never passed gets more time, because kube-proxy and a new Pod may lag behind the API server. */
 const ATTEMPTS_TO_CONFIRM_NEW = 5
-/** An intermittent failure becomes a complete one only after more failures in a row than chance explains. */
+/**
+ * Number of consecutive failed probes that turn an intermittent failure into a complete one. It is high, because an
+ * intermittent failure causes shorter runs by chance.
+ */
 const ATTEMPTS_TO_CONFIRM_FLAPPING = 10
 const MIN_PRIORITIZE_INTERVAL_MS = 60_000
 
@@ -226,8 +235,8 @@ export class DataPathTargetTable {
   }
 
   /**
-   * Resets the failures of a node that has recovered to `pending`, because the rate limit would need minutes to probe
-   * them all. A failure stays if it occurred while other Services of the node worked.
+   * Sets the failed targets of a node back to `pending` after the node has recovered. Probing them all again would take
+   * minutes under the rate limit. A target stays failed if it failed while other Services of the node worked.
    */
   #withdrawNodeFailures(path: string): void {
     for (const [target, { isIsolated }] of this.#streaks) {

@@ -44,8 +44,8 @@ const MAC_RECHECK_MS = 5000
 /** A successor has no periodic probe that would make up for a lost or late reply to ARP or NDP. */
 const SUCCESSOR_RESOLVE_ATTEMPTS = 3
 /**
- * This TTL is enough to reach a Pod on another node, but not if the announcing node first returns the packet to a
- * router. Load balancing leaves a SYN with this TTL on the node at which it arrives.
+ * This TTL is enough to reach a Pod on another node. It is too small if the announcing node first returns the packet to
+ * a router. A node that balances flows does not pass a SYN with this TTL on to another balancing node.
  */
 const DIRECT_PATH_TTL = 3
 
@@ -88,17 +88,19 @@ export class DataPathTransport {
     const request = { ...path, mac, port: target.port, bypassesTc: isEbpf() }
     let result = await sender.send(target.isBalanced ? { ...request, ttl: DIRECT_PATH_TTL } : request)
 
-    // A switch floods a frame for a node that it cannot reach, and another node's bridge may pass it to kube-proxy. A
-    // reply from any other MAC address therefore counts only if the probed node still answers ARP or NDP.
+    // The reply may have bypassed the probed node. A switch floods a frame for a node that it cannot reach, and the
+    // bridge of another node may pass that frame to kube-proxy. A reply from another MAC address therefore counts only
+    // if the probed node still answers ARP or NDP.
     const isFromOtherMac = result.type === 'synAck' && findNode(result.senderMac) !== target.node
     if (isFromOtherMac) {
       const recentMac = await this.#resolveMac(target, path.link, { mustBeRecent: true })
       if (!recentMac) return 'noPeerOnLink'
     }
 
-    // Another node may reply for two reasons. With direct server return, that is normal. But the probed node may also
-    // lack the rules for the Service, and route the SYN to a router that passes it to another announcing node. That
-    // path is longer, so a second SYN with a small TTL gets a reply only in the first case.
+    // A reply from another node has two possible causes. The first is direct server return, which is normal. The second
+    // is that the probed node lacks the rules for the Service. It then routes the SYN to a router, and the router
+    // passes it to another announcing node. That path is longer, so a second SYN with a small TTL gets a reply only
+    // with direct server return.
     const replyingNode = result.type === 'synAck' ? findNode(result.senderMac) : null
     const isFromOtherNode = replyingNode !== null && replyingNode !== target.node
     if (isFromOtherNode) {
@@ -128,8 +130,8 @@ export class DataPathTransport {
   ): Promise<string | null> {
     const { probeQueue, findNode, clock } = this.#options
 
-    // A node that ignores ARP for its Node address on this link still answers for the addresses that it announces, so
-    // the two kinds of lookup have different keys.
+    // Lookups of the Node's address are cached separately from lookups of an announced address. A node may ignore ARP
+    // for its Node address on this link, and still answer for the addresses that it announces.
     const key = `${node}/${link.index}/${nodeAddress}`
     const cached = this.#macs.get(key)
     const cachedMac = await cached?.mac

@@ -42,7 +42,8 @@ export function* checkGlobalServices(subject: LintContext): Generator<Problem> {
     const manifest = objectsByKey.get(buildObjectKey('GlobalService', namespace, name))
     if (!manifest) continue
 
-    // A GlobalService is backed by the Service of the same name, which seems to be missing if its manifest is invalid.
+    // A GlobalService is backed by the Service of the same name. Invalid manifests are not among `objects`, so a
+    // missing Service is not reported if any Service manifest is invalid.
     const backingService = objectsByKey.get(buildObjectKey('Service', namespace, name)) ?? null
     const mayHaveInvalidManifest = !backingService && invalidKinds.has('Service')
     const problem = mayHaveInvalidManifest ? null : checkMemberService(globalService, backingService)

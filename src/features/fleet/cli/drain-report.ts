@@ -16,8 +16,9 @@ export type DrainOutcome = Readonly<{
 }>
 
 /**
- * Compares the GlobalServices of `cluster` before and after they were annotated. Omits those that the cluster served
- * at neither time, unless an earlier run of the drain has left them without a serving cluster.
+ * Compares the GlobalServices of `cluster` before and after they got the drain annotation. A GlobalService is omitted
+ * if the cluster served it neither before nor after. It is still included if an earlier run of the drain has left it
+ * without a serving cluster.
  */
 export function evaluateDrain(
   cluster: string,

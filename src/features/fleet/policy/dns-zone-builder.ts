@@ -85,8 +85,8 @@ export class DnsZoneBuilder {
         if (shouldDeferToOtherServer(claim.source, config)) zoneNames.servfailNames.add(hostname)
       }
 
-      // If some remote hostnames are missing, a remote wildcard could match them and send their clients to the wrong
-      // Service. Such wildcards get SERVFAIL.
+      // Remote wildcards get SERVFAIL if some remote hostnames are missing from the zone. A wildcard could otherwise
+      // match a missing hostname and send its clients to the wrong Service.
       const hasAllRemoteNames = this.#addRemoteNames(zoneNames, { zone, config, localOwners })
       if (!hasAllRemoteNames) {
         for (const hostname of zoneNames.names.keys()) {

@@ -103,11 +103,11 @@ export type HealthObservationInput = Readonly<{
 /**
  * Returns the current health of a member cluster, from health probes or else from the endpoint count that it reports.
  *
- * Until the first probes are conclusive, the previous health applies, even if a previous process recorded it. The
- * exception is the local cluster when it fails a probe.
+ * Until the first probes are conclusive, the previous health applies, even if a previous process recorded it. There is
+ * one exception: the local cluster stops counting as up as soon as it fails a probe.
  *
- * If probes of a remote cluster get no response, its health is unknown: immediately if its API server is also
- * unreadable, and otherwise once the failure threshold is reached.
+ * If the probes of a remote cluster get no response, its health becomes unknown. This happens immediately if its API
+ * server is also unreadable, and otherwise once the failure threshold is reached.
  */
 export function observeMemberHealth({
   isLocal,

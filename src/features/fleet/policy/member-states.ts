@@ -68,7 +68,10 @@ export function parseMemberState(member: unknown): MemberState {
   return { impairment: impairment === undefined ? 'unknown' : impairment, announces, endpoints }
 }
 
-/** Returns what the status of a GlobalService stores about each member. After a restart, a member may be unreadable. */
+/**
+ * Returns what the status of a GlobalService stores about each member. A restarted fleet controller needs these
+ * entries, because it may be unable to read the member itself.
+ */
 export function parseStoredMembers(status: unknown): readonly v.InferOutput<typeof StoredMember>[] {
   return parseOrNull(StoredMembers, status)?.members ?? []
 }

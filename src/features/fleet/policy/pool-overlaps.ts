@@ -26,12 +26,12 @@ type PoolRange = Readonly<{
 }>
 
 /**
- * Returns a problem for each range of the last cluster, which is the local one, that overlaps a range of another
- * cluster.
+ * Returns a problem for each local range that overlaps a range of another cluster. The local cluster is the last one in
+ * `clusters`.
  *
- * It visits the ranges in order of their first address. A range overlaps an earlier one if that ends at or after its
- * start, so it is enough to compare it with the furthest-reaching range of each other cluster. Pools within one cluster
- * do not overlap, so no overlap is missed. Runs in O(ranges × clusters).
+ * The ranges are visited in order of their first address. A range overlaps an earlier range if the earlier range ends
+ * at or after its start. Each range is therefore compared only with the furthest-reaching earlier range of each other
+ * cluster. No overlap is missed, because the pools within one cluster do not overlap. Runs in O(ranges × clusters).
  */
 export function findCrossClusterPoolProblems(clusters: readonly ClusterPools[]): readonly Problem[] {
   const ranges = clusters.flatMap(({ pools }, cluster) => parsePoolRanges(pools, cluster))

@@ -31,9 +31,9 @@ type RankedTarget = Omit<TrafficTarget, 'isServing'> & Readonly<{ penalty: numbe
 const UNKNOWN_PENALTY = MEMBER_IMPAIRMENTS.indexOf('unknown')
 
 /**
- * Returns the member clusters with a known address as targets for DNS and HAProxy, best first. If no cluster is fit to
- * serve, the least unfit ones serve, so that a faulty health check cannot leave a hostname without records. If no
- * cluster is known to serve, all clusters of unknown health do.
+ * Returns the member clusters with a known address as targets for DNS and HAProxy, best first. If all clusters are
+ * impaired, the least impaired clusters get the clients. A faulty health check therefore cannot leave a hostname
+ * without records. If the health of the best cluster is unknown, all clusters of unknown health get the clients.
  */
 export function selectTrafficTargets({ service, candidates, addresses }: TrafficTargetInput): readonly TrafficTarget[] {
   const known = candidates.flatMap(({ name: cluster, impairment, rank }): RankedTarget[] => {

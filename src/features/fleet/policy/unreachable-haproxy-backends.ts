@@ -25,8 +25,8 @@ export class UnreachableHaproxyBackendTracker {
   readonly #existsLocally: (key: string) => boolean
 
   /**
-   * `namespace` is the fleet controller's namespace. Only a balancer in it may depend on GlobalServices of other
-   * namespaces, because its status reveals their state.
+   * Creates the tracker. `namespace` is the fleet controller's namespace. Only a balancer in that namespace may depend
+   * on GlobalServices of other namespaces, because the status of a balancer reveals the state of those GlobalServices.
    */
   constructor(namespace: string, existsLocally: (key: string) => boolean) {
     this.#existsLocally = existsLocally

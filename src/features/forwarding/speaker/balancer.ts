@@ -52,7 +52,10 @@ export type IngressNetwork = Pick<ForwardingTargets, 'ingress' | 'egress' | 'has
 export type BalancerInput = Readonly<{
   cluster: ClusterState
   networks: ReadonlyMap<IpFamily, IngressNetwork>
-  /** Whether the Service's addresses have been planned before, so that other nodes may use their single bucket. */
+  /**
+   * Whether the Service's addresses have been planned before. If so, other nodes may still use the plan without
+   * balancing, which has a single bucket.
+   */
   isKnown: boolean
   /** The nodes that have just become former announcers. Their Pods are no longer endpoints, but still have connections. */
   replaced: readonly string[]
@@ -268,8 +271,11 @@ export class Balancer {
   }
 
   /**
-   * Chooses the node without a working agent that is searched last. A node that cannot update its rules keeps the
-   * previous search order, so the choice may change only while there is just one such node.
+   * Chooses a node without a working nftables agent to be searched last, or returns undefined. The previous choice is
+   * kept while that node still lacks its agent.
+   *
+   * A node without an agent or a speaker cannot update its rules, and so keeps the previous search order. A new choice
+   * is therefore made only if there is exactly one such node.
    */
   #chooseLastNode(
     members: readonly string[],
@@ -361,10 +367,12 @@ function createState(isKnown: boolean): ServiceState {
 }
 
 /**
- * Reports whether some node is switching between one bucket and 256. `members` is null if balancing is off.
+ * Reports whether some node is switching between one bucket (not balanced) and 256 buckets (balanced). `members` is
+ * null if balancing is off.
  *
- * One bucket and 256 are searched in different orders, so all nodes must be on hold before the first one switches. A
- * node with its first endpoint switches too, and may announce the address before its agent has written the buckets.
+ * The two layouts search the nodes in different orders. All nodes must therefore be on hold, which means dropping
+ * unclaimed packets, before the first node switches. A node also switches when it gets its first endpoint. That node
+ * may announce the address before its agent has written the buckets.
  */
 function isSwitching(history: EndpointHistory, members: EndpointCounts | null): boolean {
   if (!members) return history.some((past) => past.counts !== null)

@@ -28,7 +28,10 @@ export type ForwardingTopology = Readonly<{
   published: ReadonlyMap<string, ForwardingMetadata>
   /** The interface of the IPv4 default route; null if there is none. */
   defaultLink: string | null
-  /** Whether replies use a pool's gateway, so that the main routing table leads to the clients by `defaultLink`. */
+  /**
+   * Whether replies are redirected to a pool's gateway. If so, the main routing table is assumed to reach the clients
+   * through `defaultLink`.
+   */
   hasReturnPath?: boolean
 }>
 

@@ -260,8 +260,8 @@ function translateInstancePeer(
   reference.skip()
   const root = configs.find(({ object }) => object.metadata.name === configName)
   if (!root) translation.review(reference, 'names no CiliumBGPPeerConfig of the input, so the peer gets no routes')
-  // Without a CiliumBGPPeerConfig, every setting has its default. That takes an absent field to read the settings from,
-  // and `spec` of the peer is one, because a peer never has it.
+  // Without a CiliumBGPPeerConfig, every setting has its default. Reading from an absent field yields these defaults.
+  // The peer's `spec` serves as that absent field, because a peer never has a `spec`.
   const config = (root ?? peer).get('spec')
 
   const address = peer.get('peerAddress').getIp()
@@ -385,8 +385,9 @@ function needsOtherFamily(translation: Translation, { address, config }: Session
     translation.review(config.get('families'), `the session now also carries ${address.family} routes`)
   }
 
-  // Without pools in the input, only the session's own list can tell. Otherwise the other family is needed only if a
-  // pool has such addresses, and an empty list means that Cilium carries both families.
+  // If the input has no pools, the other IP family is needed only if the session lists it. If the input has pools, some
+  // pool must have addresses of that family, and the session must carry the family. A session with an empty list
+  // carries both families in Cilium.
   if (translation.pools.length === 0) return names.has(other)
 
   const hasPoolOfOtherFamily = translation.pools.some(({ ranges }) => ranges.some(({ family }) => family === other))

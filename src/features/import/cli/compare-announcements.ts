@@ -54,7 +54,8 @@ export function compareAnnouncements(
       const removed = describeDifference(translation, remaining, after)
       if (removed) translation.review(root, `${address} would no longer be announced ${removed}`)
 
-      // The address is announced more widely only where none of the Services that share it was announced before.
+      // Several Services may share the address. An announcement counts as new only if none of these Services was
+      // announced there before.
       const added = describeDifference(translation, after, scopesOfAllSharers)
       if (added) widened.push({ service: service.key, addresses: [address], reason: `newly announced ${added}` })
     }

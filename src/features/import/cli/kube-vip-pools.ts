@@ -106,8 +106,9 @@ function readRanges(
 }
 
 /**
- * Adds a pool without the addresses that earlier pools have, because the cloud provider allows pools to overlap and we
- * do not. If an earlier pool of the same ConfigMap has exactly the same addresses, that pool serves both instead.
+ * Adds a pool, after removing the addresses that earlier pools already have. kube-vip's cloud provider allows pools to
+ * overlap, but metallb-ts does not. If an earlier pool of the same ConfigMap has exactly the same addresses and
+ * autoAssign setting, no pool is added. The earlier pool is extended to the namespaces of both instead.
  */
 function addWithoutOverlap(translation: Translation, pool: PoolDraft): void {
   for (const other of translation.pools) {
@@ -129,9 +130,11 @@ function addWithoutOverlap(translation: Translation, pool: PoolDraft): void {
 }
 
 /**
- * Adds a pool for the addresses that kube-vip announces although no pool would give them to their Services. kube-vip
- * accepts any requested address, with or without a cloud provider. `vips` are those of the API server. With
- * `isPerClass`, all addresses in use go into one pool for each load balancer class instead.
+ * Adds a pool for the addresses that Services use although no existing pool would assign them. Such addresses exist
+ * because kube-vip announces any requested address, with or without a cloud provider.
+ *
+ * `vips` are the virtual IPs of the API server. With `isPerClass`, one pool is added for each load balancer class
+ * instead, and these pools get all addresses in use.
  */
 export function deriveStaticPools(
   translation: Translation,

@@ -57,7 +57,8 @@ export function translateKubeVipPools(translation: Translation): KubeVipSetup {
     }
   }
 
-  // `classes` is the union over all workloads, so a workload with fewer classes differs from another one.
+  // Check whether the workloads handle different classes. `classes` is the union over all workloads, so the workloads
+  // differ if one of them has fewer classes than the union.
   const isPerClass = serving.some((workload) => workload.readClasses().length < classes.size)
   deriveStaticPools(translation, services, { vips, isPerClass })
   return { workloads, interfaces, services, isPerClass }
@@ -82,8 +83,8 @@ function listKubeVipServices(translation: Translation, classes: ReadonlySet<stri
 }
 
 /**
- * Returns the classes that kube-vip handles. Also sets `translation.classes` if the compatibility mode alone would make
- * metallb-ts handle other classes than those.
+ * Returns the load balancer classes that kube-vip handles. Also sets `translation.classes` if metallb-ts needs an
+ * explicit list of classes, because the compatibility mode alone would select the wrong Services.
  */
 function readClasses(translation: Translation, workloads: readonly KubeVipWorkload[]): ReadonlySet<string> {
   const classes = new Set(
@@ -94,7 +95,8 @@ function readClasses(translation: Translation, workloads: readonly KubeVipWorklo
   const hasOtherTool = translation.tools.size > 1
   const neededClasses = hasOtherTool ? new Set([...classes, NO_LB_CLASS]) : classes
 
-  // With the compatibility mode alone, it handles the Services without a class and those of kube-vip's default class.
+  // With the compatibility mode alone, metallb-ts handles the Services without a class and the Services of kube-vip's
+  // default class.
   const hasCustomClass = [...neededClasses].some((name) => name !== NO_LB_CLASS && name !== DEFAULT_CLASS)
   if (!neededClasses.has(NO_LB_CLASS) || hasCustomClass) translation.classes = [...neededClasses].toSorted()
 
@@ -240,8 +242,9 @@ function addL2Advertisements(
   setup: KubeVipSetup,
   { pools, source, device, nodeSelectors }: L2Settings,
 ): void {
-  // Returns the interfaces that a pool needs as a comma-separated list, or '' for all interfaces. They are those of its
-  // current Services, and those that a future Service without annotations would get in each namespace that it serves.
+  // Returns the interfaces that a pool needs as a comma-separated list, or '' for all interfaces. A pool needs the
+  // interfaces of its current Services. For each namespace that the pool serves, it also needs the interface that a
+  // future Service without annotations would get there.
   const listInterfaces = (pool: PoolDraft): string => {
     const current = listUsers(pool, setup.services).map(({ service }) => service)
     const scopes = pool.autoAssign ? (pool.namespaces ?? [GLOBAL_SCOPE]) : []

@@ -69,7 +69,10 @@ export function simulateSwitch(translation: Translation, settings: SwitchSetting
   return { changes, unannounced, widened, needsExcludedNodes }
 }
 
-/** Returns the changes that follow when the Services that keep and request an address are created again. */
+/**
+ * Returns the address changes that would follow if Services were deleted and created again. `kept` has the Services
+ * that keep their addresses in the switch. Of these, only the Services that request an address are recreated.
+ */
 function simulateRecreation(
   translation: Translation,
   kept: readonly SourceService[],

@@ -23,7 +23,10 @@ export type ProbeReplies = ProbeResponders &
     owner: string
     /** Whether the kernel of `node` also replies for the address. */
     hasLocalKernelReply: boolean
-    /** Whether that kernel has the address for another reason than a service proxy's interface, such as kube-ipvs0. */
+    /**
+     * Whether `node` has the address on an ordinary interface. The interface of a service proxy, such as kube-ipvs0,
+     * does not count.
+     */
     isHostAddress?: boolean
     /** The interfaces on which the owner announces the address. */
     interfaces: 'all' | readonly string[]

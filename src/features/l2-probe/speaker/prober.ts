@@ -171,8 +171,9 @@ export class L2Prober {
   }
 
   /**
-   * Probes the addresses of a Service now, or with null one address of each announcing node on each link. Resolves when
-   * `report` has their results, or after `timeoutMs`. `isUnconfirmed` means that a new failure needed more time.
+   * Probes the addresses of `service` now, or the addresses of all Services if `service` is null. Only one address is
+   * probed for each announcing node, link and IP family. Resolves when `report` has the results, or after `timeoutMs`.
+   * `isUnconfirmed` means that a new failure was seen, but could not be confirmed in that time.
    */
   async probeOnDemand(service: string | null, timeoutMs: number): Promise<Readonly<{ isUnconfirmed: boolean }>> {
     const { node, findLink, clock } = this.#options
@@ -194,8 +195,9 @@ export class L2Prober {
   }
 
   /**
-   * Sends one probe outside the rate limit, because the data path probes of the same request need the slots. Further
-   * probes follow within the limit, but only if the reply contradicts the last result.
+   * Sends one probe, and verifies the address fully only if the reply contradicts the last result. The first probe
+   * bypasses the rate limit, because the data path probes of the same request need the capacity. Any further probes are
+   * subject to the rate limit.
    */
   async #probeIfChanged(address: ProbeTargetState): Promise<void> {
     const { macResolver, findLink } = this.#options

@@ -99,7 +99,10 @@ export class PingFeature implements NftablesFeature {
     this.#refreshNodeState()
   }
 
-  /** Rewrites all entries if the targets have changed. Every Pod start changes the links, but never a valid target. */
+  /**
+   * Rewrites all entries if the ping targets have changed. Every Pod start changes the links, but a target is kept for
+   * as long as it is valid.
+   */
   #refreshNodeState(): void {
     const links = this.#options.links.list().filter(({ name }) => name !== IPVS_INTERFACE)
     const unsupportedDataPlane = findUnsupportedDataPlane(links)

@@ -46,7 +46,10 @@ export type AsymmetricPath = SuggestedGateway &
     ingress: Ingress
     /** The interface of the default route. */
     egress: string
-    /** Whether the replies to all clients leave by `egress`, and not only those to clients that may not exist. */
+    /**
+     * Whether the replies to all clients are known to leave by `egress`. If false, the clients that actually exist may
+     * all be unaffected.
+     */
     affectsAllClients: boolean
     /** Whether the administrator has tried policy routing by the source address. */
     hasSourceRule: boolean
@@ -57,7 +60,8 @@ export type AsymmetricPool = Readonly<{ pool: Pool; paths: readonly AsymmetricPa
 /** Maximum number of pools in one message and command. After the command has run, the next ones are reported. */
 const MAX_DESCRIBED_POOLS = 3
 /**
- * A rule for a slightly wider prefix is still meant for the pool, but one for a whole private range includes the Pods.
+ * Minimum length of the source prefix of an `ip rule` that is taken to be meant for a pool. Such a prefix may be
+ * slightly wider than the pool. A much wider prefix, such as a whole private range, may include the Pods.
  */
 const MIN_POOL_RULE_PREFIX_BITS = { ipv4: 20, ipv6: 56 } as const
 

@@ -108,7 +108,10 @@ export class ReturnPath implements NftablesFeature {
     return { findings: this.listFindings(), fields: { returnPath: { gateways: this.listGateways() } } }
   }
 
-  /** Returns the gateways' problems. A general reason for `returnPathDisabled` replaces those of single gateways. */
+  /**
+   * Returns the problems of the gateways. If the return path is disabled as a whole, that finding replaces the
+   * `returnPathDisabled` findings of single gateways.
+   */
   listFindings(): readonly Finding[] {
     const findings = listGatewayFindings(this.#readGateways())
     const reason = this.#explainDisabled()

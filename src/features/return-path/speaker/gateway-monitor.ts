@@ -161,9 +161,11 @@ export class GatewayMonitor {
   }
 
   /**
-   * Returns the interfaces to probe. The first search covers all of them. Afterwards, only the gateway's interface is
-   * probed while its location is trusted, and otherwise the search resumes. It omits the `otherLinks`, which answered
-   * in addition to the gateway's interface, because their replies would hide a failure of that interface.
+   * Returns the interfaces to probe. The first search covers all interfaces. Afterwards, only the gateway's interface
+   * is probed for as long as the gateway's location is trusted.
+   *
+   * If the location is no longer trusted, the search resumes, but without the `otherLinks`. These interfaces answered
+   * in addition to the gateway's interface, so their replies would hide a failure of the gateway's interface.
    */
   #selectLinks(isLocationTrusted: boolean): readonly Link[] {
     const { location, otherLinks } = this.observation

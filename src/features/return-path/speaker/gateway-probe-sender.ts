@@ -57,7 +57,8 @@ export class GatewayProbeSender implements GatewayProbeTransport {
     const isUsable = explainUnusableLink(link, protocol) === null
     const nodeAddress = isOnLink() && isUsable ? probeSources.select(link, this.#address) : null
 
-    // --l2-probes=false forbids an announced address only for an on-link gateway, which the kernel can resolve itself.
+    // --l2-probes=false forbids using an announced address as the sender, but only if the gateway is on-link. The
+    // kernel can resolve an on-link gateway itself.
     const mayUseAnnouncedAddress = !isOnLink() || probeSources.isEnabled
     const sender = nodeAddress ?? (mayUseAnnouncedAddress ? this.#findAnnouncedAddress(link) : null)
 

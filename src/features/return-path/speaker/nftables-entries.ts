@@ -40,7 +40,8 @@ export type GatewayRoute = Readonly<{
   mac: string | null
   /**
    * Set if the default route leads to another router on the gateway's link, and the kernel has no `dup`. Policy routing
-   * would take all clients for hosts on that link, so the TTL must tell them apart for every address.
+   * would then mistake all clients for hosts on that link. So every address needs a `ttlCheck` entry, which recognizes
+   * routed clients by their TTL.
    */
   needsTtlCheck?: boolean
 }>
@@ -75,8 +76,9 @@ export function listAddressEntries(ip: Ip, route: GatewayRoute, { isBgpOnly = fa
   if (usesPolicyRouting(route)) entries.push({ type: TYPES.policy, ip, values: [Uint8Array.of(route.slot)] })
   if (!route.isReachable) return entries
 
-  // `dup` also complements policy routing, which skips the replies that already leave through the gateway's interface,
-  // although they may go to another router. That works only if the node's own routes lead to the gateway.
+  // Policy routing skips the replies that already leave through the gateway's interface, although these replies may go
+  // to another router. So `dup` is used in addition to policy routing, to redirect these replies. `dup` works only if
+  // the node's own routes lead to the gateway.
   const needsNeighborEntry = route.mac !== null
   const isGatewayRouted = !needsNeighborEntry && !isLinkLocal(route.gateway)
   if (!usesPolicyRouting(route) || isGatewayRouted) {

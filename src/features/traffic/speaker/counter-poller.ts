@@ -45,9 +45,11 @@ export class CounterPoller {
   }
 
   #schedulePoll(): void {
-    // Polls run at the multiples of POLL_INTERVAL_MS on the clock, because a drift would distort one rate whenever they
-    // cross a scrape. A timer may fire slightly early, so a multiple that is less than MIN_PAUSE_MS ahead is skipped.
-    // For example, at 4,999 ms the next poll is at 10,000 ms, and not at 5,000 ms.
+    // Polls run at the multiples of POLL_INTERVAL_MS on the clock, so that they do not drift. A drifting poll would
+    // eventually move from just before a Prometheus scrape to just after it, and distort the rate for that scrape.
+    //
+    // A timer may fire slightly early, so a multiple that is less than MIN_PAUSE_MS ahead is skipped. For example, at
+    // 4,999 ms the next poll is at 10,000 ms, and not at 5,000 ms.
     const nowMs = this.#clock.monotonicMs()
     const sincePollMs = (nowMs + MIN_PAUSE_MS) % POLL_INTERVAL_MS
     const delayMs = POLL_INTERVAL_MS - sincePollMs + MIN_PAUSE_MS

@@ -48,8 +48,9 @@ export async function listDnsEndpoints(
     const endpoint = parseDnsEndpoint(object)
     const { owner, name } = endpoint
 
-    // Any tenant can set the owner label, so it is trusted only on the first DNSEndpoint that names an existing
-    // GlobalService. The names are compared because a restarted list returns that DNSEndpoint again.
+    // Any tenant can set the owner label. For each existing GlobalService, the label is therefore trusted only on the
+    // first DNSEndpoint that has it. A restarted list returns that first DNSEndpoint again, so it is recognized by its
+    // name.
     if (owner !== null && services.has(owner)) {
       const firstName = managed.get(owner)?.name ?? name
       if (name === firstName) {

@@ -15,8 +15,9 @@ export type TrafficTargetPublisher = Readonly<{
    */
   publish(key: string, evaluation: GlobalServiceEvaluation | null): void
   /**
-   * Publishes the hostnames in the remote copies of a GlobalService. `evaluation` may be based on a remote spec, so
-   * only the DNS server implements this method. It is null if the targets of these hostnames cannot be determined.
+   * Publishes the hostnames in the remote copies of a GlobalService. `evaluation` is null if the targets of these
+   * hostnames cannot be determined. Only the DNS server implements this method, because `evaluation` may be based on a
+   * remote spec.
    */
   publishRemote?(key: string, remote: RemoteHostnames, evaluation: GlobalServiceEvaluation | null): void
   /** Called after each sync, once all GlobalServices have been published, even if there are none. */

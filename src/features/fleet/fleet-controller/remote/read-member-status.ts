@@ -123,7 +123,8 @@ function findMemberProblem(
   const accessProblem = remotes.getProblem(name) ?? checkClusterName(name, reportedName)
   if (accessProblem) return accessProblem
 
-  // A failed connection is an access problem, so a cluster that is not alive here is still being connected to.
+  // A failed connection was returned above as an access problem. If the cluster is not alive at this point, the
+  // connection is still being established.
   const isStillConnecting = !cluster?.isAlive
   if (isStillConnecting) return null
   if (violation) return violation

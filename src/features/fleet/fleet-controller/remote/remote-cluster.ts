@@ -90,7 +90,10 @@ const MAX_TIMESTAMP_LENGTH = 40
 export type RemoteGlobalService = Readonly<{
   /** The parsed status, or null if none has been written yet. */
   status: MemberClusterStatus | null
-  /** The `acquireTime` of the Lease under which the status was written, or '' if that release does not report it. */
+  /**
+   * The `acquireTime` of the Lease under which the status was written. It is '' if the version of the remote fleet
+   * controller does not report it.
+   */
   leaderSince: string
   /** Fingerprints of the remote spec. */
   fingerprints: SpecFingerprints
