@@ -192,7 +192,8 @@ function isSharingAnnotation(key: string): boolean {
 
 /**
  * Filters labels or annotations. An allowed entry is kept. Any other key that looks like one of ours is kept without
- * its value, so that a misspelling can be seen. The remaining entries are dropped.
+ * its value, so that a misspelling can be seen. A sharing key keeps its value, which the scrubber replaces later. The
+ * remaining entries are dropped.
  */
 function selectEntries(map: unknown, isAllowed: (key: string) => boolean): object {
   const entries = Object.entries(toStringMap(map)).flatMap(([key, value]) => {

@@ -56,8 +56,8 @@ export function findMoveStage({ from, to, source, target, reservations }: MoveSt
 
   const hasAddress = (service: Json<V1Service> | null) => listHeldAddresses(service, reservation.addresses).length > 0
   if (hasAddress(target) && !hasAddress(source)) return { stage: 'completed', reservation }
-  // The reservation records the move as completed, but the target is not the only holder of the address. The move must
-  // have been reverted afterwards.
+  // The reservation records the move as completed, but the target is not the only holder of the address. A new move is
+  // needed.
   if (!hasPendingMove(reservation)) return { stage: 'none' }
 
   const hasSourceLostAddress = source !== null && !hasAddress(source) && readUndoRecord(reservation).sourceHadAddress

@@ -170,7 +170,6 @@ function checkBackends({ address, backends, nodes }: ControlPlaneSummary): reado
     const isMemberMissing = isReadyForSomeNode && !hasMemberOnHost && areAllNodesActive
     if (!isMemberMissing) return []
 
-    if (!isMemberMissing) return []
     const message = `Host ${row.address} runs an API server, but is not a member of the VIP ${address}. It cannot take the VIP over. Put the manifest and the key on that node.`
     return buildControlPlaneFinding('controlPlaneMemberMissing', message)
   })

@@ -181,7 +181,7 @@ export class ControlPlaneSpeaker {
   #reconcile(): void {
     if (this.#isStopping) return
 
-    // Once no other host uses the VIP, the node writes its rules.
+    // Once the VIP is free, or a member with the same key already announces it, the node writes its rules.
     if (this.#check && this.#mayUseAddress(this.#check)) {
       this.#check.close()
       this.#check = null

@@ -33,7 +33,7 @@ export class ClusterConnectivityTracker {
       const problem = remotes.getProblem(name)
       const isReachable = remotes.get(name)?.isAlive ?? false
 
-      // Until the first attempt to connect has succeeded or failed, the cluster's state is unknown.
+      // The state is unknown while the connection is being established, or while the cache is only briefly stale.
       const isStateKnown = isReachable || problem
       if (isStateKnown) this.#set(name, { isReachable, problem: problem?.message ?? '', code: problem?.code ?? '' })
     }

@@ -124,9 +124,9 @@ function findMemberProblem(
   if (accessProblem) return accessProblem
 
   // A failed connection was returned above as an access problem. If the cluster is not alive at this point, the
-  // connection is still being established.
-  const isStillConnecting = !cluster?.isAlive
-  if (isStillConnecting) return null
+  // connection is still being established, or the cache is only briefly stale.
+  const isStateUnknown = !cluster?.isAlive
+  if (isStateUnknown) return null
   if (violation) return violation
 
   return checkRemoteMember(name, {
