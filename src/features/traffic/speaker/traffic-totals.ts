@@ -87,9 +87,9 @@ export class TrafficTotals {
     return async ({ ports, tableHandles }) => {
       const lastValues = new Map<TrafficKey, readonly number[]>()
       for (const { key, family, values, isNew } of ports) {
-        // If this table was not seen at the last read, its current values become the baseline. Such a table may come
-        // from an earlier speaker or from a saved ruleset, and then holds traffic that was already reported. The handle
-        // identifies a table, and is 0 if there are no entries.
+        // On the first read, or if the table has replaced one that had entries, its current values become the baseline.
+        // Such a table may come from an earlier speaker or from a saved ruleset, and then holds traffic that was already
+        // reported. The handle identifies a table, and is 0 if there are no entries.
         const lastHandle = this.#lastTableHandles?.[family]
         const isSameTable = lastHandle === tableHandles[family] || lastHandle === 0
         const baseline = isSameTable ? this.#lastValues.get(key) : values
